@@ -2,6 +2,7 @@
  * one kept source disk. libvirt/leftovers_release.c decides whether that is safe. */
 
 #include "agent/core/api/api.h"
+#include "agent/core/orders/command_schema.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/effects/jobs.h"
 #include "agent/io/host/file_records.h"
@@ -25,8 +26,8 @@ static int start(struct agent *a, const Skein__ApiCall *call, struct err *err)
     struct leftover_release r;
     struct file_record file;
     const struct node_conf *conf = a->node_conf;
-    if (command_open(conf->trust, conf->cluster_uuid, call->body.data, call->body.len, clock_wall(),
-                     &c, err) < 0 ||
+    if (command_open_request(conf->trust, conf->cluster_uuid, call->body.data, call->body.len,
+                             clock_wall(), &c, err) < 0 ||
         leftover_release_read(&c, conf->host, &r, err) < 0)
         return -(int)err->code;
     if (!node_knows_host(a->node, r.runs_on))
@@ -56,7 +57,7 @@ bool agent_leftovers_call(struct agent *a, uint64_t token, const Skein__ApiCall 
     if (strcmp(call->method, "POST") != 0 || strcmp(call->path, LEFTOVER_RELEASE_PATH) != 0)
         return false;
     if (start(a, call, &err) < 0)
-        http_json_err(a->http, token, &err, api_status_of(err.code));
+        http_json_err(a->http, token, &err, api_status_of_command(&err));
     else
         a->release.token = token;
     return true;

@@ -5,6 +5,7 @@
  * receivers to report that. */
 #include "agent/core/api/api.h"
 #include "agent/core/base/health_report.h"
+#include "agent/core/orders/command_schema.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/sites/sites.h"
 #include "agent/io/agent_priv.h"
@@ -337,14 +338,14 @@ bool agent_settings_call(struct agent *a, uint64_t token, const Skein__ApiCall *
     bool tests = strcmp(call->path, "/v1/config/test") == 0;
     if (strcmp(call->method, "POST") != 0 || (!tests && strcmp(call->path, "/v1/config") != 0))
         return false;
-    int rc = command_open(a->node_conf->trust, a->node_conf->cluster_uuid, call->body.data,
-                          call->body.len, clock_wall(), &c, &err);
+    int rc = command_open_request(a->node_conf->trust, a->node_conf->cluster_uuid, call->body.data,
+                                  call->body.len, clock_wall(), &c, &err);
     if (!tests && (rc < 0 || settings_check(&c, &err) < 0 ||
                    (storage_require_admin_for_unlocked_tag(&c, &err) == 0 &&
                     check_changes(a, settings_command_values(&c), &err) == 0)))
         return false;
     if (!tests || rc < 0 || start_test(a, token, &c, &err) < 0)
-        http_json_err(a->http, token, &err, api_status_of(err.code));
+        http_json_err(a->http, token, &err, api_status_of_command(&err));
     return true;
 }
 

@@ -37,6 +37,8 @@ struct api_context {
 /* The shell sets this query on a placement request of a user who may not reserve capacity. */
 #define API_READ_ONLY "read_only=1"
 
+/* The status for a signed command that is refused before it is proposed or executed. */
+unsigned api_status_of_command(const struct err *err);
 unsigned api_status_of(enum err_code code); /* of HTTP */
 const char *api_methods(const char *path);  /* that go with it: "GET, POST"; NULL: none does */
 

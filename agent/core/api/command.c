@@ -6,6 +6,7 @@
 #include "agent/core/model/judge.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/cluster_command.h"
+#include "agent/core/orders/command_schema.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/site_mapping.h"
@@ -539,13 +540,11 @@ static int admit(const struct api_context *c, const struct api_request *r, const
     enum command_family family;
     if (r->body_len == 0)
         return err_set(err, ERR_INVALID, "the request body is empty; it must be a signed envelope");
-    if (command_open(conf->trust, conf->cluster_uuid, r->body, r->body_len, c->step->now.wall, t,
-                     err) < 0)
+    if (command_open_request(conf->trust, conf->cluster_uuid, r->body, r->body_len,
+                             c->step->now.wall, t, err) < 0)
         return -(int)err->code;
 
     const struct command_row *row = command_find_definition_by_type(command_type(t), &family);
-    if (row == NULL)
-        return command_set_unsupported_error(command_type(t), err);
     if (strcmp(row->route, route) != 0 || family == FAMILY_SHELL)
         return err_set(err, ERR_INVALID, "a signed \"%s\" command cannot be sent to %s", row->type,
                        r->path);
@@ -556,6 +555,14 @@ static int admit(const struct api_context *c, const struct api_request *r, const
         return err_set(err, ERR_INVALID, "the signed command is for plan %s, not %s", call->plan,
                        r->id);
     return 0;
+}
+
+/* Clients retry after status 429, but a command that is too large would fail again. */
+unsigned api_status_of_command(const struct err *err)
+{
+    if (err->code == ERR_LIMIT || strcmp(err->cause, COMMAND_MALFORMED) == 0)
+        return 400;
+    return api_status_of(err->code);
 }
 
 /* Takes what call holds. */
@@ -586,8 +593,8 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
     struct err err = {0};
     if (admit(c, r, route, &command, &call, &err) < 0) {
         audit_refusal(c, caller, r, command.person, &err);
-        api_answer_status(c, caller,
-                          r->body_len > GATE_ENVELOPE_MAX ? 413 : api_status_of(err.code), &err);
+        api_answer_status(
+            c, caller, r->body_len > GATE_ENVELOPE_MAX ? 413 : api_status_of_command(&err), &err);
     } else if (!api_leads(c)) {
         if (api_hand_on(api, c, caller, r, false, &err) < 0)
             api_answer_err(c, caller, &err);

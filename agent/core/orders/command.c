@@ -1,5 +1,6 @@
 #include "agent/core/orders/command.h"
 
+#include "agent/core/orders/command_schema.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
@@ -35,23 +36,12 @@ const char *command_type(const struct trust_command *c)
 
 /* ---- the table ---- */
 
-#define ROW(verb, type, route, roles, since, members) {verb, type, route, roles, members},
-#define FAMILY(family, ROWS, admit, apply) [family] = (const struct command_row[]){ROWS(ROW){0}},
-
-/* The table of each command family. A row with a NULL type ends each table. */
-static const struct command_row *const families[] = {COMMAND_FAMILIES(FAMILY)};
-
-const struct command_row *command_get_verb_table(enum command_family family)
-{
-    REQUIRE((size_t)family < ARRAY_SIZE(families));
-    return families[family];
-}
-
 const struct command_row *command_find_definition_by_type(const char *type,
                                                           enum command_family *ret_family)
 {
-    for (size_t family = 0; type != NULL && family < ARRAY_SIZE(families); family++) {
-        for (const struct command_row *row = families[family]; row->type != NULL; row++) {
+    for (size_t family = 0; type != NULL && family < FAMILY_COUNT; family++) {
+        for (const struct command_row *row = command_get_verb_table((enum command_family)family);
+             row->type != NULL; row++) {
             if (strcmp(row->type, type) != 0)
                 continue;
             if (ret_family != NULL)
@@ -84,12 +74,14 @@ int command_validate(const struct trust_command *c, enum command_family family,
 
 /* ---- members ---- */
 
-static int check_members(const json_t *object, const char *name, const char *common,
-                         const char *members, struct err *err)
+/* common is a second list of permitted members, or NULL. */
+static int check_members(const json_t *object, const char *name,
+                         const struct command_member *common, const struct command_member *members,
+                         struct err *err)
 {
     JSON_EACH_MEMBER (key, value, object)
-        if (key[0] == '\0' || strchr(key, ' ') != NULL ||
-            (!list_has_word(common, ' ', key) && !list_has_word(members, ' ', key)))
+        if (command_schema_find(members, key) == NULL &&
+            (common == NULL || command_schema_find(common, key) == NULL))
             return err_set(err, ERR_UNSUPPORTED,
                            "command: the field \"%.40s\" does not belong to \"%.40s\", or is "
                            "unknown to this version",
@@ -101,19 +93,28 @@ int command_members(const json_t *command, const char *type, struct err *err)
 {
     const struct command_row *row = command_find_definition_by_type(type, NULL);
     REQUIRE(row != NULL);
-    return check_members(command, type, "type cluster reason", row->members, err);
+    return check_members(command, type, command_common_members, row->members, err);
 }
 
-int command_part(const json_t *command, const char *key, const char *members, struct err *err)
+static const struct command_member *nested_members(const char *type, const char *key)
 {
-    return check_members(json_object_get(command, key), key, "", members, err);
+    const struct command_row *row = command_find_definition_by_type(type, NULL);
+    REQUIRE(row != NULL);
+    const struct command_member *member = command_schema_find(row->members, key);
+    REQUIRE(member != NULL && member->members != NULL);
+    return member->members;
 }
 
-int command_item(const json_t *item, const char *name, const char *members, struct err *err)
+int command_part(const json_t *command, const char *type, const char *key, struct err *err)
+{
+    return check_members(json_object_get(command, key), key, NULL, nested_members(type, key), err);
+}
+
+int command_item(const json_t *item, const char *type, const char *key, struct err *err)
 {
     if (!json_is_object(item))
-        return err_set(err, ERR_INVALID, "command: \"%s\" must contain only objects", name);
-    return check_members(item, name, "", members, err);
+        return err_set(err, ERR_INVALID, "command: \"%s\" must contain only objects", key);
+    return check_members(item, key, NULL, nested_members(type, key), err);
 }
 
 int command_text(const json_t *command, const char *key, bool required, char *ret, size_t size,

@@ -28,7 +28,7 @@ struct command_row {
     int verb; /* a constant of the family's enum */
     const char *type, *route;
     unsigned roles;
-    const char *members;
+    const struct command_member *members; /* see command_schema.h */
 };
 
 /* Returns the family's table, which is indexed by verb and ends with a row whose type is NULL. */
@@ -47,10 +47,10 @@ int command_set_unsupported_error(const char *type, struct err *err);
 /* Refuses any member that the table does not list for this command type. Ignoring a signed member,
  * such as a misspelt limit, could authorize more than the user intended. */
 int command_members(const json_t *command, const char *type, struct err *err);
-/* Like command_members(), for the object under `key`. `members` is a space-separated list. */
-int command_part(const json_t *command, const char *key, const char *members, struct err *err);
-/* The same of an object in a list of it, which is called name. */
-int command_item(const json_t *item, const char *name, const char *members, struct err *err);
+/* Like command_members(), for the object under `key`. */
+int command_part(const json_t *command, const char *type, const char *key, struct err *err);
+/* The same for an item of the list under `key`. */
+int command_item(const json_t *item, const char *type, const char *key, struct err *err);
 
 /* A text of the command that fits into ret whole, without control characters; "" when absent. */
 int command_text(const json_t *command, const char *key, bool required, char *ret, size_t size,

@@ -8,7 +8,7 @@
  *   route    the only path that accepts the command by POST; "*" stands for the plan's ID
  *   roles    the signer needs one of these roles
  *   since    the protocol version that all voters need before the leader proposes the command
- *   members  the permitted members besides "type", "cluster" and "reason"
+ *   members  the list of typed members in command_members.c
  *
  * Voters of all versions must judge a command identically. If you add a member to a released row,
  * the family's admit function must refuse that member until all voters know it. */
@@ -49,116 +49,107 @@
 
 #define GATE_VERBS(X) \
     X(GATE_APPROVE, "approve", "/v1/plans/*/approvals", BY_APPROVER, SINCE_ALWAYS, \
-      "plan digest ticket rollback later_plans") \
-    X(GATE_REJECT, "reject", "/v1/plans/*/approvals", BY_APPROVER, SINCE_ALWAYS, \
-      "plan digest ticket") \
-    X(GATE_CANCEL, "cancel", "/v1/plans/*/cancel", BY_ANY_SIGNER, SINCE_ALWAYS, \
-      "plan digest ticket") \
-    X(GATE_MIGRATE, "migrate", "/v1/migrations", BY_OPERATOR, SINCE_ALWAYS, \
-      "vm uuid to parameters start source placement with privileged") \
-    X(GATE_ORDER, "order", "/v1/orders", BY_ADMIN, SINCE_ALWAYS, \
-      "name policy policy_digest classes hosts max_actions moves_per_hour windows rollback " \
-      "alerts_from until_revoked") \
-    X(GATE_ORDER_REMOVE, "order-remove", "/v1/orders", BY_APPROVER, SINCE_ALWAYS, "order") \
-    X(GATE_PAUSE, "pause", "/v1/plans/*/pause", BY_ANY_SIGNER, SINCE_ALWAYS, \
-      "plan digest ticket") \
-    X(GATE_RESUME, "resume", "/v1/plans/*/resume", BY_ANY_SIGNER, SINCE_ALWAYS, \
-      "plan digest ticket") \
+      approve_members) \
+    X(GATE_REJECT, "reject", "/v1/plans/*/approvals", BY_APPROVER, SINCE_ALWAYS, plan_members) \
+    X(GATE_CANCEL, "cancel", "/v1/plans/*/cancel", BY_ANY_SIGNER, SINCE_ALWAYS, plan_members) \
+    X(GATE_MIGRATE, "migrate", "/v1/migrations", BY_OPERATOR, SINCE_ALWAYS, migrate_members) \
+    X(GATE_ORDER, "order", "/v1/orders", BY_ADMIN, SINCE_ALWAYS, order_members) \
+    X(GATE_ORDER_REMOVE, "order-remove", "/v1/orders", BY_APPROVER, SINCE_ALWAYS, \
+      order_remove_members) \
+    X(GATE_PAUSE, "pause", "/v1/plans/*/pause", BY_ANY_SIGNER, SINCE_ALWAYS, plan_members) \
+    X(GATE_RESUME, "resume", "/v1/plans/*/resume", BY_ANY_SIGNER, SINCE_ALWAYS, plan_members) \
     X(GATE_ROLLBACK, "rollback", "/v1/plans/*/rollback", BY_OPERATOR, SINCE_ALWAYS, \
-      "plan digest ticket moves") \
-    X(GATE_DRILL, "drill", "/v1/drills", BY_OPERATOR, SINCE_ALWAYS, "host") \
-    X(GATE_WAKE, "wake", "/v1/power", BY_OPERATOR, SINCE_POWER, "host") \
-    X(GATE_STANDBY, "standby", "/v1/power", BY_OPERATOR, SINCE_POWER, "host")
+      rollback_members) \
+    X(GATE_DRILL, "drill", "/v1/drills", BY_OPERATOR, SINCE_ALWAYS, host_members) \
+    X(GATE_WAKE, "wake", "/v1/power", BY_OPERATOR, SINCE_POWER, host_members) \
+    X(GATE_STANDBY, "standby", "/v1/power", BY_OPERATOR, SINCE_POWER, host_members)
 
 /* The commands of GATE_VERBS, plus "site-drain". That command has no verb of its own, because it is
  * signed as a standing order. */
 #define GATE_COMMANDS(X) \
     GATE_VERBS(X) \
-    X(GATE_ORDER, "site-drain", "/v1/orders", BY_ADMIN, SINCE_SITES, \
-      "site to_site hosts to_hosts wave_size together forecast")
+    X(GATE_ORDER, "site-drain", "/v1/orders", BY_ADMIN, SINCE_SITES, site_drain_members)
 
 #define ADMIN_COMMANDS(X) \
-    X(ADMIN_CORDON, "cordon", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts") \
-    X(ADMIN_UNCORDON, "uncordon", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts") \
-    X(ADMIN_DRAIN, "drain", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, \
-      "hosts concurrency deadline_seconds fallback fallbacks") \
-    X(ADMIN_MAINTENANCE, "maintenance", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts") \
-    X(ADMIN_RESTORE, "restore", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts no_return") \
-    X(ADMIN_FREEZE, "freeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, "seconds keep_ha") \
-    X(ADMIN_UNFREEZE, "unfreeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, "freeze") \
-    X(ADMIN_HOLD, "hold", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, "vm uuid seconds") \
-    X(ADMIN_RELEASE, "release", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, "vm uuid") \
+    X(ADMIN_CORDON, "cordon", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, hosts_members) \
+    X(ADMIN_UNCORDON, "uncordon", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, hosts_members) \
+    X(ADMIN_DRAIN, "drain", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, drain_members) \
+    X(ADMIN_MAINTENANCE, "maintenance", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, \
+      hosts_members) \
+    X(ADMIN_RESTORE, "restore", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, restore_members) \
+    X(ADMIN_FREEZE, "freeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, freeze_members) \
+    X(ADMIN_UNFREEZE, "unfreeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, unfreeze_members) \
+    X(ADMIN_HOLD, "hold", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, hold_members) \
+    X(ADMIN_RELEASE, "release", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, vm_members) \
     X(ADMIN_RELEASE_ALL, "release-all", "/v1/holds", BY_ANY_SIGNER, SINCE_SWITCHES, \
-      "vm uuid seconds metadata_until") \
-    X(ADMIN_EXCEPT, "except", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid seconds without") \
-    X(ADMIN_INCLUDE, "include", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid")
+      release_all_members) \
+    X(ADMIN_EXCEPT, "except", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, except_members) \
+    X(ADMIN_INCLUDE, "include", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, vm_members)
 
 /* Any role may revert a policy, as that can only restore a version that an admin had promoted. */
 #define LIBRARY_COMMANDS(X) \
     X(LIBRARY_SHADOW, "policy-shadow", "/v1/policies", BY_OPERATOR, SINCE_ALWAYS, \
-      "policy digest source") \
+      policy_shadow_members) \
     X(LIBRARY_PROMOTE, "policy-promote", "/v1/policies", BY_ADMIN, SINCE_ALWAYS, \
-      "policy digest source") \
+      policy_promote_members) \
     X(LIBRARY_REVERT, "policy-revert", "/v1/policies", BY_ANY_SIGNER, SINCE_ALWAYS, \
-      "policy digest shadow") \
+      policy_revert_members) \
     X(LIBRARY_SWITCH, "policy-switch", "/v1/policies", BY_ANY_SIGNER, SINCE_SWITCHES, \
-      "policy to") \
-    X(LIBRARY_PAUSE, "policy-pause", "/v1/policies", BY_ANY_SIGNER, SINCE_SWITCHES, "") \
-    X(LIBRARY_RESUME, "policy-resume", "/v1/policies", BY_ANY_SIGNER, SINCE_SWITCHES, "")
+      policy_switch_members) \
+    X(LIBRARY_PAUSE, "policy-pause", "/v1/policies", BY_ANY_SIGNER, SINCE_SWITCHES, no_members) \
+    X(LIBRARY_RESUME, "policy-resume", "/v1/policies", BY_ANY_SIGNER, SINCE_SWITCHES, no_members)
 
 #define RULEBOOK_COMMANDS(X) \
-    X(RULEBOOK_ADD, "rule-add", "/v1/rules", BY_OPERATOR, SINCE_ALWAYS, "rule") \
-    X(RULEBOOK_REMOVE, "rule-remove", "/v1/rules", BY_OPERATOR, SINCE_ALWAYS, "rule") \
-    X(RULEBOOK_SET, "rule-set", "/v1/rules", BY_OPERATOR, SINCE_SWITCHES, "rule suspend seconds")
+    X(RULEBOOK_ADD, "rule-add", "/v1/rules", BY_OPERATOR, SINCE_ALWAYS, rule_add_members) \
+    X(RULEBOOK_REMOVE, "rule-remove", "/v1/rules", BY_OPERATOR, SINCE_ALWAYS, rule_remove_members) \
+    X(RULEBOOK_SET, "rule-set", "/v1/rules", BY_OPERATOR, SINCE_SWITCHES, rule_set_members)
 
 #define TOKENS_COMMANDS(X) \
-    X(TOKENS_CREATE, "token-create", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, \
-      "hash host role dns addresses replace") \
-    X(TOKENS_REVOKE, "token-revoke", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, "token") \
-    X(TOKENS_APPROVE, "token-approve", "/v1/tokens", BY_ADMIN, SINCE_THRESHOLDS, \
-      "hash host role dns addresses replace")
+    X(TOKENS_CREATE, "token-create", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, token_members) \
+    X(TOKENS_REVOKE, "token-revoke", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, token_revoke_members) \
+    X(TOKENS_APPROVE, "token-approve", "/v1/tokens", BY_ADMIN, SINCE_THRESHOLDS, token_members)
 
 #define ROLL_COMMANDS(X) \
-    X(ROLL_START, "roll", "/v1/roll", BY_ADMIN, SINCE_ROLLS, \
-      "hosts program parallel n_plus windows timeout_seconds away_seconds settle_seconds " \
-      "fallback fallbacks") \
-    X(ROLL_PAUSE, "roll-pause", "/v1/roll", BY_ANY_SIGNER, SINCE_ROLLS, "roll") \
-    X(ROLL_RESUME, "roll-resume", "/v1/roll", BY_OPERATOR, SINCE_ROLLS, "roll skip") \
-    X(ROLL_CANCEL, "roll-cancel", "/v1/roll", BY_ANY_SIGNER, SINCE_ROLLS, "roll")
+    X(ROLL_START, "roll", "/v1/roll", BY_ADMIN, SINCE_ROLLS, roll_start_members) \
+    X(ROLL_PAUSE, "roll-pause", "/v1/roll", BY_ANY_SIGNER, SINCE_ROLLS, roll_members) \
+    X(ROLL_RESUME, "roll-resume", "/v1/roll", BY_OPERATOR, SINCE_ROLLS, roll_resume_members) \
+    X(ROLL_CANCEL, "roll-cancel", "/v1/roll", BY_ANY_SIGNER, SINCE_ROLLS, roll_members)
 
 /* These rows require no version, because a voter's version can be unknown during an outage, when
  * these commands must work. api_check_ha() checks the versions instead. */
 #define HA_COMMANDS(X) \
-    X(HA_ENABLE, "ha-enable", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, \
-      "until_revoked tags fencers fence_timeout_s fences_per_hour power_on") \
-    X(HA_DISABLE, "ha-disable", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, "") \
-    X(HA_DRILL, "ha-drill", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, "host") \
-    X(HA_CONFIRM, "ha-confirm", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, "host loss") \
-    X(HA_RESTART, "ha-restart", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, "uuids") \
-    X(HA_ACKNOWLEDGE, "ha-acknowledge", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, "uuids host")
+    X(HA_ENABLE, "ha-enable", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, ha_enable_members) \
+    X(HA_DISABLE, "ha-disable", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, no_members) \
+    X(HA_DRILL, "ha-drill", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, host_members) \
+    X(HA_CONFIRM, "ha-confirm", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, ha_confirm_members) \
+    X(HA_RESTART, "ha-restart", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, ha_restart_members) \
+    X(HA_ACKNOWLEDGE, "ha-acknowledge", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, \
+      ha_acknowledge_members)
 
 /* The role operator may change only tags. All other settings need an admin (settings.h). */
 #define SETTINGS_COMMANDS(X) \
-    X(SETTINGS_SET, "config-set", "/v1/config", BY_OPERATOR, SINCE_SETTINGS, "values")
+    X(SETTINGS_SET, "config-set", "/v1/config", BY_OPERATOR, SINCE_SETTINGS, config_set_members)
 
 /* An approver may shut the cluster down, so that a UPS needs no admin key. */
 #define CLUSTER_COMMANDS(X) \
-    X(CLUSTER_BACKUP, "cluster-backup", "/v1/cluster", BY_ADMIN, SINCE_CLUSTER, "") \
+    X(CLUSTER_BACKUP, "cluster-backup", "/v1/cluster", BY_ADMIN, SINCE_CLUSTER, no_members) \
     X(CLUSTER_RESTORE, "cluster-restore", "/v1/cluster", BY_ADMIN, SINCE_CLUSTER, \
-      "source offset size hosts replace unverified") \
-    X(CLUSTER_ACCEPT_LOSS, "cluster-accept-loss", "/v1/cluster", BY_ADMIN, SINCE_CLUSTER, "") \
+      cluster_restore_members) \
+    X(CLUSTER_ACCEPT_LOSS, "cluster-accept-loss", "/v1/cluster", BY_ADMIN, SINCE_CLUSTER, \
+      no_members) \
     X(CLUSTER_SHUTDOWN, "cluster-shutdown", "/v1/cluster", BY_APPROVER, SINCE_CLUSTER, \
-      "timeout_seconds power_off force") \
-    X(CLUSTER_START, "cluster-start", "/v1/cluster", BY_ANY_SIGNER, SINCE_ALWAYS, "")
+      cluster_shutdown_members) \
+    X(CLUSTER_START, "cluster-start", "/v1/cluster", BY_ANY_SIGNER, SINCE_ALWAYS, no_members)
 
 /* The I/O layer of one agent executes these commands, which are never replicated.
  * /v1/config/test also accepts a "config-set", whose values it tests without storing them. */
 #define SHELL_COMMANDS(X) \
-    X(SHELL_TEST_SETTINGS, "config-test", "/v1/config/test", BY_OPERATOR, SINCE_ALWAYS, "version") \
+    X(SHELL_TEST_SETTINGS, "config-test", "/v1/config/test", BY_OPERATOR, SINCE_ALWAYS, \
+      config_test_members) \
     X(SHELL_ARCHIVE_AUDIT, "audit-archive", "/v1/audit/archive", BY_ADMIN, SINCE_ALWAYS, \
-      "host records root") \
+      audit_archive_members) \
     X(SHELL_RELEASE_LEFTOVER, "leftover-release", "/v1/leftovers/release", BY_OPERATOR, \
-      SINCE_ALWAYS, "host path uuid since_ms runs_on")
+      SINCE_ALWAYS, leftover_release_members)
 
 /* Lists the command families. The columns are the family, its table of commands, its admit function
  * in api/command.c, and its apply function in state/. The admit function parses a command, checks

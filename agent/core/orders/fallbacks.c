@@ -32,7 +32,7 @@ int drain_fallbacks_parse(const json_t *command, struct fallbacks *ret, struct e
                        json_array_size(list), FALLBACKS_MAX);
     JSON_EACH_AT (i, item, list) {
         struct vm_fallback *f = &ret->vms[i];
-        if (command_item(item, "fallbacks", "vm uuid fallback", err) < 0 ||
+        if (command_item(item, "drain", "fallbacks", err) < 0 ||
             command_text(item, "vm", true, f->vm, sizeof f->vm, err) < 0 ||
             command_text(item, "uuid", true, f->uuid, sizeof f->uuid, err) < 0 ||
             read_fallback(item, f->what, sizeof f->what, err) < 0)

@@ -42,10 +42,7 @@ static int read_how(const json_t *command, struct gate_vote *v, struct err *err)
         return 0;
     if (!json_is_object(parameters))
         return err_set(err, ERR_INVALID, "command: \"parameters\" is not an object");
-    if (command_part(command, "parameters",
-                     "mode tls auto_converge parallel bandwidth_mib_s downtime_ms deadline_s "
-                     "compression copy_storage pool disks accept_loss rdma",
-                     err) < 0 ||
+    if (command_part(command, "migrate", "parameters", err) < 0 ||
         migration_read(parameters, "parameters", &how, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *text = json_dumps(parameters, JSON_COMPACT | JSON_SORT_KEYS);

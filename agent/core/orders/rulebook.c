@@ -38,10 +38,7 @@ static int read_rule(const json_t *command, struct rulebook_command *c, struct e
         return command_text(command, "rule", true, c->name, sizeof c->name, err);
     if (!json_is_object(rule))
         return err_set(err, ERR_INVALID, "command: \"rule\" is not an object");
-    if (command_part(command, "rule",
-                     "name type enforcement weight scope level minimum maximum vms hosts select "
-                     "select_hosts without_tags hosts_without_tags apart_from each description",
-                     err) < 0 ||
+    if (command_part(command, "rule-add", "rule", err) < 0 ||
         command_text(rule, "name", true, c->name, sizeof c->name, err) < 0 ||
         check_vms(rule, err) < 0 || canon_dump(rule, &c->rule, &c->rule_len, err) < 0)
         return -(int)err->code;

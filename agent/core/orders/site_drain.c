@@ -38,7 +38,7 @@ int site_drain_read(const json_t *command, struct order *ret, struct err *err)
         command_text(command, "to_site", true, to, sizeof to, err) < 0 ||
         command_text(command, "together", false, together, sizeof together, err) < 0 ||
         command_number(command, "wave_size", SITE_WAVE_SIZE_MAX, &wave_size, err) < 0 ||
-        command_part(command, "forecast", "waves vms mib seconds", err) < 0 ||
+        command_part(command, SITE_DRAIN_TYPE, "forecast", err) < 0 ||
         read_hosts(command, "hosts", ret->rolled, err) < 0 ||
         read_hosts(command, "to_hosts", ret->to_hosts, err) < 0)
         return -(int)err->code;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "agent/core/api/api.h"
+#include "agent/core/orders/command_schema.h"
 #include "agent/io/http/json.h"
 #include "agent/io/store/audit_archive.h"
 #include "proto/base/log.h"
@@ -124,12 +125,12 @@ void archiver_call(struct archiver *a, msec wall, uint64_t token, const Skein__A
     struct archive_command *c = xcalloc(1, sizeof *c);
     struct err err;
     c->archiver = a;
-    if (command_open(node->trust, node->cluster_uuid, call->body.data, call->body.len, wall,
-                     &c->envelope, &err) < 0 ||
+    if (command_open_request(node->trust, node->cluster_uuid, call->body.data, call->body.len, wall,
+                             &c->envelope, &err) < 0 ||
         read_command(a, &c->envelope, c, &err) < 0 ||
         store_audit_proof(a->conf->store, STORE_PROOF_CONSISTENCY, (uint64_t)c->records,
                           c->log_size, on_proof, c, &err) < 0) {
-        http_json_err(a->conf->http, token, &err, api_status_of(err.code));
+        http_json_err(a->conf->http, token, &err, api_status_of_command(&err));
         archive_command_free(c);
         return;
     }

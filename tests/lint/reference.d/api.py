@@ -12,6 +12,9 @@ def type_of(schema: Object) -> str:
     if "$ref" in schema:
         name = schema["$ref"].rpartition("/")[2]
         return f"[{name}](#{name.lower()})"
+    if "allOf" in schema:
+        envelope, narrowed = schema["allOf"]
+        return f"{type_of(envelope)} with {type_of(narrowed['properties']['payload']['properties']['command'])}"
     if "items" in schema:
         return f"array of {type_of(schema['items'])}"
     if "const" in schema or "enum" in schema:
@@ -63,5 +66,7 @@ def page(text: str) -> list[str]:
                     blocks += operation(method, path, details)
     blocks.append("## Schemas")
     for name, schema in sorted(document["components"]["schemas"].items()):
+        if name.endswith("Command"):  # the envelope describes the members that all commands have
+            del schema["properties"]["cluster"], schema["properties"]["reason"]
         blocks += [f"### {name}", prose(schema.get("description", "")), field_table(schema) or type_of(schema)]
     return blocks

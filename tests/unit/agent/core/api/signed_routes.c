@@ -1,4 +1,5 @@
 /* Every row of the table of signed commands: its route, its roles, its members and its version. */
+#include "agent/core/orders/command_schema.h"
 #include "tests/lib/signed_samples.h"
 #include "tests/unit/agent/core/api/api_fixture.h"
 
@@ -86,8 +87,38 @@ static void an_unknown_member_is_refused(void **state _unused_)
         json_t *command = sample(row);
         json_object_set_new(command, "unheard_of", json_true());
         post(w, row->route, TRUST_ADMIN, command);
-        assert_refused(w, 501, "UNSUPPORTED", "\"unheard_of\" does not belong to");
+        assert_refused(w, 400, "UNSUPPORTED", "\"unheard_of\" does not belong to");
     }
+    world_free(w);
+}
+
+static void a_wrong_or_missing_member_is_named(void **state _unused_)
+{
+    const struct command_row *row;
+    struct world *w = world_new("hv2");
+    for (size_t i = 0; (row = signed_row(i)) != NULL; i++) {
+        for (const struct command_member *m = row->members; m->name != NULL; m++) {
+            _cleanup_(freep) char *quoted = xasprintf("\"%s\"", m->name);
+            json_t *command = sample(row);
+            json_object_set_new(command, m->name,
+                                m->type == MEMBER_FLAG ? json_string("yes") : json_true());
+            post(w, row->route, TRUST_ADMIN, command);
+            assert_refused(w, 400, "INVALID", quoted);
+            if (!m->required)
+                continue;
+            command = sample(row);
+            json_object_del(command, m->name);
+            post(w, row->route, TRUST_ADMIN, command);
+            assert_refused(w, 400, "INVALID", quoted);
+        }
+    }
+    post(
+        w, "/v1/plans/*/cancel", TRUST_ADMIN,
+        json_pack("{s:s, s:s, s:s}", "type", "cancel", "plan", SAMPLE_HASH, "digest", SAMPLE_HASH));
+    assert_refused(w, 400, "LIMIT", "\"plan\" is longer than 12 bytes");
+    post(w, "/v1/maintenance", TRUST_ADMIN,
+         json_pack("{s:s, s:s}", "type", "drain", "host", "hv2"));
+    assert_refused(w, 400, "UNSUPPORTED", "did you mean \"hosts\"?");
     world_free(w);
 }
 
@@ -140,6 +171,7 @@ int main(void)
         cmocka_unit_test(only_its_own_route_accepts_a_type),
         cmocka_unit_test(only_the_listed_roles_may_sign),
         cmocka_unit_test(an_unknown_member_is_refused),
+        cmocka_unit_test(a_wrong_or_missing_member_is_named),
         cmocka_unit_test(a_selector_that_cannot_match_is_refused),
         cmocka_unit_test(a_new_type_waits_for_all_voters),
     };

@@ -1,0 +1,334 @@
+/* command_members.c - the typed members of each row of command_types.h.
+ * After a change, update docs/openapi.json: build/tests/test_agent_core_openapi --write */
+#include "agent/core/orders/cluster_command.h"
+#include "agent/core/orders/command_schema.h"
+#include "agent/core/orders/gate.h"
+#include "agent/core/orders/library.h"
+#include "agent/core/orders/rulebook.h"
+#include "agent/core/orders/tokens.h"
+#include "planner/core/model/rule_types.h"
+#include "planner/core/model/sites.h"
+#include "planner/core/site_waves.h"
+#include "proto/backup_limit.h"
+#include "proto/canon.h"
+
+#define NAME_BYTES 255
+#define DIGEST_BYTES (HASH_HEX_SIZE - 1)
+#define DAY_S 86400
+
+// clang-format off
+
+/* Each row has a name and a description, and then any other field of struct command_member. */
+#define TEXT(name, ...) {name, MEMBER_TEXT, .description = __VA_ARGS__}
+#define FLAG(name, ...) {name, MEMBER_FLAG, .description = __VA_ARGS__}
+#define COUNT(name, limit, ...) {name, MEMBER_COUNT, .max = (int64_t)(limit), .description = __VA_ARGS__}
+#define NUMBER(name, ...) {name, MEMBER_NUMBER, .description = __VA_ARGS__}
+#define OBJECT(name, ...) {name, MEMBER_OBJECT, .description = __VA_ARGS__}
+#define TEXTS(name, ...) {name, MEMBER_TEXTS, .description = __VA_ARGS__}
+#define OBJECTS(name, ...) {name, MEMBER_OBJECTS, .description = __VA_ARGS__}
+#define REQUIRED .required = true
+#define MEMBERS(list, ...) static const struct command_member list[] = {__VA_ARGS__, {0}}
+
+#define AS_WORD(constant, text, ...) " " text
+
+const struct command_member command_common_members[] = {
+    TEXT("type", "The type of the command.", REQUIRED),
+    TEXT("cluster", "The cluster's UUID, which the payload already has."),
+    TEXT("reason", "A reason for the history and the audit log.", .max = COMMAND_REASON_MAX - 1),
+    {0},
+};
+
+static const struct command_member no_members[] = {{0}};
+
+/* ---- members that several commands have ---- */
+
+#define HOST TEXT("host", "The host's name.", REQUIRED, .max = NAME_BYTES)
+#define HOSTS(limit) TEXTS("hosts", "The hosts' names.", REQUIRED, .max = (limit))
+#define VM_UUID TEXT("uuid", "The VM's UUID.", REQUIRED, .max = UUID_SIZE - 1)
+#define VM TEXT("vm", "The VM's name, for messages.", .max = NAME_BYTES), VM_UUID
+#define DURATION(limit) COUNT("seconds", limit, "The duration, counted from issued_at.", REQUIRED)
+#define WINDOWS(limit) \
+    TEXTS("windows", "Time windows such as \"mon-fri 22:00-06:00\", in UTC or followed by an offset.", \
+          .max = (limit))
+#define FALLBACK \
+    TEXT("fallback", "What happens to a VM that cannot migrate (default: wait).", \
+         .choices = "wait skip shutdown suspend")
+
+MEMBERS(fallback_members,
+    TEXT("vm", "The VM's name.", REQUIRED, .max = NAME_BYTES),
+    VM_UUID,
+    FALLBACK);
+
+#define FALLBACKS \
+    FALLBACK, \
+    OBJECTS("fallbacks", "The fallbacks of single VMs.", .max = FALLBACKS_MAX, .members = fallback_members)
+
+MEMBERS(host_members, HOST);
+MEMBERS(vm_members, VM);
+
+/* ---- plans ---- */
+
+#define PLAN \
+    TEXT("plan", "The plan's ID, as in the path.", REQUIRED, .max = PLAN_ID_SIZE - 1), \
+    TEXT("digest", "The plan's digest, from GET /v1/plans/{id}.", REQUIRED, .max = DIGEST_BYTES), \
+    TEXT("ticket", "A change ticket, if an approval rule requires one.", .max = GATES_TICKET_MAX)
+
+MEMBERS(plan_members, PLAN);
+
+MEMBERS(later_plans_members,
+    TEXT("class", "The class of the plans.", REQUIRED, .choices = "drain restore"),
+    HOSTS(0));
+
+MEMBERS(approve_members,
+    PLAN,
+    FLAG("rollback", "Also approve a rollback of the plan."),
+    OBJECT("later_plans", "Also approve the later plans of the same drain or restore.",
+           .members = later_plans_members));
+
+MEMBERS(rollback_members,
+    PLAN,
+    OBJECTS("moves", "The VMs to return, each with its uuid, and its original host in to."));
+
+MEMBERS(parameters_members,
+    TEXT("mode", "The migration mode.", .choices = &(MIGRATE_MODES(AS_WORD))[1]),
+    FLAG("tls", "Encrypt the migration (default: true)."),
+    FLAG("auto_converge", "Throttle the guest if the migration does not converge."),
+    COUNT("parallel", UINT8_MAX, "The number of connections."),
+    COUNT("bandwidth_mib_s", UINT32_MAX, "The speed limit in MiB/s."),
+    COUNT("downtime_ms", UINT32_MAX, "The permitted downtime."),
+    COUNT("deadline_s", UINT32_MAX, "The time limit of the migration."),
+    TEXT("compression", "The compression method.", .choices = "xbzrle"),
+    TEXT("copy_storage", "Copy local disks.", .choices = "all incremental"),
+    TEXT("pool", "The destination's storage pool."),
+    TEXTS("disks", "The disks to copy, such as vda."),
+    TEXTS("accept_loss", "The parts of the VM that may be lost."),
+    FLAG("rdma", "Migrate over RDMA."));
+
+MEMBERS(migrate_members,
+    VM,
+    TEXT("to", "The destination host.", REQUIRED, .max = NAME_BYTES),
+    OBJECT("parameters", "The migration settings (default: chosen by Skein).", .members = parameters_members),
+    FLAG("start", "Start the VM on the destination instead."),
+    TEXT("source", "With start: the domain XML of a new VM. Requires the admin role."),
+    OBJECT("placement", "With source: the VM as in POST /v1/placements, including its uuid."),
+    TEXTS("with", "The UUIDs of other VMs that move to the same host.", .max = GATE_GROUP_MAX),
+    FLAG("privileged", "The new VM may access the host's files or devices."));
+
+/* ---- standing orders ---- */
+
+MEMBERS(order_members,
+    TEXT("name", "The order's name.", REQUIRED),
+    TEXT("policy", "The policy whose plans are approved.", REQUIRED),
+    TEXT("policy_digest", "The digest of the policy's version.", REQUIRED, .max = DIGEST_BYTES),
+    TEXTS("classes", "Approve only plans of these classes.", .max = ORDER_CLASSES_MAX),
+    TEXTS("hosts", "Approve only migrations between these hosts.", .max = ORDER_HOSTS_MAX),
+    COUNT("max_actions", PLAN_MOVES_MAX, "Approve only plans with at most this many actions."),
+    COUNT("moves_per_hour", ORDER_MOVES_MAX, "The hourly limit. Required without alerts_from."),
+    WINDOWS(ORDER_WINDOWS_MAX),
+    FLAG("rollback", "Also approve rollbacks of the plans."),
+    TEXT("alerts_from", "The user whose alerts the policy receives."),
+    FLAG("until_revoked", "The order does not expire, and expires_at must be 9999-12-31T23:59:59Z."));
+
+MEMBERS(order_remove_members,
+    TEXT("order", "The order's ID or digest, from GET /v1/orders.", REQUIRED, .max = DIGEST_BYTES));
+
+MEMBERS(forecast_members,
+    NUMBER("waves", "The number of waves."),
+    NUMBER("vms", "The number of VMs."),
+    NUMBER("mib", "The amount of data."),
+    NUMBER("seconds", "The duration."));
+
+MEMBERS(site_drain_members,
+    TEXT("site", "The site to empty.", REQUIRED, .max = SITE_NAME_MAX),
+    TEXT("to_site", "The destination site.", REQUIRED, .max = SITE_NAME_MAX),
+    HOSTS(0),
+    TEXTS("to_hosts", "The destination hosts.", REQUIRED),
+    COUNT("wave_size", SITE_WAVE_SIZE_MAX, "The number of VMs in one wave."),
+    TEXT("together", "VMs with the same value of this tag move in one wave."),
+    OBJECT("forecast", "The forecast that the signer saw, for reports.", .members = forecast_members));
+
+/* ---- hosts, freezes and holds ---- */
+
+MEMBERS(hosts_members, HOSTS(ADMIN_COMMAND_HOSTS));
+
+MEMBERS(drain_members,
+    HOSTS(ADMIN_COMMAND_HOSTS),
+    COUNT("concurrency", 1000, "The maximum number of simultaneous migrations."),
+    COUNT("deadline_seconds", ADMIN_FREEZE_MAX_S, "The drain's time limit, counted from issued_at."),
+    FALLBACKS);
+
+MEMBERS(restore_members,
+    HOSTS(ADMIN_COMMAND_HOSTS),
+    FLAG("no_return", "Leave the drained VMs where they are."));
+
+MEMBERS(freeze_members,
+    DURATION(ADMIN_FREEZE_MAX_S),
+    FLAG("keep_ha", "Fencing and restarts continue."));
+
+MEMBERS(unfreeze_members, TEXT("freeze", "The freeze's ID (default: all).", .max = DIGEST_BYTES));
+
+MEMBERS(hold_members, VM, DURATION(ADMIN_HOLD_MAX_S));
+
+MEMBERS(release_all_members,
+    VM,
+    COUNT("seconds", ADMIN_HOLD_MAX_S, "How long the release is stored (at least one day)."),
+    TEXT("metadata_until", "The end of the hold in the VM's metadata, in RFC 3339 format."));
+
+MEMBERS(except_members,
+    VM,
+    DURATION(ADMIN_HOLD_MAX_S),
+    TEXTS("without", "The protections to waive. This requires a reason.", REQUIRED,
+          .choices = &(ADMIN_WITHOUT(AS_WORD))[1]));
+
+/* ---- policies ---- */
+
+#define POLICY TEXT("policy", "The policy's name.", REQUIRED, .max = LIBRARY_NAME_SIZE - 1)
+#define POLICY_VERSION \
+    POLICY, \
+    TEXT("digest", "The hexadecimal SHA-256 of the text skein.policy/1, a NUL byte and the source.", \
+         REQUIRED, .max = DIGEST_BYTES)
+
+MEMBERS(policy_shadow_members,
+    POLICY_VERSION,
+    TEXT("source", "The Lua source.", REQUIRED, .max = LIBRARY_SOURCE_MAX));
+
+MEMBERS(policy_promote_members,
+    POLICY_VERSION,
+    TEXT("source", "The Lua source, unless the version is stored.", .max = LIBRARY_SOURCE_MAX));
+
+MEMBERS(policy_revert_members,
+    POLICY_VERSION,
+    FLAG("shadow", "Remove the shadow version instead of the active one."));
+
+MEMBERS(policy_switch_members,
+    POLICY,
+    TEXT("to", "The new state. An operator cannot switch a policy on.", REQUIRED, .choices = "on off shadow"));
+
+/* ---- placement rules ---- */
+
+MEMBERS(rule_members,
+    TEXT("name", "The rule's name.", REQUIRED, .max = RULEBOOK_NAME_SIZE - 1),
+    TEXT("type", "One of:" RULE_TYPES(AS_WORD) ".", REQUIRED),
+    TEXT("enforcement", "must (default) or should."),
+    NUMBER("weight", "The weight of a preference (default: 1)."),
+    TEXT("scope", "host or failure_domain."),
+    NUMBER("level", "Compare only this many parts of failure domains."),
+    NUMBER("minimum", "For spread: the lowest number of hosts or failure domains."),
+    NUMBER("maximum", "For at-most: the highest number of hosts or failure domains."),
+    TEXTS("vms", "The VMs' UUIDs."),
+    TEXTS("hosts", "For run-on and not-on: the hosts' names."),
+    OBJECT("select", "All VMs with these tags."),
+    OBJECT("select_hosts", "All hosts with these tags."),
+    TEXTS("without_tags", "Only VMs without these tag keys."),
+    TEXTS("hosts_without_tags", "Only hosts without these tag keys."),
+    OBJECT("apart_from", "For separate: the tags of the second group."),
+    TEXT("each", "Apply the rule separately to each group: owner or tag:KEY."),
+    {"description", MEMBER_ANY, .description = "A comment."});
+
+#define RULE OBJECT("rule", "The placement rule.", REQUIRED, .members = rule_members)
+
+MEMBERS(rule_add_members, RULE);
+
+MEMBERS(rule_set_members,
+    RULE,
+    TEXT("suspend", "Suspend the rule, or make it a preference.", .choices = "off should"),
+    COUNT("seconds", RULEBOOK_SUSPEND_MAX_S, "The duration of the suspension (default: no end)."));
+
+MEMBERS(rule_remove_members, TEXT("rule", "The rule's name.", REQUIRED, .max = RULEBOOK_NAME_SIZE - 1));
+
+/* ---- join tokens ---- */
+
+MEMBERS(token_members,
+    TEXT("hash", "The hash that identifies the token's secret.", REQUIRED, .max = DIGEST_BYTES),
+    HOST,
+    TEXT("role", "The role of the certificate.", REQUIRED, .choices = "host agent"),
+    TEXTS("dns", "Further DNS names for the certificate.", .max = TOKENS_NAMES_MAX),
+    TEXTS("addresses", "IP addresses for the certificate.", .max = TOKENS_NAMES_MAX),
+    FLAG("replace", "The host may already exist."));
+
+MEMBERS(token_revoke_members, TEXT("token", "The token's ID.", REQUIRED, .max = TOKENS_ID_SIZE - 1));
+
+/* ---- rolling updates ---- */
+
+#define ROLL TEXT("roll", "The rolling update's ID.", REQUIRED, .max = ROLL_ID_SIZE - 1)
+
+MEMBERS(roll_start_members,
+    HOSTS(ROLL_HOSTS_MAX),
+    TEXT("program", "The name of a file in each host's hooks/roll directory.", REQUIRED),
+    COUNT("parallel", ROLL_HOSTS_MAX, "The number of hosts at a time (default: 1)."),
+    COUNT("n_plus", ROLL_N_PLUS_MAX, "The number of host failures to keep capacity for."),
+    WINDOWS(ROLL_WINDOWS_MAX),
+    COUNT("timeout_seconds", DAY_S, "The program's time limit."),
+    COUNT("away_seconds", DAY_S, "How long a host may be unreachable."),
+    COUNT("settle_seconds", DAY_S, "How long a host must be healthy afterwards."),
+    FALLBACKS);
+
+MEMBERS(roll_members, ROLL);
+MEMBERS(roll_resume_members, ROLL, FLAG("skip", "Skip the host that failed."));
+
+/* ---- high availability ---- */
+
+MEMBERS(ha_enable_members,
+    FLAG("until_revoked", "Must be true, and expires_at must be 9999-12-31T23:59:59Z.", REQUIRED),
+    TEXTS("tags", "Protect the VMs with one of these tags, each KEY or KEY=VALUE (default: all)."),
+    TEXTS("fencers", "The hosts that may fence."),
+    COUNT("fence_timeout_s", 3600, "The time limit for fencing a host."),
+    COUNT("fences_per_hour", 100, "The hourly limit of fenced hosts (default: 1)."),
+    FLAG("power_on", "Switch a fenced host on again."));
+
+MEMBERS(ha_confirm_members,
+    HOST,
+    COUNT("loss", CANON_NUMBER_MAX, "The number of the loss, from GET /v1/ha.", REQUIRED));
+
+MEMBERS(ha_restart_members, TEXTS("uuids", "The VMs' UUIDs.", REQUIRED));
+
+MEMBERS(ha_acknowledge_members,
+    TEXTS("uuids", "The VMs' UUIDs."),
+    TEXT("host", "A host's name, instead of uuids."));
+
+/* ---- settings and the cluster ---- */
+
+MEMBERS(config_set_members,
+    OBJECT("values", "A string for each key, or null to remove it. A tag has the key tag.host.NAME/KEY "
+           "or tag.vm.UUID/KEY. All other keys require the admin role.", REQUIRED));
+
+MEMBERS(config_test_members, TEXT("version", "The version of the settings, from GET /v1/config."));
+
+MEMBERS(cluster_restore_members,
+    TEXT("source", "The next part of the backup file.", REQUIRED),
+    COUNT("offset", CLUSTER_BACKUP_BYTES_MAX, "The part's offset in bytes."),
+    COUNT("size", CLUSTER_BACKUP_BYTES_MAX, "The file's size in bytes.", REQUIRED),
+    TEXTS("hosts", "The names of all current hosts."),
+    FLAG("replace", "Overwrite an existing configuration."),
+    FLAG("unverified", "Skip the check of the backup's signature."));
+
+MEMBERS(cluster_shutdown_members,
+    COUNT("timeout_seconds", CLUSTER_TIMEOUT_MAX_S, "The time limit for a VM's shutdown.", REQUIRED),
+    FLAG("power_off", "Also power off the hosts."),
+    FLAG("force", "Stop the VMs that exceed the time limit."));
+
+MEMBERS(audit_archive_members,
+    HOST,
+    COUNT("records", INT32_MAX, "The number of the last record to archive.", REQUIRED),
+    TEXT("root", "The log's root hash at that record.", REQUIRED));
+
+MEMBERS(leftover_release_members,
+    HOST,
+    TEXT("path", "The file to delete, from GET /v1/leftovers.", REQUIRED),
+    VM_UUID,
+    COUNT("since_ms", TIME_MAX, "The time at which the file was left.", REQUIRED),
+    TEXT("runs_on", "The VM's current host.", REQUIRED));
+
+// clang-format on
+
+#define ROW(verb, type, route, roles, since, members) {verb, type, route, roles, members},
+#define FAMILY(family, ROWS, admit, apply) [family] = (const struct command_row[]){ROWS(ROW){0}},
+
+/* The table of each command family. A row with a NULL type ends each table. */
+static const struct command_row *const families[] = {COMMAND_FAMILIES(FAMILY)};
+
+const struct command_row *command_get_verb_table(enum command_family family)
+{
+    REQUIRE((size_t)family < ARRAY_SIZE(families));
+    return families[family];
+}
