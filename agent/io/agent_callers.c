@@ -86,7 +86,7 @@ static void api_called(void *arg, uint64_t token, const Skein__ApiCall *call)
     if (api_is_for_other_host(a->node_conf, call))
         agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
     else if (!api_metrics_call(a->http, a->node, a->mesh, a->config, a->node_conf->settings,
-                               &a->meter, agent_now(), token, call) &&
+                               &a->meter, a->council, agent_now(), token, call) &&
              !agent_handle_get_snapshot_request(a, token, call) &&
              !agent_roots_call(a, token, call) && !agent_settings_call(a, token, call) &&
              !agent_leftovers_call(a, token, call) && !doctor_call(a->doctor, token, call) &&

@@ -69,6 +69,16 @@ static void report_users(const struct agent *a, Skein__HostChecks *checks)
     }
 }
 
+static void report_consensus(const struct agent *a, Skein__HostChecks *checks)
+{
+    struct consensus_status raft = {0};
+    if (a->council != NULL)
+        voter_groups_status(a->council, &raft);
+    if (raft.snapshot_failure.code != ERR_OK)
+        health_report(checks, CHECK_RAFT_SNAPSHOT_FAILS, "raft", "cannot take a Raft snapshot: %s",
+                      raft.snapshot_failure.msg);
+}
+
 static void report_crl(const struct agent_checks *c, msec wall, Skein__HostChecks *checks)
 {
     if (c->crl_expires_at == 0)
@@ -273,6 +283,7 @@ static void report(struct agent *a)
     if (a->store != NULL && store_snapshot_problem(a->store) != NULL)
         health_report(checks, CHECK_SNAPSHOT_NOT_STORED, "snapshot", "%s",
                       store_snapshot_problem(a->store));
+    report_consensus(a, checks);
     if (a->backups.failure.code != ERR_OK)
         health_report(checks, CHECK_BACKUP_FAILS, "backup", "cannot write the automatic backup: %s",
                       a->backups.failure.msg);

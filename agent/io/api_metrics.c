@@ -133,10 +133,20 @@ static void round_trips(struct buf *b, const struct mesh *mesh, const struct set
     }
 }
 
+static void raft_snapshot(struct buf *b, const struct voter_groups *voters)
+{
+    struct consensus_status raft = {0};
+    if (voters != NULL)
+        voter_groups_status(voters, &raft);
+    metrics_single(b, "skein_raft_snapshot_index", "gauge",
+                   "Index of the last log entry in this voter's Raft snapshot.",
+                   (double)raft.snapshot_index);
+}
+
 bool api_metrics_call(struct http *http, struct node *node, const struct mesh *mesh,
                       const struct config *config, const struct settings *settings,
-                      const struct loop_meter *meter, struct moment now, uint64_t token,
-                      const Skein__ApiCall *call)
+                      const struct loop_meter *meter, const struct voter_groups *voters,
+                      struct moment now, uint64_t token, const Skein__ApiCall *call)
 {
     _cleanup_(buf_done) struct buf text = {0};
     if (strcmp(call->path, "/metrics") != 0 || strcmp(call->method, "GET") != 0)
@@ -152,6 +162,7 @@ bool api_metrics_call(struct http *http, struct node *node, const struct mesh *m
     api_metrics_authorities(&text, config, now.wall);
     if (config_drives_libvirt(config))
         api_metrics_hypervisor(&text, LIBVIRT_CONF_DIRECTORY, LIBVIRT_PKI_DIRECTORY, now.wall);
+    raft_snapshot(&text, voters);
     process(&text);
     int64_t longest_us = loop_meter_get_longest_us(meter, (msec)uv_now(meter->handle.loop));
     metrics_single(&text, "skein_loop_longest_turn_seconds", "gauge",

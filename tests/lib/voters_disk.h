@@ -69,6 +69,7 @@ struct node {
         struct buf bytes;
         uint64_t due;
         unsigned n_packed;
+        struct err outcome;
     } image;
 };
 

@@ -225,7 +225,7 @@ static void finish_image(struct node *n)
     _cleanup_(buf_done) struct buf bytes = n->image.bytes;
     n->image.bytes = (struct buf){0};
     n->image.n_packed++;
-    TAKE_PTR(n->image.done)(n->image.arg, &(struct err){0}, &bytes);
+    TAKE_PTR(n->image.done)(n->image.arg, &n->image.outcome, &bytes);
 }
 
 static int node_restore(void *arg, uint64_t index, const void *bytes, size_t len,

@@ -44,6 +44,9 @@
       "remove unused entries, as the message describes")                                           \
     X(HISTORY_NOT_STORED, "warning", "a host cannot store measurements and events",                \
       "check the free space and the file system of the agent's state directory")                   \
+    X(RAFT_SNAPSHOT_FAILS, "warning", "a voter cannot compact its Raft log",                       \
+      "the agent keeps trying; check the host's free memory, and the tables that skein status "    \
+      "lists")                                                                                     \
     X(SNAPSHOT_NOT_STORED, "warning", "the snapshot of a plan was not stored",                     \
       "the plan still runs, but cannot be replayed; if the snapshot was not too large, check the " \
       "disk of the agent's state directory")                                                       \
@@ -191,6 +194,10 @@
       "run skein roll show, then skein roll resume (--skip skips the host) or skein roll cancel")  \
     X(SITE_DRAIN_STOPPED, "error", "a site drain has stopped",                                     \
       "run skein drain --site @ --report, fix the cause, and sign the drain again")                \
+    X(DRAIN_SCHEDULED, "info", "a drain is scheduled",                                             \
+      "to cancel the drain, run: skein order remove @")                                            \
+    X(DRAIN_SCHEDULE_INVALID, "warning", "a scheduled drain will not start",                       \
+      "schedule the drain again, and run: skein order remove @")                                   \
     X(DRAIN_OVERDUE, "warning", "a drain is overdue",                                              \
       "to see which VMs cannot move, run: skein drain --dry-run @")
 

@@ -15,6 +15,9 @@
 #define ANY_VOTER UINT64_MAX
 #define BACKGROUND_IMAGE_MIN (1u << 20) /* a smaller state is packed within milliseconds */
 
+#define SNAPSHOT_PAUSE_MIN_MS 2000u
+#define SNAPSHOT_PAUSE_MAX_MS 300000u
+
 static void settle(struct consensus *c);
 static void end(struct consensus *c);
 
@@ -81,14 +84,38 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
     return 0;
 }
 
+bool consensus_accept_image(struct consensus *c, const struct err *outcome, size_t len)
+{
+    c->snapshot_failure = *outcome;
+    if (outcome->code == ERR_OK) {
+        if (len <= CONSENSUS_SNAPSHOT_MAX) {
+            c->snapshot_pause = 0;
+            c->lacks_image = false;
+            return true;
+        }
+        err_set(&c->snapshot_failure, ERR_LIMIT, "the replicated state is too large (%zu bytes)",
+                len);
+    }
+    log_err(&c->snapshot_failure, "consensus: cannot take a Raft snapshot");
+    c->snapshot_pause =
+        MIN(MAX(2 * c->snapshot_pause, SNAPSHOT_PAUSE_MIN_MS), SNAPSHOT_PAUSE_MAX_MS);
+    c->snapshot_retry_at = c->seams.clock.now(c->seams.clock.arg) + c->snapshot_pause;
+    raft_set_snapshot_threshold(&c->raft, 1);
+    return false;
+}
+
+static bool may_try_snapshot(const struct consensus *c)
+{
+    return c->no_snapshot_at != c->raft.last_applied &&
+           c->seams.clock.now(c->seams.clock.arg) >= c->snapshot_retry_at;
+}
+
 /* libraft gets an empty placeholder, which raft_disk_snapshot_put() replaces with the image. */
 static bool snapshot_in_background(struct consensus *c, struct raft_buffer *bufs[],
                                    unsigned *n_bufs)
 {
     size_t expected = MAX(c->state_bytes, c->restored_bytes);
-    /* Only fsm_snapshot() can refuse an oversized image without stopping the voter. */
-    bool surely_fits = expected + c->log_bytes < CONSENSUS_SNAPSHOT_MAX / 2;
-    if (expected < BACKGROUND_IMAGE_MIN || !surely_fits || !raft_disk_start_image(c->backend))
+    if (expected < BACKGROUND_IMAGE_MIN || !raft_disk_start_image(c->backend))
         return false;
     consensus_fit_log(c, expected);
     *bufs = raft_malloc(sizeof **bufs);
@@ -104,19 +131,18 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     struct err err;
     _cleanup_(freep) void *bytes = NULL;
     size_t len = 0;
-    if (c->no_snapshot_at == c->raft.last_applied)
+    if (!may_try_snapshot(c))
         return RAFT_BUSY; /* libraft 0.22 asks at every event */
     if (snapshot_in_background(c, bufs, n_bufs))
         return 0;
-    int rv = c->cb.snapshot(c->cb.arg, &bytes, &len, &err);
-    if (rv >= 0 && len > CONSENSUS_SNAPSHOT_MAX)
-        rv = err_set(&err, ERR_LIMIT, "the replicated state is too large (%zu bytes)", len);
-    if (rv < 0) {
-        if (err.code != ERR_UNAVAILABLE) /* which is meant to pass */
-            log_err(&err, "consensus: cannot take a Raft snapshot");
+    if (c->cb.snapshot(c->cb.arg, &bytes, &len, &err) >= 0)
+        err = (struct err){0};
+    if (err.code == ERR_UNAVAILABLE) { /* the voters are changing; try again at the next entry */
         c->no_snapshot_at = c->raft.last_applied;
-        return RAFT_BUSY; /* tried again at the next entry; the log grows meanwhile */
+        return RAFT_BUSY;
     }
+    if (!consensus_accept_image(c, &err, len))
+        return RAFT_BUSY; /* the log grows meanwhile */
     struct raft_buffer *buf = raft_malloc(sizeof *buf);
     if (buf == NULL)
         return RAFT_BUSY;
@@ -361,9 +387,19 @@ static void settle(struct consensus *c)
     }
 }
 
+/* libraft takes a snapshot only after a new entry. A leader without its image cannot update a voter
+ * that lags, so it does not wait for the next proposal. */
+static void provoke_snapshot(struct consensus *c)
+{
+    if (c->lacks_image && is_ready_leader(c) && !is_handing_over(c) && may_try_snapshot(c) &&
+        !libraft_in_snapshot(&c->raft) && c->raft.last_applied == raft_last_index(&c->raft))
+        raft_barrier(&c->raft, &c->barrier, NULL);
+}
+
 void consensus_tick(struct consensus *c)
 {
     consensus_enter(c);
+    provoke_snapshot(c);
     if (!c->failed)
         raft_backend_tick(c->backend);
     consensus_leave(c);
@@ -471,6 +507,7 @@ void consensus_status(const struct consensus *c, struct consensus_status *ret)
                                      .last_index = raft_last_index((struct raft *)r),
                                      .snapshot_index = libraft_snapshot_index(r),
                                      .failed = c->failed,
+                                     .snapshot_failure = c->snapshot_failure,
                                      .refused_messages = c->backend->refused};
 }
 

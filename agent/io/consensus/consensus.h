@@ -120,7 +120,8 @@ struct consensus_status {
     const char *leader_host; /* lives as long as the consensus; NULL: nobody known */
     uint64_t term, commit_index, last_index, snapshot_index;
     bool failed;
-    uint64_t refused_messages; /* not from a voter, or not sound */
+    uint64_t refused_messages;   /* not from a voter, or not sound */
+    struct err snapshot_failure; /* of the last attempt to take a snapshot; ERR_OK: none */
 };
 
 void consensus_status(const struct consensus *c, struct consensus_status *ret);

@@ -45,6 +45,11 @@ struct consensus {
     size_t log_bytes;        /* applied since the last snapshot */
     unsigned log_entries;    /* applied since the last snapshot */
 
+    struct err snapshot_failure; /* of the last attempt; ERR_OK: it has succeeded */
+    uint64_t snapshot_pause;     /* ms; doubles with each failure */
+    uint64_t snapshot_retry_at;  /* no snapshot is attempted before this time */
+    bool lacks_image; /* libraft has compacted its log for a snapshot that is not on the disk */
+
     struct raft_barrier barrier;
     uint64_t barrier_term, barrier_index; /* of the one under way or done */
     struct role told;
@@ -76,6 +81,9 @@ void consensus_set_fsm(struct consensus *c);
 void consensus_fit_log(struct consensus *c, size_t state_bytes);
 /* Requests a snapshot if the applied entries have become large. */
 void consensus_count_entry(struct consensus *c, size_t len);
+/* Records the outcome of an attempt to pack a snapshot of `len` bytes. Returns true if it can be
+ * stored. Otherwise schedules another attempt. */
+bool consensus_accept_image(struct consensus *c, const struct err *outcome, size_t len);
 void consensus_free(struct consensus *c); /* the memory; libraft is closed or was never started */
 DEFINE_CLEANUP(struct consensus, consensus_free)
 

@@ -163,7 +163,9 @@ struct awaited_image {
 };
 
 /* Until the snapshot is stored, libraft keeps its log and installs no other snapshot. libraft 0.22
- * aborts if a snapshot fails, so a failure stops this voter as a failed write does. */
+ * aborts if a snapshot fails, so it is told that every snapshot has succeeded. After a failure, the
+ * disk keeps the previous snapshot with all later entries, which is still a complete state. That
+ * snapshot is sent to nobody (see on_snapshot_read()). */
 static void store_image(const struct awaited_image *awaited, const struct err *err,
                         struct buf *image)
 {
@@ -172,10 +174,9 @@ static void store_image(const struct awaited_image *awaited, const struct err *e
         answer_work(awaited->work, RAFT_CANCELED);
         return;
     }
-    if (err->code != ERR_OK) {
-        struct err failure = *err;
-        err_wrap(&failure, "cannot take a Raft snapshot");
-        set_aside(awaited->work, &failure);
+    if (!consensus_accept_image(b->conf.consensus, err, image->len)) {
+        b->conf.consensus->lacks_image = true;
+        answer_work(awaited->work, 0);
         return;
     }
     REQUIRE(b->restoring < awaited->index);
@@ -260,7 +261,7 @@ static void on_snapshot_read(void *arg, const struct err *err, struct store_raft
     struct raft_backend *b = w->b;
     consensus_enter(b->conf.consensus);
     work_ended(b, w->kind);
-    if (err != NULL || b->closing) {
+    if (err != NULL || b->closing || b->conf.consensus->lacks_image) {
         answer_work(w, b->closing ? RAFT_CANCELED : RAFT_IOERR);
     } else {
         w->get->cb(w->get, snapshot_of(b, snap), 0);

@@ -316,6 +316,42 @@ static void test_a_large_image_is_packed_while_entries_are_applied(void **state 
     world_free(w);
 }
 
+static void test_voters_survive_failed_images(void **state _unused_)
+{
+    struct world *w = world_new(3, 3);
+    struct node *leader = wait_for_leader(w, 20 * ELECTION_MS);
+    struct node *follower = &w->nodes[(leader->n + 1) % 3];
+    struct node *laggard = &w->nodes[(leader->n + 2) % 3];
+    propose_some(w, 2);
+    run_for(w, ELECTION_MS);
+    for (struct node *n = w->nodes; n < w->nodes + 3; n++) {
+        for (size_t k = 0; k < 50000; k++)
+            add_record(n, n->log[n->log_n - 1]);
+        err_set(&n->image.outcome, ERR_UNAVAILABLE, "the child was killed");
+    }
+    crash(laggard);
+    for (int i = 0; i < 2000 && leader->image.n_packed < 2; i++)
+        propose_some(w, 1);
+    assert_int_equal(leader->image.n_packed, 2);
+    assert_int_not_equal(follower->image.n_packed, 0);
+    assert_true(leader->leader);
+
+    /* The disk still has the whole state. */
+    crash(follower);
+    start(follower);
+    start(laggard);
+    run_for(w, 10 * ELECTION_MS);
+    assert_int_equal(follower->log_n, leader->log_n);
+
+    /* The voter that lags gets an image although nothing more is proposed. */
+    for (struct node *n = w->nodes; n < w->nodes + 3; n++)
+        n->image.outcome.code = ERR_OK;
+    run_for(w, 60000);
+    assert_int_equal(laggard->log_n, leader->log_n);
+    assert_memory_equal(laggard->log, leader->log, leader->log_n * sizeof *leader->log);
+    world_free(w);
+}
+
 static void test_large_entries_go_in_parts(void **state _unused_)
 {
     struct world *w = world_new(4, 3);
@@ -394,6 +430,7 @@ int main(void)
         cmocka_unit_test(test_large_entries_are_compacted_early),
         cmocka_unit_test(test_a_large_image_is_packed_while_entries_are_applied),
         cmocka_unit_test(test_a_large_snapshot_goes_in_parts),
+        cmocka_unit_test(test_voters_survive_failed_images),
         cmocka_unit_test(test_large_entries_go_in_parts),
         cmocka_unit_test(test_a_steady_stream_commits),
         cmocka_unit_test(test_leadership_is_handed_over),
