@@ -47,11 +47,14 @@ static int explain_attempt(const struct api_context *c, const struct plan *p,
 /* Sets err from the most recent restart attempt of this outage that failed or was blocked. */
 static int explain_attempts(const struct api_context *c, const Skein__VmRecord *vm, struct err *err)
 {
+    const struct plan_move subject = {.type = PLAN_START, .uuid = vm->uuid};
     FOR_EACH_PLAN_NEWEST_FIRST (p, c->state) {
-        for (size_t k = 0; plan_class_is_recovery(p->body->class) && k < p->body->n_moves; k++) {
-            const struct plan_move *m = p->items[k].move;
+        if (!plan_class_is_recovery(p->body->class))
+            continue;
+        for (const struct plan_move *m = NULL;
+             (m = plan_body_next_of_subject(p->body, &subject, m)) != NULL;) {
             if (m->type == PLAN_START && m->down_since == (msec)vm->down_since_ms &&
-                strcmp(m->uuid, vm->uuid) == 0 && explain_attempt(c, p, &p->items[k], err) < 0)
+                explain_attempt(c, p, &p->items[m - p->body->moves], err) < 0)
                 return -(int)err->code;
         }
     }

@@ -85,16 +85,20 @@ void leader_manual_moves(struct leader *d, struct step *s, const struct view *vi
     size_t n_vms = 0;
     if (s->now.mono < d->manual_moves_at)
         return;
+    msec last_search = d->manual_moves_at - MANUAL_MOVES_MS;
     d->manual_moves_at = s->now.mono + MANUAL_MOVES_MS;
     if (!view_voters_speak(view, d->conf, VIEW_SPEAKS_TIMELINE))
         return;
     if (d->vm_hosts == NULL)
         d->vm_hosts = json_object();
+    if (json_object_size(d->vm_hosts) == 0)
+        last_search = 0;
     FOR_EACH_VIEW_HOST (h, view) {
         bool current = !h->gone && (h->detail_mono >= d->trusted_since);
+        bool has_new_report = h->detail_mono >= last_search;
         n_vms += h->n_vms;
         for (size_t k = 0; current && k < h->n_vms; k++)
-            if (h->runs_since[k] != 0)
+            if (h->runs_since[k] != 0 && (has_new_report || h->vms[k]->manual_move_ms != 0))
                 look_at_vm(d, s, state, h->name, h->vms[k]);
     }
     if (json_object_size(d->vm_hosts) > n_vms + VM_HOSTS_SPARE)
