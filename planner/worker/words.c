@@ -2,10 +2,10 @@
 
 #include <string.h>
 
+#include "planner/core/model/lexer.h"
 #include "planner/core/model/model.h"
 #include "planner/worker/api/fields.h"
 #include "planner/worker/api/policy.h"
-#include "planner/worker/lexer.h"
 #include "proto/base/texts.h"
 
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})

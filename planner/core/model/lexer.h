@@ -1,7 +1,7 @@
 /* lexer.h - Lua source cut into words, for looking at its spelling (words.h). Any bytes will do;
  * whether it is good Lua is for Lua to say. Pure. */
-#ifndef SKEIN_PLANNER_WORKER_LEXER_H
-#define SKEIN_PLANNER_WORKER_LEXER_H
+#ifndef SKEIN_PLANNER_CORE_MODEL_LEXER_H
+#define SKEIN_PLANNER_CORE_MODEL_LEXER_H
 
 #include <stdbool.h>
 

@@ -1,4 +1,4 @@
-#include "planner/worker/lexer.h"
+#include "planner/core/model/lexer.h"
 
 #include <ctype.h>
 #include <string.h>
