@@ -15,6 +15,19 @@ foreach(policy alert_relief balance consolidation enforce_rules maintenance_drai
                spread_ha thermal_relief)
     embed(${CMAKE_SOURCE_DIR}/policies/${policy}.lua core/model/${policy}_lua)
 endforeach()
+# The shipped modules become the rows of SHIPPED_MODULES in core/model/shipped.c.
+file(GLOB_RECURSE modules CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR}/policies
+     ${CMAKE_SOURCE_DIR}/policies/skein/*.lua)
+set(module_includes "")
+set(module_rows "")
+foreach(path ${modules})
+    string(MAKE_C_IDENTIFIER ${path} array)
+    embed(${CMAKE_SOURCE_DIR}/policies/${path} core/model/${array})
+    string(APPEND module_includes "#include \"planner/core/model/${array}.h\"\n")
+    string(APPEND module_rows " {\"${path}\", ${array}, sizeof ${array}},")
+endforeach()
+file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/core/model/shipped_modules.h
+     CONTENT "${module_includes}#define SHIPPED_MODULES${module_rows} {NULL, NULL, 0}\n")
 file(GLOB_RECURSE core_sources CONFIGURE_DEPENDS core/*.c)
 add_library(skein_planner_core STATIC ${core_sources} ${generated})
 target_link_libraries(skein_planner_core PUBLIC skein_proto PRIVATE PkgConfig::yajl)

@@ -465,6 +465,19 @@ globals.print = function(...)
     native.log(table.concat(parts, "\t"))
 end
 
+local modules, loading = {}, {}
+
+globals.require = function(name)
+    if type(name) ~= "string" then error("require takes a module's name, as in require \"helpers\"", 2) end
+    if modules[name] == nil then
+        if loading[name] then error(("module '%s' requires itself, or has failed to load"):format(name), 2) end
+        loading[name] = true
+        local value = native.load_module(name)(name)
+        modules[name] = value == nil or value
+    end
+    return modules[name]
+end
+
 local lists = load_lists(native, globals, seconds, unknown)
 
 for _, name in ipairs{ "reject", "deny", "wait", "duration" } do globals[name] = native.framed(globals[name]) end

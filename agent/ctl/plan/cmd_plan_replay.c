@@ -10,6 +10,7 @@
 #include "planner/check/check.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/plan/plan_doc.h"
+#include "planner/worker/policy_file.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -51,7 +52,7 @@ static int fetch_policy(struct run *r, struct err *err)
     const char *digest = text_or(r->plan, "body.policy.digest", "");
     char found[HASH_HEX_SIZE];
     if (r->policy_file != NULL) {
-        int rc = file_read_text(r->policy_file, POLICY_MAX, &r->policy, &r->policy_len, err);
+        int rc = policy_file_read(r->policy_file, POLICY_MAX, &r->policy, &r->policy_len, err);
         if (rc < 0)
             return rc;
         settings_digest(r->policy, r->policy_len, found);

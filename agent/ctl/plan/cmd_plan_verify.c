@@ -7,6 +7,7 @@
 #include "agent/ctl/plan/whatif.h"
 #include "planner/check/check.h"
 #include "planner/core/model/settings.h"
+#include "planner/worker/policy_file.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -48,7 +49,7 @@ static int verify(const struct plan_args *a, struct err *err)
     if (rc == 0)
         rc = file_read_text(a->cli.operands[0], PLAN_MAX, &plan, &plan_len, err);
     if (rc == 0 && a->policy != NULL)
-        rc = file_read_text(a->policy, POLICY_MAX, &policy, &policy_len, err);
+        rc = policy_file_read(a->policy, POLICY_MAX, &policy, &policy_len, err);
     if (rc < 0)
         return rc;
     struct check_options options = {.now = a->has_at ? a->at : QUANTITY_UNKNOWN};

@@ -4,6 +4,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "planner/worker/policy_file.h"
 #include "planner/worker/worker.h"
 #include "proto/base/fd.h"
 #include "proto/canon.h"
@@ -79,7 +80,7 @@ static int add_policy(const char *dir, const char *file, const char *test, json_
         memmem(test, strlen(test), file, n - 4) == NULL)
         return 0;
     _cleanup_(freep) char *path = xasprintf("%s/%s", dir, file), *text = NULL;
-    int rc = file_read_text(path, POLICY_MAX, &text, &len, err);
+    int rc = policy_file_read(path, POLICY_MAX, &text, &len, err);
     if (rc == 0 && json_object_set_new(all, file, json_stringn(text, len)) != 0)
         rc = err_set(err, ERR_INVALID, "%s is not UTF-8", path);
     return rc;
@@ -111,7 +112,7 @@ static int run_tests(const char *policy, json_t **ret, struct err *err)
         return err_set(err, ERR_INVALID,
                        "cannot test a policy from standard input, because the tests are in the "
                        "policy's directory; give the policy's file");
-    int rc = file_read_text(policy, POLICY_MAX, &text, &req.policy_len, err);
+    int rc = policy_file_read(policy, POLICY_MAX, &text, &req.policy_len, err);
     if (rc == 0 && !file_exists(path))
         rc = err_set(err, ERR_NOT_FOUND, "%s has no tests; write them in %s", policy, path);
     if (rc == 0)

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "planner/core/model/bundle.h"
 #include "planner/worker/words.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -57,9 +58,10 @@ static int check_approver(const char *place, const char *who, const char *path, 
         who, path);
 }
 
-int policy_spelling(const char *name, const char *source, const char *roster, json_t *warnings,
-                    struct err *err)
+static int check_file(const char *name, const struct bundle_file *file, const char *roster,
+                      json_t *warnings, struct err *err)
 {
+    _cleanup_(freep) char *source = xasprintf("%.*s", (int)file->len, file->text);
     int rc = words_check(name, source, warnings, err);
     _cleanup_json_ json_t *asked = words_approvers(source);
     if (roster == NULL && access(POLICY_HOST_ROSTER, R_OK) == 0)
@@ -77,6 +79,20 @@ int policy_spelling(const char *name, const char *source, const char *roster, js
                 warnings, json_sprintf("%s: cannot check the approver '%s' without a roster; "
                                        "try: skein policy check --roster FILE",
                                        place, who));
+    }
+    return rc;
+}
+
+int policy_spelling(const char *name, const char *source, const char *roster, json_t *warnings,
+                    struct err *err)
+{
+    struct bundle files;
+    bundle_split(source, strlen(source), &files);
+    int rc = check_file(name, &files.policy, roster, warnings, err);
+    for (size_t i = 0; rc == 0 && i < files.n_modules; i++) {
+        char path[BUNDLE_PATH_SIZE];
+        bundle_module_path(files.modules[i].name, path);
+        rc = check_file(path, &files.modules[i], roster, warnings, err);
     }
     return rc;
 }

@@ -3,6 +3,7 @@
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/library.h"
 #include "planner/core/model/shipped.h"
+#include "planner/worker/policy_file.h"
 #include "planner/worker/worker.h"
 #include "proto/base/log.h"
 #include "proto/json_read.h"
@@ -13,7 +14,7 @@ static int read_one(const struct config *config, const char *name, struct node_p
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s.lua", config->policies_directory, name);
     struct node_policy p = {0};
-    int rc = file_read_text(path, LIBRARY_SOURCE_MAX, &p.source, &p.source_len, err);
+    int rc = policy_file_read(path, LIBRARY_SOURCE_MAX, &p.source, &p.source_len, err);
     if (rc < 0)
         return rc;
     p.name = xstrdup(name);

@@ -6,8 +6,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* The Lua source of "balance" or "balance.lua", without a final NUL; NULL if there is none. */
+/* Returns the source of "balance" or "balance.lua", bundled with its modules (bundle.h), or NULL.
+ * The source is never freed, and may lack a final NUL. */
 const char *shipped_policy(const char *name, size_t *ret_len);
+
+/* Likewise for a module below policies/skein, by the name that `require` takes. */
+const char *shipped_module(const char *name, size_t *ret_len);
 
 /* Takes a policy's source. If a shipped policy is identical, frees the source to save memory, and
  * returns the compiled-in text. The result is read-only, may lack a final NUL, and must be freed

@@ -54,7 +54,8 @@ bool placement_hooks_keep_state(const struct policy *p)
     static const enum policy_hook hooks[] = {HOOK_FILTER, HOOK_OBJECTIVE, HOOK_RULES};
     struct walk w = {.L = sandbox_lua(p->sb)};
     int top = lua_gettop(w.L);
-    bool found = !lua_checkstack(w.L, 4);
+    /* A hook can reach a module's variables through `require`, which this walk does not follow. */
+    bool found = p->files.n_modules > 0 || !lua_checkstack(w.L, 4);
     for (size_t i = 0; i < ARRAY_SIZE(hooks) && !found; i++) {
         if (!p->has[hooks[i]])
             continue;

@@ -238,6 +238,31 @@ static int l_log(lua_State *L)
     return 0;
 }
 
+/* load_module(name): compiles a module. A source that was never bundled has the shipped ones. */
+static int l_load_module(lua_State *L)
+{
+    const struct policy *p = lua_touserdata(L, lua_upvalueindex(1));
+    const char *wanted = luaL_checkstring(L, 1), *text = NULL;
+    const struct bundle_file *module =
+        FIND_BY_TEXT(p->files.modules, p->files.n_modules, name, wanted);
+    size_t len = 0;
+    if (module != NULL) {
+        text = module->text;
+        len = module->len;
+    } else if (p->files.n_modules == 0) {
+        text = shipped_module(wanted, &len);
+    }
+    if (text == NULL)
+        return luaL_error(L,
+                          "module '%s' is not bundled with the policy; load the policy from its "
+                          "file with the skein command",
+                          wanted);
+    char path[BUNDLE_PATH_SIZE];
+    bundle_module_path(wanted, path);
+    l_sandbox_load(p->sb, text, len, path);
+    return 1;
+}
+
 /* (loaded prelude, its lists, policy): runs it, keeps what it returns. */
 static int l_prelude(lua_State *L)
 {
@@ -254,7 +279,8 @@ static int l_prelude(lua_State *L)
                                        {"windows", l_native_windows},
                                        {NULL, NULL}};
     luaL_setfuncs(L, natives, 0);
-    static const luaL_Reg of_policy[] = {{"settings", l_settings}, {"log", l_log}, {NULL, NULL}};
+    static const luaL_Reg of_policy[] = {
+        {"settings", l_settings}, {"log", l_log}, {"load_module", l_load_module}, {NULL, NULL}};
     lua_pushlightuserdata(L, p);
     luaL_setfuncs(L, of_policy, 1);
     sandbox_push_globals(p->sb);
@@ -403,7 +429,15 @@ void policy_compile_shipped(void)
     for (size_t i = 0, len = 0; L != NULL && shipped_name(i) != NULL; i++) {
         const char *source = shipped_policy(shipped_name(i), &len);
         _cleanup_(freep) char *chunk = xasprintf("@%s.lua", shipped_name(i));
-        compiled_load(L, source, len, chunk);
+        struct bundle files;
+        bundle_split(source, len, &files);
+        compiled_load(L, files.policy.text, files.policy.len, chunk);
+        for (size_t k = 0; k < files.n_modules; k++) {
+            char module_chunk[1 + BUNDLE_PATH_SIZE] = "@";
+            bundle_module_path(files.modules[k].name, module_chunk + 1);
+            lua_settop(L, 0);
+            compiled_load(L, files.modules[k].text, files.modules[k].len, module_chunk);
+        }
     }
     if (L != NULL)
         lua_close(L);
@@ -441,7 +475,10 @@ int policy_load(struct policy *p, struct sandbox *sb, const char *text, size_t l
     int rc = run_prelude(p, err);
     if (rc < 0)
         return rc;
-    rc = sandbox_load(sb, text, len, file, false, err);
+    if (len > SANDBOX_SOURCE_MAX)
+        return err_set(err, ERR_POLICY, "%s: larger than 1 MiB", file);
+    bundle_split(text, len, &p->files);
+    rc = sandbox_load(sb, p->files.policy.text, p->files.policy.len, file, false, err);
     if (rc == 0)
         rc = sandbox_call(sb, 0, 0, err);
     if (rc < 0)

@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 
+#include "planner/core/model/bundle.h"
 #include "planner/core/planner.h"
 #include "planner/worker/sandbox/sandbox.h"
 #include "proto/base/hash.h"
@@ -40,8 +41,9 @@ struct hook_health {
 };
 
 struct policy {
-    struct sandbox *sb; /* borrowed */
-    const char *file;   /* borrowed */
+    struct sandbox *sb;  /* borrowed */
+    const char *file;    /* borrowed */
+    struct bundle files; /* borrows the source */
     char name[64], class[16];
     enum planner_mode goal;
     msec cooldown_ms;

@@ -5,7 +5,8 @@
 
 struct guard {
     struct guard *next;
-    char *name; /* as the cluster has it */
+    char *name;     /* as the cluster has it */
+    json_t *source; /* kept, because a hook can load a module later */
     struct sandbox *sandbox;
     struct policy policy;
     struct api *api;
@@ -21,6 +22,7 @@ void guards_free(struct guard *list)
         policy_done(&g->policy);
         sandbox_free(g->sandbox);
         free(g->name);
+        json_decref(g->source);
         free(g);
     }
 }
@@ -80,6 +82,7 @@ void guards_load(struct evaluation *e)
             continue;
         struct guard *g = xcalloc(1, sizeof *g);
         g->name = xstrdup(name);
+        g->source = json_incref(json_unconst(source));
         struct err err;
         const char *text = json_string_value(source);
         int rc = load(e, g, text, json_string_length(source), &err);

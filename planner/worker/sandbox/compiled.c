@@ -4,7 +4,7 @@
 
 #include "proto/base/util.h"
 
-#define SOURCES_MAX 16 /* further sources are compiled each time */
+#define SOURCES_MAX 64 /* further sources are compiled each time */
 
 static struct compiled {
     const char *text;

@@ -394,6 +394,18 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
     return 0;
 }
 
+void l_sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *name)
+{
+    const char *chunk = lua_pushfstring(sb->L, "@%s", name);
+    int status = compiled_has(text) ? compiled_load(sb->L, text, len, chunk)
+                                    : luaL_loadbufferx(sb->L, text, len, chunk, "t");
+    if (status != LUA_OK)
+        lua_error(sb->L);
+    lua_remove(sb->L, -2);
+    lua_rawgeti(sb->L, LUA_REGISTRYINDEX, sb->ref_globals);
+    lua_setupvalue(sb->L, -2, 1);
+}
+
 /* The error value on top of the stack, popped, as a message. No metamethod is asked: it would be
  * the policy's code running where nobody expects it. */
 static int error_from_top(struct sandbox *sb, int status, struct err *err)

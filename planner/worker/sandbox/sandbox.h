@@ -80,6 +80,9 @@ void sandbox_push_globals(struct sandbox *sb);
 int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *name, bool trusted,
                  struct err *err);
 
+/* Like sandbox_load() for an untrusted text, but called from Lua. Raises the error. */
+void l_sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *name);
+
 /* lua_pcall, during which the clock of lua_ms runs: 0, or ERR_POLICY with a message that begins
  * "FILE:LINE:" where Lua knows it; the stack is then as before the function and its arguments were
  * pushed. */

@@ -4,6 +4,7 @@
 #include <lualib.h>
 
 #include "planner/worker/sandbox/sandbox.h"
+#include "proto/base/texts.h"
 
 /* ---- frozen tables: an empty table whose metatable leads to the one that holds the values. The
  * metatable's [1] is the identity, [2] true: policies cannot make such a metatable, because
@@ -374,7 +375,7 @@ static int l_undefined(lua_State *L)
     } gone[] = {{"next", "; use pairs, which iterates over a table in key order"},
                 {"os", "; use c.now or c.utc for the current time"},
                 {"io", "; use print(...), whose output skein plan make shows"},
-                {"require", "; a policy is one file and cannot load modules"},
+                {"require", " in test files"},
                 {"debug", ""},
                 {"load", ""},
                 {"loadfile", ""},
@@ -404,8 +405,11 @@ static int l_undefined(lua_State *L)
 /* A policy may define globals of its own; what is built in stays. Upvalue: the backing table. */
 static int l_define(lua_State *L)
 {
+    /* These names were not built in from the start, so existing policies may define them. */
+    static const char *const replaceable[] = {"require", NULL};
+    bool is_free = lua_type(L, 2) == LUA_TSTRING && texts_contain(replaceable, lua_tostring(L, 2));
     lua_pushvalue(L, 2);
-    if (lua_rawget(L, lua_upvalueindex(1)) != LUA_TNIL)
+    if (!is_free && lua_rawget(L, lua_upvalueindex(1)) != LUA_TNIL)
         return luaL_error(L, "'%s' is built in and cannot be replaced", l_tostring(L, 2, NULL));
     lua_settop(L, 3);
     lua_rawset(L, 1);
