@@ -92,12 +92,41 @@ static void set_ratio(struct lower *l, int64_t weight)
         .r1 = LOWER_VCPUS, .r2 = LOWER_MEMORY, .target = memory / vcpus, .weight = weight};
 }
 
+/* A migration takes 0.512 J for each MB and 20 J (Liu et al., HPDC 2011). The fixed part is set
+ * much higher, for the seconds in which both hosts prepare and check it. */
+#define MOVE_JOULES 1000
+#define MOVE_JOULES_PER_GIB 550
+#define ASSUMED_IDLE_WATTS 100
+#define ASSUMED_STANDBY_SECONDS (4 * 3600) /* without a deadline */
+
+/* The default worth of an empty host pays for about 100 moves. Returns a higher worth if that is
+ * too little for this host, and its standby saves more energy than its migrations take. */
+static int64_t worth_by_energy(const struct lower *l, const struct model_host *h, milli watts)
+{
+    int64_t n_vms = 0, mib = 0;
+    for (int i = 0; i < h->n_vms; i++) {
+        if (!vm_takes_resources(&l->m->vms[h->vms[i]]))
+            continue;
+        n_vms++;
+        mib = sat_add(mib, known_or_zero(l->m->vms[h->vms[i]].memory_mib));
+    }
+    int64_t seconds = l->p->deadline_ms > 0 ? l->p->deadline_ms / 1000 : ASSUMED_STANDBY_SECONDS;
+    int64_t saved = sat_mul(watts > 0 ? watts / 1000 : ASSUMED_IDLE_WATTS, seconds);
+    int64_t spent = sat_add(n_vms * MOVE_JOULES, sat_mul(mib / 1024, MOVE_JOULES_PER_GIB));
+    int64_t cost = sat_add(n_vms * l->weights.move, sat_mul(mib / 1024, l->weights.move_gib));
+    if (saved <= spent || cost < l->weights.host_used / 2)
+        return l->weights.host_used;
+    return MAX(sat_mul(cost, saved) / MAX(spent, (int64_t)1), l->weights.host_used);
+}
+
 int64_t lower_host_worth(const struct lower *l, int host)
 {
     const struct model_host *h = &l->m->hosts[host];
     milli watts = host_watts_at(h, 0);
     if (watts == QUANTITY_UNKNOWN)
         watts = known_or_zero(h->watts);
+    if (l->p->mode == PLANNER_CONSOLIDATE && !has_weights(l->p))
+        return worth_by_energy(l, h, watts);
     return sat_add(l->weights.host_used, sat_mul(l->weights.watt, watts / 1000));
 }
 

@@ -34,7 +34,7 @@ static bool is_drain(const struct planner_problem *p)
 
 int64_t tuning_get_max_concurrency(const struct planner_problem *p)
 {
-    if (!is_drain(p) || p->deadline_ms != 0)
+    if ((!is_drain(p) && !p->packed) || p->deadline_ms != 0)
         return 0;
     return MAX(p->model->limits.drain_concurrency, (int64_t)0);
 }
@@ -234,6 +234,12 @@ static int64_t complete_step(const struct planner_problem *p, struct planner_act
     bool is_automatic = tuning_get_max_concurrency(p) > 0;
     for (struct planner_action *a = step; a < step + n; a++) {
         a->how.concurrent = (uint32_t)slots;
+        if (slots > 0 && p->packed && a->optional_limit_mib_s > 0) { /* they share the limit */
+            int64_t copying = MIGRATION_COPYING(slots);
+            a->optional_limit_mib_s = speed_optional_limit(m, a, copying, copying);
+            a->how.bandwidth_mib_s =
+                speed_lower_limit(a->how.bandwidth_mib_s, a->optional_limit_mib_s);
+        }
         bool drops_zstd = a->how.zstd_level > 0 && !keeps_source_limit(m, a); /* from a tag */
         if (drops_zstd)
             a->how.zstd_level = 0;

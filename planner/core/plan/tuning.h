@@ -12,7 +12,7 @@
 #define TUNING_MIXED_STEP_MAX 8 /* size limit of a step whose VMs allow different slot counts */
 
 /* Returns the concurrency to which the model's limits may be raised. The result is 0 unless the
- * problem is a drain without a deadline in a cluster without configured limits. */
+ * problem is a drain or a packing without a deadline in a cluster without configured limits. */
 int64_t tuning_get_max_concurrency(const struct planner_problem *p);
 
 /* Returns false if the migration would stop converging with `sharing` migrations on its link. */

@@ -2,6 +2,7 @@
 
 #include "planner/core/model/sites.h"
 #include "planner/core/planner.h"
+#include "planner/worker/evaluate/dense_hosts.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/thermal.h"
@@ -383,7 +384,8 @@ static int evaluate(struct evaluation *e, struct err *err)
         return rc;
     if (e->objective.is_emergency && (rc = evaluation_finish_emergency(e, err)) < 0)
         return rc;
-    if ((rc = ask_accept(e, err)) < 0)
+    if ((rc = dense_hosts_plan_whole_job(e, err)) < 0 || (rc = ask_accept(e, err)) < 0 ||
+        (rc = dense_hosts_keep_first_part(e, err)) < 0)
         return rc;
     name_cooldowns(e);
     word_actions(e);

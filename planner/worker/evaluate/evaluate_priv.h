@@ -27,6 +27,8 @@ void evaluation_show(struct evaluation *e, const int *at);
 bool evaluation_vm_is_compatible_with_host(const struct evaluation *e, int vm, int host);
 /* What the core is asked, as the policy's objective has it. */
 void evaluation_problem(struct evaluation *e, struct planner_problem *p);
+/* Runs one search, and asks the policy about the result. Returns 1 if the policy accepts it. */
+int evaluation_search_once(struct evaluation *e, const struct planner_problem *p, struct err *err);
 /* Search, ask the policy about what came of it, forbid what it refuses, and search again, until
  * there is an e->result that the policy accepts. */
 int evaluation_search(struct evaluation *e, struct err *err);

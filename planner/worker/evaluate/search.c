@@ -495,8 +495,7 @@ static int moves_left(const struct evaluation *e, struct planner_move *ret)
     return n;
 }
 
-/* Runs one search, and asks the policy about the result. Returns 1 if the policy accepts it. */
-static int search_once(struct evaluation *e, const struct planner_problem *p, struct err *err)
+int evaluation_search_once(struct evaluation *e, const struct planner_problem *p, struct err *err)
 {
     int rc = run_search(e, p, err);
     if (rc == 0)
@@ -517,7 +516,7 @@ static int prune(struct evaluation *e, struct err *err)
         p.packed = e->objective.goal == PLANNER_CONSOLIDATE;
         p.moves = moves;
         p.n_moves = moves_left(e, moves);
-        int rc = search_once(e, &p, err);
+        int rc = evaluation_search_once(e, &p, err);
         if (rc != 0)
             return MIN(rc, 0);
     }
@@ -533,7 +532,7 @@ int evaluation_search(struct evaluation *e, struct err *err)
     int rc = recheck_waiting(e, p, err);
     if (rc == 0) {
         for (int round = 0; round < ROUNDS_MAX && rc == 0; round++)
-            rc = search_once(e, &p, err);
+            rc = evaluation_search_once(e, &p, err);
         if (rc >= 0)
             rc = rc > 0 ? keep_waiting(e, err) : prune(e, err);
     }
