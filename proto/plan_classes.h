@@ -11,6 +11,8 @@
  * failure. They keep their class, so that approval rules for "thermal" still apply to them. */
 #define PLAN_CLASS_EMERGENCY "emergency"
 #define VIEW_SPEAKS_EMERGENCY 15
+/* The class of the leader's own wake-ups. The approval of a host's standby covers them. */
+#define PLAN_CLASS_WAKE "wake"
 
 #define PLAN_CLASSES                                                                               \
     "safety", "drain", "thermal", "user", "optimise", "restore", "rollback", "drill",              \

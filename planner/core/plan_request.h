@@ -31,6 +31,8 @@
     X(MOVES, "moves", "moves parameters copy_storage class reason", "moves")                       \
     /* A wake test of one host. */                                                                 \
     X(DRILL, "drill", "hosts class reason", "hosts")                                               \
+    /* The leader's own wake-up of these hosts, or of those that the saturated hosts need. */      \
+    X(WAKE, "wake", "hosts saturated unreliable booting reason", "hosts")                          \
     /* The next wave of a site drain. A preview covers all remaining waves. */                     \
     X(WAVE, "wave", "order shut_off class reason", "order")                                        \
     /* The next hosts of a rolling update. A preview covers all remaining hosts. */                \
@@ -80,6 +82,11 @@ struct plan_request {
     const json_t *waiting; /* [NAME] of the hosts that have not been updated yet */
     int64_t parallel;      /* the largest number of hosts in a wave */
     int64_t n_plus;        /* additional host failures to tolerate during the update */
+
+    /* The options of a wake-up. Each is a list of host names. */
+    const json_t *saturated;
+    const json_t *unreliable; /* in standby, and woken only if `hosts` do not suffice */
+    const json_t *booting;    /* counted as running */
 
     /* The options of migrations. */
     const json_t *parameters; /* see model/migration.h; includes the deadline */

@@ -1,0 +1,131 @@
+/* wake.c - plans the leader's own wake-ups, which involve no policy and no guard.
+ *
+ * For saturated hosts, the planner searches for a relief, so that sizes, storage, networks and
+ * placement rules decide which hosts can help. The plan keeps only the wake-ups of that relief. */
+#include "planner/core/wake.h"
+#include "planner/core/constraints/lower.h"
+#include "planner/core/planner.h"
+#include "planner/worker/plan/planning_priv.h"
+#include "proto/base/texts.h"
+#include "proto/json_read.h"
+#include "proto/plan_classes.h"
+
+/* Both levels are above those of the shipped policies, so the leader wakes no host that their
+ * relief would leave unused. */
+#define RELIEVED_PERCENT 90
+#define FILLED_PERCENT 85
+#define PRESSURE_MAX 50000 /* in thousandths of a percent; more says little about the demand */
+#define EFFORT 200000      /* the migrations are discarded, so they need not be the best ones */
+
+/* Estimates the CPU demand from the use on a saturated host. */
+static milli estimate_demand(const struct model_host *host, milli used)
+{
+    milli pressure = MIN(known_or_zero(host->pressure_cpu), (milli)PRESSURE_MAX);
+    return sat_mul(known_or_zero(used), 100000) / (100000 - pressure);
+}
+
+/* Searches for a relief that may wake the candidates. Marks the hosts that it wakes in `wake`, and
+ * sets them up in m. */
+static int choose_for_relief(const struct planning *p, struct model *m, const json_t *candidates,
+                             bool *wake, struct err *err)
+{
+    size_t n_hosts = (size_t)m->n_hosts + 1;
+    _cleanup_(freep) int *sources = xcalloc(n_hosts, sizeof *sources);
+    _cleanup_(freep) int64_t *room = xcalloc(n_hosts, sizeof *room);
+    _cleanup_(freep) int64_t *relief = xcalloc(n_hosts, sizeof *relief);
+    _cleanup_(freep) int64_t *load = xcalloc((size_t)m->n_vms + 1, sizeof *load);
+    int n_sources = 0;
+    for (int h = 0; h < m->n_hosts; h++) {
+        struct model_host *host = &m->hosts[h];
+        milli cores = known_or_zero(host->cores);
+        host->can_wake = json_list_contains(candidates, host->name) ? TRI_YES : TRI_NO;
+        room[h] = MAX(cores * FILLED_PERCENT / 100 - known_or_zero(host->used_cores), (milli)0);
+        bool is_saturated = json_list_contains(p->request->saturated, host->name);
+        for (int i = 0; i < host->n_vms; i++) {
+            milli used = known_or_zero(m->vms[host->vms[i]].cpu_used_cores);
+            load[host->vms[i]] = is_saturated ? estimate_demand(host, used) : used;
+        }
+        if (!is_saturated)
+            continue;
+        sources[n_sources++] = h;
+        relief[h] =
+            MAX(estimate_demand(host, host->used_cores) - cores * RELIEVED_PERCENT / 100, (milli)0);
+    }
+    if (n_sources == 0 || !wake_any_host_may_be_woken(m))
+        return 0;
+    _cleanup_(freep) bool *may_move = xcalloc((size_t)m->n_vms + 1, sizeof *may_move);
+    for (int v = 0; v < m->n_vms; v++)
+        may_move[v] = m->vms[v].host != MODEL_NONE && relief[m->vms[v].host] > 0;
+    const struct planner_problem problem = {.model = m,
+                                            .mode = PLANNER_RELIEVE,
+                                            .now = planning_get_time(p),
+                                            .job_class = "optimise",
+                                            .power = true,
+                                            .sources = sources,
+                                            .n_sources = n_sources,
+                                            .candidate = may_move,
+                                            .vm_load = load,
+                                            .host_room = room,
+                                            .host_relief = relief,
+                                            .seed = planning_get_random_seed(p),
+                                            .effort = EFFORT + (int64_t)m->n_vms * 100};
+    _cleanup_(planner_result_freep) struct planner_result *result = NULL;
+    int rc = planner_run(&problem, &result, err);
+    for (int i = 0; rc == 0 && i < result->n_actions; i++) {
+        if (result->actions[i].type != PLAN_WAKE)
+            continue;
+        wake[result->actions[i].to] = true;
+        m->hosts[result->actions[i].to].state = HOST_UP;
+    }
+    return rc;
+}
+
+static int choose_for_saturated_hosts(const struct planning *p, bool *wake, struct err *err)
+{
+    _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
+    m->is_automatic = true;
+    JSON_EACH (name, p->request->booting) {
+        int host = model_find_host(m, json_string_value(name));
+        if (host != MODEL_NONE && m->hosts[host].state == HOST_STANDBY)
+            m->hosts[host].state = HOST_UP;
+    }
+    if (choose_for_relief(p, m, p->request->hosts, wake, err) < 0)
+        return -(int)err->code;
+    return choose_for_relief(p, m, p->request->unreliable, wake, err);
+}
+
+int planning_handle_wake_request(const struct planning *p, json_t **ret, struct err *err)
+{
+    const struct model *m = p->model;
+    size_t n_hosts = (size_t)m->n_hosts + 1;
+    _cleanup_(freep) bool *wake = xcalloc(n_hosts, sizeof *wake);
+    if (p->request->saturated == NULL) {
+        for (int h = 0; h < m->n_hosts; h++)
+            wake[h] = m->hosts[h].state == HOST_STANDBY &&
+                      json_list_contains(p->request->hosts, m->hosts[h].name);
+    } else if (choose_for_saturated_hosts(p, wake, err) < 0) {
+        return -(int)err->code;
+    }
+
+    _cleanup_(freep) struct planner_action *actions = xcalloc(n_hosts, sizeof *actions);
+    _cleanup_(freep) struct planner_forecast *none = xcalloc(n_hosts, sizeof *none);
+    struct planner_result result = {
+        .actions = actions, .n_steps = 1, .stopped_by = "", .before = none, .after = none};
+    for (int h = 0; h < m->n_hosts; h++) {
+        if (!wake[h])
+            continue;
+        struct planner_action *action = &actions[result.n_actions++];
+        *action = wake_make_action(m, h);
+        sandbox_text(action->reason, sizeof action->reason, "%s", or_empty(p->request->reason));
+        result.makespan_ms = MAX(result.makespan_ms, action->estimate.ms);
+    }
+    if (result.n_actions == 0) {
+        *ret = planning_make_result_without_plan("no host in standby would help");
+        return 0;
+    }
+    struct plan_request request = *p->request;
+    struct planning with_class = *p;
+    request.class = PLAN_CLASS_WAKE;
+    with_class.request = &request;
+    return planning_make_result_with_plan(&with_class, m, &result, ret, err);
+}
