@@ -28,6 +28,12 @@ target_link_libraries(bench_inventory PRIVATE skein_agent_core)
 set_target_properties(bench_inventory PROPERTIES
     OUTPUT_NAME inventory RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 
+# The hosts of leader.sh. relay.c takes the place of the core's membership.c.
+add_executable(bench_scripted_hosts scripted/main.c scripted/relay.c)
+target_link_libraries(bench_scripted_hosts PRIVATE skein_agent_io skein_version)
+set_target_properties(bench_scripted_hosts PROPERTIES
+    OUTPUT_NAME scripted-hosts RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+
 # Real agents: a script over deploy/sim.
 configure_file(mesh.sh ${CMAKE_BINARY_DIR}/bench/mesh @ONLY)
 configure_file(failover.sh ${CMAKE_BINARY_DIR}/bench/failover @ONLY)

@@ -5,17 +5,18 @@ shopt -s inherit_errexit
 
 help() {
     cat <<'END'
-usage: tests/bench/leader.sh [--hosts N] [--vms N] [--drain N] [--lose N] [--no-tags] [--timeout SECONDS]
+usage: tests/bench/leader.sh [--hosts N] [--vms N] [--drain N] [--lose N] [--no-tags] [--timeout SECONDS] [--keep]
 
-Runs --hosts (40) real agents, three of them voters, on simulated hosts with --vms (10000) VMs of
-different sizes. Tags and protects all VMs. Then drains a host with --drain (100) of the VMs under one
-approval, and at the same time powers off hosts with --lose (2000) of them, at most 500 on each.
-Each phase may take --timeout (900) seconds. Prints one JSON document, and exits with status 1 if the
-work did not finish or an election took place. Set SKEIN_BUILD to choose the build.
+Runs three real voters and --hosts (1000) scripted hosts with --vms (50000) dissimilar simulated VMs.
+Tags and protects all VMs. Then drains a host with --drain (50) of the VMs under one approval, and at the
+same time powers off hosts with --lose (2000) of them, 100 on each. Finally lists the VMs, places one and
+makes a backup. Each phase may take --timeout (900) seconds. --keep leaves the cluster up until Ctrl-C.
+Prints one JSON document, and exits with status 1 if the work did not finish or an election took place.
+Set SKEIN_BUILD to choose the build, which must include the target bench_scripted_hosts.
 END
 }
 
-hosts=40 vms=10000 drain=100 lose=2000 tags=yes timeout=900
+hosts=1000 vms=50000 drain=50 lose=2000 tags=yes timeout=900 keep=no
 while [ $# -gt 0 ]; do
     case $1 in
     --hosts) hosts=$2 && shift 2 ;;
@@ -23,16 +24,18 @@ while [ $# -gt 0 ]; do
     --drain) drain=$2 && shift 2 ;;
     --lose) lose=$2 && shift 2 ;;
     --no-tags) tags=no && shift ;;
+    --keep) keep=yes && shift ;;
     --timeout) timeout=$2 && shift 2 ;;
     -h | --help) help && exit 0 ;;
     *) help >&2 && exit 2 ;;
     esac
 done
 say() { echo "leader.sh: ${SECONDS} s: $*" >&2; }
-lost_hosts=$(((lose + 499) / 500))
+hosts=$((hosts + 3))
+lost_hosts=$(((lose + 99) / 100))
 survivors=$((hosts - lost_hosts - 1))
-if ((survivors < 3 || drain + lose > vms)); then
-    say "this needs at least $((lost_hosts + 4)) hosts and $((drain + lose)) VMs"
+if ((survivors < 4 || drain + lose > vms)); then
+    say "this needs at least $((lost_hosts + 2)) hosts and $((drain + lose)) VMs"
     exit 2
 fi
 
@@ -41,7 +44,8 @@ work=$(mktemp -d)
 cluster=$work/leader$$
 export SKEIN_BUILD=${SKEIN_BUILD:-$repo/build} SKEIN_SIM=leader$$ SKEIN_SIM_ROOT=$work SKEIN_CONFIG=/dev/null
 sim() { "$repo/deploy/sim" "$@"; }
-trap 'sim down >/dev/null 2>&1; rm -rf "$work"' EXIT
+scripted=""
+trap '[ -z "$scripted" ] || kill "$scripted" || true; sim down >/dev/null 2>&1; rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
 
 host_name() { printf 'hv%04d\n' "$1"; }
@@ -53,8 +57,10 @@ running_on_survivors() { sim ctl status -o json | jq "[.hosts | sort_by(.name)[:
 await() {
     local end=$((SECONDS + timeout))
     until "$@" >"$work/output" 2>&1; do
+        kill -0 "$scripted" || { tail -n 3 "$cluster/log/scripted" >&2 && exit 1; }
         ((SECONDS < end)) || { say "timed out: $*: $(tail -n 3 "$work/output")" && return 1; }
-        sleep 3
+        sample_voters || true
+        sleep 5
     done
 }
 
@@ -63,7 +69,7 @@ write_fleet() {
     jq -n --argjson n "{\"hosts\": $hosts, \"vms\": $vms, \"drain\": $drain, \"lose\": $lose, \"survivors\": $survivors}" '
         def pad($width): ("000000000000" + tostring)[-$width:];
         def host: if . < $n.drain then $n.survivors
-            elif . < $n.drain + $n.lose then $n.survivors + 1 + ((. - $n.drain) / 500 | floor)
+            elif . < $n.drain + $n.lose then $n.survivors + 1 + ((. - $n.drain) / 100 | floor)
             else . % $n.survivors end;
         {schema: "skein.snapshot/1", taken_at: (now | floor | todate),
          hosts: [range($n.hosts) | {name: "hv\(. + 1 | pad(4))", state: "up", cpu: {cores: 512, overcommit: 8},
@@ -79,32 +85,41 @@ tag_vms() {
     while read -ra names; do
         n=$((n + 1))
         await as admin tag --yes "${names[@]}" "group=g$n"
-    done < <(jq -r '.vms[].name' "$work/fleet.json" | xargs -n 500)
+    done < <(jq -r '.vms[].name' "$work/fleet.json" | xargs -n 10000)
 }
 
-# The metric covers five minutes, so the voters are sampled throughout the run.
+# The metric of the turns covers five minutes, so the voters are sampled throughout the run.
 sample_voters() {
     local host
     for host in hv0001 hv0002 hv0003; do
         metric "$host" skein_loop_longest_turn_seconds >>"$work/turns"
-        metric "$host" process_resident_memory_bytes >>"$work/memory"
     done
 }
 
-has_finished() {
-    sample_voters
-    (($(running_on_survivors) == vms))
+peak_memory_mib() {
+    local record pid
+    for record in "$cluster"/hosts/hv000[123]/agent; do
+        read -r pid _ <"$record"
+        awk '$1 == "VmHWM:" { print int($2 / 1024) }' "/proc/$pid/status"
+    done | sort -n | tail -n 1
 }
 
+has_restarted() { as admin status -o json | jq -e '.ha.down + .ha.on_lost_hosts == 0'; }
+has_drained() { as admin status -o json | jq -e '.running == []' && (($(running_on_survivors) == vms)); }
+
 write_fleet
-sim up --snapshot "$work/fleet.json" --voters 3 --policies balance --evaluate 30 >&2
+sim up --snapshot "$work/fleet.json" --agents 3 --replace-after 0 --policies balance --evaluate 30 >&2
+ulimit -n "$(ulimit -Hn)" # each scripted host needs about 15 descriptors
+setsid "$SKEIN_BUILD/bench/scripted-hosts" "$lost_hosts" "$cluster"/hosts/*/agent.conf 2>"$cluster/log/scripted" &
+scripted=$!
+say "starting the hosts in $cluster"
 await shows "VMs $vms\b" status
-say "tagging and protecting the VMs"
-[ "$tags" = no ] || tag_vms
+first_term=$(metric hv0001 skein_raft_term)
+say "protecting the VMs"
 await as admin ha enable --yes
 await shows "\b$vms VMs protected" status
-first_term=$(metric hv0001 skein_raft_term)
-sample_voters
+say "tagging the VMs"
+[ "$tags" = no ] || tag_vms
 
 say "draining $drain VMs, and losing $lose"
 if ((drain > 0)); then
@@ -112,19 +127,34 @@ if ((drain > 0)); then
     await shows 'PENDING_APPROVAL.*drain' plan list
     as approver plan approve --yes "$(awk '{ print $1; exit }' "$work/output")" >/dev/null
 fi
+first_snapshot=$(metric hv0001 skein_raft_snapshot_index)
 began=$SECONDS
+kill -USR1 "$scripted"
 for ((i = survivors + 2; i <= hosts; i++)); do
-    sim power "$(host_name $i)" off >&2
+    sim ctl power "$(host_name $i)" off >&2
 done
 for ((i = survivors + 2; i <= hosts; i++)); do
     await as admin ha confirm --yes "$(host_name $i)"
 done
-await has_finished || as admin status >&2 || true
+await has_restarted || as admin status >&2 || true
+restart_seconds=$((SECONDS - began))
+await has_drained || as admin status >&2 || true
+seconds=$((SECONDS - began))
+last_snapshot=$(metric hv0001 skein_raft_snapshot_index)
+
+say "running other commands"
+failed=0
+as admin vm list >/dev/null || failed=$((failed + 1))
+as admin ha status >/dev/null || failed=$((failed + 1))
+as admin place --vcpus 2 --memory 4G >/dev/null || failed=$((failed + 1))
+as admin cluster backup "$work/backup.json" >/dev/null || failed=$((failed + 1))
+sample_voters
 
 unfinished=$((vms - $(running_on_survivors)))
 elections=$(($(metric hv0001 skein_raft_term) - first_term))
-jq -n --slurpfile turns "$work/turns" --slurpfile memory "$work/memory" \
-    "{hosts: $hosts, vms: $vms, drained: $drain, lost: $lose, unfinished: $unfinished, elections: $elections,
-      seconds: $((SECONDS - began)), longest_turn_ms: (\$turns | max * 1000 | round),
-      voter_memory_mib: (\$memory | max / 1048576 | round)}"
-((unfinished == 0 && elections == 0))
+jq -n --slurpfile turns "$work/turns" \
+    "{hosts: $hosts, vms: $vms, drained: $drain, lost: $lose, unfinished: $unfinished, failed_commands: $failed,
+      elections: $elections, raft_snapshot: ($last_snapshot > $first_snapshot), restart_seconds: $restart_seconds,
+      seconds: $seconds, longest_turn_ms: (\$turns | max * 1000 | round), voter_memory_mib: $(peak_memory_mib)}"
+[ "$keep" = no ] || wait "$scripted"
+((unfinished == 0 && elections == 0 && failed == 0))

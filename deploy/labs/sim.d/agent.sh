@@ -14,10 +14,9 @@ choose_voters() {
     echo "$text"
 }
 
-# agent_configs: agent.conf of every host, from what the world says of each.
+# agent_configs HOST...: writes the agent.conf of every host. The given hosts are the seeds, and include the voters.
 agent_configs() {
-    local all seeds="" i voters
-    mapfile -t all < <(hosts)
+    local all=("$@") seeds="" i voters
     voters=$(choose_voters "${all[@]}")
     for ((i = 0; i < ${#all[@]}; i++)); do
         seeds+="${seeds:+, }\"$(mesh_ip "$i"):7440\""
@@ -51,7 +50,7 @@ agent_configs() {
             last = file
             print substr($0, length($1) + 2) >> file
         }'
-    [ ! -e "$STATE/agent.extra" ] || for i in "${all[@]}"; do
+    [ ! -e "$STATE/agent.extra" ] || for i in $(hosts); do
         sed "s/@HOST@/$i/g" "$STATE/agent.extra" >>"$STATE/hosts/$i/agent.conf"
     done
 }

@@ -68,11 +68,11 @@ read_up() {
             shift
             continue
             ;;
-        --hosts | --guests | --seed | --snapshot | --speed | --at | --world | --policies | --evaluate | --voters | --replace-after | --agent-config | --build) need $# "$1" ;;
+        --hosts | --guests | --seed | --snapshot | --speed | --at | --world | --policies | --evaluate | --agents | --voters | --replace-after | --agent-config | --build) need $# "$1" ;;
         *) usage "up: unknown argument '$1'" ;;
         esac
         case $1 in
-        --hosts | --guests | --evaluate | --voters | --replace-after) is_number "$2" || usage "$1 expects a number, not '$2'" ;;&
+        --hosts | --guests | --evaluate | --agents | --voters | --replace-after) is_number "$2" || usage "$1 expects a number, not '$2'" ;;&
         --hosts) hosts=$2 && world+=("--hosts=$2") ;;
         --guests) world+=("--vms=$2") ;;
         --seed | --speed | --at | --snapshot) world+=("$1=$2") ;;&
@@ -80,6 +80,7 @@ read_up() {
         --world) world+=("$2") ;;
         --policies) policies=$(quoted_list "$2") ;;
         --evaluate) evaluate=$2 ;;
+        --agents) n_agents=$2 ;;
         --voters) voters=$2 ;;
         --replace-after) replace=$2 ;;
         --agent-config) extra=$2 ;;
@@ -90,8 +91,9 @@ read_up() {
 }
 
 cmd_up() {
-    local world=() hosts="" agents=1 policies="" evaluate=2 extra="" build="" https="" voters="" replace=""
+    local world=() hosts="" agents=1 n_agents="" policies="" evaluate=2 extra="" build="" https="" voters="" replace=""
     read_up "$@"
+    [ "$n_agents" != 0 ] || agents=""
     [ -z "$extra" ] || [ -r "$extra" ] || die "cannot read $extra"
     [ -z "$build" ] || [ -d "$build/bin" ] || die "directory $build/bin does not exist"
     make_root
@@ -129,7 +131,8 @@ up_agents() {
     choose_net >"$STATE/net"
     cp --remove-destination "$STATE/world" "$(net_record "$(cat "$STATE/net")")"
     [ -z "$(cat "$STATE/https")" ] || make_keys # for HTTPS, the certificates must name the chosen addresses
-    agent_configs
+    [ -z "$n_agents" ] || all=("${all[@]:0:n_agents}")
+    agent_configs "${all[@]}"
     agent_start "${all[0]}"
     exec 8<&-
     [ ${#all[@]} = 1 ] || agent_start "${all[@]:1}"
