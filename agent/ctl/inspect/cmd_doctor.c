@@ -4,10 +4,12 @@
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/inspect/doctor_planner.h"
+#include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/common_cpu.h"
+#include "planner/core/constraints/side_effects.h"
 #include "proto/canon.h"
 #include "proto/refusals.h"
 
@@ -31,6 +33,19 @@ static int find_vm(const struct cli *cli, const char *name, const char *to, char
     return 0;
 }
 
+/* Side effects are not findings, because they do not prevent the migration. */
+static void add_cautions(const json_t *snapshot, const char *uuid, json_t *answer)
+{
+    _cleanup_(model_freep) struct model *m = NULL;
+    _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
+    struct err ignored;
+    if (text == NULL || model_parse(text, strlen(text), &m, &ignored) < 0)
+        return;
+    int v = model_find_vm(m, uuid);
+    if (v != MODEL_NONE && m->vms[v].host != MODEL_NONE && vm_can_migrate_live(&m->vms[v]))
+        side_effects_add_cautions(answer, &m->vms[v], &m->hosts[m->vms[v].host]);
+}
+
 /* What the planner knows besides: rules, room, orders. Without it the rest is said. */
 static void add_planners(const struct cli *cli, const char *uuid, const char *to, json_t *answer)
 {
@@ -39,6 +54,8 @@ static void add_planners(const struct cli *cli, const char *uuid, const char *to
     if (cli_get(cli, "/v1/snapshot", &snapshot, &err) < 0 ||
         doctor_add_planners(cli, snapshot, uuid, to, json_object_get(answer, "findings"), &err) < 0)
         fprintf(stderr, "skein doctor: skipped the checks that need the leader: %s\n", err.msg);
+    else
+        add_cautions(snapshot, uuid, answer);
 }
 
 /* Adds advice on a CPU model that all hosts support, and warns of mistyped tags of the VMs on the
@@ -84,6 +101,7 @@ static void print_findings(const json_t *answer, const char *none)
     if (json_array_size(findings) == 0)
         puts(none);
     table_print_all(stdout, columns, ARRAY_SIZE(columns), findings, false);
+    plan_print_cautions(stdout, answer, "");
     if (json_at(answer, "common_cpu") != NULL) {
         _cleanup_(freep) char *advice =
             common_cpu_format_recommendation(json_at(answer, "common_cpu"));

@@ -68,7 +68,8 @@ static void add_caution(json_t *doc, const struct model_vm *vm, const char *text
     json_array_append_new(json_object_get(caution, "vms"), json_string(vm_label(vm)));
 }
 
-static void add_cautions_of(json_t *doc, const struct model_vm *vm, const struct model_host *from)
+void side_effects_add_cautions(json_t *doc, const struct model_vm *vm,
+                               const struct model_host *from)
 {
     for (int i = 0; i < vm->networks.n; i++) {
         const struct model_network *network = network_find_local(from, vm->networks.items[i]);
@@ -95,7 +96,7 @@ void side_effects_put_cautions(json_t *doc, const struct model *m, const struct 
     for (int i = 0; i < r->n_actions; i++) {
         const struct planner_action *a = &r->actions[i];
         if (a->type == PLAN_MIGRATE && a->from == m->vms[a->vm].host)
-            add_cautions_of(doc, &m->vms[a->vm], &m->hosts[a->from]);
+            side_effects_add_cautions(doc, &m->vms[a->vm], &m->hosts[a->from]);
     }
 }
 

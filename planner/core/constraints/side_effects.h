@@ -21,6 +21,9 @@ enum fit_code side_effects_check(const struct model *m, const struct model_vm *v
 
 /* Sets "cautions" in doc to [{"text", "vms": [NAME...]}], if the plan has side effects. */
 void side_effects_put_cautions(json_t *doc, const struct model *m, const struct planner_result *r);
+/* Adds the cautions for one VM that leaves this host. */
+void side_effects_add_cautions(json_t *doc, const struct model_vm *vm,
+                               const struct model_host *from);
 
 /* Returns [{"name", "kind", "change", "movable", "vms": [NAME...]}] for the networks that end at
  * their host and have running VMs. */

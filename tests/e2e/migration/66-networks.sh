@@ -77,6 +77,7 @@ virsh_on hv1 attach-interface db network backend --model virtio --live --config
 check "an isolated network awaits a decision" wait_until 30 findings 1 SKEIN_LOCAL_NETWORK
 check "a policy leaves its VM alone" says 'network.movable backend' plan_by_policy
 check "the survey says what would change" prints "isolated network backend of db ends at its host" skein survey --snapshot "$WORK/snapshot.json"
+check "so does the doctor" says 'warning: db: the isolated network' skein doctor db hv2
 check "an admin decides" skein config set --yes network.movable backend $(as admin)
 check "the policy moves the VM with a warning" wait_until 10 says 'warning: db: the isolated network' plan_by_policy
 check "no decision is pending" findings 0 SKEIN_LOCAL_NETWORK
