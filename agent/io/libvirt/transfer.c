@@ -18,6 +18,7 @@
 #include "agent/io/libvirt/backup.h"
 #include "agent/io/libvirt/edits.h"
 #include "agent/io/libvirt/host_file.h"
+#include "agent/io/libvirt/pool_list.h"
 #include "agent/io/libvirt/site_move.h"
 #include "agent/io/libvirt/state.h"
 #include "proto/base/log.h"
@@ -291,15 +292,25 @@ static int check_no_old_nvram(const struct transfer *t, const char *path, struct
                          t->move->to, path);
 }
 
+static bool peer_lists_pools(const struct transfer *t)
+{
+    _cleanup_(pool_list_done) struct pool_list pools = {0};
+    struct err ignored;
+    return pool_list_get(t->peer.conn, &pools, &ignored) == 0 && !pools.is_stale;
+}
+
 /* A live migration carries the variables too, but QEMU needs a file of the right size to start,
  * and writes to it only when the guest resumes (pflash_post_load). */
-static int send_nvram(struct transfer *t, const char *path, struct err *err)
+static int send_nvram(struct transfer *t, const char *path, bool is_running, struct err *err)
 {
     enum host_file_state state;
     if (connect_peer(t, err) < 0)
         return -(int)err->code;
     if (access(path, F_OK) < 0 && errno == ENOENT)
         return check_no_old_nvram(t, path, err);
+    /* Any hung pool blocks an upload. libvirt then creates the file from the template. */
+    if (is_running && !peer_lists_pools(t))
+        return check_nvram_unused(t, path, err);
     if (host_file_compare(t->peer.conn, path, &state, err) < 0)
         return -(int)err->code;
     if (state == HOST_FILE_EQUAL) /* perhaps the same file, on storage not known to be shared */
@@ -365,7 +376,8 @@ static int begin(struct transfer *t, virDomainPtr dom, const struct host_pools *
     if (json_object_size(t->record) == 0)
         return 0;
     const char *nvram = text_at(t->record, "nvram"), *save = text_at(t->record, "save");
-    if (record_write(t, err) < 0 || (nvram != NULL && send_nvram(t, nvram, err) < 0) ||
+    bool is_running = here.state == SKEIN__VM_STATE__VM_RUNNING;
+    if (record_write(t, err) < 0 || (nvram != NULL && send_nvram(t, nvram, is_running, err) < 0) ||
         (save != NULL && !state_is_shared(pools, save) && send_save(t, dom, save, err) < 0))
         return -(int)err->code;
     return json_object_get(t->record, "snapshots") != NULL ? remove_snapshots(dom, err) : 0;

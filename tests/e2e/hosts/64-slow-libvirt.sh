@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# A slow start, a slow exit and a hung QEMU affect only their own VM: the host stays usable, and another VM migrates.
+# A slow start, a slow exit, a hung QEMU and a hung pool affect only themselves: the host stays usable, and another VM migrates.
 #
 # needs: lab
-# duration: 100
+# duration: 120
 # covers: agent/io/libvirt/observe agent/io/libvirt/query agent/io/libvirt/domain_state.c
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
@@ -63,4 +63,28 @@ check "another VM leaves meanwhile" migrates_to hv2
 lab exec hv1 rm /run/slow
 wait $!
 check "the VM is seen running" wait_until 10 listed large hv1 running
+
+# The firmware is a halt instruction, so the guest does not change its UEFI variables.
+NVRAM=/var/lib/libvirt/qemu/nvram/uefi.fd
+lab exec hv1 sh -c "head -c 128K /dev/zero | tr '\\0' '\\364' >/srv/shared/halt.fd && head -c 128K /dev/urandom >$NVRAM"
+variables=$(lab exec hv1 sha256sum "$NVRAM")
+virsh_on hv1 define /dev/stdin <<END
+<domain type='qemu'><name>uefi</name><memory unit='MiB'>32</memory><features><acpi/></features>
+  <os><type arch='x86_64' machine='pc'>hvm</type><loader readonly='yes' type='pflash'>/srv/shared/halt.fd</loader>
+    <nvram template='/srv/shared/halt.fd'>$NVRAM</nvram></os></domain>
+END
+virsh_on hv1 start uefi
+lab exec hv2 sh -c 'mkdir /run/iso /run/export; setsid bindfs -f /run/export /run/iso </dev/null >/dev/null 2>&1 & echo $! >/run/iso.pid'
+wait_until 10 lab exec hv2 mountpoint -q /run/iso
+virsh_on hv2 pool-create-as iso dir --target /run/iso
+wait_until 10 guests_seen 3 hv1 >/dev/null
+sleep 5 # until hv2 has listed the pool
+lab exec hv2 sh -c "kill -STOP \$(cat /run/iso.pid)"
+virsh_on hv2 pool-refresh iso >/dev/null &
+check "a hung pool is named" wait_until 30 health 'any(.code == "SKEIN_POOL_UNRESPONSIVE" and .about == "iso")'
+check "a UEFI guest arrives on its host" move_by_plan uefi hv2 hv1
+check "with its variables" prints "$variables" lab exec hv2 sha256sum "$NVRAM"
+lab exec hv2 sh -c "kill -CONT \$(cat /run/iso.pid)"
+wait $!
+
 check "no observation has failed" omits "cannot query the hypervisor" lab logs hv1 agent
