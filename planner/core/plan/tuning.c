@@ -17,6 +17,9 @@
 /* A setting that costs CPU time must cut the predicted duration to at most this percentage. */
 #define WORTHWHILE_PERCENT 97
 #define CLEARLY_FASTER_PERCENT 60 /* like WORTHWHILE_PERCENT, for a hot or overloaded source */
+/* Above about 1 Gbit/s, zstd takes CPU time from TLS unless the source has this much to spare. */
+#define FAST_LINK_MIB_S 120
+#define FAST_LINK_IDLE_MILLICORES 2500
 /* A higher zstd level requires this much idle CPU, because the measured usage includes only the
  * VMs. Half of a small host suffices, but in a rolling step only with a measured zstd speed. */
 #define HIGHER_LEVEL_IDLE_MILLICORES 4000
@@ -45,6 +48,13 @@ static bool keeps_source_limit(const struct model *m, const struct planner_actio
                                     m->limits.outflow_per_host);
 }
 
+static bool competes_with_tls(const struct model *m, const struct planner_action *a)
+{
+    const struct model_host *h = &m->hosts[a->from];
+    return predict_link_mib_s(m, a) > FAST_LINK_MIB_S && h->cores != QUANTITY_UNKNOWN &&
+           h->cores - MAX(h->used_cores, (milli)0) < FAST_LINK_IDLE_MILLICORES;
+}
+
 /* If the link carries a VM within a second, starting and finishing the migrations of a rolling step
  * takes longer than their data. Compression would take CPU time from that work. Behind a fast
  * interface the bound is two seconds, because slow hosts also lower the measured rate. */
@@ -53,6 +63,7 @@ static bool may_use_zstd(const struct model *m, const struct planner_action *a)
     const struct model_vm *vm = &m->vms[a->vm];
     int64_t seconds = m->hosts[a->from].interface_mbps > SPEED_ASSUMED_LINK_MBPS ? 2 : 1;
     return predict_migration_supports_zstd(m, vm, a->from, a->to) && keeps_source_limit(m, a) &&
+           !competes_with_tls(m, a) &&
            (a->how.concurrent == 0 || vm->memory_mib / seconds > predict_link_mib_s(m, a));
 }
 

@@ -458,6 +458,18 @@ static void a_fast_interface_gets_connections_instead_of_zstd(void **state _unus
     assert_int_equal(drain(doc).how.parallel, 4);
 }
 
+static void zstd_on_a_fast_link_needs_spare_cpus(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "hosts", DEBIAN_13);
+    update_all(doc, "vms", "{'memory_mib':8192}");
+    update_all(doc, "hosts",
+               "{'migration_mbps':null,'interface_mbps':10000,'measured_out_mbps':1400}");
+    assert_true(drain(doc).how.zstd_level > 0);
+    update_all(doc, "hosts", "{'cpu':{'cores':2,'used_cores':0.1}}");
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+}
+
 static void tiny_vms_are_not_compressed_in_a_rolling_step(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(8);
@@ -509,6 +521,7 @@ int main(void)
         cmocka_unit_test(an_assumed_link_speed_is_no_limit),
         cmocka_unit_test(zstd_needs_both_hosts_and_a_safe_qemu),
         cmocka_unit_test(zstd_is_used_only_if_it_is_faster),
+        cmocka_unit_test(zstd_on_a_fast_link_needs_spare_cpus),
         cmocka_unit_test(a_busy_source_uses_the_lowest_level),
         cmocka_unit_test(the_level_depends_on_the_measured_compression_speed),
         cmocka_unit_test(each_migration_gets_a_share_of_a_saturated_source),
