@@ -1,4 +1,4 @@
-#include "agent/ctl/orders/tag_catalog.h"
+#include "agent/ctl/common/tag_catalog.h"
 
 #include "planner/core/model/tag_key.h"
 #include "proto/canon.h"

@@ -1,6 +1,6 @@
 /* tag_catalog.h - the hosts, VMs and tags that skein tag needs, fetched in a few requests. */
-#ifndef SKEIN_AGENT_CTL_ORDERS_TAG_CATALOG_H
-#define SKEIN_AGENT_CTL_ORDERS_TAG_CATALOG_H
+#ifndef SKEIN_AGENT_CTL_COMMON_TAG_CATALOG_H
+#define SKEIN_AGENT_CTL_COMMON_TAG_CATALOG_H
 
 #include "agent/ctl/common/cli.h"
 
