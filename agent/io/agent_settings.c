@@ -10,6 +10,8 @@
 #include "agent/core/sites/sites.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/certificates/renewer.h"
+#include "agent/io/certificates/trust_store.h"
+#include "agent/io/config/compare.h"
 #include "agent/io/config/effective.h"
 #include "agent/io/config/settings_file.h"
 #include "agent/io/http/json.h"
@@ -44,6 +46,7 @@ struct agent_settings {
     uint32_t incoming_parts;
     struct err rejected, invalid, unsaved, unopened;
     struct later *tests;
+    struct secret_guesses guesses;
 };
 
 /* ---- putting them into effect ---- */
@@ -295,20 +298,23 @@ static void test_free(void *arg)
 }
 
 /* A host that is not a voter receives a change up to a second after the client's confirmation. */
+static int check_version(const struct agent *a, const json_t *request, struct err *err)
+{
+    if (strtoll(text_of(request, "version"), NULL, 10) <= settings_changed_at(a->settings->held))
+        return 0;
+    return err_set(err, ERR_STALE,
+                   "%s does not have the latest cluster settings; for the cause, run: skein status",
+                   a->config->host);
+}
+
 static int check_test(const struct agent *a, const struct trust_command *c, struct err *err)
 {
-    const char *wanted = json_string_value(json_object_get(c->command, "version"));
     char reason[COMMAND_REASON_MAX];
     int rc = command_validate(c, FAMILY_SHELL, reason, err);
     if (rc == -ERR_DENIED)
         return err_set(err, ERR_DENIED, "%s has no role that may send a test notification",
                        c->person);
-    if (wanted != NULL && strtoll(wanted, NULL, 10) > settings_changed_at(a->settings->held))
-        return err_set(
-            err, ERR_STALE,
-            "%s does not have the latest cluster settings; for the cause, run: skein status",
-            a->config->host);
-    return MIN(rc, 0);
+    return rc < 0 ? rc : check_version(a, c->command, err);
 }
 
 static int start_test(struct agent *a, uint64_t token, const struct trust_command *c,
@@ -329,12 +335,61 @@ static int start_test(struct agent *a, uint64_t token, const struct trust_comman
     return 0;
 }
 
+/* user is NULL on the local socket, where file permissions control the access. */
+static bool may_compare_secrets(const struct agent *a, const char *user)
+{
+    if (user == NULL)
+        return true;
+    const struct roster_person *person = roster_by_name(trust_roster(a->trust), user);
+    return person != NULL && (person->roles & ROLE_ADMIN) != 0;
+}
+
+static int compare_values(struct agent *a, const Skein__ApiCall *call, json_t **ret,
+                          struct err *err)
+{
+    _cleanup_json_ json_t *request =
+        json_loadb((const char *)call->body.data, call->body.len, 0, NULL);
+    json_t *changes = json_at(request, "values");
+    if (!json_is_object(changes) || json_object_size(changes) > (size_t)2 * SETTINGS_KEYS_MAX)
+        return err_set(err, ERR_INVALID, "\"values\" must be an object with at most %d keys",
+                       2 * SETTINGS_KEYS_MAX);
+    if (check_version(a, request, err) < 0)
+        return -(int)err->code;
+    if (check_changes(a, changes, err) < 0) {
+        *ret = json_pack("{s:{s:s?, s:o}}", "problem", "key",
+                         settings_find_invalid_key(a->config, changes, err), "message",
+                         json_string(err->msg));
+        return *ret != NULL ? 0 : err_set(err, ERR_INVALID, "\"values\" has an invalid value");
+    }
+    _cleanup_json_ json_t *values = values_after(a, changes);
+    _cleanup_(effective_freep) struct effective *after = effective_new(a->config, values, err);
+    _cleanup_(effective_freep) struct effective *before =
+        effective_new(a->config, settings_values(a->settings->held), err);
+    const struct setting_comparison comparison = {
+        .stored = settings_values(a->settings->held),
+        .before = before,
+        .after = after,
+        .guesses = may_compare_secrets(a, call->guest) ? &a->settings->guesses : NULL,
+        .now = clock_mono(),
+    };
+    *ret = json_pack("{s:o}", "settings", settings_compare(&comparison, changes));
+    return 0;
+}
+
 /* The core stores a signed change, and refuses a bad signature. Only the values are checked here.
  */
 bool agent_settings_call(struct agent *a, uint64_t token, const Skein__ApiCall *call)
 {
     _cleanup_(trust_command_done) struct trust_command c = {0};
     struct err err = {0};
+    if (strcmp(call->method, "POST") == 0 && strcmp(call->path, "/v1/config/compare") == 0) {
+        json_t *result = NULL;
+        if (compare_values(a, call, &result, &err) < 0)
+            http_json_err(a->http, token, &err, api_status_of(err.code));
+        else
+            http_json_answer(a->http, token, 200, result);
+        return true;
+    }
     bool tests = strcmp(call->path, "/v1/config/test") == 0;
     if (strcmp(call->method, "POST") != 0 || (!tests && strcmp(call->path, "/v1/config") != 0))
         return false;
@@ -364,6 +419,7 @@ void agent_free_settings(struct agent *a)
     effective_free(s->effective);
     effective_free(s->senders);
     free(s->shown);
+    json_decref(s->guesses.counts);
     json_decref(s->senders_values);
     buf_done(&s->incoming);
     free(s);

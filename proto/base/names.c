@@ -156,6 +156,45 @@ bool host_pattern_matches(const char *pattern, const char *name)
     return matches(pattern, 0, name);
 }
 
+/* fnmatch(3) reads "1-12" as the characters 1 and 2, and "1..3" as 1, 3 and a dot. */
+static bool is_character_class(const char *text, size_t len)
+{
+    const char *dash = memchr(text, '-', len);
+    if (dash != NULL && strspn(dash + 1, DIGITS) > 1 && dash[3] != '-')
+        return false;
+    return len > 0 && strspn(text, LETTERS DIGITS "-_!^") == len;
+}
+
+static bool is_host_pattern(const char *pattern)
+{
+    struct range range;
+    if (strstr(pattern, "..") != NULL)
+        return false;
+    while (*(pattern += strspn(pattern, LETTERS DIGITS ".-_*?")) == '[') {
+        bool is_named_class = starts_with(++pattern, "[:"); /* such as [[:digit:]] */
+        size_t len = strcspn(pattern, "]");
+        if (pattern[len] != ']' || (!is_named_class && !read_range(pattern, len, &range) &&
+                                    !is_character_class(pattern, len)))
+            return false;
+        pattern += len + strspn(pattern + len, "]");
+    }
+    return *pattern == '\0';
+}
+
+int host_patterns_check(const char *text, struct err *err)
+{
+    _cleanup_(json_decrefp) json_t *patterns = names_split(text, NAMES_WORDS);
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        const char *pattern = json_string_value(json_array_get(patterns, i));
+        if (!is_host_pattern(pattern))
+            return err_set(err, ERR_INVALID,
+                           "\"%.64s\" is not a host name or pattern; write a range as hv[1:3], and "
+                           "a list as hv1,hv2",
+                           pattern);
+    }
+    return 0;
+}
+
 char *address_extract_host(const char *text)
 {
     _cleanup_(freep) char *copy = text_trim(xstrdup(text));

@@ -29,6 +29,9 @@ json_t *host_list_parse(const char *text);
 /* Returns true if the name matches the pattern, which may have ranges and fnmatch(3) wildcards. */
 bool host_pattern_matches(const char *pattern, const char *name);
 
+/* Refuses a list with a pattern that does not mean what it seems to, such as hv[1..3]. */
+int host_patterns_check(const char *text, struct err *err);
+
 /* Returns the host part of "hv1:9100", "[::1]:9100" or "https://hv1/metrics", to be freed. */
 char *address_extract_host(const char *text);
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/api/listing.h"
 #include "agent/core/plan/plan.h"
@@ -262,6 +263,8 @@ static const struct route {
     {"GET", "/v1/policies/*", PLANNER, .show = api_show_policy},
     {"GET", "/v1/rules", PLANNER, .get = api_show_rules},
     {"GET", "/v1/config", BETTER, .get = api_show_config},
+    {"POST", "/v1/config/compare", .place = SHELL},
+    {"POST", "/v1/commands/check", PLANNER, .post = api_check_command},
     {"GET", "/v1/tags", PLANNER, .show = api_show_tags, .reads_fleet = true},
     {"GET", "/v1/tokens", PLANNER, .get = api_show_tokens},
     {"POST", "/v1/tokens/use", PLANNER, .post = api_token_use},
@@ -575,7 +578,7 @@ void api_reply(struct api *api, struct api_context *c, const char *from, const S
 static bool is_repeatable(const Skein__ApiCall *call)
 {
     return strcmp(call->method, "GET") == 0 || strcmp(call->path, "/v1/placements") == 0 ||
-           strcmp(call->path, "/v1/previews") == 0;
+           strcmp(call->path, "/v1/previews") == 0 || strcmp(call->path, "/v1/commands/check") == 0;
 }
 
 static void expire(struct api_context *c, const struct call *call)

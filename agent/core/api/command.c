@@ -1,12 +1,14 @@
 /* api/command.c - what people signed: verified, proposed, and answered when it was applied. */
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/model/judge.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/command_schema.h"
+#include "agent/core/orders/scheduled_drain.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/site_mapping.h"
@@ -340,6 +342,20 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
     return 0;
 }
 
+static int check_scheduled_drain(const struct api_context *c, const struct trust_command *t,
+                                 msec start_at, struct err *err)
+{
+    _cleanup_(freep) struct admin_command *drain = xmalloc(sizeof *drain);
+    if (start_at >= t->expires_at)
+        return err_set(err, ERR_INVALID,
+                       "the signature expires before \"start_at\"; sign with a longer lifetime");
+    if (view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_SCHEDULED_DRAINS,
+                                        "scheduled drains", "start the drain yourself", err) < 0 ||
+        scheduled_drain_read(t, start_at, drain, err) < 0)
+        return -(int)err->code;
+    return check_order(c, drain, err);
+}
+
 /* The issuer asks that again: here it is said before the token is given. */
 static int check_token(const struct api_context *c, const struct tokens_command *token,
                        struct err *err)
@@ -385,6 +401,8 @@ static int admit_vote(const struct api_context *c, const struct trust_command *t
                                         "approvals of later plans", "use --this-plan-only",
                                         err) < 0)
         return -(int)err->code;
+    if (api_leads(c) && vote->order.start_at != 0)
+        return check_scheduled_drain(c, t, vote->order.start_at, err);
     return api_leads(c) ? check_request(c, vote, err) : 0;
 }
 
@@ -531,6 +549,17 @@ static int check_versions(const struct api_context *c, const struct trust_comman
             return err_set(err, ERR_UNAVAILABLE, "%s", versions[i].refusal);
     }
     return 0;
+}
+
+int api_admit_without_proposal(const struct api_context *c, const struct trust_command *t,
+                               enum command_family family, struct err *err)
+{
+    struct call call = {0};
+    int rc = check_versions(c, t, err);
+    if (rc == 0)
+        rc = admit_functions[family](c, t, &call, err);
+    json_decref(call.answer);
+    return rc;
 }
 
 static int admit(const struct api_context *c, const struct api_request *r, const char *route,

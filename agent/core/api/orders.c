@@ -5,6 +5,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"
+#include "agent/core/state/scheduled_drains.h"
 #include "planner/core/constraints/fit.h"
 #include "planner/core/model/blocker.h"
 #include "proto/canon.h"
@@ -329,7 +330,7 @@ json_t *api_show_exceptions(const struct api_context *c)
 
 /* ---- standing orders ---- */
 
-static json_t *standing_json(const Skein__Vote *v)
+static json_t *standing_json(const struct state *state, const Skein__Vote *v)
 {
     json_t *command = json_loadb((const char *)v->command.data, v->command.len, 0, NULL);
     struct order order;
@@ -341,8 +342,11 @@ static json_t *standing_json(const Skein__Vote *v)
     static const char *const keys[] = {"name",     "policy",      "policy_digest",  "classes",
                                        "hosts",    "max_actions", "moves_per_hour", "windows",
                                        "rollback", "alerts_from", "until_revoked",  "site",
-                                       "to_site",  "wave_size",   "together"};
+                                       "to_site",  "wave_size",   "together",       "start_at"};
     JSON_COPY_MEMBERS(o, command, keys);
+    if (json_object_get(o, "start_at") != NULL)
+        json_object_set_new(o, "started",
+                            json_boolean(state_scheduled_drain_has_started(state, v)));
     json_object_set_new(o, "certificate", plan_signer(v));
     json_object_set_new(o, "id", json_stringn(v->key, MIN(strlen(v->key), (size_t)12)));
     json_object_set_new(o, "digest", json_string(v->key));
@@ -359,7 +363,7 @@ json_t *api_show_orders(const struct api_context *c)
     json_t *list = json_array();
     FOR_EACH_OF (Skein__Vote, order, state_orders, c->state)
         if ((msec)order->expires_at_ms > c->step->now.wall)
-            json_array_append_new(list, standing_json(order));
+            json_array_append_new(list, standing_json(c->state, order));
     api_mark_orders(c, list);
     return json_pack("{s:o}", "orders", list);
 }

@@ -6,8 +6,10 @@
 #include "agent/core/leader/start_order.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/orders/start_request.h"
+#include "agent/core/state/automation.h"
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/later_plans.h"
+#include "agent/core/state/scheduled_drains.h"
 #include "proto/base/tidy.h"
 
 #define BACKLOG_PROPOSALS 8 /* more than the permits and reports of a few concurrent actions */
@@ -430,6 +432,20 @@ static void follow_shutdowns(struct leader *d, struct step *s, const struct view
     }
 }
 
+/* The use of a standing order without a plan starts the order's drain. */
+static void start_scheduled_drains(struct leader *d, struct step *s, const struct state *state)
+{
+    FOR_EACH_OF (Skein__Vote, order, state_orders, state) {
+        if (!state_scheduled_drain_is_due(state, order, s->now.wall) ||
+            leader_busy(d, order->key) ||
+            automation_check_signer(state, order, s->now.wall, &(struct err){0}) < 0)
+            continue;
+        Skein__OrderUse use = SKEIN__ORDER_USE__INIT;
+        use.order = order->key;
+        leader_propose(d, s, order->key, LEADER_ENTRY(ORDER_USE, order_use, &use));
+    }
+}
+
 void leader_tick(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state)
 {
@@ -449,6 +465,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);
     follow_shutdowns(d, s, view, state);
+    start_scheduled_drains(d, s, state);
     leader_advance_cluster_shutdown_or_start(d, s, view, state);
     leader_manual_moves(d, s, view, state);
     leader_update_rule_states(d, s, view, state);

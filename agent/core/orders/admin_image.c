@@ -1,6 +1,7 @@
 /* admin_image.c - all orders for the state's image, and for those who do not vote. */
 #include "agent/core/orders/admin_priv.h"
 #include "agent/core/orders/roll.h"
+#include "agent/core/orders/scheduled_drain.h"
 #include "proto/codec.h"
 
 void admin_image(const struct admin *a, Skein__StateImage *m)
@@ -97,6 +98,14 @@ Skein__Bulletin *admin_bulletin(const struct admin *a, const char *host, uint64_
     return b;
 }
 
+static int read_applied(const struct trust_command *c, msec at, struct admin_command *ret,
+                        struct err *err)
+{
+    if (text_is(command_type(c), SCHEDULED_DRAIN_TYPE))
+        return scheduled_drain_read(c, at, ret, err);
+    return admin_read(c, ret, err);
+}
+
 /* Did a person sign this, and was it valid when it was applied? */
 static bool verifies(const Skein__Vote *v, const struct trust *trust, const char *cluster_uuid,
                      msec wall, struct admin_command *ret)
@@ -106,7 +115,7 @@ static bool verifies(const Skein__Vote *v, const struct trust *trust, const char
     return vote_is_whole(v) && (msec)v->at_ms <= wall &&
            command_open(trust, cluster_uuid, v->envelope.data, v->envelope.len, (msec)v->at_ms, &c,
                         &err) == 0 &&
-           admin_read(&c, ret, &err) == 0 && strcmp(ret->person, v->person) == 0;
+           read_applied(&c, (msec)v->at_ms, ret, &err) == 0 && strcmp(ret->person, v->person) == 0;
 }
 
 /* Is that what the command says? */

@@ -151,11 +151,19 @@ MEMBERS(site_drain_members,
 
 MEMBERS(hosts_members, HOSTS(ADMIN_COMMAND_HOSTS));
 
-MEMBERS(drain_members,
-    HOSTS(ADMIN_COMMAND_HOSTS),
-    COUNT("concurrency", 1000, "The maximum number of simultaneous migrations."),
-    COUNT("deadline_seconds", ADMIN_FREEZE_MAX_S, "The drain's time limit, counted from issued_at."),
-    FALLBACKS);
+#define DRAIN \
+    HOSTS(ADMIN_COMMAND_HOSTS), \
+    COUNT("concurrency", 1000, "The maximum number of simultaneous migrations."), \
+    COUNT("deadline_seconds", ADMIN_FREEZE_MAX_S, "Raise a health warning if the drain takes longer."), \
+    FALLBACKS
+
+MEMBERS(drain_members, DRAIN);
+
+MEMBERS(drain_schedule_members,
+    DRAIN,
+    TEXT("start_at", "The earliest start, in RFC 3339 format. The drain's plans are approved until expires_at.",
+         REQUIRED),
+    WINDOWS(ORDER_WINDOWS_MAX));
 
 MEMBERS(restore_members,
     HOSTS(ADMIN_COMMAND_HOSTS),
@@ -272,7 +280,7 @@ MEMBERS(ha_enable_members,
     FLAG("until_revoked", "Must be true, and expires_at must be 9999-12-31T23:59:59Z.", REQUIRED),
     TEXTS("tags", "Protect the VMs with one of these tags, each KEY or KEY=VALUE (default: all)."),
     TEXTS("fencers", "The hosts that may fence."),
-    COUNT("fence_timeout_s", 3600, "The time limit for fencing a host."),
+    COUNT("fence_timeout_s", 3600, "How long a running host must be unreachable before it is fenced."),
     COUNT("fences_per_hour", 100, "The hourly limit of fenced hosts (default: 1)."),
     FLAG("power_on", "Switch a fenced host on again."));
 

@@ -35,6 +35,9 @@
 #define SINCE_SITES                                                                                \
     VIEW_SPEAKS_SITES,                                                                             \
         "not all voters are known to support site drains; start or upgrade their agents"
+#define SINCE_SCHEDULES                                                                            \
+    VIEW_SPEAKS_SCHEDULED_DRAINS,                                                                  \
+        "not all voters are known to support scheduled drains; start or upgrade their agents"
 #define SINCE_SWITCHES                                                                             \
     VIEW_SPEAKS_SWITCHES,                                                                          \
         "not all voters are known to support this command; start or upgrade their agents"
@@ -64,11 +67,12 @@
     X(GATE_WAKE, "wake", "/v1/power", BY_OPERATOR, SINCE_POWER, host_members) \
     X(GATE_STANDBY, "standby", "/v1/power", BY_OPERATOR, SINCE_POWER, host_members)
 
-/* The commands of GATE_VERBS, plus "site-drain". That command has no verb of its own, because it is
- * signed as a standing order. */
+/* The commands of GATE_VERBS, plus those that have no verb of their own, because they are signed
+ * as standing orders. */
 #define GATE_COMMANDS(X) \
     GATE_VERBS(X) \
-    X(GATE_ORDER, "site-drain", "/v1/orders", BY_ADMIN, SINCE_SITES, site_drain_members)
+    X(GATE_ORDER, "site-drain", "/v1/orders", BY_ADMIN, SINCE_SITES, site_drain_members) \
+    X(GATE_ORDER, "drain-schedule", "/v1/orders", BY_ADMIN, SINCE_SCHEDULES, drain_schedule_members)
 
 #define ADMIN_COMMANDS(X) \
     X(ADMIN_CORDON, "cordon", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, hosts_members) \

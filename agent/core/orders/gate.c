@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/orders/scheduled_drain.h"
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tags.h"
@@ -27,6 +28,11 @@ static int read_verb(const struct trust_command *c, struct gate_vote *v, struct 
     int verb = command_validate(c, FAMILY_GATE, v->reason, err);
     if (verb == -ERR_DENIED && text_is(type, SITE_DRAIN_TYPE))
         return err_set(err, ERR_DENIED, "%s cannot drain a site, which requires the admin role",
+                       v->person);
+    if (verb == -ERR_DENIED && text_is(type, SCHEDULED_DRAIN_TYPE))
+        return err_set(err, ERR_DENIED,
+                       "%s cannot schedule a drain: it approves migrations in advance, which "
+                       "requires the admin role",
                        v->person);
     if (verb >= 0)
         v->verb = (enum gate_verb)verb;

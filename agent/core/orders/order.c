@@ -1,6 +1,7 @@
 #include "agent/core/orders/order.h"
 
 #include "agent/core/orders/admin.h"
+#include "agent/core/orders/scheduled_drain.h"
 #include "agent/core/orders/site_drain.h"
 #include "proto/canon.h"
 #include "proto/plan_classes.h"
@@ -68,6 +69,8 @@ int order_read(const json_t *command, struct order *ret, struct err *err)
         return read_roll(command, ret, err);
     if (type != NULL && strcmp(type, SITE_DRAIN_TYPE) == 0)
         return site_drain_read(command, ret, err);
+    if (text_is(type, SCHEDULED_DRAIN_TYPE))
+        return scheduled_drain_read_order(command, ret, err);
     if (command_members(command, "order", err) < 0 ||
         command_flag(command, "rollback", &o.rollback, err) < 0 ||
         command_flag(command, "until_revoked", &o.until_revoked, err) < 0 ||
@@ -125,7 +128,12 @@ int order_covers(const struct order *o, const struct plan_body *body, msec wall,
 {
     if (o->to_hosts[0] != '\0')
         return site_drain_covers(o, body, err);
-    if (strcmp(o->policy, body->policy) != 0)
+    if (wall < o->start_at)
+        return err_set(err, ERR_DENIED, "the scheduled drain starts at %s", TIME_TEXT(o->start_at));
+    /* A scheduled drain cannot know which policy will answer drains at its start. */
+    bool is_scheduled =
+        o->start_at != 0 && body->policy[0] != '\0' && strcmp(body->class, "drain") == 0;
+    if (!is_scheduled && strcmp(o->policy, body->policy) != 0)
         return err_set(err, ERR_DENIED, "standing order %s is for policy %s", o->name, o->policy);
     for (size_t i = 0; i < body->n_moves; i++)
         if (body->moves[i].how.accepted != 0)

@@ -40,6 +40,7 @@ struct order {
     unsigned max_actions;    /* of a plan; 0: not bounded */
     unsigned moves_per_hour; /* 0: it approves nothing */
     char alerts_from[129];   /* a person, or "" */
+    msec start_at;           /* of a scheduled drain (scheduled_drain.h); else 0 */
     bool rollback, until_revoked;
     bool shuts_down, suspends;    /* rolling update: a fallback may shut down or suspend some VMs */
     char rolled[ROLL_NAMES_SIZE]; /* of a roll or a site drain: the hosts to empty; else "" */

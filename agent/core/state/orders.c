@@ -2,6 +2,7 @@
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/later_plans.h"
+#include "agent/core/state/scheduled_drains.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/canon.h"
 
@@ -87,6 +88,26 @@ static int find_order(const struct state *st, const char *id, size_t *ret, struc
                    found == 0 ? "is no" : "is more than one", id);
 }
 
+static unsigned spent(const struct state *st, const char *digest, msec at);
+
+/* Puts the open plans of a replaced order under its successor, if the successor covers them. */
+static void hand_over_plans(struct state *st, const char *replaced, const Skein__Vote *successor,
+                            const struct order *terms)
+{
+    for (size_t i = 0; i < st->n_plans; i++) {
+        struct plan *p = st->plans[i];
+        size_t k = INDEX_BY_TEXT(p->votes, p->n_votes, ->key, replaced);
+        if (k == p->n_votes || plan_state_ended(p->state) ||
+            order_covers(terms, p->body, st->last.at, &(struct err){0}) < 0 ||
+            spent(st, successor->key, st->last.at) + p->body->n_moves > terms->moves_per_hour)
+            continue;
+        Skein__Vote *vote = CODEC_COPY(successor);
+        vote->at_ms = p->votes[k]->at_ms; /* a notice period does not start again */
+        skein__vote__free_unpacked(p->votes[k], NULL);
+        p->votes[k] = vote;
+    }
+}
+
 int state_apply_order(struct state *st, const struct gate_vote *v, const json_t *command,
                       const ProtobufCBinaryData *envelope, struct err *err)
 {
@@ -104,13 +125,16 @@ int state_apply_order(struct state *st, const struct gate_vote *v, const json_t 
                        ORDERS_MAX);
     if (canon_dump(command, &text, &len, err) < 0)
         return -(int)err->code;
-    if (replaced != NULL)
-        state_drop_order(st, replaced->key);
-    forget_expired_of(st, &v->order);
     Skein__Vote *vote = state_vote_record(v, envelope, st->last.at);
     replace_copy(&vote->key, v->envelope_digest);
     vote->rollback = v->order.rollback;
     CODEC_SET(vote, command, (ProtobufCBinaryData){len, (uint8_t *)TAKE_PTR(text)});
+    /* Older voters do not hand plans over, and the large tables prove that none of them remains. */
+    if (replaced != NULL && st->has_large_tables)
+        hand_over_plans(st, replaced->key, vote, &v->order);
+    if (replaced != NULL)
+        state_drop_order(st, replaced->key);
+    forget_expired_of(st, &v->order);
     ARRAY_APPEND(st->orders, st->n_orders, st->cap_orders, vote);
     st->last.kind = STATE_ORDER;
     st->last.verb = GATE_ORDER;
@@ -225,6 +249,8 @@ static int check_use(const struct state *st, const struct plan *p, const Skein__
         state_read_order(vote, &o, err) < 0 || order_covers(&o, p->body, at, err) < 0 ||
         (o.rolled[0] != '\0' && o.to_hosts[0] == '\0' && check_roll(st, p, vote, err) < 0))
         return -(int)err->code;
+    if (o.start_at != 0 && !state_scheduled_drain_has_started(st, vote))
+        return err_set(err, ERR_DENIED, "the scheduled drain has not started");
     unsigned n = spent(st, vote->key, at);
     if (n + p->body->n_moves > o.moves_per_hour)
         return err_set(err, ERR_LIMIT,
@@ -261,6 +287,8 @@ int state_apply_order_use(struct state *st, const Skein__OrderUse *use, struct e
     if (earlier != NULL)
         return state_extend_approval(st, earlier, use->plan, err);
     forget_expired(st);
+    if (use->plan == NULL && find_order(st, use->order, &i, err) == 0)
+        return state_start_scheduled_drain(st, st->orders[i], err);
     if (state_need_plan(st, use->plan, &p, err) < 0 || find_order(st, use->order, &i, err) < 0 ||
         check_use(st, p, st->orders[i], st->last.at, err) < 0)
         return -(int)err->code;

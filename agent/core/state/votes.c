@@ -3,6 +3,7 @@
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/replay_list.h"
+#include "agent/core/state/scheduled_drains.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
@@ -456,8 +457,10 @@ static int apply_admin(struct state *st, const struct trust_command *t,
         return -(int)err->code;
     if (c->verb == ADMIN_RESTORE && put->leaving) /* else not all voters would */
         note_leaving(st, c);
+    _cleanup_json_ json_t *scheduled = state_list_started_drains(st);
     if (admin_apply(st->admin, c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
+    state_drop_ended_drains(st, scheduled);
     for (size_t i = 0; c->verb == ADMIN_HOLD && i < st->n_plans; i++)
         admin_hold_after(st->admin, c->uuid, st->plans[i]->made_at);
     timeline_note_command(st->timeline, c, st->last.at);

@@ -15,6 +15,7 @@
 #include "planner/core/model/network.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/model/tag_key.h"
+#include "planner/core/model/tag_values.h"
 #include "proto/base/names.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -463,20 +464,28 @@ static int check_key(const char *key, struct err *err)
                    near != NULL ? near : "", near != NULL ? "?" : "");
 }
 
-static int check_storage_tag(const char *key, const json_t *value, struct err *err)
+/* These checks apply only to new values, so a stored value keeps its effect. */
+static int check_new_value(const char *key, const json_t *value, struct err *err)
 {
+    const char *text = json_string_value(value);
     struct tag_key tag;
-    if (!json_is_string(value) || !tag_setting_parse(key, &tag) || !storage_is_setting_key(tag.key))
+    if (json_is_null(value))
         return 0;
-    if (tag.kind != TAG_VM)
-        return err_set(err, ERR_INVALID, "the tag %s applies to VMs, not to hosts", tag.key);
-    return storage_validate_setting_value(tag.key, json_string_value(value), err);
+    if (text == NULL || !codec_text_ok(text, SETTINGS_VALUE_MAX))
+        return err_set(err, ERR_INVALID,
+                       "%s: the value must be one line of text with at most %d bytes", key,
+                       SETTINGS_VALUE_MAX);
+    if (tag_setting_parse(key, &tag))
+        return tag_value_check(tag.kind, tag.key, text, err);
+    if (sites_is_setting(key) && ends_with(key, ".hosts") && host_patterns_check(text, err) < 0)
+        return err_wrap(err, "%s", key);
+    return 0;
 }
 
 int effective_check(const struct config *file, json_t *changes, struct err *err)
 {
     JSON_EACH_MEMBER (key, value, changes)
-        if (check_key(key, err) < 0 || check_storage_tag(key, value, err) < 0)
+        if (check_key(key, err) < 0 || check_new_value(key, value, err) < 0)
             return -(int)err->code;
     effective_free(effective_new(file, changes, err));
     return -(int)err->code;

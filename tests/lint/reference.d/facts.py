@@ -19,6 +19,7 @@ COMMANDS: dict[str, list[str]] = {
     "cordon": ["host cordon"], "uncordon": ["host uncordon"], "maintenance": ["host maintenance"],
     "roll": ["roll start"], "ha-drill": ["fence drill"], "ha-acknowledge": ["ha acknowledge", "ha forget"],
     "config-set": ["vm tag", "host tag"], "leftover-release": ["leftovers --release"],
+    "drain-schedule": ["drain --at"],
     "standby": ["host standby"], "wake": ["host wake"],
 }
 

@@ -3,6 +3,7 @@
 
 #include "agent/core/notices/wanted.h"
 #include "agent/core/state/automation.h"
+#include "agent/core/state/scheduled_drains.h"
 #include "tests/lib/plans.h"
 
 #define DAY (1440 * MINUTE)
@@ -155,6 +156,79 @@ static void a_level_lasts_and_replaces_the_previous_one(void **state)
     assert_non_null(strstr(f->err.msg, "the signature of ada is no longer accepted"));
 }
 
+/* Uses the only standing order. Without a plan, this starts a scheduled drain. */
+static int use_order(struct fixture *f, const char *plan, msec at)
+{
+    Skein__Vote *const *orders;
+    assert_int_equal(state_orders(f->st, &orders), 1);
+    Skein__Entry *e = test_entry(at);
+    e->kind_case = SKEIN__ENTRY__KIND_ORDER_USE;
+    e->order_use = xmalloc(sizeof *e->order_use);
+    skein__order_use__init(e->order_use);
+    e->order_use->plan = plan != NULL ? xstrdup(plan) : NULL;
+    e->order_use->order = xstrdup(orders[0]->key);
+    return apply(f, e);
+}
+
+static bool is_plan_approved(struct fixture *f)
+{
+    struct plan *const *plans;
+    state_plans(f->st, &plans);
+    return state_gate(f->st, plans[0], NOW + MINUTE, &(struct gate_verdict){0}, &f->err) == 0;
+}
+
+static void approve_plan_and_replace_order(struct fixture *f, bool are_voters_upgraded)
+{
+    static const struct test_move move = {0, 1, "hv1", "hv2"};
+    struct plan *const *plans;
+    size_t len;
+    _cleanup_(freep) char *body = test_body("p", "thermal", 1, NULL, &move, 1, &len);
+    assert_ok(add(f, 1, NOW, NEVER, "p", TEST_POLICY_DIGEST), &f->err);
+    Skein__Entry *put = test_put(NOW, body, len, NULL, NULL);
+    put->has_with_large_tables = put->with_large_tables = are_voters_upgraded;
+    assert_ok(apply(f, put), &f->err);
+    state_plans(f->st, &plans);
+    assert_ok(use_order(f, plans[0]->body->id, NOW), &f->err);
+    assert_true(is_plan_approved(f));
+    assert_ok(add(f, 2, NOW, NEVER, "p", TEST_POLICY_DIGEST), &f->err);
+}
+
+static void a_new_order_takes_over_the_plans_that_it_covers(void **state)
+{
+    struct fixture *f = *state;
+    approve_plan_and_replace_order(f, true);
+    assert_true(is_plan_approved(f));
+    assert_ok(add(f, 3, NOW, NEVER, "p", f->active), &f->err);
+    assert_false(is_plan_approved(f));
+}
+
+static void no_plan_is_taken_over_beside_older_voters(void **state)
+{
+    approve_plan_and_replace_order(*state, false);
+    assert_false(is_plan_approved(*state));
+}
+
+static void a_scheduled_drain_starts_once_and_on_time(void **state)
+{
+    struct fixture *f = *state;
+    Skein__Vote *const *orders;
+    msec midnight = NOW - NOW % DAY + 2 * DAY, six = midnight + 360 * MINUTE;
+    json_t *command = json_pack("{s:s, s:[s], s:s, s:[s], s:i}", "type", SCHEDULED_DRAIN_TYPE,
+                                "hosts", "hv2", "start_at", TIME_TEXT(midnight), "windows",
+                                "06:00-08:00", "deadline_seconds", 60);
+    assert_ok(say(f, 1, NOW, NOW + 5 * DAY, command), &f->err);
+    assert_err(use_order(f, NULL, six - DAY), &f->err, ERR_STALE, "due");
+    assert_err(use_order(f, NULL, six - 1), &f->err, ERR_STALE, "due");
+    assert_null(admin_host(state_admin(f->st), "hv2"));
+    assert_ok(use_order(f, NULL, six), &f->err);
+    assert_true(admin_drains(state_admin(f->st), "hv2"));
+    assert_int_equal(admin_host(state_admin(f->st), "hv2")->deadline_ms, six + MINUTE);
+    assert_err(use_order(f, NULL, six + 1), &f->err, ERR_STALE, "due");
+    command = json_pack("{s:s, s:[s]}", "type", "restore", "hosts", "hv2");
+    assert_ok(say(f, 2, six + 2, six + DAY, command), &f->err);
+    assert_int_equal(state_orders(f->st, &orders), 0);
+}
+
 static void an_automatic_plan_is_announced(void **state)
 {
     static const struct test_move move = {0, 1, "hv1", "hv2"};
@@ -209,6 +283,9 @@ int main(void)
         TEST(a_certificate_that_ends_an_order_early_is_reported_ahead),
         TEST(expired_orders_do_not_count_towards_the_limit),
         TEST(a_level_lasts_and_replaces_the_previous_one),
+        TEST(a_new_order_takes_over_the_plans_that_it_covers),
+        TEST(no_plan_is_taken_over_beside_older_voters),
+        TEST(a_scheduled_drain_starts_once_and_on_time),
         TEST(an_automatic_plan_is_announced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,203 @@
+#include "agent/core/api/command_check.h"
+
+#include <stdio.h>
+
+#include "agent/core/orders/command_schema.h"
+#include "agent/core/orders/storage.h"
+#include "agent/core/orders/tags.h"
+#include "agent/core/state/automation.h"
+#include "proto/canon.h"
+
+enum command_effect {
+    COMMAND_UNCHANGED,
+    COMMAND_CHANGES,
+    /* The settings exist with valid signatures. Their values can be secrets, so they are compared
+     * only by /v1/config/compare, which knows who is asking. */
+    COMMAND_DEPENDS_ON_VALUES,
+};
+
+/* A new host rejects a value whose signer has left, so signing that value again is a change. */
+static bool is_still_signed(const struct api_context *c, const Skein__Vote *vote)
+{
+    _cleanup_(trust_command_done) struct trust_command stored = {0};
+    const struct node_conf *conf = c->step->conf;
+    struct err err;
+    return command_open(conf->trust, conf->cluster_uuid, vote->envelope.data, vote->envelope.len,
+                        (msec)vote->at_ms, &stored, &err) == 0 &&
+           settings_check(&stored, &err) == 0;
+}
+
+static enum command_effect effect_on_settings(const struct api_context *c,
+                                              const struct trust_command *t)
+{
+    const struct settings *settings = state_settings(c->state);
+    enum command_effect effect = COMMAND_UNCHANGED;
+    const Skein__Vote *verified = NULL;
+    JSON_EACH_MEMBER (key, value, settings_command_values(t)) {
+        const Skein__Vote *vote = settings_vote(settings, key);
+        if ((vote == NULL) != json_is_null(value))
+            return COMMAND_CHANGES;
+        if (vote == NULL)
+            continue;
+        if (!starts_with(key, SETTINGS_TAG_PREFIX))
+            effect = COMMAND_DEPENDS_ON_VALUES;
+        else if (!text_is(settings_get(settings, key), json_string_value(value)))
+            return COMMAND_CHANGES;
+        if (vote != verified && !is_still_signed(c, vote))
+            return COMMAND_CHANGES;
+        verified = vote;
+    }
+    return effect;
+}
+
+/* Returns the members that have an effect. */
+static json_t *terms_of(const json_t *command)
+{
+    json_t *terms = json_object();
+    JSON_EACH_MEMBER (key, value, command) {
+        bool is_empty =
+            json_is_false(value) || (json_is_array(value) && json_array_size(value) == 0);
+        if (!is_empty && strcmp(key, "reason") != 0)
+            json_object_set(terms, key, value);
+    }
+    return terms;
+}
+
+/* A lasting command ends when its signer leaves, so another admin's signature is a change. */
+static bool repeats(const Skein__Vote *vote, const struct trust_command *t)
+{
+    if (vote == NULL || strcmp(vote->person, t->person) != 0 ||
+        !json_path_is_true(t->command, "until_revoked"))
+        return false;
+    _cleanup_json_ json_t *stored =
+        json_loadb((const char *)vote->command.data, vote->command.len, 0, NULL);
+    _cleanup_json_ json_t *before = terms_of(stored), *after = terms_of(t->command);
+    return json_equal(before, after);
+}
+
+static bool repeats_order(const struct api_context *c, const struct trust_command *t)
+{
+    FOR_EACH_OF (Skein__Vote, order, state_orders, c->state)
+        if (repeats(order, t))
+            return automation_check_signer(c->state, order, c->step->now.wall, &(struct err){0}) ==
+                   0;
+    return false;
+}
+
+static bool repeats_consent(const struct api_context *c, const struct trust_command *t)
+{
+    const Skein__Vote *vote = ha_consent_vote(state_ha(c->state));
+    struct ha_consent consent;
+    return repeats(vote, t) &&
+           ha_consent_verify(c->step->conf->trust, c->step->conf->cluster_uuid, vote,
+                             c->step->now.wall, &consent, &(struct err){0}) == 0;
+}
+
+static bool repeats_rule(const struct api_context *c, const struct trust_command *t)
+{
+    const Skein__Rule *r =
+        rulebook_find_rule(state_rulebook(c->state), text_of(t->command, "rule.name"));
+    if (r == NULL || json_at(t->command, "seconds") != NULL ||
+        (msec)r->suspended_until_ms > c->step->now.wall)
+        return false;
+    _cleanup_json_ json_t *stored = json_loadb((const char *)r->rule.data, r->rule.len, 0, NULL);
+    return json_equal(stored, json_at(t->command, "rule")) &&
+           texts_equal(rulebook_get_rule_suspension_mode(r, c->step->now.wall),
+                       text_at(t->command, "suspend"));
+}
+
+static bool repeats_switch(const struct api_context *c, const struct trust_command *t)
+{
+    const Skein__PolicyRecord *r =
+        library_find(state_library(c->state), text_of(t->command, "policy"));
+    if (r == NULL)
+        return false;
+    if (r->switched_to != NULL)
+        return json_path_equals(t->command, "to", r->switched_to);
+    bool has_only_shadow = r->active == NULL && r->shadow != NULL;
+    return json_path_equals(t->command, "to", "on") ||
+           (has_only_shadow && json_path_equals(t->command, "to", "shadow"));
+}
+
+/* The voters refuse a repetition of the other commands. */
+static enum command_effect effect_of(const struct api_context *c, const struct trust_command *t)
+{
+    static const struct {
+        const char *type;
+        bool (*is_repeated)(const struct api_context *c, const struct trust_command *t);
+    } types[] = {{"order", repeats_order},
+                 {"ha-enable", repeats_consent},
+                 {"rule-set", repeats_rule},
+                 {"policy-switch", repeats_switch}};
+
+    if (text_is(command_type(t), SETTINGS_VERB))
+        return effect_on_settings(c, t);
+    for (size_t i = 0; i < ARRAY_SIZE(types); i++)
+        if (text_is(command_type(t), types[i].type) && types[i].is_repeated(c, t))
+            return COMMAND_UNCHANGED;
+    return COMMAND_CHANGES;
+}
+
+static unsigned read_roles(const json_t *user)
+{
+    const json_t *roles = json_at(user, "roles");
+    unsigned bits = 0;
+    if (roles == NULL || json_list_contains(roles, "admin"))
+        bits |= TRUST_ADMIN;
+    if (json_list_contains(roles, "operator"))
+        bits |= TRUST_OPERATOR;
+    if (json_list_contains(roles, "approver"))
+        bits |= TRUST_APPROVER;
+    return bits;
+}
+
+static int check(const struct api_context *c, const struct trust_command *t, struct err *err)
+{
+    /* The roles are only claimed. Admitting a command of these routes has no side effect, and its
+     * errors reveal nothing that a viewer cannot read. */
+    static const char *const routes[] = {"/v1/config", "/v1/rules", "/v1/policies",
+                                         "/v1/orders", "/v1/ha",    NULL};
+    enum command_family family;
+    if (command_schema_check(t->command, err) < 0)
+        return -(int)err->code;
+    const struct command_row *row = command_find_definition_by_type(command_type(t), &family);
+    if (!texts_contain(routes, row->route))
+        return err_set(
+            err, ERR_INVALID,
+            "the \"type\" \"%s\" does not change the configuration, and cannot be checked",
+            row->type);
+    if (json_at(t->command, "source") == NULL &&
+        json_dumpb(t->command, NULL, 0, JSON_COMPACT) > COMMAND_ENVELOPE_MAX)
+        return err_set(err, ERR_LIMIT, "the command is larger than %u bytes", COMMAND_ENVELOPE_MAX);
+    if (api_admit_without_proposal(c, t, family, err) < 0 ||
+        tags_check_command(state_gates(c->state), t, err) < 0)
+        return -(int)err->code;
+    return storage_require_admin_for_unlocked_tag(t, err);
+}
+
+int api_check_command(struct api *api, struct api_context *c, const struct caller *caller,
+                      const struct api_request *r, struct err *err)
+{
+    _cleanup_json_ json_t *request = NULL;
+    if (r->body_len == 0 || r->body_len > COMMAND_POLICY_MAX)
+        return err_set(err, ERR_INVALID, "the request must have a \"command\" of at most %u bytes",
+                       COMMAND_POLICY_MAX);
+    if (!api_leads(c))
+        return api_hand_on(api, c, caller, r, false, err);
+    if (canon_parse((const char *)r->body, r->body_len, "request", &request, err) < 0)
+        return -(int)err->code;
+    struct trust_command t = {.roles = read_roles(json_at(request, "user")),
+                              .issued_at = c->step->now.wall,
+                              .expires_at = TIME_MAX,
+                              .command = json_at(request, "command")};
+    snprintf(t.person, sizeof t.person, "%s", text_or(request, "user.name", "the user"));
+    if (check(c, &t, err) < 0) {
+        api_answer_status(c, caller, api_status_of_command(err), err);
+        return 0;
+    }
+    enum command_effect effect = effect_of(c, &t);
+    json_t *changed =
+        effect == COMMAND_DEPENDS_ON_VALUES ? json_null() : json_boolean(effect == COMMAND_CHANGES);
+    api_answer(c, caller, 200, json_pack("{s:o}", "changed", changed));
+    return 0;
+}

@@ -1,0 +1,100 @@
+#include "planner/core/model/tag_values.h"
+
+#include <ctype.h>
+
+#include "planner/core/model/storage_rule.h"
+#include "planner/core/model/way.h"
+#include "proto/base/quantity.h"
+#include "proto/base/texts.h"
+
+#define DAY_S 86400
+
+static int check_standby(const char *key, const char *value, struct err *err)
+{
+    if (strcmp(value, "never") == 0 || strcmp(value, "keep") == 0)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "the tag %s=%.40s would have no effect; use standby=never to keep the host "
+                   "awake, or standby=keep to leave it in standby",
+                   key, value);
+}
+
+static int check_flag(const char *key, const char *value, struct err *err)
+{
+    static const char *const words[] = {"yes", "no", "true", "false"};
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+        if (strcasecmp(value, words[i]) == 0)
+            return 0;
+    return err_set(err, ERR_INVALID, "the tag %s must be yes or no", key);
+}
+
+static int check_timeout(const char *key, const char *value, struct err *err)
+{
+    int64_t seconds;
+    if (quantity_parse_whole(value, UNIT_SECONDS, 0, DAY_S, &seconds, err) < 0)
+        return err_wrap(err, "the tag %s", key);
+    return 0;
+}
+
+static int check_policy(const char *key, const char *value, struct err *err)
+{
+    if (consists_of(value, LETTERS DIGITS "_-", TAG_VALUE_MAX))
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "the tag %s must be the name of one policy; try: skein policy list", key);
+}
+
+static int check_migration(const char *key _unused_, const char *value, struct err *err)
+{
+    return way_read(value, &(struct migration_choice){0}, err);
+}
+
+static const struct known_tag {
+    const char *key;
+    enum tag_kind kind;
+    int (*check)(const char *key, const char *value, struct err *err); /* or NULL */
+} known[] = {
+    {"standby", TAG_HOST, check_standby},
+    {STORAGE_LOCAL_KEY, TAG_VM, storage_validate_setting_value},
+    {STORAGE_UNLOCKED_KEY, TAG_VM, storage_validate_setting_value},
+    {WAY_TAG, TAG_VM, check_migration},
+    {TAG_POWER_POLICY, TAG_VM, check_policy},
+    {"ha.after", TAG_VM, NULL},
+    {"ha.after-timeout", TAG_VM, check_timeout},
+    {"ha.fresh-nvram", TAG_VM, check_flag},
+};
+
+int tag_value_check(enum tag_kind kind, const char *key, const char *value, struct err *err)
+{
+    const struct known_tag *tag = FIND_BY_TEXT(known, ARRAY_SIZE(known), key, key);
+    if (kind != TAG_VM && storage_is_setting_key(key))
+        return err_set(err, ERR_INVALID, "the tag %s applies to VMs, not to hosts", key);
+    if (tag == NULL || tag->kind != kind || tag->check == NULL)
+        return 0;
+    return tag->check(key, value, err);
+}
+
+static bool differs_only_in_case_or_separators(const char *a, const char *b)
+{
+    for (;; a++, b++) {
+        a += strspn(a, "._-");
+        b += strspn(b, "._-");
+        if (*a == '\0' || tolower((unsigned char)*a) != *b)
+            return *a == *b;
+    }
+}
+
+int tag_key_check_spelling(enum tag_kind kind, const char *key, struct err *err)
+{
+    for (const struct known_tag *tag = known; tag < known + ARRAY_SIZE(known); tag++) {
+        if (!differs_only_in_case_or_separators(key, tag->key))
+            continue;
+        if (tag->kind != kind)
+            return err_set(err, ERR_INVALID, "the tag %s has an effect only on a %s", tag->key,
+                           kind == TAG_HOST ? "VM, not on a host" : "host, not on a VM");
+        if (strcmp(key, tag->key) != 0)
+            return err_set(err, ERR_INVALID,
+                           "Skein does not interpret the tag %s; did you mean %s?", key, tag->key);
+    }
+    return 0;
+}

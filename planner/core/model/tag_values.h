@@ -1,0 +1,14 @@
+/* tag_values.h - checks the tags that Skein itself interprets, at the time a user sets them. Pure.
+ * The voters do not use these checks, so stored tags stay valid. */
+#ifndef SKEIN_PLANNER_CORE_MODEL_TAG_VALUES_H
+#define SKEIN_PLANNER_CORE_MODEL_TAG_VALUES_H
+
+#include "planner/core/model/tag_key.h"
+
+/* Refuses a value that Skein would ignore. */
+int tag_value_check(enum tag_kind kind, const char *key, const char *value, struct err *err);
+/* Fails if the key is probably meant for Skein, but has no effect. Users may choose any key, so
+ * report this as a warning. */
+int tag_key_check_spelling(enum tag_kind kind, const char *key, struct err *err);
+
+#endif
