@@ -1,5 +1,5 @@
-/* skein support-bundle PLAN: all that one agent knows of a plan, in files, for whoever has to find
- * out what went wrong; with a post-mortem form, filled in as far as it is known. */
+/* skein support-bundle: writes what one agent knows about the cluster, or about one plan, to files.
+ * The bundle of a plan includes a partly filled post-mortem form. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,15 +7,21 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/report/bundle_config.h"
 #include "agent/ctl/report/bundle_logs.h"
 #include "agent/ctl/report/report_html.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/clock.h"
+#include "proto/base/file_read.h"
 #include "proto/base/format.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
+#include "proto/base/version.h"
 #include "proto/canon.h"
 
 #define RECORDS 1000 /* of the audit, the newest: the store gives no more at once */
+#define CONFIG_BYTES_MAX (1u << 20)
+#define LOGS_MS (24 * 3600000LL) /* the period of the logs, without a plan */
 
 struct bundle {
     const struct cli *cli;
@@ -227,15 +233,84 @@ static int collect(struct bundle *b, const char *plan, struct err *err)
     return rc < 0 ? rc : host_parts(b, report, err);
 }
 
+/* ---- the cluster ---- */
+
+static void put_text(FILE *f, const json_t *text)
+{
+    fputs(json_string_value(text), f);
+}
+
+static int collect_local_files(struct bundle *b, const char *config, struct err *err)
+{
+    _cleanup_json_ json_t *period =
+        json_pack("{s:s}", "started_at", TIME_TEXT(clock_wall() - LOGS_MS));
+    _cleanup_(freep) char *text = NULL, *name = xasprintf("%s-agent.conf", b->host);
+    b->missing += bundle_logs(b->directory, b->host, period);
+    if (file_read_text(config, CONFIG_BYTES_MAX, &text, NULL, err) < 0) {
+        fprintf(stderr, "skipping %s: %s\n", name, err->msg);
+        b->missing++;
+        return 0;
+    }
+    _cleanup_(freep) char *redacted = bundle_redact_config(text);
+    _cleanup_json_ json_t *content = json_string(redacted);
+    return write_part(b, name, put_text, content, err);
+}
+
+/* Saves the response of /v1/ROUTE as HOST-NAME.json. */
+static int fetch_route(struct bundle *b, const char *route, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("/v1/%s", route);
+    _cleanup_(freep) char *name =
+        xasprintf("%s-%.*s.json", b->host, (int)strcspn(route, "/?"), route);
+    return fetch(b, path, name, err);
+}
+
+static int collect_responses(struct bundle *b, struct err *err)
+{
+    static const char *const of_agent[] = {"status", "hosts", "vms",           "config",
+                                           "doctor", "users", "events/recent", "audit?limit=1000"};
+    static const char *const of_leader[] = {"cluster", "plans",       "policies", "orders",
+                                            "rules",   "maintenance", "freezes",  "holds",
+                                            "roll",    "ha",          "timeline", "snapshot"};
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < ARRAY_SIZE(of_agent); i++)
+        rc = fetch_route(b, of_agent[i], err);
+    /* Without a quorum, each of the other requests would wait for an election. */
+    _cleanup_json_ json_t *probe = ask(b, "/v1/freezes", "the leader's data");
+    for (size_t i = 0; rc == 0 && probe != NULL && i < ARRAY_SIZE(of_leader); i++)
+        rc = fetch_route(b, of_leader[i], err);
+    return rc;
+}
+
+static int collect_cluster(struct bundle *b, bool has_agent, const char *config, struct err *err)
+{
+    _cleanup_(freep) char *name = xasprintf("%s-bundle.json", b->host);
+    _cleanup_json_ json_t *about =
+        json_pack("{s:s, s:s, s:b}", "version", skein_version, "taken_at", TIME_TEXT(clock_wall()),
+                  "agent_reachable", has_agent);
+    if (mkdir(b->directory, 0700) < 0 && errno != EEXIST)
+        return err_set(err, ERR_IO, "%s: %s", b->directory, strerror(errno));
+    if (write_part(b, name, put_json, about, err) < 0 ||
+        (has_agent && collect_responses(b, err) < 0))
+        return -(int)err->code;
+    if (b->cli->url == NULL || !has_agent)
+        return collect_local_files(b, config, err);
+    fputs("note: to include a host's logs and agent.conf, run this command on that host\n", stderr);
+    return 0;
+}
+
 struct bundle_args {
-    const char *to;
+    const char *to, *config;
     bool others;
 };
 
 CLI_COMMAND(
-    cmd_support_bundle, struct bundle_args, a, (.name = "support-bundle", .min = 1, .max = 1),
-    "usage: skein support-bundle [--ssh] [--to DIRECTORY] [--socket PATH] PLAN\n\n"
-    "Collect diagnostic files about a plan: the plan, its report and its cluster snapshot; this\n"
+    cmd_support_bundle, struct bundle_args, a, (.name = "support-bundle", .max = 1),
+    "usage: skein support-bundle [--ssh] [--to DIRECTORY] [--socket PATH] [PLAN]\n\n"
+    "Collect the cluster's state, and this host's agent.conf and last day of logs, without "
+    "secrets.\n"
+    "Without a quorum or a running agent, the command collects what is available.\n\n"
+    "With PLAN, collect instead the plan, its report and its cluster snapshot; this\n"
     "host's audit records, status and doctor findings; the logs of the agent, libvirtd and QEMU;\n"
     "and a partly filled post-mortem template. The name of each host-specific file starts with\n"
     "the host's name.\n\n"
@@ -243,21 +318,31 @@ CLI_COMMAND(
     "plan.\n\n",
     OPTION("--ssh", a.others, "also collect the files from the plan's other hosts through ssh"),
     OPTION("--to DIRECTORY", a.to,
-           "the output directory (default: skein-PLAN); without ssh, run the command\n"
-           "on each host with the same shared directory"),
-    EXAMPLES("  skein support-bundle --ssh 3f2a9c\n"
+           "the output directory (default: skein-support or skein-PLAN); without\n"
+           "ssh, run the command on each host with the same shared directory"),
+    OPTION_OR("--config FILE", a.config, "/etc/skein/agent.conf", "the agent's configuration file"),
+    EXAMPLES("  skein support-bundle\n"
+             "  skein support-bundle --ssh 3f2a9c\n"
              "  skein support-bundle --to /srv/incident-12 3f2a9c\n"))
 {
-    int rc = cli_plan_id(cli, cli->operands[0]);
-    if (rc != 0)
-        return rc;
-    _cleanup_(freep) char *directory =
-        a.to != NULL ? xstrdup(a.to) : xasprintf("skein-%s", cli->operands[0]);
+    const char *plan = cli->n_operands > 0 ? cli->operands[0] : NULL;
+    if (plan != NULL && cli_plan_id(cli, plan) != 0)
+        return 2;
+    if (plan == NULL && a.others)
+        return cli_usage(cli, "--ssh requires PLAN");
+    _cleanup_(freep) char *usual = xasprintf("skein-%s", plan != NULL ? plan : "support");
+    const char *directory = a.to != NULL ? a.to : usual;
     _cleanup_(freep) char *host = name_of_host(cli, err);
-    if (host == NULL)
+    bool has_agent = host != NULL;
+    if (!has_agent && plan != NULL)
         return cli_failed(err);
+    if (!has_agent) {
+        fprintf(stderr, "skipping the agent's data: %s\n", err->msg);
+        host = xstrdup("local");
+    }
     struct bundle b = {.cli = cli, .directory = directory, .host = host, .others = a.others};
-    if (collect(&b, cli->operands[0], err) < 0)
+    int rc = plan != NULL ? collect(&b, plan, err) : collect_cluster(&b, has_agent, a.config, err);
+    if (rc < 0)
         return cli_failed(err);
     printf("%s\n", directory);
     if (b.missing > 0)
