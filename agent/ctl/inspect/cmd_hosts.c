@@ -5,6 +5,7 @@
 #include "agent/ctl/inspect/fleet_view.h"
 #include "agent/ctl/orders/vm_holds.h"
 #include "planner/core/model/tag_list.h"
+#include "proto/base/names.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -25,28 +26,81 @@ static void keep_vms_of(json_t *vms, const char *host)
             json_array_remove(vms, i);
 }
 
-static void keep_tagged(json_t *list, json_t *tags)
+/* Each selector is KEY or KEY=VALUE. */
+static bool has_tags(const json_t *item, const json_t *selectors)
 {
-    JSON_EACH_MEMBER (key, value, tags)
-        for (size_t i = json_array_size(list); i-- > 0;)
-            if (!json_equal(json_object_get(json_at(json_array_get(list, i), "tags"), key), value))
-                json_array_remove(list, i);
+    JSON_EACH (selector, selectors) {
+        const char *text = json_string_value(selector);
+        size_t len = strcspn(text, "=");
+        const char *value = json_string_value(json_object_getn(json_at(item, "tags"), text, len));
+        if (value == NULL || (text[len] == '=' && strcmp(value, text + len + 1) != 0))
+            return false;
+    }
+    return true;
+}
+
+static bool has_state(const json_t *item, const json_t *states)
+{
+    JSON_EACH (state, states)
+        if (strcasecmp(json_string_value(state),
+                       text_or(item, "availability", text_of(item, "state"))) == 0)
+            return true;
+    return json_array_size(states) == 0;
 }
 
 struct list_args {
-    const char *host, *select; /* filters; NULL lists everything */
+    const char *host, *select, *state, *name; /* filters; NULL lists everything */
+    const char *tags[CLI_MANY_MAX + 1];
+    const char *sort;
 };
 
-#define SELECT_OPTION(a)                                                                           \
-    OPTION("--select TAGS", (a).select, "list only those with these tags, such as role=db")
+#define LIST_OPTIONS(a)                                                                            \
+    OPTION("--select TAGS", (a).select, "list only those with these tags, such as role=db"),       \
+        OPTION("--tag KEY[=VALUE]", (a).tags, "list only those with this tag (repeatable)"),       \
+        OPTION("--state LIST", (a).state, "list only those in one of these states"),               \
+        OPTION("--name PATTERN", (a).name, "list only those whose name matches, such as 'db*'"),   \
+        OPTION("--sort COLUMN", (a).sort,                                                          \
+               "sort by a column, with the largest number first; -COLUMN\nreverses the order")
+
+static int read_selectors(const struct list_args *a, json_t *selectors, struct err *err)
+{
+    _cleanup_json_ json_t *tags = json_object();
+    if (a->select != NULL && tag_list_parse_into_object(a->select, tags, err) < 0)
+        return err_wrap(err, "--select");
+    JSON_EACH_MEMBER (key, value, tags)
+        json_array_append_new(selectors, json_sprintf("%s=%s", key, json_string_value(value)));
+    for (size_t i = 0; a->tags[i] != NULL; i++)
+        if (tag_list_parse(a->tags[i], selectors, err) < 0)
+            return err_wrap(err, "--tag");
+    return 0;
+}
+
+static void keep_matching(json_t *list, const struct list_args *a, const json_t *hosts,
+                          const json_t *selectors)
+{
+    _cleanup_json_ json_t *states = names_split(a->state, NAMES_COMMAS), *all = json_copy(list);
+    bool is_state_used = false;
+    json_array_clear(list);
+    JSON_EACH (item, all) {
+        if (!has_state(item, states))
+            continue;
+        is_state_used = true;
+        if ((a->host == NULL || json_list_contains(hosts, text_at(item, "host"))) &&
+            (a->name == NULL || host_pattern_matches(a->name, text_of(item, "name"))) &&
+            has_tags(item, selectors))
+            json_array_append(list, item);
+    }
+    if (a->state != NULL && !is_state_used)
+        fprintf(stderr, "note: no row has \"%s\" in the column STATE\n", a->state);
+}
 
 static int show_list(const struct cli *cli, const char *key, const struct fleet_view *view,
                      const struct list_args *a, struct err *err)
 {
     const char *host = a->host;
-    _cleanup_json_ json_t *tags = json_object();
-    if (a->select != NULL && tag_list_parse_into_object(a->select, tags, err) < 0)
-        return cli_usage(cli, "--select: %s", err->msg);
+    _cleanup_json_ json_t *selectors = json_array();
+    if (read_selectors(a, selectors, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
     _cleanup_(freep) char *path = xasprintf("/v1/%s", key);
     _cleanup_json_ json_t *doc = NULL;
     if (cli->n_operands > 0)
@@ -54,20 +108,23 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
             cli, "unexpected argument \"%.64s\"; try: %s, or %s", cli->operands[0],
             SHELL("skein %s show %s", view == &fleet_vms ? "vm" : "host", cli->operands[0]),
             SHELL("skein why %s", cli->operands[0]));
-    _cleanup_json_ json_t *named = json_pack("[s*]", host);
+    _cleanup_json_ json_t *named = host_list_parse(host);
     if ((host != NULL && subject_check_hosts(cli, named, err) < 0) ||
         cli_get(cli, path, &doc, err) < 0)
         return cli_failed(err);
     json_t *list = json_object_get(doc, key);
-    if (host != NULL)
-        keep_vms_of(list, host);
-    keep_tagged(list, tags);
+    keep_matching(list, a, named, selectors);
+    if ((a->sort != NULL || cli->format != CLI_JSON) &&
+        fleet_sort(view, list, a->sort != NULL ? a->sort : "name", err) < 0)
+        return cli_usage(cli, "--sort: %s", err->msg);
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else if (cli->format == CLI_NAME)
         fleet_print_names(stdout, list);
+    else if (cli->format == CLI_CSV)
+        fleet_print_csv(stdout, view, list);
     else
-        fleet_print(stdout, view, list, FLEET_BY_NAME, SIZE_MAX, cli->format == CLI_WIDE);
+        fleet_print_table(stdout, view, list, cli->format == CLI_WIDE);
     if (json_is_true(json_object_get(doc, "partial")))
         fputs("warning: the leader is not responding; showing only this host's data\n", stderr);
     if (cli->format == CLI_WIDE)
@@ -77,13 +134,13 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
 
 CLI_COMMAND(
     cmd_hosts, struct list_args, a,
-    (.name = "hosts", .formats = CLI_JSON | CLI_WIDE | CLI_NAME, .max = 1),
-    "usage: skein hosts [--select TAGS] [-o table|wide|name|json] [--socket PATH]\n\n"
+    (.name = "hosts", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_CSV, .max = 1),
+    "usage: skein hosts [OPTION]... [-o table|wide|name|json|csv] [--socket PATH]\n\n"
     "List the hosts with their state, load and temperatures, as this agent sees them. SEEN is the\n"
     "time since the host's last status update. \"*\" marks the leader, and \"-\" means that a\n"
     "value is unknown. MEMORY is the memory in use and the total. ALLOCATED is the maximum memory\n"
     "of the host's VMs and the host's capacity for VMs; these two decide whether a VM fits.\n\n",
-    SELECT_OPTION(a),
+    LIST_OPTIONS(a),
     EXAMPLES("  skein hosts\n"
              "  skein hosts -o json | jq '.hosts[] | {name, inlet: .temperature.inlet_celsius}'\n"))
 {
@@ -92,13 +149,15 @@ CLI_COMMAND(
 
 CLI_COMMAND(
     cmd_vms, struct list_args, a,
-    (.name = "vms", .formats = CLI_JSON | CLI_WIDE | CLI_NAME, .max = 1),
-    "usage: skein vms [--host HOST] [--select TAGS] [-o table|wide|name|json] [--socket PATH]\n\n"
+    (.name = "vms", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_CSV, .max = 1),
+    "usage: skein vms [--host HOST] [OPTION]... [-o table|wide|name|json|csv] [--socket PATH]\n\n"
     "List the VMs of all hosts. If no leader is available, only this host's VMs are listed.\n"
     "The state is \"unknown\" if the VM's host is unreachable, and \"down\" if the VM stopped\n"
     "without a shutdown. \"-\" means that a value is unknown.\n\n",
-    OPTION("--host HOST", a.host, "list only the VMs of this host"), SELECT_OPTION(a),
+    OPTION("--host HOST", a.host, "list only the VMs of this host, or of a list of hosts"),
+    LIST_OPTIONS(a),
     EXAMPLES("  skein vms\n"
+             "  skein vms --tag role=db --sort memory -o csv\n"
              "  skein vms --host hv1 -o name\n"))
 {
     return show_list(cli, "vms", &fleet_vms, &a, err);

@@ -1,5 +1,8 @@
 #include "agent/ctl/inspect/fleet_view.h"
 
+#include <ctype.h>
+
+#include "agent/ctl/show/csv.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/texts.h"
@@ -169,7 +172,101 @@ void fleet_print_item(FILE *to, const struct fleet_view *view, const json_t *ite
 
 void fleet_print_names(FILE *to, const json_t *list)
 {
-    _cleanup_(freep) struct ranked *items = ranked(&fleet_hosts, list, FLEET_BY_NAME);
-    for (size_t i = 0; i < json_array_size(list); i++)
-        fprintf(to, "%s\n", text_or(items[i].item, "name", "?"));
+    JSON_EACH (item, list)
+        fprintf(to, "%s\n", text_or(item, "name", "?"));
+}
+
+void fleet_print_table(FILE *to, const struct fleet_view *view, const json_t *list, bool wide)
+{
+    table_print_all(to, view->columns, view->n, list, wide);
+}
+
+/* ---- sorting and CSV ---- */
+
+/* Returns the name of a column for scripts, such as "moves_24h" or "memory_mib"; to be freed. */
+static char *column_key(const struct fleet_view *view, const struct table_column *c)
+{
+    char *key =
+        xasprintf("%s%s", c == view->columns ? "name" : c->name, c->unit == CELL_MIB ? "_mib" : "");
+    for (char *at = key; *at != '\0'; at++)
+        *at = (char)(isalnum((unsigned char)*at) ? tolower((unsigned char)*at) : '_');
+    return key;
+}
+
+/* Returns a cell's value without formatting as a new reference, or NULL. */
+static json_t *column_value(const struct fleet_view *view, const struct table_column *c,
+                            const json_t *item)
+{
+    if (c == view->columns)
+        return json_incref(json_at(item, "name"));
+    if (c->cell != NULL || c->unit == CELL_LIST) {
+        _cleanup_(freep) char *text =
+            c->cell != NULL ? c->cell(item) : json_join(json_at(item, c->path), ", ");
+        return text_is(text, "-") ? NULL : json_string(text);
+    }
+    bool uses_other = c->other != NULL && c->join == NULL && text_at(item, c->path) == NULL;
+    return json_incref(json_at(item, uses_other ? c->other : c->path));
+}
+
+struct sorted_row {
+    json_t *item, *value; /* owned */
+};
+
+static int compare_rows(const void *a, const void *b)
+{
+    const struct sorted_row *x = a, *y = b;
+    int order =
+        strcmp(or_empty(json_string_value(x->value)), or_empty(json_string_value(y->value)));
+    if (order != 0)
+        return order;
+    return compare(&(struct ranked){x->item, json_number_value(x->value)},
+                   &(struct ranked){y->item, json_number_value(y->value)});
+}
+
+static const struct table_column *find_column(const struct fleet_view *view, const char *title,
+                                              struct err *err)
+{
+    _cleanup_(buf_done) struct buf keys = {0};
+    for (const struct table_column *c = view->columns; c < view->columns + view->n; c++) {
+        _cleanup_(freep) char *key = column_key(view, c);
+        if (strcasecmp(title, key) == 0 || strcasecmp(title, c->name) == 0)
+            return c;
+        buf_addf(&keys, "%s%s", keys.len > 0 ? ", " : "", key);
+    }
+    err_set(err, ERR_INVALID, "there is no column \"%.40s\"; the columns are: %s", title,
+            or_empty(keys.data));
+    return NULL;
+}
+
+int fleet_sort(const struct fleet_view *view, json_t *list, const char *title, struct err *err)
+{
+    bool reverses = title[0] == '-';
+    const struct table_column *column = find_column(view, title + reverses, err);
+    if (column == NULL)
+        return -(int)err->code;
+    size_t n = json_array_size(list);
+    _cleanup_(freep) struct sorted_row *rows = xcalloc(n + 1, sizeof *rows);
+    JSON_EACH_AT (i, item, list)
+        rows[i] = (struct sorted_row){json_incref(item), column_value(view, column, item)};
+    ARRAY_SORT(rows, n, compare_rows);
+    for (size_t i = 0; i < n; i++) {
+        json_array_set_new(list, reverses ? n - 1 - i : i, rows[i].item);
+        json_decref(rows[i].value);
+    }
+    return 0;
+}
+
+void fleet_print_csv(FILE *to, const struct fleet_view *view, const json_t *list)
+{
+    for (size_t i = 0; i < view->n; i++) {
+        _cleanup_(freep) char *key = column_key(view, &view->columns[i]);
+        fprintf(to, "%s%s", key, i + 1 < view->n ? "," : "\r\n");
+    }
+    JSON_EACH (item, list) {
+        for (size_t i = 0; i < view->n; i++) {
+            _cleanup_(json_decrefp) json_t *value = column_value(view, &view->columns[i], item);
+            csv_put_value(to, value);
+            fputs(i + 1 < view->n ? "," : "\r\n", to);
+        }
+    }
 }

@@ -7,6 +7,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "proto/base/err.h"
+
 struct fleet_view;
 extern const struct fleet_view fleet_hosts; /* "hosts" of /v1/hosts */
 extern const struct fleet_view fleet_vms;   /* "vms" of /v1/vms */
@@ -17,7 +19,11 @@ enum fleet_order { FLEET_BY_NAME, FLEET_BY_CPU, FLEET_BY_MEMORY, FLEET_BY_HEAT, 
 /* The first `most` of the list (SIZE_MAX: all). */
 void fleet_print(FILE *to, const struct fleet_view *view, const json_t *list,
                  enum fleet_order order, size_t most, bool wide);
-/* Their names alone, a line each. */
+/* Sorts by a column's title, and then by name. Numbers descend, and a leading "-" reverses that. */
+int fleet_sort(const struct fleet_view *view, json_t *list, const char *title, struct err *err);
+/* These functions keep the order of the list. CSV has all columns, with plain numbers. */
+void fleet_print_table(FILE *to, const struct fleet_view *view, const json_t *list, bool wide);
+void fleet_print_csv(FILE *to, const struct fleet_view *view, const json_t *list);
 void fleet_print_names(FILE *to, const json_t *list);
 void fleet_print_item(FILE *to, const struct fleet_view *view, const json_t *item);
 

@@ -1,5 +1,6 @@
 /* month_csv.c - a month as tables for spreadsheets. */
 #include "agent/ctl/report/month_show.h"
+#include "agent/ctl/show/csv.h"
 #include "proto/canon.h"
 
 struct column {
@@ -35,38 +36,6 @@ static const struct column days[] = {
     {"at_limit", NULL}, {"standby_hours", NULL}, {"saved_kwh", NULL},
 };
 
-static bool begins_formula(const char *text)
-{
-    char first = text[strspn(text, " \"")];
-    return first != '\0' && strchr("=+-@", first) != NULL;
-}
-
-/* An apostrophe makes a cell text. Where the list separator is a semicolon, spreadsheets begin a
- * cell behind each, within quotes too. */
-static void put_text(FILE *to, const char *text)
-{
-    bool quoted = strpbrk(text, ",;\"") != NULL;
-    fputs(quoted ? "\"" : "", to);
-    for (const char *c = text; *c != '\0'; c++) {
-        if ((c == text || c[-1] == ';') && begins_formula(c))
-            fputc('\'', to);
-        if (*c == '"')
-            fputc('"', to);
-        fputc(*c, to);
-    }
-    fputs(quoted ? "\"" : "", to);
-}
-
-static void put_value(FILE *to, const json_t *value)
-{
-    if (json_is_string(value))
-        put_text(to, json_string_value(value));
-    else if (json_is_number(value))
-        fprintf(to, "%.15g", json_number_value(value));
-    else if (json_is_boolean(value))
-        fputs(json_is_true(value) ? "true" : "false", to);
-}
-
 /* row NULL: the headings. */
 static void put_row(FILE *to, const struct column *columns, size_t n, const json_t *row)
 {
@@ -75,7 +44,7 @@ static void put_row(FILE *to, const struct column *columns, size_t n, const json
         if (row == NULL)
             fputs(c->name, to);
         else
-            put_value(to, json_at(row, c->path != NULL ? c->path : c->name));
+            csv_put_value(to, json_at(row, c->path != NULL ? c->path : c->name));
         fputs(i + 1 < n ? "," : "\r\n", to);
     }
 }
