@@ -19,6 +19,7 @@
     "Exit status: 0 success, 1 refused or failed, 2 usage error, 3 not supported on this "         \
     "system.\n"
 
+int cmd_api(int argc, char **argv);
 int cmd_vm_show(int argc, char **argv);
 int cmd_vm_tag(int argc, char **argv);
 int cmd_vm_holds(int argc, char **argv);
@@ -50,6 +51,7 @@ RENAMED(host_doctor, cmd_doctor, "doctor", "host doctor")
 RENAMED(plan_why, cmd_why, "why", "plan why")
 RENAMED(plan_report, cmd_report, "report", "plan report")
 RENAMED(approve, cmd_plan_approve, "plan approve", "approve")
+RENAMED(wake, cmd_host_wake, "host wake", "wake")
 RENAMED(explain, cmd_why, "why", "explain")
 RENAMED(backup, cmd_cluster_backup, "cluster backup", "backup")
 
@@ -187,13 +189,15 @@ static const struct command commands[] = {
     {"setup", "Install and configure Skein on hosts", cmd_setup},
     {"ha", "Restart the VMs of failed hosts (high availability)", cmd_ha},
     {"fence", "Configure and test the devices that power off failed hosts", cmd_fence},
-    {"config", "Show or change cluster-wide settings, such as notifications", cmd_config},
+    {"config", "Change cluster-wide settings, or apply a configuration file", cmd_config},
     {"context", "List or switch the clusters that this client uses", cmd_context},
+    {"api", "Send a request to the REST API, and sign it if necessary", cmd_api},
     {NULL, "Troubleshoot", NULL},
     {"doctor", "Check a host, or find out why a VM cannot migrate", cmd_doctor},
     {"sensors", "Show this machine's temperature and power sensors", cmd_sensors},
     {"leftovers", "List or release files that migrations have left on hosts", cmd_leftovers},
-    {"support-bundle", "Collect logs and diagnostics for a plan", cmd_support_bundle},
+    {"support-bundle", "Collect logs and diagnostics for the cluster or a plan",
+     cmd_support_bundle},
     {"recover", "Replace the voters after a permanent loss of quorum", cmd_recover},
     {"version", "Print the version", cmd_version},
     {NULL, "Secure", NULL},
@@ -217,6 +221,7 @@ static const struct command commands[] = {
     {"uncordon", "Same as skein host uncordon", cmd_uncordon},
     {"maintenance", "Same as skein host maintenance", cmd_maintenance},
     {"drill", "Same as skein host drill", cmd_drill},
+    {"wake", "Same as skein host wake", wake},
     {"approve", "Same as skein plan approve", approve},
     {"backup", "Same as skein cluster backup", backup},
     {"explain", "Same as skein why", explain},
@@ -262,6 +267,7 @@ static const char first_screen[] =
     "  setup    HOST...: install Skein over SSH; with --undo, uninstall it\n"
     "  ha       enable | status | confirm HOST: restart the VMs of failed hosts\n"
     "  config   show | set KEY VALUE; for notifications: set notices.to URL|mail:ADDRESS\n"
+    "           (export | diff | apply) FILE: keep settings, tags, rules and policies in git\n"
     "\n"
     "In a script, confirm a change with --yes, and follow its plan to the end with --wait.\n"
     "Run \"skein COMMAND --help\" for the options of a command, and \"skein help all\" for all\n"

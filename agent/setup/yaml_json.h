@@ -14,4 +14,11 @@
  * Error messages begin with what, and never quote the text, which may contain secrets. */
 int yaml_json_read(const char *text, const char *what, json_t **ret, struct err *err);
 
+/* The same, but refuses what would be lost silently: a repeated key, a tag such as !vault, and a
+ * second document. Records the line of each key in the object `lines`. */
+int yaml_json_read_strict(const char *text, const char *what, json_t **ret, json_t *lines,
+                          struct err *err);
+/* Returns the line of a key in one of that document's mappings, or 0. */
+size_t yaml_json_get_line(const json_t *lines, const json_t *mapping, const char *key);
+
 #endif

@@ -4,6 +4,7 @@
 #include <strings.h>
 #include <time.h>
 
+#include "planner/worker/api/zone.h"
 #include "proto/base/quantity.h"
 #include "proto/base/time_of_day.h"
 #include "proto/base/util.h"
@@ -21,7 +22,9 @@ int duration_parse(const char *what, const char *text, int64_t max, int64_t *ret
 static bool local_offset(const char *zone, int64_t at, int64_t *ret)
 {
     struct tm local;
-    if (strcmp(zone, LOCAL_ZONE) != 0 || localtime_r(&(time_t){at}, &local) == NULL)
+    if (strcmp(zone, LOCAL_ZONE) != 0)
+        return zone_offset(zone, at, ret);
+    if (localtime_r(&(time_t){at}, &local) == NULL)
         return false;
     *ret = local.tm_gmtoff;
     return true;
@@ -73,6 +76,15 @@ static int read_point(const char *typed, msec now, int direction, msec *ret, str
         if ((*ret - now) * direction >= 0)
             return 1;
     }
+}
+
+int duration_parse_next_time(const char *text, msec now, msec *ret, struct err *err)
+{
+    int rc = read_point(text, now, 1, ret, err);
+    if (rc == 0)
+        return err_set(err, ERR_INVALID,
+                       "'%.40s' is not a time like 22:00, 'sat 06:00' or '2026-12-24 22:00'", text);
+    return rc < 0 ? -(int)err->code : 0;
 }
 
 bool duration_until(const char *text, msec now, msec *ret)

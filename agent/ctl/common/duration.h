@@ -16,6 +16,8 @@ int duration_parse(const char *what, const char *text, int64_t max, int64_t *ret
  * length of the period in seconds, from 1 to max. */
 int duration_parse_since_option(const char *what, const char *text, msec now, int64_t max,
                                 int64_t *ret, struct err *err);
+/* Parses such a point, but a weekday or a time of day means its next occurrence. */
+int duration_parse_next_time(const char *text, msec now, msec *ret, struct err *err);
 /* Sets *ret to the time until such a point, in whole minutes. False unless it is in the future. */
 bool duration_until(const char *text, msec now, msec *ret);
 

@@ -23,7 +23,7 @@
 struct signer {
     struct identity *identity;
     struct cluster cluster;
-    char name[NAME_SIZE];
+    char name[NAME_SIZE], key_digest[HASH_HEX_SIZE];
     const char *reason; /* borrowed */
     msec lifetime, backdate;
     bool is_lifetime_fixed; /* by --lifetime */
@@ -109,7 +109,7 @@ static int check_files(const struct sign_args *args, const char *certificate, st
 }
 
 /* The cluster does not know when a user's certificate expires, so the user is told here. */
-static void warn_of_expiry(const struct signer *s)
+static void inspect_certificate(struct signer *s)
 {
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     struct subject subject;
@@ -117,6 +117,7 @@ static void warn_of_expiry(const struct signer *s)
     if (chain_read(identity_certificate(s->identity), &chain, &err) < 0 ||
         subject_read(chain.crts[0], s->cluster.name, &subject, &err) < 0)
         return;
+    memcpy(s->key_digest, subject.key, sizeof s->key_digest);
     msec left = subject.not_after - args_now();
     if (left <= 0 || left > MIN(EXPIRY_NOTICE_MS, (subject.not_after - subject.not_before) / 3))
         return;
@@ -143,7 +144,7 @@ static int open_signer(const struct cli *cli, const struct cluster *known,
         (known == NULL && (rc = ask_cluster(cli, &s->cluster, err)) < 0) ||
         (rc = identity_name(s->identity, s->cluster.name, s->name, err)) < 0)
         return rc;
-    warn_of_expiry(s);
+    inspect_certificate(s);
     s->reason = args->reason;
     s->lifetime = (msec)seconds * 1000;
     s->is_lifetime_fixed = args->lifetime != NULL;
@@ -175,6 +176,11 @@ void sign_close(struct signer *signer)
 const char *sign_name(const struct signer *signer)
 {
     return signer->name;
+}
+
+const char *sign_key_digest(const struct signer *signer)
+{
+    return signer->key_digest;
 }
 
 msec sign_get_lifetime(const struct signer *signer, msec needed)
@@ -242,6 +248,9 @@ int sign_post_signed_command(const struct cli *cli, const char *path, const char
     while ((rc = cli_call(cli, path, envelope, ret, err)) == -ERR_NOT_LEADER &&
            clock_mono() < give_up_at)
         sleep(1);
+    if (rc == 0 &&
+        text_at(*ret, "person") != NULL) /* a receipt, and not a document such as a backup */
+        json_object_set_new(*ret, "changed", json_true());
     return rc;
 }
 
@@ -268,7 +277,13 @@ int sign_command(const struct cli *cli, const struct sign_args *args, json_t *co
         json_decref(command);
         return rc;
     }
-    return sign_post(cli, signer, command, path, ret, err);
+    rc = sign_post(cli, signer, command, path, ret, err);
+    if ((rc == -ERR_EXISTS || rc == -ERR_CONFLICT) && cli->format == CLI_JSON) {
+        _cleanup_json_ json_t *result = json_pack("{s:b, s:{s:s, s:s}}", "changed", false, "error",
+                                                  "code", err_name(err->code), "message", err->msg);
+        cli_print_json(result);
+    }
+    return rc;
 }
 
 int sign_by_name(const struct cli *cli, const struct sign_args *args, const char *path,

@@ -57,8 +57,9 @@ int sign_load_signer_without_agent(const struct cluster *cluster, const struct s
                                    struct signer **ret, struct err *err);
 void sign_close(struct signer *signer);
 DEFINE_CLEANUP(struct signer, sign_close)
-const char *sign_name(const struct signer *signer);    /* as the certificate says it */
-const char *sign_cluster(const struct signer *signer); /* the name of the cluster it signs for */
+const char *sign_name(const struct signer *signer);       /* as the certificate says it */
+const char *sign_key_digest(const struct signer *signer); /* as the roster has it */
+const char *sign_cluster(const struct signer *signer);    /* the name of the cluster it signs for */
 
 /* Adds the reason to command (a type with its fields; taken) and signs it: the envelope, to be
  * freed. */

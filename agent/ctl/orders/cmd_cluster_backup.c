@@ -3,6 +3,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/show/text.h"
 #include "proto/backup_limit.h"
@@ -170,7 +171,8 @@ CLI_COMMAND(
     "hosts return as cordoned. A protected VM that was running at the time of the backup and runs\n"
     "nowhere now is restarted only after every host has reported its VMs or is proven to be "
     "off.\n\n",
-    SIGNING_OPTIONS(a.sign), OPTION("--dry-run", a.dry_run, "only describe the backup"),
+    SIGNING_OPTIONS(a.sign),
+    OPTION("--dry-run", a.dry_run, "only describe the backup, and show what would change"),
     OPTION("--replace", a.replace, "overwrite the configuration of a cluster that has one"),
     OPTION("--unverified", a.unverified,
            "skip the check of the backup's signature, which fails if\n"
@@ -203,8 +205,14 @@ CLI_COMMAND(
         fputs("warning: if a VM has migrated since the backup and is now shut off, you must start "
               "it yourself\n",
               stderr);
-    if (a.dry_run)
+    _cleanup_json_ json_t *difference = NULL;
+    if (a.dry_run || a.replace)
+        difference =
+            config_show_restore_difference(cli, file, cli->format == CLI_JSON ? stderr : stdout);
+    if (a.dry_run) {
+        json_object_update(json_at(file, "backup"), difference);
         return cli_print_result(cli, json_at(file, "backup"), "Nothing was restored.\n");
+    }
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, "Restore this backup?")) != 0)
         return rc;
     if (upload(cli, &a, file, &answer, err) < 0)

@@ -1,10 +1,12 @@
 /* skein config: cluster-wide settings. The agents know the keys and check the values. */
 #include <unistd.h>
 
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
-#include "agent/ctl/common/windows.h"
+#include "agent/ctl/common/setting_values.h"
+#include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
 #include "proto/base/tidy.h"
@@ -219,6 +221,17 @@ static void warn_of_inactive_drain_policy(const struct cli *cli, const char *nam
         fprintf(stderr, "warning: drains ignore this setting while no policy %s is active\n", name);
 }
 
+static int report_unchanged(const struct cli *cli, const struct signer *signer,
+                            const json_t *command)
+{
+    _cleanup_json_ json_t *answer = command_unchanged_response(signer, command);
+    _cleanup_(buf_done) struct buf text = {0};
+    JSON_EACH_MEMBER (key, value, json_at(command, "values"))
+        buf_addf(&text, "%s %sis unchanged\n", key,
+                 json_is_null(value) ? "was not set in the cluster, and " : "");
+    return cli_print_result(cli, answer, "%s", or_empty(text.data));
+}
+
 static int change(const struct cli *cli, const struct sign_args *sign, json_t *values, bool test,
                   struct err *err)
 {
@@ -227,9 +240,13 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
     _cleanup_(freep) char *envelope = NULL;
     int rc;
     if ((rc = sign_open(cli, sign, &signer, err)) < 0 ||
-        (rc = cli_get(cli, "/v1/config", &before, err)) < 0 ||
-        (rc = sign_seal(signer, json_pack("{s:s, s:O}", "type", "config-set", "values", values),
-                        &envelope, err)) < 0)
+        (rc = cli_get(cli, "/v1/config", &before, err)) < 0)
+        return rc;
+    _cleanup_json_ json_t *command =
+        json_pack("{s:s, s:O}", "type", "config-set", "values", values);
+    if (command_is_unchanged(cli, signer, command))
+        return report_unchanged(cli, signer, command);
+    if ((rc = sign_seal(signer, json_incref(command), &envelope, err)) < 0)
         return rc;
     if (test && sets_receiver(values) &&
         (rc = cli_call(cli, "/v1/config/test", envelope, &tested, err)) < 0)
@@ -253,32 +270,6 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
     return 0;
 }
 
-static bool is_link_setting(const char *key, const char *field)
-{
-    return strncmp(key, "links.", strlen("links.")) == 0 && strcmp(strrchr(key, '.'), field) == 0;
-}
-
-/* Converts a link's limits to a form that all agent versions can parse, because an agent ignores
- * values that it cannot parse. Time zone names are expanded to their rules, as for --windows. */
-static int normalise_value(const char *key, char **value, struct err *err)
-{
-    _cleanup_(buf_done) struct buf text = {0};
-    _cleanup_json_ json_t *read = json_object();
-    int64_t mbps;
-    if (is_link_setting(key, ".windows") && windows_from_option(*value, read, err) < 0)
-        return err_wrap(err, "%s", key);
-    JSON_EACH_AT (i, window, json_object_get(read, "windows"))
-        buf_addf(&text, "%s%s", i > 0 ? "; " : "", json_string_value(window));
-    if (is_link_setting(key, ".mbps") &&
-        quantity_parse_whole(*value, UNIT_MBPS, 0, INT32_MAX, &mbps, NULL) == 0)
-        buf_addf(&text, "%lld", (long long)mbps);
-    if (text.len > 0) {
-        free(*value);
-        *value = buf_take(&text);
-    }
-    return 0;
-}
-
 /* Adds a setting to `values`. The value "-" is read from standard input, except in a dry run. */
 static int put_value(json_t *values, const char *key, const char *text, bool dry_run,
                      struct err *err)
@@ -296,7 +287,7 @@ static int put_value(json_t *values, const char *key, const char *text, bool dry
         return err_set(err, ERR_INVALID, "standard input contains no value for %s", name);
     if (json_object_get(values, name) != NULL)
         return err_set(err, ERR_INVALID, "%s is given twice", name);
-    if (normalise_value(name, &value, err) < 0)
+    if (setting_normalise(name, &value, err) < 0)
         return -(int)err->code;
     if (json_object_set_new(values, name, json_string(value)) < 0)
         return err_set(err, ERR_INVALID, "a key or a value is not valid UTF-8");
@@ -387,6 +378,9 @@ int cmd_config(int argc, char **argv)
         {"set", "Change settings on all hosts, or add a receiver", cmd_config_set},
         {"unset", "Remove cluster settings", cmd_config_unset},
         {"test", "Send a test notification to every receiver", cmd_config_test},
+        {"export", "Write the settings, tags, rules and policies to a file", cmd_config_export},
+        {"diff", "Compare the cluster with such a file", cmd_config_diff},
+        {"apply", "Make the cluster match such a file", cmd_config_apply},
     };
     return commands_run("skein config", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

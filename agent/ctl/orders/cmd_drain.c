@@ -4,6 +4,7 @@
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/orders/drain.h"
+#include "agent/ctl/orders/drain_schedule.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/site_drain.h"
@@ -21,7 +22,8 @@
 struct drain_args {
     struct sign_args sign;
     struct wait_args wait;
-    const char *domain, *concurrency, *deadline;
+    const char *domain, *concurrency, *deadline, *at, *windows;
+    json_t *schedule; /* borrowed; NULL: the drain starts now */
     struct drain_fallbacks fallbacks;
     struct site_drain_args site;
     bool dry_run, follow, list, include_shut_off;
@@ -183,6 +185,12 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         (rc = drain_preview(cli, &hosts, (unsigned)a->n_concurrency, &a->fallbacks,
                             a->include_shut_off, &preview, err)) < 0)
         return rc;
+    if (a->schedule != NULL && !a->dry_run)
+        return drain_schedule_submit(cli, &a->sign, command_of(a, &hosts), a->schedule, preview,
+                                     err);
+    if (a->schedule != NULL)
+        fprintf(stderr, "note: the drain would start at %s; the preview is for now\n",
+                text_of(a->schedule, "start_at"));
     if (!a->dry_run)
         return start(cli, a, &hosts, preview, err);
     if (cli->format == CLI_JSON)
@@ -219,6 +227,7 @@ static int drain_list(const struct cli *cli, struct err *err)
     table_print_all(stdout, list_columns, ARRAY_SIZE(list_columns), json_at(doc, "hosts"), false);
     _cleanup_json_ json_t *shut_off = shut_off_of_records(json_object_get(doc, "hosts"));
     shut_off_print(stdout, shut_off);
+    drain_schedule_print_all(cli);
     return 0;
 }
 
@@ -258,6 +267,12 @@ CLI_COMMAND(
     SIGNING_OPTIONS(a.sign),
     OPTION("--domain DOMAIN", a.domain,
            "drain every host in this failure domain, such as dc1/room2/rack7"),
+    OPTION("--at TIME", a.at,
+           "start later, such as \"sat 06:00\" (in local time by default).\n"
+           "This approves the plans in advance, and requires the admin role"),
+    OPTION("--windows LIST", a.windows,
+           "like --at, but start when one of these time windows is open,\n"
+           "such as \"sat 22:00-06:00 Europe/Berlin\" (in UTC by default)"),
     OPTION("--concurrency N", a.concurrency, "run at most N migrations of this drain at a time"),
     OPTION("--deadline TIME", a.deadline,
            "raise a health warning if the drain takes longer than TIME"),
@@ -296,6 +311,7 @@ CLI_COMMAND(
            "approver or admin role"),
     EXAMPLES("  skein drain --dry-run hv3\n"
              "  skein drain --reason \"new DIMM\" --wait hv3\n"
+             "  skein drain --at \"sat 06:00\" hv3\n"
              "  skein drain --follow hv3\n"
              "  skein drain --domain dc1/r7 --concurrency 5 --wait=7200\n"
              "  skein drain --fallback skip --fallback gpu1=shutdown hv3\n"
@@ -303,6 +319,15 @@ CLI_COMMAND(
              "  skein drain --site ams --to-site fra --dry-run --page forecast.html\n"
              "  skein drain --site ams --to-site fra --together app --wait\n"))
 {
+    _cleanup_json_ json_t *schedule = json_object();
+    if (a.at != NULL || a.windows != NULL) {
+        if (concerns_site(&a.site) || a.follow || a.list || a.wait.given || a.include_shut_off)
+            return cli_usage(cli, "--at and --windows cannot be used with --site, --follow, "
+                                  "--list, --wait or --include-shut-off");
+        if (drain_schedule_read(a.at, a.windows, schedule, err) < 0)
+            return cli_usage(cli, "%s", err->msg);
+        a.schedule = schedule;
+    }
     if (concerns_site(&a.site))
         return drain_site(cli, &a);
     int rc;

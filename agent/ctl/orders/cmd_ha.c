@@ -1,5 +1,6 @@
 /* skein ha: enable high availability, confirm that a host is off, and deal with VMs that are down.
  */
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/finding.h"
@@ -20,6 +21,13 @@
 
 /* ---- signing ---- */
 
+static int report(const struct cli *cli, const json_t *answer, const char *done)
+{
+    cli_print_result(cli, answer, "%s\n", done);
+    finding_warn_if_freeze_blocks_ha(cli);
+    return 0;
+}
+
 /* Takes command. Returns the exit status. */
 static int submit(const struct cli *cli, const struct sign_args *sign, json_t *command,
                   const char *done)
@@ -28,9 +36,7 @@ static int submit(const struct cli *cli, const struct sign_args *sign, json_t *c
     struct err err = {0};
     if (sign_command(cli, sign, command, "/v1/ha", &answer, &err) < 0)
         return cli_failed(&err);
-    cli_print_result(cli, answer, "%s\n", done);
-    finding_warn_if_freeze_blocks_ha(cli);
-    return 0;
+    return report(cli, answer, done);
 }
 
 /* Fetches the state of one host, which must be in the inventory. */
@@ -178,6 +184,14 @@ static CLI_COMMAND(
     if (ha_fetch(cli, "-", &ha, err) < 0) /* no host has this name, so no VMs are listed */
         return cli_failed(err);
     text_tidy_json(&ha);
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *answer = NULL;
+    if (sign_open(cli, &a.sign, &signer, err) < 0)
+        return cli_failed(err);
+    if (command_is_unchanged(cli, signer, command)) {
+        answer = command_unchanged_response(signer, command);
+        return report(cli, answer, "High availability is enabled, and its options are unchanged.");
+    }
     if (json_is_true(json_object_get(ha, "enabled"))) {
         _cleanup_(freep) char *previous = ha_options_text(ha);
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
@@ -190,7 +204,9 @@ static CLI_COMMAND(
     _cleanup_(freep) char *done = xasprintf(
         "High availability is enabled for %s. To see which VMs are protected, run: skein ha status",
         a.tags[0] != NULL ? "the VMs with the selected tags" : "all VMs");
-    return submit(cli, &a.sign, TAKE_PTR(command), done);
+    if (sign_post(cli, signer, TAKE_PTR(command), "/v1/ha", &answer, err) < 0)
+        return cli_failed(err);
+    return report(cli, answer, done);
 }
 
 /* Without its start gate, a returning host may autostart a VM that now runs elsewhere. */

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -366,10 +367,12 @@ static json_t *set_command(const struct rule_args *a, const json_t *current, jso
     return command;
 }
 
+/* Returns 1 if the rule has changed. */
 static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *changes,
                     int64_t seconds, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *answer = NULL;
+    _cleanup_(sign_closep) struct signer *signer = NULL;
     const char *name = cli->operands[0];
     if (cli_call(cli, "/v1/rules", NULL, &doc, err) < 0)
         return -(int)err->code;
@@ -377,14 +380,20 @@ static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *ch
     if (current == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no rule \"%.64s\"; try: skein rule list",
                        name);
-    if (check_bounds(a, text_of(current, "rule.type"), err) < 0)
+    if (check_bounds(a, text_of(current, "rule.type"), err) < 0 ||
+        sign_open(cli, &a->sign, &signer, err) < 0)
         return -(int)err->code;
     json_t *command = set_command(a, current, changes, seconds);
     if (json_at(command, "suspend") == NULL)
         ha_risk_warn_for_rule(cli, json_at(command, "rule"));
-    if (sign_command(cli, &a->sign, command, "/v1/rules", &answer, err) < 0)
+    if (json_array_size(json_at(changes, "vms")) == 1 &&
+        ends_with(text_of(current, "rule.type"), "affinity"))
+        fputs("warning: --vms replaces the rule's VMs, and this rule has no effect with one VM\n",
+              stderr);
+    if (command_post_if_changed(cli, signer, command, "/v1/rules", &answer, err) < 0 ||
+        cli_get(cli, "/v1/rules", ret, err) < 0)
         return -(int)err->code;
-    return cli_get(cli, "/v1/rules", ret, err);
+    return json_path_is_true(answer, "changed");
 }
 
 static CLI_COMMAND(
@@ -426,16 +435,23 @@ static CLI_COMMAND(
         return cli_usage(cli, "specify either --vms or --select");
     if (args.time != NULL && duration_parse("--for", args.time, SUSPEND_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
+    if (args.time != NULL && consists_of(args.time, DIGITS, 2))
+        fprintf(stderr, "note: --for %s means seconds; for hours, write %sh\n", args.time,
+                args.time);
     if (members_of(cli, &args, &changes, err) < 0)
         return cli_failed(err);
     if (modes == 0 && json_object_size(changes) == 1)
         return cli_usage(cli, "specify a change, such as --should or --off");
     if (sign_check(cli, &args.sign) != 0)
         return 2;
-    if (set_rule(cli, &args, changes, seconds, &doc, err) < 0)
+    int changed = set_rule(cli, &args, changes, seconds, &doc, err);
+    if (changed < 0)
         return cli_failed(err);
-    const json_t *now = json_find_object_by_string(json_at(doc, "rules"), "name", cli->operands[0]);
+    json_t *now = json_find_object_by_string(json_at(doc, "rules"), "name", cli->operands[0]);
     _cleanup_(freep) char *mode = mode_cell(now);
+    json_object_set_new(now, "changed", json_boolean(changed));
+    if (!changed)
+        return cli_print_result(cli, now, "Rule %s is unchanged.\n", cli->operands[0]);
     cli_print_result(cli, now, "Changed rule %s, which is now %s.\n", cli->operands[0], mode);
     fflush(stdout);
     warn_of_state(cli, cli->operands[0]);

@@ -1,6 +1,8 @@
 /* skein tag: list, set and remove the tags of hosts and VMs. */
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/setting_values.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/tag_catalog.h"
 #include "agent/ctl/orders/cmd_cluster.h"
@@ -9,12 +11,11 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_key.h"
 #include "planner/core/model/tag_list.h"
+#include "planner/core/model/tag_values.h"
 #include "planner/core/model/way.h"
 #include "proto/canon.h"
 
 #define OPERANDS_MAX 100000
-#define CHANGES_MAX 100    /* in one signed command */
-#define CHANGES_BYTES 8192 /* of their JSON; leaves room for the certificate and a reason */
 
 /* ---- the list ---- */
 
@@ -46,9 +47,10 @@ static const struct table_column columns[] = {
     {"SOURCE", .cell = source_cell},
 };
 
-/* Prints the tags of the subjects, or all tags. `kind` is "vm/", "host/", or "" for both. */
+/* Prints the tags of the subjects, or all tags. `kind` is "vm/", "host/", or "" for both.
+ * changed is a JSON boolean after a command that sets tags, and otherwise NULL. */
 static int list_tags(const struct cli *cli, struct tag_catalog *catalog, const char *kind,
-                     const json_t *subjects, struct err *err)
+                     const json_t *subjects, json_t *changed, struct err *err)
 {
     _cleanup_json_ json_t *ids = json_object(), *list = json_array();
     const json_t *rows = catalog->rows;
@@ -67,11 +69,13 @@ static int list_tags(const struct cli *cli, struct tag_catalog *catalog, const c
     for (size_t i = 0; i < n; i++)
         json_array_append(list, sorted[i]);
     if (cli->format == CLI_JSON) {
-        _cleanup_json_ json_t *doc = json_pack("{s:O}", "tags", list);
+        _cleanup_json_ json_t *doc = json_pack("{s:O, s:O*}", "tags", list, "changed", changed);
         cli_print_json(doc);
     } else {
         text_tidy_json(&list);
         table_print_all(stdout, columns, ARRAY_SIZE(columns), list, false);
+        if (json_is_false(changed))
+            puts("The tags are unchanged.");
         if (n == 0)
             puts("no tags; to set one: skein tag HOST|VM KEY=VALUE");
     }
@@ -165,27 +169,12 @@ static int check_removal(const json_t *row, const json_t *subject, const char *k
                                               : "the VM's libvirt metadata (virsh metadata)");
 }
 
-/* Moves as many values as fit into one signed command to a new object. */
-static json_t *take_batch(json_t *values)
-{
-    json_t *batch = json_object();
-    size_t bytes = 0;
-    JSON_EACH_MEMBER (setting, value, values) {
-        if (json_object_size(batch) == CHANGES_MAX || bytes >= CHANGES_BYTES)
-            break;
-        bytes += strlen(setting) + json_dumpb(value, NULL, 0, JSON_ENCODE_ANY);
-        json_object_set(batch, setting, value);
-    }
-    JSON_EACH_MEMBER (setting, value, batch)
-        json_object_del(values, setting);
-    return batch;
-}
-
-/* Signs and sends the values, and leaves the object empty. */
+/* Signs and sends the values, and leaves the object empty. Returns 1 if a tag has changed. */
 static int send_changes(const struct cli *cli, const struct sign_args *sign, json_t *values,
                         struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
+    bool changed = false;
     size_t total = json_object_size(values);
     if (sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
@@ -195,12 +184,13 @@ static int send_changes(const struct cli *cli, const struct sign_args *sign, jso
         if (commands > 0 && commands % 10 == 0)
             fprintf(stderr, "changed %zu of %zu tags\n", done, total);
         json_t *command =
-            json_pack("{s:s, s:o}", "type", "config-set", "values", take_batch(values));
-        int rc = sign_post(cli, signer, command, "/v1/config", &answer, err);
+            json_pack("{s:s, s:o}", "type", "config-set", "values", setting_take_batch(values));
+        int rc = command_post_if_changed(cli, signer, command, "/v1/config", &answer, err);
         if (rc < 0)
             return done > 0 ? err_wrap(err, "only %zu of %zu tags were changed", done, total) : rc;
+        changed = changed || json_path_is_true(answer, "changed");
     }
-    return 0;
+    return changed;
 }
 
 static int change_tags(const struct cli *cli, const struct sign_args *sign, const json_t *rows,
@@ -211,14 +201,17 @@ static int change_tags(const struct cli *cli, const struct sign_args *sign, cons
         enum tag_kind kind = json_is_true(json_object_get(subject, "is_host")) ? TAG_HOST : TAG_VM;
         if (kind == TAG_VM)
             placement_warn_of_tags(text_of(subject, "name"), changes);
-        else if (json_is_string(json_object_get(changes, WAY_TAG)))
-            fputs("warning: the tag " WAY_TAG " has an effect only on a VM, not on a host\n",
-                  stderr);
         JSON_EACH_MEMBER (key, value, changes) {
             _cleanup_(freep) char *setting = tag_setting(kind, text_or(subject, "id", ""), key);
             if (json_is_null(value) &&
                 check_removal(json_object_get(rows, setting), subject, key, err) < 0)
                 return -(int)err->code;
+            if (json_is_string(value) &&
+                tag_value_check(kind, key, json_string_value(value), err) < 0)
+                return -(int)err->code;
+            if (json_is_string(value) && subject == json_array_get(subjects, 0) &&
+                tag_key_check_spelling(kind, key, err) < 0)
+                fprintf(stderr, "warning: %s\n", err->msg);
             json_object_set(values, setting, value);
         }
     }
@@ -245,7 +238,8 @@ static int prune_tags(const struct cli *cli, const struct sign_args *sign, struc
         json_object_set_new(values, setting, json_null());
         json_array_append(removed, row);
     }
-    _cleanup_json_ json_t *result = json_pack("{s:O}", "removed", removed);
+    _cleanup_json_ json_t *result =
+        json_pack("{s:O, s:b}", "removed", removed, "changed", json_array_size(removed) > 0);
     if (json_array_size(removed) == 0)
         return cli_print_result(cli, result, "No deleted VM has a tag.\n");
     if (cli->format != CLI_JSON) {
@@ -287,11 +281,12 @@ static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err
     bool removes = a->removals[0] != NULL;
     if (removes && tag_catalog_add_signed(cli, &catalog, subjects, err) < 0)
         return cli_failed(err);
-    if (changing && change_tags(cli, &a->sign, catalog.rows, subjects, changes, err) < 0)
+    int rc = changing ? change_tags(cli, &a->sign, catalog.rows, subjects, changes, err) : 0;
+    if (rc < 0)
         return cli_failed(err);
     /* A removal can uncover a local tag with the same key. */
     if ((removes && tag_catalog_load(cli, &catalog, err) < 0) ||
-        list_tags(cli, &catalog, kind, subjects, err) < 0)
+        list_tags(cli, &catalog, kind, subjects, changing ? json_boolean(rc > 0) : NULL, err) < 0)
         return cli_failed(err);
     return 0;
 }

@@ -32,7 +32,8 @@ int cmd_policy_show(int argc, char **argv);
 int cmd_policy_off(int argc, char **argv);
 int cmd_policy_pause(int argc, char **argv);
 int cmd_policy_resume(int argc, char **argv);
-/* Signs and sends the command that switches the policy to "on", "off" or "shadow". */
+/* Signs and sends the command that switches the policy to "on", "off" or "shadow".
+ * Returns 1, or 0 if the policy is already in that state. */
 int policy_send_automation_level_command(const struct cli *cli, const struct signer *signer,
                                          const char *name, const char *to, struct err *err);
 /* Switches the policy of the first operand to "off" or "shadow". Returns the exit status. */

@@ -1,5 +1,6 @@
 /* skein policy auto, manual: the automation level of a policy. The level "auto" is a standing order
  * that lasts until it is revoked. */
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/common/shipped.h"
@@ -7,11 +8,6 @@
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
-
-/* A plan with more migrations than the hourly limit is never approved. The default therefore grows
- * with the cluster, and is higher for drains, which must empty a host before it shuts down. */
-#define DEFAULT_MOVES 60
-#define DEFAULT_DRAIN_MOVES 200
 
 void policy_print_automation(const json_t *policy)
 {
@@ -115,8 +111,7 @@ static int set_limits(const struct cli *cli, const struct auto_args *args, const
         return rc;
     if ((rc = cli_call(cli, "/v1/status", NULL, &status, err)) < 0)
         return rc;
-    int64_t least = strcmp(v->class, "drain") == 0 ? DEFAULT_DRAIN_MOVES : DEFAULT_MOVES;
-    int64_t moves = MAX(least, MIN(number_at(status, "vms"), (int64_t)ORDER_LIMITS_MOVES_MAX));
+    int64_t moves = order_limits_default_moves(v->class, status);
     json_object_set_new(command, "moves_per_hour", json_integer(moves));
     return 0;
 }
@@ -201,6 +196,13 @@ static int switch_on(const struct cli *cli, const struct signer *signer, const j
     return 0;
 }
 
+/* Returns true if the policy is on, with this version. v is empty if any version will do. */
+static bool is_running(const json_t *record, const struct policy_version *v)
+{
+    return text_at(record, "switched.person") == NULL &&
+           (v->name == NULL || json_path_equals(record, "active.digest", v->digest));
+}
+
 static int make_automatic(const struct cli *cli, const struct auto_args *args, struct err *err)
 {
     const char *name = cli->operands[0];
@@ -227,7 +229,7 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
         (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
     /* The order goes first: if the cluster refuses it, nothing has changed. */
-    rc = sign_post(cli, signer, json_deep_copy(command), "/v1/orders", &answer, err);
+    rc = command_post_if_changed(cli, signer, json_deep_copy(command), "/v1/orders", &answer, err);
     if (rc == -ERR_INVALID && strstr(err->msg, "invalid lifetime") != NULL)
         return err_set(err, ERR_UNAVAILABLE,
                        "this agent or the leader does not support automation levels; upgrade all "
@@ -241,12 +243,19 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
                         v.digest, name);
     if ((rc = switch_on(cli, signer, record, &v, err)) < 0)
         return rc;
+    bool is_new_order = json_path_is_true(answer, "changed");
+    bool changed = is_new_order || !is_running(record, &v);
+    if (!is_new_order)
+        json_object_set(answer, "order", json_at(current_order(orders, name), "digest"));
     if (cli->format == CLI_JSON) {
+        json_object_set_new(command, "changed", json_boolean(changed));
         json_object_del(command, "type");
         json_object_set(command, "order", json_object_get(answer, "order"));
         cli_print_json(command);
     } else {
         print_level(command, orders);
+        if (!changed)
+            puts("The policy is unchanged, and nothing was signed.");
     }
     warn_if_none_sleeps(cli, name);
     return 0;
@@ -303,7 +312,8 @@ static int remove_order(const struct cli *cli, const struct signer *signer, cons
     return rc;
 }
 
-/* Switches the policy to manual mode. Sets *v if a version has to be activated for that. */
+/* Switches the policy to manual mode. Sets *v if a version has to be activated for that.
+ * Returns 1 if anything has changed. */
 static int make_manual(const struct cli *cli, const struct auto_args *args,
                        struct policy_version *v, json_t *removed, struct err *err)
 {
@@ -341,7 +351,9 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
     if (v->name != NULL && strcmp(text_of(record, "active.digest"), v->digest) != 0 &&
         (rc = promote(cli, signer, v, err)) < 0)
         return rc;
-    return switch_on(cli, signer, record, v, err);
+    if ((rc = switch_on(cli, signer, record, v, err)) < 0)
+        return rc;
+    return json_array_size(removed) > 0 || !is_running(record, v);
 }
 
 CLI_COMMAND(
@@ -362,9 +374,12 @@ CLI_COMMAND(
     args.params = &params;
     if (policy_params_take(cli, &params) != 0)
         return 2;
-    if (make_manual(cli, &args, &v, removed, err) < 0)
+    int changed = make_manual(cli, &args, &v, removed, err);
+    if (changed < 0)
         return cli_failed(err);
     const char *name = v.name != NULL ? v.name : cli->operands[0];
-    _cleanup_json_ json_t *answer = json_pack("{s:s, s:O}", "policy", name, "removed", removed);
-    return cli_print_result(cli, answer, "%s is manual: its plans need approval\n", name);
+    _cleanup_json_ json_t *answer =
+        json_pack("{s:s, s:O, s:b}", "policy", name, "removed", removed, "changed", changed);
+    return cli_print_result(cli, answer, "%s is manual: its plans need approval%s\n", name,
+                            changed ? "" : " (unchanged)");
 }

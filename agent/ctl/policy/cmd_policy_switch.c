@@ -1,4 +1,5 @@
 /* skein policy off, pause, resume: stop or resume policies without changing their configuration. */
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
@@ -11,7 +12,8 @@ int policy_send_automation_level_command(const struct cli *cli, const struct sig
     _cleanup_json_ json_t *answer = NULL;
     json_t *command =
         json_pack("{s:s, s:s, s:s}", "type", "policy-switch", "policy", name, "to", to);
-    return sign_post(cli, signer, command, "/v1/policies", &answer, err);
+    int rc = command_post_if_changed(cli, signer, command, "/v1/policies", &answer, err);
+    return rc < 0 ? rc : json_path_is_true(answer, "changed");
 }
 
 /* A stopped policy no longer wakes the hosts that it put into standby, so tell the user. */
@@ -32,10 +34,16 @@ int policy_deactivate(const struct cli *cli, const struct sign_args *sign, const
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     const char *name = cli->operands[0];
-    if (sign_open(cli, sign, &signer, err) < 0 ||
-        policy_send_automation_level_command(cli, signer, name, to, err) < 0)
+    if (sign_open(cli, sign, &signer, err) < 0)
         return cli_failed(err);
-    _cleanup_json_ json_t *result = json_pack("{s:s, s:s}", "policy", name, "mode", to);
+    int changed = policy_send_automation_level_command(cli, signer, name, to, err);
+    if (changed < 0)
+        return cli_failed(err);
+    _cleanup_json_ json_t *result =
+        json_pack("{s:s, s:s, s:b}", "policy", name, "mode", to, "changed", changed);
+    if (!changed)
+        return cli_print_result(cli, result, "%s is %s already, and is unchanged\n", name,
+                                strcmp(to, "off") == 0 ? "off" : "in shadow");
     cli_print_result(cli, result,
                      "%s is %s, and keeps its parameters; to switch it on, run: %s, or %s\n", name,
                      strcmp(to, "off") == 0 ? "off" : "in shadow",
@@ -61,7 +69,7 @@ CLI_COMMAND(
         strcmp(cli->operands[0], "maintenance_drain") == 0)
         return policy_deactivate(cli, &sign, "off", err);
     _cleanup_json_ json_t *result =
-        json_pack("{s:s, s:s}", "policy", cli->operands[0], "mode", "off");
+        json_pack("{s:s, s:s, s:b}", "policy", cli->operands[0], "mode", "off", "changed", false);
     return cli_print_result(cli, result, "%s is off already\n", cli->operands[0]);
 }
 

@@ -30,6 +30,9 @@ struct order_limits {
  * is not UTF-8. */
 json_t *order_limits_command(const char *name, const struct policy_version *policy);
 
+/* The default hourly limit for a policy of this class. status is from GET /v1/status. */
+int64_t order_limits_default_moves(const char *class, const json_t *status);
+
 /* Sets the limits that were given in the command, and leaves the others. */
 int order_limits_apply(const struct order_limits *limits, json_t *command, struct err *err);
 

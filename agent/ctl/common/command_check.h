@@ -1,0 +1,23 @@
+/* command_check.h - asks the leader about a command before it is signed. */
+#ifndef SKEIN_AGENT_CTL_COMMON_COMMAND_CHECK_H
+#define SKEIN_AGENT_CTL_COMMON_COMMAND_CHECK_H
+
+#include "agent/ctl/common/sign.h"
+
+/* Returns the signer's entry in the roster, with "name" and "roles". */
+int command_check_find_user(const struct cli *cli, const struct signer *signer, json_t **ret,
+                            struct err *err);
+/* Fails if the leader would refuse the command from this user, or from an admin if user is NULL. */
+int command_check(const struct cli *cli, json_t *user, json_t *command, json_t **ret,
+                  struct err *err);
+
+/* Returns true if the signer may send the command, and it would change nothing. After any doubt or
+ * error the result is false, so that the caller sends the command and gets the usual response. */
+bool command_is_unchanged(const struct cli *cli, const struct signer *signer, json_t *command);
+/* Returns a new response with "changed": false, in place of that of an unchanged command. */
+json_t *command_unchanged_response(const struct signer *signer, const json_t *command);
+/* Like sign_post(), but signs nothing for an unchanged command. See "changed" in *ret. */
+int command_post_if_changed(const struct cli *cli, const struct signer *signer, json_t *command,
+                            const char *path, json_t **ret, struct err *err);
+
+#endif

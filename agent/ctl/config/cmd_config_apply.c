@@ -1,0 +1,204 @@
+/* skein config diff and apply: compare the cluster with a file, and make the cluster match it. */
+#include "agent/ctl/common/command_check.h"
+#include "agent/ctl/common/declare.h"
+#include "agent/ctl/config/cmd_config_file.h"
+#include "agent/ctl/config/difference.h"
+#include "proto/json_write.h"
+
+#define PROGRESS_STEPS 20 /* between two lines of progress */
+#define RULES_MAX 500     /* the limits of the voters, which a check of one command cannot see */
+#define POLICIES_MAX 64
+
+/* As for diff(1) and kubectl diff. */
+enum { DIFF_SAME = 0, DIFF_DRIFT = 1, DIFF_ERROR = 2 };
+
+struct apply_args {
+    struct sign_args sign;
+    const char *file;
+    bool prune, dry_run;
+};
+
+struct comparison {
+    char *path;
+    struct live_cluster live;
+    struct configuration wanted;
+    struct difference difference;
+    json_t *steps;
+};
+
+static void comparison_done(struct comparison *c)
+{
+    json_decref(c->steps);
+    difference_done(&c->difference);
+    configuration_done(&c->wanted);
+    live_cluster_done(&c->live);
+    free(c->path);
+}
+
+static int check_count(const json_t *stored, const json_t *wanted, size_t max, const char *noun,
+                       struct err *err)
+{
+    size_t n = json_object_size(stored);
+    JSON_EACH_MEMBER (name, item, wanted)
+        n += json_object_get(stored, name) == NULL;
+    if (n > max)
+        return err_set(err, ERR_LIMIT,
+                       "the cluster and the file have %zu %s together, but the limit is %zu", n,
+                       noun, max);
+    return 0;
+}
+
+static int compare(const struct cli *cli, const struct apply_args *a, enum secret_handling secrets,
+                   struct comparison *c, struct err *err)
+{
+    c->path = configuration_find_file(a->file != NULL ? a->file : cli->operands[0]);
+    c->difference = (struct difference){
+        .live = &c->live, .wanted = &c->wanted, .prunes = a->prune, .secrets = secrets};
+    if (live_cluster_fetch(cli, &c->live, err) < 0 ||
+        configuration_read(c->path, &c->live, &c->wanted, err) < 0 ||
+        check_count(c->live.config.items[CONFIG_RULE], c->wanted.items[CONFIG_RULE], RULES_MAX,
+                    "rules", err) < 0 ||
+        check_count(c->live.policies, c->wanted.items[CONFIG_POLICY], POLICIES_MAX, "policies",
+                    err) < 0 ||
+        difference_compute(cli, &c->difference, err) < 0)
+        return -(int)err->code;
+    c->steps = difference_list_steps(&c->difference);
+    return 0;
+}
+
+static int locate_step_error(const struct comparison *c, const json_t *step, struct err *err)
+{
+    return configuration_locate_error(&c->wanted,
+                                      (enum config_kind)json_integer_at_path(step, "kind"),
+                                      text_of(step, "item"), err);
+}
+
+/* Has the leader check every command. Without a signer, the roles are not checked. */
+static int check_steps(const struct cli *cli, const struct comparison *c,
+                       const struct signer *signer, struct err *err)
+{
+    _cleanup_json_ json_t *user = NULL;
+    if (signer != NULL && command_check_find_user(cli, signer, &user, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (step, c->steps) {
+        _cleanup_json_ json_t *result = NULL;
+        if (command_check(cli, user, json_at(step, "command"), &result, err) < 0)
+            return locate_step_error(c, step, err);
+    }
+    return 0;
+}
+
+static int send_steps(const struct cli *cli, const struct comparison *c,
+                      const struct signer *signer, struct err *err)
+{
+    size_t total = json_array_size(c->steps);
+    JSON_EACH_AT (i, step, c->steps) {
+        _cleanup_json_ json_t *answer = NULL;
+        if (i > 0 && i % PROGRESS_STEPS == 0)
+            fprintf(stderr, "sent %zu of %zu commands\n", i, total);
+        if (sign_post(cli, signer, json_incref(json_at(step, "command")), text_of(step, "route"),
+                      &answer, err) == 0)
+            continue;
+        fprintf(stderr,
+                "%zu of %zu commands were applied; to apply the rest, run the command again\n", i,
+                total);
+        return locate_step_error(c, step, err);
+    }
+    return 0;
+}
+
+/* Prints the difference unless `to` is NULL, and returns it as JSON. */
+static json_t *show(const struct difference *d, FILE *to)
+{
+    json_t *result = difference_to_json(d);
+    if (to != NULL) {
+        fputs(text_of(result, "diff"), to);
+        fflush(to);
+    }
+    JSON_EACH_MEMBER (key, why, d->uncompared)
+        fprintf(stderr, "warning: the secret %s was not compared: %s\n", key,
+                json_string_value(why));
+    if (d->n_kept > 0)
+        fprintf(stderr,
+                "note: the file omits %zu of the cluster's items; to include their removal, use "
+                "--prune\n",
+                d->n_kept);
+    return result;
+}
+
+static bool names_one_file(const struct cli *cli, const struct apply_args *a)
+{
+    return (a->file != NULL) + cli->n_operands == 1;
+}
+
+#define FILE_OPTION(a)                                                                             \
+    OPTION("-f, --file FILE", (a).file, "another way to give FILE; - is standard input")
+
+CLI_COMMAND(
+    cmd_config_diff, struct apply_args, a, (.name = "config diff", .formats = CLI_JSON, .max = 1),
+    "usage: skein config diff [--prune] [-o json] FILE\n\n"
+    "Validate a configuration file, and show what skein config apply would change. Any role can\n"
+    "run this command. The exit status is 0 without a difference, 1 with a difference, and 2 "
+    "after\n"
+    "an error.\n\n",
+    FILE_OPTION(a),
+    OPTION("--prune", a.prune, "also show what the cluster has and the file's sections omit"),
+    EXAMPLES("  skein config diff skein.yaml\n"
+             "  skein config diff --prune -o json skein.yaml\n"))
+{
+    _cleanup_(comparison_done) struct comparison c = {0};
+    if (!names_one_file(cli, &a))
+        return cli_usage(cli, "specify one configuration file");
+    if (compare(cli, &a, SECRETS_SKIP, &c, err) < 0 || check_steps(cli, &c, NULL, err) < 0) {
+        cli_failed(err);
+        return DIFF_ERROR;
+    }
+    _cleanup_json_ json_t *result = show(&c.difference, cli->format == CLI_JSON ? NULL : stdout);
+    if (cli->format == CLI_JSON)
+        cli_print_json(result);
+    return c.difference.n_changes > 0 ? DIFF_DRIFT : DIFF_SAME;
+}
+
+CLI_COMMAND(
+    cmd_config_apply, struct apply_args, a, (.name = "config apply", .formats = CLI_JSON, .max = 1),
+    "usage: skein config apply [--prune] [--dry-run] [OPTION]... FILE\n\n"
+    "Make the cluster match a file like that of skein config export. The command validates the\n"
+    "whole file, shows the difference and asks once. It signs only what differs, and each change\n"
+    "requires the same role as its own command. After an interruption, run the command again.\n\n",
+    FILE_OPTION(a), OPTION("--prune", a.prune, "also remove what the file's sections omit"),
+    OPTION("--dry-run", a.dry_run, "only validate the file and show the difference"),
+    SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein config apply skein.yaml\n"
+             "  skein config apply --prune --yes --reason CHG-4711 skein.yaml\n"))
+{
+    _cleanup_(comparison_done) struct comparison c = {0};
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    if (!names_one_file(cli, &a))
+        return cli_usage(cli, "specify one configuration file");
+    int rc = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
+    if (rc != 0)
+        return rc;
+    if (compare(cli, &a, SECRETS_REPLACE, &c, err) < 0)
+        return cli_failed(err);
+    size_t n = c.difference.n_changes;
+    bool signs = n > 0 && !a.dry_run;
+    if ((signs && sign_open(cli, &a.sign, &signer, err) < 0) ||
+        check_steps(cli, &c, signer, err) < 0)
+        return cli_failed(err);
+
+    FILE *to = stdout;
+    if (cli->format == CLI_JSON)
+        to = signs && !a.sign.yes ? stderr : NULL;
+    _cleanup_json_ json_t *result = show(&c.difference, to);
+    if (n == 0)
+        return cli_print_result(cli, result, "The configuration is unchanged.\n");
+    if (a.dry_run)
+        return cli_print_result(cli, result, "Nothing was applied.\n");
+    _cleanup_(freep) char *question =
+        xasprintf("Apply these changes to cluster %s?", sign_cluster(signer));
+    if ((rc = sign_prompt_for_confirmation(cli, &a.sign, question)) != 0)
+        return rc;
+    if (send_steps(cli, &c, signer, err) < 0)
+        return cli_failed(err);
+    return cli_print_result(cli, result, "Applied %zu change%s.\n", n, n == 1 ? "" : "s");
+}
