@@ -7,3 +7,11 @@ skein_cluster: ""
 skein_packages: ""
 # Hosts speak to each other by addresses that begin so; "": those by which ssh gets there.
 skein_network: ""
+# A file for skein config apply on the control machine. "" applies nothing.
+skein_config: ""
+# Also remove what the file's sections omit.
+skein_config_prune: false
+# The values of the file's {env: NAME} references, for example from Ansible Vault.
+skein_config_secrets: {}
+# The context with which the file is applied. "" is the current context.
+skein_context: "{{ skein_cluster }}"

@@ -30,3 +30,8 @@
     msg: "{{ skein_setup.stdout_lines }}"
   run_once: true
   when: skein_setup is changed
+
+# In check mode, a new cluster does not exist yet, so there is nothing to compare.
+- name: Configure the cluster
+  ansible.builtin.import_tasks: config.yml
+  when: skein_config | length > 0 and skein_identity | expanduser is directory

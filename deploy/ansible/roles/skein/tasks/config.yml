@@ -1,0 +1,10 @@
+---
+- name: Apply the cluster's configuration
+  skein_config:
+    path: "{{ skein_config }}"
+    prune: "{{ skein_config_prune }}"
+    context: "{{ skein_context }}"
+    secrets: "{{ skein_config_secrets }}"
+  delegate_to: localhost
+  run_once: true
+  become: false
