@@ -528,7 +528,7 @@ static const char *pair_problem(const struct world *w, const struct w_vm *vm, in
 
 const char *world_incompatible(const struct world *w, int v, int source, int h, bool copy)
 {
-    json_t *translated = site_pairs_translate(w, w->vms[v].json, source, h);
+    json_t *translated = site_pairs_translate(w, world_describe_vm(w, v), source, h);
     if (translated == NULL)
         return pair_problem(w, &w->vms[v], source, h, copy);
     struct w_vm vm = w->vms[v];

@@ -351,7 +351,7 @@ int plan_recheck(json_t *snapshot, const struct recheck_options *options,
                  struct recheck_action *actions, size_t n, struct err *err)
 {
     struct recheck c = {.options = options, .n = n};
-    int rc = world_open(snapshot, &c.w, err);
+    int rc = world_open(snapshot, options->vms, &c.w, err);
     if (rc < 0)
         return rc;
     c.items = xcalloc(n + 1, sizeof *c.items);

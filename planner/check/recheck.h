@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "planner/check/vm_source.h"
 #include "proto/base/err.h"
 
 enum recheck_type { RECHECK_MIGRATE, RECHECK_STANDBY, RECHECK_WAKE };
@@ -53,6 +54,7 @@ struct recheck_options {
     /* Also check capacity and compatibility. Before a start, the two hosts check those themselves,
      * with newer data. */
     bool with_fit;
+    const struct vm_source *vms; /* replaces the VMs of the snapshot; may be NULL */
 };
 
 /* Sets the verdict of every open action. The plan's own actions must be in the order of their

@@ -82,13 +82,13 @@ static bool has_no_spare_host(const struct world *w, const struct w_rule *r)
            rule_count_running_vms(w, r, 0, r->n_vms) == w->n_hosts;
 }
 
-json_t *rule_states_compute(json_t *snapshot)
+json_t *rule_states_compute(json_t *snapshot, const struct vm_source *vms)
 {
     _cleanup_(world_done) struct world w = {0};
     json_t *states = json_object();
     const json_t *rules = json_object_get(snapshot, "rules");
     struct err err;
-    if (world_open(snapshot, &w, &err) < 0)
+    if (world_open(snapshot, vms, &w, &err) < 0)
         return states;
     JSON_EACH (rule, rules)
         json_object_set_new(states, text_of(rule, "name"), json_pack("{s:b}", "violated", false));

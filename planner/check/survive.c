@@ -62,7 +62,7 @@ static bool disk_has_place(const struct loss *x, int vm, int host)
     if (v->home == host || world_incompatible(x->w, vm, v->home, host, false) == NULL)
         return true; /* nothing to copy */
     const json_t *storages = json_object_get(x->w->hosts[host].json, "storage");
-    int i = world_copy_target(v->json, storages);
+    int i = world_copy_target(world_describe_vm(x->w, vm), storages);
     return i >= 0 &&
            json_is_number(json_object_get(json_array_get(storages, (size_t)i), "free_mib"));
 }

@@ -70,20 +70,46 @@ static void read_host(const json_t *o, struct w_host *h)
     h->vcpus = cores < 0 ? -1 : (int64_t)floor(cores * number_or(cpu, "overcommit", 1) + 1e-6);
 }
 
-static void read_vm(const struct world *w, const json_t *o, struct w_vm *v)
+static struct vm_outline outline_of(const json_t *o)
 {
-    *v = (struct w_vm){.name = text_at(o, "name"), .uuid = text_at(o, "uuid"), .json = o};
-    const char *host = text_at(o, "host");
-    v->home = v->at = host == NULL ? -1 : world_host(w, host);
-    v->counts = v->at >= 0 && !json_path_equals(o, "state", "stopped") &&
-                !json_path_equals(o, "state", "crashed");
-    v->memory = amount(o, "memory_mib", true);
-    v->vcpus = amount(o, "vcpus", true);
-    v->page_kib = MAX(amount(o, "hugepages_kib", false), 0);
+    return (struct vm_outline){.name = text_at(o, "name"),
+                               .uuid = text_at(o, "uuid"),
+                               .host = text_at(o, "host"),
+                               .state = text_at(o, "state"),
+                               .owner = text_at(o, "owner"),
+                               .vcpus = amount(o, "vcpus", true),
+                               .memory_mib = amount(o, "memory_mib", true),
+                               .memory_used_mib = amount(o, "memory_used_mib", true),
+                               .hugepages_kib = amount(o, "hugepages_kib", false)};
+}
+
+const json_t *world_describe_vm(const struct world *w, int vm)
+{
+    if (w->vms[vm].json == NULL) {
+        const json_t *last = json_array_get(w->described, json_array_size(w->described) - 1);
+        json_t *description = w->source->describe(w->source->ctx, vm, last);
+        json_array_append_new(w->described, description);
+        w->vms[vm].json = description;
+    }
+    return w->vms[vm].json;
+}
+
+static void read_vm(const struct world *w, const json_t *vms, int i)
+{
+    const json_t *json = w->source == NULL ? json_array_get(vms, (size_t)i) : NULL;
+    struct vm_outline o =
+        w->source == NULL ? outline_of(json) : w->source->outline(w->source->ctx, i);
+    struct w_vm *v = &w->vms[i];
+    *v = (struct w_vm){.name = o.name, .uuid = o.uuid, .owner = o.owner, .json = json};
+    v->home = v->at = world_host(w, o.host);
+    v->counts = v->at >= 0 && !text_is(o.state, "stopped") && !text_is(o.state, "crashed");
+    v->memory = MAX(o.memory_mib, -1);
+    v->vcpus = MAX(o.vcpus, -1);
+    v->page_kib = MAX(o.hugepages_kib, 0);
     if (v->page_kib > 0 && v->memory >= 0)
         v->pages = (v->memory * 1024 + v->page_kib - 1) / v->page_kib;
     if (v->pages == 0)
-        v->resident = MAX(MIN(amount(o, "memory_used_mib", true), v->memory), 0);
+        v->resident = MAX(MIN(o.memory_used_mib, v->memory), 0);
 }
 
 /* Computes each host's physical memory for VMs: the free memory plus what its VMs occupy. */
@@ -106,18 +132,34 @@ static void measure_physical(struct world *w)
         vm->resident = 0; /* without overcommit, the capacity check covers physical memory */
 }
 
-static bool tags_fit(const json_t *have, const json_t *want)
+static const char *tag_of(const json_t *o, const char *key)
 {
-    JSON_EACH_MEMBER (key, value, want)
-        if (!json_equal(json_object_get(have, key), value))
-            return false;
-    return true;
+    return json_string_value(json_object_get(json_object_get(o, "tags"), key));
 }
 
-static bool lacks_all(const json_t *tags, const json_t *keys)
+static const char *host_tag(const struct world *w, int host, const char *key)
 {
-    JSON_EACH (key, keys)
-        if (json_object_get(tags, json_string_value(key)) != NULL)
+    return tag_of(w->hosts[host].json, key);
+}
+
+static const char *vm_tag(const struct world *w, int vm, const char *key)
+{
+    if (w->source != NULL)
+        return w->source->tag(w->source->ctx, vm, key);
+    return tag_of(w->vms[vm].json, key);
+}
+
+typedef const char *tag_getter(const struct world *w, int i, const char *key);
+
+/* Does host or VM i have all tags of `want`, and none of the keys in `without`? */
+static bool is_selected(const struct world *w, tag_getter *get, int i, const json_t *want,
+                        const json_t *without)
+{
+    JSON_EACH_MEMBER (key, value, want)
+        if (!json_is_string(value) || !text_is(get(w, i, key), json_string_value(value)))
+            return false;
+    JSON_EACH (key, without)
+        if (json_is_string(key) && get(w, i, json_string_value(key)) != NULL)
             return false;
     return true;
 }
@@ -136,8 +178,7 @@ static void read_members(const struct world *w, const json_t *o, struct w_rule *
     bool by_tags = select != NULL || json_array_size(without) > 0 ||
                    (text_at(o, "each") != NULL && !json_is_array(names));
     for (int v = 0; by_tags && v < w->n_vms; v++) {
-        const json_t *tags = json_object_get(w->vms[v].json, "tags");
-        if (tags_fit(tags, select) && lacks_all(tags, without))
+        if (is_selected(w, vm_tag, v, select, without))
             r->vms[r->n_vms++] = v;
     }
     JSON_EACH_AT (i, item, names) {
@@ -163,15 +204,14 @@ static void read_rule(const struct world *w, const json_t *o, struct w_rule *r)
     r->n_first = r->n_vms;
     const json_t *second = json_object_get(o, "apart_from");
     for (int v = 0; json_object_size(second) > 0 && v < w->n_vms; v++)
-        if (tags_fit(json_object_get(w->vms[v].json, "tags"), second))
+        if (is_selected(w, vm_tag, v, second, NULL))
             add_member(r, v);
     r->hosts = xcalloc((size_t)w->n_hosts + 1, sizeof *r->hosts);
     const json_t *select = json_object_get(o, "select_hosts");
     const json_t *without = json_object_get(o, "hosts_without_tags");
     for (int h = 0; (json_is_object(select) || json_array_size(without) > 0) && h < w->n_hosts;
          h++) {
-        const json_t *tags = json_object_get(w->hosts[h].json, "tags");
-        r->hosts[h] = tags_fit(tags, select) && lacks_all(tags, without);
+        r->hosts[h] = is_selected(w, host_tag, h, select, without);
     }
     JSON_EACH (name, json_object_get(o, "hosts")) {
         int h = json_is_string(name) ? world_host(w, json_string_value(name)) : -1;
@@ -185,10 +225,7 @@ static json_t *group_members(const struct world *w, const struct w_rule *r, cons
 {
     json_t *groups = json_object();
     for (int i = 0; i < r->n_vms; i++) {
-        const json_t *vm = w->vms[r->vms[i]].json;
-        const char *value =
-            tag != NULL ? json_string_value(json_object_get(json_object_get(vm, "tags"), tag))
-                        : text_at(vm, "owner");
+        const char *value = tag != NULL ? vm_tag(w, r->vms[i], tag) : w->vms[r->vms[i]].owner;
         if (value != NULL)
             json_array_append_new(json_put_array(groups, value), json_integer(r->vms[i]));
     }
@@ -221,27 +258,29 @@ static void add_rules(struct world *w, const json_t *o, size_t *cap)
     free(all.hosts);
 }
 
-static int look_up(const json_t *index, const char *name)
+#define AMBIGUOUS (-2) /* the position of a name that several hosts or VMs have */
+
+static int look_up(const struct text_index *index, const char *name)
 {
-    const json_t *v = name == NULL ? NULL : json_object_get(index, name);
-    return v == NULL ? -1 : (int)json_integer_value(v);
+    int number = text_index_get(index, name);
+    return number >= 0 ? number : -1;
 }
 
-static void enter(json_t *index, const char *name, int number)
+static void enter(struct text_index *index, const char *name, int number)
 {
-    if (name != NULL)
-        json_put_integer(index, name, json_object_get(index, name) == NULL ? number : -1);
+    if (name != NULL && text_index_put(index, name, number) != TEXT_INDEX_NONE)
+        text_index_put(index, name, AMBIGUOUS);
 }
 
 int world_host(const struct world *w, const char *name)
 {
-    return look_up(w->host_index, name);
+    return look_up(&w->host_index, name);
 }
 
 int world_vm(const struct world *w, const char *name, const char *uuid)
 {
-    int v = look_up(w->uuid_index, uuid);
-    return v >= 0 ? v : look_up(w->name_index, name);
+    int v = look_up(&w->uuid_index, uuid);
+    return v >= 0 ? v : look_up(&w->name_index, name);
 }
 
 /* ---- the digest: hosts, VMs and rules sorted by their canonical bytes ---- */
@@ -302,22 +341,20 @@ static void read_all(struct world *w)
     const json_t *hosts = json_object_get(w->doc, "hosts"), *vms = json_object_get(w->doc, "vms");
     const json_t *rules = json_object_get(w->doc, "rules");
     const json_t *limits = json_object_get(w->doc, "limits");
-    w->host_index = json_object();
-    w->name_index = json_object();
-    w->uuid_index = json_object();
+    int n_vms = w->source != NULL ? w->source->n_vms : (int)json_array_size(vms);
     w->hosts = xcalloc(json_array_size(hosts) + 1, sizeof *w->hosts);
-    w->vms = xcalloc(json_array_size(vms) + 1, sizeof *w->vms);
+    w->vms = xcalloc((size_t)n_vms + 1, sizeof *w->vms);
     size_t cap_rules = json_array_size(rules) + 1;
     w->rules = xcalloc(cap_rules, sizeof *w->rules);
     for (; w->n_hosts < (int)json_array_size(hosts); w->n_hosts++) {
         read_host(json_array_get(hosts, (size_t)w->n_hosts), &w->hosts[w->n_hosts]);
         w->hosts[w->n_hosts].processor = world_processor(w, w->n_hosts);
-        enter(w->host_index, w->hosts[w->n_hosts].name, w->n_hosts);
+        enter(&w->host_index, w->hosts[w->n_hosts].name, w->n_hosts);
     }
-    for (; w->n_vms < (int)json_array_size(vms); w->n_vms++) {
-        read_vm(w, json_array_get(vms, (size_t)w->n_vms), &w->vms[w->n_vms]);
-        enter(w->name_index, w->vms[w->n_vms].name, w->n_vms);
-        enter(w->uuid_index, w->vms[w->n_vms].uuid, w->n_vms);
+    for (; w->n_vms < n_vms; w->n_vms++) {
+        read_vm(w, vms, w->n_vms);
+        enter(&w->name_index, w->vms[w->n_vms].name, w->n_vms);
+        enter(&w->uuid_index, w->vms[w->n_vms].uuid, w->n_vms);
     }
     measure_physical(w);
     JSON_EACH (rule, rules)
@@ -334,12 +371,12 @@ void world_set_host_state(struct world *w, int host, const char *state)
     free(TAKE_PTR(w->may_run)); /* a cache that depends on the hosts' states */
 }
 
-int world_open(json_t *doc, struct world *ret, struct err *err)
+int world_open(json_t *doc, const struct vm_source *source, struct world *ret, struct err *err)
 {
     if (!json_is_array(json_object_get(doc, "hosts")) ||
-        !json_is_array(json_object_get(doc, "vms")))
+        (source == NULL && !json_is_array(json_object_get(doc, "vms"))))
         return err_set(err, ERR_INVALID, "snapshot: hosts and vms must be lists");
-    *ret = (struct world){.doc = json_incref(doc)};
+    *ret = (struct world){.doc = json_incref(doc), .source = source, .described = json_array()};
     read_all(ret);
     return 0;
 }
@@ -349,7 +386,7 @@ int world_read(const char *json, size_t len, struct world *ret, struct err *err)
     struct world w = {0};
     _cleanup_json_ json_t *doc = NULL;
     int rc = canon_parse(json, len, "snapshot", &doc, err);
-    if (rc < 0 || (rc = world_open(doc, &w, err)) < 0)
+    if (rc < 0 || (rc = world_open(doc, NULL, &w, err)) < 0)
         return rc;
     if ((rc = read_digest(&w, err)) < 0)
         world_done(&w);
@@ -373,8 +410,9 @@ void world_done(struct world *w)
     free(w->hosts);
     free(w->vms);
     free(w->rules);
-    json_decref(w->host_index);
-    json_decref(w->name_index);
-    json_decref(w->uuid_index);
+    text_index_done(&w->host_index);
+    text_index_done(&w->name_index);
+    text_index_done(&w->uuid_index);
+    json_decref(w->described);
     json_decref(w->doc);
 }

@@ -7,8 +7,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "planner/check/vm_source.h"
 #include "proto/base/err.h"
 #include "proto/base/hash.h"
+#include "proto/base/text_index.h"
 #include "proto/base/util.h"
 
 struct w_host {
@@ -23,14 +25,14 @@ struct w_host {
 };
 
 struct w_vm {
-    const char *name, *uuid;
+    const char *name, *uuid, *owner;
     int home, at;                           /* host, -1: nowhere */
     bool counts;                            /* it takes resources */
     bool started;                           /* by the plan: it held nothing at home */
     int64_t memory, vcpus, page_kib, pages; /* pages: then memory is not plain */
     int64_t resident; /* MiB of physical memory outside huge pages; 0 if not known */
     bool is_tied, is_tied_with_rules; /* see world_exclude_unmovable_vms_from_n_plus_k() */
-    const json_t *json;
+    const json_t *json;               /* with a vm_source, NULL until world_describe_vm() */
     const json_t *accepted; /* "accept_loss" of the action that is being checked, or NULL */
 };
 
@@ -62,15 +64,20 @@ struct world {
     struct w_vm *vms;
     struct w_rule *rules;
     int n_hosts, n_vms, n_rules;
-    json_t *host_index, *name_index, *uuid_index; /* name to number; -1: several of that name */
+    struct text_index host_index, name_index, uuid_index;
+    const struct vm_source *source; /* NULL: the VMs are in doc */
+    json_t *described;              /* owns the descriptions from the source */
     int64_t total, inflow, outflow, n_plus;
     char digest[HASH_HEX_SIZE];
     uint8_t *may_run; /* survive.c's, of pairs; owned */
 };
 
 int world_read(const char *text, size_t len, struct world *ret, struct err *err);
-/* The same from a parsed snapshot, which must not change meanwhile. The digest stays empty. */
-int world_open(json_t *doc, struct world *ret, struct err *err);
+/* The same from a parsed snapshot, which must not change meanwhile. The digest stays empty.
+ * A source replaces the snapshot's VMs, and may be NULL. */
+int world_open(json_t *doc, const struct vm_source *source, struct world *ret, struct err *err);
+/* Returns the VM's `json`, and first requests it from the source if necessary. */
+const json_t *world_describe_vm(const struct world *w, int vm);
 void world_done(struct world *w);
 void world_set_host_state(struct world *w, int host, const char *state);
 

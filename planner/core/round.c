@@ -3,48 +3,31 @@
 #include "planner/core/constraints/problem.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 #define RULE_NAME PLANNER_ROLL_RULE "the destination will itself be drained later"
 /* Outweighs the whole range of a policy's score, which counts as five should rules. */
 #define RULE_WEIGHT 6
 
-static const char *id_of(const json_t *vm)
+void round_prefer(struct fleet_model *fleet, const json_t *waiting, unsigned n_plus)
 {
-    return text_of(vm, text_of(vm, "uuid")[0] != '\0' ? "uuid" : "name");
-}
-
-static json_t *member(json_t *o, const char *key, json_t *(*make)(void))
-{
-    if (json_object_get(o, key) == NULL || json_is_null(json_object_get(o, key)))
-        json_object_set_new(o, key, make());
-    return json_object_get(o, key);
-}
-
-int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struct err *err)
-{
-    json_t *all_hosts = NULL, *all_vms = NULL;
-    if (json_read_object_array(snapshot, "hosts", &all_hosts, err) < 0 ||
-        json_read_object_array(snapshot, "vms", &all_vms, err) < 0)
-        return err_wrap(err, "rolling update");
-    _cleanup_json_ json_t *draining = json_array(), *avoided = json_array(), *vms = json_array();
-    json_t *limits = member(snapshot, "limits", json_object);
+    _cleanup_json_ json_t *avoided = json_array(), *vms = json_array();
+    json_t *limits = json_put_object(fleet->terms, "limits");
     if (n_plus > json_integer_value(json_object_get(limits, "n_plus")))
         json_object_set_new(limits, "n_plus", json_integer(n_plus));
-    JSON_EACH (one, all_hosts) {
-        if (strcmp(text_of(one, "state"), "draining") == 0)
-            json_array_append(draining, json_object_get(one, "name"));
-        else if (json_list_contains(waiting, text_of(one, "name")))
-            json_array_append(avoided, json_object_get(one, "name"));
+    FOR_EACH_FLEET_HOST (host, fleet)
+        if (host->state != HOST_DRAINING && json_list_contains(waiting, host->name))
+            json_array_append_new(avoided, json_string(host->name));
+    FOR_EACH_FLEET_VM (vm, fleet) {
+        const struct model_host *home = fleet_find_host(fleet, vm->home_name);
+        if (home != NULL && home->state == HOST_DRAINING)
+            json_array_append_new(vms, json_string(vm->uuid != NULL ? vm->uuid : vm->name));
     }
-    JSON_EACH (one, all_vms)
-        if (json_list_contains(draining, text_of(one, "host")))
-            json_array_append_new(vms, json_string(id_of(one)));
     if (json_array_size(avoided) > 0 && json_array_size(vms) > 0)
-        json_array_append_new(member(snapshot, "rules", json_array),
+        json_array_append_new(json_put_array(fleet->terms, "rules"),
                               json_pack("{s:s, s:s, s:s, s:i, s:O, s:O}", "name", RULE_NAME, "type",
                                         "not-on", "enforcement", "should", "weight", RULE_WEIGHT,
                                         "vms", vms, "hosts", avoided));
-    return 0;
 }
 
 void round_prefer_updated_hosts(struct model *m, const struct plan_request *request)

@@ -7,12 +7,12 @@
 
 #include <jansson.h>
 
-#include "planner/core/model/model.h"
+#include "planner/core/model/fleet_model.h"
 #include "planner/core/plan_request.h"
 
 /* Adds a should rule that keeps the draining hosts' VMs off the hosts that still await the update,
- * and sets the limit n_plus. Fails unless the snapshot's hosts and VMs are lists of objects. */
-int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struct err *err);
+ * and sets the limit n_plus. */
+void round_prefer(struct fleet_model *fleet, const json_t *waiting, unsigned n_plus);
 
 /* Like round_prefer(), but for a model, with the request's waiting hosts and n_plus. */
 void round_prefer_updated_hosts(struct model *m, const struct plan_request *request);

@@ -5,7 +5,7 @@
 
 #include "tests/lib/test.h"
 
-#include "agent/core/model/snapshot_text.h"
+#include "agent/core/model/snapshot.h"
 #include "proto/canon.h"
 
 /* The text must also contain `part`. */
@@ -14,12 +14,12 @@ static inline void assert_snapshot_text(const struct view *view, const struct st
 {
     static const char *const sets[] = {"hosts", "vms", "rules", NULL};
     _cleanup_json_ json_t *whole = snapshot_make(view, state, s, 7);
-    _cleanup_json_ json_t *begun = snapshot_begin_for_text(view, state, s, 7);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_build(view, state, s, 7);
     _cleanup_(freep) char *expected = NULL, *text = NULL;
     struct err err = {0};
     size_t len = 0;
     assert_ok(canon_dump_sets(whole, sets, &expected, &len, &err), &err);
-    assert_ok(snapshot_text(begun, view, s->now, &text, &len, &err), &err);
+    assert_ok(snapshot_text(fleet, view, s->now, &text, &len, &err), &err);
     assert_string_equal(text, expected);
     assert_true(text != NULL && strstr(text, part) != NULL);
 }

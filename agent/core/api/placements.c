@@ -11,6 +11,7 @@
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/placement_model.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/plan/plan.h"
 #include "planner/core/place.h"
 #include "planner/core/wake.h"
@@ -104,9 +105,13 @@ static int fill_cache(struct api_placements *p, struct api_context *c, struct er
     if (p->base != NULL && p->fingerprint == now && c->step->now.mono < p->expires)
         return 0;
     clear_cache(p);
-    int rc = leader_placement_snapshot(c->duty, c->step, c->view, c->state, &p->snapshot,
-                                       &p->snapshot_len, err);
-    if (rc < 0 || (rc = model_base_parse(p->snapshot, p->snapshot_len, &p->base, err)) < 0)
+    int rc = leader_placement_ready(c->duty, c->step, c->view, c->state, err);
+    if (rc < 0)
+        return rc;
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        leader_placement_fleet(c->duty, c->step, c->view, c->state);
+    rc = snapshot_text(fleet, c->view, c->step->now, &p->snapshot, &p->snapshot_len, err);
+    if (rc < 0 || (rc = model_base_from_fleet(fleet, &p->base, err)) < 0)
         return rc;
     const struct placement_source from = source_of(c);
     struct model_base *model; /* must show the VMs whose reservations are dropped */
@@ -582,8 +587,6 @@ int api_placement(struct api *api, struct api_context *c, const struct caller *c
     if (!api_can_wait(api, err) ||
         canon_parse((const char *)r->body, r->body_len, "placement request", &w.request, err) < 0)
         return -(int)err->code;
-    if (p->model != NULL)
-        placement_model_grew(p->model, r->body_len);
     ARRAY_APPEND(p->queue, p->n, p->cap, w);
     api_placements_tick(api, c);
     return 0;

@@ -12,6 +12,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/site_refusals.h"
 #include "agent/core/sites/sites.h"
+#include "planner/core/model/fleet_json.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
@@ -61,9 +62,9 @@ const struct settings *api_settings(const struct api_context *c)
     return step_votes(conf, conf->host) ? state_settings(c->state) : conf->settings;
 }
 
-static json_t *host_json(const struct api_context *c, const struct view_host *host)
+/* Adds what only the listing has to a host in the snapshot's format. */
+static void add_host_status(const struct api_context *c, const struct view_host *host, json_t *o)
 {
-    json_t *o = snapshot_host(host, c->state, c->step);
     const Skein__HostSummary *s = host->summary;
     msec silence = view_silence(host, c->step->now);
     bool own = strcmp(host->name, c->step->conf->host) == 0;
@@ -100,17 +101,18 @@ static json_t *host_json(const struct api_context *c, const struct view_host *ho
         json_object_set_new(
             o, "trust",
             json_pack("{s:I, s:b}", "number", (json_int_t)s->trust, "renewed", s->renewed));
-    return o;
 }
 
 int api_show_hosts(const struct api_context *c, const struct api_request *r, json_t **ret,
                    struct err *err)
 {
-    _cleanup_json_ json_t *list = json_array();
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
     FOR_EACH_VIEW_HOST (host, c->view)
-        json_array_append_new(list, host_json(c, host));
-    tags_add_to_list(api_settings(c), TAG_HOST, list);
-    sites_add_to_hosts(api_settings(c), c->state, c->step->now.wall, list);
+        fleet_add_host(fleet, host, c->state, c->step);
+    fleet_apply_host_settings(fleet, api_settings(c), c->state, c->step->now.wall);
+    _cleanup_json_ json_t *list = fleet_hosts_to_json(fleet);
+    JSON_EACH_AT (i, o, list)
+        add_host_status(c, view_at(c->view, i), o);
     if (api_keep_fields(r->query, &list, err) < 0)
         return -(int)err->code;
     *ret = json_pack("{s:O}", "hosts", list);
@@ -120,10 +122,11 @@ int api_show_hosts(const struct api_context *c, const struct api_request *r, jso
 int api_show_snapshot(const struct api_context *c, const struct api_request *r, json_t **ret,
                       struct err *err)
 {
-    _cleanup_json_ json_t *snapshot =
-        snapshot_make(c->view, c->state, c->step, step_random(c->step));
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        fleet_build(c->view, c->state, c->step, step_random(c->step));
     if (c->state != NULL)
-        snapshot_put_alerts(snapshot, c->state, NULL, &c->step->now);
+        fleet_add_alerts(fleet, c->state, NULL, &c->step->now);
+    _cleanup_json_ json_t *snapshot = snapshot_json(fleet, c->view, c->step->now);
     _cleanup_(freep) char *site = api_query_text(r->query, "site");
     _cleanup_(freep) char *to_site = api_query_text(r->query, "to_site");
     if (site != NULL && to_site != NULL)
@@ -140,8 +143,10 @@ int api_show_vms(const struct api_context *c, const struct api_request *r, json_
                  struct err *err)
 {
     _cleanup_(freep) char *host = api_query_text(r->query, "host");
-    _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, host);
-    learn_put(c->state, &c->step->now, vms, NULL);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
+    fleet_add_vms(fleet, c->view, c->state, &c->step->now, host);
+    learn_put(c->state, &c->step->now, fleet);
+    _cleanup_json_ json_t *vms = fleet_vms_to_json(fleet);
     api_mark_vms(c, vms);
     if (api_keep_having(r->query, &vms, err) < 0 || api_keep_fields(r->query, &vms, err) < 0)
         return -(int)err->code;

@@ -271,8 +271,7 @@ static void put_hosts(const struct api_context *c, json_t *o, json_t *health)
     json_t *hosts = json_object();
     json_int_t vms = 0;
     FOR_EACH_VIEW_HOST (host, c->view) {
-        _cleanup_json_ json_t *snapshot = snapshot_host(host, c->state, c->step);
-        json_count_up(hosts, text_or(snapshot, "state", "unknown"));
+        json_count_up(hosts, host_state_name(fleet_host_state(host, c->state, c->step)));
         int64_t recorded =
             remembered_count(c->state != NULL ? state_ha(c->state) : NULL, host, c->step->conf);
         if (recorded >= 0)

@@ -5,11 +5,10 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/protection.h"
-#include "agent/core/model/snapshot_text.h"
+#include "agent/core/model/snapshot.h"
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
 
-#define SNAPSHOT_DOMAIN "skein.snapshot/1"
 #define SEED_RANGE 1000000000 /* a seed is a number that JSON and Lua hold exactly */
 
 void leader_question_forget(struct question *q)
@@ -117,35 +116,40 @@ void leader_drop_back_off(json_t *snapshot)
             json_array_remove(rules, i);
 }
 
+struct fleet_model *leader_build_fleet(const struct leader *d, const struct step *s,
+                                       const struct view *view, const struct state *state,
+                                       const struct purpose *purpose, uint64_t seed,
+                                       struct err *err)
+{
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_build(view, state, s, seed);
+    leader_guards(d, state, fleet->terms);
+    reservations_put(d->reservations, view, s->now.mono, fleet->terms);
+    leader_add_reservations_to_snapshot(view, state, purpose, fleet->terms);
+    leader_add_host_power_info(d, s, state, fleet);
+    if (purpose->request != NULL && leader_apply_what_if_changes(fleet, purpose->request, err) < 0)
+        return NULL;
+    if (purpose->asked)
+        leader_drop_back_off(fleet->terms);
+    if (purpose->policy != NULL)
+        fleet_add_alerts(fleet, state, purpose->policy, &s->now);
+    if (purpose->drains) {
+        limit_drain(fleet->terms, state);
+        leader_roll_prefer(state, fleet);
+    }
+    return TAKE_PTR(fleet);
+}
+
 static int freeze(const struct leader *d, struct step *s, const struct view *view,
                   const struct state *state, const struct purpose *purpose, struct evaluation *e,
                   struct err *err)
 {
-    const char *policy = purpose->policy;
-    bool drains = purpose->drains;
-    bool reads_vms = drains && !roll_is_over(state_roll(state)); /* in leader_roll_prefer() */
-    if (purpose->request != NULL && purpose->request->placed != NULL)
-        reads_vms = true;
-    _cleanup_json_ json_t *doc = reads_vms ? snapshot_begin(view, state, s, e->seed)
-                                           : snapshot_begin_for_text(view, state, s, e->seed);
-    leader_guards(d, state, doc);
-    reservations_put(d->reservations, view, s->now.mono, doc);
-    leader_add_reservations_to_snapshot(view, state, purpose, doc);
-    leader_add_host_power_info(d, s, state, doc);
-    if (purpose->request != NULL)
-        leader_apply_what_if_changes(doc, purpose->request);
-    if (purpose->asked)
-        leader_drop_back_off(doc);
-    if (policy != NULL)
-        snapshot_put_alerts(doc, state, policy, &s->now);
-    if (drains) {
-        limit_drain(doc, state);
-        if (leader_roll_prefer(state, doc, err) < 0)
-            return -(int)err->code;
-    }
-    if (snapshot_text(doc, view, s->now, &e->snapshot, &e->snapshot_len, err) < 0)
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        leader_build_fleet(d, s, view, state, purpose, e->seed, err);
+    if (fleet == NULL)
+        return -(int)err->code;
+    if (snapshot_text(fleet, view, s->now, &e->snapshot, &e->snapshot_len, err) < 0)
         return err_wrap(err, "snapshot");
-    hash_domain_hex(SNAPSHOT_DOMAIN, e->snapshot, e->snapshot_len, e->snapshot_digest);
+    hash_domain_hex(SNAPSHOT_SCHEMA, e->snapshot, e->snapshot_len, e->snapshot_digest);
     return 0;
 }
 
@@ -204,7 +208,7 @@ static struct evaluation *new_evaluation(const struct leader *d, struct step *s,
     e->request = json_incref(doc);
     struct freeze_input input = {d, s, view, state, purpose, e};
     size_t n_vms = view_count_vms(view);
-    if (!purpose->is_needed_at_once && task_is_worthwhile(s, n_vms)) {
+    if (task_is_worthwhile(s, n_vms)) {
         e->future = future_snapshot_start(s, n_vms, freeze_in_task, &input);
         return e;
     }
@@ -247,9 +251,9 @@ static bool is_asked_by_name(const struct plan_request *request)
            (request->class == NULL || strcmp(request->class, "restore") != 0);
 }
 
-static int build_planning_job(const struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, json_t *doc, bool is_needed_at_once,
-                              struct evaluation **ret, struct err *err)
+int leader_build_planning_job(const struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, json_t *doc, struct evaluation **ret,
+                              struct err *err)
 {
     struct plan_request request;
     if (plan_request_parse(doc, &request, err) < 0)
@@ -259,8 +263,7 @@ static int build_planning_job(const struct leader *d, struct step *s, const stru
     const struct purpose purpose = {.policy = drains ? drainer->policy : NULL,
                                     .request = &request,
                                     .drains = drains,
-                                    .asked = is_asked_by_name(&request),
-                                    .is_needed_at_once = is_needed_at_once};
+                                    .asked = is_asked_by_name(&request)};
     struct evaluation *e = new_evaluation(d, s, view, state, &purpose, doc, err);
     if (e == NULL)
         return -(int)err->code;
@@ -268,20 +271,6 @@ static int build_planning_job(const struct leader *d, struct step *s, const stru
         put_policy(d, drainer, state, e);
     *ret = e;
     return 0;
-}
-
-int leader_build_planning_job(const struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, json_t *doc, struct evaluation **ret,
-                              struct err *err)
-{
-    return build_planning_job(d, s, view, state, doc, false, ret, err);
-}
-
-int leader_build_planning_job_at_once(const struct leader *d, struct step *s,
-                                      const struct view *view, const struct state *state,
-                                      json_t *doc, struct evaluation **ret, struct err *err)
-{
-    return build_planning_job(d, s, view, state, doc, true, ret, err);
 }
 
 void leader_question_ask(struct question *q, struct step *s, struct evaluation *question)

@@ -5,6 +5,7 @@
 
 #include "agent/core/leader/leader.h"
 #include "agent/core/model/reservations.h"
+#include "planner/core/model/fleet_model.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -303,7 +304,6 @@ struct purpose {
     const struct plan_request *request; /* NULL when making or validating a policy's plan */
     bool drains;                        /* the snapshot is for the drain policy */
     bool asked;                         /* a user requested the migration of a specific VM */
-    bool is_needed_at_once; /* the caller reads the snapshot itself, so no task may write it */
 };
 
 /* ---- leader/rule_watch.c ---- */
@@ -416,10 +416,11 @@ void leader_drop_back_off(json_t *snapshot);
 void leader_question_ask(struct question *q, struct step *s, struct evaluation *question);
 /* Call this when the answer has arrived. The snapshot stays NULL if its task has failed. */
 void leader_question_take_snapshot(struct question *q);
-/* Like leader_build_planning_job(), but the evaluation has its snapshot on return. */
-int leader_build_planning_job_at_once(const struct leader *d, struct step *s,
-                                      const struct view *view, const struct state *state,
-                                      json_t *doc, struct evaluation **ret, struct err *err);
+/* Returns the fleet with all that only the leader knows, or NULL with an error. */
+struct fleet_model *leader_build_fleet(const struct leader *d, const struct step *s,
+                                       const struct view *view, const struct state *state,
+                                       const struct purpose *purpose, uint64_t seed,
+                                       struct err *err);
 void leader_question_forget(struct question *q); /* no answer is awaited any more */
 void leader_question_done(struct question *q);
 /* Is it known what time it is where the hypervisors live? Until then nothing is planned. */
@@ -587,7 +588,8 @@ void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const s
 bool leader_on_ha_restart_forecast_result(struct leader *d, const struct step *s, uint64_t token,
                                           const struct err *err, const struct evaluated *answer);
 /* Applies the request's hypothetical changes, "rule" and "placed", to the snapshot. */
-void leader_apply_what_if_changes(json_t *snapshot, const struct plan_request *request);
+int leader_apply_what_if_changes(struct fleet_model *fleet, const struct plan_request *request,
+                                 struct err *err);
 void leader_free_ha_restart_forecast(struct leader *d);
 
 /* ---- leader/tell.c ---- */
@@ -607,7 +609,7 @@ bool leader_on_rolling_update_hosts_chosen(struct leader *d, struct step *s,
                                            const struct evaluated *answer);
 void leader_roll_clear(struct leader *d);
 /* What the roll asks of a drain enters the snapshot that it is planned from. */
-int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err);
+void leader_roll_prefer(const struct state *state, struct fleet_model *fleet);
 void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
                                               const struct view *view, const struct state *state);
 

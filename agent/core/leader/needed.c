@@ -55,23 +55,30 @@ static bool awaits_return_plan(const struct step *s, const Skein__HostAdmin *h)
 
 /* ---- snapshots ---- */
 
-/* Sets "needed_for" of the host, replacing any earlier value. powers is {host: "power" object}. */
-static void mark(json_t *powers, const char *host, const char *job)
+/* Returns the host if it can be woken, or else NULL. */
+static struct model_host *find_wakeable(const struct fleet_model *fleet, const char *name)
 {
-    json_t *power = json_object_get(powers, host);
-    if (power != NULL)
-        json_object_set_new(power, "needed_for", json_string(job));
+    struct model_host *h = fleet_find_host(fleet, name);
+    return h != NULL && h->can_wake == TRI_YES ? h : NULL;
+}
+
+static void mark(struct fleet_model *fleet, const char *host, const char *job)
+{
+    struct model_host *h = find_wakeable(fleet, host);
+    if (h != NULL)
+        h->needed_for = job;
 }
 
 static void mark_needs(const struct leader *d, const struct step *s, const struct state *state,
-                       json_t *powers)
+                       struct fleet_model *fleet)
 {
     const Skein__Roll *roll = active_roll(s, state);
-    JSON_EACH_MEMBER (host, power, powers) {
+    FOR_EACH_FLEET_HOST (h, fleet) {
+        const char *host = h->name;
         if (reservations_host_standby_is_blocked(d->reservations, host, s->now.mono))
-            mark(powers, host, "placement");
+            mark(fleet, host, "placement");
         if (awaits_return_plan(s, admin_host(state_admin(state), host)))
-            mark(powers, host, "plan");
+            mark(fleet, host, "plan");
     }
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         for (size_t k = 0; is_open(p) && k < p->body->n_moves; k++) {
@@ -80,67 +87,63 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
              * policy would no longer see a reason for the wake-up, and would drop its plan. */
             bool keeps_mark = m->type == PLAN_WAKE && p->body->policy[0] != '\0';
             if (is_due(&p->items[k]) && !keeps_mark)
-                mark(powers, m->to, "plan");
+                mark(fleet, m->to, "plan");
             if (is_due(&p->items[k]) && needs_source(m))
-                mark(powers, m->from, "plan");
+                mark(fleet, m->from, "plan");
         }
     for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
         if (awaits_update(roll->hosts[i]))
-            mark(powers, roll->hosts[i]->host, "roll");
+            mark(fleet, roll->hosts[i]->host, "roll");
 }
 
-/* Records each host's most recent wake-up in `powers`, and recent failures in `failed`. */
-static void mark_wakes(const struct step *s, const struct state *state, json_t *powers,
-                       json_t *failed)
+/* Records each host's most recent wake-up, and sets the host's item of `failed` after a recent
+ * failure. */
+static void mark_wakes(const struct step *s, const struct state *state, struct fleet_model *fleet,
+                       bool *failed)
 {
     FOR_EACH_PLAN (p, state)
         for (size_t k = 0; k < p->body->n_moves; k++) {
             const struct plan_item *item = &p->items[k];
-            json_t *power =
-                item->move->type == PLAN_WAKE ? json_object_get(powers, item->move->to) : NULL;
-            if (power == NULL)
+            struct model_host *h =
+                item->move->type == PLAN_WAKE ? find_wakeable(fleet, item->move->to) : NULL;
+            if (h == NULL)
                 continue;
             if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_FAILED &&
                 leader_lately(s, p->changed_at, FAILED_WAKE_MS))
-                json_object_set(failed, item->move->to, power);
+                failed[h - fleet->hosts] = true;
             if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
                 continue;
-            json_object_del(failed, item->move->to);
+            failed[h - fleet->hosts] = false;
             /* A plan that begins with standby is a wake test, which does not set "woken_at". */
             if (p->body->moves[0].type == PLAN_STANDBY) {
-                json_object_del(power, "woken_at");
+                h->woken_at = QUANTITY_UNKNOWN;
                 continue;
             }
-            json_object_set(power, "woken_at", json_object_get(power, "last_wake_proof"));
+            h->woken_at = h->last_wake_proof;
             if (moment_world(&s->now) - hv_clock_at(&s->now.clock, p->changed_at) < DAY_MS)
-                json_object_set_new(power, "wakes_24h",
-                                    json_integer(json_integer_at_path(power, "wakes_24h") + 1));
+                h->wakes_24h = MAX(h->wakes_24h, (int64_t)0) + 1;
         }
 }
 
 void leader_add_host_power_info(const struct leader *d, const struct step *s,
-                                const struct state *state, json_t *snapshot)
+                                const struct state *state, struct fleet_model *fleet)
 {
-    const json_t *hosts = json_object_get(snapshot, "hosts");
-    _cleanup_json_ json_t *powers = json_object(), *failed = json_object();
-    JSON_EACH (host, hosts) {
-        json_t *power = json_object_get(host, "power");
-        if (!json_is_true(json_object_get(power, "can_wake")))
-            continue;
-        json_object_set(powers, text_at(host, "name"), power);
-        json_object_set(power, "woken_at", json_object_get(power, "last_wake_proof"));
-    }
-    if (json_object_size(powers) == 0)
+    if (FIND_BY_VALUE(fleet->hosts, fleet->n_hosts, can_wake, TRI_YES) == NULL)
         return;
-    mark_needs(d, s, state, powers);
-    mark_wakes(s, state, powers, failed);
-    JSON_EACH (host, hosts) {
-        const char *name = text_at(host, "name");
-        bool is_closed = admin_host_state(state_admin(state), name) != SKEIN__HOST_STATE__HOST_UP &&
-                         !text_is(text_at(host, "power.needed_for"), "roll");
-        if (text_is(text_at(host, "state"), "standby") &&
-            (is_closed || json_object_get(failed, name) != NULL))
-            json_object_set_new(json_object_get(powers, name), "can_wake", json_false());
+    _cleanup_(freep) bool *failed = xcalloc(fleet->n_hosts, sizeof *failed);
+    FOR_EACH_FLEET_HOST (h, fleet)
+        if (h->can_wake == TRI_YES)
+            h->woken_at = h->last_wake_proof;
+    mark_needs(d, s, state, fleet);
+    mark_wakes(s, state, fleet, failed);
+    FOR_EACH_FLEET_HOST (h, fleet) {
+        if (h->can_wake != TRI_YES || h->state != HOST_STANDBY)
+            continue;
+        bool is_closed =
+            admin_host_state(state_admin(state), h->name) != SKEIN__HOST_STATE__HOST_UP &&
+            !text_is(h->needed_for, "roll");
+        if (is_closed || failed[h - fleet->hosts])
+            h->can_wake = TRI_NO;
     }
 }
 

@@ -8,11 +8,12 @@
 #define SKEIN_AGENT_CORE_LEADER_NEEDED_H
 
 #include "agent/core/leader/leader.h"
+#include "planner/core/model/fleet_model.h"
 
-/* Sets "woken_at", "wakes_24h" and "needed_for" of the snapshot's hosts. Clears "can_wake" of a
+/* Sets "woken_at", "wakes_24h" and "needed_for" of the fleet's hosts. Clears "can_wake" of a
  * host in standby that could take no VMs, or whose last wake-up has just failed. */
 void leader_add_host_power_info(const struct leader *d, const struct step *s,
-                                const struct state *state, json_t *snapshot);
+                                const struct state *state, struct fleet_model *fleet);
 
 /* Returns ERR_CONFLICT if a plan other than p, or a rolling update, needs the host to stay up. */
 int leader_check_standby_conflict(const struct step *s, const struct state *state,

@@ -2,7 +2,7 @@
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
-#include "agent/core/model/snapshot_text.h"
+#include "agent/core/model/fleet.h"
 #include "planner/core/model/shipped.h"
 
 struct reservations *leader_reservations(const struct leader *d)
@@ -70,14 +70,6 @@ bool leader_has_report(const struct leader *d, const struct view_host *host)
     return host != NULL && host->detail_mono != 0 && host->detail_mono >= d->trusted_since;
 }
 
-static void hide_unreported(const struct leader *d, const struct view *view, json_t *snapshot)
-{
-    JSON_EACH (host, json_object_get(snapshot, "hosts"))
-        if (json_path_equals(host, "state", "up") &&
-            !leader_has_report(d, view_find(view, text_at(host, "name"))))
-            json_object_del(host, "state");
-}
-
 int leader_placement_ready(const struct leader *d, const struct step *s, const struct view *view,
                            const struct state *state, struct err *err)
 {
@@ -91,34 +83,18 @@ int leader_placement_ready(const struct leader *d, const struct step *s, const s
     return 0;
 }
 
-/* Returns snapshot. */
-static json_t *adapt(json_t *snapshot, const struct leader *d, const struct step *s,
-                     const struct view *view, const struct state *state)
+struct fleet_model *leader_placement_fleet(const struct leader *d, const struct step *s,
+                                           const struct view *view, const struct state *state)
 {
-    json_object_del(snapshot, "guards"); /* all active policies are consulted anyway */
-    leader_drop_back_off(snapshot);
-    snapshot_put_alerts(snapshot, state, NULL, &s->now);
-    hide_unreported(d, view, snapshot);
-    leader_add_host_power_info(d, s, state, snapshot);
-    return snapshot;
-}
-
-json_t *leader_placement_document(const struct leader *d, const struct step *s,
-                                  const struct view *view, const struct state *state)
-{
-    return adapt(snapshot_begin(view, state, s, 0), d, s, view, state);
-}
-
-int leader_placement_snapshot(const struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, char **ret, size_t *ret_len,
-                              struct err *err)
-{
-    int rc = leader_placement_ready(d, s, view, state, err);
-    if (rc < 0)
-        return rc;
-    _cleanup_json_ json_t *snapshot =
-        adapt(snapshot_begin_for_text(view, state, s, 0), d, s, view, state);
-    return snapshot_text(snapshot, view, s->now, ret, ret_len, err);
+    struct fleet_model *fleet = fleet_build(view, state, s, 0);
+    json_object_del(fleet->terms, "guards"); /* all active policies are consulted anyway */
+    leader_drop_back_off(fleet->terms);
+    fleet_add_alerts(fleet, state, NULL, &s->now);
+    FOR_EACH_FLEET_HOST (h, fleet)
+        if (h->state == HOST_UP && !leader_has_report(d, view_find(view, h->name)))
+            h->state = HOST_UNKNOWN;
+    leader_add_host_power_info(d, s, state, fleet);
+    return fleet;
 }
 
 json_t *leader_placement_policies(const struct leader *d, const struct state *state)

@@ -4,6 +4,7 @@
 
 #include "agent/core/leader/leader.h"
 #include "agent/core/model/reservations.h"
+#include "planner/core/model/fleet_model.h"
 
 struct reservations *leader_reservations(const struct leader *d);
 /* Takes over the stored reservations in a new term, and renews those that plans hold. */
@@ -23,14 +24,9 @@ bool leader_has_report(const struct leader *d, const struct view_host *host);
 int leader_placement_ready(const struct leader *d, const struct step *s, const struct view *view,
                            const struct state *state, struct err *err);
 
-/* The snapshot of the view's hosts, without reservations and history; a new reference. */
-json_t *leader_placement_document(const struct leader *d, const struct step *s,
-                                  const struct view *view, const struct state *state);
-
-/* Both of the above, with the history. The caller frees the text. */
-int leader_placement_snapshot(const struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, char **ret, size_t *ret_len,
-                              struct err *err);
+/* Returns the view's hosts and VMs as a placement sees them, without reservations. */
+struct fleet_model *leader_placement_fleet(const struct leader *d, const struct step *s,
+                                           const struct view *view, const struct state *state);
 
 /* The active policies as [{"name", "source"}]; a new reference. An unmodified shipped policy
  * has no "source", because the worker contains that policy. */

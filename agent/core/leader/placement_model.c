@@ -1,7 +1,6 @@
 #include "agent/core/leader/placement_model.h"
 
-#include "agent/core/model/snapshot_priv.h"
-#include "agent/core/model/snapshot_text.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/sites.h"
@@ -13,18 +12,21 @@
 #define REBUILD_EVERY_MS 60000
 /* For this long after a migration, its source may still report the VM. */
 #define MOVED_MS 30000
-/* Replaced hosts keep their memory. The model is built again when the text that it has read since
- * exceeds the text of the whole cluster, and at least this size. */
+/* Replaced hosts keep their memory. The model is built again when its memory has doubled, and has
+ * grown by at least this size. */
 #define GARBAGE_MIN ((size_t)1 << 20)
+/* A tick adds about this many VMs to a new model, so that it does not delay Raft's heartbeats. */
+#define VMS_PER_TICK 5000
 
 struct placement_model {
     struct model_base *base;  /* NULL: there is no model */
     struct host_watch *hosts; /* in the view's order */
     size_t n_hosts;
+    size_t n_watched; /* the first hosts; less than n_hosts while ticks are building the model */
     uint64_t shared_hash; /* of the rules and the running migrations */
     msec settings_at;
-    json_t *sites;        /* the sites, their links and their drains */
-    size_t size, garbage; /* bytes of JSON */
+    json_t *sites; /* the sites, their links and their drains */
+    size_t size;   /* model_base_size() when the model was built */
     msec tick_at, rebuild_at;
 };
 
@@ -151,7 +153,7 @@ static bool has_same_hosts(const struct placement_model *pm, const struct view *
 static void scan(struct placement_model *pm, const struct placement_source *from)
 {
     struct model *m = pm->base != NULL ? model_base_model(pm->base) : NULL;
-    for (size_t i = 0; i < pm->n_hosts; i++)
+    for (size_t i = 0; i < pm->n_watched; i++)
         host_watch_scan(&pm->hosts[i], from, view_at(from->view, i), false, m);
     scan_settings(pm, state_settings(from->state));
     scan_sites(pm, from);
@@ -161,18 +163,20 @@ static void scan(struct placement_model *pm, const struct placement_source *from
 
 /* ---- snapshots of some hosts ---- */
 
-/* With keep_unseen, the document keeps the hosts in standby that the view does not know. */
-static json_t *document(const struct placement_model *pm, const struct placement_source *from,
-                        const struct view *subset, const bool *wanted, bool keep_unseen)
+/* With keep_unseen, the fleet keeps the hosts in standby that the view does not know. */
+static struct fleet_model *partial_fleet(const struct placement_model *pm,
+                                         const struct placement_source *from,
+                                         const struct view *subset, const bool *wanted,
+                                         bool keep_unseen)
 {
-    json_t *doc = leader_placement_document(from->leader, from->step, subset, from->state);
-    json_t *hosts = json_object_get(doc, "hosts");
-    for (size_t i = json_array_size(hosts); i-- > 0;) { /* a snapshot lists all hosts in standby */
-        const struct host_watch *w = find(pm, text_at(json_array_get(hosts, i), "name"));
+    struct fleet_model *fleet =
+        leader_placement_fleet(from->leader, from->step, subset, from->state);
+    for (size_t i = fleet->n_hosts; i-- > 0;) { /* every fleet has all hosts in standby */
+        const struct host_watch *w = find(pm, fleet->hosts[i].name);
         if (w != NULL ? !wanted[w - pm->hosts] : !keep_unseen)
-            json_array_remove(hosts, i);
+            fleet_remove_host(fleet, &fleet->hosts[i]);
     }
-    return doc;
+    return fleet;
 }
 
 DEFINE_CLEANUP(struct view, view_free)
@@ -191,24 +195,25 @@ int placement_model_excerpt(const struct placement_model *pm, const struct place
             json_array_remove(reserved, i);
     }
     _cleanup_(view_freep) struct view *subset = view_subset(from->view, wanted, true);
-    _cleanup_json_ json_t *doc = document(pm, from, subset, wanted, false);
-    return snapshot_text(doc, subset, from->step->now, ret, ret_len, err);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        partial_fleet(pm, from, subset, wanted, false);
+    return snapshot_text(fleet, subset, from->step->now, ret, ret_len, err);
 }
 
 /* Each host reports only its own part of a manager's rule, so these rules need all hosts. */
 static void complete_manager_rules(json_t *doc, const struct view *view)
 {
-    _cleanup_json_ json_t *vms = json_array(), *complete = json_array(), *by_name = json_object();
+    _cleanup_(text_index_done) struct text_index carried = {0};
+    _cleanup_json_ json_t *complete = json_array(), *by_name = json_object();
     json_t *rules = json_array();
     FOR_EACH_VIEW_HOST (host, view) {
         bool managed = host->capability != NULL && host->capability->managed != NULL;
         for (size_t k = 0; managed && k < host->n_vms; k++)
             if (host->vms[k]->carried && host->vms[k]->uuid != NULL)
-                json_array_append_new(
-                    vms, json_pack("{s:s, s:b}", "uuid", host->vms[k]->uuid, "carrier", true));
+                text_index_put(&carried, host->vms[k]->uuid, 0);
     }
     json_array_extend(complete, json_object_get(doc, "rules"));
-    snapshot_add_manager_rules(complete, view, vms);
+    fleet_list_manager_rules(complete, view, &carried);
     JSON_EACH (rule, complete) /* later rules replace earlier ones */
         json_object_set(by_name, text_at(rule, "name"), rule);
     JSON_EACH_MEMBER (name, rule, by_name)
@@ -220,32 +225,37 @@ static void complete_manager_rules(json_t *doc, const struct view *view)
 static int update(struct placement_model *pm, const struct placement_source *from, struct err *err)
 {
     _cleanup_(freep) bool *wanted = xcalloc(pm->n_hosts + 1, sizeof *wanted);
-    _cleanup_(freep) char *text = NULL;
-    size_t len = 0;
-    for (size_t i = 0; i < pm->n_hosts; i++)
+    for (size_t i = 0; i < pm->n_watched; i++)
         wanted[i] = pm->hosts[i].changed;
     pm->shared_hash = shared_hash(pm, from, wanted);
     host_watch_add_related(pm->hosts, pm->n_hosts, wanted);
     _cleanup_(view_freep) struct view *subset = view_subset(from->view, wanted, false);
-    _cleanup_json_ json_t *doc = document(pm, from, subset, wanted, true);
-    complete_manager_rules(doc, from->view);
-    json_object_del(doc, "decision_state");
-    int rc = canon_dump(doc, &text, &len, err);
-    if (rc == 0)
-        rc = pm->base != NULL ? model_base_update(pm->base, text, len, err)
-                              : model_base_parse(text, len, &pm->base, err);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        partial_fleet(pm, from, subset, wanted, true);
+    complete_manager_rules(fleet->terms, from->view);
+    json_object_del(fleet->terms, "decision_state");
+    int rc = pm->base != NULL ? model_base_update(pm->base, fleet, err)
+                              : model_base_from_fleet(fleet, &pm->base, err);
     if (rc < 0) {
         clear(pm);
         return rc;
     }
-    *(pm->size == 0 ? &pm->size : &pm->garbage) += len;
-    for (size_t i = 0; i < pm->n_hosts; i++)
+    if (pm->size == 0 && pm->n_watched == pm->n_hosts)
+        pm->size = model_base_size(pm->base);
+    for (size_t i = 0; i < pm->n_watched; i++)
         if (pm->hosts[i].changed)
             host_watch_settle(&pm->hosts[i], from, view_at(from->view, i));
     return 0;
 }
 
-static int rebuild(struct placement_model *pm, const struct placement_source *from, struct err *err)
+static void watch_more_hosts(struct placement_model *pm, const struct view *view, size_t max_vms)
+{
+    for (size_t n_vms = 0; pm->n_watched < pm->n_hosts && n_vms < max_vms; pm->n_watched++)
+        n_vms += view_at(view, pm->n_watched)->n_vms;
+}
+
+static int rebuild(struct placement_model *pm, const struct placement_source *from, size_t max_vms,
+                   struct err *err)
 {
     clear(pm);
     pm->rebuild_at = from->step->now.mono + REBUILD_EVERY_MS;
@@ -254,6 +264,7 @@ static int rebuild(struct placement_model *pm, const struct placement_source *fr
     for (size_t i = 0; i < pm->n_hosts; i++)
         pm->hosts[i] =
             (struct host_watch){.name = xstrdup(view_at(from->view, i)->name), .changed = true};
+    watch_more_hosts(pm, from->view, max_vms);
     scan(pm, from);
     return update(pm, from, err);
 }
@@ -277,21 +288,30 @@ bool placement_model_lags(struct placement_model *pm, const struct placement_sou
     return host == NULL ? has_changed_hosts(pm) : w != NULL && w->changed;
 }
 
-int placement_model_get(struct placement_model *pm, const struct placement_source *from,
-                        struct model_base **ret, struct err *err)
+/* Applies all changes, and reads further hosts until it has added max_vms VMs. */
+static int refresh(struct placement_model *pm, const struct placement_source *from, size_t max_vms,
+                   struct err *err)
 {
     int rc = leader_placement_ready(from->leader, from->step, from->view, from->state, err);
     if (rc < 0)
         return rc;
     if (has_same_hosts(pm, from->view)) {
         struct err ignored; /* the model is then built again */
+        watch_more_hosts(pm, from->view, max_vms);
         scan(pm, from);
         if (pm->shared_hash != shared_hash(pm, from, NULL) || has_changed_hosts(pm))
             update(pm, from, &ignored);
     } else {
         clear(pm);
     }
-    if (pm->base == NULL && (rc = rebuild(pm, from, err)) < 0)
+    return pm->base == NULL ? rebuild(pm, from, max_vms, err) : 0;
+}
+
+int placement_model_get(struct placement_model *pm, const struct placement_source *from,
+                        struct model_base **ret, struct err *err)
+{
+    int rc = refresh(pm, from, SIZE_MAX, err);
+    if (rc < 0)
         return rc;
     *ret = pm->base;
     return 0;
@@ -300,18 +320,15 @@ int placement_model_get(struct placement_model *pm, const struct placement_sourc
 void placement_model_tick(struct placement_model *pm, const struct placement_source *from)
 {
     msec now = from->step->now.mono;
-    struct model_base *base;
     struct err ignored; /* the next request reports the error */
     if (now < pm->tick_at)
         return;
     pm->tick_at = now + TICK_EVERY_MS;
-    if (pm->garbage > MAX(pm->size, GARBAGE_MIN) && now >= pm->rebuild_at)
+    if (pm->size > 0 && model_base_size(pm->base) > pm->size + MAX(pm->size, GARBAGE_MIN) &&
+        now >= pm->rebuild_at)
         clear(pm);
     if (now >= pm->rebuild_at || has_same_hosts(pm, from->view))
-        placement_model_get(pm, from, &base, &ignored);
-}
-
-void placement_model_grew(struct placement_model *pm, size_t bytes)
-{
-    pm->garbage += bytes;
+        refresh(pm, from, VMS_PER_TICK, &ignored);
+    if (pm->n_watched < pm->n_hosts)
+        pm->tick_at = now + 1;
 }

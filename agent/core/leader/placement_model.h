@@ -25,9 +25,6 @@ int placement_model_get(struct placement_model *pm, const struct placement_sourc
 bool placement_model_lags(struct placement_model *pm, const struct placement_source *from,
                           const char *host);
 
-/* Counts memory that a placement has added to the model's strings. */
-void placement_model_grew(struct placement_model *pm, size_t bytes);
-
 /* A snapshot with the named hosts and the hosts that affect them. The caller frees the text.
  * The reservations of all other hosts are removed from `reserved`. */
 int placement_model_excerpt(const struct placement_model *pm, const struct placement_source *from,

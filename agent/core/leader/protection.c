@@ -4,6 +4,7 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_order.h"
 #include "agent/core/restart/restart_plan.h"
+#include "planner/core/model/fleet_json.h"
 #include "planner/core/plan_request.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
@@ -151,24 +152,17 @@ static void assume_rule(json_t *snapshot, const json_t *rule)
     json_array_append_new(rules, json_deep_copy(rule));
 }
 
-static void assume_placed(json_t *snapshot, const json_t *placed)
-{
-    json_t *vms = json_object_get(snapshot, "vms");
-    json_t *vm = json_find_object_by_string(vms, "uuid", text_at(placed, "uuid"));
-    if (vm == NULL)
-        json_array_append_new(vms, vm = json_deep_copy(placed));
-    json_object_set(vm, "host", json_object_get(placed, "host"));
-    json_put_string(vm, "state", "running");
-}
-
-void leader_apply_what_if_changes(json_t *snapshot, const struct plan_request *request)
+int leader_apply_what_if_changes(struct fleet_model *fleet, const struct plan_request *request,
+                                 struct err *err)
 {
     if (json_array_size(request->definitions) > 0)
-        json_object_set_new(snapshot, "definitions", json_deep_copy(request->definitions));
+        json_object_set_new(fleet->terms, "definitions", json_deep_copy(request->definitions));
     if (request->rule != NULL)
-        assume_rule(snapshot, request->rule);
-    JSON_EACH (item, request->placed)
-        assume_placed(snapshot, item);
+        assume_rule(fleet->terms, request->rule);
+    JSON_EACH (vm, request->placed)
+        if (fleet_assume_vm(fleet, vm, text_at(vm, "host"), VM_RUNNING, err) < 0)
+            return err_wrap(err, "placed");
+    return 0;
 }
 
 /* ---- the periodic check ---- */

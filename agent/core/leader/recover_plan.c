@@ -68,18 +68,17 @@ static int propose(const struct recovery_round *r, const struct question *q, jso
 }
 
 /* Agents of earlier versions cannot start VMs. */
-static void close_old_hosts(const struct recovery_round *r, json_t *snapshot)
+static void close_old_hosts(const struct recovery_round *r, struct fleet_model *fleet)
 {
-    JSON_EACH (host, json_object_get(snapshot, "hosts")) {
-        const struct view_host *h =
-            view_find(r->view, json_string_value(json_object_get(host, "name")));
+    FOR_EACH_FLEET_HOST (host, fleet) {
+        const struct view_host *h = view_find(r->view, host->name);
         if (h == NULL || !view_fresh(h, r->s->now, r->d->conf->stale_after) ||
             snapshot_sleeps(h, r->state, r->s))
             continue;
         if (h->gone || ha_is_lost(ha_host(state_ha(r->state), h->name)))
-            json_object_set_new(host, "state", json_string("offline"));
+            host->state = HOST_OFFLINE;
         else if (h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_HA)
-            json_object_set_new(host, "state", json_string("cordoned"));
+            host->state = HOST_CORDONED;
     }
 }
 
@@ -121,18 +120,17 @@ static void apply_start_order(struct recovery_round *r)
 
 static int choose_hosts(struct recovery_round *r, const void *terms, struct err *err)
 {
-    static const char *const sets[] = {"hosts", "vms", "rules", NULL};
     struct question *q = &r->question;
-    _cleanup_json_ json_t *snapshot = snapshot_make(r->view, r->state, r->s, q->seed);
-    leader_guards(r->d, r->state, snapshot);
-    leader_drop_back_off(snapshot);
-    close_old_hosts(r, snapshot);
-    restart_plan_prepare(snapshot, r->vms, r->n_vms);
-    if (canon_dump_sets(snapshot, sets, &q->snapshot, &q->snapshot_len, err) < 0)
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        fleet_build(r->view, r->state, r->s, q->seed);
+    leader_guards(r->d, r->state, fleet->terms);
+    leader_drop_back_off(fleet->terms);
+    close_old_hosts(r, fleet);
+    restart_plan_prepare(fleet, r->vms, r->n_vms);
+    if (snapshot_text(fleet, r->view, r->s->now, &q->snapshot, &q->snapshot_len, err) < 0)
         return -(int)err->code;
     hash_domain_hex(SNAPSHOT_SCHEMA, q->snapshot, q->snapshot_len, q->snapshot_digest);
-    return restart_plan_place(q->snapshot, q->snapshot_len, r->vms, r->n_vms, terms, &r->needs,
-                              err);
+    return restart_plan_place(fleet, q->snapshot_digest, r->vms, r->n_vms, terms, &r->needs, err);
 }
 
 static int check_hosts(struct recovery_round *r, const void *input _unused_,

@@ -159,23 +159,18 @@ static json_t *users_request(const struct state *state, const Skein__RequestReco
     json_t *moves = json_array();
     add_move(moves, request->uuid, request->to);
     json_t *doc = moves_request("user", moves, reason_of("", request->vote));
-    if (request->parameters != NULL && !start_request_is(request->parameters))
+    if (request->parameters != NULL)
         json_object_set_new(doc, "parameters", json_loads(request->parameters, 0, NULL));
     return doc;
 }
 
 /* Builds the worker's job and consumes `request`. On failure, records why and returns NULL. */
 static struct evaluation *evaluation_for(struct leader *d, struct step *s, const struct view *view,
-                                         const struct state *state, json_t *request, bool is_start)
+                                         const struct state *state, json_t *request)
 {
     struct evaluation *e = NULL;
     struct err err;
-    int rc;
-    if (is_start)
-        rc = leader_build_planning_job_at_once(d, s, view, state, request, &e, &err);
-    else
-        rc = leader_build_planning_job(d, s, view, state, request, &e, &err);
-    if (rc < 0) {
+    if (leader_build_planning_job(d, s, view, state, request, &e, &err) < 0) {
         leader_outcome(&d->requests.q, s, err.msg);
         d->requests.q.failures++;
     }
@@ -195,7 +190,7 @@ static void ask_wave(struct leader *d, struct step *s, const struct view *view,
         json_sprintf(SITE_DRAIN_REASON, text_at(drain, "site"), text_at(drain, "to_site"));
     json_t *request = json_pack("{s:s, s:s, s:O, s:o}", "kind", "wave", "class", "drain", "order",
                                 drain, "reason", reason);
-    struct evaluation *q = evaluation_for(d, s, view, state, request, false);
+    struct evaluation *q = evaluation_for(d, s, view, state, request);
     if (q == NULL)
         return;
     r->nonce[0] = r->home[0] = '\0';
@@ -203,18 +198,20 @@ static void ask_wave(struct leader *d, struct step *s, const struct view *view,
     leader_question_ask(&r->q, s, q);
 }
 
-/* A start needs no search, so the leader makes the plan at once. Takes e. */
+/* A start needs no search, so the leader makes the plan at once. */
 static void plan_start(struct leader *d, struct step *s, const struct view *view,
-                       const struct state *state, const Skein__RequestRecord *request,
-                       struct evaluation *e)
+                       const struct state *state, const Skein__RequestRecord *request)
 {
     struct evaluated answer = {0};
     struct err err = {0};
-    int rc = leader_start_plan(d, s, view, state, request, e, &d->requests.q, &answer, &err);
+    _cleanup_json_ json_t *reason = reason_of("", request->vote);
+    snprintf(d->requests.nonce, sizeof d->requests.nonce, "%s", request->nonce);
+    d->requests.home[0] = '\0';
+    int rc = leader_start_plan(d, s, view, state, request, json_string_value(reason),
+                               &d->requests.q, &answer, &err);
     leader_requests_heard(d, s, view, state, NULL, rc < 0 ? err.msg : NULL, &answer);
     leader_question_forget(&d->requests.q);
     free(answer.body);
-    evaluation_free(e);
 }
 
 /* An attempt is repeated only after a delay, but a queue of requests must not wait that long. */
@@ -241,10 +238,12 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
     r->q.next = s->now.mono + LEADER_RESEND_MS;
     if (home != NULL)
         d->return_at = s->now.mono + LEADER_HOME_MS;
-    bool is_start = request != NULL && start_request_is(request->parameters);
+    if (request != NULL && start_request_is(request->parameters)) {
+        plan_start(d, s, view, state, request);
+        return;
+    }
     struct evaluation *q = evaluation_for(
-        d, s, view, state, request != NULL ? users_request(state, request) : return_request(home),
-        is_start);
+        d, s, view, state, request != NULL ? users_request(state, request) : return_request(home));
     if (q == NULL) {
         if (request != NULL)
             leader_close_request(d, s, request->nonce, r->q.outcome);
@@ -254,10 +253,7 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
     snprintf(r->home, sizeof r->home, "%s", home != NULL ? home->host : "");
     if (home != NULL)
         snprintf(r->home_person, sizeof r->home_person, "%s", home->vote->person);
-    if (is_start)
-        plan_start(d, s, view, state, request, q);
-    else
-        leader_question_ask(&r->q, s, q);
+    leader_question_ask(&r->q, s, q);
 }
 
 /* ---- the answer ---- */

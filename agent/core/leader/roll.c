@@ -284,13 +284,11 @@ json_t *leader_get_rolling_update_drain_options(const struct state *state)
                      (json_int_t)state_roll_terms(state)->n_plus);
 }
 
-int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err)
+void leader_roll_prefer(const struct state *state, struct fleet_model *fleet)
 {
     _cleanup_json_ json_t *terms = leader_get_rolling_update_drain_options(state);
-    if (terms == NULL)
-        return 0;
-    return round_prefer(snapshot, json_object_get(terms, "waiting"),
-                        state_roll_terms(state)->n_plus, err);
+    if (terms != NULL)
+        round_prefer(fleet, json_object_get(terms, "waiting"), state_roll_terms(state)->n_plus);
 }
 
 /* The first of what is in the way is told; in the end it stops the roll. */

@@ -2,8 +2,8 @@
  * the status. The result does not depend on any policy. */
 #include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/model/snapshot.h"
-#include "planner/check/rule_states.h"
+#include "agent/core/model/fleet.h"
+#include "agent/core/model/fleet_check.h"
 
 #define RULES_MS 2000   /* minimum interval between checks; hosts sample VMs every 3 s */
 #define PAUSE_FACTOR 20 /* the interval as a multiple of a check's duration; limits CPU use */
@@ -24,9 +24,9 @@ const json_t *leader_get_rule_state(const struct leader *d, const char *rule)
 static int compute_states(void *input, struct buf *result, struct err *err _unused_)
 {
     const struct rule_check *c = input;
-    _cleanup_json_ json_t *snapshot =
-        snapshot_build_for_placement_rules(c->view, c->state, c->step);
-    _cleanup_json_ json_t *states = rule_states_compute(snapshot);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        fleet_build_for_rules(c->view, c->state, c->step);
+    _cleanup_json_ json_t *states = fleet_rule_states(fleet);
     task_push_json(result, states != NULL ? states : json_null());
     return 0;
 }

@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "agent/core/leader/placement.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
+#include "planner/core/model/fleet_json.h"
 #include "planner/core/place.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/wake.h"
@@ -15,7 +17,7 @@
 /* Checks that the host can start the VM. `placement` describes a new VM (NULL: a defined VM).
  * Returns new references to the VM's snapshot entry and to the hosts to wake first (or NULL). */
 static int check_host(const struct leader *d, const struct step *s, const struct view *view,
-                      const char *snapshot, size_t len, const json_t *placement, const char *uuid,
+                      const struct fleet_model *fleet, const json_t *placement, const char *uuid,
                       const char *host, json_t **ret, json_t **ret_wake, struct err *err)
 {
     _cleanup_json_ json_t *request =
@@ -26,7 +28,7 @@ static int check_host(const struct leader *d, const struct step *s, const struct
     int rc;
     json_put_string(request, "host", host);
     json_object_del(request, "count");
-    if ((rc = model_base_parse(snapshot, len, &base, err)) < 0 ||
+    if ((rc = model_base_from_fleet(fleet, &base, err)) < 0 ||
         (rc = place_job_init(base, request, reserved, &job, err)) < 0)
         return rc;
     if (job.kind == PLACE_EXISTS || job.kind == PLACE_MIGRATE) {
@@ -44,12 +46,6 @@ static int check_host(const struct leader *d, const struct step *s, const struct
     return 0;
 }
 
-static int dump_snapshot(const json_t *doc, char **ret, size_t *ret_len, struct err *err)
-{
-    static const char *const sets[] = {"hosts", "vms", "rules", NULL};
-    return canon_dump_sets(doc, sets, ret, ret_len, err);
-}
-
 static void add_wakes(const struct model *m, const json_t *names, const struct model_vm *vm,
                       struct planner_action *ret)
 {
@@ -62,9 +58,9 @@ static void add_wakes(const struct model *m, const json_t *names, const struct m
     }
 }
 
-static int make_body(const struct model *m, const Skein__RequestRecord *request,
-                     const struct evaluation *e, const json_t *command, const json_t *wake,
-                     struct evaluated *ret, struct err *err)
+static int make_body(const struct model *m, const Skein__RequestRecord *request, const char *reason,
+                     const json_t *command, const json_t *wake, struct evaluated *ret,
+                     struct err *err)
 {
     int vm = model_find_vm(m, request->uuid), to = model_find_host(m, request->to);
     if (vm == MODEL_NONE || to == MODEL_NONE)
@@ -100,8 +96,7 @@ static int make_body(const struct model *m, const Skein__RequestRecord *request,
                                           .stopped_by = "",
                                           .before = none,
                                           .after = none};
-    const struct plan_origin origin = {
-        .class = "user", .reason = text_at(e->request, "reason"), .seed = e->seed};
+    const struct plan_origin origin = {.class = "user", .reason = reason, .seed = m->seed};
     _cleanup_json_ json_t *body = NULL;
     int rc = plan_body_new(m, &result, &origin, &body, err);
     if (rc < 0)
@@ -136,44 +131,46 @@ static int check_not_pending(const struct state *state, const char *uuid, const 
 
 int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state, const Skein__RequestRecord *request,
-                      const struct evaluation *e, struct question *q, struct evaluated *ret,
+                      const char *reason, struct question *q, struct evaluated *ret,
                       struct err *err)
 {
     _cleanup_(trust_command_done) struct trust_command signed_request = {0};
     _cleanup_(model_freep) struct model *m = NULL;
-    _cleanup_json_ json_t *doc = NULL, *vm = NULL, *wake = NULL;
-    _cleanup_(freep) char *text = NULL;
-    size_t len;
+    _cleanup_json_ json_t *vm = NULL, *wake = NULL;
     int rc = command_open(d->conf->trust, d->conf->cluster_uuid, request->vote->envelope.data,
                           request->vote->envelope.len, s->now.wall, &signed_request, err);
-    if (rc < 0 || (rc = canon_parse(e->snapshot, e->snapshot_len, "snapshot", &doc, err)) < 0)
+    if (rc < 0)
         return rc;
     const json_t *placement = json_object_get(signed_request.command, "placement");
     const char *name = text_at(placement, "name");
     if ((rc = check_not_pending(state, request->uuid, name, err)) < 0)
         return rc;
-    json_object_del(doc, "reservations"); /* check_host() counts them, without the VM's own */
-    if ((rc = dump_snapshot(doc, &text, &len, err)) < 0 ||
-        (rc = check_host(d, s, view, text, len, placement, request->uuid, request->to, &vm, &wake,
+    const struct purpose purpose = {.asked = true};
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        leader_build_fleet(d, s, view, state, &purpose, step_random(s) % INT32_MAX, err);
+    if (fleet == NULL)
+        return -(int)err->code;
+    /* check_host() counts the reservations, without the VM's own. */
+    json_object_del(fleet->terms, "reservations");
+    if ((rc = check_host(d, s, view, fleet, placement, request->uuid, request->to, &vm, &wake,
                          err)) < 0)
         return rc;
     if (wake != NULL && (rc = view_check_min_protocol_version(
                              view, d->conf, VIEW_SPEAKS_POWER_REQUESTS, "waking a host for a start",
                              "wake the host with skein drill", err)) < 0)
         return rc;
-    if (placement != NULL) { /* the plan treats the new VM as shut off on its host */
-        json_t *copy = json_copy(vm);
-        json_put_string(copy, "host", request->to);
-        json_put_string(copy, "state", "stopped");
-        json_array_append_new(json_object_get(doc, "vms"), copy);
-    }
-    if ((rc = dump_snapshot(doc, &q->snapshot, &q->snapshot_len, err)) < 0 ||
-        (rc = model_parse(q->snapshot, q->snapshot_len, &m, err)) < 0 ||
-        (rc = make_body(m, request, e, signed_request.command, wake, ret, err)) < 0)
+    /* The plan treats a new VM as shut off on its host. */
+    if (placement != NULL && (rc = fleet_assume_vm(fleet, vm, request->to, VM_STOPPED, err)) < 0)
+        return rc;
+    if ((rc = snapshot_text(fleet, view, s->now, &q->snapshot, &q->snapshot_len, err)) < 0 ||
+        (rc = model_from_fleet(fleet, &m, err)) < 0)
+        return rc;
+    hash_domain_hex(SNAPSHOT_SCHEMA, q->snapshot, q->snapshot_len, m->digest);
+    if ((rc = make_body(m, request, reason, signed_request.command, wake, ret, err)) < 0)
         return rc;
     JSON_EACH (item, wake) /* the start plan wakes these hosts itself */
         reservations_block_host_standby(d->reservations, json_string_value(item), 0);
-    q->seed = e->seed;
+    q->seed = m->seed;
     memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
     struct reservation_terms terms = {.id = (uint32_t)step_random(s)};
     reservations_find(d->reservations, vm, s->now.mono, &terms);
@@ -185,18 +182,18 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
 int leader_start_check(const struct drive *v, struct err *err)
 {
     const struct plan_move *move = v->i->move;
-    _cleanup_(freep) char *snapshot = NULL;
     _cleanup_json_ json_t *vm = NULL, *wake = NULL;
     _cleanup_json_ json_t *body =
         json_loadb((const char *)v->p->put->body.data, v->p->put->body.len, 0, NULL);
     const json_t *step = json_array_get(json_object_get(body, "steps"), move->step);
     const json_t *action = json_array_get(json_object_get(step, "actions"), 0);
-    size_t len;
-    int rc = leader_placement_snapshot(v->d, v->s, v->view, v->state, &snapshot, &len, err);
+    int rc = leader_placement_ready(v->d, v->s, v->view, v->state, err);
     if (rc < 0)
         return rc;
-    rc = check_host(v->d, v->s, v->view, snapshot, len, json_object_get(action, "placement"),
-                    move->uuid, move->to, &vm, &wake, err);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        leader_placement_fleet(v->d, v->s, v->view, v->state);
+    rc = check_host(v->d, v->s, v->view, fleet, json_object_get(action, "placement"), move->uuid,
+                    move->to, &vm, &wake, err);
     if (rc == 0 && wake != NULL)
         return err_set(err, ERR_CAPACITY, "%s is in standby",
                        json_string_value(json_array_get(wake, 0)));

@@ -7,11 +7,11 @@
 
 #include "agent/core/leader/leader_priv.h"
 
-/* Takes e's snapshot into q, with a new VM added as shut off on its host, and returns the plan's
+/* Stores a snapshot in q, with a new VM added as shut off on its host, and returns the plan's
  * body in ret->body. The caller frees the body. */
 int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state, const Skein__RequestRecord *request,
-                      const struct evaluation *e, struct question *q, struct evaluated *ret,
+                      const char *reason, struct question *q, struct evaluated *ret,
                       struct err *err);
 
 /* Can the host still take the VM of this start action? */

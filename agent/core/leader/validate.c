@@ -14,11 +14,11 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/start_plan.h"
+#include "agent/core/model/fleet.h"
+#include "agent/core/model/fleet_check.h"
 #include "agent/core/model/judge.h"
-#include "agent/core/model/snapshot_text.h"
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
-#include "planner/check/recheck.h"
 #include "planner/core/model/blocker.h"
 #include "proto/refusals.h"
 
@@ -301,15 +301,13 @@ static struct recheck_action *recheck(const struct leader *d, const struct step 
                                                 strcmp(p->body->class, "optimise") == 0,
                                             .with_fit = !plan_state_running(p->state)};
     size_t n;
-    struct err err;
     struct recheck_action *list = list_actions(d, state, p, &n);
-    _cleanup_json_ json_t *snapshot = snapshot_begin(view, state, s, 0);
-    leader_drop_back_off(snapshot);
-    reservations_put(d->reservations, view, s->now.mono, snapshot);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_build(view, state, s, 0);
+    leader_drop_back_off(fleet->terms);
+    reservations_put(d->reservations, view, s->now.mono, fleet->terms);
     for (size_t i = 0; i < p->body->n_moves; i++)
         list[i].veto = json_string_value(json_object_get(vetoes, p->body->moves[i].id));
-    int rc = plan_recheck(snapshot, &options, list, n, &err);
-    REQUIRE(rc == 0); /* our own snapshot always has its lists */
+    fleet_recheck(fleet, options, list, n);
     return list;
 }
 

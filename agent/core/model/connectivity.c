@@ -1,10 +1,10 @@
 #include "agent/core/model/connectivity.h"
 
-#include "agent/core/model/snapshot_priv.h"
+#include "agent/core/model/reported.h"
 #include "planner/core/model/network.h"
 #include "proto/base/cause.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
-#include "proto/json_read.h"
 
 const Skein__HostNetwork *connectivity_find(const Skein__HostCapability *cap, const char *name)
 {
@@ -32,25 +32,6 @@ bool connectivity_differs(const Skein__HostCapability *a, const Skein__HostCapab
     return false;
 }
 
-/* Values that only a newer agent knows are left out, because the planner would reject them. */
-void connectivity_put(json_t *host, const Skein__HostCapability *cap)
-{
-    for (size_t i = 0; i < cap->n_connectivity; i++) {
-        const Skein__HostNetwork *network = cap->connectivity[i];
-        if (!is_nonempty(network->name))
-            continue;
-        json_t *item = json_object();
-        put_text(item, "name", network->name);
-        if (network_parse_uplink(network->uplink) != UPLINK_UNKNOWN)
-            put_text(item, "uplink", network->uplink);
-        if (network_parse_forward(network->forward) != FORWARD_BRIDGE)
-            put_text(item, "forward", network->forward);
-        put_text(item, "port", network->port);
-        put_texts(item, "gateways", network->gateways, network->n_gateways);
-        json_array_append_new(json_put_array(host, "connectivity"), item);
-    }
-}
-
 const Skein__VmDetail *connectivity_silent_vm(const struct view *view,
                                               const Skein__SilentGuest *guest, msec wall)
 {
@@ -63,22 +44,21 @@ const Skein__VmDetail *connectivity_silent_vm(const struct view *view,
     return vm;
 }
 
-static void mark_networks(json_t *host, const Skein__VmDetail *vm)
+static void mark_networks(struct fleet_model *fleet, struct model_host *host,
+                          const Skein__VmDetail *vm)
 {
     for (size_t i = 0; host != NULL && i < vm->n_networks; i++) {
         if (vm->networks[i][0] == '\0')
             continue;
-        json_t *list = json_put_array(host, "connectivity");
-        json_t *item = json_find_object_by_string(list, "name", vm->networks[i]);
-        if (item == NULL) {
-            item = json_pack("{s:s}", "name", vm->networks[i]);
-            json_array_append_new(list, item);
-        }
-        put_text(item, "silent_guest", vm->name);
+        struct model_network *network =
+            FIND_BY_TEXT(host->connectivity, host->n_connectivity, name, vm->networks[i]);
+        if (network == NULL)
+            network = fleet_add_network(fleet, host, vm->networks[i]);
+        network->silent_guest = vm->name;
     }
 }
 
-void connectivity_put_silent_guests(json_t *hosts, const struct view *view, msec wall)
+void connectivity_put_silent_guests(struct fleet_model *fleet, const struct view *view, msec wall)
 {
     FOR_EACH_VIEW_HOST (source, view) {
         const Skein__HostCapability *cap = source->capability;
@@ -86,7 +66,7 @@ void connectivity_put_silent_guests(json_t *hosts, const struct view *view, msec
             const Skein__SilentGuest *guest = cap->silent_guests[i];
             const Skein__VmDetail *vm = connectivity_silent_vm(view, guest, wall);
             if (vm != NULL)
-                mark_networks(json_find_object_by_string(hosts, "name", guest->host), vm);
+                mark_networks(fleet, fleet_find_host(fleet, guest->host), vm);
         }
     }
 }

@@ -2,10 +2,10 @@
 #ifndef SKEIN_AGENT_CORE_MODEL_CONNECTIVITY_H
 #define SKEIN_AGENT_CORE_MODEL_CONNECTIVITY_H
 
-#include <jansson.h>
-
 #include "agent/core/fleet/view.h"
 #include "agent/core/plan/plan.h"
+
+struct fleet_model;
 
 /* How long a silent guest is reported. Its old host cannot always detect a repair. */
 #define CONNECTIVITY_SILENCE_MS ((msec)3600000)
@@ -17,15 +17,12 @@ bool connectivity_ends_at_host(const Skein__HostNetwork *network);
 /* Returns true if the leader needs the new report at once. */
 bool connectivity_differs(const Skein__HostCapability *a, const Skein__HostCapability *b);
 
-/* Sets "connectivity" in a host of a snapshot. */
-void connectivity_put(json_t *host, const Skein__HostCapability *cap);
-
 /* Returns the VM if the report is recent and the VM still runs on that host, or else NULL. */
 const Skein__VmDetail *connectivity_silent_vm(const struct view *view,
                                               const Skein__SilentGuest *guest, msec wall);
 
-/* Marks the networks of silent guests in the hosts of a snapshot. */
-void connectivity_put_silent_guests(json_t *hosts, const struct view *view, msec wall);
+/* Marks the networks of silent guests in the hosts of the fleet. */
+void connectivity_put_silent_guests(struct fleet_model *fleet, const struct view *view, msec wall);
 
 /* Fails if another guest of the plan fell silent on the destination of this migration. */
 int connectivity_check_destination(const struct plan *plan, const struct plan_move *move,

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "agent/core/fleet/label_index.h"
+#include "planner/core/model/fleet_model.h"
 #include "proto/base/names.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -162,7 +163,7 @@ json_t *external_map_metrics_to_hosts_or_vms(enum external_scope scope, json_t *
     return values;
 }
 
-/* ---- the snapshot ---- */
+/* ---- the fleet ---- */
 
 static void put_value(json_t *object, const char *name, const json_t *value)
 {
@@ -172,16 +173,27 @@ static void put_value(json_t *object, const char *name, const json_t *value)
                         canon_milli(json_integer_value(value)));
 }
 
-static void put_values(json_t *list, const char *name, const json_t *values)
+static void put_host_values(struct fleet_model *fleet, const char *name, const json_t *values)
 {
-    JSON_EACH (object, list) {
-        const json_t *value = json_object_get(values, text_at(object, "uuid"));
-        put_value(object, name,
-                  value != NULL ? value : json_object_get(values, text_at(object, "name")));
+    FOR_EACH_FLEET_HOST (h, fleet) {
+        const json_t *value = json_object_get(values, h->name);
+        if (json_is_integer(value))
+            fleet_set_value(fleet, &h->external, name, json_integer_value(value));
     }
 }
 
-void external_put(json_t *snapshot, json_t *results, msec mono)
+static void put_vm_values(struct fleet_model *fleet, const char *name, const json_t *values)
+{
+    FOR_EACH_FLEET_VM (vm, fleet) {
+        const json_t *value = json_object_get(values, vm->uuid);
+        if (value == NULL)
+            value = json_object_get(values, vm->name);
+        if (json_is_integer(value))
+            fleet_set_value(fleet, &vm->external, name, json_integer_value(value));
+    }
+}
+
+void external_put(struct fleet_model *fleet, json_t *results, msec mono)
 {
     JSON_EACH_MEMBER (key, result, results) {
         enum external_scope scope = EXTERNAL_CLUSTER;
@@ -190,9 +202,10 @@ void external_put(json_t *snapshot, json_t *results, msec mono)
         if (name == NULL || mono >= json_integer_at_path(result, "expires"))
             continue;
         if (scope == EXTERNAL_CLUSTER)
-            put_value(snapshot, name, json_object_get(values, ""));
+            put_value(fleet->terms, name, json_object_get(values, ""));
+        else if (scope == EXTERNAL_HOST)
+            put_host_values(fleet, name, values);
         else
-            put_values(json_object_get(snapshot, scope == EXTERNAL_HOST ? "hosts" : "vms"), name,
-                       values);
+            put_vm_values(fleet, name, values);
     }
 }

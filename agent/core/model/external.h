@@ -22,6 +22,7 @@ const char *external_name(const char *key, enum external_scope *ret_scope);
  * A sample that is not finite, or is beyond 1e12, is null. */
 int external_read(enum external_scope scope, const json_t *data, json_t **ret, struct err *err);
 
+struct fleet_model;
 struct view;
 
 /* Returns a copy of `series` (from external_read()) in which each series is also keyed by host name
@@ -31,7 +32,7 @@ struct view;
 json_t *external_map_metrics_to_hosts_or_vms(enum external_scope scope, json_t *series,
                                              const struct view *view, struct err *problem);
 
-/* Adds the results that have not expired to the snapshot, its hosts and its VMs. */
-void external_put(json_t *snapshot, json_t *results, msec mono);
+/* Adds the results that have not expired to the fleet, its hosts and its VMs. */
+void external_put(struct fleet_model *fleet, json_t *results, msec mono);
 
 #endif

@@ -1,55 +1,51 @@
 #include "agent/core/model/judge.h"
 
-#include "agent/core/model/snapshot_files.h"
-#include "agent/core/model/snapshot_priv.h"
+#include "agent/core/model/fleet_files.h"
+#include "agent/core/model/reported.h"
 #include "planner/core/constraints/fit.h"
 #include "planner/core/constraints/processor.h"
 #include "planner/core/model/qemu_defects.h"
 #include "proto/base/texts.h"
 
-/* Rooms are not looked at: only that there are some. */
-static json_t *host_object(const char *name, const Skein__HostCapability *c)
+#define SOURCE "(source)"
+
+/* Capacity is not judged. An older source does not report its capability, and is then assumed to
+ * have the destination's pools. */
+static void add_hosts(struct fleet_model *fleet, const struct judge_pair *pair)
 {
-    json_t *o = json_pack("{s:s, s:s}", "name", name, "state", "up");
-    json_object_set_new(o, "cpu", snapshot_cpu(NULL, c, NULL));
-    snapshot_put_capability(o, c, NULL);
-    return o;
+    fleet_put_host(fleet, SOURCE);
+    struct model_host *to = fleet_put_host(fleet, pair->to_name), *from = &fleet->hosts[0];
+    from->state = to->state = HOST_UP;
+    fleet_set_capability(fleet, to, pair->to);
+    if (pair->from != NULL) {
+        fleet_set_capability(fleet, from, pair->from);
+    } else {
+        from->storage = to->storage;
+        from->n_storage = to->n_storage;
+    }
 }
 
-/* Of a host that does not say what it has (an older agent), nothing is held against the other.
- * Which pools are a host's own it has alike. */
-static json_t *source_object(const struct judge_pair *pair)
+static void add_vm(struct fleet_model *fleet, const struct judge_pair *pair)
 {
-    if (pair->from != NULL)
-        return host_object("(source)", pair->from);
-    _cleanup_json_ json_t *to = host_object(pair->to_name, pair->to);
-    json_t *o = json_pack("{s:s, s:s}", "name", "(source)", "state", "up");
-    json_object_set(o, "storage", json_object_get(to, "storage"));
-    return o;
-}
-
-static json_t *vm_object(const struct judge_pair *pair)
-{
-    const Skein__VmDetail *vm = pair->vm;
-    json_t *o = json_pack("{s:s, s:s, s:s}", "uuid", vm->uuid != NULL ? vm->uuid : "?", "host",
-                          "(source)", "state", pair->offline ? "stopped" : "running");
-    put_text(o, "name", vm->name);
-    put_number(o, "vcpus", vm->has_vcpus, vm->vcpus);
-    put_number(o, "memory_mib", vm->has_memory_mib, vm->memory_mib);
-    snapshot_put_needs(o, vm, NULL);
-    snapshot_add_read_only_files(vm, NULL, o); /* disk_check.h checks the writable disks */
-    if (pair->from == NULL && processor_is_hosts(vm->cpu_model))
-        json_object_del(o, "cpu_model"); /* the planner has compared the two */
-    return o;
+    const Skein__VmDetail *detail = pair->vm;
+    struct model_vm *vm = fleet_put_vm(fleet, detail->uuid != NULL ? detail->uuid : "?");
+    vm->name = detail->name;
+    vm->home_name = SOURCE;
+    vm->state = pair->offline ? VM_STOPPED : VM_RUNNING;
+    vm->vcpus = METRIC_GET(detail, vcpus);
+    vm->memory_mib = METRIC_GET(detail, memory_mib);
+    fleet_set_needs(fleet, vm, detail);
+    fleet_add_read_only_files(fleet, detail, NULL, vm); /* disk_check.h checks the writable disks */
+    if (pair->from == NULL && processor_is_hosts(detail->cpu_model))
+        vm->cpu_model = NULL; /* the planner has compared the two */
 }
 
 /* The map becomes the rules of a link between the two hosts. */
-static void add_map(json_t *doc, const struct site_map *map)
+static void add_map(struct fleet_model *fleet, const struct site_map *map)
 {
-    json_t *hosts = json_object_get(doc, "hosts");
-    json_object_set_new(json_array_get(hosts, 0), "site", json_string("source"));
-    json_object_set_new(json_array_get(hosts, 1), "site", json_string("destination"));
-    json_object_set_new(doc, "site_links",
+    fleet->hosts[0].site = "source";
+    fleet->hosts[1].site = "destination";
+    json_object_set_new(fleet->terms, "site_links",
                         json_pack("[{s:s, s:s, s:s, s:s, s:s}]", "a", "source", "b", "destination",
                                   "networks", map->networks, "pools", map->pools, "replicated",
                                   map->replicated));
@@ -60,18 +56,17 @@ int judge_pair(const struct judge_pair *pair, judge_found found, void *arg, stru
     struct fit_refusal why;
     struct fit_at at = {0};
     _cleanup_(model_freep) struct model *m = NULL;
-    _cleanup_json_ json_t *doc = json_pack(
-        "{s:s, s:[o, o], s:[o]}", "schema", "skein.snapshot/1", "hosts", source_object(pair),
-        host_object(pair->to_name, pair->to), "vms", vm_object(pair));
+    if (pair->to_name == NULL || strcmp(pair->to_name, SOURCE) == 0)
+        return err_set(err, ERR_INVALID, "the destination has no valid name");
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
+    add_hosts(fleet, pair);
+    add_vm(fleet, pair);
     if (pair->map != NULL && !site_map_is_empty(pair->map))
-        add_map(doc, pair->map);
-    _cleanup_(freep) char *text = doc != NULL ? json_dumps(doc, JSON_COMPACT) : NULL;
-    if (text == NULL)
-        return err_set(err, ERR_INVALID, "cannot encode the hosts' capabilities as JSON");
-    int rc = model_parse(text, strlen(text), &m, err);
+        add_map(fleet, pair->map);
+    int rc = model_from_fleet(fleet, &m, err);
     if (rc < 0)
         return rc;
-    int from = model_find_host(m, "(source)"), to = model_find_host(m, pair->to_name);
+    int from = model_find_host(m, SOURCE), to = model_find_host(m, pair->to_name);
     for (enum fit_code c; (c = fit_next(m, 0, from, to, pair->copy_storage, &at, &why)) != FIT_OK;)
         if (!inventory_lifts(pair->accepted, c))
             found(arg, fit_code_name(c), why.message, why.relax);

@@ -4,8 +4,6 @@
 #include "agent/core/state/state.h"
 #include "planner/core/model/sites.h"
 #include "proto/base/sorted.h"
-#include "proto/json_read.h"
-#include "proto/json_write.h"
 
 #define SETUP_MS                                                                                   \
     1500 /* of a move that is not copying: connections, and both hosts looked at; until it         \
@@ -278,22 +276,21 @@ const struct learnt_link *learnt_link(const struct learnt *l, const char *host)
     return at < l->n_links && strcmp(l->links[at].host, host) == 0 ? &l->links[at] : NULL;
 }
 
-/* ---- into a snapshot ---- */
+/* ---- into the fleet ---- */
 
 /* Measured in real time: the world's may pass faster. */
-static void put_learnt_vm(json_t *o, const struct learnt *l, const struct moment *now)
+static void put_learnt_vm(struct model_vm *o, const struct learnt *l, const struct moment *now)
 {
-    const char *uuid = json_string_value(json_object_get(o, "uuid"));
-    const struct learnt_vm *vm = uuid != NULL ? learnt_vm(l, uuid) : NULL;
+    const struct learnt_vm *vm = learnt_vm(l, o->uuid);
     if (vm == NULL)
         return;
-    json_put_integer(o, "moved_downtime_ms", vm->downtime_ms);
+    o->moved_downtime_ms = (int64_t)vm->downtime_ms;
     if (vm->n_zstd > 0)
-        json_put_integer(o, "moved_zstd_mib", vm->zstd_mib);
+        o->moved_zstd_mib = (int64_t)vm->zstd_mib;
     if (vm->n == 0)
         return;
-    json_put_integer(o, "moved_ms", (uint64_t)hv_clock_span(&now->clock, (msec)vm->ms));
-    json_put_integer(o, "moved_mib", vm->mib);
+    o->moved_ms = hv_clock_span(&now->clock, (msec)vm->ms);
+    o->moved_mib = (int64_t)vm->mib;
 }
 
 static uint64_t rate_in_world(uint64_t mbps, const struct moment *now)
@@ -301,26 +298,24 @@ static uint64_t rate_in_world(uint64_t mbps, const struct moment *now)
     return mbps * 1000 / (uint64_t)MAX(hv_clock_span(&now->clock, 1000), (msec)1);
 }
 
-static void put_learnt_link(json_t *o, const struct learnt *l, const struct moment *now)
+static void put_learnt_link(struct model_host *o, const struct learnt *l, const struct moment *now)
 {
-    const char *name = json_string_value(json_object_get(o, "name"));
-    const struct learnt_link *link = name != NULL ? learnt_link(l, name) : NULL;
+    const struct learnt_link *link = learnt_link(l, o->name);
     if (l->setup_ms > 0)
-        json_put_integer(o, "measured_setup_ms",
-                         (uint64_t)hv_clock_span(&now->clock, (msec)l->setup_ms));
+        o->measured_setup_ms = hv_clock_span(&now->clock, (msec)l->setup_ms);
     if (link != NULL && link->out_mbps > 0)
-        json_put_integer(o, "measured_out_mbps", rate_in_world(link->out_mbps, now));
+        o->measured_out_mbps = (int64_t)rate_in_world(link->out_mbps, now);
     if (link != NULL && link->in_mbps > 0)
-        json_put_integer(o, "measured_in_mbps", rate_in_world(link->in_mbps, now));
+        o->measured_in_mbps = (int64_t)rate_in_world(link->in_mbps, now);
 }
 
-void learn_put(const struct state *state, const struct moment *now, json_t *vms, json_t *hosts)
+void learn_put(const struct state *state, const struct moment *now, struct fleet_model *fleet)
 {
     struct learnt l;
     learn(state, &l);
-    JSON_EACH (o, vms)
+    FOR_EACH_FLEET_VM (o, fleet)
         put_learnt_vm(o, &l, now);
-    JSON_EACH (o, hosts)
+    FOR_EACH_FLEET_HOST (o, fleet)
         put_learnt_link(o, &l, now);
     learnt_done(&l);
 }

@@ -9,10 +9,10 @@
 #ifndef SKEIN_AGENT_CORE_MODEL_LEARN_H
 #define SKEIN_AGENT_CORE_MODEL_LEARN_H
 
-#include <jansson.h>
 #include <stdint.h>
 
 #include "agent/core/base/step.h"
+#include "planner/core/model/fleet_model.h"
 
 struct state;
 
@@ -46,8 +46,8 @@ void learnt_done(struct learnt *l);
 const struct learnt_vm *learnt_vm(const struct learnt *l, const char *uuid);     /* or NULL */
 const struct learnt_link *learnt_link(const struct learnt *l, const char *host); /* or NULL */
 
-/* Adds measurements to a snapshot. VMs get moved_ms, moved_mib, moved_zstd_mib and
+/* Adds measurements to the fleet. VMs get moved_ms, moved_mib, moved_zstd_mib and
  * moved_downtime_ms. Hosts get measured_out_mbps, measured_in_mbps and measured_setup_ms. */
-void learn_put(const struct state *state, const struct moment *now, json_t *vms, json_t *hosts);
+void learn_put(const struct state *state, const struct moment *now, struct fleet_model *fleet);
 
 #endif

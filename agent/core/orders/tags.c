@@ -29,13 +29,6 @@ const char *tags_get_for_vm(const struct settings *settings, const Skein__VmDeta
     return tags_get_effective(settings, TAG_VM, vm->uuid, vm->tags, vm->n_tags, key);
 }
 
-static json_t *member_object(json_t *parent, const char *key)
-{
-    if (!json_is_object(json_object_get(parent, key)))
-        json_object_set_new(parent, key, json_object());
-    return json_object_get(parent, key);
-}
-
 size_t tags_list(const struct settings *settings, enum tag_kind kind, const char *id,
                  const struct settings_entry **ret)
 {
@@ -46,23 +39,9 @@ size_t tags_list(const struct settings *settings, enum tag_kind kind, const char
     return settings_list_prefix(settings, prefix, ret);
 }
 
-/* Returns the tag's own key for a result of tags_list(). The key is empty if the tag is invalid. */
-static const char *key_of(const struct settings_entry *tag)
+const char *tags_key_of(const struct settings_entry *tag)
 {
     return strchr(tag->value->key, '/') + 1;
-}
-
-void tags_add_to_list(const struct settings *settings, enum tag_kind kind, json_t *list)
-{
-    JSON_EACH (item, list) {
-        const struct settings_entry *tags;
-        const char *id = json_string_value(json_object_get(item, kind == TAG_VM ? "uuid" : "name"));
-        size_t n = tags_list(settings, kind, id, &tags);
-        for (size_t i = 0; i < n; i++)
-            if (key_of(&tags[i])[0] != '\0')
-                json_object_set_new(member_object(item, "tags"), key_of(&tags[i]),
-                                    json_string(tags[i].value->setting));
-    }
 }
 
 static void set_tag(Skein__VmDetail *vm, const char *key, const char *value)
@@ -84,11 +63,11 @@ Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__Vm
     size_t n = tags_list(settings, TAG_VM, vm->uuid, &tags);
     Skein__VmDetail *copy = NULL;
     for (size_t i = 0; i < n; i++) {
-        if (key_of(&tags[i])[0] == '\0')
+        if (tags_key_of(&tags[i])[0] == '\0')
             continue;
         if (copy == NULL)
             copy = CODEC_COPY(vm);
-        set_tag(copy, key_of(&tags[i]), tags[i].value->setting);
+        set_tag(copy, tags_key_of(&tags[i]), tags[i].value->setting);
     }
     return copy;
 }

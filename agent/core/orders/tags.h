@@ -16,8 +16,8 @@
 size_t tags_list(const struct settings *settings, enum tag_kind kind, const char *id,
                  const struct settings_entry **ret);
 
-/* Adds the signed tags to "tags" of each host or VM in a list, as in a snapshot. */
-void tags_add_to_list(const struct settings *settings, enum tag_kind kind, json_t *list);
+/* Returns the tag's own key for a result of tags_list(). The key is empty if the tag is invalid. */
+const char *tags_key_of(const struct settings_entry *tag);
 
 /* A new copy of the VM with its signed tags added; NULL if the VM has no signed tag. */
 Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__VmDetail *vm);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "planner/core/model/fleet_model.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/recovery.h"
@@ -45,7 +46,7 @@ static void add_source(struct search *x, int host)
 static void add_vms(struct search *x, struct restart_vm *vms, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        int v = model_find_vm(x->m, vms[i].record->uuid);
+        int v = model_find_vm_by_id(x->m, vms[i].record->uuid);
         if (v == MODEL_NONE)
             continue;
         struct model_vm *vm = &x->m->vms[v];
@@ -57,10 +58,10 @@ static void add_vms(struct search *x, struct restart_vm *vms, size_t n)
     }
 }
 
-static int search_init(struct search *x, const char *snapshot, size_t len, struct restart_vm *vms,
+static int search_init(struct search *x, const struct fleet_model *fleet, struct restart_vm *vms,
                        size_t n, const struct restart_terms *terms, struct err *err)
 {
-    if (model_parse(snapshot, len, &x->m, err) < 0)
+    if (model_from_fleet(fleet, &x->m, err) < 0)
         return -(int)err->code;
     size_t n_vms = (size_t)x->m->n_vms + 1, n_hosts = (size_t)x->m->n_hosts + 1;
     x->of = xcalloc(n_vms, sizeof(struct restart_vm *));
@@ -102,7 +103,7 @@ static void add_tag_rules(struct model *m, const json_t *list)
             .maximum = QUANTITY_UNKNOWN};
         JSON_EACH (item, uuids) {
             const char *uuid = json_string_value(item);
-            int vm = uuid != NULL ? model_find_vm(m, uuid) : MODEL_NONE;
+            int vm = uuid != NULL ? model_find_vm_by_id(m, uuid) : MODEL_NONE;
             if (vm < 0 || listed_in[vm] == i + 1)
                 continue;
             listed_in[vm] = i + 1;
@@ -401,17 +402,18 @@ void restart_needs_done(struct restart_needs *needs)
     json_decref(needs->room);
 }
 
-int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms, size_t n,
-                       const struct restart_terms *terms, struct restart_needs *ret,
+int restart_plan_place(const struct fleet_model *fleet, const char *digest, struct restart_vm *vms,
+                       size_t n, const struct restart_terms *terms, struct restart_needs *ret,
                        struct err *err)
 {
     _cleanup_(search_done) struct search x = {0};
     _cleanup_(attempt_done) struct attempt best = {0};
     ret->wake = json_array();
-    if (search_init(&x, snapshot, len, vms, n, terms, err) < 0)
+    if (search_init(&x, fleet, vms, n, terms, err) < 0)
         return -(int)err->code;
     if (x.n_sources == 0)
         return 0;
+    snprintf(x.m->digest, sizeof x.m->digest, "%s", digest);
     add_tag_rules(x.m, terms->tag_rules);
     if (find_best(&x, &best, err) < 0 || yield_to_rivals(&x, &best, err) < 0)
         return -(int)err->code;

@@ -13,6 +13,8 @@
 /* The key of the tag rules among the policies' answers, whose other keys are UUIDs. */
 #define RESTART_TAG_RULES "tag_rules"
 
+struct fleet_model;
+
 struct restart_vm {
     const Skein__VmRecord *record;
     Skein__VmDefinition *definition;
@@ -34,8 +36,8 @@ struct restart_vm {
 /* Returns the VM as it would restart, in the snapshot's format but without a host or a state. */
 json_t *restart_describe_vm(const Skein__VmRecord *record, const Skein__VmDefinition *definition);
 
-/* Adds the VMs to the snapshot, in place of any copies that it has. */
-void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t n);
+/* Adds the VMs to the fleet, in place of any copies that it has. */
+void restart_plan_prepare(struct fleet_model *fleet, const struct restart_vm *vms, size_t n);
 
 /* Additional inputs of the search. Each member may be NULL. */
 struct restart_terms {
@@ -52,9 +54,10 @@ struct restart_needs {
 
 void restart_needs_done(struct restart_needs *needs);
 
-/* Chooses a host for each VM, from the JSON text of the prepared snapshot. *ret must be zeroed. */
-int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms, size_t n,
-                       const struct restart_terms *terms, struct restart_needs *ret,
+/* Chooses a host for each VM of the prepared fleet. digest: of its snapshot. *ret must be zeroed.
+ */
+int restart_plan_place(const struct fleet_model *fleet, const char *digest, struct restart_vm *vms,
+                       size_t n, const struct restart_terms *terms, struct restart_needs *ret,
                        struct err *err);
 
 /* Returns true if the VM's CPU model is derived from the host that starts the VM. */

@@ -3,7 +3,6 @@
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/state/state.h"
-#include "agent/core/storage/disk_check.h"
 #include "planner/core/model/site_map.h"
 #include "planner/core/model/sites.h"
 #include "proto/base/failure_domain.h"
@@ -195,28 +194,6 @@ const char *sites_of_host(const json_t *sites, const struct view *view, const ch
                       h->capability != NULL ? h->capability->failure_domain : h->failure_domain);
 }
 
-void sites_add_to_hosts(const struct settings *settings, const struct state *state, msec wall,
-                        json_t *hosts)
-{
-    _cleanup_json_ json_t *sites = sites_read(settings);
-    if (json_object_size(sites) == 0)
-        return;
-    _cleanup_json_ json_t *drains = sites_drains(state, wall);
-    JSON_EACH (host, hosts) {
-        const char *name = text_of(host, "name");
-        const char *site = sites_find(sites, name, text_of(host, "failure_domain"));
-        if (site == NULL)
-            continue;
-        json_t *failover = json_object_get(json_object_get(sites, site), "failover");
-        json_t *to_site = json_object_get(sites_drain_of(drains, name), "to_site");
-        json_put_string(host, "site", site);
-        if (failover != NULL)
-            json_object_set(host, "failover_site", failover);
-        if (to_site != NULL)
-            json_object_set(host, "drain_to_site", to_site);
-    }
-}
-
 /* ---- links ---- */
 
 json_t *sites_find_link(const json_t *links, const char *a, const char *b)
@@ -282,26 +259,6 @@ void sites_add_round_trips(const json_t *sites, const struct view *view, const c
             if (known == NULL || json_integer_value(known) > trip->ms)
                 json_put_integer(link, "round_trip_ms", trip->ms);
         }
-    }
-}
-
-void sites_add_disk_sizes(const struct view *view, json_t *vms)
-{
-    static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
-    JSON_EACH (o, vms) {
-        const Skein__VmDetail *vm = view_vm_on(view, text_of(o, "host"), text_of(o, "uuid"));
-        uint64_t largest = 0;
-        int n = 0;
-        for (size_t k = 0; vm != NULL && k < vm->n_disks; k++) {
-            if (!disk_is_copied(vm->disks[k], &full_copy))
-                continue;
-            largest = MAX(largest, disk_copy_mib(vm->disks[k], &full_copy));
-            n++;
-        }
-        if (n < 2)
-            continue;
-        json_put_integer(o, "local_disks", n);
-        json_put_integer(o, "largest_disk_mib", (json_int_t)MIN(largest, (uint64_t)INT32_MAX));
     }
 }
 

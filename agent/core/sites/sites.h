@@ -43,14 +43,6 @@ json_t *sites_find_link(const json_t *links, const char *a, const char *b);
 void sites_add_round_trips(const json_t *sites, const struct view *view, const char *own_host,
                            json_t *links);
 
-/* Adds "site", "failover_site" and "drain_to_site" to the hosts of a snapshot or listing. state may
- * be NULL. */
-void sites_add_to_hosts(const struct settings *settings, const struct state *state, msec wall,
-                        json_t *hosts);
-
-/* Adds "local_disks" and "largest_disk_mib" to the snapshot's VMs that have several local disks. */
-void sites_add_disk_sizes(const struct view *view, json_t *vms);
-
 /* The newest order of each drained site, by site: the signed command with "digest", "person",
  * "since_ms" and "expires_at_ms". An order that expired before `wall` is left out. A new reference.
  */

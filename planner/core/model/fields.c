@@ -2,10 +2,10 @@
 
 #include <math.h>
 
+#include "planner/core/model/fields_value.h"
 #include "proto/base/format.h"
 #include "proto/base/suggest.h"
 
-#define KEYS_MAX 64
 #define MESSAGE_SIZE 400
 #define WARNINGS_MAX 1000
 
@@ -164,6 +164,15 @@ static int read_values(struct fields_ctx *c, const struct jnode *v, const struct
 #define CELSIUS_MIN 1000
 #define CELSIUS_MAX 150000
 
+void fields_set_celsius(struct fields_ctx *c, const struct where *w, milli value, milli *ret)
+{
+    if (value < CELSIUS_MIN || value > CELSIUS_MAX)
+        fields_warn(c, w, "a temperature of %g degrees is implausible, and is treated as unknown",
+                    (double)value / 1000);
+    else
+        *ret = value;
+}
+
 static int read_celsius(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                         milli *ret)
 {
@@ -171,11 +180,7 @@ static int read_celsius(struct fields_ctx *c, const struct jnode *v, const struc
     int rc = read_milli(c, v, w, true, &m);
     if (rc < 0)
         return rc;
-    if (m < CELSIUS_MIN || m > CELSIUS_MAX)
-        fields_warn(c, w, "a temperature of %g degrees is implausible, and is treated as unknown",
-                    v->real);
-    else
-        *ret = m;
+    fields_set_celsius(c, w, m, ret);
     return 0;
 }
 
@@ -198,10 +203,56 @@ static int read_bool(struct fields_ctx *c, const struct jnode *v, const struct w
     return 0;
 }
 
+static int read_curve(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                      milli *ret)
+{
+    if (v->type != J_ARRAY || v->n != MODEL_CURVE)
+        return fields_bad(
+            c, w, "must be a list of %d numbers: the power in watts at 0, 10 ... 100 %% load",
+            MODEL_CURVE);
+    for (int i = 0; i < MODEL_CURVE; i++) {
+        const struct jnode *x = v->items[i];
+        struct where at = {.up = w, .index = i};
+        if ((x->type != J_INTEGER && x->type != J_REAL) || x->real < 0)
+            return fields_bad(c, &at, "must be a number that is not negative");
+        ret[i] = (milli)(x->real * 1000 + 0.5);
+    }
+    return 0;
+}
+
+int fields_read_item(struct fields_ctx *c, const struct field_shape *shape, const struct jnode *v,
+                     const struct where *w, void *item)
+{
+    int rc;
+    fields_init_item(shape, item);
+    if (shape->has_shorthand && v->type == J_STRING)
+        rc = fields_string(c, v, w, (void *)((char *)item + shape->fields[0].offset));
+    else
+        rc = fields_read(c, shape->fields, v, w, item);
+    if (rc < 0 || shape->finish == NULL || c->skips_finish)
+        return rc;
+    return shape->finish(c, w, item);
+}
+
+static int read_list(struct fields_ctx *c, const struct field_shape *shape, const struct jnode *v,
+                     const struct where *w, struct field_list *ret)
+{
+    int rc = fields_array(c, v, w);
+    ret->items = arena_array(c->arena, v->n, shape->size);
+    for (size_t i = 0; rc == 0 && i < v->n; i++) {
+        struct where at = {.up = w, .index = (int)i};
+        rc = fields_read_item(c, shape, v->items[i], &at, ret->items + i * shape->size);
+    }
+    ret->n = rc == 0 ? (int)v->n : 0;
+    return rc;
+}
+
 static int read_field(struct fields_ctx *c, const struct field *f, const struct jnode *v,
                       const struct where *w, void *obj)
 {
     void *at = (char *)obj + f->offset;
+    if (f->shape != NULL && f->shape->read != NULL)
+        return f->shape->read(c, v, w, at);
     switch (f->type) {
     case FIELD_ANY:
         return 0;
@@ -227,8 +278,16 @@ static int read_field(struct fields_ctx *c, const struct field *f, const struct 
         return read_values(c, v, w, at);
     case FIELD_TAGS:
         return read_tags(c, v, w, at);
+    case FIELD_CURVE:
+        return read_curve(c, v, w, at);
+    case FIELD_WORD:
+        return fields_word(c, v, w, f->shape->words, at);
+    case FIELD_GROUP:
+        return fields_read(c, f->shape->fields, v, w, at);
+    case FIELD_LIST:
+        return read_list(c, f->shape, v, w, at);
     case FIELD_CALL:
-        return f->call(c, v, w, at);
+        break;
     }
     return err_set(c->err, ERR_INTERNAL, "internal error: the field has an unknown type");
 }
@@ -236,9 +295,9 @@ static int read_field(struct fields_ctx *c, const struct field *f, const struct 
 static int unknown_key(struct fields_ctx *c, const struct field *table, const char *key,
                        const struct where *w)
 {
-    const char *names[KEYS_MAX + 1];
+    const char *names[FIELD_ROWS_MAX + 1];
     int n = 0;
-    for (const struct field *f = table; f->key != NULL && n < KEYS_MAX; f++)
+    for (const struct field *f = table; f->key != NULL && n < FIELD_ROWS_MAX; f++)
         names[n++] = f->key;
     names[n] = NULL;
     const char *near = nearest_word(key, names);

@@ -1,5 +1,8 @@
-/* fields.h - tables of what a JSON object may hold, and the reading of it into a struct. Pure.
- * Every value is checked for type, sign and size; the message names the place. */
+/* fields.h - tables that map the members of a struct to the keys of a JSON object. Pure.
+ *
+ * One row defines a fact. Reading (fields.c), writing (fields_write.h), copying and the unknown
+ * value (fields_value.h) all follow from it. The reader checks the type, sign and size of every
+ * value, and its messages name the place. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_FIELDS_H
 #define SKEIN_PLANNER_CORE_MODEL_FIELDS_H
 
@@ -15,6 +18,7 @@ struct where {
 };
 
 #define FIELDS_FOUND 256
+#define FIELD_ROWS_MAX 128 /* rows in one table */
 
 struct fields_ctx {
     struct arena *arena;
@@ -24,6 +28,7 @@ struct fields_ctx {
         const struct field *table, *field;
     } found[FIELDS_FOUND]; /* by the key's hash: the elements of a list look alike */
 
+    bool skips_finish; /* keep the facts as stated, without defaults and derived members */
     bool drops_warnings;
     const char **warnings; /* owned */
     size_t n_warnings, cap_warnings;
@@ -43,7 +48,11 @@ enum field_type {
     FIELD_STRINGS, /* struct model_strings */
     FIELD_VALUES,  /* struct model_values */
     FIELD_TAGS,    /* struct model_tags */
-    FIELD_CALL     /* parsed by the field's `call` function */
+    FIELD_CURVE,   /* milli[MODEL_CURVE] */
+    FIELD_WORD,    /* an enum; see ONE_OF() */
+    FIELD_GROUP,   /* a nested object for further members; see GROUP_OF() */
+    FIELD_LIST,    /* a pointer to structs, NULL if unknown, and their number; see LIST_AT() */
+    FIELD_CALL     /* only read, by the function of READ_WITH() */
 };
 
 /* A callback that parses the JSON value v into *obj. */
@@ -54,8 +63,45 @@ struct field {
     const char *key;
     enum field_type type;
     size_t offset;
-    field_reader *call; /* for FIELD_CALL; receives the address of the member */
+    const struct field_shape *shape; /* NULL for the simple types */
 };
+
+struct field_shape {
+    field_reader *read; /* replaces the type's reader; receives the address of the member */
+
+    const char *const *words; /* the names of an enum's values, followed by NULL */
+    int unknown_word;
+
+    const struct field *fields; /* of a group or a list item */
+    size_t size;                /* of a list item */
+    bool has_shorthand;         /* a string stands for an item that has only the first field */
+    /* Checks the item at w->index, and sets its defaults and derived members. May be NULL. */
+    int (*finish)(struct fields_ctx *c, const struct where *w, void *item);
+};
+
+#define READ_WITH(function) (&(const struct field_shape){.read = (function)})
+#define ONE_OF(names, unknown)                                                                     \
+    (&(const struct field_shape){.words = (names), .unknown_word = (unknown)})
+#define GROUP_OF(table) (&(const struct field_shape){.fields = (table)})
+
+/* The layout of a FIELD_LIST. Do not assign it as a whole: another member may use its padding. */
+struct field_list {
+    char *items;
+    int n;
+};
+
+/* The offset of a FIELD_LIST. Does not compile unless n_MEMBER directly follows the member. */
+#define LIST_AT(type, member)                                                                      \
+    __builtin_choose_expr(offsetof(type, n_##member) ==                                            \
+                              offsetof(type, member) + offsetof(struct field_list, n),             \
+                          offsetof(type, member), (void)0)
+
+/* Overwrites *item with the list item v. Absent members are unknown until shape->finish runs. */
+int fields_read_item(struct fields_ctx *c, const struct field_shape *shape, const struct jnode *v,
+                     const struct where *w, void *item);
+
+/* Sets *ret to the temperature, or warns if the temperature is implausible. */
+void fields_set_celsius(struct fields_ctx *c, const struct where *w, milli value, milli *ret);
 
 /* Read object v by a table (ending with key NULL) into *obj. null is as if absent. */
 int fields_read(struct fields_ctx *c, const struct field *table, const struct jnode *v,
@@ -76,39 +122,5 @@ int fields_array(struct fields_ctx *c, const struct jnode *v, const struct where
 /* The word's index in names (NULL-terminated), or an error with a suggestion. */
 int fields_word(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                 const char *const *names, int *ret);
-
-/* Defines a function that parses a JSON object according to a table of fields. */
-#define DEFINE_OBJECT_READER(name, table)                                                          \
-    static int name(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj) \
-    {                                                                                              \
-        return fields_read(c, table, v, w, obj);                                                   \
-    }
-
-/* Defines a function that parses a list into the members `array` and `count` of a struct `type`.
- * read_item receives a zeroed item of the new array, and the item's position in w->index. */
-#define DEFINE_LIST_READER(name, type, array, count, read_item)                                    \
-    static int name(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj) \
-    {                                                                                              \
-        __typeof__(type) *owner = obj;                                                             \
-        int rc = fields_array(c, v, w);                                                            \
-        owner->array = arena_array(c->arena, v->n, sizeof *owner->array);                          \
-        for (size_t i = 0; rc == 0 && i < v->n; i++) {                                             \
-            struct where at = {.up = w, .index = (int)i};                                          \
-            rc = read_item(c, v->items[i], &at, &owner->array[i]);                                 \
-        }                                                                                          \
-        owner->count = rc == 0 ? (int)v->n : 0;                                                    \
-        return rc;                                                                                 \
-    }
-
-/* Defines a function that parses one of the words, and stores its index in an enum or bool. */
-#define DEFINE_WORD_READER(name, type, words)                                                      \
-    static int name(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj) \
-    {                                                                                              \
-        int index;                                                                                 \
-        int rc = fields_word(c, v, w, words, &index);                                              \
-        if (rc == 0)                                                                               \
-            *(type *)obj = (type)index;                                                            \
-        return rc;                                                                                 \
-    }
 
 #endif

@@ -27,29 +27,49 @@ void model_share(struct parser *p)
         p->rules[p->n_rules++] = shared->rules[i];
 }
 
-int model_base_update(struct model_base *b, const char *text, size_t len, struct err *err)
+static int update_base(struct model_base *b, const struct model_source *source, struct err *err)
 {
     _cleanup_(model_freep) struct model *previous = TAKE_PTR(b->model);
     free(TAKE_PTR(b->shared.rules));
     b->shared.n_rules = 0;
     b->shared.is_base = true;
     b->shared.previous = previous;
-    int rc = model_parse_shared(text, len, &b->shared, &b->model, err);
+    int rc = model_parse_shared(source, &b->shared, &b->model, err);
     b->shared.is_base = false;
     b->shared.previous = NULL;
     return rc;
 }
 
-int model_base_parse(const char *text, size_t len, struct model_base **ret, struct err *err)
+static int new_base(const struct model_source *source, struct model_base **ret, struct err *err)
 {
     struct model_base *b = xcalloc(1, sizeof *b);
     b->shared.strings.arena = &b->strings;
-    int rc = model_base_update(b, text, len, err);
+    int rc = update_base(b, source, err);
     if (rc < 0)
         model_base_free(b);
     else
         *ret = b;
     return rc;
+}
+
+int model_base_parse(const char *text, size_t len, struct model_base **ret, struct err *err)
+{
+    return new_base(&(struct model_source){.text = text, .len = len}, ret, err);
+}
+
+int model_base_from_fleet(const struct fleet_model *fleet, struct model_base **ret, struct err *err)
+{
+    return new_base(&(struct model_source){.fleet = fleet}, ret, err);
+}
+
+int model_base_update(struct model_base *b, const struct fleet_model *fleet, struct err *err)
+{
+    return update_base(b, &(struct model_source){.fleet = fleet}, err);
+}
+
+size_t model_base_size(const struct model_base *b)
+{
+    return arena_size(&b->strings);
 }
 
 void model_base_free(struct model_base *b)
@@ -190,7 +210,8 @@ int model_extend(struct model_base *b, const json_t *vms, struct model **ret, st
     _cleanup_(model_freep) struct model *added = NULL;
     int rc = staging_snapshot(vms, &text, err);
     if (rc == 0)
-        rc = model_parse_shared(text.data, text.len, &b->shared, &added, err);
+        rc = model_parse_shared(&(struct model_source){.text = text.data, .len = text.len},
+                                &b->shared, &added, err);
     if (rc < 0)
         return rc;
     _cleanup_(freep) int *position = xcalloc((size_t)added->n_vms + 1, sizeof *position);

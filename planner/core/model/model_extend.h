@@ -13,16 +13,22 @@
 /* The host of all added VMs. The host is in maintenance, and its name sorts last. */
 #define MODEL_STAGING_HOST "~unplaced"
 
+struct fleet_model;
 struct model_base; /* opaque */
 
 int model_base_parse(const char *text, size_t len, struct model_base **ret, struct err *err);
+int model_base_from_fleet(const struct fleet_model *fleet, struct model_base **ret,
+                          struct err *err);
 void model_base_free(struct model_base *b);
 DEFINE_CLEANUP(struct model_base, model_base_free)
 
-/* Replaces the hosts that the snapshot lists, and their VMs. The other hosts and their VMs remain,
- * and everything else comes from the snapshot. The memory of the replaced hosts is kept until b is
+/* Replaces the hosts that the fleet lists, and their VMs. The other hosts and their VMs remain,
+ * and everything else comes from the fleet. The memory of the replaced hosts is kept until b is
  * freed. After an error, b can only be freed. */
-int model_base_update(struct model_base *b, const char *text, size_t len, struct err *err);
+int model_base_update(struct model_base *b, const struct fleet_model *fleet, struct err *err);
+
+/* The bytes that b keeps until it is freed. Updates and extensions add to them. */
+size_t model_base_size(const struct model_base *b);
 
 /* The snapshot's model, which has no digest. Only its measurements may be changed. */
 struct model *model_base_model(const struct model_base *b);

@@ -5,6 +5,18 @@
 #include "planner/core/model/network.h"
 #include "proto/base/failure_domain.h"
 
+static void set_default(int64_t *quantity, int64_t value)
+{
+    if (*quantity == QUANTITY_UNKNOWN)
+        *quantity = value;
+}
+
+static void default_to_no(enum tri *flag)
+{
+    if (*flag == TRI_UNKNOWN)
+        *flag = TRI_NO;
+}
+
 /* ---- parts of a host ---- */
 
 #define HOST(f) offsetof(struct model_host, f)
@@ -40,43 +52,36 @@ static const struct field pressure_fields[] = {
 };
 
 static const struct field temperature_fields[] = {
+    {"cpu_throttle_celsius", FIELD_CELSIUS, HOST(cpu_throttle_celsius), NULL},
+    {"throttled_percent", FIELD_MILLI, HOST(throttled_percent), NULL},
+    {"fan_percent", FIELD_MILLI, HOST(fan_percent), NULL},
+    {"failed_parts", FIELD_STRING, HOST(failed_parts), NULL},
     HOST_METRICS(HOST_TEMPERATURE){0},
 };
 
-static int read_curve(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
-{
-    struct model_host *h = obj;
-    if (v->type != J_ARRAY || v->n != MODEL_CURVE)
-        return fields_bad(
-            c, w, "must be a list of %d numbers: the power in watts at 0, 10 ... 100 %% load",
-            MODEL_CURVE);
-    for (int i = 0; i < MODEL_CURVE; i++) {
-        const struct jnode *x = v->items[i];
-        struct where at = {.up = w, .index = i};
-        if ((x->type != J_INTEGER && x->type != J_REAL) || x->real < 0)
-            return fields_bad(c, &at, "must be a number that is not negative");
-        h->curve_watts[i] = (milli)(x->real * 1000 + 0.5);
-    }
-    return 0;
-}
+static const struct field thermal_fields[] = {
+    {"state", FIELD_WORD, HOST(thermal.state), ONE_OF(thermal_state_names, THERMAL_OK)},
+    {"cause", FIELD_WORD, HOST(thermal.cause), ONE_OF(thermal_cause_names, THERMAL_BY_NOTHING)},
+    {"air", FIELD_WORD, HOST(thermal.air), ONE_OF(thermal_air_names, THERMAL_AIR_NORMAL)},
+    {"reason", FIELD_STRING, HOST(thermal.reason), NULL},
+    {"minutes_left", FIELD_MILLI, HOST(thermal.minutes_left), NULL},
+    {"refill_cores", FIELD_MILLI, HOST(thermal.refill_cores), NULL},
+    {0},
+};
 
 static const struct field power_fields[] = {
-    {"curve_watts", FIELD_CALL, 0, read_curve},
+    {"curve_watts", FIELD_CURVE, HOST(curve_watts), NULL},
     {"can_wake", FIELD_BOOL, HOST(can_wake), NULL},
     {"wake_seconds", FIELD_CEIL, HOST(wake_seconds), NULL},
     {"standby_allowed", FIELD_BOOL, HOST(standby_allowed), NULL},
     {"last_wake_proof", FIELD_TIME, HOST(last_wake_proof), NULL},
     {"woken_at", FIELD_TIME, HOST(woken_at), NULL},
     {"wakes_24h", FIELD_FLOOR, HOST(wakes_24h), NULL},
+    {"stays_awake", FIELD_STRING, HOST(stays_awake), NULL},
+    {"standby_by", FIELD_STRING, HOST(standby_by), NULL},
     {"needed_for", FIELD_STRING, HOST(needed_for), NULL},
     HOST_METRICS(HOST_POWER){0},
 };
-
-DEFINE_OBJECT_READER(read_cpu, cpu_fields)
-DEFINE_OBJECT_READER(read_memory, memory_fields)
-DEFINE_OBJECT_READER(read_pressure, pressure_fields)
-DEFINE_OBJECT_READER(read_temperature, temperature_fields)
-DEFINE_OBJECT_READER(read_power, power_fields)
 
 static const struct field hugepages_fields[] = {
     {"size_kib", FIELD_FLOOR, offsetof(struct model_hugepages, size_kib), NULL},
@@ -85,19 +90,21 @@ static const struct field hugepages_fields[] = {
     {0},
 };
 
-static int read_page_pool(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                          struct model_hugepages *ret)
+static int finish_page_pool(struct fields_ctx *c, const struct where *w, void *item)
 {
-    *ret = (struct model_hugepages){QUANTITY_UNKNOWN, QUANTITY_UNKNOWN, QUANTITY_UNKNOWN};
-    int rc = fields_read(c, hugepages_fields, v, w, ret);
-    if (rc == 0 && ret->size_kib <= 0)
-        rc = fields_bad(c, w, "size_kib is missing");
-    if (rc == 0 && FIND_BY_VALUE(ret - w->index, w->index, size_kib, ret->size_kib) != NULL)
-        rc = fields_bad(c, w, "size_kib %" PRId64 " stands twice", ret->size_kib);
-    return rc;
+    struct model_hugepages *pool = item;
+    if (pool->size_kib <= 0)
+        return fields_bad(c, w, "size_kib is missing");
+    if (FIND_BY_VALUE(pool - w->index, w->index, size_kib, pool->size_kib) != NULL)
+        return fields_bad(c, w, "size_kib %" PRId64 " stands twice", pool->size_kib);
+    return 0;
 }
 
-DEFINE_LIST_READER(read_hugepages, struct model_host, hugepages, n_hugepages, read_page_pool)
+const struct field_shape model_hugepages_shape = {
+    .fields = hugepages_fields,
+    .size = sizeof(struct model_hugepages),
+    .finish = finish_page_pool,
+};
 
 static const struct field numa_fields[] = {
     {"cores", FIELD_MILLI, offsetof(struct model_numa, cores), NULL},
@@ -106,14 +113,10 @@ static const struct field numa_fields[] = {
     {0},
 };
 
-static int read_numa_node(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                          struct model_numa *ret)
-{
-    *ret = (struct model_numa){QUANTITY_UNKNOWN, QUANTITY_UNKNOWN, QUANTITY_UNKNOWN};
-    return fields_read(c, numa_fields, v, w, ret);
-}
-
-DEFINE_LIST_READER(read_numa, struct model_host, numa, n_numa, read_numa_node)
+const struct field_shape model_numa_shape = {
+    .fields = numa_fields,
+    .size = sizeof(struct model_numa),
+};
 
 static const struct field storage_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_storage, name), NULL},
@@ -124,54 +127,48 @@ static const struct field storage_fields[] = {
     {0},
 };
 
-static int read_one_storage(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                            struct model_storage *ret)
+static int finish_storage(struct fields_ctx *c, const struct where *w, void *item)
 {
-    *ret = (struct model_storage){
-        .shared = TRI_UNKNOWN, .free_mib = QUANTITY_UNKNOWN, .total_mib = QUANTITY_UNKNOWN};
-    if (v->type == J_STRING)
-        return fields_string(c, v, w, &ret->name);
-    int rc = fields_read(c, storage_fields, v, w, ret);
-    if (rc == 0 && ret->name == NULL)
-        rc = fields_bad(c, w, "name is missing");
-    return rc;
+    struct model_storage *pool = item;
+    if (pool->name == NULL)
+        return fields_bad(c, w, "name is missing");
+    if (FIND_BY_VALUE(pool - w->index, w->index, name, pool->name) != NULL)
+        return fields_bad(c, w, "storage \"%s\" stands twice", pool->name);
+    return 0;
 }
 
-static int read_host_storage(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                             struct model_storage *ret)
-{
-    int rc = read_one_storage(c, v, w, ret);
-    if (rc == 0 && FIND_BY_VALUE(ret - w->index, w->index, name, ret->name) != NULL)
-        rc = fields_bad(c, w, "storage \"%s\" stands twice", ret->name);
-    return rc;
-}
-
-DEFINE_LIST_READER(read_storage, struct model_host, storage, n_storage, read_host_storage)
-
-DEFINE_WORD_READER(read_uplink, enum network_uplink, network_uplink_names)
-DEFINE_WORD_READER(read_forward, enum network_forward, network_forward_names)
+const struct field_shape model_storage_shape = {
+    .fields = storage_fields,
+    .size = sizeof(struct model_storage),
+    .has_shorthand = true,
+    .finish = finish_storage,
+};
 
 static const struct field network_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_network, name), NULL},
-    {"uplink", FIELD_CALL, offsetof(struct model_network, uplink), read_uplink},
+    {"uplink", FIELD_WORD, offsetof(struct model_network, uplink),
+     ONE_OF(network_uplink_names, UPLINK_UNKNOWN)},
     {"port", FIELD_STRING, offsetof(struct model_network, port), NULL},
-    {"forward", FIELD_CALL, offsetof(struct model_network, forward), read_forward},
+    {"forward", FIELD_WORD, offsetof(struct model_network, forward),
+     ONE_OF(network_forward_names, FORWARD_BRIDGE)},
     {"gateways", FIELD_STRINGS, offsetof(struct model_network, gateways), NULL},
     {"silent_guest", FIELD_STRING, offsetof(struct model_network, silent_guest), NULL},
     {0},
 };
 
-static int read_network(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                        struct model_network *ret)
+static int finish_network(struct fields_ctx *c, const struct where *w, void *item)
 {
-    *ret = (struct model_network){.uplink = UPLINK_UNKNOWN};
-    int rc = fields_read(c, network_fields, v, w, ret);
-    if (rc == 0 && ret->name == NULL)
-        rc = fields_bad(c, w, "name is missing");
-    return rc;
+    struct model_network *network = item;
+    if (network->name == NULL)
+        return fields_bad(c, w, "name is missing");
+    return 0;
 }
 
-DEFINE_LIST_READER(read_connectivity, struct model_host, connectivity, n_connectivity, read_network)
+const struct field_shape model_network_shape = {
+    .fields = network_fields,
+    .size = sizeof(struct model_network),
+    .finish = finish_network,
+};
 
 static const struct field alert_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_alert, name), NULL},
@@ -180,17 +177,19 @@ static const struct field alert_fields[] = {
     {0},
 };
 
-static int read_alert(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                      struct model_alert *ret)
+static int finish_alert(struct fields_ctx *c, const struct where *w, void *item)
 {
-    ret->since = QUANTITY_UNKNOWN;
-    int rc = fields_read(c, alert_fields, v, w, ret);
-    if (rc == 0 && ret->name == NULL)
-        rc = fields_bad(c, w, "name is missing");
-    return rc;
+    struct model_alert *alert = item;
+    if (alert->name == NULL)
+        return fields_bad(c, w, "name is missing");
+    return 0;
 }
 
-DEFINE_LIST_READER(read_alerts, struct model_host, alerts, n_alerts, read_alert)
+const struct field_shape model_alert_shape = {
+    .fields = alert_fields,
+    .size = sizeof(struct model_alert),
+    .finish = finish_alert,
+};
 
 static const char *const host_states[] = {
 #define X(name, text) text,
@@ -214,45 +213,32 @@ const char *vm_state_name(enum vm_state s)
     return vm_states[s];
 }
 
-DEFINE_WORD_READER(read_host_state, enum host_state, host_states)
-
-static int read_failure_domain(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                               void *obj)
-{
-    const char **domain = &((struct model_host *)obj)->failure_domain;
-    int rc = fields_string(c, v, w, domain);
-    if (rc < 0)
-        return rc;
-    _cleanup_(freep) char *path = failure_domain_normalize(*domain);
-    *domain = intern(&c->strings, path, strlen(path));
-    return 0;
-}
-
 static const struct field host_fields[] = {
     {"name", FIELD_STRING, HOST(name), NULL},
-    {"state", FIELD_CALL, HOST(state), read_host_state},
+    {"state", FIELD_WORD, HOST(state), ONE_OF(host_states, HOST_UNKNOWN)},
     {"observed_at", FIELD_TIME, HOST(observed_at), NULL},
     {"incarnation", FIELD_FLOOR, HOST(incarnation), NULL},
-    {"failure_domain", FIELD_CALL, 0, read_failure_domain},
+    {"failure_domain", FIELD_STRING, HOST(failure_domain), NULL},
     {"site", FIELD_STRING, HOST(site), NULL},
     {"failover_site", FIELD_STRING, HOST(failover_site), NULL},
     {"drain_to_site", FIELD_STRING, HOST(drain_to_site), NULL},
     {"drain_fallback", FIELD_STRING, HOST(drain_fallback), NULL},
     {"tags", FIELD_TAGS, HOST(tags), NULL},
-    {"alerts", FIELD_CALL, 0, read_alerts},
+    {"alerts", FIELD_LIST, LIST_AT(struct model_host, alerts), &model_alert_shape},
     {"carrier", FIELD_STRING, HOST(carrier), NULL},
     {"voter", FIELD_BOOL, HOST(voter), NULL},
-    {"cpu", FIELD_CALL, 0, read_cpu},
-    {"memory", FIELD_CALL, 0, read_memory},
-    {"pressure", FIELD_CALL, 0, read_pressure},
+    {"cpu", FIELD_GROUP, 0, GROUP_OF(cpu_fields)},
+    {"memory", FIELD_GROUP, 0, GROUP_OF(memory_fields)},
+    {"pressure", FIELD_GROUP, 0, GROUP_OF(pressure_fields)},
     {"external", FIELD_VALUES, HOST(external), NULL},
-    {"hugepages", FIELD_CALL, 0, read_hugepages},
-    {"numa", FIELD_CALL, 0, read_numa},
-    {"temperature", FIELD_CALL, 0, read_temperature},
-    {"power", FIELD_CALL, 0, read_power},
-    {"storage", FIELD_CALL, 0, read_storage},
+    {"hugepages", FIELD_LIST, LIST_AT(struct model_host, hugepages), &model_hugepages_shape},
+    {"numa", FIELD_LIST, LIST_AT(struct model_host, numa), &model_numa_shape},
+    {"temperature", FIELD_GROUP, 0, GROUP_OF(temperature_fields)},
+    {"thermal", FIELD_GROUP, 0, GROUP_OF(thermal_fields)},
+    {"power", FIELD_GROUP, 0, GROUP_OF(power_fields)},
+    {"storage", FIELD_LIST, LIST_AT(struct model_host, storage), &model_storage_shape},
     {"networks", FIELD_STRINGS, HOST(networks), NULL},
-    {"connectivity", FIELD_CALL, 0, read_connectivity},
+    {"connectivity", FIELD_LIST, LIST_AT(struct model_host, connectivity), &model_network_shape},
     {"offers", FIELD_STRINGS, HOST(offers), NULL},
     {"migration_mbps", FIELD_FLOOR, HOST(migration_mbps), NULL},
     {"interface_mbps", FIELD_FLOOR, HOST(interface_mbps), NULL},
@@ -271,29 +257,6 @@ static const struct field host_fields[] = {
     {"saved_images", FIELD_STRINGS, HOST(saved_images), NULL},
     HOST_METRICS(HOST_TOP){0},
 };
-
-static const struct model_host host_unknown = {.observed_at = QUANTITY_UNKNOWN,
-                                               .incarnation = QUANTITY_UNKNOWN,
-                                               .voter = TRI_UNKNOWN,
-                                               .counts_tls_records = TRI_UNKNOWN,
-                                               .cpu_class = MODEL_NONE,
-                                               .cores = QUANTITY_UNKNOWN,
-                                               .cpu_overcommit = 1000,
-                                               .total_mib = QUANTITY_UNKNOWN,
-                                               .reserved_mib = 0,
-                                               .memory_overcommit = 1000,
-                                               .curve_watts = {QUANTITY_UNKNOWN},
-                                               .can_wake = TRI_UNKNOWN,
-                                               .standby_allowed = TRI_UNKNOWN,
-                                               .wake_seconds = QUANTITY_UNKNOWN,
-                                               .last_wake_proof = QUANTITY_UNKNOWN,
-                                               .woken_at = QUANTITY_UNKNOWN,
-                                               .wakes_24h = QUANTITY_UNKNOWN,
-                                               .migration_mbps = QUANTITY_UNKNOWN,
-                                               .measured_out_mbps = QUANTITY_UNKNOWN,
-                                               .measured_in_mbps = QUANTITY_UNKNOWN,
-                                               .measured_setup_ms = QUANTITY_UNKNOWN,
-                                               HOST_METRICS(METRIC_UNKNOWN)};
 
 static bool above(int64_t a, int64_t b)
 {
@@ -329,28 +292,39 @@ static const char *find_implausible(const struct model_host *h)
     return NULL;
 }
 
-int model_read_host(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                    struct raw_host *ret)
+static int finish_host(struct fields_ctx *c, const struct where *w, void *item)
 {
-    *ret = (struct raw_host){.host = host_unknown, .index = w->index};
-    int rc = fields_read(c, host_fields, v, w, &ret->host);
-    if (rc < 0)
-        return rc;
-    if (ret->host.name == NULL || ret->host.name[0] == '\0')
+    struct model_host *h = item;
+    if (h->name == NULL || h->name[0] == '\0')
         return fields_bad(c, w, "name is missing");
-    ret->host.hugepages_known = ret->host.hugepages != NULL;
-    ret->host.numa_known = ret->host.numa != NULL;
-    ret->host.storage_known = ret->host.storage != NULL;
-    ret->host.implausible = find_implausible(&ret->host);
-    if (ret->host.implausible != NULL)
-        fields_warn(c, w, "host %s cannot be a destination: %s", ret->host.name,
-                    ret->host.implausible);
+    set_default(&h->cpu_overcommit, 1000);
+    set_default(&h->memory_overcommit, 1000);
+    set_default(&h->reserved_mib, 0);
+    set_default(&h->interface_mbps, 0);
+    set_default(&h->migration_limit_mib_s, 0);
+    set_default(&h->zstd_mib_s, 0);
+    if (h->failure_domain != NULL) {
+        _cleanup_(freep) char *path = failure_domain_normalize(h->failure_domain);
+        h->failure_domain = intern(&c->strings, path, strlen(path));
+    }
+    h->cpu_class = MODEL_NONE;
+    h->hugepages_known = h->hugepages != NULL;
+    h->numa_known = h->numa != NULL;
+    h->storage_known = h->storage != NULL;
+    h->implausible = find_implausible(h);
+    if (h->implausible != NULL)
+        fields_warn(c, w, "host %s cannot be a destination: %s", h->name, h->implausible);
     return 0;
 }
 
+const struct field_shape model_host_shape = {
+    .fields = host_fields,
+    .size = sizeof(struct model_host),
+    .finish = finish_host,
+};
+
 /* ---- VMs ---- */
 
-/* The offset of a VM field. This works for a raw_vm too, whose first member is the model_vm. */
 #define VM(f) offsetof(struct model_vm, f)
 #define VM_ROW(wanted, member, wire, type, group, key, ...)                                        \
     METRIC_IF(wanted, group)({#key, FIELD_##type, VM(member), NULL}, )
@@ -358,61 +332,65 @@ int model_read_host(struct fields_ctx *c, const struct jnode *v, const struct wh
 #define VM_PRESSURE(...) VM_ROW(pressure, __VA_ARGS__)
 
 static const struct field vm_pressure_fields[] = {VM_METRICS(VM_PRESSURE){0}};
-DEFINE_OBJECT_READER(read_vm_pressure, vm_pressure_fields)
-
-DEFINE_WORD_READER(read_vm_state, enum vm_state, vm_states)
 
 /* Names, or objects with a name: what a VM needs of storage. */
-static int read_storage_name(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                             const char **ret)
+static int read_vm_storage(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                           void *obj)
 {
-    struct model_storage s;
-    int rc = read_one_storage(c, v, w, &s);
-    *ret = s.name;
+    struct model_strings *names = obj;
+    struct field_shape shape = model_storage_shape;
+    shape.finish = NULL; /* a VM may name a pool twice */
+    int rc = fields_array(c, v, w);
+    names->items = arena_array(c->arena, v->n, sizeof *names->items);
+    names->known = true;
+    for (size_t i = 0; rc == 0 && i < v->n; i++) {
+        struct where at = {.up = w, .index = (int)i};
+        struct model_storage pool;
+        rc = fields_read_item(c, &shape, v->items[i], &at, &pool);
+        if (rc == 0 && pool.name == NULL)
+            rc = fields_bad(c, &at, "name is missing");
+        names->items[names->n++] = pool.name;
+    }
     return rc;
 }
-
-DEFINE_LIST_READER(read_vm_storage, struct model_vm, storage.items, storage.n, read_storage_name)
 
 /* A number of nodes, or a list with one entry a node. */
 static int read_vm_numa(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                         void *obj)
 {
-    struct model_vm *vm = obj;
+    int64_t *nodes = obj;
     if (v->type == J_ARRAY)
-        vm->numa_nodes = (int64_t)v->n;
+        *nodes = (int64_t)v->n;
     else if (v->type == J_INTEGER && v->integer >= 0)
-        vm->numa_nodes = v->integer;
+        *nodes = v->integer;
     else
         return fields_bad(c, w, "must be a number of NUMA nodes or a list of NUMA nodes");
     return 0;
 }
 
-struct raw_device {
-    const char *type;
-    enum tri migratable;
-};
-
 static const struct field device_fields[] = {
-    {"type", FIELD_STRING, offsetof(struct raw_device, type), NULL},
-    {"migratable", FIELD_BOOL, offsetof(struct raw_device, migratable), NULL},
+    {"type", FIELD_STRING, offsetof(struct model_device, type), NULL},
+    {"migratable", FIELD_BOOL, offsetof(struct model_device, migratable), NULL},
     {"address", FIELD_ANY, 0, NULL},
     {"name", FIELD_ANY, 0, NULL},
     {0},
 };
 
-static int read_device(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                       struct model_device *ret)
+static int finish_device(struct fields_ctx *c _unused_, const struct where *w _unused_, void *item)
 {
-    struct raw_device d = {.migratable = TRI_UNKNOWN};
-    int rc = v->type == J_STRING ? fields_string(c, v, w, &d.type)
-                                 : fields_read(c, device_fields, v, w, &d);
-    ret->type = d.type != NULL ? d.type : "device";
-    ret->migratable = d.migratable == TRI_YES;
-    return rc;
+    struct model_device *device = item;
+    if (device->type == NULL)
+        device->type = "device";
+    default_to_no(&device->migratable);
+    return 0;
 }
 
-DEFINE_LIST_READER(read_devices, struct model_vm, devices, n_devices, read_device)
+const struct field_shape model_device_shape = {
+    .fields = device_fields,
+    .size = sizeof(struct model_device),
+    .has_shorthand = true,
+    .finish = finish_device,
+};
 
 #define FILE_FIELD(member) offsetof(struct model_file, member)
 
@@ -427,30 +405,33 @@ static const struct field file_fields[] = {
     {0},
 };
 
-static int read_file(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                     struct model_file *ret)
+static int finish_file(struct fields_ctx *c, const struct where *w, void *item)
 {
-    *ret = (struct model_file){
-        .disk = "", .read_only = TRI_NO, .deleted = TRI_NO, .needs_holes = TRI_NO};
-    int rc = fields_read(c, file_fields, v, w, ret);
-    if (rc < 0)
-        return rc;
-    const char *name = ret->path != NULL ? strrchr(ret->path, '/') : NULL;
+    struct model_file *file = item;
+    const char *name = file->path != NULL ? strrchr(file->path, '/') : NULL;
     if (name == NULL)
         return fields_bad(c, w, "must have a \"path\" with a directory");
-    ret->directory = intern(&c->strings, ret->path, (size_t)(name - ret->path));
+    file->directory = intern(&c->strings, file->path, (size_t)(name - file->path));
+    if (file->disk == NULL)
+        file->disk = "";
+    set_default(&file->mib, 0);
+    default_to_no(&file->read_only);
+    default_to_no(&file->deleted);
+    default_to_no(&file->needs_holes);
     return 0;
 }
 
-DEFINE_LIST_READER(read_files, struct model_vm, files, n_files, read_file)
+const struct field_shape model_file_shape = {
+    .fields = file_fields,
+    .size = sizeof(struct model_file),
+    .finish = finish_file,
+};
 
-static int read_needs(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
+static int split_needs(struct fields_ctx *c, const struct where *w, struct model_vm *vm)
 {
-    struct model_vm *vm = obj;
-    struct model_strings texts = {0};
-    int rc = fields_strings(c, v, w, &texts);
+    const struct model_strings texts = vm->need_texts;
     vm->needs = arena_array(c->arena, (size_t)texts.n, sizeof *vm->needs);
-    for (int i = 0; rc == 0 && i < texts.n; i++) {
+    for (int i = 0; i < texts.n; i++) {
         struct where at = {.up = w, .index = i};
         const char *colon = strchr(texts.items[i], ':');
         size_t kind = strcspn(texts.items[i], "@:");
@@ -466,38 +447,30 @@ static int read_needs(struct fields_ctx *c, const struct jnode *v, const struct 
                                 .of = intern(&c->strings, of, (size_t)(colon - of)),
                                 .offer = intern(&c->strings, offer, strlen(offer))};
     }
-    return rc;
-}
-
-static int read_vm_carrier(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                           void *obj)
-{
-    struct model_vm *vm = obj;
-    vm->carried = true;
-    return fields_string(c, v, w, &vm->manager);
+    return 0;
 }
 
 static const struct field vm_fields[] = {
     {"name", FIELD_STRING, VM(name), NULL},
     {"uuid", FIELD_STRING, VM(uuid), NULL},
-    {"host", FIELD_STRING, offsetof(struct raw_vm, host_name), NULL},
-    {"state", FIELD_CALL, VM(state), read_vm_state},
+    {"host", FIELD_STRING, VM(home_name), NULL},
+    {"state", FIELD_WORD, VM(state), ONE_OF(vm_states, VM_UNKNOWN)},
     {"owner", FIELD_STRING, VM(owner), NULL},
     {"manager", FIELD_STRING, VM(manager), NULL},
-    {"carrier", FIELD_CALL, 0, read_vm_carrier},
+    {"carrier", FIELD_STRING, VM(carrier), NULL},
     {"priority", FIELD_FLOOR, VM(priority), NULL},
     {"tags", FIELD_TAGS, VM(tags), NULL},
     {"persistent", FIELD_BOOL, VM(persistent), NULL},
     {"autostart", FIELD_BOOL, VM(autostart), NULL},
     {"paused_by_user", FIELD_BOOL, VM(paused_by_user), NULL},
     {"managed_save", FIELD_BOOL, VM(managed_save), NULL},
-    {"pressure", FIELD_CALL, 0, read_vm_pressure},
+    {"pressure", FIELD_GROUP, 0, GROUP_OF(vm_pressure_fields)},
     {"external", FIELD_VALUES, VM(external), NULL},
     {"vcpus", FIELD_CEIL, VM(vcpus), NULL},
     {"memory_mib", FIELD_CEIL, VM(memory_mib), NULL},
-    {"storage", FIELD_CALL, 0, read_vm_storage},
+    {"storage", FIELD_STRINGS, VM(storage), READ_WITH(read_vm_storage)},
     {"local_disk_mib", FIELD_CEIL, VM(local_disk_mib), NULL},
-    {"files", FIELD_CALL, 0, read_files},
+    {"files", FIELD_LIST, LIST_AT(struct model_vm, files), &model_file_shape},
     {"copy_refusals", FIELD_STRINGS, VM(copy_refusals), NULL},
     {"local_disks", FIELD_CEIL, VM(local_disks), NULL},
     {"largest_disk_mib", FIELD_CEIL, VM(largest_disk_mib), NULL},
@@ -507,10 +480,10 @@ static const struct field vm_fields[] = {
     {"cpu_features", FIELD_STRINGS, VM(cpu_features), NULL},
     {"cpu_without", FIELD_STRINGS, VM(cpu_without), NULL},
     {"hugepages_kib", FIELD_FLOOR, VM(hugepages_kib), NULL},
-    {"numa", FIELD_CALL, 0, read_vm_numa},
-    {"devices", FIELD_CALL, 0, read_devices},
+    {"numa", FIELD_FLOOR, VM(numa_nodes), READ_WITH(read_vm_numa)},
+    {"devices", FIELD_LIST, LIST_AT(struct model_vm, devices), &model_device_shape},
     {"blockers", FIELD_STRINGS, VM(blockers), NULL},
-    {"needs", FIELD_CALL, 0, read_needs},
+    {"needs", FIELD_STRINGS, VM(need_texts), NULL},
     {"max_downtime_ms", FIELD_FLOOR, VM(max_downtime_ms), NULL},
     {"paused_handover", FIELD_BOOL, VM(paused_handover), NULL},
     {"small_pages", FIELD_BOOL, VM(small_pages), NULL},
@@ -529,44 +502,26 @@ static const struct field vm_fields[] = {
     VM_METRICS(VM_TOP){0},
 };
 
-static const struct model_vm vm_unknown = {.host = MODEL_NONE,
-                                           .home = MODEL_NONE,
-                                           .priority = 50,
-                                           .persistent = TRI_UNKNOWN,
-                                           .autostart = TRI_UNKNOWN,
-                                           .paused_by_user = TRI_UNKNOWN,
-                                           .managed_save = TRI_UNKNOWN,
-                                           .vcpus = QUANTITY_UNKNOWN,
-                                           .memory_mib = QUANTITY_UNKNOWN,
-                                           .local_disk_mib = QUANTITY_UNKNOWN,
-                                           .hugepages_kib = QUANTITY_UNKNOWN,
-                                           .numa_nodes = QUANTITY_UNKNOWN,
-                                           .max_downtime_ms = QUANTITY_UNKNOWN,
-                                           .paused_handover = TRI_UNKNOWN,
-                                           .small_pages = TRI_UNKNOWN,
-                                           .postcopy_allowed = TRI_UNKNOWN,
-                                           .last_move = QUANTITY_UNKNOWN,
-                                           .hold_until = QUANTITY_UNKNOWN,
-                                           .hold_after_move = TRI_UNKNOWN,
-                                           .moves_24h = QUANTITY_UNKNOWN,
-                                           .moved_ms = QUANTITY_UNKNOWN,
-                                           .moved_mib = QUANTITY_UNKNOWN,
-                                           .moved_zstd_mib = QUANTITY_UNKNOWN,
-                                           .moved_downtime_ms = QUANTITY_UNKNOWN,
-                                           .in_flight_to = MODEL_NONE,
-                                           .keep_rule = MODEL_NONE,
-                                           VM_METRICS(METRIC_UNKNOWN)};
-
-int model_read_vm(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                  struct raw_vm *ret)
+static int finish_vm(struct fields_ctx *c, const struct where *w, void *item)
 {
-    *ret = (struct raw_vm){.vm = vm_unknown, .index = w->index};
-    int rc = fields_read(c, vm_fields, v, w, ret);
-    if (rc < 0)
-        return rc;
-    ret->vm.storage.known = ret->vm.storage.items != NULL;
-    ret->vm.id = ret->vm.uuid != NULL ? ret->vm.uuid : ret->vm.name;
-    if (ret->vm.id == NULL || ret->vm.id[0] == '\0')
+    struct model_vm *vm = item;
+    if (vm->need_texts.known && split_needs(c, &(struct where){.up = w, .key = "needs"}, vm) < 0)
+        return -ERR_INVALID;
+    vm->id = vm->uuid != NULL ? vm->uuid : vm->name;
+    if (vm->id == NULL || vm->id[0] == '\0')
         return fields_bad(c, w, "uuid is missing");
+    set_default(&vm->priority, 50);
+    set_default(&vm->local_disks, 0);
+    set_default(&vm->largest_disk_mib, 0);
+    vm->host = vm->home = vm->in_flight_to = vm->keep_rule = MODEL_NONE;
+    vm->carried = vm->carrier != NULL;
+    if (vm->manager == NULL)
+        vm->manager = vm->carrier;
     return 0;
 }
+
+const struct field_shape model_vm_shape = {
+    .fields = vm_fields,
+    .size = sizeof(struct model_vm),
+    .finish = finish_vm,
+};

@@ -1,9 +1,13 @@
-/* model_fields.h - one host, one VM, one rule of a snapshot, read into what model_parse.c resolves.
- * Pure; internal to the reading of snapshots. */
+/* model_fields.h - the fields of a host, a VM and a rule in a snapshot. Pure. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_MODEL_FIELDS_H
 #define SKEIN_PLANNER_CORE_MODEL_MODEL_FIELDS_H
 
 #include "planner/core/model/fields.h"
+
+/* Each describes the struct of the same name. */
+extern const struct field_shape model_host_shape, model_alert_shape, model_hugepages_shape,
+    model_network_shape, model_numa_shape, model_storage_shape;
+extern const struct field_shape model_vm_shape, model_device_shape, model_file_shape;
 
 /* An element with what is needed only until names are resolved. */
 struct piece_text {
@@ -18,7 +22,6 @@ struct raw_host {
 
 struct raw_vm {
     struct model_vm vm;
-    const char *host_name;
     int index;
     struct piece_text text;
 };
@@ -36,10 +39,6 @@ struct raw_rule {
 };
 
 /* w.index is the element's number. Names are not resolved yet; text is the caller's to fill. */
-int model_read_host(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                    struct raw_host *ret);
-int model_read_vm(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                  struct raw_vm *ret);
 int model_read_rule(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                     struct raw_rule *ret);
 

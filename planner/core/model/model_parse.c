@@ -1,20 +1,20 @@
 /* model_parse.c - skein.snapshot/1 into struct model. The document is read piece by piece; names
  * are resolved at the end (model_resolve.c), when every host and VM is known. */
 
+#include "planner/core/model/fields_value.h"
 #include "planner/core/model/model_parser.h"
 #include "planner/core/model/sites.h"
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
 #include "proto/json_write.h"
 
-#define SNAPSHOT_SCHEMA "skein.snapshot/1"
 #define ENTITIES_MAX 1000000
 
 /* ---- elements ---- */
 
 static int keep_text(struct parser *p, const struct jnode *v, struct piece_text *ret)
 {
-    if (p->shared != NULL) /* no digest is made */
+    if (!p->makes_digest)
         return 0;
     ret->at = p->canon.len;
     int rc = jnode_canon(v, &p->canon, p->c.err);
@@ -26,7 +26,8 @@ static int add_host(struct parser *p, const struct jnode *v, const struct where 
 {
     ARRAY_RESERVE(p->hosts, p->cap_hosts, p->n_hosts + 1);
     struct raw_host *raw = &p->hosts[p->n_hosts];
-    int rc = model_read_host(&p->c, v, w, raw);
+    raw->index = w->index;
+    int rc = fields_read_item(&p->c, &model_host_shape, v, w, &raw->host);
     if (rc < 0)
         return rc;
     p->n_hosts++;
@@ -37,7 +38,8 @@ static int add_vm(struct parser *p, const struct jnode *v, const struct where *w
 {
     ARRAY_RESERVE(p->vms, p->cap_vms, p->n_vms + 1);
     struct raw_vm *raw = &p->vms[p->n_vms];
-    int rc = model_read_vm(&p->c, v, w, raw);
+    raw->index = w->index;
+    int rc = fields_read_item(&p->c, &model_vm_shape, v, w, &raw->vm);
     if (rc < 0)
         return rc;
     p->n_vms++;
@@ -76,8 +78,6 @@ static const struct field limit_fields[] = {
     {"min_up_seconds", FIELD_CEIL, offsetof(struct model_limits, min_up_seconds), NULL},
     {0},
 };
-
-DEFINE_OBJECT_READER(read_limits, limit_fields)
 
 static const struct field hold_fields[] = {
     {"vm", FIELD_STRING, offsetof(struct raw_hold, vm_name), NULL},
@@ -136,34 +136,23 @@ static const struct field link_fields[] = {
     {0},
 };
 
-static int read_link(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                     struct model_link *ret)
+static int finish_link(struct fields_ctx *c, const struct where *w, void *item)
 {
+    struct model_link *link = item;
     struct site_windows windows;
     struct err why;
-    ret->mbps = ret->round_trip_ms = QUANTITY_UNKNOWN;
-    int rc = fields_read(c, link_fields, v, w, ret);
-    if (rc < 0)
-        return rc;
-    if (ret->a == NULL || ret->b == NULL)
+    if (link->a == NULL || link->b == NULL)
         return fields_bad(c, w, "a and b must name the two sites");
-    if (site_windows_parse(ret->windows, &windows, &why) < 0)
+    if (site_windows_parse(link->windows, &windows, &why) < 0)
         return fields_bad(c, w, "%s", why.msg);
     return 0;
 }
 
-DEFINE_LIST_READER(read_links, struct model, links, n_links, read_link)
-
-static int read_definition(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                           struct model_vm *ret)
-{
-    struct raw_vm raw;
-    int rc = model_read_vm(c, v, w, &raw);
-    *ret = raw.vm;
-    return rc;
-}
-
-DEFINE_LIST_READER(read_definitions, struct model, definitions, n_definitions, read_definition)
+static const struct field_shape link_shape = {
+    .fields = link_fields,
+    .size = sizeof(struct model_link),
+    .finish = finish_link,
+};
 
 static int read_schema(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                        void *obj _unused_)
@@ -201,22 +190,22 @@ static int read_storage_local(struct fields_ctx *c, const struct jnode *v, const
 }
 
 static const struct field top_fields[] = {
-    {"schema", FIELD_CALL, 0, read_schema},
+    {"schema", FIELD_CALL, 0, READ_WITH(read_schema)},
     {"cluster", FIELD_STRING, offsetof(struct model, cluster), NULL},
     {"taken_at", FIELD_TIME, offsetof(struct model, taken_at), NULL},
-    {"seed", FIELD_CALL, 0, read_seed},
-    {"hosts", FIELD_CALL, 0, refuse_streamed},
-    {"vms", FIELD_CALL, 0, refuse_streamed},
-    {"rules", FIELD_CALL, 0, refuse_streamed},
-    {"limits", FIELD_CALL, offsetof(struct model, limits), read_limits},
-    {"storage_local", FIELD_CALL, 0, read_storage_local},
+    {"seed", FIELD_CALL, 0, READ_WITH(read_seed)},
+    {"hosts", FIELD_CALL, 0, READ_WITH(refuse_streamed)},
+    {"vms", FIELD_CALL, 0, READ_WITH(refuse_streamed)},
+    {"rules", FIELD_CALL, 0, READ_WITH(refuse_streamed)},
+    {"limits", FIELD_GROUP, offsetof(struct model, limits), GROUP_OF(limit_fields)},
+    {"storage_local", FIELD_CALL, 0, READ_WITH(read_storage_local)},
     {"movable_networks", FIELD_STRINGS, offsetof(struct model, movable_networks), NULL},
     {"external", FIELD_VALUES, offsetof(struct model, external), NULL},
     {"history", FIELD_ANY, 0, NULL},
-    {"in_flight", FIELD_CALL, 0, read_in_flight},
-    {"reservations", FIELD_CALL, 0, read_reservations},
-    {"definitions", FIELD_CALL, 0, read_definitions},
-    {"site_links", FIELD_CALL, 0, read_links},
+    {"in_flight", FIELD_CALL, 0, READ_WITH(read_in_flight)},
+    {"reservations", FIELD_CALL, 0, READ_WITH(read_reservations)},
+    {"definitions", FIELD_LIST, LIST_AT(struct model, definitions), &model_vm_shape},
+    {"site_links", FIELD_LIST, LIST_AT(struct model, links), &link_shape},
     {"policies", FIELD_ANY, 0, NULL},
     {"decision_state", FIELD_ANY, 0, NULL},
     {"guards", FIELD_ANY, 0, NULL},
@@ -242,7 +231,7 @@ static int keep_opaque(struct parser *p, const char *key, const struct jnode *v)
 static int keep_member(struct parser *p, const char *key, const struct jnode *v)
 {
     struct buf b = {0};
-    bool hashed = v != NULL && p->shared == NULL; /* only a digest needs the text */
+    bool hashed = v != NULL && p->makes_digest; /* only a digest needs the text */
     int rc = hashed ? jnode_canon(v, &b, p->c.err) : 0;
     ARRAY_APPEND(p->members, p->n_members, p->cap_members,
                  (struct member){.key = xstrdup(key), .text = hashed ? buf_take(&b) : NULL});
@@ -290,6 +279,35 @@ static int on_piece(void *ctx, const char *key, int index, const struct jnode *v
     if (strcmp(key, "hosts") == 0)
         return add_host(p, v, &w);
     return strcmp(key, "vms") == 0 ? add_vm(p, v, &w) : add_rule(p, v, &w);
+}
+
+static int read_text(struct parser *p, const char *text, size_t len)
+{
+    const struct jread conf = {.streamed = streamed, .piece = on_piece, .ctx = p};
+    return jread_run(&conf, "snapshot", text, len, p->c.err);
+}
+
+static int read_fleet(struct parser *p, const struct fleet_model *fleet)
+{
+    const struct where hosts = {.key = "hosts"}, vms = {.key = "vms"};
+    _cleanup_(buf_done) struct buf terms = {0};
+    int rc = canon_append(fleet->terms, &terms, p->c.err);
+    ARRAY_RESERVE(p->hosts, p->cap_hosts, fleet->n_hosts);
+    for (size_t i = 0; rc == 0 && i < fleet->n_hosts; i++) {
+        const struct where w = {.up = &hosts, .index = (int)i};
+        struct raw_host *raw = &p->hosts[p->n_hosts++];
+        raw->index = w.index;
+        rc = fields_copy_item(&p->c, &model_host_shape, &fleet->hosts[i], &w, &raw->host);
+    }
+    ARRAY_RESERVE(p->vms, p->cap_vms, fleet->n_vms);
+    for (size_t i = 0; rc == 0 && i < fleet->n_vms; i++) {
+        const struct where w = {.up = &vms, .index = (int)i};
+        struct raw_vm *raw = &p->vms[p->n_vms++];
+        raw->index = w.index;
+        rc = fields_copy_item(&p->c, &model_vm_shape, &fleet->vms[i], &w, &raw->vm);
+    }
+    p->have_hosts = p->have_vms = true;
+    return rc < 0 ? rc : read_text(p, terms.data, terms.len);
 }
 
 /* ---- the digest ---- */
@@ -435,19 +453,20 @@ static void parser_done(struct parser *p)
     intern_done(&p->c.strings);
 }
 
-static int parse_into(struct model *m, const char *text, size_t len, struct model_shared *shared,
-                      struct err *err)
+static int parse_into(struct model *m, const struct model_source *source,
+                      struct model_shared *shared, struct err *err)
 {
     struct arena *arena = &m->arena;
     struct parser p = {.c = {.arena = arena, .strings = {.arena = arena}, .err = err}, .m = m};
-    struct jread conf = {.streamed = streamed, .piece = on_piece, .ctx = &p};
     p.shared = shared;
+    p.makes_digest = shared == NULL && source->fleet == NULL;
     p.c.drops_warnings = shared != NULL && !shared->is_base; /* it lacks what the rules name */
     if (shared != NULL)
         p.c.strings = shared->strings;
     if (shared != NULL && shared->is_base)
         p.c.arena = shared->strings.arena;
-    int rc = jread_run(&conf, "snapshot", text, len, err);
+    int rc = source->fleet != NULL ? read_fleet(&p, source->fleet)
+                                   : read_text(&p, source->text, source->len);
     if (shared != NULL)
         model_share(&p);
     p.c.arena = arena;
@@ -455,7 +474,7 @@ static int parse_into(struct model *m, const char *text, size_t len, struct mode
         rc = check_members(&p);
     if (rc == 0)
         rc = model_resolve(&p);
-    if (rc == 0 && shared == NULL)
+    if (rc == 0 && p.makes_digest)
         make_digest(&p);
     if (rc == 0)
         take_warnings(&p);
@@ -465,10 +484,15 @@ static int parse_into(struct model *m, const char *text, size_t len, struct mode
 
 int model_parse(const char *text, size_t len, struct model **ret, struct err *err)
 {
-    return model_parse_shared(text, len, NULL, ret, err);
+    return model_parse_shared(&(struct model_source){.text = text, .len = len}, NULL, ret, err);
 }
 
-int model_parse_shared(const char *text, size_t len, struct model_shared *shared,
+int model_from_fleet(const struct fleet_model *fleet, struct model **ret, struct err *err)
+{
+    return model_parse_shared(&(struct model_source){.fleet = fleet}, NULL, ret, err);
+}
+
+int model_parse_shared(const struct model_source *source, struct model_shared *shared,
                        struct model **ret, struct err *err)
 {
     struct err local;
@@ -479,7 +503,7 @@ int model_parse_shared(const char *text, size_t len, struct model_shared *shared
                                       .outflow_per_host = 2,
                                       .moves_per_hour = QUANTITY_UNKNOWN,
                                       .min_up_seconds = MODEL_MIN_UP_SECONDS};
-    int rc = parse_into(m, text, len, shared, err != NULL ? err : &local);
+    int rc = parse_into(m, source, shared, err != NULL ? err : &local);
     if (rc < 0)
         return rc;
     *ret = TAKE_PTR(m);

@@ -3,6 +3,7 @@
 #ifndef SKEIN_PLANNER_CORE_MODEL_MODEL_PARSER_H
 #define SKEIN_PLANNER_CORE_MODEL_MODEL_PARSER_H
 
+#include "planner/core/model/fleet_model.h"
 #include "planner/core/model/model_fields.h"
 
 struct raw_hold {
@@ -41,6 +42,7 @@ struct parser {
     struct buf canon;       /* of elements, back to back */
     struct member *members; /* of the top object */
     size_t n_members, cap_members;
+    bool makes_digest;
     bool have_schema, have_hosts, have_vms, have_rules;
 };
 
@@ -52,8 +54,15 @@ int model_resolve(struct parser *p);
 
 int model_refuse_duplicate_vm(const struct parser *p, int index, const char *id);
 
+/* Either a fleet, or the text of a snapshot. */
+struct model_source {
+    const struct fleet_model *fleet;
+    const char *text;
+    size_t len;
+};
+
 /* Like model_parse(). With `shared`, the model has no digest. */
-int model_parse_shared(const char *text, size_t len, struct model_shared *shared,
+int model_parse_shared(const struct model_source *source, struct model_shared *shared,
                        struct model **ret, struct err *err);
 /* Returns the string table to p->shared, and stores or supplies the rules. Adds the hosts
  * of p->shared->previous.

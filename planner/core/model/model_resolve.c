@@ -109,7 +109,7 @@ static int resolve_vm_hosts(struct parser *p)
     for (int h = 0; h < m->n_hosts; h++)
         name_table_put(&hosts, m->hosts[h].name, h);
     for (size_t i = 0; i < p->n_vms; i++) {
-        const char *name = p->vms[i].host_name;
+        const char *name = p->vms[i].vm.home_name;
         if (name == NULL)
             continue;
         struct model_vm *vm = &p->vms[i].vm;

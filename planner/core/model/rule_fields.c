@@ -11,18 +11,23 @@ static const char *const enforcements[] = {"should", "must", NULL};
 static const char *const scopes[] = {
     [SCOPE_HOST] = "host", [SCOPE_DOMAIN] = "failure_domain", NULL};
 
-DEFINE_WORD_READER(read_rule_type, enum rule_type, rule_types)
-DEFINE_WORD_READER(read_enforcement, bool, enforcements)
-DEFINE_WORD_READER(read_scope, enum rule_scope, scopes)
+static int read_enforcement(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                            void *must)
+{
+    int index = 0;
+    int rc = fields_word(c, v, w, enforcements, &index);
+    *(bool *)must = index != 0;
+    return rc;
+}
 
 #define SCOPE_UNSET 99
 
 static const struct field rule_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_rule, name), NULL},
-    {"type", FIELD_CALL, offsetof(struct model_rule, type), read_rule_type},
-    {"enforcement", FIELD_CALL, offsetof(struct model_rule, must), read_enforcement},
+    {"type", FIELD_WORD, offsetof(struct model_rule, type), ONE_OF(rule_types, -1)},
+    {"enforcement", FIELD_CALL, offsetof(struct model_rule, must), READ_WITH(read_enforcement)},
     {"weight", FIELD_MILLI, offsetof(struct model_rule, weight), NULL},
-    {"scope", FIELD_CALL, offsetof(struct model_rule, scope), read_scope},
+    {"scope", FIELD_WORD, offsetof(struct model_rule, scope), ONE_OF(scopes, SCOPE_UNSET)},
     {"level", FIELD_FLOOR, offsetof(struct model_rule, level), NULL},
     {"minimum", FIELD_CEIL, offsetof(struct model_rule, minimum), NULL},
     {"maximum", FIELD_FLOOR, offsetof(struct model_rule, maximum), NULL},

@@ -13,7 +13,7 @@ static const char *own_fallback(const struct plan_request *request, const struct
     return text_at(json_find_object_by_string(request->fallbacks, "uuid", vm->id), "fallback");
 }
 
-/* Applies the drain to the model as the signed command would (agent/core/model/snapshot.c). */
+/* Applies the drain to the model as the signed command would (agent/core/model/fleet_hosts.c). */
 static int assume_draining(struct model *m, const struct plan_request *request, struct err *err)
 {
     JSON_EACH (item, request->hosts) {

@@ -19,7 +19,7 @@ static json_t *state_of(const char *members)
         *c = '"';
     _cleanup_json_ json_t *snapshot = json_loads(text, 0, NULL);
     assert_non_null(snapshot);
-    _cleanup_json_ json_t *states = rule_states_compute(snapshot);
+    _cleanup_json_ json_t *states = rule_states_compute(snapshot, NULL);
     assert_int_equal(json_object_size(states), 1);
     return json_incref(json_object_get(states, "r"));
 }

@@ -3,6 +3,7 @@
 
 #include "planner/core/place.h"
 #include "proto/canon.h"
+#include "tests/lib/fleet_text.h"
 
 #define HOSTS 8
 #define VMS 60
@@ -116,7 +117,8 @@ static void updates_equal_whole_snapshots(void **state _unused_)
         _cleanup_(freep) char *part = snapshot_of(&w, w.changed), *all = snapshot_of(&w, w.exists);
         _cleanup_(model_freep) struct model *parsed = NULL;
         _cleanup_(model_base_freep) struct model_base *whole = NULL;
-        assert_ok(model_base_update(updated, part, strlen(part), &err), &err);
+        _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_from_text(part);
+        assert_ok(model_base_update(updated, fleet, &err), &err);
         assert_ok(model_parse(all, strlen(all), &parsed, &err), &err);
         assert_same_model(model_base_model(updated), parsed);
 
@@ -138,7 +140,8 @@ static void a_vm_cannot_be_on_two_hosts(void **state _unused_)
     w.host[7] = 4;
     _cleanup_(freep) char *part = snapshot_of(&w, w.changed);
     assert_ok(model_base_parse(all, strlen(all), &base, &err), &err);
-    assert_err(model_base_update(base, part, strlen(part), &err), &err, ERR_INVALID,
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_from_text(part);
+    assert_err(model_base_update(base, fleet, &err), &err, ERR_INVALID,
                "\"u7\" identifies more than one VM");
 }
 

@@ -1,6 +1,7 @@
 /* On random clusters with random drain policies, each preview equals the plan that follows it. */
 #include "tests/lib/test.h"
 
+#include "planner/core/model/fleet_json.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/round.h"
 #include "planner/worker/plan/planning.h"
@@ -226,7 +227,10 @@ static void a_rolling_update_begins_as_forecast(void **state _unused_)
         }
         assert_true(json_equal(json_object_get(first, "hosts"), outcome(next, "hosts")));
         start_drain(&t, outcome(next, "hosts"), "wait");
-        assert_int_equal(round_prefer(t.snapshot, waiting, n_plus, &(struct err){0}), 0);
+        _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
+        assert_int_equal(fleet_read_json(fleet, t.snapshot, &(struct err){0}), 0);
+        round_prefer(fleet, waiting, n_plus);
+        json_object_update(t.snapshot, fleet->terms);
         _cleanup_json_ json_t *plan = policy_plan(&t), *routes = planned_routes(plan);
         const json_t *predicted = json_object_get(json_object_get(plan, "body"), "predicted");
         if ((size_t)cluster_number(first, "moves") != json_array_size(routes) ||

@@ -109,21 +109,11 @@ static void hosts_of_a_wave_share_a_failure_domain(void **state _unused_)
         json_equal(json_object_get(json_array_get(json_object_get(f, "waves"), 0), "hosts"), rack));
 }
 
-/* The leader can build a snapshot whose VMs are already JSON texts. */
-static void vms_in_another_form_are_an_error(void **state _unused_)
-{
-    _cleanup_json_ json_t *s = fleet(2, 0), *waiting = json_pack("[s]", "hv1");
-    struct err err = {0};
-    json_array_append_new(json_object_get(s, "vms"), json_string("{}"));
-    assert_err(round_prefer(s, waiting, 0, &err), &err, ERR_INVALID, "vms[0] is not an object");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_first_hosts_vms_move_twice),
         cmocka_unit_test(a_vm_that_cannot_move_keeps_its_host_alone_back),
-        cmocka_unit_test(vms_in_another_form_are_an_error),
         cmocka_unit_test(no_turn_takes_the_reserve),
         cmocka_unit_test(no_turn_takes_the_voters_majority),
         cmocka_unit_test(hosts_of_a_wave_share_a_failure_domain),

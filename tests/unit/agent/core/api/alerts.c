@@ -42,10 +42,10 @@ static json_int_t taken(struct world *w, const char *status, const char *labels)
 /* Of hv2. */
 static size_t seen_by(struct world *w, const char *policy)
 {
-    _cleanup_json_ json_t *doc = json_pack("{s:[{s:s}]}", "hosts", "name", "hv2");
-    snapshot_put_alerts(doc, w->state, policy, &w->step.now);
-    return json_array_size(
-        json_object_get(json_array_get(json_object_get(doc, "hosts"), 0), "alerts"));
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
+    fleet_put_host(fleet, "hv2");
+    fleet_add_alerts(fleet, w->state, policy, &w->step.now);
+    return (size_t)fleet->hosts[0].n_alerts;
 }
 
 static void only_whom_an_order_names_sends_alerts(void **state _unused_)

@@ -106,18 +106,12 @@ int leader_placement_ready(const struct leader *d _unused_, const struct step *s
     return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }
 
-json_t *leader_placement_document(const struct leader *d _unused_, const struct step *s _unused_,
-                                  const struct view *view _unused_,
-                                  const struct state *state _unused_)
+struct fleet_model *leader_placement_fleet(const struct leader *d _unused_,
+                                           const struct step *s _unused_,
+                                           const struct view *view _unused_,
+                                           const struct state *state _unused_)
 {
     return NULL;
-}
-
-int leader_placement_snapshot(const struct leader *d _unused_, struct step *s _unused_,
-                              const struct view *view _unused_, const struct state *state _unused_,
-                              char **ret _unused_, size_t *ret_len _unused_, struct err *err)
-{
-    return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }
 
 json_t *leader_placement_policies(const struct leader *d _unused_,

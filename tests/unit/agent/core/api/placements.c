@@ -411,13 +411,43 @@ static void the_model_equals_a_snapshot(void **state _unused_)
         for (int i = 0; i < 3; i++)
             change_a_host(c);
         assert_ok(placement_model_get(pm, &from, &base, &err), &err);
-        assert_ok(
-            leader_placement_snapshot(c->leader, &c->step, c->view, c->state, &text, &len, &err),
-            &err);
+        _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+            leader_placement_fleet(c->leader, &c->step, c->view, c->state);
+        assert_ok(snapshot_text(fleet, c->view, c->step.now, &text, &len, &err), &err);
         assert_ok(model_parse(text, len, &whole, &err), &err);
         assert_same_model(model_base_model(base), whole);
         cluster_wait(c, 1000);
     }
+    placement_model_free(pm);
+    cluster_free(c);
+}
+
+static void a_large_model_is_built_over_several_ticks(void **state _unused_)
+{
+    struct cluster *c = cluster_new(HOSTS, 50, 1, NULL);
+    struct placement_model *pm = placement_model_new();
+    const struct placement_source from = {c->leader, &c->step, c->view, c->state};
+    placement_model_tick(pm, &from);
+    assert_false(placement_model_lags(pm, &from, "hv0000"));
+    assert_true(placement_model_lags(pm, &from, NULL));
+
+    /* A VM moves from a host that has been read to one that has not. */
+    struct cluster_host *first = &c->hosts[0], *last = &c->hosts[HOSTS - 1];
+    last->vms[last->n_vms++] = first->vms[--first->n_vms];
+    cluster_report(c, 0);
+    cluster_report(c, HOSTS - 1);
+    cluster_wait(c, 100);
+    placement_model_tick(pm, &from);
+    assert_false(placement_model_lags(pm, &from, NULL));
+
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        leader_placement_fleet(c->leader, &c->step, c->view, c->state);
+    _cleanup_(model_freep) struct model *whole = NULL;
+    struct model_base *base = NULL;
+    struct err err = {0};
+    assert_ok(model_from_fleet(fleet, &whole, &err), &err);
+    assert_ok(placement_model_get(pm, &from, &base, &err), &err);
+    assert_same_model(model_base_model(base), whole);
     placement_model_free(pm);
     cluster_free(c);
 }
@@ -517,6 +547,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(guards_see_reserved_migrations),
         cmocka_unit_test(neighbours_need_only_their_racks),
         cmocka_unit_test(the_model_equals_a_snapshot),
+        cmocka_unit_test(a_large_model_is_built_over_several_ticks),
         cmocka_unit_test(the_snapshot_text_is_canonical),
         cmocka_unit_test(policies_share_a_snapshot),
         cmocka_unit_test(a_modified_policy_reaches_the_worker),

@@ -242,10 +242,10 @@ static void no_voter_is_replaced_while_a_permit_stands(void **state)
 static bool is_needed(struct world *w, const char *host, msec after)
 {
     const struct step s = {.now = {.mono = w->now + after, .wall = wall(w) + after}};
-    _cleanup_json_ json_t *snapshot =
-        json_pack("{s:[{s:s, s:{s:b}}]}", "hosts", "name", host, "power", "can_wake", true);
-    leader_add_host_power_info(w->voters[w->leader].d, &s, leaders_state(w), snapshot);
-    return text_at(json_array_get(json_at(snapshot, "hosts"), 0), "power.needed_for") != NULL;
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
+    fleet_put_host(fleet, host)->can_wake = TRI_YES;
+    leader_add_host_power_info(w->voters[w->leader].d, &s, leaders_state(w), fleet);
+    return fleet->hosts[0].needed_for != NULL;
 }
 
 /* Otherwise a policy proposes standby for the host just before its VMs' return is planned. */

@@ -105,16 +105,15 @@ static void what_was_measured_is_learnt(void **state)
     assert_in_range(learnt_link(&l, "hv3")->out_mbps, 668, 673);
     assert_int_equal(learnt_link(&l, "hv3")->in_mbps, 0);
     learnt_done(&l);
-    json_t *vms = json_pack("[{s:s}]", "uuid", test_uuid(2, uuid));
-    json_t *hosts = json_pack("[{s:s}, {s:s}]", "name", "hv3", "name", "hv9");
-    const struct moment now = {.wall = f.now};
-    learn_put(f.st, &now, vms, hosts);
-    assert_int_equal(json_integer_value(json_object_get(json_array_get(vms, 0), "moved_mib")), 400);
-    assert_non_null(json_object_get(json_array_get(hosts, 0), "measured_out_mbps"));
-    assert_null(json_object_get(json_array_get(hosts, 0), "measured_in_mbps"));
-    assert_null(json_object_get(json_array_get(hosts, 1), "measured_out_mbps"));
-    json_decref(vms);
-    json_decref(hosts);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
+    fleet_put_vm(fleet, test_uuid(2, uuid));
+    fleet_put_host(fleet, "hv3");
+    fleet_put_host(fleet, "hv9");
+    learn_put(f.st, &(struct moment){.wall = f.now}, fleet);
+    assert_int_equal(fleet->vms[0].moved_mib, 400);
+    assert_in_range(fleet->hosts[0].measured_out_mbps, 668, 673);
+    assert_true(fleet->hosts[0].measured_in_mbps == QUANTITY_UNKNOWN);
+    assert_true(fleet->hosts[1].measured_out_mbps == QUANTITY_UNKNOWN);
     state_free(f.st);
 }
 
@@ -135,14 +134,10 @@ static void what_moves_take_besides_copying_is_told_apart(void **state)
     assert_in_range(l.setup_ms, 6990, 7010);
     assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 0); /* as fast as it is said to be */
     learnt_done(&l);
-    json_t *vms = json_array(), *hosts = json_pack("[{s:s}]", "name", "hv9");
-    const struct moment now = {.wall = f.now};
-    learn_put(f.st, &now, vms, hosts);
-    assert_in_range(
-        json_integer_value(json_object_get(json_array_get(hosts, 0), "measured_setup_ms")), 6990,
-        7010);
-    json_decref(vms);
-    json_decref(hosts);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
+    fleet_put_host(fleet, "hv9");
+    learn_put(f.st, &(struct moment){.wall = f.now}, fleet);
+    assert_in_range(fleet->hosts[0].measured_setup_ms, 6990, 7010);
     state_free(f.st);
 }
 

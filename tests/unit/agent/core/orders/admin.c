@@ -1,7 +1,7 @@
 /* People's orders about hosts, VMs and the whole, through the replicated state as they come. */
 #include "tests/unit/agent/core/orders/admin_fixture.h"
 
-#include "agent/core/model/snapshot_priv.h"
+#include "agent/core/model/snapshot.h"
 
 /* ---- hosts ---- */
 

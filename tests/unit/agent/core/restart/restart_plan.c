@@ -5,6 +5,7 @@
 #include "agent/core/restart/restart_plan.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "tests/lib/fleet_text.h"
 #include "tests/lib/plans.h"
 
 #define VMS 3
@@ -70,21 +71,21 @@ static void check(struct fleet *f)
 
 static void place(struct fleet *f, const char *hosts, const char *rules)
 {
-    static const char *const sets[] = {"hosts", "vms", "rules", NULL};
     uint8_t hash[HASH_SIZE];
-    size_t len;
+    struct buf text = {0};
     struct err err = {0};
     _cleanup_(freep) char *doc =
         xasprintf("{\"schema\": \"skein.snapshot/1\", \"hosts\": [%s], \"vms\": [%s], \"rules\": "
                   "[%s], \"limits\": {\"n_plus\": 1}, \"taken_at\": \"2026-12-01T00:00:00Z\"}",
                   hosts, f->running, rules);
-    _cleanup_json_ json_t *snapshot = json_loads(doc, 0, NULL);
-    restart_plan_prepare(snapshot, f->vms, VMS);
-    assert_ok(canon_dump_sets(snapshot, sets, &f->snapshot, &len, &err), &err);
-    hash_domain("skein.snapshot/1", f->snapshot, len, hash);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_from_text(doc);
+    restart_plan_prepare(fleet, f->vms, VMS);
+    assert_ok(fleet_write_text(fleet, NULL, &text, &err), &err);
+    hash_domain("skein.snapshot/1", text.data, text.len, hash);
+    f->snapshot = buf_take(&text);
     hash_hex(hash, f->digest);
     const struct restart_terms terms = {f->tag_rules, f->unwakeable, f->immobile};
-    assert_ok(restart_plan_place(f->snapshot, len, f->vms, VMS, &terms, &f->needs, &err), &err);
+    assert_ok(restart_plan_place(fleet, f->digest, f->vms, VMS, &terms, &f->needs, &err), &err);
     check(f);
 }
 

@@ -1,6 +1,7 @@
-/* snapshot_managers.c - the rules of other managers. Each host says its own part of a rule: here
+/* fleet_managers.c - the rules of other managers. Each host says its own part of a rule: here
  * the parts are put together by the rule's name. */
-#include "agent/core/model/snapshot_priv.h"
+#include "agent/core/model/fleet.h"
+#include "proto/canon.h"
 
 /* A rule that the planner cannot read would spoil the whole snapshot. */
 static bool is_usable(const Skein__ManagerRule *rule, bool *ret_places)
@@ -15,7 +16,7 @@ static bool is_usable(const Skein__ManagerRule *rule, bool *ret_places)
 /* by_name: {name: rule}, its "vms" being a set until all hosts were heard. A host speaks of itself
  * and of the manager's VMs alone. */
 static void add_part(json_t *by_name, const struct view_host *host, const Skein__ManagerRule *part,
-                     const json_t *carried)
+                     const struct text_index *carried)
 {
     bool places;
     if (!is_usable(part, &places))
@@ -30,25 +31,16 @@ static void add_part(json_t *by_name, const struct view_host *host, const Skein_
         json_object_set_new(by_name, name, rule);
     }
     for (size_t i = 0; i < part->n_vms; i++)
-        if (json_object_get(carried, part->vms[i]) != NULL)
+        if (text_index_get(carried, part->vms[i]) != TEXT_INDEX_NONE)
             json_object_set_new(json_object_get(rule, "vms"), part->vms[i], json_true());
     if (part->n_hosts > 0)
         json_array_append_new(json_object_get(rule, "hosts"), json_string(host->name));
 }
 
-static json_t *carried_set(const json_t *vms)
-{
-    json_t *set = json_object();
-    JSON_EACH (vm, vms)
-        if (json_object_get(vm, "carrier") != NULL)
-            json_object_set_new(set, json_string_value(json_object_get(vm, "uuid")), json_true());
-    return set;
-}
-
-void snapshot_add_manager_rules(json_t *rules, const struct view *view, const json_t *vms)
+void fleet_list_manager_rules(json_t *rules, const struct view *view,
+                              const struct text_index *carried)
 {
     _cleanup_json_ json_t *by_name = json_object();
-    _cleanup_json_ json_t *carried = carried_set(vms);
     FOR_EACH_VIEW_HOST (host, view) {
         const Skein__Managed *m = host->capability != NULL ? host->capability->managed : NULL;
         for (size_t k = 0; m != NULL && m->manager != NULL && k < m->n_rules; k++)

@@ -1,11 +1,12 @@
-#include "agent/core/model/snapshot_files.h"
+#include "agent/core/model/fleet_files.h"
 
 #include "agent/core/base/hv_needs.h"
+#include "agent/core/model/reported.h"
 #include "agent/core/storage/disk_check.h"
+#include "planner/core/model/fields_value.h"
+#include "planner/core/model/model_fields.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
-#include "proto/canon.h"
-#include "proto/json_write.h"
 
 /* Limits the (VM, host) pairs that are checked for file name conflicts, because snapshots are built
  * in the main loop. The destination detects any other conflict, but only after the approval. */
@@ -28,18 +29,23 @@ static const char *path_of(const Skein__DiskImage *disk)
     return disk->logical_volume != NULL ? disk->logical_volume : disk->path;
 }
 
-static json_t *add_file(json_t *o, const char *disk, const char *path, const char *pool,
-                        uint64_t mib, bool is_deleted)
+static struct model_file *add_file(struct fleet_model *fleet, struct model_vm *o, const char *disk,
+                                   const char *path, const char *pool, uint64_t mib,
+                                   bool is_deleted)
 {
-    json_t *file =
-        json_pack("{s:s*, s:s, s:s*, s:I, s:b}", "disk", disk, "path", path, "pool", pool, "mib",
-                  (json_int_t)MIN(mib, (uint64_t)INT32_MAX), "deleted", is_deleted);
-    json_array_append_new(json_put_array(o, "files"), file);
+    o->files = fleet_grow(fleet, o->files, o->n_files, sizeof *o->files);
+    struct model_file *file = &o->files[o->n_files++];
+    fields_init_item(&model_file_shape, file);
+    file->disk = disk;
+    file->path = path;
+    file->pool = pool;
+    file->mib = (int64_t)MIN(mib, (uint64_t)INT32_MAX);
+    file->deleted = tri_of(is_deleted);
     return file;
 }
 
-void snapshot_add_read_only_files(const Skein__VmDetail *vm, const Skein__HostCapability *home,
-                                  json_t *o)
+void fleet_add_read_only_files(struct fleet_model *fleet, const Skein__VmDetail *vm,
+                               const Skein__HostCapability *home, struct model_vm *o)
 {
     /* Send no files for a VM that has snapshots, because a disk copy would not transfer those. */
     if (texts_contain_n(vm->state_items, vm->n_state_items, inventory_name(ITEM_SNAPSHOTS)) &&
@@ -49,38 +55,51 @@ void snapshot_add_read_only_files(const Skein__VmDetail *vm, const Skein__HostCa
         const Skein__DiskImage *disk = vm->disks[i];
         for (size_t k = 0; k < disk->n_reads; k++) {
             const Skein__DiskLayer *layer = disk->reads[k];
-            if (!disk_copy_includes_read_only_file(disk, layer, &full_copy))
+            if (!disk_copy_includes_read_only_file(disk, layer, &full_copy) ||
+                !field_text_is_valid(layer->path))
                 continue;
-            json_t *file = add_file(o, disk->target, layer->path, layer->pool,
-                                    (layer->size_bytes + 0xfffff) >> 20,
-                                    !layer->backing && is_in_pool(home, layer->path));
-            json_object_set_new(file, "read_only", json_true());
+            struct model_file *file = add_file(fleet, o, disk->target, layer->path, layer->pool,
+                                               (layer->size_bytes + 0xfffff) >> 20,
+                                               !layer->backing && is_in_pool(home, layer->path));
+            file->read_only = TRI_YES;
         }
     }
 }
 
-static void add_disks(const Skein__VmDetail *vm, const Skein__HostCapability *home, json_t *o)
+static void add_disks(struct fleet_model *fleet, const Skein__VmDetail *vm,
+                      const Skein__HostCapability *home, struct model_vm *o)
 {
     for (size_t i = 0; i < vm->n_disks; i++) {
         const Skein__DiskImage *disk = vm->disks[i];
-        if (!disk_is_copied(disk, &full_copy) || disk->path == NULL || disk->path[0] != '/')
+        if (!disk_is_copied(disk, &full_copy) || disk->path == NULL || disk->path[0] != '/' ||
+            !field_text_is_valid(path_of(disk)))
             continue;
         bool is_kept = disk->snapshots > 0 || disk->bitmaps > 0 ||
                        (disk->device && disk->logical_volume == NULL) ||
                        !is_in_pool(home, path_of(disk));
-        json_t *file = add_file(o, disk->target, path_of(disk), disk->pool,
-                                disk_copy_mib(disk, &full_copy), !is_kept);
+        struct model_file *file = add_file(fleet, o, disk->target, path_of(disk), disk->pool,
+                                           disk_copy_mib(disk, &full_copy), !is_kept);
         if (disk_needs_sparse_copy(disk, &full_copy))
-            json_object_set_new(file, "needs_holes", json_true());
+            file->needs_holes = TRI_YES;
     }
 }
 
 /* ---- the files of all hosts ---- */
 
 /* An entry in the index of files. All pointers are borrowed from the view. */
-struct snapshot_file {
+struct indexed_file {
     const char *key; /* "/NAME" for a file's base name, or "digest:PATH CHECKSUM" */
     const struct view_host *host;
+};
+
+/* The files on all hosts. The index is built on first use. */
+struct file_index {
+    struct fleet_model *fleet;
+    const struct view *view;
+    struct indexed_file *items;
+    size_t n, cap;
+    bool is_indexed;
+    size_t pairs; /* number of (VM, host) pairs checked so far */
 };
 
 static const char *name_of(const char *path)
@@ -89,19 +108,19 @@ static const char *name_of(const char *path)
     return slash != NULL ? slash : path;
 }
 
-static void index_add(struct snapshot_files *f, const char *key, const struct view_host *host)
+static void index_add(struct file_index *f, const char *key, const struct view_host *host)
 {
-    ARRAY_APPEND(f->items, f->n, f->cap, (struct snapshot_file){key, host});
+    ARRAY_APPEND(f->items, f->n, f->cap, (struct indexed_file){key, host});
 }
 
 static int by_key(const void *a, const void *b)
 {
-    const struct snapshot_file *x = a, *y = b;
+    const struct indexed_file *x = a, *y = b;
     int order = strcmp(x->key, y->key);
     return order != 0 ? order : strcmp(x->host->name, y->host->name);
 }
 
-static void index_host(struct snapshot_files *f, const struct view_host *host)
+static void index_host(struct file_index *f, const struct view_host *host)
 {
     const Skein__HostCapability *cap = host->capability;
     for (size_t i = 0; i < cap->n_disk_files; i++)
@@ -119,7 +138,7 @@ static void index_host(struct snapshot_files *f, const struct view_host *host)
 }
 
 /* Returns the position of the first item whose key is >= key. Builds the index on first use. */
-static size_t index_find(struct snapshot_files *f, const char *key)
+static size_t index_find(struct file_index *f, const char *key)
 {
     for (size_t i = 0; !f->is_indexed && i < view_count(f->view); i++)
         if (view_at(f->view, i)->capability != NULL)
@@ -130,40 +149,34 @@ static size_t index_find(struct snapshot_files *f, const char *key)
     return LOWER_BOUND(i, f->n, strcmp(f->items[i].key, key) < 0);
 }
 
-void snapshot_files_done(struct snapshot_files *files)
-{
-    free(files->items);
-}
-
 /* ---- refusals ---- */
 
 struct subject {
     const Skein__VmDetail *vm;
     const struct view_host *from;
-    json_t *o;       /* the VM's JSON object in the snapshot */
-    json_t *checked; /* {host: true} for each destination that has been checked */
+    struct model_vm *o;
+    struct text_index *checked; /* the destinations that have been checked */
 };
 
-static void add_refusal(json_t *o, const char *host, const struct err *why)
+static void add_refusal(struct fleet_model *fleet, struct model_vm *o, const char *host,
+                        const struct err *why)
 {
-    json_array_append_new(json_put_array(o, "copy_refusals"),
-                          json_sprintf("%s %s", host, why->msg));
+    _cleanup_(freep) char *text = xasprintf("%s %s", host, why->msg);
+    fleet_append_text(fleet, &o->copy_refusals, text);
 }
 
-static void check_host(struct snapshot_files *f, const struct subject *s,
-                       const struct view_host *to)
+static void check_host(struct file_index *f, const struct subject *s, const struct view_host *to)
 {
     struct err why = {0};
     const struct disk_move move = {s->vm, &full_copy, to->name, NULL};
-    if (to == s->from || json_object_get(s->checked, to->name) != NULL)
+    if (to == s->from || text_index_put(s->checked, to->name, 0) != TEXT_INDEX_NONE)
         return;
-    json_object_set_new(s->checked, to->name, json_true());
     f->pairs++;
     if (disk_check_move(&move, to->capability, to->vms, to->n_vms, &why) == -ERR_INCOMPATIBLE)
-        add_refusal(s->o, to->name, &why);
+        add_refusal(f->fleet, s->o, to->name, &why);
 }
 
-static void check_namesakes(struct snapshot_files *f, const struct subject *s, const char *path)
+static void check_namesakes(struct file_index *f, const struct subject *s, const char *path)
 {
     const char *name = name_of(path);
     for (size_t i = index_find(f, name);
@@ -171,7 +184,7 @@ static void check_namesakes(struct snapshot_files *f, const struct subject *s, c
         check_host(f, s, f->items[i].host);
 }
 
-static void check_other_contents(struct snapshot_files *f, const struct subject *s,
+static void check_other_contents(struct file_index *f, const struct subject *s,
                                  const Skein__DiskLayer *layer)
 {
     _cleanup_(freep) char *start = xasprintf("digest:%s ", layer->path);
@@ -195,14 +208,14 @@ static int check_source(const Skein__VmDetail *vm, struct err *err)
     return rc;
 }
 
-static void add_refusals(struct snapshot_files *f, const Skein__VmDetail *vm,
-                         const struct view_host *from, json_t *o)
+static void add_refusals(struct file_index *f, const Skein__VmDetail *vm,
+                         const struct view_host *from, struct model_vm *o)
 {
-    _cleanup_json_ json_t *checked = json_object();
-    const struct subject s = {vm, from, o, checked};
+    _cleanup_(text_index_done) struct text_index checked = {0};
+    const struct subject s = {vm, from, o, &checked};
     struct err why = {0};
     if (check_source(vm, &why) < 0) {
-        add_refusal(o, "*", &why);
+        add_refusal(f->fleet, o, "*", &why);
         return;
     }
     for (size_t i = 0; i < vm->n_disks; i++) {
@@ -215,25 +228,39 @@ static void add_refusals(struct snapshot_files *f, const Skein__VmDetail *vm,
     }
 }
 
-static bool may_have_files(const json_t *o)
+void fleet_add_files(struct fleet_model *fleet, const struct view *view)
 {
-    return json_integer_at_path(o, "local_disk_mib") > 0 || json_object_get(o, "needs") != NULL;
-}
-
-void snapshot_add_vm_files(struct snapshot_files *files, json_t *vms)
-{
-    JSON_EACH (o, vms) {
-        const char *host = text_at(o, "host");
-        const char *uuid = text_at(o, "uuid");
-        if (!may_have_files(o) || host == NULL || uuid == NULL)
+    struct file_index files = {.fleet = fleet, .view = view};
+    FOR_EACH_FLEET_VM (o, fleet) {
+        if (o->local_disk_mib <= 0 && !o->need_texts.known)
             continue;
-        const Skein__VmDetail *vm = view_vm_on(files->view, host, uuid);
+        const Skein__VmDetail *vm = view_vm_on(view, o->home_name, o->uuid);
         if (vm == NULL || vm->manager != NULL || vm->state == SKEIN__VM_STATE__VM_STOPPED)
             continue;
-        const struct view_host *from = view_find(files->view, host);
-        add_disks(vm, from->capability, o);
-        snapshot_add_read_only_files(vm, from->capability, o);
-        if (json_object_get(o, "files") != NULL)
-            add_refusals(files, vm, from, o);
+        const struct view_host *from = view_find(view, o->home_name);
+        add_disks(fleet, vm, from->capability, o);
+        fleet_add_read_only_files(fleet, vm, from->capability, o);
+        if (o->n_files > 0)
+            add_refusals(&files, vm, from, o);
+    }
+    free(files.items);
+}
+
+void fleet_add_disk_sizes(struct fleet_model *fleet, const struct view *view)
+{
+    FOR_EACH_FLEET_VM (o, fleet) {
+        const Skein__VmDetail *vm = view_vm_on(view, o->home_name, o->uuid);
+        uint64_t largest = 0;
+        int n = 0;
+        for (size_t k = 0; vm != NULL && k < vm->n_disks; k++) {
+            if (!disk_is_copied(vm->disks[k], &full_copy))
+                continue;
+            largest = MAX(largest, disk_copy_mib(vm->disks[k], &full_copy));
+            n++;
+        }
+        if (n < 2)
+            continue;
+        o->local_disks = n;
+        o->largest_disk_mib = (int64_t)MIN(largest, (uint64_t)INT32_MAX);
     }
 }

@@ -1,0 +1,42 @@
+/* fleet_alerts.c - the hosts' alerts: a policy sees those that a standing order lets in. */
+#include "agent/core/model/reported.h"
+#include "agent/core/model/snapshot.h"
+#include "agent/core/state/state.h"
+#include "planner/core/model/fields_write.h"
+#include "planner/core/model/model_fields.h"
+
+static struct model_alert convert_alert(struct fleet_model *fleet, const Skein__Alert *alert,
+                                        const struct moment *now)
+{
+    struct model_alert a = {.since = reported_time(in_world(now, alert->since_ms))};
+    a.labels.items = arena_alloc(&fleet->arena, 0); /* known, even if there are none */
+    for (size_t i = 0; i < alert->n_labels; i++)
+        fleet_set_tag(fleet, &a.labels, alert->labels[i]->key,
+                      reported_text(alert->labels[i]->value));
+    a.name = model_tag(&a.labels, "alertname");
+    if (a.name == NULL)
+        a.name = "alert";
+    return a;
+}
+
+json_t *snapshot_alert(const Skein__Alert *alert, const struct moment *now)
+{
+    _cleanup_(fleet_model_freep) struct fleet_model *scratch = fleet_model_new();
+    const struct model_alert a = convert_alert(scratch, alert, now);
+    return fields_write_json(model_alert_shape.fields, &a, NULL);
+}
+
+void fleet_add_alerts(struct fleet_model *fleet, const struct state *state, const char *policy,
+                      const struct moment *now)
+{
+    FOR_EACH_OF (Skein__Alert, alert, state_alerts, state) {
+        if (!state_alert_fires(alert, now->wall) ||
+            !state_admits_alerts(state, alert->person, alert->host, policy, now->wall))
+            continue;
+        struct model_host *h = fleet_find_host(fleet, alert->host);
+        if (h == NULL)
+            continue;
+        h->alerts = fleet_grow(fleet, h->alerts, h->n_alerts, sizeof *h->alerts);
+        h->alerts[h->n_alerts++] = convert_alert(fleet, alert, now);
+    }
+}

@@ -1,0 +1,191 @@
+/* fleet_hosts.c - the fleet's hosts, from their reports and the replicated state. */
+#include "agent/core/model/fleet.h"
+#include "agent/core/model/reported.h"
+#include "agent/core/model/snapshot.h"
+#include "agent/core/plan/plan.h"
+#include "agent/core/sites/sites.h"
+#include "agent/core/state/state.h"
+#include "proto/canon.h"
+
+/* ---- states ---- */
+
+static enum host_state state_from_wire(Skein__HostState state)
+{
+    static const enum host_state states[] = {
+        [SKEIN__HOST_STATE__HOST_UP] = HOST_UP,
+        [SKEIN__HOST_STATE__HOST_CORDONED] = HOST_CORDONED,
+        [SKEIN__HOST_STATE__HOST_DRAINING] = HOST_DRAINING,
+        [SKEIN__HOST_STATE__HOST_MAINTENANCE] = HOST_MAINTENANCE,
+        [SKEIN__HOST_STATE__HOST_QUARANTINE] = HOST_QUARANTINE,
+        [SKEIN__HOST_STATE__HOST_STANDBY] = HOST_STANDBY,
+        [SKEIN__HOST_STATE__HOST_OFFLINE] = HOST_OFFLINE,
+    };
+
+    return (size_t)state < ARRAY_SIZE(states) ? states[state] : HOST_UNKNOWN;
+}
+
+const char *snapshot_host_state_name(Skein__HostState state)
+{
+    enum host_state known = state_from_wire(state);
+    return known != HOST_UNKNOWN ? host_state_name(known) : NULL;
+}
+
+/* Has the host reported recently, without being declared dead since? */
+static bool is_here(const struct view_host *host, const struct step *s)
+{
+    return view_fresh(host, s->now, s->conf->stale_after) && (!host->gone || view_linked(host));
+}
+
+bool snapshot_sleeps(const struct view_host *host, const struct state *state, const struct step *s)
+{
+    if (is_here(host, s))
+        return false;
+    if (host->summary != NULL)
+        return host->summary->has_state && host->summary->state == SKEIN__HOST_STATE__HOST_STANDBY;
+    const Skein__HostPower *p = state != NULL ? state_power(state, host->name) : NULL;
+    return p != NULL && p->asleep;
+}
+
+static const Skein__HostAdmin *order_for(const struct view_host *host, const struct state *state)
+{
+    return state != NULL ? admin_host(state_admin(state), host->name) : NULL;
+}
+
+/* A signed order overrides the host's own report, because the host may not have received it yet. */
+static enum host_state state_of(const struct view_host *host, const struct state *state,
+                                const struct step *s)
+{
+    if (!is_here(host, s))
+        return snapshot_sleeps(host, state, s) ? HOST_STANDBY : HOST_OFFLINE;
+    if (host->cloned)
+        return HOST_QUARANTINE;
+    const Skein__HostAdmin *order = order_for(host, state);
+    if (order != NULL && order->state != SKEIN__HOST_STATE__HOST_UP)
+        return state_from_wire(order->state);
+    if (host->summary == NULL || !host->summary->has_state)
+        return HOST_UNKNOWN;
+    enum host_state reported = state_from_wire(host->summary->state);
+    bool needs_order =
+        reported == HOST_CORDONED || reported == HOST_DRAINING || reported == HOST_MAINTENANCE;
+    if (needs_order && step_votes(s->conf, s->conf->host))
+        reported = HOST_UP; /* a voter has every order, so this one was withdrawn */
+    return reported == HOST_UP && host->summary->closed ? HOST_CORDONED : reported;
+}
+
+/* Returns the report that the host stored when it entered standby, or NULL. */
+static const Skein__HostDetail *report_before_standby(const struct view_host *host,
+                                                      const struct state *state)
+{
+    const Skein__HostPower *power = state != NULL ? state_power(state, host->name) : NULL;
+    return power != NULL && power->asleep ? power->detail : NULL;
+}
+
+/* A woken host's agent reports before its hypervisor responds, so the host's size is unknown. The
+ * host counts as in standby meanwhile, so that placements keep waiting for it. */
+static bool awaits_hypervisor_after_wake(const struct view_host *host, const struct state *state)
+{
+    if (host->summary == NULL || !host->summary->has_hypervisor_ok ||
+        host->summary->hypervisor_ok || report_before_standby(host, state) == NULL)
+        return false;
+    const struct plan *p = state_find_wake_plan(state, host->name);
+    return p != NULL && plan_state_running(p->state);
+}
+
+enum host_state fleet_host_state(const struct view_host *host, const struct state *state,
+                                 const struct step *s)
+{
+    return awaits_hypervisor_after_wake(host, state) ? HOST_STANDBY : state_of(host, state, s);
+}
+
+/* ---- one host ---- */
+
+/* c may be NULL. */
+static void set_power(struct model_host *h, const Skein__HostCapability *c,
+                      const struct state *state, const struct moment *now)
+{
+    const Skein__HostPower *p = state != NULL ? state_power(state, h->name) : NULL;
+    if (p != NULL && p->proof_ms != 0)
+        h->last_wake_proof = reported_time(in_world(now, p->proof_ms));
+    if (c == NULL)
+        return;
+    /* Waking must have worked once. A host that is already in standby is tried in any case. */
+    bool is_proven = p != NULL && (p->proof_ms != 0 || p->asleep);
+    if (c->has_can_wake)
+        h->can_wake = tri_of(c->can_wake && is_proven);
+    h->standby_allowed = REPORTED_FLAG(c, standby_allowed);
+    for (size_t i = 0; c->n_curve_milliwatts == MODEL_CURVE && i < MODEL_CURVE; i++)
+        h->curve_watts[i] = c->curve_milliwatts[i];
+}
+
+void fleet_add_host(struct fleet_model *fleet, const struct view_host *host,
+                    const struct state *state, const struct step *s)
+{
+    struct model_host *h = fleet_put_host(fleet, host->name);
+    h->state = fleet_host_state(host, state, s);
+    h->voter = tri_of(step_votes(s->conf, host->name));
+    const Skein__HostAdmin *order = order_for(host, state);
+    if (order != NULL && order->state == SKEIN__HOST_STATE__HOST_DRAINING)
+        h->drain_fallback = reported_text(order->fallback);
+
+    const Skein__HostDetail *stored = report_before_standby(host, state);
+    const struct view_host unseen = {.name = host->name};
+    if (awaits_hypervisor_after_wake(host, state))
+        host = &unseen;
+    const Skein__HostSummary *summary =
+        host->summary == NULL && stored != NULL ? stored->summary : host->summary;
+    const Skein__HostCapability *capability =
+        host->capability == NULL && stored != NULL ? stored->capability : host->capability;
+    if (summary != NULL)
+        fleet_set_summary(h, summary);
+    if (summary != NULL && summary->has_observed_at_ms)
+        h->observed_at = reported_time(in_world(&s->now, summary->observed_at_ms));
+    if (capability != NULL)
+        fleet_set_capability(fleet, h, capability);
+    else
+        h->failure_domain = reported_text(host->failure_domain);
+    set_power(h, capability, state, &s->now);
+}
+
+/* ---- all hosts ---- */
+
+static void set_sites(struct fleet_model *fleet, const struct settings *settings,
+                      const struct state *state, msec wall)
+{
+    _cleanup_json_ json_t *sites = sites_read(settings);
+    if (json_object_size(sites) == 0)
+        return;
+    _cleanup_json_ json_t *drains = sites_drains(state, wall);
+    FOR_EACH_FLEET_HOST (h, fleet) {
+        const char *site = sites_find(sites, h->name, or_empty(h->failure_domain));
+        if (site == NULL)
+            continue;
+        h->site = fleet_copy_text(fleet, site);
+        h->failover_site =
+            fleet_copy_text(fleet, text_at(json_object_get(sites, site), "failover"));
+        h->drain_to_site =
+            fleet_copy_text(fleet, text_at(sites_drain_of(drains, h->name), "to_site"));
+    }
+}
+
+void fleet_apply_host_settings(struct fleet_model *fleet, const struct settings *settings,
+                               const struct state *state, msec wall)
+{
+    FOR_EACH_FLEET_HOST (h, fleet)
+        fleet_set_signed_tags(fleet, &h->tags, settings, TAG_HOST, h->name);
+    set_sites(fleet, settings, state, wall);
+}
+
+void fleet_add_hosts(struct fleet_model *fleet, const struct view *view, const struct state *state,
+                     const struct step *s)
+{
+    FOR_EACH_VIEW_HOST (host, view)
+        if (host->summary == NULL || !host->summary->witness)
+            fleet_add_host(fleet, host, state, s);
+    if (state == NULL)
+        return;
+    /* A host may have entered standby before this agent started. */
+    FOR_EACH_OF_REVERSED (Skein__HostPower, power, state_powers, state)
+        if (power->asleep && view_find(view, power->host) == NULL)
+            fleet_add_host(fleet, &(struct view_host){.name = power->host}, state, s);
+    fleet_apply_host_settings(fleet, state_settings(state), state, s->now.wall);
+}
