@@ -98,6 +98,11 @@ bool node_vm_inventory_is_synced(const struct node *node)
     return reporter_is_synced(node->reporter);
 }
 
+const struct hv_clock *node_clock(const struct node *node)
+{
+    return &node->clock;
+}
+
 const struct view *node_view(const struct node *node)
 {
     return node->view;

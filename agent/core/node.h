@@ -31,6 +31,7 @@ const struct state *node_state(const struct node *node);
 bool node_vm_inventory_is_synced(
     const struct node *node); /* true once the VM records have arrived */
 const struct view *node_view(const struct node *node);
+const struct hv_clock *node_clock(const struct node *node); /* of the hypervisor's world */
 /* As it was last observed, borrowed until the next step; NULL: not yet. */
 const struct view_host *node_own_host(const struct node *node);
 bool node_knows_host(const struct node *node, const char *host); /* living or not */

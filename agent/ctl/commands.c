@@ -19,6 +19,7 @@
     "Exit status: 0 success, 1 refused or failed, 2 usage error, 3 not supported on this "         \
     "system.\n"
 
+int cmd_summary(int argc, char **argv);
 int cmd_api(int argc, char **argv);
 int cmd_vm_show(int argc, char **argv);
 int cmd_vm_tag(int argc, char **argv);
@@ -164,6 +165,7 @@ static const struct command commands[] = {
     {"status", "Show health, plans and running migrations", cmd_status},
     {"why", "Explain a VM, host, plan, policy or rule", cmd_why},
     {"history", "Show who changed what, when and why", cmd_history},
+    {"summary", "Show what happened last night, and what it saved", cmd_summary},
     {"console", "Open the web console", cmd_console},
     {"top", "Show a live view of the busiest hosts and VMs", cmd_top},
     {"events", "Show or follow cluster events", cmd_events},
@@ -238,6 +240,7 @@ static const char first_screen[] =
     "  status   Show the health, the plans that wait and the running migrations\n"
     "  why      VM|HOST|PLAN|POLICY|RULE: explain why it moved, stays, waits or is awake\n"
     "  history  [VM|HOST] [--since 22:00|yesterday]: show who changed what, and what failed\n"
+    "           For last night and its energy saving, run skein summary\n"
     "  console  Open the web console\n"
     "\n"
     "Act:\n"

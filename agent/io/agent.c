@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "agent/core/node.h"
+#include "agent/io/agent_archive.h"
 #include "agent/io/agent_audit.h"
 #include "agent/io/agent_backups.h"
 #include "agent/io/agent_console.h"
@@ -31,7 +32,6 @@
 #include "agent/io/effects/recorder.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/http/doctor.h"
-#include "agent/io/http/history_calls.h"
 #include "agent/io/http/http.h"
 #include "agent/io/integrations/exporter.h"
 #include "agent/io/integrations/notifier.h"
@@ -230,6 +230,7 @@ int agent_open_senders(struct agent *a, struct err *err)
                                                             .settings = &c->notices,
                                                             .host = a->node_conf,
                                                             .node = a->node,
+                                                            .summary = &a->archive->night_summary,
                                                             .propose = agent_propose_raft_entry,
                                                             .arg = a});
     return a->renewer == NULL ? agent_open_renewer(a, err) : 0;
@@ -405,6 +406,7 @@ static int open_all(struct agent *a, struct err *err)
     if ((rc = open_stores(a, err)) < 0 || (rc = open_node(a, err)) < 0)
         return rc;
     agent_open_performer(a);
+    agent_archive_open(a);
     if ((rc = open_jobs(a, err)) < 0)
         return rc;
     open_evaluator(a);
@@ -479,7 +481,7 @@ static void stop(struct agent *a)
         doctor_stop(a->doctor);
     gate_socket_close(TAKE_PTR(a->gate_socket));
     places_close(TAKE_PTR(a->places));
-    history_calls_close(TAKE_PTR(a->history));
+    agent_archive_stop(a);
     if (a->http != NULL)
         http_close(a->http, NULL, NULL);
     child_tasks_close(TAKE_PTR(a->children));
@@ -506,6 +508,7 @@ static void agent_done(struct agent *a)
     issuer_free(a->issuer);
     performer_free(a->performer);
     recorder_free(a->recorder);
+    agent_archive_free(a);
     node_free(a->node);
     node_conf_free(a->node_conf);
     agent_free_checks(a);

@@ -1,5 +1,6 @@
 /* agent_callers.c - the API: its doors, who may come in, and who answers a call. */
 #include "agent/core/api/api.h"
+#include "agent/io/agent_archive.h"
 #include "agent/io/agent_audit.h"
 #include "agent/io/agent_console.h"
 #include "agent/io/agent_places.h"
@@ -7,7 +8,6 @@
 #include "agent/io/api_metrics.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/http/doctor.h"
-#include "agent/io/http/history_calls.h"
 #include "agent/io/http/http.h"
 #include "agent/io/http/json.h"
 #include "agent/io/mesh.h"
@@ -17,25 +17,6 @@
 #include "proto/base/texts.h"
 #include "tls/authority/join.h"
 #include "tls/pki/file.h"
-
-static const char *planner(void *arg)
-{
-    const struct agent *a = arg;
-    return node_planner(a->node);
-}
-
-static bool send_frame(void *arg, const char *host, const Skein__Frame *frame)
-{
-    const struct agent *a = arg;
-    struct err unused = {0};
-    return a->mesh != NULL && mesh_send(a->mesh, host, frame, &unused) >= 0;
-}
-
-static void answer(void *arg, uint64_t token, unsigned status, json_t *body)
-{
-    const struct agent *a = arg;
-    http_json_answer(a->http, token, status, body);
-}
 
 /* An answer that the store owes; ends with its callback. */
 struct waiting {
@@ -85,13 +66,15 @@ static void api_called(void *arg, uint64_t token, const Skein__ApiCall *call)
         call = &restricted;
     if (api_is_for_other_host(a->node_conf, call))
         agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
+    else if (agent_archive_accepts(a, call))
+        agent_archive_answer(a, token, call);
     else if (!api_metrics_call(a->http, a->node, a->mesh, a->config, a->node_conf->settings,
-                               &a->meter, a->council, agent_now(), token, call) &&
+                               &a->meter, &a->archive->energy, a->council, agent_now(), token,
+                               call) &&
              !agent_handle_get_snapshot_request(a, token, call) &&
              !agent_roots_call(a, token, call) && !agent_settings_call(a, token, call) &&
              !agent_leftovers_call(a, token, call) && !doctor_call(a->doctor, token, call) &&
              !places_call(a->places, token, call) &&
-             !history_calls_call(a->history, clock_wall(), token, call) &&
              !agent_audit_call(a->audit, agent_now(), token, call))
         agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
 }
@@ -198,13 +181,6 @@ int agent_open_http(struct agent *a, struct err *err)
     if (rc < 0)
         return rc;
     a->places = places_open(a);
-    a->history = history_calls_open(&(struct history_calls_conf){.loop = &a->loop,
-                                                                 .state_dir = a->config->state_dir,
-                                                                 .node = a->node_conf,
-                                                                 .arg = a,
-                                                                 .planner = planner,
-                                                                 .send = send_frame,
-                                                                 .answer = answer});
     const struct doctor_conf doctor = agent_doctor_conf(a);
     a->doctor = doctor_new(&doctor);
     return 0;

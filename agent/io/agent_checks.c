@@ -6,6 +6,7 @@
 #include "agent/core/orders/settings.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/state.h"
+#include "agent/io/agent_archive.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/certificates/ending.h"
@@ -276,6 +277,7 @@ static void report(struct agent *a)
     agent_settings_report(a, checks);
     notifier_report(a->notifier, checks);
     publish_report(checks);
+    agent_archive_report(a, checks);
     poll_prometheus(a, checks);
     renewer_report(a->renewer, checks);
     report_crl(a->checks, wall, checks);

@@ -1,4 +1,5 @@
 /* agent_effects.c - effects out: the hands of the performer. */
+#include "agent/io/agent_archive.h"
 #include "agent/io/agent_audit.h"
 #include "agent/io/agent_places.h"
 #include "agent/io/agent_priv.h"
@@ -92,9 +93,11 @@ static void do_evaluate(struct agent *a, struct effect *e)
 {
     const struct evaluation *question = e->evaluation;
     if (question->snapshot != NULL && !question->is_trial && question->request == NULL &&
-        question->validate == NULL)
+        question->validate == NULL) {
         recorder_offer(a->recorder, (msec)uv_now(&a->loop), clock_wall(), question->snapshot,
                        question->snapshot_len);
+        agent_archive_offer_snapshot(a, question->snapshot, question->snapshot_len);
+    }
     evaluator_run(a->evaluator, e->token, TAKE_PTR(e->evaluation));
 }
 

@@ -1,6 +1,7 @@
 /* agent_forwarded.c - requests that another agent has forwarded because only this host's shell can
  * answer them (agent/core/api/forward.c). They are served like the requests of an HTTP client. */
 #include "agent/core/api/api.h"
+#include "agent/io/agent_archive.h"
 #include "agent/io/agent_audit.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/effects/performer.h"
@@ -42,15 +43,21 @@ static int check_destination(const struct agent *a, const char *query, struct er
 bool agent_forwarded_frame(struct agent *a, const char *host, const Skein__Frame *frame)
 {
     if (a->http == NULL || a->audit == NULL || frame->kind_case != SKEIN__FRAME__KIND_REQUEST ||
-        frame->request->kind_case != SKEIN__REQUEST__KIND_API ||
-        !api_is_per_host(frame->request->api))
+        frame->request->kind_case != SKEIN__REQUEST__KIND_API)
         return false;
     const Skein__ApiCall *request = frame->request->api;
+    bool reads_archive = agent_archive_accepts(a, request);
+    if (!reads_archive && !api_is_per_host(request))
+        return false;
     uint64_t token = HTTP_TOKEN_FORWARDED | ++a->n_forwarded;
     struct forwarded_call *call = slot_of(a, token); /* an unanswered old request times out */
     struct err err;
     *call = (struct forwarded_call){.token = token, .id = frame->request->id};
     snprintf(call->host, sizeof call->host, "%s", host);
+    if (reads_archive) {
+        agent_archive_answer(a, token, request);
+        return true;
+    }
     if (check_destination(a, request->query, &err) == 0) {
         if (agent_leftovers_call(a, token, request) || doctor_call(a->doctor, token, request) ||
             agent_handle_get_snapshot_request(a, token, request) ||

@@ -2,12 +2,12 @@
 #include <zstd.h>
 
 #include "agent/core/model/snapshot.h"
+#include "agent/io/agent_archive.h"
 #include "agent/io/agent_audit.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/agent_roots.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/consensus/voter_groups.h"
-#include "agent/io/http/history_calls.h"
 #include "agent/io/mesh.h"
 #include "agent/io/store/store.h"
 #include "proto/base/clock.h"
@@ -142,8 +142,9 @@ static void frame(void *arg, const char *host, const uint8_t *bytes, size_t len)
     else if (frame->kind_case == SKEIN__FRAME__KIND_AUDIT ||
              frame->kind_case == SKEIN__FRAME__KIND_EVENT)
         agent_audit_frame(a->audit, agent_now(), host, frame);
-    else if (!history_calls_frame(a->history, clock_wall(), host, frame) &&
-             !agent_forwarded_frame(a, host, frame))
+    else if (frame->kind_case == SKEIN__FRAME__KIND_ARCHIVE)
+        agent_archive_receive(a, host, frame->archive);
+    else if (!agent_forwarded_frame(a, host, frame))
         agent_step(a, &(struct event){.kind = EVENT_FRAME, .host = host, .frame = frame});
 }
 

@@ -46,7 +46,7 @@ struct agent {
     struct http *http;
     struct console *console;
     struct agent_places *places;
-    struct history_calls *history;
+    struct agent_archive *archive;
     struct doctor *doctor;
     struct gate_socket *gate_socket; /* NULL: it could not be opened */
     struct agent_audit *audit;

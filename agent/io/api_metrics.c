@@ -145,8 +145,9 @@ static void raft_snapshot(struct buf *b, const struct voter_groups *voters)
 
 bool api_metrics_call(struct http *http, struct node *node, const struct mesh *mesh,
                       const struct config *config, const struct settings *settings,
-                      const struct loop_meter *meter, const struct voter_groups *voters,
-                      struct moment now, uint64_t token, const Skein__ApiCall *call)
+                      const struct loop_meter *meter, const struct energy_metrics *energy,
+                      const struct voter_groups *voters, struct moment now, uint64_t token,
+                      const Skein__ApiCall *call)
 {
     _cleanup_(buf_done) struct buf text = {0};
     if (strcmp(call->path, "/metrics") != 0 || strcmp(call->method, "GET") != 0)
@@ -163,6 +164,12 @@ bool api_metrics_call(struct http *http, struct node *node, const struct mesh *m
     if (config_drives_libvirt(config))
         api_metrics_hypervisor(&text, LIBVIRT_CONF_DIRECTORY, LIBVIRT_PKI_DIRECTORY, now.wall);
     raft_snapshot(&text, voters);
+    metrics_single(&text, "skein_energy_saving_watts", "gauge",
+                   "Power that the hosts in standby save now; 0 unless this agent is the leader.",
+                   energy->saving_watts);
+    metrics_single(&text, "skein_energy_saved_joules_total", "counter",
+                   "Energy that hosts in standby have saved while this agent was the leader.",
+                   energy->saved_joules);
     process(&text);
     int64_t longest_us = loop_meter_get_longest_us(meter, (msec)uv_now(meter->handle.loop));
     metrics_single(&text, "skein_loop_longest_turn_seconds", "gauge",

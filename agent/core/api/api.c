@@ -10,6 +10,7 @@
 #include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/api/listing.h"
+#include "agent/core/api/timeline.h"
 #include "agent/core/plan/plan.h"
 #include "proto/codec.h"
 
@@ -278,7 +279,12 @@ static const struct route {
     {"GET", "/v1/events", .place = SHELL},
     {"GET", "/v1/events/recent", .place = SHELL},
     {"GET", "/v1/snapshots/*", .place = SHELL},
-    {"GET", "/v1/history", .place = SHELL},
+    {"GET", "/v1/history", PLANNER, .show = api_show_archive},
+    {"GET", "/v1/marks", PLANNER, .show = api_show_archive},
+    {"GET", "/v1/measurements", PLANNER, .show = api_show_archive},
+    {"GET", "/v1/measurements/days", PLANNER, .show = api_show_archive},
+    {"GET", "/v1/reports", PLANNER, .show = api_show_archive},
+    {"GET", "/v1/summary", PLANNER, .show = api_show_archive},
     {"GET", "/v1/doctor", .place = SHELL},
     {"GET", "/v1/doctor/*", .place = SHELL},
     {"GET", "/metrics", .place = SHELL},

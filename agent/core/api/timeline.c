@@ -1,27 +1,22 @@
-/* api/timeline.c - GET /v1/timeline: the timeline and the actions of the retained plans. */
-#include "agent/core/state/timeline.h"
+/* api/timeline.c - GET /v1/timeline: the timeline and the actions of the retained plans.
+ * Normally the archive answers this call, and reaches further back. */
+#include "agent/core/api/timeline.h"
+
 #include "agent/core/api/api_priv.h"
+#include "agent/core/state/timeline.h"
 #include "proto/base/quantity.h"
 #include "proto/canon.h"
 
 #define LIMIT_DEFAULT 100
 
-/* The members are owned; NULL matches every record. */
-struct filter {
-    char *vm, *host, *user;
-    uint64_t since_ms;
-    int64_t limit;
-};
-
-static void filter_done(struct filter *f)
+void timeline_filter_done(struct timeline_filter *f)
 {
     free(f->vm);
     free(f->host);
     free(f->user);
 }
 
-static int read_number(const char *query, const char *key, int64_t max, int64_t *ret,
-                       struct err *err)
+int api_query_number(const char *query, const char *key, int64_t max, int64_t *ret, struct err *err)
 {
     _cleanup_(freep) char *text = api_query_text(query, key);
     if (text != NULL && !quantity_parse_count(text, 1, max, ret))
@@ -31,7 +26,7 @@ static int read_number(const char *query, const char *key, int64_t max, int64_t 
 }
 
 /* A query carries only printable ASCII, so KEY_hex gives any other name in hexadecimal. */
-static char *read_name(const char *query, const char *key)
+char *api_query_name(const char *query, const char *key)
 {
     _cleanup_(freep) char *hex_key = xasprintf("%s_hex", key);
     char *text = api_query_text(query, hex_key);
@@ -46,18 +41,20 @@ static char *read_name(const char *query, const char *key)
     return text;
 }
 
-static int read_filter(const struct api_context *c, const char *query, struct filter *f,
-                       struct err *err)
+int timeline_filter_read(const char *query, msec now, struct timeline_filter *f, struct err *err)
 {
-    int64_t seconds = 0, now = c->step->now.wall;
-    f->vm = read_name(query, "vm");
-    f->host = read_name(query, "host");
-    f->user = read_name(query, "user");
+    int64_t seconds = 0, from = 0, until = TIME_MAX / 1000;
+    f->vm = api_query_name(query, "vm");
+    f->host = api_query_name(query, "host");
+    f->user = api_query_name(query, "user");
     f->limit = LIMIT_DEFAULT;
-    if (read_number(query, "limit", (int64_t)10 * TIMELINE_MAX, &f->limit, err) < 0 ||
-        read_number(query, "seconds", INT32_MAX, &seconds, err) < 0)
+    if (api_query_number(query, "limit", (int64_t)10 * TIMELINE_MAX, &f->limit, err) < 0 ||
+        api_query_number(query, "seconds", INT32_MAX, &seconds, err) < 0 ||
+        api_query_number(query, "from", TIME_MAX / 1000, &from, err) < 0 ||
+        api_query_number(query, "until", TIME_MAX / 1000, &until, err) < 0)
         return -(int)err->code;
-    f->since_ms = seconds > 0 ? (uint64_t)(now - MIN(seconds * 1000, now)) : 0;
+    f->since = seconds > 0 ? now - MIN(seconds * 1000, now) : from * 1000;
+    f->until = until * 1000;
     return 0;
 }
 
@@ -78,10 +75,10 @@ static bool is_approver(const char *user, const char *approvers)
     return false;
 }
 
-static bool matches(const struct filter *f, const Skein__TimelineRecord *r)
+static bool matches(const struct timeline_filter *f, const Skein__TimelineRecord *r)
 {
-    return r->at_ms >= f->since_ms && is_either(f->vm, r->vm, r->uuid) &&
-           is_either(f->host, r->host, r->to) &&
+    return r->at_ms >= (uint64_t)f->since && r->at_ms < (uint64_t)f->until &&
+           is_either(f->vm, r->vm, r->uuid) && is_either(f->host, r->host, r->to) &&
            (is_either(f->user, r->person, NULL) || is_approver(f->user, r->approvers));
 }
 
@@ -91,25 +88,41 @@ struct match {
     const struct plan_item *item; /* if set, the record was made from this action and is owned */
 };
 
-static json_t *record_json(const struct view *view, const struct match *match)
+static json_t *value_json(bool is_set, ProtobufCBinaryData value)
 {
-    const Skein__TimelineRecord *r = match->record;
-    const struct plan_item *i = match->item;
+    return is_set ? json_stringn(or_empty((const char *)value.data), value.len) : NULL;
+}
+
+static json_t *changes_json(const Skein__TimelineRecord *r)
+{
+    json_t *list = r->n_changes > 0 ? json_array() : NULL;
+    for (size_t i = 0; i < r->n_changes; i++) {
+        const Skein__TimelineChange *c = r->changes[i];
+        json_array_append_new(list, json_pack("{s:s, s:o?, s:o?}", "key", or_empty(c->key), "old",
+                                              value_json(c->has_old_value, c->old_value), "new",
+                                              value_json(c->has_new_value, c->new_value)));
+    }
+    return list;
+}
+
+json_t *timeline_record_json(const struct view *view, const Skein__TimelineRecord *r,
+                             const struct plan_item *item)
+{
     /* A manager migrates with its own settings. */
-    bool ran = i != NULL && r->to != NULL && i->report != NULL && i->report->started_at_ms != 0 &&
-               i->report->holder == NULL;
+    bool ran = item != NULL && r->to != NULL && item->report != NULL &&
+               item->report->started_at_ms != 0 && item->report->holder == NULL;
     /* Look up the VM's name, because a command that sets tags contains only the UUID. */
     const Skein__VmDetail *vm =
         r->vm == NULL && r->uuid != NULL ? view_vm(view, r->uuid, NULL) : NULL;
     return json_pack(
         "{s:o, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, "
-        "s:s?, s:s?, s:o, s:o?}",
+        "s:s?, s:s?, s:o, s:o?, s:o*}",
         "at", canon_time(r->at_ms), "event", r->event, "vm", vm != NULL ? vm->name : r->vm, "uuid",
         r->uuid, "host", r->host, "to", r->to, "state", r->state, "person", r->person, "approvers",
         r->approvers, "cause", r->cause, "reason", r->reason, "plan", r->plan, "policy", r->policy,
         "roll", r->roll, "message", r->message, "downtime_ms",
         r->has_downtime_ms ? json_integer(r->downtime_ms) : json_null(), "parameters",
-        ran ? migration_request(&i->move->how) : NULL);
+        ran ? migration_request(&item->move->how) : NULL, "changes", changes_json(r));
 }
 
 struct matches {
@@ -117,7 +130,7 @@ struct matches {
     size_t n, cap;
 };
 
-static void collect(struct matches *m, const struct filter *f, Skein__TimelineRecord *r,
+static void collect(struct matches *m, const struct timeline_filter *f, Skein__TimelineRecord *r,
                     const struct plan_item *item)
 {
     if (r != NULL && matches(f, r)) {
@@ -138,9 +151,9 @@ static int by_time(const void *a, const void *b)
 int api_show_timeline(const struct api_context *c, const struct api_request *r, json_t **ret,
                       struct err *err)
 {
-    _cleanup_(filter_done) struct filter filter = {0};
+    _cleanup_(timeline_filter_done) struct timeline_filter filter = {0};
     struct matches found = {0};
-    if (read_filter(c, r->query, &filter, err) < 0)
+    if (timeline_filter_read(r->query, c->step->now.wall, &filter, err) < 0)
         return -(int)err->code;
     FOR_EACH_OF (Skein__TimelineRecord, record, timeline_records, state_timeline(c->state))
         collect(&found, &filter, record, NULL);
@@ -152,11 +165,18 @@ int api_show_timeline(const struct api_context *c, const struct api_request *r, 
     json_t *list = json_array();
     for (size_t i = 0; i < found.n; i++) {
         if (found.n - i <= (size_t)filter.limit)
-            json_array_append_new(list, record_json(c->view, &found.items[i]));
+            json_array_append_new(
+                list, timeline_record_json(c->view, found.items[i].record, found.items[i].item));
         if (found.items[i].item != NULL)
             skein__timeline_record__free_unpacked(found.items[i].record, NULL);
     }
     free(found.items);
     *ret = json_pack("{s:o, s:I}", "records", list, "total", (json_int_t)found.n);
     return 0;
+}
+
+int api_show_archive(const struct api_context *c _unused_, const struct api_request *r _unused_,
+                     json_t **ret _unused_, struct err *err)
+{
+    return err_set(err, ERR_UNAVAILABLE, "the leader has just changed; try again");
 }

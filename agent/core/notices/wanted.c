@@ -4,6 +4,7 @@
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
+#include "proto/summary_text.h"
 
 #define REMIND_MS (15 * (msec)60000) /* before a plan expires; a quarter of its life at most */
 
@@ -13,9 +14,6 @@ static const struct health_check waits = {"SKEIN_PLAN_WAITS", "info",
 static const struct health_check expires = {"SKEIN_PLAN_EXPIRES", "warning",
                                             "a plan is about to expire", APPROVE};
 
-/* Events are announced once, and are never "over". A receiver that is down for longer than this
- * misses them. */
-#define EVENT_MS (6 * (msec)3600000)
 #define EVENT_MOVES_MAX 5 /* named in one message */
 static const struct health_check acted = {"SKEIN_PLAN_AUTOMATIC", "info",
                                           "a plan has run automatically",
@@ -23,10 +21,12 @@ static const struct health_check acted = {"SKEIN_PLAN_AUTOMATIC", "info",
 static const struct health_check rolled = {"SKEIN_ROLL_FINISHED", "info",
                                            "a rolling update has finished",
                                            "for details, run: skein roll show"};
+static const struct health_check night = {"SKEIN_NIGHT_SUMMARY", "info", "summary of last night",
+                                          "for details, run: skein summary"};
 
 static const struct health_check *check_named(const char *code)
 {
-    static const struct health_check *const own[] = {&waits, &expires, &acted, &rolled};
+    static const struct health_check *const own[] = {&waits, &expires, &acted, &rolled, &night};
     const struct health_check *check = FIND_POINTER_BY_TEXT(own, ARRAY_SIZE(own), code, code);
     return check != NULL ? check : health_named(code);
 }
@@ -42,7 +42,8 @@ static const struct health_check *check_of_key(const char *key)
 bool wanted_ends_silently(const char *key)
 {
     const struct health_check *check = check_of_key(key);
-    return check == NULL || check == &expires || check == &acted || check == &rolled;
+    return check == NULL || check == &expires || check == &acted || check == &rolled ||
+           check == &night;
 }
 
 bool wanted_knows(const char *code)
@@ -59,6 +60,8 @@ static json_t *page_of(const json_t *finding, const struct health_check *check)
     if (check == health_check(CHECK_HOST_LOST) || check == health_check(CHECK_HOST_SILENT) ||
         check == health_check(CHECK_FENCE_BLOCKED) || check == health_check(CHECK_VMS_DOWN))
         return json_sprintf("#/host/%s", text_of(finding, "about"));
+    if (check == &night)
+        return json_string("#/fleet");
     return json_string("#/alarms");
 }
 
@@ -157,7 +160,7 @@ json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
         put(wanted, json_deep_copy(item), ignored, n_ignored);
     FOR_EACH_PLAN (p, state) {
         msec end = (msec)p->put->expires_at_ms;
-        if (plan_state_ended(p->state) && sat_sub(wall, p->changed_at) < EVENT_MS &&
+        if (plan_state_ended(p->state) && sat_sub(wall, p->changed_at) < WANTED_EVENT_MS &&
             ran_automatically(p))
             put(wanted, acted_finding(p), ignored, n_ignored);
         if (!plan_state_waits(p->state))
@@ -168,9 +171,18 @@ json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
     }
     const Skein__Roll *roll = state_roll(state);
     if (roll != NULL && roll->state == ROLL_STATE(DONE) &&
-        sat_sub(wall, (msec)roll->changed_ms) < EVENT_MS)
+        sat_sub(wall, (msec)roll->changed_ms) < WANTED_EVENT_MS)
         put(wanted, rolled_finding(roll), ignored, n_ignored);
     return wanted;
+}
+
+void wanted_add_summary(json_t *wanted, json_t *summary, const char *const *ignored,
+                        size_t n_ignored)
+{
+    _cleanup_(freep) char *message = summary_describe_all(summary);
+    json_t *finding = health_finding_of(&night, text_of(summary, "from"), json_string(message));
+    json_object_set(finding, "summary", summary);
+    put(wanted, finding, ignored, n_ignored);
 }
 
 static const char *about_of(const char *key)

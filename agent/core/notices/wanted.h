@@ -11,10 +11,16 @@
 #include "agent/core/state/state.h"
 
 #define WANTED_NO_PLANNER "SKEIN_NO_PLANNER "
+/* Events are announced once, and are never "over". A receiver that is down for longer than this
+ * misses them. */
+#define WANTED_EVENT_MS (6 * (msec)3600000)
 
 /* Key to notice; a new reference. health: the status' findings. ignored: codes. */
 json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
                    const char *const *ignored, size_t n_ignored);
+/* Adds the event for a night that has ended. summary is a response of GET /v1/summary. */
+void wanted_add_summary(json_t *wanted, json_t *summary, const char *const *ignored,
+                        size_t n_ignored);
 /* What is said when it is over; a new reference. NULL: nothing. */
 json_t *wanted_no_more(const char *key, const struct state *state);
 /* Is nothing said when it is over? */

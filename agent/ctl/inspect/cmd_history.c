@@ -3,15 +3,14 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/subject.h"
+#include "agent/ctl/inspect/measurements.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "proto/canon.h"
 
 #define LIMIT_DEFAULT 50
 #define LIMIT_MAX 100000
-#define SINCE_MAX_S ((int64_t)3650 * 86400)
 
 static char *time_cell(const json_t *record)
 {
@@ -25,12 +24,27 @@ static char *host_cell(const json_t *record)
     return xasprintf("%s -> %s", text_or(record, "host", "?"), text_at(record, "to"));
 }
 
+/* Appends text like " (limit: 75 -> 80)". */
+static void add_changes(struct buf *text, const json_t *changes)
+{
+    JSON_EACH_AT (i, change, changes) {
+        buf_addf(text, "%s%s", i == 0 ? " (" : "; ", text_of(change, "key"));
+        if (text_at(change, "old") != NULL || text_at(change, "new") != NULL)
+            buf_addf(text, ": %s -> %s", text_or(change, "old", "unset"),
+                     text_or(change, "new", "unset"));
+    }
+    if (json_array_size(changes) > 0)
+        buf_adds(text, ")");
+}
+
 static char *why_cell(const json_t *record)
 {
-    const char *reason = text_of(record, "reason"), *message = text_at(record, "message");
-    _cleanup_(freep) char *why =
-        message != NULL ? xasprintf("%s (%s)", reason, message) : xstrdup(reason);
-    return plan_describe_transfer(why, json_at(record, "parameters"));
+    _cleanup_(buf_done) struct buf why = {0};
+    buf_adds(&why, text_of(record, "reason"));
+    if (text_at(record, "message") != NULL)
+        buf_addf(&why, " (%s)", text_at(record, "message"));
+    add_changes(&why, json_at(record, "changes"));
+    return plan_describe_transfer(why.data, json_at(record, "parameters"));
 }
 
 static const struct table_column columns[] = {
@@ -117,23 +131,25 @@ static void note_unknown_user(const struct cli *cli, const char *user)
 }
 
 struct history_args {
-    const char *since, *user;
+    const char *since, *until, *user;
     int limit;
 };
 
 CLI_COMMAND(
     cmd_history, struct history_args, a,
     (.name = "history", .formats = CLI_JSON | CLI_WIDE, .max = 1),
-    "usage: skein history [--since TIME] [--user NAME] [--limit N] [-o table|wide|json] "
-    "[VM|HOST]\n\n"
+    "usage: skein history [--since TIME] [--until TIME] [--user NAME] [--limit N]\n"
+    "                     [-o table|wide|json] [VM|HOST]\n\n"
     "Show who moved which VM, when and why, oldest first. The history covers the whole cluster,\n"
     "and every agent gives the same answer. It includes migrations by users and policies,\n"
-    "migrations outside Skein (virsh), drains, rolling updates, cordons, holds and freezes.\n\n"
+    "migrations outside Skein (virsh), drains, rolling updates, cordons, holds and freezes.\n"
+    "It also has the start and end of each alarm, and the old and new value of each change.\n\n"
     "With VM or HOST, show only its records, even if it no longer exists. If a host and a VM have\n"
     "the same name, write host/NAME or vm/NAME.\n\n",
     OPTION("--since TIME", a.since,
            "show only the records since TIME, such as 90m, 7d, 22:00,\n"
            "10pm, yesterday, monday or 2026-12-24, in your local time zone"),
+    OPTION("--until TIME", a.until, "show only the records before TIME"),
     OPTION("--user NAME", a.user, "show only what this user requested or approved"),
     OPTION_NUMBER("-n, --limit N", a.limit, LIMIT_DEFAULT, LIMIT_MAX,
                   "show the newest N records (default: 50)"),
@@ -146,16 +162,17 @@ CLI_COMMAND(
 {
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(buf_done) struct buf path = {0};
-    int64_t seconds = 0;
-    if (a.since != NULL && duration_parse_since_option("--since", a.since, (msec)time(NULL) * 1000,
-                                                       SINCE_MAX_S, &seconds, err) < 0)
+    int64_t seconds = 0, until_ago = 0;
+    if (measurements_parse_time("--since", a.since, &seconds, err) < 0 ||
+        measurements_parse_time("--until", a.until, &until_ago, err) < 0)
         return cli_usage(cli, "%s", err->msg);
-    if (a.since != NULL && a.since[strspn(a.since, "0123456789")] == '\0')
-        fprintf(stderr, "note: --since %s means seconds; for days, write --since %sd\n", a.since,
-                a.since);
+    if (a.since != NULL && until_ago >= seconds)
+        return cli_usage(cli, "--until must be later than --since");
     buf_addf(&path, "/v1/timeline?limit=%d", a.limit);
     if (a.since != NULL)
         buf_addf(&path, "&seconds=%lld", (long long)seconds);
+    if (a.until != NULL)
+        buf_addf(&path, "&until=%lld", (long long)(time(NULL) - until_ago));
     if (a.user != NULL)
         add_name(&path, "user", a.user);
     int rc = cli->n_operands > 0 ? fetch_for(cli, path.data, cli->operands[0], &doc, err)

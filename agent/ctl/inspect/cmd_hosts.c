@@ -3,6 +3,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/inspect/fleet_view.h"
+#include "agent/ctl/inspect/measurements.h"
 #include "agent/ctl/orders/vm_holds.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/base/names.h"
@@ -178,13 +179,29 @@ static int find_item(const struct cli *cli, bool is_host, json_t **ret, struct e
     return *ret != NULL ? 0 : err_set(err, ERR_NOT_FOUND, "%s has just disappeared", word);
 }
 
-CLI_PLAIN_COMMAND(cmd_host_show, (.name = "host show", .formats = CLI_JSON, .min = 1, .max = 1),
-                  "usage: skein host show [-o json] HOST\n\n"
-                  "Show a host's state, load, temperatures, versions, tags and VMs.\n",
-                  EXAMPLES("  skein host show hv1\n"))
+struct show_args {
+    const char *since;
+};
+
+#define SINCE_OPTION(a)                                                                            \
+    OPTION("--since TIME", (a).since,                                                              \
+           "add the mean and the highest load since TIME, such as 7d or 22:00")
+
+CLI_COMMAND(cmd_host_show, struct show_args, a,
+            (.name = "host show", .formats = CLI_JSON, .min = 1, .max = 1),
+            "usage: skein host show [--since TIME] [-o json] HOST\n\n"
+            "Show a host's state, load, temperatures, versions, tags and VMs.\n\n",
+            SINCE_OPTION(a),
+            EXAMPLES("  skein host show hv1\n"
+                     "  skein host show hv1 --since 22:00\n"))
 {
     _cleanup_json_ json_t *host = NULL, *doc = NULL;
-    if (find_item(cli, true, &host, err) < 0 || cli_get(cli, "/v1/vms", &doc, err) < 0)
+    int64_t seconds = 0;
+    if (measurements_parse_time("--since", a.since, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (find_item(cli, true, &host, err) < 0 ||
+        measurements_attach(cli, host, "host", text_of(host, "name"), seconds, err) < 0 ||
+        cli_get(cli, "/v1/vms", &doc, err) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON) {
         cli_print_json(host);
@@ -193,19 +210,27 @@ CLI_PLAIN_COMMAND(cmd_host_show, (.name = "host show", .formats = CLI_JSON, .min
     json_t *vms = json_at(doc, "vms");
     keep_vms_of(vms, text_of(host, "name"));
     fleet_print_item(stdout, &fleet_hosts, host);
+    measurements_print(host);
     if (json_array_size(vms) > 0)
         putchar('\n');
     fleet_print(stdout, &fleet_vms, vms, FLEET_BY_NAME, SIZE_MAX, false);
     return 0;
 }
 
-CLI_PLAIN_COMMAND(cmd_vm_show, (.name = "vm show", .formats = CLI_JSON, .min = 1, .max = 1),
-                  "usage: skein vm show [-o json] VM\n\n"
-                  "Show a VM's host, state, load, tags and holds. VM is a name or a UUID.\n",
-                  EXAMPLES("  skein vm show web1\n"))
+CLI_COMMAND(cmd_vm_show, struct show_args, a,
+            (.name = "vm show", .formats = CLI_JSON, .min = 1, .max = 1),
+            "usage: skein vm show [--since TIME] [-o json] VM\n\n"
+            "Show a VM's host, state, load, tags and holds. VM is a name or a UUID.\n\n",
+            SINCE_OPTION(a),
+            EXAMPLES("  skein vm show web1\n"
+                     "  skein vm show web1 --since 7d\n"))
 {
     _cleanup_json_ json_t *vm = NULL, *all = NULL, *holds = NULL;
-    if (find_item(cli, false, &vm, err) < 0)
+    int64_t seconds = 0;
+    if (measurements_parse_time("--since", a.since, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (find_item(cli, false, &vm, err) < 0 ||
+        measurements_attach(cli, vm, "vm", text_of(vm, "uuid"), seconds, err) < 0)
         return cli_failed(err);
     if (cli_get(cli, "/v1/holds", &all, err) < 0)
         fprintf(stderr, "warning: the holds are not known: %s\n", err->msg);
@@ -216,6 +241,7 @@ CLI_PLAIN_COMMAND(cmd_vm_show, (.name = "vm show", .formats = CLI_JSON, .min = 1
         return 0;
     }
     fleet_print_item(stdout, &fleet_vms, vm);
+    measurements_print(vm);
     if (json_array_size(holds) > 0)
         putchar('\n');
     vm_holds_print(holds);

@@ -185,7 +185,7 @@ static int gather(const struct cli *cli, const struct month_args *a, const struc
                   json_t **ret, struct err *err)
 {
     static const char *const recorded[] = {MONTH_RECORDED, NULL};
-    struct month_folders folders = {a->kept, a->recorded};
+    struct month_folders folders = {a->kept, a->recorded, a->kept == NULL, a->recorded[0] == NULL};
     if (check_folder("--kept", a->kept, err) < 0)
         return -(int)err->code;
     for (size_t i = 0; a->recorded[i] != NULL; i++)
@@ -275,8 +275,8 @@ CLI_COMMAND(
            "send the HTML and CSV reports with sendmail to these comma-separated\n"
            "addresses"),
     OPTION("--keep", month.keep,
-           "archive finished plans and current sensor readings for the monthly\n"
-           "report; skein-report-keep.timer does this every 10 minutes"),
+           "copy finished plans and current sensor readings to a directory; only\n"
+           "needed for reports on months that are more than 400 days ago"),
     OPTION("--kept DIR", month.kept, "the archive directory (default: " MONTH_KEPT ")"),
     OPTION("--recorded DIR", month.recorded,
            "also use the sensor readings in these recorded cluster snapshots\n"

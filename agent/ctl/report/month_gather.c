@@ -44,9 +44,10 @@ static int ask_report(const struct cli *cli, const json_t *plan, json_t **ret, s
 struct gathering {
     const struct month *month;
     struct month_hosts *hosts;
-    json_t *reports; /* of the month's plans */
-    json_t *taken;   /* ids of all plans that were looked at */
-    msec oldest;     /* of these */
+    json_t *reports;  /* of the month's plans */
+    json_t *taken;    /* ids of all plans that were looked at */
+    msec oldest;      /* of these */
+    msec files_until; /* in files, later readings and later plans that never ran are ignored */
 };
 
 static void take_plan(struct gathering *g, const json_t *plan, json_t *report)
@@ -114,7 +115,8 @@ static void take_kept_plan(struct gathering *g, const char *path)
     _cleanup_json_ json_t *report = json_load_file(path, 0, &error);
     if (report == NULL || !has_id(report))
         left_out(path, report == NULL ? error.text : "the file is not a plan report");
-    else if (json_object_get(g->taken, text_at(report, "id")) == NULL)
+    else if (json_object_get(g->taken, text_at(report, "id")) == NULL &&
+             (time_at(report, "made_at") < g->files_until || text_at(report, "started_at") != NULL))
         take_plan(g, report, report);
 }
 
@@ -129,6 +131,8 @@ static void take_kept_readings(struct gathering *g, const char *path)
     }
     while (getline(&line, &size, f) > 0) {
         _cleanup_json_ json_t *reading = json_loads(line, 0, NULL);
+        if (time_at(reading, "at") >= g->files_until)
+            continue;
         int64_t bound = number_at(reading, "standby_bound");
         if (bound >= 0 && bound <= INT32_MAX)
             month_record_max_standby_hosts(g->hosts, time_at(reading, "at"), (int)bound);
@@ -162,7 +166,7 @@ static void take_recorded(struct gathering *g, const char *path)
     msec due = g->month->begin;
     int rc = file_read(path, FILE_MAX, &data, &r.len, &err);
     r.data = data;
-    while (rc >= 0 && (rc = ring_next(&r, &err)) > 0 && r.at < g->month->end) {
+    while (rc >= 0 && (rc = ring_next(&r, &err)) > 0 && r.at < MIN(g->month->end, g->files_until)) {
         if (r.at < due)
             continue;
         _cleanup_json_ json_t *snapshot = json_loadb(r.text, r.text_len, 0, NULL);
@@ -177,28 +181,64 @@ static void take_recorded(struct gathering *g, const char *path)
         fprintf(stderr, "warning: %s: %s; skipping the rest of the file\n", path, err.msg);
 }
 
+static int take_archived_plans(const struct cli *cli, struct gathering *g, struct err *err)
+{
+    for (msec until = g->month->end; until > g->month->begin;) {
+        _cleanup_json_ json_t *page = NULL;
+        if (cli_http_get_json(cli, &page, err, "/v1/reports?from=%lld&until=%lld",
+                              (long long)g->month->begin / 1000, (long long)until / 1000) < 0)
+            return -(int)err->code;
+        JSON_EACH (report, json_object_get(page, "reports"))
+            if (has_id(report) && json_object_get(g->taken, text_at(report, "id")) == NULL)
+                take_plan(g, report, report);
+        until = MIN(time_at(page, "next_until"), until - 1000); /* unknown on the last page */
+    }
+    return 0;
+}
+
+/* *ret_days stays NULL if the agents are too old to have an archive. */
+static int take_archive(const struct cli *cli, struct gathering *g, json_t **ret_days,
+                        struct err *err)
+{
+    int rc = cli_http_get_json(cli, ret_days, err, "/v1/measurements/days?from=%lld&until=%lld",
+                               (long long)g->month->begin / 1000, (long long)g->month->end / 1000);
+    if (rc < 0)
+        return rc == -ERR_NOT_FOUND ? 0 : rc;
+    JSON_EACH (day, json_object_get(*ret_days, "days"))
+        month_hosts_add_archived_day(g->hosts, day);
+    return take_archived_plans(cli, g, err);
+}
+
 int month_gather(const struct cli *cli, const struct month *month,
                  const struct month_folders *folders, msec now, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *list = NULL, *present = NULL;
+    static const char *const bound_keys[] = {"bound_host_hours", "bound_covers_hours"};
+    _cleanup_json_ json_t *list = NULL, *present = NULL, *days = NULL;
     _cleanup_json_ json_t *reports = json_array(), *taken = json_object();
     _cleanup_(month_hosts_freep) struct month_hosts *hosts = month_hosts_new(month);
-    struct gathering g = {month, hosts, reports, taken, INT64_MAX};
+    struct gathering g = {month, hosts, reports, taken, INT64_MAX, INT64_MAX};
     struct err unheard; /* the plans are worth a report without it */
     if (ask_plans(cli, &list, err) < 0 ||
-        take_remembered(cli, &g, json_object_get(list, "plans"), err) < 0)
+        take_remembered(cli, &g, json_object_get(list, "plans"), err) < 0 ||
+        take_archive(cli, &g, &days, err) < 0)
         return -(int)err->code;
-    if (cli_call(cli, "/v1/hosts", NULL, &present, &unheard) == 0)
+    const json_t *first_day = json_array_get(json_object_get(days, "days"), 0);
+    msec archived_from = first_day != NULL ? time_at(first_day, "at") : INT64_MAX;
+    if (first_day == NULL && cli_call(cli, "/v1/hosts", NULL, &present, &unheard) == 0)
         month_hosts_reading(hosts, now, json_object_get(present, "hosts"));
+    g.files_until = folders->kept_is_default ? archived_from : INT64_MAX;
     if (folders->kept != NULL)
         take_kept(&g, folders->kept);
+    g.files_until = folders->recorded_is_default ? archived_from : INT64_MAX;
     for (size_t i = 0; folders->recorded[i] != NULL; i++)
         each_file(&g, folders->recorded[i], RING_ENDING, take_recorded);
     bool forgotten = number_at(list, "total") >= PLANS_REMEMBERED && g.oldest > month->begin &&
-                     g.oldest != INT64_MAX;
+                     g.oldest != INT64_MAX && archived_from > month->begin;
     *ret = month_plans(month->name, reports);
     json_object_set_new(*ret, "forgotten_before", canon_time(forgotten ? (uint64_t)g.oldest : 0));
     month_hosts_sum(hosts, now, *ret);
+    if (milli_at(*ret, "saved.bound_host_hours") == QUANTITY_UNKNOWN)
+        JSON_COPY_MEMBERS(json_object_get(*ret, "saved"), days, bound_keys);
     return 0;
 }
 

@@ -1,7 +1,7 @@
 /* month_gather.h - what is known of a month, from the agent and from folders; and keeping it.
  *
- * The cluster remembers 500 plans, and a planner records snapshots for two weeks: less than a
- * month. So a folder keeps more: YYYY-MM/PLAN.json, the report of a plan that has ended, and
+ * The data comes from the cluster's archive. Versions before 0.5.0 had none, and used recorded
+ * snapshots and a directory instead: YYYY-MM/PLAN.json, the report of a plan that has ended, and
  * YYYY-MM/hosts.jsonl, a line {"at", "hosts"} for each reading. */
 #ifndef SKEIN_AGENT_CTL_REPORT_MONTH_GATHER_H
 #define SKEIN_AGENT_CTL_REPORT_MONTH_GATHER_H
@@ -12,6 +12,9 @@
 struct month_folders {
     const char *kept;            /* NULL: none */
     const char *const *recorded; /* ended by NULL */
+    /* A default directory counts only for the time before the archive, so that the report is the
+     * same on every machine. */
+    bool kept_is_default, recorded_is_default;
 };
 
 /* What month_plans.h and month_hosts.h make of it, and forgotten_before: the time of the oldest

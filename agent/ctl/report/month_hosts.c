@@ -18,6 +18,8 @@ struct day {
     milli cpu_celsius, inlet_celsius; /* the highest */
     bool at_limit;
     msec asleep;
+    bool is_archived; /* the archive has provided `asleep` and `saved_wh` */
+    milli saved_wh;
 };
 
 struct host {
@@ -134,6 +136,27 @@ void month_hosts_reading(struct month_hosts *m, msec at, const json_t *hosts)
     }
 }
 
+void month_hosts_add_archived_day(struct month_hosts *m, const json_t *archived)
+{
+    msec at = time_at(archived, "at");
+    if (text_at(archived, "host") == NULL || !month_has(&m->month, at))
+        return;
+    struct host *h = host_of(m, text_at(archived, "host"));
+    int64_t index = (at - m->month.begin) / MONTH_DAY_MS;
+    struct day *day = &h->days[index];
+    h->present = m->read[index] = true;
+    note_heat(day, &day->cpu_celsius, milli_at(archived, "cpu_celsius"), 0);
+    note_heat(day, &day->inlet_celsius, milli_at(archived, "inlet_celsius"), 0);
+    day->at_limit |= json_path_is_true(archived, "at_limit");
+    day->is_archived = true;
+    day->asleep = sat_mul(MAX(milli_at(archived, "standby_hours"), 0), MONTH_HOUR_MS / 1000);
+    day->saved_wh = milli_at(archived, "saved_wh");
+    if (milli_at(archived, "idle_watts") > 0) {
+        h->curve_watts = milli_at(archived, "idle_watts");
+        h->curve_at = at;
+    }
+}
+
 void month_record_max_standby_hosts(struct month_hosts *m, msec at, int hosts)
 {
     if (!month_has(&m->month, at))
@@ -194,7 +217,8 @@ static void add_sleep(const struct month *month, struct host *h, msec from, msec
     while (from < until) {
         int64_t d = (from - month->begin) / MONTH_DAY_MS;
         msec end = MIN(until, month->begin + (d + 1) * MONTH_DAY_MS);
-        h->days[d].asleep += end - from;
+        if (!h->days[d].is_archived)
+            h->days[d].asleep += end - from;
         h->present = true;
         from = end;
     }
@@ -228,6 +252,20 @@ static int64_t watt_hours(milli watts, msec time)
     return watts == QUANTITY_UNKNOWN ? watts : (sat_mul(watts, time) / MONTH_HOUR_MS + 500) / 1000;
 }
 
+/* Returns the saving of n days. Days without an archived saving are estimated from idle power. */
+static int64_t saved_watt_hours(const struct day *days, int n, milli idle)
+{
+    msec estimated = 0;
+    milli archived = 0;
+    for (const struct day *d = days; d < days + n; d++) {
+        if (d->is_archived && d->saved_wh != QUANTITY_UNKNOWN && idle != QUANTITY_UNKNOWN)
+            archived = sat_add(archived, d->saved_wh);
+        else
+            estimated += d->asleep;
+    }
+    return sat_add(watt_hours(idle, estimated), sat_add(archived, 500) / 1000);
+}
+
 struct savings {
     msec asleep, without_watts;
     int64_t watt_hours;
@@ -248,17 +286,18 @@ static json_t *host_json(const struct month *month, const struct host *h, struct
                                         json_milli(d->cpu_celsius), "inlet_celsius",
                                         json_milli(d->inlet_celsius), "at_limit", d->at_limit,
                                         "standby_hours", hours(d->asleep), "saved_kwh",
-                                        json_milli(watt_hours(idle, d->asleep))));
+                                        json_milli(saved_watt_hours(d, 1, idle))));
     }
+    int64_t saved = saved_watt_hours(h->days, month->days, idle);
     all->asleep += asleep;
     all->wake_ups += h->wake_ups;
     if (idle == QUANTITY_UNKNOWN)
         all->without_watts += asleep;
     else
-        all->watt_hours = sat_add(all->watt_hours, watt_hours(idle, asleep));
+        all->watt_hours = sat_add(all->watt_hours, saved);
     return json_pack("{s:s, s:i, s:o, s:o, s:o, s:o}", "name", h->name, "wake_ups", h->wake_ups,
                      "idle_watts", json_milli(idle), "standby_hours", hours(asleep), "saved_kwh",
-                     json_milli(watt_hours(idle, asleep)), "days", days);
+                     json_milli(saved), "days", days);
 }
 
 static json_t *saved_json(const struct savings *all, msec span)

@@ -20,6 +20,8 @@ DEFINE_CLEANUP(struct month_hosts, month_hosts_free)
 
 /* hosts: as in a snapshot. Those of other months may tell how a sleep began or ended. */
 void month_hosts_reading(struct month_hosts *m, msec at, const json_t *hosts);
+/* Adds an item of GET /v1/measurements/days. It replaces the estimates for that host and day. */
+void month_hosts_add_archived_day(struct month_hosts *m, const json_t *archived);
 /* Records the maximum number of hosts that could be in standby at that time (standby_bound.h). The
  * value applies until the next sample, but only for a limited time. */
 void month_record_max_standby_hosts(struct month_hosts *m, msec at, int hosts);

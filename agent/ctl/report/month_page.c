@@ -74,11 +74,10 @@ static void put_sums(FILE *to, const json_t *doc)
              watts > 0 ? with_unit(watts, " W on average", b) : "");
     fputs("</dl>\n", to);
     if (text_at(doc, "forgotten_before") != NULL)
-        html_printf(
-            to,
-            "<p class=\"note\">Plans made before %s are no longer stored and are not counted. "
-            "Enable skein-report-keep.timer to archive plans.</p>\n",
-            text_at(doc, "forgotten_before"));
+        html_printf(to,
+                    "<p class=\"note\">Plans made before %s are no longer stored and are not "
+                    "counted.</p>\n",
+                    text_at(doc, "forgotten_before"));
 }
 
 static void put_reasons(FILE *to, const json_t *reasons)
@@ -251,9 +250,8 @@ static void put_saved(FILE *to, const json_t *doc)
         put_bar(to, milli_at(h, "standby_hours"), most);
         fputs("</tr>\n", to);
     }
-    fputs("</tbody>\n</table></div>\n<p><small>Energy is an estimate: idle power times hours on "
-          "standby. What a host draws on standby is not subtracted, and hosts of unknown power "
-          "are left out.</small></p>\n",
+    fputs("</tbody>\n</table></div>\n<p><small>The baseline is the same load spread evenly, with "
+          "no host in standby. Hosts of unknown power are left out.</small></p>\n",
           to);
 }
 
@@ -366,9 +364,7 @@ static void put_heat(FILE *to, const struct month *month, const json_t *doc)
             : "<p>There are no temperature readings for this month.</p>\n",
         to);
     if (number_at(doc, "days_read") < month->days)
-        fprintf(to,
-                "<p><small>Readings exist for %lld of %d days. Enable skein-report-keep.timer to "
-                "archive a reading every 10 minutes.</small></p>\n",
+        fprintf(to, "<p><small>Readings exist for %lld of %d days.</small></p>\n",
                 (long long)number_at(doc, "days_read"), month->days);
 }
 

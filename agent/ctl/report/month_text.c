@@ -48,16 +48,12 @@ void month_text(FILE *to, const json_t *o)
     bool has_saved = milli_at(o, "saved.host_hours") > 0;
     milli bound = milli_at(o, "saved.bound_host_hours");
     if (bound == QUANTITY_UNKNOWN && has_saved) {
-        fputs("bound     not known without readings; try: systemctl enable --now "
-              "skein-report-keep.timer\n",
-              to);
+        fputs("bound     not known, because no policy was evaluated\n", to);
     } else if (bound > 0 || has_saved) {
         fprintf(to, "bound     at most %s host hours could be saved", MILLI_TEXT(bound));
         fprintf(to, " in the %s hours with readings\n",
                 MILLI_TEXT(milli_at(o, "saved.bound_covers_hours")));
     }
     if (text_at(o, "forgotten_before") != NULL)
-        fprintf(to,
-                "missing   plans before %s; try: systemctl enable --now skein-report-keep.timer\n",
-                text_at(o, "forgotten_before"));
+        fprintf(to, "missing   plans before %s\n", text_at(o, "forgotten_before"));
 }

@@ -9,6 +9,7 @@
 #include "agent/core/sites/sites.h"
 #include "agent/io/config/check_values.h"
 #include "agent/io/config/keys.h"
+#include "agent/io/config/summary_settings.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
 #include "agent/io/integrations/webhook.h"
@@ -338,6 +339,10 @@ static const struct {
     {LEADER_DRAIN_SETTING, "", check_policy_name},
     {STORAGE_LOCAL_KEY, "", storage_validate_setting_value}, /* unset is like none of its values */
     {STORAGE_UNLOCKED_KEY, "refuse", storage_validate_setting_value},
+    {SUMMARY_NIGHT_KEY, SUMMARY_NIGHT_DEFAULT, summary_validate_setting},
+    {SUMMARY_SEND_KEY, SUMMARY_SEND_DEFAULT, summary_validate_setting},
+    {ENERGY_PRICE_KEY, "", summary_validate_setting},
+    {ENERGY_STANDBY_KEY, ENERGY_STANDBY_DEFAULT, summary_validate_setting},
     {NETWORK_MOVABLE_KEY, "", network_validate_movable_setting},
     {HA_CRASH_RESTARTS_KEY, HA_CRASH_RESTARTS_DEFAULT, ha_validate_failure_setting},
     {HA_ON_PANIC_KEY, HA_ON_PANIC_DEFAULT, ha_validate_failure_setting},

@@ -288,6 +288,8 @@ static void look(uv_timer_t *timer)
         status != NULL ? wanted_now(json_object_get(status, "health"), node_state(n->conf.node),
                                     now.wall, (const char *const *)s->ignore, s->n_ignore)
                        : NULL;
+    if (plans && n->conf.summary != NULL && *n->conf.summary != NULL)
+        wanted_add_summary(wanted, *n->conf.summary, (const char *const *)s->ignore, s->n_ignore);
     _cleanup_json_ json_t *absence = json_object();
     if (orphan)
         put_absence(absence, wanted, status);

@@ -23,6 +23,7 @@ struct notifier_conf {
     const struct notifier_settings *settings;
     const struct node_conf *host;
     struct node *node;
+    json_t *const *summary; /* points to the night's summary while one is due; may be NULL */
     void (*propose)(void *arg, const uint8_t *entry, size_t len);
     void *arg;
 };

@@ -96,4 +96,4 @@ check "the policy's snapshot counts wake-ups, but not wake tests" wakes_are '{"h
 check "a second reading is kept" skein report --keep --kept "$SIM_FOLDER/kept"
 check "the monthly report has the saving beside its bound" eval 'skein report --month --kept "$SIM_FOLDER/kept" -o json |
     jq -e ".saved | .wake_ups >= 4 and .host_hours > 0 and .bound_host_hours > 0"'
-check "and says how to get the bound without readings" prints "skein-report-keep.timer" skein report --month
+check "and has the standby hours without that directory" eval 'skein report --month -o json | jq -e ".saved.host_hours > 0"'

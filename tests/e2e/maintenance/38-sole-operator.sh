@@ -91,7 +91,7 @@ check "the VM's tag has survived restarts and migrations" prints licence=oracle 
 check "the history says who moved a VM and why" history_is 'select(.state != "CANCELLED") | [.cause, .person]' \
     '[["drain", "admin"], ["restore", "admin"], ["request", "admin"], ["request", "admin"], ["drain", "admin"], ["restore", "admin"]]' web1
 check "and lists the declined migration" history_is 'select(.state == "CANCELLED").to' '["hv2"]' web1
-check "and what was ordered of a host" history_is 'select(.vm == null).event' '["drain", "restore", "drain", "restore"]' hv1
+check "and what was ordered of a host" history_is 'select(.vm == null and .cause != "alarm").event' '["drain", "restore", "drain", "restore"]' hv1
 check "it finds any name" history_is .to '["hv4"]' "büro 1"
 check "and filters by user" history_is .event '["tag", "tag", "rule-add", "tag"]' --user operator
 check "a misspelt name is refused" prints 'did you mean "db1"' fails skein history dbb1

@@ -1,0 +1,34 @@
+/* summary_settings.h - the cluster settings of the night's summary and of the energy saving. */
+#ifndef SKEIN_AGENT_IO_CONFIG_SUMMARY_SETTINGS_H
+#define SKEIN_AGENT_IO_CONFIG_SUMMARY_SETTINGS_H
+
+#include "proto/base/window.h"
+
+#define SUMMARY_NIGHT_KEY "summary.night"
+#define SUMMARY_NIGHT_DEFAULT "20:00-08:00"
+#define SUMMARY_SEND_KEY "summary.send"
+#define SUMMARY_SEND_DEFAULT "no"
+#define ENERGY_PRICE_KEY "energy.price"
+#define ENERGY_STANDBY_KEY "energy.standby_watts"
+#define ENERGY_STANDBY_DEFAULT "5"
+
+struct settings;
+
+struct summary_settings {
+    struct window night;
+    bool send;
+    double price;      /* of one kWh; 0: not set */
+    char currency[16]; /* may be empty */
+    milli standby_watts;
+};
+
+/* These two functions can load the time zone database, so call them only on the main thread. */
+int summary_validate_setting(const char *key, const char *text, struct err *err);
+/* An invalid value counts as the default. settings may be NULL. */
+struct summary_settings summary_read_settings(const struct settings *settings);
+
+/* Finds the last night that has begun, which may not have ended. Times are seconds since 1970. */
+void summary_find_night(const struct window *night, int64_t now, int64_t *ret_from,
+                        int64_t *ret_until);
+
+#endif

@@ -1,0 +1,180 @@
+/* archive_events.c - the events of archive_db.h. */
+#include <zstd.h>
+
+#include "agent/io/store/archive_sql.h"
+#include "proto/canon.h"
+
+#define REPORT_BYTES_MAX ((size_t)64 << 20)
+/* Events expire after ARCHIVE_DAYS, within these numbers. The minimum limits the damage of a wrong
+ * clock. The maximum is a year of 1,000 migrations a day, each with a plan and a command. */
+#define EVENTS_MIN 100000
+#define EVENTS_MAX 1200000
+
+/* ---- documents ---- */
+
+static void encode_document(const struct archive_event *event, struct buf *out)
+{
+    _cleanup_json_ json_t *members = json_object();
+    JSON_EACH_MEMBER (key, value, event->document)
+        if (!json_is_null(value))
+            json_object_set(members, key, value);
+    _cleanup_(freep) char *text = json_dumps(members, JSON_COMPACT | JSON_SORT_KEYS);
+    REQUIRE(text != NULL);
+    if (event->kind != ARCHIVED_REPORT) {
+        buf_adds(out, text);
+        return;
+    }
+    ARRAY_RESERVE(out->data, out->cap, ZSTD_compressBound(strlen(text)));
+    out->len = ZSTD_compress(out->data, out->cap, text, strlen(text), ZSTD_CLEVEL_DEFAULT);
+    REQUIRE(!ZSTD_isError(out->len));
+}
+
+/* Returns NULL if the data is damaged. */
+static json_t *decode_document(enum archive_event_kind kind, const void *data, size_t len)
+{
+    if (kind != ARCHIVED_REPORT)
+        return json_loadb(data, len, 0, NULL);
+    unsigned long long size = ZSTD_getFrameContentSize(data, len);
+    if (size > REPORT_BYTES_MAX) /* includes the error values */
+        return NULL;
+    _cleanup_(freep) char *text = xmalloc((size_t)size + 1);
+    if (ZSTD_decompress(text, (size_t)size, data, len) != size)
+        return NULL;
+    return json_loadb(text, (size_t)size, 0, NULL);
+}
+
+/* ---- writing ---- */
+
+/* Returns the requester and the approvers as " anna bert (standing order) ". To be freed. */
+static char *list_users(const json_t *record)
+{
+    char *users = xasprintf(" %s %s ", text_of(record, "person"), text_of(record, "approvers"));
+    for (char *comma = strchr(users, ','); comma != NULL; comma = strchr(comma, ','))
+        *comma = ' ';
+    return users;
+}
+
+static void write_event(struct archive_db *db, const struct archive_event *event, const void *data,
+                        size_t len)
+{
+    static const char *const indexed[] = {"host", "to", "vm", "uuid"};
+    _cleanup_(freep) char *users = list_users(event->document);
+    int64_t sequence = archive_sql_next_sequence(db);
+    sqlite3_stmt *s =
+        ARCHIVE_SQL(db, "REPLACE INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", sequence,
+                    event->id, event->version, event->kind, event->at, event->world);
+    int parameter = 7;
+    for (size_t i = 0; i < ARRAY_SIZE(indexed); i++)
+        sqlite3_bind_text(s, parameter++, text_at(event->document, indexed[i]), -1, SQLITE_STATIC);
+    sqlite3_bind_text(s, parameter++, users, -1, SQLITE_STATIC);
+    sqlite3_bind_blob64(s, parameter, data, len, SQLITE_STATIC);
+    archive_sql_step(db, s);
+}
+
+static bool has_event(struct archive_db *db, int64_t id, int64_t min_version, const void *data,
+                      size_t len)
+{
+    sqlite3_stmt *s = ARCHIVE_SQL(
+        db, "SELECT 1 FROM events WHERE id = ? AND (version >= ? OR data = ?)", id, min_version);
+    sqlite3_bind_blob64(s, 3, data, len, SQLITE_STATIC);
+    return archive_sql_number(db, s) != 0;
+}
+
+/* An unchanged document keeps its place in the sequence, but must not lose against older ones. */
+static void raise_version(struct archive_db *db, int64_t id, int64_t version)
+{
+    archive_sql_step(
+        db, ARCHIVE_SQL(db, "UPDATE events SET version = ?2 WHERE id = ?1 AND version < ?2", id,
+                        version));
+}
+
+void archive_db_put_event(struct archive_db *db, const struct archive_event *event)
+{
+    _cleanup_(buf_done) struct buf data = {0};
+    encode_document(event, &data);
+    if (has_event(db, event->id, sat_add(event->version, 1), data.data, data.len))
+        raise_version(db, event->id, event->version);
+    else
+        write_event(db, event, data.data, data.len);
+}
+
+void archive_db_put_received_event(struct archive_db *db, const Skein__ArchiveEvent *received)
+{
+    const ProtobufCBinaryData *data = &received->document;
+    if (received->kind >= ARCHIVED_KINDS || data->len == 0 ||
+        has_event(db, received->id, received->version, data->data, data->len))
+        return;
+    enum archive_event_kind kind = (enum archive_event_kind)received->kind;
+    _cleanup_json_ json_t *document = decode_document(kind, data->data, data->len);
+    const struct archive_event event = {.id = received->id,
+                                        .version = received->version,
+                                        .kind = kind,
+                                        .at = received->at_ms,
+                                        .world = received->world_ms,
+                                        .document = document};
+    if (json_is_object(document))
+        write_event(db, &event, data->data, data->len);
+}
+
+void archive_db_prune_events(struct archive_db *db, msec wall)
+{
+    static const char sql[] = "DELETE FROM events WHERE at < min(?,"
+                              " (SELECT at FROM events ORDER BY at DESC LIMIT 1 OFFSET ?))";
+    archive_sql_step(db, ARCHIVE_SQL(db, sql, wall - (msec)ARCHIVE_DAYS * 86400000, EVENTS_MIN));
+    archive_sql_step(db, ARCHIVE_SQL(db, sql, INT64_MAX, EVENTS_MAX));
+}
+
+/* ---- reading ---- */
+
+static sqlite3_stmt *select_events(struct archive_db *db, const struct archive_event_filter *f,
+                                   const char *columns, bool ordered)
+{
+    /* A unary plus keeps SQLite from choosing that column's index over a more selective one. */
+    const char *time = f->by_world ? "world" : "at";
+    const char *plus = f->host != NULL || f->vm != NULL ? "+" : "";
+    _cleanup_(buf_done) struct buf sql = {0};
+    buf_addf(&sql, "SELECT %s FROM events WHERE %s%s BETWEEN ?1 AND ?2", columns, plus, time);
+    if (f->by_world && f->first_kind == f->last_kind)
+        buf_addf(&sql, " AND %skind = ?4", plus);
+    else
+        buf_adds(&sql, " AND +kind BETWEEN ?3 AND ?4");
+    if (f->host != NULL)
+        buf_adds(&sql, " AND (host = ?5 OR destination = ?5)");
+    if (f->vm != NULL)
+        buf_adds(&sql, " AND (vm = ?6 OR uuid = ?6)");
+    if (f->user != NULL)
+        buf_adds(&sql, " AND instr(users, ' ' || ?7 || ' ')");
+    if (ordered)
+        buf_addf(&sql, " ORDER BY %s%s DESC, sequence DESC", plus, time);
+    sqlite3_stmt *s = ARCHIVE_SQL(db, sql.data, f->from, f->until - 1, f->first_kind, f->last_kind);
+    const char *const texts[] = {f->host, f->vm, f->user};
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+        if (texts[i] != NULL)
+            sqlite3_bind_text(s, 5 + (int)i, texts[i], -1, SQLITE_STATIC);
+    return s;
+}
+
+void archive_db_visit_events(struct archive_db *db, const struct archive_event_filter *filter,
+                             archive_event_visitor *visit, void *arg)
+{
+    sqlite3_stmt *s = select_events(db, filter, "id, version, kind, at, world, data", true);
+    while (archive_sql_step(db, s)) {
+        enum archive_event_kind kind = (enum archive_event_kind)sqlite3_column_int(s, 2);
+        _cleanup_json_ json_t *document =
+            decode_document(kind, sqlite3_column_blob(s, 5), (size_t)sqlite3_column_bytes(s, 5));
+        const struct archive_event event = {.id = sqlite3_column_int64(s, 0),
+                                            .version = sqlite3_column_int64(s, 1),
+                                            .kind = kind,
+                                            .at = sqlite3_column_int64(s, 3),
+                                            .world = sqlite3_column_int64(s, 4),
+                                            .document = document};
+        if (document != NULL && !visit(arg, &event))
+            break;
+    }
+    sqlite3_reset(s);
+}
+
+int64_t archive_db_count_events(struct archive_db *db, const struct archive_event_filter *filter)
+{
+    return archive_sql_number(db, select_events(db, filter, "count(*)", false));
+}

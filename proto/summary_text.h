@@ -1,0 +1,12 @@
+/* summary_text.h - phrases for a response of GET /v1/summary, which skein summary and the morning
+ * notification share. Pure. The caller frees each result. */
+#ifndef SKEIN_PROTO_SUMMARY_TEXT_H
+#define SKEIN_PROTO_SUMMARY_TEXT_H
+
+#include <jansson.h>
+
+char *summary_describe_saving(const json_t *summary);     /* "4.2 kWh (1.26 EUR), from ..." */
+char *summary_describe_migrations(const json_t *summary); /* "12 succeeded, 1 failed" */
+char *summary_describe_all(const json_t *summary);        /* one line, most important first */
+
+#endif
