@@ -2,6 +2,7 @@
 
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/origin.h"
+#include "agent/core/state/changes.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
@@ -248,7 +249,7 @@ static char *describe_command(const struct state *st, const json_t *command, con
 }
 
 static void note_subject(struct state *st, const struct trust_command *c, const char *event,
-                         const char *host, const char *uuid)
+                         const char *host, const char *uuid, const json_t *changes)
 {
     Skein__TimelineRecord *r = record_new(event, st->last.at, c->person);
     const Skein__VmRecord *vm = uuid != NULL ? ha_vm(state_ha(st), uuid) : NULL;
@@ -258,13 +259,14 @@ static void note_subject(struct state *st, const struct trust_command *c, const 
     r->vm = label(vm != NULL ? vm->name : NULL);
     r->plan = label(st->last.plan);
     r->policy = label(text_at(c->command, "policy"));
+    changes_add_to_record(changes, r);
     r->cause = label("request");
     r->reason = label(why);
     add(st->timeline, r);
 }
 
 /* Adds a record for each host and VM whose tags the command changes, and returns their number. */
-static size_t note_tags(struct state *st, const struct trust_command *c)
+static size_t note_tags(struct state *st, const struct trust_command *c, const json_t *changes)
 {
     _cleanup_json_ json_t *seen = json_object();
     JSON_EACH_MEMBER (key, value, settings_command_values(c)) {
@@ -273,12 +275,12 @@ static size_t note_tags(struct state *st, const struct trust_command *c)
             continue;
         json_object_set_new(seen, tag.id, json_true());
         note_subject(st, c, "tag", tag.kind == TAG_HOST ? tag.id : NULL,
-                     tag.kind == TAG_VM ? tag.id : NULL);
+                     tag.kind == TAG_VM ? tag.id : NULL, json_object_get(changes, tag.id));
     }
     return json_object_size(seen);
 }
 
-void timeline_add_command(struct state *st, const struct trust_command *c)
+void timeline_add_command(struct state *st, const struct trust_command *c, const json_t *before)
 {
     /* A request is recorded by the actions of its plan, because the leader can still refuse it. */
     static const char *const in_plans[] = {"approve", "migrate", "rollback", "drill",
@@ -290,10 +292,14 @@ void timeline_add_command(struct state *st, const struct trust_command *c)
         return;
     const json_t *uuids = json_object_get(c->command, "uuids");
     const char *host = text_at(c->command, "host");
-    if (json_array_size(uuids) == 0 && note_tags(st, c) == 0)
-        note_subject(st, c, command_type(c), host, NULL);
+    _cleanup_json_ json_t *after = changes_read_values(st, c);
+    _cleanup_json_ json_t *changes = changes_compare(before, after);
+    const json_t *other_than_tags = json_object_get(changes, "");
+    if (json_array_size(uuids) == 0 && (note_tags(st, c, changes) == 0 || other_than_tags != NULL))
+        note_subject(st, c, command_type(c), host, NULL, other_than_tags);
     for (size_t i = 0; i < json_array_size(uuids); i++)
-        note_subject(st, c, command_type(c), host, json_string_value(json_array_get(uuids, i)));
+        note_subject(st, c, command_type(c), host, json_string_value(json_array_get(uuids, i)),
+                     NULL);
 }
 
 void timeline_add_trust_change(struct state *st, const char *author, const char *what)

@@ -21,8 +21,9 @@ const struct timeline *state_timeline(const struct state *st); /* never NULL */
 Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct plan_item *item);
 void timeline_keep_plan(struct timeline *t, const struct plan *p);
 void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at);
-/* Adds a signed command to the history, if nothing else records it. Call this after applying it. */
-void timeline_add_command(struct state *st, const struct trust_command *c);
+/* Adds a signed command to the history, if nothing else records it. Call this after applying it.
+ * `before` is the result of changes_read_values() from before the command. */
+void timeline_add_command(struct state *st, const struct trust_command *c, const json_t *before);
 /* The roster or the revocation list has changed. author may be NULL. */
 void timeline_add_trust_change(struct state *st, const char *author, const char *what);
 

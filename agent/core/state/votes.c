@@ -2,6 +2,7 @@
 #include "agent/core/ha/failures.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/state/changes.h"
 #include "agent/core/state/replay_list.h"
 #include "agent/core/state/scheduled_drains.h"
 #include "agent/core/state/state_priv.h"
@@ -579,10 +580,11 @@ int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct
         return -(int)err->code;
     set_text(st->last.who, sizeof st->last.who, c.person);
     replay_list_expire(st);
+    _cleanup_json_ json_t *before = changes_read_values(st, &c);
     int rc = apply_command(st, &c, put, err);
     if (rc == 0) {
         replay_list_add(st, &c);
-        timeline_add_command(st, &c);
+        timeline_add_command(st, &c, before);
     }
     return rc;
 }
