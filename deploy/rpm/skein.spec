@@ -3,6 +3,8 @@
 # The agent loads these modules by path. They are not libraries for other packages.
 %global __provides_exclude_from ^%{_prefix}/lib/skein/
 %global units %{_prefix}/lib/systemd/system
+%global dygraphs 2.2.1
+%global dygraphs_sha256 f515549becffeb0912b0dffa963f7d42726818ca7ef5605bdd7707995742b7ec
 
 Name:           skein
 Version:        0.5.0
@@ -11,6 +13,8 @@ Summary:        Placement and rebalancing of VMs on KVM hosts (commands)
 License:        Apache-2.0
 URL:            https://skein.invalid/
 Source0:        %{url}%{name}-%{version}.tar.gz
+# The console's chart library (MIT), which is compiled into the programs. deploy/package-rpm fetches it with npm.
+Source1:        https://registry.npmjs.org/dygraphs/-/dygraphs-%{dygraphs}.tgz
 
 BuildRequires:  cmake >= 3.25
 BuildRequires:  gcc
@@ -38,6 +42,7 @@ BuildRequires:  pkgconfig(sqlite3)
 BuildRequires:  pkgconfig(yajl)
 BuildRequires:  uthash-devel
 BuildRequires:  pkgconfig(yaml-0.1)
+Provides:       bundled(js-dygraphs) = %{dygraphs}
 Requires:       diffutils
 Requires:       tzdata
 Recommends:     openssh-clients
@@ -74,11 +79,14 @@ or removing the agent does not affect a running VM or a running migration.
 %setup -q
 # The package contains the manual as Markdown, so that the build does not need MkDocs.
 rm -r docs/site
+echo "%{dygraphs_sha256}  %{SOURCE1}" | sha256sum --check
+tar -xzOf %{SOURCE1} package/dist/dygraph.min.js >dygraph.min.js
+tar -xzOf %{SOURCE1} package/LICENSE.txt >LICENSE.dygraphs
 
 %build
 %if %{undefined skein_built}
 %set_build_flags
-cmake -B build -DCMAKE_INSTALL_PREFIX=%{_prefix} -DSKEIN_TESTS=OFF -DSKEIN_WERROR=OFF
+cmake -B build -DCMAKE_INSTALL_PREFIX=%{_prefix} -DSKEIN_TESTS=OFF -DSKEIN_WERROR=OFF -DSKEIN_DYGRAPHS="$PWD/dygraph.min.js"
 cmake --build build %{?_smp_mflags}
 %endif
 
@@ -118,7 +126,7 @@ if [ -d /run/systemd/system ]; then
 fi
 
 %files
-%license LICENSE
+%license LICENSE LICENSE.dygraphs
 %doc README.md docs
 %{_bindir}/skein
 %{_bindir}/skein-sim
