@@ -34,6 +34,11 @@ target_link_libraries(bench_scripted_hosts PRIVATE skein_agent_io skein_version)
 set_target_properties(bench_scripted_hosts PROPERTIES
     OUTPUT_NAME scripted-hosts RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 
+add_executable(bench_archive archive.c)
+target_link_libraries(bench_archive PRIVATE skein_agent_io)
+set_target_properties(bench_archive PROPERTIES
+    OUTPUT_NAME archive RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+
 # Real agents: a script over deploy/sim.
 configure_file(mesh.sh ${CMAKE_BINARY_DIR}/bench/mesh @ONLY)
 configure_file(failover.sh ${CMAKE_BINARY_DIR}/bench/failover @ONLY)
