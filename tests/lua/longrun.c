@@ -17,10 +17,10 @@
 #include "planner/core/place.h"
 #include "planner/trace/replay_parts.h"
 #include "planner/worker/fork_server.h"
+#include "planner/worker/policy_file.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
-#include "tls/pki/file.h"
 
 #define HOSTS 12
 #define VMS_PER_HOST 8
@@ -653,7 +653,7 @@ static int weeks(struct fork_server *stem, const char *directory, int days, stru
         lives[i] = (struct life){.stem = stem, .file = shipped_name(i)};
         if (strcmp(shipped_name(i), "night_consolidation") == 0)
             lives[i].params = "{\"zone\":\"Europe/Berlin\"}";
-        rc = file_read(path, (size_t)1 << 20, &lives[i].policy, &lives[i].policy_len, err);
+        rc = policy_file_read(path, (size_t)1 << 20, &lives[i].policy, &lives[i].policy_len, err);
     }
     while (rc == 0 && !replay_ended(r))
         rc = weeks_step(&w, lives, err);
@@ -705,7 +705,7 @@ int main(int argc, char **argv)
     int rc;
     if (strcmp(argv[1], "weeks") == 0)
         rc = weeks(life.stem, argv[2], argc > 3 ? n : 28, &err);
-    else if ((rc = file_read(argv[2], (size_t)1 << 20, &life.policy, &life.policy_len, &err)) == 0)
+    else if ((rc = policy_file_read(argv[2], (size_t)1 << 20, &life.policy, &life.policy_len, &err)) == 0)
         rc = is_balance ? balance(&life, n, &err)
              : is_night ? night(&life, n, week, &err)
                         : thermal(&life, n, &err);
