@@ -1,8 +1,7 @@
 # The agent's shell: everything that touches disk, network, hypervisor or clock.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
-list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c ${CMAKE_CURRENT_SOURCE_DIR}/bmc/main.c
-     ${CMAKE_CURRENT_SOURCE_DIR}/hostd/main.c)
-list(FILTER sources EXCLUDE REGEX "/io/image/")
+list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c ${CMAKE_CURRENT_SOURCE_DIR}/hostd/main.c)
+list(FILTER sources EXCLUDE REGEX "/io/(image|bmc)/")
 set(libvirt_sources ${sources})
 list(FILTER libvirt_sources INCLUDE REGEX "/io/(libvirt|definition)/")
 set(curl_sources ${sources})
@@ -70,8 +69,9 @@ add_dependencies(skein_agent_io skein-image)
 # Asks the machine's BMC (host/bmc.h). Without FreeIPMI all is there but that.
 pkg_check_modules(ipmi IMPORTED_TARGET libipmimonitoring libfreeipmi)
 if(ipmi_FOUND)
-    add_executable(skein-bmc bmc/main.c)
-    target_link_libraries(skein-bmc PRIVATE skein_proto PkgConfig::ipmi)
+    add_executable(skein-bmc bmc/main.c bmc/redfish.c host/device_files.c)
+    target_link_libraries(skein-bmc PRIVATE skein_agent_setup skein_tls PkgConfig::ipmi PkgConfig::libcurl)
+    target_link_options(skein-bmc PRIVATE LINKER:--as-needed)
     set_target_properties(skein-bmc PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/skein)
     add_dependencies(skein-agent skein-bmc)
 else()

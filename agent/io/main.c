@@ -71,12 +71,13 @@ static json_t *name_json(const char *name)
 
 static json_t *sensor_json(const struct sensor *s)
 {
+    static const char *const units[] = {
+        [SENSOR_CELSIUS] = "celsius", [SENSOR_WATTS] = "watts", [SENSOR_PART] = "percent"};
     const char *place = sensor_place_name(s->place);
     return json_pack("{s:o, s:o, s:o, s:o, s:o, s:b, s:s}", "chip", name_json(s->chip), "label",
-                     name_json(s->label), s->kind == SENSOR_WATTS ? "watts" : "celsius",
-                     json_milli(s->value), "max", json_milli(s->max), "of",
-                     place != NULL ? json_string(place) : json_null(), "counts", (int)s->counts,
-                     "why", s->why);
+                     name_json(s->label), units[s->kind], json_milli(s->value), "max",
+                     json_milli(s->max), "of", place != NULL ? json_string(place) : json_null(),
+                     "counts", (int)s->counts, "why", s->why);
 }
 
 /* Prints this host's sensors as one JSON document, for `skein sensors`. config may be NULL. */
@@ -103,6 +104,10 @@ static int show_sensors(const struct config *config, struct err *err)
                   "cpu_max_celsius", json_milli(r.cpu_max), "inlet_celsius", json_milli(r.inlet),
                   "inlet_max_celsius", json_milli(r.inlet_max), "outlet_celsius",
                   json_milli(r.outlet), "watts", json_milli(r.watts), "sensors", all);
+    json_object_set_new(doc, "cpu_throttle_celsius", json_milli(r.cpu_throttle));
+    json_object_set_new(doc, "fan_percent", json_milli(r.fan_percent));
+    json_object_set_new(doc, "failed_parts",
+                        r.failed_parts[0] != '\0' ? json_string(r.failed_parts) : json_null());
     sensor_list_done(&list);
     sensors_close(sensors);
     if (doc == NULL || json_dumpf(doc, stdout, JSON_COMPACT) < 0 || putchar('\n') < 0)

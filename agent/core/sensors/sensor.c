@@ -20,6 +20,9 @@ static const struct {
     [PLACE_WATTS] = {"watts", 1000 - 1, 20000000, 1, 0},
 };
 
+/* A lower critical limit is on another scale, such as the 70 °C that HPE's BMCs state. */
+#define THROTTLE_LEAST CELSIUS(85)
+
 /* A thermistor beside a processor that has not yet switched itself off. */
 #define BOARD_MOST CELSIUS(100)
 #define MACHINE_LEAST                                                                              \
@@ -69,6 +72,45 @@ static milli limit_of(const struct sensor *s, const struct claim *claim)
         if (limits[i] >= places[s->place].limit_least && limits[i] <= places[s->place].limit_most)
             return limits[i];
     return QUANTITY_UNKNOWN;
+}
+
+/* The critical limit of a CPU's own sensor is where it throttles. A mainboard's limit is not. */
+static milli throttle_of(const struct sensor *s, const struct claim *claim)
+{
+    bool is_plausible = s->crit >= THROTTLE_LEAST && s->crit <= places[PLACE_CPU].limit_most;
+    if (!is_plausible || (claim->flags & CHIP_NO_LIMIT) != 0 || claim->rank == RANK_BOARD)
+        return QUANTITY_UNKNOWN;
+    return s->crit;
+}
+
+/* k10temp reports no limit, but the BMC may know it. */
+static void borrow_throttle(const struct sensor *sensors, const struct claim *claims, size_t n,
+                            struct sensors_reading *ret)
+{
+    if (ret->cpu == QUANTITY_UNKNOWN || ret->cpu_max != QUANTITY_UNKNOWN)
+        return;
+    for (size_t i = 0; i < n; i++)
+        if (sensors[i].place == PLACE_CPU && strcmp(sensors[i].chip, "bmc") == 0)
+            ret->cpu_throttle = MAX(ret->cpu_throttle, throttle_of(&sensors[i], &claims[i]));
+}
+
+static void judge_part(struct sensor *s, struct sensors_reading *ret)
+{
+    s->place = PLACE_NONE;
+    s->counts = false;
+    s->why = s->fault ? "this part has failed" : "the speed of a fan";
+    if (!s->fault) {
+        if (s->value >= 0)
+            ret->fan_percent = MAX(ret->fan_percent, MIN(s->value, (milli)100000));
+        return;
+    }
+    size_t len = strlen(ret->failed_parts);
+    snprintf(ret->failed_parts + len, sizeof ret->failed_parts - len, "%s%s", len > 0 ? ", " : "",
+             s->label);
+    /* Peers refuse a summary with a control character or a truncated UTF-8 sequence. */
+    for (char *at = ret->failed_parts + len; *at != '\0'; at++)
+        if (*at < ' ' || *at > '~')
+            *at = '?';
 }
 
 /* Why a sensor tells nothing now; NULL: it can be believed. */
@@ -122,6 +164,8 @@ static void choose(struct sensor *sensors, const struct claim *claims, size_t n,
             highest = i;
             *value = s->value;
             limit = limit_of(s, &claims[i]);
+            if (place == PLACE_CPU)
+                ret->cpu_throttle = throttle_of(s, &claims[i]);
         }
     }
     if (highest < n) {
@@ -139,16 +183,21 @@ static void choose(struct sensor *sensors, const struct claim *claims, size_t n,
 void sensors_judge(struct sensor *sensors, size_t n, const struct sensor_names *names,
                    struct sensors_reading *ret)
 {
-    *ret = (struct sensors_reading){QUANTITY_UNKNOWN,
-                                    QUANTITY_UNKNOWN,
-                                    QUANTITY_UNKNOWN,
-                                    QUANTITY_UNKNOWN,
-                                    QUANTITY_UNKNOWN,
-                                    QUANTITY_UNKNOWN,
-                                    false};
+    *ret = (struct sensors_reading){.inlet = QUANTITY_UNKNOWN,
+                                    .inlet_max = QUANTITY_UNKNOWN,
+                                    .outlet = QUANTITY_UNKNOWN,
+                                    .cpu = QUANTITY_UNKNOWN,
+                                    .cpu_max = QUANTITY_UNKNOWN,
+                                    .watts = QUANTITY_UNKNOWN,
+                                    .cpu_throttle = QUANTITY_UNKNOWN,
+                                    .fan_percent = QUANTITY_UNKNOWN};
     _cleanup_(freep) struct claim *claims = xcalloc(n + 1, sizeof *claims);
     for (size_t i = 0; i < n; i++) {
         struct sensor *s = &sensors[i];
+        if (s->kind == SENSOR_PART) {
+            judge_part(s, ret);
+            continue;
+        }
         claims[i] = claim_of(s, names);
         s->counts = false;
         if (s->place == PLACE_NONE)
@@ -160,4 +209,5 @@ void sensors_judge(struct sensor *sensors, size_t n, const struct sensor_names *
     }
     for (enum sensor_place p = PLACE_CPU; p < PLACE_N; p++)
         choose(sensors, claims, n, p, ret);
+    borrow_throttle(sensors, claims, n, ret);
 }

@@ -11,7 +11,11 @@
 
 #include "proto/base/units.h"
 
-enum sensor_kind { SENSOR_CELSIUS, SENSOR_WATTS };
+enum sensor_kind {
+    SENSOR_CELSIUS,
+    SENSOR_WATTS,
+    SENSOR_PART /* a fan with its speed in percent, or with `fault` a failed fan or power supply */
+};
 
 enum sensor_place { PLACE_NONE, PLACE_CPU, PLACE_INLET, PLACE_OUTLET, PLACE_WATTS, PLACE_N };
 
@@ -38,7 +42,10 @@ struct sensor_names {
 /* QUANTITY_UNKNOWN: no sensor tells. A place's limit is that of the sensor that gave its value. */
 struct sensors_reading {
     milli inlet, inlet_max, outlet, cpu, cpu_max, watts;
-    bool watts_partly; /* of processors or the board: the machine takes more */
+    bool watts_partly;     /* of processors or the board: the machine takes more */
+    milli cpu_throttle;    /* the temperature at which the CPU throttles */
+    milli fan_percent;     /* of the fastest fan */
+    char failed_parts[96]; /* their labels, or "" */
 };
 
 /* Of the sensors that are the best for a place the hottest counts; names NULL: none. */

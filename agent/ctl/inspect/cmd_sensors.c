@@ -70,6 +70,13 @@ static void print_summary(const json_t *doc)
             printf(" - %s", lines[i].unknown);
         putchar('\n');
     }
+    if (json_is_number(json_at(doc, "cpu_throttle_celsius")))
+        printf("%-11s at %.0f °C\n", "throttling",
+               json_number_value(json_at(doc, "cpu_throttle_celsius")));
+    if (json_is_number(json_at(doc, "fan_percent")))
+        printf("%-11s %.0f %%\n", "fans", json_number_value(json_at(doc, "fan_percent")));
+    if (text_at(doc, "failed_parts") != NULL)
+        printf("%-11s %s\n", "failed", text_at(doc, "failed_parts"));
 }
 
 /* What counts comes first, then what could, then the rest. */
@@ -89,6 +96,8 @@ static char *reading_cell(const json_t *sensor)
 {
     if (json_at(sensor, "watts") != NULL)
         return quantity(milli_at(sensor, "watts"), "W");
+    if (json_at(sensor, "percent") != NULL)
+        return quantity(milli_at(sensor, "percent"), "%");
     return quantity(milli_at(sensor, "celsius"), "°C");
 }
 
@@ -125,7 +134,9 @@ CLI_COMMAND(
     HELP_TEXT("\n"
               "The JSON output has all sensors and the fields cpu_celsius, cpu_max_celsius, "
               "inlet_celsius,\n"
-              "inlet_max_celsius, outlet_celsius and watts. A field is null if there is no sensor "
+              "inlet_max_celsius, outlet_celsius, cpu_throttle_celsius, fan_percent, failed_parts "
+              "and watts.\n"
+              "A field is null if there is no sensor "
               "for it.\n"),
     EXAMPLES("  skein sensors\n"
              "  skein sensors -o json | jq .cpu_celsius\n"))

@@ -1,21 +1,26 @@
 /* skein-bmc - asks this machine's BMC for temperatures and power, prints them, and ends.
  *
- * usage: skein-bmc CACHE [ADDRESS USER PASSWORD-FILE]
+ * usage: skein-bmc CACHE [ADDRESS USER PASSWORD-FILE | DIRECTORY HOST]
  *
  * A program of its own: a BMC that hangs holds nobody else, and its libraries weigh on no agent.
  * CACHE is a folder for what the BMC's sensors are called, whose reading takes long ("": none is
- * kept). Without ADDRESS it asks through /dev/ipmi0.
+ * kept). DIRECTORY and HOST name a BMC record, for IPMI or Redfish. The default is /dev/ipmi0.
  *
  * A line has these fields, with tabs between them: C (degrees) or W (watts), the value, the label
  * ("Power Supply 1 Temp"); then, where the BMC's records say them, the sensor's own name ("Temp")
- * and its upper non-critical and critical thresholds. agent/io/host/bmc.c reads them.
+ * and its upper non-critical and critical thresholds. F is a fan with its speed in percent, and X
+ * is a failed fan or power supply. agent/io/host/bmc.c reads them.
  *
  * Exit status: 0 all was read, 3 a part, 1 nothing. */
 #include <freeipmi/freeipmi.h>
 #include <ipmi_monitoring.h>
+#include <ipmi_monitoring_bitmasks.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/io/bmc/field.h"
+#include "agent/io/bmc/redfish.h"
+#include "agent/io/host/device_files.h"
 #include "proto/base/fd.h"
 #include "proto/base/util.h"
 
@@ -109,13 +114,6 @@ static ipmi_ctx_t open_bmc(struct bmc *b, const char *cache)
     return NULL;
 }
 
-static void print_text(const char *text)
-{
-    putchar('\t');
-    for (; *text != '\0'; text++)
-        putchar(*text >= ' ' && *text <= '~' ? *text : '?');
-}
-
 /* What the whole machine draws, as DCMI has it; many controllers name no sensor for that. */
 static bool print_dcmi(ipmi_ctx_t ctx)
 {
@@ -173,6 +171,50 @@ static bool print_record(ipmi_monitoring_ctx_t ctx, ipmi_sdr_ctx_t records, int 
     print_text(name);
     print_thresholds(records, units);
     return true;
+}
+
+/* Returns true if a fan's or power supply's sensor reports a failure. An empty slot does not. */
+static bool has_failed(ipmi_monitoring_ctx_t ctx)
+{
+    int type = ipmi_monitoring_sensor_read_sensor_type(ctx);
+    int bits = ipmi_monitoring_sensor_read_sensor_bitmask(ctx);
+    bool is_fan = type == IPMI_MONITORING_SENSOR_TYPE_FAN;
+    if (bits <= 0 || (!is_fan && type != IPMI_MONITORING_SENSOR_TYPE_POWER_SUPPLY))
+        return false;
+    switch (ipmi_monitoring_sensor_read_sensor_bitmask_type(ctx)) {
+    case IPMI_MONITORING_SENSOR_BITMASK_TYPE_THRESHOLD:
+        return is_fan &&
+               (bits &
+                IPMI_MONITORING_SENSOR_BITMASK_THRESHOLD_AT_OR_BELOW_LOWER_CRITICAL_THRESHOLD) != 0;
+    case IPMI_MONITORING_SENSOR_BITMASK_TYPE_REDUNDANCY:
+        return is_fan && (bits & IPMI_MONITORING_SENSOR_BITMASK_REDUNDANCY_LOST) != 0;
+    case IPMI_MONITORING_SENSOR_BITMASK_TYPE_POWER_SUPPLY:
+        return (bits &
+                (IPMI_MONITORING_SENSOR_BITMASK_POWER_SUPPLY_POWER_SUPPLY_FAILURE_DETECTED |
+                 IPMI_MONITORING_SENSOR_BITMASK_POWER_SUPPLY_POWER_SUPPLY_INPUT_LOST_AC_DC)) != 0;
+    default:
+        return false;
+    }
+}
+
+static void print_part(ipmi_monitoring_ctx_t ctx)
+{
+    const double *value = ipmi_monitoring_sensor_read_sensor_reading(ctx);
+    const char *label = ipmi_monitoring_sensor_read_sensor_name(ctx);
+    bool is_fan_speed =
+        value != NULL &&
+        ipmi_monitoring_sensor_read_sensor_type(ctx) == IPMI_MONITORING_SENSOR_TYPE_FAN &&
+        ipmi_monitoring_sensor_read_sensor_units(ctx) == IPMI_MONITORING_SENSOR_UNITS_PERCENT &&
+        ipmi_monitoring_sensor_read_sensor_reading_type(ctx) ==
+            IPMI_MONITORING_SENSOR_READING_TYPE_DOUBLE;
+    if (has_failed(ctx))
+        fputs("X\t1", stdout);
+    else if (is_fan_speed)
+        printf("F\t%.3f", *value);
+    else
+        return;
+    print_text(label != NULL ? label : "unnamed part");
+    putchar('\n');
 }
 
 static void print_sensor(ipmi_monitoring_ctx_t ctx, ipmi_sdr_ctx_t records)
@@ -234,8 +276,10 @@ static bool print_types(ipmi_monitoring_ctx_t ctx, struct bmc *b, const char *ca
     if (n < 0)
         fprintf(stderr, "skein-bmc: %s\n", ipmi_monitoring_ctx_errormsg(ctx));
     ipmi_sdr_ctx_t records = n > 0 ? open_records(b, cache) : NULL;
-    for (int i = 0; i < n; i++, ipmi_monitoring_sensor_iterator_next(ctx))
+    for (int i = 0; i < n; i++, ipmi_monitoring_sensor_iterator_next(ctx)) {
         print_sensor(ctx, records);
+        print_part(ctx);
+    }
     ipmi_sdr_ctx_destroy(records);
     return n >= 0;
 }
@@ -251,10 +295,12 @@ static bool is_silent(ipmi_monitoring_ctx_t ctx)
  * True: all were read. */
 static bool print_sensors(struct bmc *b, const char *cache, bool *some)
 {
-    static unsigned types[] = {
-        IPMI_MONITORING_SENSOR_TYPE_TEMPERATURE, IPMI_MONITORING_SENSOR_TYPE_CURRENT,
-        IPMI_MONITORING_SENSOR_TYPE_POWER_SUPPLY, IPMI_MONITORING_SENSOR_TYPE_POWER_UNIT,
-        IPMI_MONITORING_SENSOR_TYPE_OTHER_UNITS_BASED_SENSOR};
+    static unsigned types[] = {IPMI_MONITORING_SENSOR_TYPE_TEMPERATURE,
+                               IPMI_MONITORING_SENSOR_TYPE_CURRENT,
+                               IPMI_MONITORING_SENSOR_TYPE_POWER_SUPPLY,
+                               IPMI_MONITORING_SENSOR_TYPE_POWER_UNIT,
+                               IPMI_MONITORING_SENSOR_TYPE_OTHER_UNITS_BASED_SENSOR,
+                               IPMI_MONITORING_SENSOR_TYPE_FAN};
     int why;
     ipmi_monitoring_ctx_t ctx =
         ipmi_monitoring_init(0, &why) == 0 ? ipmi_monitoring_ctx_create() : NULL;
@@ -292,8 +338,8 @@ int main(int argc, char **argv)
 {
     char own[] = "/tmp/skein-bmc.XXXXXX";
     struct bmc b = {0};
-    if (argc != 2 && argc != 5) {
-        fputs("usage: skein-bmc CACHE [ADDRESS USER PASSWORD-FILE]\n", stderr);
+    if (argc != 2 && argc != 4 && argc != 5) {
+        fputs("usage: skein-bmc CACHE [ADDRESS USER PASSWORD-FILE | DIRECTORY HOST]\n", stderr);
         return 2;
     }
     if (argc == 5) {
@@ -304,6 +350,20 @@ int main(int argc, char **argv)
     }
     alarm(LONGEST);
     setlinebuf(stdout); /* it shares a pipe with the errors */
+    _cleanup_(bmc_record_done) struct bmc_record record = {0};
+    if (argc == 4) {
+        struct err err;
+        if (device_files_load_bmc(argv[2], argv[3], &record, &err) < 0 ||
+            (record.protocol == BMC_REDFISH && redfish_print_sensors(&record, &err) < 0)) {
+            fprintf(stderr, "skein-bmc: %s\n", err.msg);
+            return 1;
+        }
+        if (record.protocol == BMC_REDFISH)
+            return 0;
+        b.address = record.endpoint;
+        b.user = record.user;
+        snprintf(b.password, sizeof b.password, "%s", record.password);
+    }
     ipmi_ctx_t ctx = open_bmc(&b, argv[1]);
     if (ctx == NULL)
         return 1;

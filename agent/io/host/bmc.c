@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/io/host/device_files.h"
 #include "proto/base/clock.h"
 #include "proto/base/installed.h"
 #include "proto/base/log.h"
@@ -19,12 +20,17 @@
 #define EVERY_MOST 60000 /* after one failure, two, three ... it is asked ever more seldom */
 #define PATIENCE 90000   /* the first answer may take a minute: hundreds of sensors' names */
 #define FRESH 60000      /* older ones tell nothing */
+/* Failed logins can lock the account of the BMC record, which fencing needs too. */
+#define RECORD_FAILURES 2
+#define RECORD_RETRY 300000
 #define ANSWER_MAX 65536
 #define ARGUMENTS 6
 #define EXIT_PARTLY 3
 
 struct bmc {
     char *arguments[ARGUMENTS + 1]; /* of skein-bmc, NULL-ended */
+    char *record_directory, *host;  /* or NULL */
+    bool uses_record;               /* for the last request */
     pid_t pid;                      /* that asks; 0: none */
     int answer;                     /* its standard output */
     msec asked, answered, next;     /* monotonic */
@@ -46,6 +52,14 @@ static bool is_there(const struct bmc *b)
     return found;
 }
 
+static bool has_record(const struct bmc *b)
+{
+    _cleanup_(bmc_record_done) struct bmc_record record = {0};
+    struct err ignored;
+    return b->host != NULL &&
+           device_files_load_bmc(b->record_directory, b->host, &record, &ignored) == 0;
+}
+
 struct bmc *bmc_new(const struct bmc_conf *conf)
 {
     bool inside = strcmp(conf->bmc, "auto") == 0;
@@ -63,6 +77,9 @@ struct bmc *bmc_new(const struct bmc_conf *conf)
         b->arguments[n++] = xstrdup(conf->bmc);
         b->arguments[n++] = xstrdup(conf->user);
         b->arguments[n++] = xstrdup(conf->password_file);
+    } else if (conf->record_directory != NULL && conf->host != NULL) {
+        b->record_directory = xstrdup(conf->record_directory);
+        b->host = xstrdup(conf->host);
     }
     return b;
 }
@@ -70,7 +87,10 @@ struct bmc *bmc_new(const struct bmc_conf *conf)
 static int spawn(const struct bmc *b, int answer, pid_t *ret)
 {
     const int files[] = {PROCESS_NULL, answer, answer}; /* standard error has the failure's cause */
-    const struct process_conf conf = {.argv = (const char *const *)b->arguments,
+    const char *const by_record[] = {b->arguments[0], b->arguments[1], b->record_directory, b->host,
+                                     NULL};
+    const struct process_conf conf = {.argv = b->uses_record ? by_record
+                                                             : (const char *const *)b->arguments,
                                       .path = b->arguments[0],
                                       .env = (const char *const[]){NULL},
                                       .files = files,
@@ -84,7 +104,8 @@ static void ask(struct bmc *b, msec now)
 {
     int ends[2];
     b->next = now + EVERY_MOST;
-    if (!is_there(b))
+    b->uses_record = !is_there(b);
+    if (b->uses_record && !has_record(b))
         return;
     if (b->arguments[1][0] != '\0' && mkdir(b->arguments[1], 0700) < 0 && errno != EEXIST)
         log_debug("%s: %s", b->arguments[1], strerror(errno));
@@ -135,6 +156,8 @@ static void end(struct bmc *b, int status, msec now)
     buf_done(&b->text);
     b->failures = good ? 0 : partly ? 1 : b->failures + 1;
     b->next = b->asked + MIN((msec)EVERY * (b->failures + 1), (msec)EVERY_MOST);
+    if (b->uses_record && b->failures >= RECORD_FAILURES)
+        b->next = now + RECORD_RETRY;
 }
 
 /* One that hangs in the kernel does not even die: it is left alone, and no other one asks
@@ -181,14 +204,20 @@ void bmc_parse(char *text, struct sensor_list *list)
 {
     char *rest = text;
     for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        if ((line[0] != 'C' && line[0] != 'W') || line[1] != '\t')
+        if (strspn(line, "CWFX") != 1 || line[1] != '\t')
             continue;
-        struct sensor s = {.chip = "bmc", .kind = line[0] == 'C' ? SENSOR_CELSIUS : SENSOR_WATTS};
+        struct sensor s = {.chip = "bmc", .kind = SENSOR_PART, .fault = line[0] == 'X'};
+        if (line[0] == 'C')
+            s.kind = SENSOR_CELSIUS;
+        else if (line[0] == 'W')
+            s.kind = SENSOR_WATTS;
         line += 2;
         s.value = take_number(&line);
         s.label = strsep(&line, "\t");
         if (s.value == QUANTITY_UNKNOWN || s.label == NULL)
             continue;
+        if (s.fault)
+            s.value = QUANTITY_UNKNOWN;
         s.name_at = name_at(s.label, strsep(&line, "\t"));
         s.max = take_number(&line);
         s.crit = take_number(&line);
@@ -236,5 +265,7 @@ void bmc_free(struct bmc *b)
         free(b->arguments[i]);
     buf_done(&b->text);
     free(b->last);
+    free(b->record_directory);
+    free(b->host);
     free(b);
 }

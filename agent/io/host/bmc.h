@@ -12,6 +12,9 @@ struct bmc_conf {
     const char *user, *password_file;
     const char *program; /* that asks; NULL: skein-bmc */
     const char *cache;   /* a folder; NULL: none, so that each reading takes longer */
+    /* With "auto" and no /dev/ipmi0, the host's BMC record is used (device_files.h). May be NULL.
+     */
+    const char *record_directory, *host;
 };
 
 struct bmc; /* opaque */

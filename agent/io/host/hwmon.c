@@ -14,6 +14,8 @@
 #define HWMON "/sys/class/hwmon"
 #define RESCAN_ALWAYS 60000 /* chips that changed without a trace are found by then */
 #define NAME_SIZE 256
+#define FANS_MAX 64
+#define PWM_FULL 255
 
 /* libsensors keeps its chips in the process: one scan serves all, one thread at a time. */
 static pthread_mutex_t library_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -121,6 +123,40 @@ static void add_watts(const sensors_chip_name *chip, const sensors_feature *feat
         s->value = read_value(chip, feature, SENSORS_SUBFEATURE_POWER_INPUT);
 }
 
+/* Locked. An unused fan header reads 0 RPM and raises its alarm, just like a dead fan. */
+static bool has_ever_turned(const char *chip, int number, bool turns)
+{
+    static uint64_t fans[FANS_MAX];
+    static size_t n_fans;
+    uint64_t id = hash_fnv(HASH_FNV_START, chip, strlen(chip)) + (uint64_t)number;
+    if (ARRAY_CONTAINS(fans, n_fans, id))
+        return true;
+    if (turns && n_fans < FANS_MAX)
+        fans[n_fans++] = id;
+    return turns;
+}
+
+/* Returns false if the fan has neither failed nor a known speed in percent. */
+static bool read_fan(const sensors_chip_name *chip, const sensors_feature *feature,
+                     struct sensor *s)
+{
+    char name[32], duty[16];
+    milli rpm = read_value(chip, feature, SENSORS_SUBFEATURE_FAN_INPUT);
+    milli least = read_value(chip, feature, SENSORS_SUBFEATURE_FAN_MIN);
+    milli most = read_value(chip, feature, SENSORS_SUBFEATURE_FAN_MAX);
+    bool is_connected = has_ever_turned(s->chip, feature->number, rpm > 0 && rpm >= least);
+    s->kind = SENSOR_PART;
+    s->value = s->max = s->crit = QUANTITY_UNKNOWN;
+    s->fault = read_value(chip, feature, SENSORS_SUBFEATURE_FAN_FAULT) > 0 ||
+               (is_connected && rpm >= 0 && rpm < least);
+    snprintf(name, sizeof name, "pwm%s", feature->name + strlen("fan"));
+    if (rpm > 0 && most > 0)
+        s->value = sat_mul(rpm, 100000) / most;
+    else if (rpm > 0 && hwmon_line(chip->path, name, duty, sizeof duty))
+        s->value = sat_mul(strtol(duty, NULL, 10), 100000) / PWM_FULL;
+    return s->fault || s->value != QUANTITY_UNKNOWN;
+}
+
 /* Of an ACPI meter that measures one socket: what its firmware calls it, "CPU Power Socket 0". */
 static bool socket_label(const sensors_chip_name *chip, char *ret, size_t size)
 {
@@ -141,7 +177,7 @@ static void read_chip(const sensors_chip_name *chip, struct sensor_list *list)
             add_celsius(chip, feature, &s);
         else if (feature->type == SENSORS_FEATURE_POWER)
             add_watts(chip, feature, &s);
-        else
+        else if (feature->type != SENSORS_FEATURE_FAN || !read_fan(chip, feature, &s))
             continue;
         _cleanup_(freep) char *label = sensors_get_label(chip, feature);
         s.label = label != NULL ? label : feature->name;

@@ -8,9 +8,11 @@
 #include "agent/io/base/state_file.h"
 #include "agent/io/host/patient.h"
 #include "agent/io/host/rapl.h"
+#include "agent/io/host/throttle.h"
 #include "proto/base/clock.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/codec.h"
 
 #define POWERCAP "/sys/class/powercap"
 #define RAPL_TIME 500       /* ms between its two readings where nobody reads again and again */
@@ -21,6 +23,7 @@
 #define RESCAN_FAILING 2000 /* while a sensor is missing it is looked for this often */
 #define CPU_LEAP 10000
 #define AIR_LEAP 5000
+#define COOLED_DOWN 20000 /* below the throttling temperature */
 
 struct sensors {
     bool hwmon;
@@ -39,6 +42,8 @@ struct sensors {
     milli watts; /* at the last reading */
     bool partly; /* those are of a part of the machine */
     msec remembered;
+    struct counter_rate throttling;
+    milli fan_percent, throttled_percent; /* at the last reading */
 };
 
 static int take_name(struct sensors *s, enum sensor_place place, const char *text, struct err *err)
@@ -68,7 +73,7 @@ int sensors_open(const struct sensors_conf *conf, struct sensors **ret, struct e
                           .inlet = STEADY(AIR_LEAP),
                           .outlet = STEADY(AIR_LEAP)};
     s->had[PLACE_CPU] = true;
-    s->watts = QUANTITY_UNKNOWN;
+    s->watts = s->fan_percent = s->throttled_percent = QUANTITY_UNKNOWN;
     if (take_name(s, PLACE_INLET, conf->inlet, err) < 0 ||
         take_name(s, PLACE_OUTLET, conf->outlet, err) < 0 ||
         take_name(s, PLACE_CPU, conf->cpu, err) < 0 ||
@@ -169,8 +174,24 @@ void sensors_read(struct sensors *s, struct sensors_reading *ret)
     ret->outlet = steady_step(&s->outlet, ret->outlet, now);
     s->watts = ret->watts;
     s->partly = ret->watts_partly;
+    s->fan_percent = ret->fan_percent;
+    if (s->hwmon)
+        s->throttled_percent = throttle_read_percent(&s->throttling, THROTTLE_CPU_DIRECTORY, now);
+    /* The counter reports an episode only after its end, when the CPU may be cool again. */
+    if (ret->cpu_throttle != QUANTITY_UNKNOWN && ret->cpu < ret->cpu_throttle - COOLED_DOWN)
+        s->throttled_percent = MIN(s->throttled_percent, (milli)0);
     pthread_mutex_unlock(&s->lock);
     sensor_list_done(&list);
+}
+
+void sensors_report_cooling(struct sensors *s, Skein__HostCapability *capability)
+{
+    pthread_mutex_lock(&s->lock);
+    if (s->fan_percent != QUANTITY_UNKNOWN)
+        CODEC_SET(capability, fan_percent, (uint32_t)(s->fan_percent / 1000));
+    if (s->throttled_percent != QUANTITY_UNKNOWN)
+        CODEC_SET(capability, throttled_percent, (uint32_t)(s->throttled_percent / 1000));
+    pthread_mutex_unlock(&s->lock);
 }
 
 void sensors_tell_curve(struct sensors *s, Skein__HostDetail *detail)
@@ -213,6 +234,10 @@ void sensors_tell(const struct sensors_reading *r, Skein__HostSummary *s)
         *fields[i].has = fields[i].value != QUANTITY_UNKNOWN;
         *fields[i].at = *fields[i].has ? (int32_t)fields[i].value : 0;
     }
+    if (r->cpu_throttle > 0)
+        CODEC_SET(s, cpu_throttle_celsius, (uint32_t)(r->cpu_throttle / 1000));
+    if (r->failed_parts[0] != '\0')
+        s->failed_parts = xstrdup(r->failed_parts);
     s->has_power_milliwatts = r->watts != QUANTITY_UNKNOWN;
     s->power_milliwatts = s->has_power_milliwatts ? (uint32_t)r->watts : 0;
 }

@@ -153,8 +153,10 @@ static int observe(struct observer *o, struct libvirt_call *call, Skein__HostDet
     observer_report(o, detail);
     if (libvirt_is_local(o->lv))
         observe_leftovers(o, detail);
-    if (o->lv->sensors != NULL)
+    if (o->lv->sensors != NULL) {
         sensors_tell_curve(o->lv->sensors, detail);
+        sensors_report_cooling(o->lv->sensors, detail->capability);
+    }
     *ret = TAKE_PTR(detail);
     return 0;
 }

@@ -126,6 +126,7 @@ static void tell_sensors(struct sensors *sensors, Skein__HostDetail *detail)
     sensors_read(sensors, &reading);
     sensors_tell(&reading, detail->summary);
     sensors_tell_curve(sensors, detail);
+    sensors_report_cooling(sensors, detail->capability);
 }
 
 static int local_observe(struct hypervisor *hv, Skein__HostDetail **ret,
