@@ -8,9 +8,10 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-#define MOVING_COSTS 0.1   /* of a VM's processor, while it is copied (CloudSim's figure) */
-#define STANDBY_WATTS 4.0  /* memory is kept alive */
-#define WAKE_SECONDS 180   /* where the host does not say */
+#define MOVING_COSTS 0.1  /* of a VM's processor, while it is copied (CloudSim's figure) */
+#define STANDBY_WATTS 4.0 /* memory is kept alive */
+#define WAKE_SECONDS 180  /* where the host does not say */
+#define USUAL_THROTTLE_CELSIUS 95.0
 #define HEAT_SECONDS 180.0 /* a processor with its heat sink and fan follows the power drawn */
 
 static double number_in(const json_t *o, const char *part, const char *key, double otherwise)
@@ -32,6 +33,8 @@ static void host_init(struct fleet_host *h, json_t *doc)
     h->celsius = number_in(doc, "temperature", "cpu_celsius", NAN);
     h->inlet = number_in(doc, "temperature", "inlet_celsius", NAN);
     h->limit = number_in(doc, "temperature", "cpu_max_celsius", NAN);
+    h->throttle_celsius = number_in(doc, "temperature", "cpu_throttle_celsius",
+                                    fmax(h->limit, USUAL_THROTTLE_CELSIUS));
     h->celsius_before = h->trend = NAN;
     h->used_mib = number_in(doc, "memory", "used_mib", NAN);
     h->capacity_mib =
@@ -230,6 +233,16 @@ void fleet_count(struct replay *r)
         r->hosts[h].watts = watts_of(r, &r->hosts[h]);
 }
 
+/* The part of `seconds` in which a temperature on its way to `target` was above the limit. */
+static double seconds_above(double limit, double before, double after, double target,
+                            double seconds)
+{
+    if ((before > limit) == (after > limit))
+        return before > limit ? seconds : 0;
+    double crossing = HEAT_SECONDS * log((target - before) / (target - limit));
+    return before > limit ? crossing : seconds - crossing;
+}
+
 static void heat(struct replay *r, int host, double seconds)
 {
     struct fleet_host *h = &r->hosts[host];
@@ -238,12 +251,9 @@ static void heat(struct replay *r, int host, double seconds)
     double before = h->celsius, target = h->inlet + fleet_celsius_per_watt(r, host) * h->watts;
     h->celsius += (target - before) * (1 - exp(-seconds / HEAT_SECONDS));
     r->totals.excursions += before <= h->limit && h->celsius > h->limit;
-    if (before > h->limit && h->celsius > h->limit) {
-        r->totals.overheated_s += seconds;
-    } else if (before > h->limit || h->celsius > h->limit) {
-        double crossing = HEAT_SECONDS * log((target - before) / (target - h->limit));
-        r->totals.overheated_s += before > h->limit ? crossing : seconds - crossing;
-    }
+    r->totals.overheated_s += seconds_above(h->limit, before, h->celsius, target, seconds);
+    r->totals.throttled_vm_s +=
+        h->n_vms * seconds_above(h->throttle_celsius, before, h->celsius, target, seconds);
 }
 
 /* Nothing changes meanwhile. */

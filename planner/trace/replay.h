@@ -47,6 +47,7 @@ struct replay_totals {
     double active_s, overloaded_s;             /* of hosts */
     long migrations, pingpongs, excursions;    /* excursions: times a processor passed its limit */
     double moved_mib;                          /* memory size of the VMs that moved */
+    double throttled_vm_s;                     /* of VMs on hosts at their throttling temperature */
     double overheated_s;                       /* of hosts above their maximum CPU temperature */
     double standby_s;                          /* of hosts */
     long wakes;

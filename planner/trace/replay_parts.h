@@ -26,6 +26,7 @@ struct fleet_host {
     int64_t power_day; /* day of the last power state change, in days since 1970 */
     int power_changes; /* number of power state changes on that day */
     double celsius, inlet, limit, celsius_per_watt; /* NAN: not known */
+    double throttle_celsius;
     double celsius_before, trend; /* at the sample before; degrees a minute since, NAN: not known */
     /* As last counted. */
     double asked, watts; /* cores */

@@ -82,6 +82,10 @@ static void set_host(const struct replay *r, struct fleet_host *h)
         json_object_set_new(part(h->doc, "power"), "watts", real(h->watts));
     if (!isnan(h->celsius_per_watt) && !isnan(h->celsius))
         json_object_set_new(part(h->doc, "temperature"), "cpu_celsius", real(h->celsius));
+    /* The recorded state would never change, so the planner derives it from the replayed values. */
+    json_object_del(h->doc, "thermal");
+    json_object_del(json_object_get(h->doc, "temperature"), "throttled_percent");
+    json_object_del(json_object_get(h->doc, "temperature"), "fan_percent");
     if (!isnan(h->trend))
         json_object_set_new(part(h->doc, "temperature"), "trend_celsius_per_min", real(h->trend));
 }

@@ -92,6 +92,7 @@ static json_t *figures(const struct replay *r)
     json_object_update_new(all, json_pack("{s:f, s:I, s:i}", "standby_host_hours",
                                           s->standby_s / 3600, "wake_ups", (json_int_t)s->wakes,
                                           "most_power_changes", s->most_power_changes));
+    json_object_set_new(all, "throttled_vm_minutes", json_real(s->throttled_vm_s / 60));
     return all;
 }
 
@@ -158,6 +159,7 @@ static const struct measure {
     {"busiest_host.peak_cpu_pct", "busiest host, peak (% CPU)", 0},
     {"temperature_excursions", "times above maximum temperature", 0},
     {"overheated_minutes", "overheated (host-minutes)", 0},
+    {"throttled_vm_minutes", "throttled (VM-minutes)", 0},
     {"kwh", "energy (kWh)", 2},
     {"active_host_hours", "hosts in use (host-hours)", 1},
     {"standby_host_hours", "in standby (host-hours)", 1},
