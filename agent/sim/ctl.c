@@ -21,6 +21,7 @@ static const char help[] =
     "                              Fix the CPU (or inlet) temperature at C degrees Celsius,\n"
     "                              add C degrees to it, or return to the simulated value\n"
     "  fan HOST FACTOR             Scale the cooling: 1 is normal, 0.5 removes half as much heat\n"
+    "  cooling DOMAIN off|on       Fail or restore the cooling of a room or rack, like dc1/room2\n"
     "  load VM CORES|auto          Set a VM's CPU demand\n"
     "  power HOST on|off|standby [--silent]\n"
     "                              Set the power state; with --silent, the host stops responding\n"
@@ -132,6 +133,7 @@ static const struct command {
 } commands[] = {
     {"heat", SKEIN__SIM_INJECT_KIND__INJECT_HEAT, parse_heat},
     {"fan", SKEIN__SIM_INJECT_KIND__INJECT_FAN, parse_number},
+    {"cooling", SKEIN__SIM_INJECT_KIND__INJECT_COOLING, parse_switch},
     {"load", SKEIN__SIM_INJECT_KIND__INJECT_LOAD, parse_load},
     {"power", SKEIN__SIM_INJECT_KIND__INJECT_POWER, parse_power},
     {"hang", SKEIN__SIM_INJECT_KIND__INJECT_HANG, parse_switch},

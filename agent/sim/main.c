@@ -24,6 +24,7 @@ static const char help[] =
     "no privileges.\n\n"
     "  --hosts N           create N hosts, named hv1 ...\n"
     "  --vms M             create M VMs (default: 10 per host)\n"
+    "  --rooms N           spread the hosts over dc1/room1 ... (default: 80 hosts per room)\n"
     "  --seed S            random seed; the same seed gives the same fleet (default: 1)\n"
     "  --snapshot FILE     start from a cluster snapshot (skein.snapshot/1) instead; missing "
     "load,\n"
@@ -42,7 +43,7 @@ static const char help[] =
 
 struct options {
     const char *socket, *snapshot, *trace, *at;
-    double speed, hosts, vms, seed, room, heat_seconds;
+    double speed, hosts, vms, seed, room, rooms, heat_seconds;
     bool daily;
 };
 
@@ -77,6 +78,7 @@ static int parse(int argc, char **argv, struct options *o, struct err *err)
         {"seed", .number = &o->seed, .least = 0, .most = 1e15},
         {"speed", .number = &o->speed, .least = SERVER_SPEED_MIN, .most = SERVER_SPEED_MAX},
         {"room", .number = &o->room, .least = 1, .most = 60},
+        {"rooms", .number = &o->rooms, .least = 1, .most = WORLD_HOSTS_MAX},
         {"heat-seconds", .number = &o->heat_seconds, .least = 1, .most = 36000},
         {"socket", .text = &o->socket},
         {"snapshot", .text = &o->snapshot},
@@ -136,6 +138,7 @@ static int make_world_as_asked(const struct options *o, struct world **ret, stru
 {
     struct world_conf conf = {.seed = (uint64_t)o->seed,
                               .begins = clock_wall(),
+                              .rooms = (size_t)o->rooms,
                               .room_celsius = o->room,
                               .heat_seconds = o->heat_seconds,
                               .daily = o->daily};

@@ -33,6 +33,7 @@ struct world_conf {
     double room_celsius; /* [22] cold air, where the snapshot states no inlet temperature */
     double heat_seconds; /* [60] time constant of a processor's temperature; the inlet's is 3 times
                           * that */
+    size_t rooms;        /* [one for 80 hosts] over which generated hosts are spread */
     bool daily;          /* guests of a snapshot follow the day; else they use what it says */
 };
 

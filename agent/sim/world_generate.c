@@ -58,13 +58,13 @@ static void give_curve(struct host *h, const struct generation *g)
     }
 }
 
-static void add_host(struct world *w, size_t number, int digits)
+static void add_host(struct world *w, size_t number, size_t n_hosts, int digits)
 {
     char name[32], domain[64];
     const struct generation *g = &generations[number % ARRAY_SIZE(generations)];
     snprintf(name, sizeof name, "hv%0*zu", digits, number + 1);
-    snprintf(domain, sizeof domain, "dc1/room%zu/rack%02zu", number / RACK / 8 + 1,
-             number / RACK + 1);
+    size_t room = w->conf.rooms > 0 ? number * w->conf.rooms / n_hosts : number / RACK / 8;
+    snprintf(domain, sizeof domain, "dc1/room%zu/rack%02zu", room + 1, number / RACK + 1);
     struct host *h = make_host(w, name);
     Skein__HostCapability *c = h->capability;
     h->cores = g->cores;
@@ -176,7 +176,7 @@ int world_generate(const struct world_conf *conf, size_t hosts, size_t guests, s
         digits++;
     _cleanup_(world_freep) struct world *w = make_world(conf);
     for (size_t i = 0; i < hosts; i++)
-        add_host(w, i, digits);
+        add_host(w, i, hosts, digits);
     for (size_t i = 0; rc == 0 && i < guests; i++)
         rc = add_guest(w, i, err);
     if (rc < 0)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "proto/base/failure_domain.h"
 #include "proto/codec.h"
 
 #define CELSIUS_LEAST (-60.0)
@@ -61,6 +62,21 @@ static int fan(struct host *h, const Skein__SimInject *i, struct err *err)
         return -(int)err->code;
     h->fan = i->number;
     return 0;
+}
+
+static int set_cooling(struct world *w, const char *zone, bool is_on, struct err *err)
+{
+    bool found = false;
+    for (size_t i = 0; i < w->n_hosts; i++) {
+        struct host *h = w->hosts[i];
+        if (!failure_domain_is_within(h->capability->failure_domain, zone))
+            continue;
+        found = true;
+        if (!h->lost_cooling)
+            h->watts_at_loss = h->watts;
+        h->lost_cooling = !is_on;
+    }
+    return found ? 0 : err_set(err, ERR_NOT_FOUND, "no host is in the failure domain \"%s\"", zone);
 }
 
 static int load(struct world *w, struct api_client *g, const Skein__SimInject *i, struct err *err)
@@ -126,6 +142,7 @@ static int inject_host(struct world *w, struct host *h, const Skein__SimInject *
         h->disk_full = i->on;
         break;
     case SKEIN__SIM_INJECT_KIND__INJECT_LOAD:
+    case SKEIN__SIM_INJECT_KIND__INJECT_COOLING:
     case SKEIN__SIM_INJECT_KIND__INJECT_FATE:
     case _SKEIN__SIM_INJECT_KIND_IS_INT_SIZE:
         break;
@@ -141,9 +158,11 @@ int world_inject(struct world *w, const Skein__SimInject *i, struct err *err)
     int rc;
     bool of_guest = i->kind == SKEIN__SIM_INJECT_KIND__INJECT_LOAD ||
                     i->kind == SKEIN__SIM_INJECT_KIND__INJECT_FATE;
-    if (!i->has_kind || (unsigned)i->kind > SKEIN__SIM_INJECT_KIND__INJECT_LINK ||
+    if (!i->has_kind || (unsigned)i->kind > SKEIN__SIM_INJECT_KIND__INJECT_COOLING ||
         (unsigned)i->fate > SKEIN__SIM_FATE__FATE_PAUSED)
         return err_set(err, ERR_UNSUPPORTED, "the simulator does not know this command");
+    if (i->kind == SKEIN__SIM_INJECT_KIND__INJECT_COOLING)
+        return set_cooling(w, target, i->on, err);
     if (of_guest && (rc = find_guest(w, target, &g, err)) < 0)
         return rc;
     if (i->kind == SKEIN__SIM_INJECT_KIND__INJECT_LOAD)
@@ -180,6 +199,10 @@ static char *trouble_text(const struct host *h)
         buf_adds(&b, "loses events, ");
     if (h->fan < 1 || h->fan > 1)
         buf_addf(&b, "fan x%g, ", h->fan);
+    if (h->lost_cooling)
+        buf_adds(&b, "no cooling, ");
+    if (h->throttled > 0)
+        buf_adds(&b, "throttled, ");
     if (!isnan(h->cpu_held) || !isnan(h->inlet_held))
         buf_adds(&b, "sensor held, ");
     if (fabs(h->cpu_add) > 0 || fabs(h->inlet_add) > 0)

@@ -59,6 +59,7 @@ static void reckon_host(const struct world *w, struct host *h)
         h->demand += g->demand;
     }
     double share = h->demand > h->cores ? h->cores / h->demand : 1;
+    share *= 1 - h->throttled;
     h->used = 0;
     for (size_t i = 0; i < h->n_domains; i++) {
         struct api_client *g = h->domains[i]->guest;

@@ -14,7 +14,8 @@
 #define HEAT_SECONDS 60.0
 #define RISE_CELSIUS 45.0 /* of a processor above the inlet, at full power */
 #define RISE_MIN 2.0      /* a snapshot that states less has a sensor elsewhere */
-#define CPU_MAX 95.0
+#define CPU_MAX 85.0
+#define THROTTLE_ABOVE_MAX 10.0
 #define INLET_MAX 35.0
 #define SETUP_MS 600   /* until moves have shown what they take */
 #define AGENTS_MS 1000 /* of that is the agents', who are as real here */
@@ -61,6 +62,8 @@ struct host *make_host(struct world *w, const char *name)
     h->boot_ms = BOOT_MS;
     h->cpu_held = h->inlet_held = h->cpu = h->inlet = NAN;
     h->cpu_max = CPU_MAX;
+    h->cpu_throttle = CPU_MAX + THROTTLE_ABOVE_MAX;
+    h->reports_throttle = true;
     h->inlet_max = INLET_MAX;
     h->room = NAN;
     h->link_mib_s = LINK_MBPS * MIB_PER_MBIT;
@@ -116,8 +119,9 @@ static void balance_heat(struct world *w, struct host *h)
     double full = h->curve_watts[CURVE_POINTS - 1];
     h->celsius_per_watt = RISE_CELSIUS / full;
     if (!isnan(h->cpu) && h->watts > 0 && h->cpu - h->inlet >= RISE_MIN)
-        h->celsius_per_watt = (h->cpu - h->inlet) / h->watts;
-    h->cpu = h->inlet + h->watts * h->celsius_per_watt;
+        h->celsius_per_watt = (h->cpu - h->inlet) * heat_fan_effect(h) / h->watts;
+    else
+        h->cpu = h->inlet + h->watts * h->celsius_per_watt;
 }
 
 DEFINE_TEXT_ORDER(by_name, struct host *, ->name)
@@ -136,7 +140,7 @@ void make_finish(struct world *w)
     }
     place_in_racks(w);
     load_reckon(w);
-    heat_pass(w, 0);
+    heat_update_power(w);
     for (size_t i = 0; i < w->n_hosts; i++)
         balance_heat(w, w->hosts[i]);
     w->first_event = w->n_events = 0;
@@ -257,6 +261,10 @@ static void copy_heat(const struct model_host *from, struct host *to)
         to->inlet_max = real(from->inlet_max_celsius);
     if (known(from->cpu_max_celsius))
         to->cpu_max = real(from->cpu_max_celsius);
+    to->cpu_throttle = to->cpu_max + THROTTLE_ABOVE_MAX;
+    if (from->cpu_throttle_celsius > 0)
+        to->cpu_throttle = real(from->cpu_throttle_celsius);
+    to->reports_throttle = from->cpu_throttle_celsius > 0 || !known(from->cpu_max_celsius);
 }
 
 static int copy_host(struct world *w, const struct model_host *from, struct err *err)

@@ -45,6 +45,16 @@ static uint32_t pressure(double wanted, double had)
     return wanted > had ? (uint32_t)lround((wanted - had) / wanted * 100000) : 0;
 }
 
+#define FAILED_FAN 0.5 /* a smaller loss of cooling, as from dust, raises no alarm in the BMC */
+
+static void observe_cooling(const struct host *h, Skein__HostCapability *c)
+{
+    if (!isnan(h->cpu_held)) /* the real values would contradict the held sensor */
+        return;
+    CODEC_SET(c, fan_percent, (uint32_t)lround(heat_fan_percent(h)));
+    CODEC_SET(c, throttled_percent, (uint32_t)lround(100 * h->throttled));
+}
+
 static Skein__HostSummary *observe_host(const struct host *h)
 {
     Skein__HostSummary *s = codec_new_message(&skein__host_summary__descriptor);
@@ -67,6 +77,10 @@ static Skein__HostSummary *observe_host(const struct host *h)
     CODEC_SET(s, inlet_max_millicelsius, shown(h->inlet_max, NAN));
     CODEC_SET(s, cpu_millicelsius, shown(h->cpu, h->cpu_held));
     CODEC_SET(s, cpu_max_millicelsius, shown(h->cpu_max, NAN));
+    if (h->reports_throttle)
+        CODEC_SET(s, cpu_throttle_celsius, (uint32_t)lround(h->cpu_throttle));
+    if (h->fan <= FAILED_FAN)
+        s->failed_parts = xstrdup("Fan 1");
     CODEC_SET(s, power_milliwatts, (uint32_t)lround(h->watts * 1000));
     CODEC_SET(s, vms, vms);
     CODEC_SET(s, hypervisor_ok, 1);
@@ -100,6 +114,7 @@ static Skein__HostCapability *observe_capability(const struct host *h)
     for (size_t i = 0; i < c->n_storage && h->disk_full; i++)
         c->storage[i]->free_mib = 0;
     take_pages(h, c);
+    observe_cooling(h, c);
     return c;
 }
 

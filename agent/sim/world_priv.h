@@ -89,8 +89,15 @@ struct host {
     double inlet_add, cpu_add;   /* commanded */
     double inlet_held, cpu_held; /* commanded; NAN: none */
     double inlet_max, cpu_max;
-    size_t rack; /* number of its failure domain */
-    size_t rank; /* its place in by_rack: neighbours stand one away */
+    double cpu_throttle; /* the CPU slows down to stay at this temperature */
+    bool reports_throttle;
+    double throttled;          /* the share of the demand that this takes away */
+    bool lost_cooling;         /* its room or rack has */
+    double watts_at_loss;      /* its power draw at that moment */
+    double room_excess;        /* by which its air has warmed since */
+    double overheated_seconds; /* with air so hot that the BMC will power the host off */
+    size_t rack;               /* number of its failure domain */
+    size_t rank;               /* its place in by_rack: neighbours stand one away */
 };
 
 enum migration_phase {
@@ -167,6 +174,9 @@ void strings_set(char ***list, size_t *n, const char *const *items, size_t n_ite
 uint64_t mix(uint64_t a, uint64_t b);    /* one well-stirred number of two */
 double mix_unit(uint64_t a, uint64_t b); /* [0, 1) */
 void load_reckon(struct world *w);
+double heat_fan_percent(const struct host *h);
+double heat_fan_effect(const struct host *h); /* 1 at the lowest speed */
+void heat_update_power(struct world *w);
 double heat_inlet_target(const struct world *w, const struct host *h);
 double heat_blown_back(const struct world *w, const struct host *h);
 void heat_pass(struct world *w, double seconds);
