@@ -4,6 +4,7 @@
 
 #include "planner/core/constraints/side_effects.h"
 #include "planner/core/constraints/survive.h"
+#include "planner/core/cooling_forecast.h"
 #include "planner/core/plan/predict.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -93,6 +94,7 @@ static void add_differences(const struct model *m, json_t *ret)
 #define ALL_PLANNED_HOSTS 24
 /* In a larger fleet, the planned hosts times the VMs of the fleet stay below this. */
 #define PLANNED_WORK 20000
+#define COOLING_WORK 8000 /* the same for zones */
 /* Hosts that are asked for the reason why a VM fits nowhere. */
 #define EXPLAINED_HOSTS 16
 
@@ -280,13 +282,29 @@ static int assess_hosts(struct model *m, const struct advice_hooks *hooks, json_
     return rc;
 }
 
+/* Each zone costs a plan, so a large fleet gets fewer. skein cooling plans them all. */
+static int add_cooling(const struct model *m, json_t *advice, struct err *err)
+{
+    _cleanup_json_ json_t *zones = cooling_list_zones(m);
+    json_t *forecasts = json_put_array(advice, "cooling");
+    size_t n = json_array_size(zones), most = (size_t)(COOLING_WORK / MAX(m->n_vms, 1));
+    for (size_t i = 0; n > 1 && i < MIN(n, most); i++) {
+        json_t *forecast = NULL;
+        int rc = cooling_forecast(m, json_string_value(json_array_get(zones, i)), &forecast, err);
+        if (rc < 0 && rc != -ERR_NOT_FOUND)
+            return rc;
+        json_array_append_new(forecasts, forecast);
+    }
+    return 0;
+}
+
 int advice_make(struct model *m, const struct advice_hooks *hooks, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *o = json_pack("{s:[]}", "hosts");
     for (int h = 0; h < m->n_hosts; h++)
         json_array_append_new(json_object_get(o, "hosts"), figures_of(m, h));
     int rc = assess_hosts(m, hooks, o, err);
-    if (rc < 0)
+    if (rc < 0 || (rc = add_cooling(m, o, err)) < 0)
         return rc;
     add_differences(m, o);
     json_object_set_new(o, "local_networks", side_effects_list_local_networks(m));

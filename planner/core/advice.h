@@ -24,8 +24,9 @@ struct advice_hooks {
  *               "works": {"moves", "ms", "stays": [NAME...]},   what draining the host takes
  *               "estimated": true}],                            "loss" and "works" are estimates
  *    "stuck": [{"vm", "host", "code", "message", "relax"}],     VMs that no other host accepts
- *    "local_networks": see side_effects_list_local_networks(),
- *    "differences": [{"what", "on": [HOST...], "not_on": [HOST...]}]} */
+ *    "cooling": [see cooling_forecast()],                       for a few zones, if there are
+ * several "local_networks": see side_effects_list_local_networks(), "differences": [{"what", "on":
+ * [HOST...], "not_on": [HOST...]}]} */
 int advice_make(struct model *m, const struct advice_hooks *hooks, json_t **ret, struct err *err);
 
 #endif

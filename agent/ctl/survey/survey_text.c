@@ -181,6 +181,43 @@ static void say_losses(const json_t *advice, json_t *to)
         say(to, "If any other host fails, its VMs fit on the remaining hosts.");
 }
 
+char *survey_describe_evacuation(const json_t *forecast)
+{
+    size_t n_vms = (size_t)number_at(forecast, "vms"),
+           n_wakes = (size_t)number_at(forecast, "wakes");
+    size_t n_staying = json_array_size(json_at(forecast, "stays"));
+    if (n_vms == 0)
+        return xstrdup("no VM is affected");
+    if (n_staying > 0)
+        return xasprintf("%zu of its %zu VM%s cannot leave", n_staying, n_vms, plural(n_vms));
+    struct buf text = {0};
+    buf_addf(&text, "its %zu VM%s can leave within %lld min", n_vms, plural(n_vms),
+             (long long)number_at(forecast, "seconds") / 60 + 1);
+    if (n_wakes > 0)
+        buf_addf(&text, ", which includes waking %zu host%s", n_wakes, plural(n_wakes));
+    return buf_take(&text);
+}
+
+static bool is_harder_to_evacuate(const json_t *zone, const json_t *other)
+{
+    size_t n = json_array_size(json_at(zone, "stays")),
+           n_other = json_array_size(json_at(other, "stays"));
+    return n != n_other ? n > n_other : number_at(zone, "seconds") > number_at(other, "seconds");
+}
+
+static void say_cooling(const json_t *forecasts, json_t *to)
+{
+    const json_t *worst = NULL;
+    JSON_EACH (zone, forecasts)
+        if (worst == NULL || is_harder_to_evacuate(zone, worst))
+            worst = zone;
+    if (worst == NULL)
+        return;
+    _cleanup_(freep) char *outcome = survey_describe_evacuation(worst);
+    say(to, "If %s loses its cooling, %s. For all zones, use skein cooling.",
+        text_of(worst, "zone"), outcome);
+}
+
 static void say_stuck(const json_t *stuck, json_t *to)
 {
     size_t n = json_array_size(stuck);
@@ -331,6 +368,7 @@ json_t *survey_sentences(const json_t *advice)
     say_load(hosts, out);
     say_heat(hosts, out);
     say_losses(advice, out);
+    say_cooling(json_object_get(advice, "cooling"), out);
     say_stuck(json_object_get(advice, "stuck"), out);
     if (json_object_get(advice, "common_cpu") != NULL)
         say_text(out, common_cpu_format_recommendation(json_object_get(advice, "common_cpu")));

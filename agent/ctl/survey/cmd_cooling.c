@@ -1,0 +1,155 @@
+/* skein cooling: the air of each zone, and whether its VMs could leave in time. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/show/table.h"
+#include "agent/ctl/show/text.h"
+#include "agent/ctl/survey/survey_text.h"
+#include "planner/core/cooling_forecast.h"
+#include "planner/core/model/thermal_model.h"
+#include "proto/base/failure_domain.h"
+#include "proto/canon.h"
+#include "proto/json_write.h"
+#include "tls/pki/file.h"
+
+#define ZONES_MAX 100
+#define HOSTS_SHOWN 20
+
+static int load_model(const struct cli *cli, const char *file, struct model **ret, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_json_ json_t *snapshot = NULL;
+    size_t len = 0;
+    int rc;
+    if (file != NULL)
+        rc = file_read_text(file, SNAPSHOT_MAX, &text, &len, err);
+    else if ((rc = cli_call(cli, "/v1/snapshot", NULL, &snapshot, err)) == 0)
+        rc = canon_dump(snapshot, &text, &len, err);
+    return rc < 0 ? rc : model_parse(text, len, ret, err);
+}
+
+static int forecast_zones(const struct model *m, const json_t *zones, json_t *ret, struct err *err)
+{
+    bool shows_progress = isatty(STDERR_FILENO);
+    JSON_EACH_AT (i, zone, zones) {
+        json_t *forecast = NULL;
+        if (shows_progress)
+            fprintf(stderr, "Planning evacuation %zu of %zu", i + 1, json_array_size(zones));
+        int rc = cooling_forecast(m, json_string_value(zone), &forecast, err);
+        if (shows_progress)
+            fputs("\r\033[K", stderr);
+        if (rc < 0)
+            return rc;
+        json_array_append_new(ret, forecast);
+    }
+    return 0;
+}
+
+static bool is_selected(const struct cli *cli, const struct model_host *h)
+{
+    for (int i = 0; i < cli->n_operands; i++)
+        if (failure_domain_is_within(host_cooling_zone(h), cli->operands[i]))
+            return true;
+    return cli->n_operands == 0;
+}
+
+static json_t *list_hosts(const struct cli *cli, const struct model *m)
+{
+    json_t *list = json_array();
+    for (int i = 0; i < m->n_hosts; i++) {
+        const struct model_host *h = &m->hosts[i];
+        if (is_selected(cli, h))
+            json_array_append_new(list,
+                                  json_pack("{s:s, s:s?, s:s, s:o?, s:b, s:o, s:o}", "name",
+                                            h->name, "zone", host_cooling_zone(h), "state",
+                                            thermal_state_names[h->thermal.state], "reason",
+                                            json_string(h->thermal.reason), "hot_air",
+                                            h->thermal.air == THERMAL_AIR_HOT, "inlet_celsius",
+                                            json_milli(h->inlet_celsius), "cpu_limit_celsius",
+                                            json_milli(host_cpu_limit(h))));
+    }
+    return list;
+}
+
+static char *inlet_cell(const json_t *zone)
+{
+    const json_t *celsius = json_at(zone, "inlet_celsius");
+    return json_is_number(celsius) ? xasprintf("%.0f °C", json_number_value(celsius))
+                                   : xstrdup("-");
+}
+
+static void print_zones(const json_t *zones)
+{
+    static const struct table_column columns[] = {
+        {"ZONE", .path = "zone"},
+        {"STATE", .path = "state"},
+        {"INLET", .cell = inlet_cell, .right = true},
+        {"IF ITS COOLING FAILS", .cell = survey_describe_evacuation}};
+    if (json_array_size(zones) == 0) {
+        puts("No host has a zone. Set failure_domain in agent.conf, or the host tag cooling_zone.");
+        return;
+    }
+    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
+    JSON_EACH (zone, zones)
+        table_add_row(t, zone);
+    table_print(t, stdout);
+    JSON_EACH (zone, zones) {
+        const char *name = text_of(zone, "zone");
+        const json_t *stay = json_array_get(json_at(zone, "stays"), 0);
+        if (stay != NULL)
+            printf("%s: %s would stay: %s\n", name, text_of(stay, "vm"), text_of(stay, "message"));
+        if (!json_is_number(json_at(zone, "inlet_celsius")))
+            printf("%s: no running host has an inlet sensor, so a failure would go unnoticed\n",
+                   name);
+        if (json_path_is_true(zone, "has_quorum") && json_array_size(zones) > 1)
+            printf("%s: most voters are here, so Skein stops acting if these hosts power off\n",
+                   name);
+    }
+}
+
+static void print_hosts(const json_t *hosts)
+{
+    size_t n = 0;
+    JSON_EACH (host, hosts)
+        if (!json_path_equals(host, "state", "ok") && n++ < HOSTS_SHOWN)
+            printf("%s%s is %s: %s\n", n == 1 ? "\n" : "", text_of(host, "name"),
+                   text_of(host, "state"), text_of(host, "reason"));
+    if (n > HOSTS_SHOWN)
+        printf("%zu more hosts are not ok; -o json lists them all\n", n - HOSTS_SHOWN);
+}
+
+CLI_COMMAND(
+    cmd_cooling, const char *, snapshot, (.name = "cooling", .formats = CLI_JSON, .max = ZONES_MAX),
+    "usage: skein cooling [--snapshot FILE] [-o json] [ZONE]...\n\n"
+    "Show the inlet air of each cooling zone, and every host whose thermal state is not ok.\n"
+    "For each zone, check whether its VMs would fit elsewhere if it lost its cooling, and how\n"
+    "long the evacuation would take. Nothing is changed.\n\n"
+    "A zone is a failure domain or a leading part of one, unless a host has the tag cooling_zone.\n"
+    "The default is the largest zones that do not contain all hosts.\n\n",
+    OPTION("--snapshot FILE", snapshot,
+           "use this snapshot instead of the cluster; - is standard input"),
+    EXAMPLES("  skein cooling\n"
+             "  skein cooling dc1/room2/rack3\n"
+             "  skein cooling --snapshot fleet.json -o json\n"))
+{
+    _cleanup_(model_freep) struct model *m = NULL;
+    if (load_model(cli, snapshot, &m, err) < 0)
+        return cli_failed(err);
+    _cleanup_json_ json_t *zones = cli->n_operands == 0 ? cooling_list_zones(m) : json_array();
+    for (int i = 0; i < cli->n_operands; i++)
+        if (json_array_append_new(zones, json_string(cli->operands[i])) < 0)
+            return cli_usage(cli, "a zone must be valid UTF-8");
+    _cleanup_json_ json_t *doc = json_pack("{s:[], s:o}", "zones", "hosts", list_hosts(cli, m));
+    if (forecast_zones(m, zones, json_object_get(doc, "zones"), err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(doc);
+        return 0;
+    }
+    text_tidy_json(&doc);
+    print_zones(json_at(doc, "zones"));
+    print_hosts(json_at(doc, "hosts"));
+    return 0;
+}
