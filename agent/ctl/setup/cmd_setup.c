@@ -26,7 +26,7 @@ struct setup_args {
     struct fleet_options fleet; /* the options as typed; fleet() adds the defaults */
     const char *hosts, *inventory, *limit, *certificates, *peers, *voters, *address, *order,
         *witness;
-    bool yes, dry_run, undo, facts, signed_settings;
+    bool yes, dry_run, undo, facts, signed_settings, signed_order;
 };
 
 static enum host_consent consent_of(const struct setup_args *a)
@@ -135,12 +135,12 @@ static int this_host(const struct setup_args *a, struct err *err)
 }
 
 /* Passes a signed command from the workstation to this host's agent (fleet_storage.c). */
-static int post_settings(const struct cli *cli, struct err *err)
+static int post_signed(const struct cli *cli, const char *route, struct err *err)
 {
     _cleanup_(freep) char *envelope = NULL;
     _cleanup_json_ json_t *answer = NULL;
     int rc = file_read_text("-", SETTINGS_COMMAND_MAX, &envelope, NULL, err);
-    return rc < 0 ? rc : cli_call(cli, "/v1/config", envelope, &answer, err);
+    return rc < 0 ? rc : cli_call(cli, route, envelope, &answer, err);
 }
 
 /* ---- a fleet ---- */
@@ -267,6 +267,9 @@ CLI_COMMAND(
     OPTION("--network PREFIX", a.fleet.network,
            "connect the hosts through addresses with this prefix, such as\n"
            "10.0.5."),
+    OPTION("--approve-emergencies", a.fleet.approves_emergencies,
+           "for a new cluster: evacuate a room that loses its cooling without\n"
+           "approval, as after skein policy auto --emergencies thermal_relief"),
     OPTION("--storage-local RULE", a.fleet.storage_local,
            "which jobs may copy local disks: stay, drain or always"),
     OPTION("--storage-unlocked RULE", a.fleet.storage_unlocked,
@@ -294,6 +297,7 @@ CLI_COMMAND(
               "needs passwordless sudo.\n"),
     OPTION("--facts", a.facts, NULL), OPTION("--order FILE", a.order, NULL),
     OPTION("--signed-settings", a.signed_settings, NULL),
+    OPTION("--signed-order", a.signed_order, NULL),
     EXAMPLES(
         "  skein setup hv1 hv2 hv3\n"
         "  skein setup --yes --storage-local drain --storage-unlocked allow hv1 hv2 hv3\n"
@@ -319,7 +323,9 @@ CLI_COMMAND(
     if (check_storage_options(&a.fleet, many && !a.undo, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (a.signed_settings)
-        return post_settings(cli, err) < 0 ? cli_failed(err) : 0;
+        return post_signed(cli, "/v1/config", err) < 0 ? cli_failed(err) : 0;
+    if (a.signed_order)
+        return post_signed(cli, "/v1/orders", err) < 0 ? cli_failed(err) : 0;
     if (a.facts) {
         _cleanup_json_ json_t *facts = host_facts();
         cli_print_json(facts);

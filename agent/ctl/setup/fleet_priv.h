@@ -42,8 +42,17 @@ void fleet_write_context(const struct fleet *f);
 /* Returns an admin whose key is in the identity directory, preferably that of --admin, or NULL. */
 const char *fleet_find_admin_with_private_key(const struct fleet *f);
 
+/* ---- fleet_emergencies.c ---- */
+
+int fleet_offer_emergency_approval(const struct ssh *ssh, const struct fleet *f, struct err *err);
+
 /* ---- fleet_storage.c ---- */
 
+/* Runs a command on the first host, and returns its JSON output or NULL. */
+json_t *fleet_query_first_host(const struct ssh *ssh, const struct fleet *f, const char *command);
+/* Signs the command with an admin's key, and passes it to `receiver` on the first host. */
+int fleet_submit_signed(const struct ssh *ssh, const struct fleet *f, const char *receiver,
+                        json_t *command, struct err *err);
 /* Prints the storage settings that the options ask for. */
 void fleet_print_storage_settings(const struct fleet *f);
 /* Applies the storage options. For a new cluster, also proposes the settings that its VMs need. */

@@ -99,6 +99,8 @@ int fleet_report(const struct ssh *ssh, const struct fleet *f, struct ssh_task *
 {
     bool all = settles(ssh, f, &tasks[0]);
     int rc = all ? fleet_apply_storage_settings(ssh, f, err) : 0;
+    if (all && rc == 0)
+        rc = fleet_offer_emergency_approval(ssh, f, err);
     if (f->options->leaving == NULL) {
         ssh_all(ssh, "skein doctor -o json " HOST_SOCKET, tasks, f->n);
         show_findings(f, tasks);

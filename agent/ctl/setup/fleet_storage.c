@@ -13,7 +13,7 @@
 
 #define ATTEMPTS 15 /* retries, one second apart, while the new cluster starts up */
 
-static json_t *ask(const struct ssh *ssh, const struct fleet *f, const char *command)
+json_t *fleet_query_first_host(const struct ssh *ssh, const struct fleet *f, const char *command)
 {
     _cleanup_(ssh_task_done) struct ssh_task task = {.host = f->hosts[0].to};
     ssh_all(ssh, command, &task, 1);
@@ -23,10 +23,12 @@ static json_t *ask(const struct ssh *ssh, const struct fleet *f, const char *com
 /* Lists the cluster's VMs, retrying until a new leader has received the details of all of them. */
 static json_t *list_vms(const struct ssh *ssh, const struct fleet *f)
 {
-    _cleanup_json_ json_t *status = ask(ssh, f, "skein status -o json " HOST_SOCKET);
+    _cleanup_json_ json_t *status =
+        fleet_query_first_host(ssh, f, "skein status -o json " HOST_SOCKET);
     size_t expected = (size_t)json_integer_value(json_object_get(status, "vms"));
     for (int attempt = 1;; attempt++) {
-        _cleanup_json_ json_t *answer = ask(ssh, f, "skein vms -o json " HOST_SOCKET);
+        _cleanup_json_ json_t *answer =
+            fleet_query_first_host(ssh, f, "skein vms -o json " HOST_SOCKET);
         json_t *vms = json_object_get(answer, "vms");
         if (json_array_size(vms) >= expected || attempt == ATTEMPTS)
             return json_incref(vms);
@@ -63,7 +65,7 @@ static bool user_agrees(const struct fleet *f, const struct storage_needs *needs
     return host_agree(f->options->consent, "Allow Skein to migrate these VMs?", &declined) == 0;
 }
 
-static int sign_values(const struct fleet *f, json_t *values, char **ret, struct err *err)
+static int sign_as_admin(const struct fleet *f, json_t *command, char **ret, struct err *err)
 {
     const struct fleet_options *o = f->options;
     const char *admin = fleet_find_admin_with_private_key(f);
@@ -78,19 +80,19 @@ static int sign_values(const struct fleet *f, json_t *values, char **ret, struct
             cli_passphrase_file(&(struct cli){.context = own}, own != NULL ? own->key : NULL);
     if (sign_load_signer_without_agent(&f->authority.cluster, &args, &signer, err) < 0)
         return -(int)err->code;
-    return sign_seal(signer, json_pack("{s:s, s:O}", "type", "config-set", "values", values), ret,
-                     err);
+    return sign_seal(signer, json_incref(command), ret, err);
 }
 
-static int store(const struct ssh *ssh, const struct fleet *f, json_t *values, struct err *err)
+int fleet_submit_signed(const struct ssh *ssh, const struct fleet *f, const char *receiver,
+                        json_t *command, struct err *err)
 {
     _cleanup_(freep) char *envelope = NULL;
-    if (sign_values(f, values, &envelope, err) < 0)
+    if (sign_as_admin(f, command, &envelope, err) < 0)
         return -(int)err->code;
     _cleanup_(ssh_task_done) struct ssh_task task = {
         .host = f->hosts[0].to, .input = envelope, .len = strlen(envelope)};
     for (int attempt = 1;; attempt++) {
-        ssh_all(ssh, "skein setup --signed-settings " HOST_SOCKET, &task, 1);
+        ssh_all(ssh, receiver, &task, 1);
         if (task.status == 0 || attempt == ATTEMPTS)
             return fleet_failures(&task, 1, err);
         sleep(1);
@@ -124,7 +126,8 @@ int fleet_apply_storage_settings(const struct ssh *ssh, const struct fleet *f, s
     _cleanup_(freep) char *command = storage_format_config_command(values);
     if (command == NULL)
         return 0;
-    if (store(ssh, f, values, err) < 0)
+    _cleanup_json_ json_t *change = json_pack("{s:s, s:O}", "type", "config-set", "values", values);
+    if (fleet_submit_signed(ssh, f, "skein setup --signed-settings " HOST_SOCKET, change, err) < 0)
         return err_wrap(err, "the hosts are set up, but the storage settings are not (try: %s)",
                         command);
     printf("applied: %s\n\n", command);
