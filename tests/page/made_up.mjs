@@ -178,6 +178,7 @@ await run({
       answers = await answersOf(n)
       const [, hot, dead] = answers['/v1/hosts'].hosts
       hot.temperature.cpu_celsius = 96
+      hot.thermal = { state: 'overheating', reason: 'the CPU is at 96.0 °C, and its limit is 85.0 °C' }
       Object.assign(dead, { state: 'offline', alive: false })
       answers['/v1/plans'].plans.shift()
       answers['/v1/vms'].vms[0].hold_until = ago(-1)

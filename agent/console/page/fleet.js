@@ -1,5 +1,6 @@
 /** The fleet: hosts by rack, with their VMs in them, and the moves of open plans drawn in. */
 import { vmNames } from './api.js'
+import { coolingCard, incidentOf } from './cooling.js'
 import { h, s } from './dom.js'
 import { byName, count, percent, quantity, share } from './format.js'
 import { FIGURED, fleetMap, vmsPerDot } from './map.js'
@@ -191,6 +192,7 @@ export async function fleetPage(view) {
     h('h1', {}, `${count(tiles.length, 'host')}, ${count(tiles.reduce((all, tile) => all + tile.count, 0), 'VM')}`),
     h('p', { class: 'small' }, fleet.lacks),
     h('ul', { class: 'open' }, fleet.open.map(openPlan)),
+    h('div', {}, incidentOf(fleet) && coolingCard(fleet)),
     summary(fleet, tiles),
     notUp(few ? [] : tiles),
     choices(view, measure, tiles),
@@ -201,5 +203,6 @@ export async function fleetPage(view) {
         few ? h('ul', { class: 'tiles' }, inside.map((tile) => largeTile(tile, measure, moving)))
           : h('div', { class: 'tiles' }, inside.map((tile) => smallTile(tile, measure)))))),
       s('svg', { id: 'arrows', 'aria-hidden': 'true' })),
+    h('div', {}, measure === measures.heat && !incidentOf(fleet) && coolingCard(fleet)),
   ]
 }

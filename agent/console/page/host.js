@@ -44,6 +44,7 @@ export async function hostPage(view) {
   return [
     h('h1', {}, host.name, ' ', badge(stateOf(host)), ' ', heatBadge(host)),
     h('p', { class: 'small' }, about.filter(Boolean).join(' · '), !speaks(host) && '. These are the last values that the host reported.'),
+    h('div', {}, host.thermal?.state && h('p', { class: 'warning' }, `The host is ${host.thermal.state}: ${host.thermal.reason}.`)),
     h('div', {}, ha && lossCards(ha, view)),
     h('div', {}, ha && downCard(ha, view)),
     h('p', { id: 'commands' }, commands(host, view)),

@@ -29,7 +29,7 @@ const EVERY = 5000 // milliseconds between two looks: loads and temperatures are
 const EVERY_MOVING = 1000
 const AFTER_EVENT = 300 // events come in bursts
 // What is asked of all hosts every few seconds: a tenth of what there is. Older agents send the whole.
-const OF_HOSTS = 'name,state,alive,failure_domain,vms,planner,voter,cpu.cores,cpu.used_cores,cpu.model,memory.total_mib,memory.used_mib,' +
+const OF_HOSTS = 'name,state,alive,thermal,tags.cooling_zone,failure_domain,vms,planner,voter,cpu.cores,cpu.used_cores,cpu.model,memory.total_mib,memory.used_mib,' +
   'temperature.cpu_celsius,temperature.cpu_max_celsius,temperature.inlet_celsius,temperature.inlet_max_celsius,power.watts,power.curve_watts,power.can_wake'
 
 /** Those without `below` stand in the menu. @type {Record<string, {title: string, below?: string, page: (view: View) => Child[] | Promise<Child[]>}>} */

@@ -48,10 +48,10 @@ export const isDown = (host) => ['offline', 'unreachable'].includes(stateOf(host
 
 /** The temperature that is above its limit, in words; '' if there is none. @param {Host} host */
 export function overheats(host) {
-  const { cpu_celsius: cpu, cpu_max_celsius: cpuLimit, inlet_celsius: inlet, inlet_max_celsius: inletLimit } = host.temperature ?? {}
+  const { cpu_celsius: cpu, inlet_celsius: inlet } = host.temperature ?? {}
   if (!speaks(host)) return ''
-  if (cpu !== undefined && cpuLimit !== undefined && cpu > cpuLimit) return `CPU ${quantity(cpu, '°C')}`
-  return inlet !== undefined && inletLimit !== undefined && inlet > inletLimit ? `inlet ${quantity(inlet, '°C')}` : ''
+  if (host.thermal?.state === 'overheating') return `CPU ${quantity(cpu, '°C')}`
+  return host.thermal?.state === 'failing' ? `inlet ${quantity(inlet, '°C')}` : ''
 }
 
 /** The class that marks a host in trouble, whatever the colouring. @param {Host} host */

@@ -20,7 +20,7 @@ import { setMode } from './policy.js'
  * @property {number} [agreed] of a version in shadow: how often it wanted what the active one wanted ...
  * @property {number} [differed] ... and how often not
  *
- * @typedef {{level: string, person?: string, moves_per_hour?: number, expires_at?: string | null, problem?: string | null}} Level
+ * @typedef {{level: string, emergencies_only?: boolean, person?: string, moves_per_hour?: number, expires_at?: string | null, problem?: string | null}} Level
  * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, retired?: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, mode?: string, switched?: object | null, shipped_differs?: boolean, configured_params?: Record<string, unknown>}} Policy
  */
 
@@ -73,7 +73,7 @@ function automation({ active, automation: level }) {
   if (level?.problem) return h('p', { class: 'warning' }, `Automation is suspended: ${level.problem}. To resume it, choose auto.`)
   if (!active || !level) return null
   return h('p', { class: 'small' }, level.level === 'auto'
-    ? `Automatic until ${level.expires_at ? time(level.expires_at) : 'revoked'}: up to ${count(level.moves_per_hour ?? 0, 'migration')} per hour, signed by ${level.person}.`
+    ? `Automatic${level.emergencies_only ? ' in emergencies' : ''} until ${level.expires_at ? time(level.expires_at) : 'revoked'}: up to ${count(level.moves_per_hour ?? 0, 'migration')} per hour, signed by ${level.person}.`
     : 'Not automatic: the plans need approval.')
 }
 

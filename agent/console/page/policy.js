@@ -34,6 +34,7 @@ async function automate(view, name, version) {
   const orders = await ordersOf(name)
   const current = orders.findLast((one) => one.until_revoked) ?? orders.findLast((one) => one.moves_per_hour > 0) ?? orders.at(-1)
   const limits = Object.fromEntries(LIMITS.flatMap((key) => (current?.[key] ? [[key, current[key]]] : [])))
+  if (current?.until_revoked && current.classes) limits.classes = current.classes // a new version must not widen the approval
   const moves = Math.max(version.class === 'drain' ? DRAIN_MOVES : MOVES, Math.min(view.fleet.status.vms, MOVES_MAX))
   await submit(view, '/v1/orders', { type: 'order', name, policy: name, policy_digest: version.digest, until_revoked: true, moves_per_hour: moves, rollback: false, ...limits })
 }

@@ -12,6 +12,8 @@
  * @property {{cores?: number, used_cores?: number, model?: string}} [cpu]
  * @property {{total_mib?: number, used_mib?: number}} [memory]
  * @property {{cpu_celsius?: number, cpu_max_celsius?: number, inlet_celsius?: number, inlet_max_celsius?: number}} [temperature]
+ * @property {{state?: string, reason?: string}} [thermal] absent if the state is ok
+ * @property {Record<string, string>} [tags]
  * @property {{watts?: number, curve_watts?: number[], can_wake?: boolean}} [power]
  *
  * @typedef {object} Vm
