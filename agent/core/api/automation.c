@@ -117,12 +117,12 @@ static json_t *level_json(const struct automation *a)
 {
     if (a == NULL || a->state == AUTOMATION_EXPIRED)
         return json_pack("{s:s}", "level", "manual");
-    return json_pack("{s:s, s:s#, s:s, s:i, s:o, s:o}", "level",
+    return json_pack("{s:s, s:s#, s:s, s:i, s:o, s:o, s:o*}", "level",
                      a->state == AUTOMATION_INEFFECTIVE ? "suspended" : "auto", "order",
                      a->vote->key, 12, "person", a->vote->person, "moves_per_hour",
                      (int)a->moves_per_hour, "expires_at",
                      a->until_revoked ? json_null() : canon_time(a->vote->expires_at_ms), "problem",
-                     problem_json(a));
+                     problem_json(a), "emergencies_only", a->emergencies_only ? json_true() : NULL);
 }
 
 /* Returns the policy's automation level: off, shadow, manual or auto. */

@@ -102,11 +102,13 @@ size_t automation_list(const struct state *st, msec wall, struct automation **re
             o.rolled[0] != '\0')
             continue;
         struct automation *a = &(*ret)[n++];
-        *a = (struct automation){.vote = v,
-                                 .moves_per_hour = o.moves_per_hour,
-                                 .until_revoked = o.until_revoked,
-                                 .has_alerts = o.alerts_from[0] != '\0',
-                                 .ends_at = o.until_revoked ? INT64_MAX : (msec)v->expires_at_ms};
+        *a =
+            (struct automation){.vote = v,
+                                .moves_per_hour = o.moves_per_hour,
+                                .until_revoked = o.until_revoked,
+                                .emergencies_only = o.n_classes == 1 && order_names_emergencies(&o),
+                                .has_alerts = o.alerts_from[0] != '\0',
+                                .ends_at = o.until_revoked ? INT64_MAX : (msec)v->expires_at_ms};
         set_text(a->policy, sizeof a->policy, o.policy);
         a->state = state_of(st, &o, wall, a);
     }

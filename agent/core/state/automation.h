@@ -25,6 +25,7 @@ struct automation {
     const Skein__Vote *vote; /* borrowed from the state */
     char policy[129];
     unsigned moves_per_hour; /* 0: the order only admits alerts */
+    bool emergencies_only;
     bool until_revoked, has_alerts;
     enum automation_state state;
     bool certificate_expires; /* soon, and the signer's certificate ends the order early */

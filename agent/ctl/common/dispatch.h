@@ -50,6 +50,7 @@ int cmd_host_wake(int argc, char **argv);
 int cmd_host_standby(int argc, char **argv);
 int cmd_console(int argc, char **argv);
 int cmd_survey(int argc, char **argv);
+int cmd_cooling(int argc, char **argv);
 int cmd_cordon(int argc, char **argv);
 int cmd_uncordon(int argc, char **argv);
 int cmd_drain(int argc, char **argv);

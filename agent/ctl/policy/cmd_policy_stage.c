@@ -29,6 +29,9 @@ static char *level_cell(const json_t *policy)
     const char *level = text_or(policy, "automation.level", "?");
     if (strcmp(level, "suspended") == 0 && text_at(policy, "switched.person") == NULL)
         return xstrdup(level);
+    if (json_path_equals(policy, "mode", "auto") &&
+        json_path_is_true(policy, "automation.emergencies_only"))
+        return xstrdup("emergencies");
     return xstrdup(text_or(policy, "mode", level));
 }
 
