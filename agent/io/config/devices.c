@@ -58,7 +58,9 @@ struct sensors_conf sensors_conf_of(const struct config *c)
                                  .watts = null_if_empty(c->sensors_watts),
                                  .bmc = {.bmc = c->sensors_bmc,
                                          .user = c->sensors_bmc_user,
-                                         .password_file = c->sensors_bmc_password_file}};
+                                         .password_file = c->sensors_bmc_password_file,
+                                         .record_directory = c->fence_directory,
+                                         .host = c->host}};
 }
 
 int config_open_hypervisor(const struct config *config, struct manager_driver *manager,

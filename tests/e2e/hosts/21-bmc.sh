@@ -36,6 +36,8 @@ sensor() {
     sensor 9 7 0x0b 6 watts "Pwr Consumption"
     sensor 10 7 3 6 - "Power Meter" 9
     sensor 11 16 1 1 inlet "Riser Inlet"
+    sensor 12 10 8 0 - "PS2 Status" 0x6f
+    echo "sensor_set_bit 0x20 0 12 1 1 0" # "failure detected"
     echo "mc_enable 0x20"
 } >"$WORK/bmc/commands"
 cat >"$WORK/bmc/lan" <<END
@@ -78,6 +80,7 @@ check "the BMC tells air and power" wait_until 10 reads '.inlet_celsius == 23 an
 check "a discrete sensor tells its watts" reads '.sensors[] | select(.label == "System Board Power Meter") | .watts == 100'
 check "a long label is whole, and has its threshold" \
     reads '.sensors[] | select(.label == "System Internal Expansion Board Riser Inlet") | .max == 80 and .of == null'
+check "a failed power supply is named" reads '.failed_parts | contains("PS2 Status")'
 echo 31 >"$WORK/bmc/inlet"
 check "and what has changed" wait_until 10 reads '.inlet_celsius == 31'
 check "people see where it comes from" prints "bmc/System Board Inlet Temp" "$SKEIN" sensors --config "$WORK/agent.conf"

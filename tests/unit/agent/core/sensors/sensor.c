@@ -269,11 +269,25 @@ static void people_know_better(void **state)
     assert_true(judged.cpu == NONE);
 }
 
+static void the_throttling_temperature_is_the_critical_limit(void **state)
+{
+    (void)state;
+    JUDGE(NULL, C("coretemp-isa-0000", "Package id 0", 51000, 87000, 97000));
+    assert_int_equal(judged.cpu_throttle, 97000);
+    JUDGE(NULL, C("k10temp-pci-00c3", "Tctl", 83000, NONE, NONE),
+          C("bmc", "CPU1 Temp", 80000, NONE, 100000));
+    assert_int_equal(judged.cpu_throttle, 100000);
+    JUDGE(NULL, C("k10temp-pci-00c3", "Tctl", 83000, NONE, NONE),
+          C("bmc", "02-CPU 1", 40000, NONE, 70000));
+    assert_true(judged.cpu_throttle == NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_hottest_of_all_sockets_counts_with_its_limit),
         cmocka_unit_test(zen_is_read_by_its_die_and_has_no_limit_of_old_processors),
+        cmocka_unit_test(the_throttling_temperature_is_the_critical_limit),
         cmocka_unit_test(labels_are_not_mistaken),
         cmocka_unit_test(inputs_that_float_tell_nothing),
         cmocka_unit_test(air_inside_the_case_is_no_inlet),
