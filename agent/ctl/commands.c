@@ -196,6 +196,7 @@ static const struct command commands[] = {
     {"api", "Send a request to the REST API, and sign it if necessary", cmd_api},
     {NULL, "Troubleshoot", NULL},
     {"doctor", "Check a host, or find out why a VM cannot migrate", cmd_doctor},
+    {"cooling", "Show the cooling zones, and whether their VMs could leave", cmd_cooling},
     {"sensors", "Show this machine's temperature and power sensors", cmd_sensors},
     {"leftovers", "List or release files that migrations have left on hosts", cmd_leftovers},
     {"support-bundle", "Collect logs and diagnostics for the cluster or a plan",

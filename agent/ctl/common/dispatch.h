@@ -70,6 +70,7 @@ int cmd_rule(int argc, char **argv);
 int cmd_config(int argc, char **argv);
 int cmd_token(int argc, char **argv);
 int cmd_history(int argc, char **argv);
+int cmd_summary(int argc, char **argv);
 int cmd_events(int argc, char **argv);
 int cmd_audit(int argc, char **argv);
 

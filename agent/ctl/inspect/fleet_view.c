@@ -53,6 +53,7 @@ static const struct table_column host_columns[] = {
      .join = of_total},
     {"INLET C", .path = "temperature.inlet_celsius", .unit = CELL_MILLI},
     {"CPU C", .path = "temperature.cpu_celsius", .unit = CELL_MILLI},
+    {"THERMAL", .path = "thermal.state", .absent = "ok", .wide = true},
     {"OUTLET C", .path = "temperature.outlet_celsius", .unit = CELL_MILLI, .wide = true},
     {"WATTS", .path = "power.watts", .unit = CELL_MILLI, .wide = true},
     {"DOMAIN", .path = "failure_domain", .wide = true},

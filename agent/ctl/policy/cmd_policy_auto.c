@@ -8,6 +8,7 @@
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
+#include "proto/plan_classes.h"
 
 void policy_print_automation(const json_t *policy)
 {
@@ -18,7 +19,8 @@ void policy_print_automation(const json_t *policy)
         printf("\n%s: automation is suspended: %s; to resume it, run: %s\n", name, problem,
                SHELL("skein policy auto %s", name));
     else if (text_at(policy, "automation.order") != NULL)
-        printf("\n%s: automatic until %s, up to %lld migrations per hour, signed by %s\n", name,
+        printf("\n%s: automatic%s until %s, up to %lld migrations per hour, signed by %s\n", name,
+               json_path_is_true(policy, "automation.emergencies_only") ? " in emergencies" : "",
                until != NULL ? until : "revoked",
                (long long)number_at(policy, "automation.moves_per_hour"),
                text_or(policy, "automation.person", "?"));
@@ -46,7 +48,7 @@ struct auto_args {
     struct order_limits limits;
     struct policy_params typed; /* the --param values as typed */
     struct policy_params *params;
-    bool upgrade, reset;
+    bool upgrade, reset, emergencies;
 };
 
 /* Returns the version that switching the policy on would use: "active", "shadow" or "retired". */
@@ -98,6 +100,19 @@ static const json_t *current_order(const json_t *orders, const char *policy)
     return best;
 }
 
+/* An approval for emergencies is carried over to a new version. Only a plain skein policy auto for
+ * a version that it already covers extends the approval to all plans. */
+static bool is_for_emergencies(const struct auto_args *args, const json_t *current,
+                               const struct policy_version *v)
+{
+    bool renews = args->upgrade || args->params->all != NULL ||
+                  text_at(current, "problem") != NULL ||
+                  !json_path_equals(current, "policy_digest", v->digest);
+    return args->emergencies ||
+           (renews && !args->reset &&
+            json_list_contains(json_at(current, "classes"), PLAN_CLASS_EMERGENCY));
+}
+
 static int set_limits(const struct cli *cli, const struct auto_args *args, const json_t *current,
                       const struct policy_version *v, json_t *command, struct err *err)
 {
@@ -106,6 +121,20 @@ static int set_limits(const struct cli *cli, const struct auto_args *args, const
     _cleanup_json_ json_t *status = NULL;
     if (!args->reset)
         JSON_COPY_MEMBERS(command, current, copied);
+    if (is_for_emergencies(args, current, v)) {
+        if (strcmp(v->class, "thermal") != 0)
+            return err_set(
+                err, ERR_INVALID,
+                "--emergencies requires a policy of the class thermal, such as thermal_relief");
+        if (memmem(v->source, v->len, "emergency", strlen("emergency")) == NULL)
+            return err_set(
+                err, ERR_INVALID,
+                "this version of %s handles no emergencies; for the shipped version, add --upgrade",
+                v->name);
+        json_object_set_new(command, "classes", json_pack("[s]", PLAN_CLASS_EMERGENCY));
+        if (number_at(command, "moves_per_hour") <= 0)
+            json_object_set_new(command, "moves_per_hour", json_integer(ORDER_LIMITS_MOVES_MAX));
+    }
     int rc = order_limits_apply(&args->limits, command, err);
     if (rc < 0 || number_at(command, "moves_per_hour") > 0)
         return rc;
@@ -144,6 +173,8 @@ static void print_level(const json_t *command, const json_t *orders)
     printf("limits: %lld migrations per hour", (long long)number_at(command, "moves_per_hour"));
     if (number_at(command, "max_actions") > 0)
         printf("; %lld actions per plan", (long long)number_at(command, "max_actions"));
+    if (json_list_contains(json_at(command, "classes"), PLAN_CLASS_EMERGENCY))
+        printf("; only in emergencies");
     print_list("; hosts ", json_object_get(command, "hosts"));
     print_list("; windows (in UTC by default) ", json_object_get(command, "windows"));
     if (text_at(command, "alerts_from") != NULL)
@@ -279,10 +310,14 @@ CLI_COMMAND(
            "first change this parameter of the active version (repeatable)"),
     OPTION("--upgrade", args.upgrade,
            "first activate the shipped version, with the stored parameters"),
+    OPTION("--emergencies", args.emergencies,
+           "approve only the plans that respond to a cooling failure\n"
+           "(default limit: 1000 migrations per hour)"),
     OPTION("--reset-limits", args.reset, "do not copy the limits of the current standing order"),
     ORDER_LIMITS_OPTIONS(args.limits), SIGNING_OPTIONS(args.sign),
     EXAMPLES("  skein policy auto thermal_relief\n"
              "  skein policy auto --param limit=70 --moves-per-hour 20 thermal_relief\n"
+             "  skein policy auto --emergencies thermal_relief\n"
              "  skein policy auto --upgrade thermal_relief\n"))
 {
     _cleanup_(policy_params_done) struct policy_params params = args.typed;

@@ -19,6 +19,7 @@ struct fleet_options {
     const char *witness; /* the name of one of the hosts; may be NULL */
     /* The values for storage.local and storage.unlocked. If NULL, a new cluster's user is asked. */
     const char *storage_local, *storage_unlocked;
+    bool approves_emergencies;
     enum host_consent consent;
     const char *leaving;   /* an issuer that is being removed, and that another host replaces */
     const json_t *staying; /* with leaving: the list of GET /v1/hosts, which ssh must all reach */
