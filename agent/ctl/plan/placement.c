@@ -8,6 +8,7 @@
 #include "agent/survey/domain_file.h"
 #include "planner/core/model/tag_key.h"
 #include "planner/core/model/tag_list.h"
+#include "planner/core/model/tag_values.h"
 #include "planner/core/model/way.h"
 #include "planner/core/place.h"
 #include "planner/worker/worker.h"
@@ -56,9 +57,14 @@ int placement_add_tags_to_request(json_t *request, const char *const *lists, str
     for (; *lists != NULL; lists++)
         if (tag_list_parse_into_object(*lists, tags, err) < 0)
             return err_wrap(err, "--tag");
-    JSON_EACH_MEMBER (key, value, tags)
+    JSON_EACH_MEMBER (key, value, tags) {
         if (tag_check(key, json_string_value(value), err) < 0)
             return err_wrap(err, "--tag");
+        if (strcmp(key, WAY_TAG) != 0 &&
+            (tag_value_check(TAG_VM, key, json_string_value(value), err) < 0 ||
+             tag_key_check_spelling(TAG_VM, key, err) < 0))
+            warn(err->msg);
+    }
     placement_warn_of_tags("--tag", tags);
     json_object_update_missing(tags, json_object_get(request, "tags"));
     return json_object_set(request, "tags", tags);
