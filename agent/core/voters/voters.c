@@ -92,8 +92,11 @@ static size_t crowding(const struct choice *c, const struct voters_host *add,
 
 /* ---- who comes, who goes ---- */
 
-static bool is_older(const struct voters_host *a, const struct voters_host *b)
+/* A host that stays awake anyway costs no power as a voter. Otherwise the older host is better. */
+static bool is_better_voter(const struct voters_host *a, const struct voters_host *b)
 {
+    if (a->may_sleep != b->may_sleep)
+        return b->may_sleep;
     return a->settled != b->settled ? a->settled > b->settled : strcmp(a->name, b->name) < 0;
 }
 
@@ -107,7 +110,8 @@ static const struct voters_host *find_new(const struct choice *c, const struct v
         if (h->votes || !h->fit || !is_well(h) || !majorities_hold(c, h, remove))
             continue;
         size_t crowd = crowding(c, h, remove);
-        if (best == NULL || crowd < best_crowd || (crowd == best_crowd && is_older(h, best))) {
+        if (best == NULL || crowd < best_crowd ||
+            (crowd == best_crowd && is_better_voter(h, best))) {
             best = h;
             best_crowd = crowd;
         }
@@ -146,7 +150,7 @@ static const struct voters_host *find_spare(const struct choice *c)
         if (!h->votes || h->self || !majorities_hold(c, NULL, h))
             continue;
         size_t crowd = crowding(c, NULL, h);
-        if (spare == NULL || crowd < best || (crowd == best && is_older(spare, h))) {
+        if (spare == NULL || crowd < best || (crowd == best && is_better_voter(spare, h))) {
             spare = h;
             best = crowd;
         }
@@ -181,6 +185,16 @@ static bool replace_going(const struct choice *c, struct voters_change *ret)
         return change(ret, add, going, "%.60s is being drained or put into standby", going->name);
     return change(ret, add, going, "%.60s has been unreachable for %lld s", going->name,
                   (long long)(going->away / 1000));
+}
+
+/* The only voter cannot be replaced in one step. It adds a second voter and hands the leadership
+ * over (leader/yield.c), and the new leader then removes it. */
+static bool add_successor(const struct choice *c, const struct voters_host *leader,
+                          struct voters_change *ret)
+{
+    const struct voters_host *add = c->voters == 1 ? find_new(c, NULL) : NULL;
+    return add != NULL &&
+           change(ret, add, NULL, "the only voter, %.60s, is in maintenance", leader->name);
 }
 
 /* From three to five two must come: four bear no more losses than three. */
@@ -224,6 +238,23 @@ static bool spread(const struct choice *c, struct voters_change *ret)
                   "making %.40s a voter spreads the voters over more failure domains", add->name);
 }
 
+/* A witness without a vote takes over from a host that can then enter standby. */
+static bool seat_witness(const struct choice *c, struct voters_change *ret)
+{
+    const struct voters_host *witness = NULL;
+    for (const struct voters_host *h = c->hosts; h < c->hosts + c->n; h++) {
+        if (h->votes && !is_well(h))
+            return false;
+        if (h->witness && !h->votes && h->fit && is_well(h) && !h->may_sleep)
+            witness = h;
+    }
+    const struct voters_host *spare = witness != NULL ? find_spare(c) : NULL;
+    return spare != NULL && spare->may_sleep &&
+           crowding(c, witness, spare) <= crowding(c, NULL, NULL) &&
+           change(ret, witness, spare, "the witness votes, so that %.60s can enter standby",
+                  spare->name);
+}
+
 bool voters_choose(const struct voters_conf *conf, const struct voters_host *hosts, size_t n,
                    struct voters_change *ret)
 {
@@ -231,5 +262,9 @@ bool voters_choose(const struct voters_conf *conf, const struct voters_host *hos
     c.wanted = voters_wanted(conf, hosts, n);
     for (size_t i = 0; i < n; i++)
         c.voters += hosts[i].votes;
-    return replace_going(&c, ret) || grow(&c, ret) || shrink(&c, ret) || spread(&c, ret);
+    const struct voters_host *leader = FIND_BY_VALUE(hosts, n, self, true);
+    if (leader != NULL && leader->leaves && c.voters <= 2)
+        return replace_going(&c, ret) || grow(&c, ret) || add_successor(&c, leader, ret);
+    return replace_going(&c, ret) || grow(&c, ret) || shrink(&c, ret) || spread(&c, ret) ||
+           seat_witness(&c, ret);
 }

@@ -60,6 +60,7 @@ static const struct shared {
     {"policies.evaluate_interval_s", COMPARED},
     {"policies.agreement", COMPARED},
     {"policies.hold_s", COMPARED},
+    {"raft.wanted", PER_HOST},
     {"issuer.from", PER_HOST},
 };
 
@@ -112,6 +113,18 @@ static int set_number(struct effective *e, const struct key *k, const char *text
     else
         *(double *)field_at(e, k->offset) = v;
     return 0;
+}
+
+static int set_voter_count(struct effective *e, const struct key *k, const char *text,
+                           struct err *err)
+{
+    if (!consists_of(text, "01357", 1))
+        return err_set(err, ERR_INVALID, "raft.wanted: must be 1, 3, 5 or 7, or 0 for automatic");
+    if (e->config.raft_replace_after_s == 0 && text[0] != '0')
+        return err_set(
+            err, ERR_INVALID,
+            "raft.wanted: the voters are fixed, because raft.replace_after_s is 0 in agent.conf");
+    return set_number(e, k, text, err);
 }
 
 static void set_list(struct effective *e, const struct key *k, const char *text)
@@ -184,6 +197,8 @@ static int set_value(struct effective *e, const struct shared *s, const char *ke
     }
     if (s->kind == RECEIVERS)
         return add_receiver(e, k, key, text, err);
+    if (strcmp(key, "raft.wanted") == 0)
+        return set_voter_count(e, k, text, err);
     if (k->type == KEY_INT || k->type == KEY_NUMBER)
         return set_number(e, k, text, err);
     if (strstr(text, "://") != NULL && strchr(text, '@') != NULL)

@@ -71,6 +71,32 @@ static void apply(struct fixture *f)
         host(f, f->change.remove[0])->votes = false;
 }
 
+static void the_only_voter_hands_over_before_its_maintenance(void **state _unused_)
+{
+    struct fixture f;
+    make(&f, "--", 1);
+    host(&f, 'a')->leaves = true;
+    expect(&f, "+b");
+    apply(&f);
+    expect(&f, "");
+    host(&f, 'a')->self = false;
+    host(&f, 'b')->self = true;
+    expect(&f, "-a");
+}
+
+static void a_host_that_may_sleep_gives_up_its_vote_first(void **state _unused_)
+{
+    struct fixture f;
+    make(&f, "----", 4);
+    expect(&f, "-d");
+    host(&f, 'b')->may_sleep = true;
+    expect(&f, "-b");
+    host(&f, 'd')->votes = false;
+    expect(&f, "");
+    host(&f, 'd')->witness = true;
+    expect(&f, "-b+d");
+}
+
 static void where_all_is_well_nothing_changes(void **state _unused_)
 {
     static const struct {
@@ -271,6 +297,8 @@ static void changes_end_and_keep_a_majority(void **state _unused_)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_only_voter_hands_over_before_its_maintenance),
+        cmocka_unit_test(a_host_that_may_sleep_gives_up_its_vote_first),
         cmocka_unit_test(where_all_is_well_nothing_changes),
         cmocka_unit_test(a_lost_voter_is_replaced_after_a_while),
         cmocka_unit_test(the_newcomer_spreads_the_voters),
