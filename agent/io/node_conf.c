@@ -27,7 +27,8 @@ static void set_power(Skein__HostCapability *c, const struct config *config)
 {
     bool command = strcmp(config->power_driver, "command") == 0;
     bool suspend = strcmp(config->power_driver, "suspend") == 0;
-    c->power = xstrdup(config->power_driver);
+    /* The driver "bmc" is off until an observation finds the host's BMC (step_own_detail). */
+    c->power = xstrdup(command || suspend ? config->power_driver : "off");
     c->has_stops_vms = c->stops_vms = 1;
     c->has_tokens = c->tokens = 1;
     c->has_four_eyes = c->four_eyes = 1;
@@ -67,6 +68,7 @@ static Skein__HostCapability *own_capability(const struct config *config, const 
     else if (config->migration_bandwidth_mib_s > 0)
         CODEC_SET(c, migration_mbps, (uint32_t)(config->migration_bandwidth_mib_s * 8.388608));
     set_power(c, config);
+    c->has_issuer = c->issuer = is_nonempty(config->issuer_listen);
     c->migration_address = copy_or_null(null_if_empty(address));
     c->migration_ports = xstrdup(config->migration_ports);
     c->mesh_address = xstrdup(config->mesh_listen);
@@ -124,6 +126,7 @@ void node_conf_shared(struct node_conf *conf, const struct config *config)
 {
     conf->own->capability->has_drain_concurrency = 1;
     conf->own->capability->drain_concurrency = drain_concurrency(config);
+    conf->voters_wanted = (unsigned)config->raft_wanted;
     conf->limit_total = (unsigned)config->limits_total;
     conf->limit_inflow = (unsigned)config->limits_inflow_per_host;
     conf->limit_outflow = (unsigned)config->limits_outflow_per_host;
@@ -177,7 +180,6 @@ struct node_conf *node_conf_new(const struct config *config, const struct trust_
         .clock_skew_limit = 2000,
         .links_max = transport_links_fit(0),
         .simulated = strncmp(config->hypervisor, "sim:", strlen("sim:")) == 0,
-        .voters_wanted = (unsigned)config->raft_wanted,
         .voters_patience = (msec)config->raft_replace_after_s * 1000,
         .manager = manager_of(config),
         .trust = trust_of(trust),

@@ -5,6 +5,7 @@
 
 #include "agent/core/base/future_snapshot.h"
 #include "agent/core/base/memory.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 #include "proto/fence.pb-c.h"
 
@@ -306,6 +307,18 @@ static ProtobufCMessage *lay_over(const void *under, const void *over)
     return codec_merge(under, over);
 }
 
+/* A host without another power driver can enter standby once it has the record of its own BMC. */
+static void enable_bmc_driver(Skein__HostCapability *c, const char *host)
+{
+    if (c == NULL || !text_is(c->power, "off") || !texts_contain_n(c->bmcs, c->n_bmcs, host))
+        return;
+    replace_copy(&c->power, "bmc");
+    free(TAKE_PTR(c->wake_mac)); /* so that a waker with the driver "suspend" uses the BMC */
+    CODEC_SET(c, can_wake, 1);
+    if (!c->has_standby_allowed)
+        CODEC_SET(c, standby_allowed, 1);
+}
+
 /* Only the hypervisor knows VMs, and they are nearly all of it: copied, not by way of the wire. */
 Skein__HostDetail *step_own_detail(const struct step *s, const Skein__HostDetail *observed)
 {
@@ -316,6 +329,7 @@ Skein__HostDetail *step_own_detail(const struct step *s, const Skein__HostDetail
     Skein__HostDetail *detail = (Skein__HostDetail *)codec_copy(&vms.base);
     detail->summary = (Skein__HostSummary *)lay_over(observed->summary, own->summary);
     detail->capability = (Skein__HostCapability *)lay_over(observed->capability, own->capability);
+    enable_bmc_driver(detail->capability, s->conf->host);
     /* A manager has its own accounting of what its hosts need for themselves. */
     memory_account(detail, s->conf->manager.name == NULL);
     return detail;

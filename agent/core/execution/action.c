@@ -484,6 +484,10 @@ void action_done(struct action *a, struct step *s, const char *message)
                  "warning: the guest answered before the migration, but does not answer on %s%s",
                  a->record->to, message[0] != '\0' ? "; " : "");
     }
+    if (a->type == PLAN_WAKE && !a->wake_sent)
+        snprintf(none.cause, sizeof none.cause, "%s",
+                 a->outcome.code == ERR_OK || a->cancelled ? CAUSE_WAKE_UNPROVEN
+                                                           : CAUSE_WAKE_COMMAND_FAILED);
     buf_adds(&b, message);
     if (a->move.how.storage != MIGRATE_STORAGE_NONE)
         buf_addf(&b, "%sskein leftovers lists any disk files that remain on %.200s",

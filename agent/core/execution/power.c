@@ -15,6 +15,7 @@
 #define SLEEP_TOLD_EVERY 1000     /* ms between two tries to have it committed */
 #define SLEEP_SOON 5000  /* ms from the voters' word on: people may have frozen all since */
 #define WAKE_AGAIN 30000 /* ms between two orders: a packet may be lost */
+#define WAKE_POLL 5000   /* ms between two queries of a BMC whose host is still shutting down */
 
 bool power_is_sleeping(const struct action *a)
 {
@@ -29,15 +30,22 @@ static bool has_driver(const Skein__HostCapability *c)
     return c != NULL && c->power != NULL && strcmp(c->power, "off") != 0;
 }
 
+/* The observed capability also has the BMCs, which the configuration does not know. */
+static const Skein__HostCapability *own_capability(const struct exec *e, const struct step *s)
+{
+    const struct view_host *own = view_find(e->view, s->conf->host);
+    return own != NULL && own->capability != NULL ? own->capability : s->conf->own->capability;
+}
+
 static int check_standby(const struct exec *e, const struct step *s, struct err *err)
 {
-    const Skein__HostCapability *own = s->conf->own->capability;
+    const Skein__HostCapability *own = own_capability(e, s);
     if (step_votes(s->conf, s->conf->host))
         return err_set(err, ERR_DENIED, "%s is a voter, and voters never enter standby",
                        s->conf->host);
     if (!has_driver(own))
         return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
-                             "power.driver is off in its configuration");
+                             "it has no BMC record, or its power.driver is off");
     if (own->has_standby_allowed && !own->standby_allowed)
         return err_set(err, ERR_DENIED, "power.standby is \"never\" in the host's configuration");
     if (e->arrivals > 0)
@@ -54,9 +62,10 @@ int power_check(const struct exec *e, const struct step *s, const struct plan_mo
 {
     if (move->type == PLAN_STANDBY)
         return check_standby(e, s, err);
-    if (!has_driver(s->conf->own->capability))
+    const Skein__HostCapability *own = own_capability(e, s);
+    if (own == NULL || (!has_driver(own) && own->n_bmcs == 0))
         return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
-                             "power.driver is off in its configuration");
+                             "it has no BMC record, or its power.driver is off");
     for (size_t i = 0; i < e->n; i++)
         if (!action_is_terminal(e->actions[i]) && e->actions[i]->type == PLAN_WAKE &&
             strcmp(e->actions[i]->record->to, move->to) == 0)
@@ -77,11 +86,10 @@ static void order(struct action *a, struct step *s)
     a->job_mono = s->now.mono;
 }
 
-/* A booting host reports no progress, and a server with much memory needs a whole action_timeout.
- */
+/* A booting host reports no progress, and a server with much memory can need 15 minutes. */
 static msec wake_timeout(const struct action *a, const struct step *s)
 {
-    return MAX(s->conf->action_timeout * 3 / 2, time_limit_for_estimate(s, a->estimate_ms));
+    return MAX(s->conf->action_timeout * 2, time_limit_for_estimate(s, a->estimate_ms));
 }
 
 /* Journal first, as for a move. */
@@ -239,20 +247,36 @@ static void settle_standby(struct action *a, struct step *s)
     }
 }
 
+static void finish_wake(struct action *a, struct step *s)
+{
+    _cleanup_(buf_done) struct buf message = {0};
+    if (a->outcome.code == ERR_EXISTS) /* someone else was faster, which is no failure */
+        a->outcome = (struct err){0};
+    buf_addf(&message, "%.200s is responding again", a->record->to);
+    if (!a->wake_sent)
+        buf_adds(&message, ", but no wake command has powered it on");
+    if (!a->wake_sent && a->outcome.code != ERR_OK)
+        buf_addf(&message, ": %s", a->outcome.msg);
+    action_done(a, s, message.data);
+}
+
 static void settle_wake(struct exec *e, struct action *a, struct step *s)
 {
     struct err err = a->outcome;
-    char message[HV_NAME_MAX + 64];
-    bool failed = a->outcome.code != ERR_OK && s->now.mono >= a->deadline_mono;
+    bool is_still_on = err.code == ERR_EXISTS;
+    bool failed = err.code != ERR_OK && !is_still_on && s->now.mono >= a->deadline_mono;
+    /* A host can be up before the command that woke it has returned. */
+    if (a->job != 0 && !a->wake_sent && !a->cancelled &&
+        s->now.mono - a->job_mono < SLEEP_JOB_PATIENCE)
+        return;
     if (is_awake(e, a, s, a->ordered_mono)) {
-        snprintf(message, sizeof message, "%.200s is responding again", a->record->to);
-        action_done(a, s, message);
+        finish_wake(a, s);
     } else if (a->cancelled || failed || s->now.mono >= a->run_until_mono) {
         if (err.code == ERR_OK)
             err_set(&err, ERR_TIMEOUT, "%s did not respond after the wake-up command",
                     a->record->to);
         action_undone(a, s, &err);
-    } else if (a->job == 0 && s->now.mono - a->job_mono >= WAKE_AGAIN) {
+    } else if (a->job == 0 && s->now.mono - a->job_mono >= (is_still_on ? WAKE_POLL : WAKE_AGAIN)) {
         order(a, s);
     }
 }
@@ -292,7 +316,15 @@ static bool power_hv(struct exec *e, struct action *a, struct step *s,
         a->retry_mono = s->now.mono + EXEC_RETRY;
     if (a->state != EXEC_RUNNING && a->state != EXEC_SETTLE)
         return true;
-    a->outcome = result->err;
+    /* A repeated command can fail while the host boots, which does not undo the first one. */
+    if (a->wake_sent)
+        return true;
+    if (a->type == PLAN_WAKE && result->err.code == ERR_OK) {
+        a->wake_sent = true;
+        a->run_until_mono = s->now.mono + wake_timeout(a, s);
+    }
+    if (!a->cancelled || a->type != PLAN_WAKE)
+        a->outcome = result->err;
     if (a->state == EXEC_RUNNING)
         settle(a, s, result->err.code == ERR_OK ? "it was ordered" : result->err.msg);
     else if (a->outcome.code != ERR_OK) /* a later order of the same */

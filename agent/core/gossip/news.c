@@ -124,12 +124,18 @@ static bool checks_differ(const Skein__HostCapability *a, const Skein__HostCapab
            !codec_equal(&a->checks->base, &b->checks->base);
 }
 
+static bool power_facts_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
+{
+    return a != NULL && b != NULL && (a->n_bmcs != b->n_bmcs || a->n_serves != b->n_serves);
+}
+
 static bool detail_differs(const Skein__HostDetail *a, const Skein__HostDetail *b)
 {
     if (a->n_vms != b->n_vms || state_is_news(a->summary, b->summary) ||
         heat_is_news(a->summary, b->summary) || load_is_news(a->summary, b->summary) ||
         managed_differs(a->capability, b->capability) ||
         checks_differ(a->capability, b->capability) ||
+        power_facts_differ(a->capability, b->capability) ||
         connectivity_differs(a->capability, b->capability) ||
         disk_facts_differ(a->capability, b->capability))
         return true;

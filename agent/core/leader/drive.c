@@ -5,6 +5,7 @@
 
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/wake_proof.h"
 #include "agent/core/permits/verify.h"
 
 #define PENDING SKEIN__ACTION_STATE__ACTION_PENDING
@@ -63,6 +64,7 @@ void leader_found_cause(const struct drive *v, Skein__ActionState state, enum er
     if (plan_item_state(v->i) == NEEDS_OPERATOR) { /* what is put right is no new failure */
         CODEC_SET(&r, ended_at_ms, v->i->report->ended_at_ms);
     }
+    wake_proof_judge_report(v->view, v->d->conf, v->p, v->i, &r);
     leader_propose_report(v->d, v->s, &r);
 }
 
@@ -278,7 +280,8 @@ static bool overdue(const struct drive *v)
         return false;
     if (plan_item_state(v->i) == UNKNOWN && now - (msec)r->ended_at_ms >= LEADER_UNKNOWN_MS)
         return true;
-    if (v->i->move->type == PLAN_COPY_STORAGE && !source_silent(v))
+    if ((v->i->move->type == PLAN_COPY_STORAGE || v->i->move->type == PLAN_WAKE) &&
+        !source_silent(v))
         return false;
     msec allowed = MAX(v->d->conf->action_timeout, 4 * v->i->move->slow_estimate_ms);
     return now - (msec)v->i->permit->issued_at_ms >= allowed + 2 * LEADER_UNKNOWN_MS;

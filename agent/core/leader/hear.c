@@ -3,6 +3,7 @@
 
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/wake_proof.h"
 #include "agent/core/plan/cache.h"
 
 #define PENDING SKEIN__ACTION_STATE__ACTION_PENDING
@@ -117,6 +118,7 @@ static struct proposal *propose_corrected(struct leader *d, struct step *s, cons
     if (report.state == FAILED && may_recover(&report) && report.permit != NULL &&
         leader_may_return(p, item))
         report.state = PENDING;
+    wake_proof_judge_report(view, d->conf, p, item, &report);
     use_own_clock(s, p, item, &report);
     return leader_propose_report(d, s, &report);
 }

@@ -2,8 +2,10 @@
  * acts, what is seen of it. A host that sleeps says nothing: that it told so before, and is silent
  * since, is all there is to see. */
 
+#include "agent/core/leader/departure.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
+#include "agent/core/leader/wake_proof.h"
 
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
 #define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
@@ -17,15 +19,9 @@ const char *leader_actor(const struct plan_item *i)
 
 const Skein__HostCapability *leader_sleeper(const struct drive *v)
 {
-    const struct view_host *h = view_find(v->view, v->i->move->to);
-    const Skein__HostPower *p = state_power(v->state, v->i->move->to);
-    if (h != NULL && h->capability != NULL)
-        return h->capability;
-    return p != NULL && p->detail != NULL ? p->detail->capability : NULL;
+    return departure_find_capability(v->view, v->state, v->i->move->to);
 }
 
-/* By its means: a command reaches any host, a packet those of its own segment whose card is known.
- */
 static bool can_wake(const struct drive *v, const char *host)
 {
     const struct view_host *h = view_find(v->view, host);
@@ -35,23 +31,38 @@ static bool can_wake(const struct drive *v, const char *host)
                 h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
     if (!here || c == NULL || c->power == NULL || strcmp(host, v->i->move->to) == 0)
         return false;
-    if (strcmp(c->power, "command") == 0)
-        return true;
-    return strcmp(c->power, "suspend") == 0 && to != NULL && to->wake_mac != NULL &&
-           is_nonempty(c->segment) && text_is(c->segment, to->segment);
+    /* An older agent would refuse the leader's own wake plan for its lack of approvals. */
+    if (strcmp(v->p->body->class, "wake") == 0 && c->speaks < VIEW_SPEAKS_WAKE_OUTCOME)
+        return false;
+    return departure_can_wake(c, v->i->move->to, to);
+}
+
+/* Returns the first host after this one, in cyclic order, that can send the wake command. */
+static const char *find_next_waker(const struct drive *v, const char *after)
+{
+    const char *first = NULL;
+    FOR_EACH_VIEW_HOST (host, v->view) {
+        if (!can_wake(v, host->name))
+            continue;
+        if (strcmp(host->name, after) > 0)
+            return host->name;
+        if (first == NULL)
+            first = host->name;
+    }
+    return first;
 }
 
 const char *leader_waker(const struct drive *v)
 {
     const char *before = leader_actor(v->i);
+    /* The attempt may have failed only because that host cannot reach the BMC. */
+    if (before != NULL && plan_item_returned(v->i))
+        return find_next_waker(v, before);
     if (before != NULL && can_wake(v, before))
         return before;
     if (can_wake(v, v->d->conf->host))
         return v->d->conf->host;
-    FOR_EACH_VIEW_HOST (host, v->view)
-        if (can_wake(v, host->name))
-            return host->name;
-    return NULL;
+    return find_next_waker(v, "");
 }
 
 static bool is_awake(const struct drive *v)

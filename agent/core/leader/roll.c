@@ -3,6 +3,7 @@
  * are made by the drains' policy, and approved by the roll as a standing order. */
 #include <stdio.h>
 
+#include "agent/core/leader/departure.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/model/snapshot.h"
@@ -165,6 +166,9 @@ static bool is_occupied(const struct rolling *v, const char *name, char *ret, si
     const struct view_host *host = view_find(v->view, name);
     const struct plan *runs = find_plan(v, name, true), *waits = find_plan(v, name, false);
     const Skein__VmDetail *vm = host != NULL ? view_active_vm(host) : NULL;
+    _cleanup_(departures_done) struct departures departures =
+        departures_open(v->s, v->view, v->state);
+    struct err duty;
     ret[0] = '\0';
     if (!is_there(v, host))
         snprintf(ret, size, "the host's agent or hypervisor is not responding");
@@ -174,6 +178,8 @@ static bool is_occupied(const struct rolling *v, const char *name, char *ret, si
         snprintf(ret, size, "plan %s waits for an approval", waits->body->id);
     else if (vm != NULL)
         snprintf(ret, size, "VM %s is still on the host", vm->name != NULL ? vm->name : "?");
+    else if (departure_check(&departures, name, DEPARTURE_UPDATE, &duty) < 0)
+        snprintf(ret, size, "%.*s", (int)size - 1, duty.msg);
     return ret[0] != '\0';
 }
 
@@ -356,11 +362,29 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
     const json_t *hosts = json_object_get(wave, "hosts");
     Skein__RollStep step = SKEIN__ROLL_STEP__INIT;
     char *names[ROLL_HOSTS_MAX];
+    _cleanup_(departures_done) struct departures departures =
+        departures_open(v->s, v->view, v->state);
+    const char *needed = NULL;
+    struct err duty = {0};
     /* The worker is not trusted, so accept only hosts that are still waiting for the update. */
-    for (size_t i = 0; i < v->roll->n_hosts && step.n_hosts < v->terms->parallel; i++)
-        if (v->roll->hosts[i]->stage == ROLL_STAGE(WAITS) &&
-            json_list_contains(hosts, v->roll->hosts[i]->host))
-            names[step.n_hosts++] = v->roll->hosts[i]->host;
+    for (size_t i = 0; i < v->roll->n_hosts && step.n_hosts < v->terms->parallel; i++) {
+        char *host = v->roll->hosts[i]->host;
+        if (v->roll->hosts[i]->stage != ROLL_STAGE(WAITS) || !json_list_contains(hosts, host))
+            continue;
+        if (departure_check(&departures, host, DEPARTURE_UPDATE, &duty) < 0 ||
+            departure_check_load(&departures, host, DEPARTURE_UPDATE, &duty) < 0) {
+            needed = host;
+            continue;
+        }
+        names[step.n_hosts++] = host;
+        departures_add(&departures, host);
+    }
+    if (step.n_hosts == 0 && needed != NULL) {
+        _cleanup_json_ json_t *blocked = json_pack("{s:s, s:s, s:s}", "host", needed, "code",
+                                                   err_name(duty.code), "message", duty.msg);
+        be_stuck(v, blocked, failure, duty.code == ERR_UNAVAILABLE ? v->terms->timeout : STUCK_MS);
+        return;
+    }
     if (step.n_hosts == 0) {
         const json_t *blocked = json_object_get(wave, "blocked"), *backup = find_backup(blocked);
         if (backup != NULL) /* a backup ends by itself, so wait for the update's full timeout */

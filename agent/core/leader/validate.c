@@ -10,6 +10,7 @@
 #include "agent/core/execution/rekey_guard.h"
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/findings/idle_guards.h"
+#include "agent/core/leader/departure.h"
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
@@ -570,6 +571,20 @@ static int check_other_plans(const struct drive *v, struct err *err)
     return 0;
 }
 
+static int check_departure(const struct drive *v, struct err *err)
+{
+    _cleanup_(departures_done) struct departures d = departures_open(v->s, v->view, v->state);
+    const char *host = v->i->move->to;
+    if (strcmp(v->p->body->class, "drill") == 0)
+        return departure_check(&d, host, DEPARTURE_WAKE_TEST, err);
+    if (departure_check(&d, host, DEPARTURE_STANDBY, err) < 0)
+        return -(int)err->code;
+    /* A user may have a reason to accept an overload, such as a failure of the cooling. */
+    if (strcmp(v->p->body->class, "user") == 0)
+        return 0;
+    return departure_check_load(&d, host, DEPARTURE_STANDBY, err);
+}
+
 /* Returns true if the policy has answered recently. Otherwise asks it, or holds the action back. */
 static bool has_policy_answer(const struct drive *v, struct validation *x)
 {
@@ -603,7 +618,7 @@ bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     struct err why;
-    if (!plan_class_is_recovery(v->p->body->class) &&
+    if (!plan_class_is_recovery(v->p->body->class) && strcmp(v->p->body->class, "wake") != 0 &&
         misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &why) < 0)
         return hold_back(v, RECHECK_WAIT, why.msg);
     bool by_policy = plan_move_is_policy_power(v->p->body, m);
@@ -633,6 +648,9 @@ bool leader_validate(const struct drive *v)
          check_replaced_disks(v, &why) < 0 || leader_check_link(v, &why) < 0 ||
          check_single_connection(v, &why) < 0))
         return hold_back_after_check(v, &why);
+    /* The plan must not wait for the load to fall, because it would block the relief. */
+    if (m->type == PLAN_STANDBY && check_departure(v, &why) < 0)
+        return hold_back(v, RECHECK_REFUSED, why.msg);
     if (!policy_and_rules_allow(v))
         return false;
     v->run->invalid.code = ERR_OK;

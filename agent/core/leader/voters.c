@@ -1,10 +1,11 @@
 /* Voters replaced: who is away for long, being emptied or has lost its store makes way for another,
  * by an entry that names the next group (group.h). What is asked for follows from voters.h. */
+#include "agent/core/voters/voters.h"
 #include "agent/core/ha/failures.h"
+#include "agent/core/leader/departure.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
-#include "agent/core/voters/voters.h"
 
 #define LOOK_MS 1000
 #define AGAIN_MS 5000 /* after a change was proposed: the group may end with it */
@@ -55,6 +56,8 @@ static struct voters_host describe(struct leader *d, const struct step *s,
     if (h == NULL)
         return v;
     v.domain = h->failure_domain;
+    v.witness = h->summary != NULL && h->summary->witness;
+    v.may_sleep = !departure_host_stays_awake(state, h);
     v.fit = v.there && h->member && !h->suspected && !h->cloned && view_store(h) != 0 &&
             h->summary->state == SKEIN__HOST_STATE__HOST_UP;
     if (v.fit && !votes &&

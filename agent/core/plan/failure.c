@@ -30,7 +30,8 @@ static const struct entry {
      ERR_OK,
      {NULL},
      {"no-power-driver", "the host has no power driver, so it cannot enter standby or wake hosts",
-      "set power.driver in the host's configuration; see skein-agent.conf(5)"}},
+      "add its BMC with skein bmc add, or set power.driver in the host's configuration; see "
+      "skein-agent.conf(5)"}},
     {CAUSE_DEADLINE,
      ERR_OK,
      {NULL},

@@ -2,8 +2,10 @@
 #include "agent/core/state/state_priv.h"
 
 #include "proto/base/sorted.h"
+#include "proto/base/tidy.h"
 
-#define POWER_MAX 10000 /* hosts; as many as a cluster is meant to have */
+#define POWER_MAX 10000      /* hosts; as many as a cluster is meant to have */
+#define WAKE_FAILURE_MAX 240 /* bytes; within CODEC_NAME_MAX */
 
 static size_t place_of(const struct state *st, const char *host)
 {
@@ -75,26 +77,52 @@ static bool detail_is_sound(const Skein__HostDetail *d, const char *host)
     return d->n_vms == 0 && d->summary != NULL && text_is(d->summary->host, host);
 }
 
+static void withdraw_proof(Skein__HostPower *p, const Skein__ActionReport *r, msec at)
+{
+    p->has_proof_ms = 0;
+    p->proof_ms = 0;
+    CODEC_SET(p, wake_failed_ms, (uint64_t)at);
+    free(p->wake_failure);
+    p->wake_failure = text_label(or_empty(r->message), WAKE_FAILURE_MAX);
+}
+
+static void record_proof(Skein__HostPower *p, const Skein__ActionReport *r, msec at)
+{
+    CODEC_SET(p, proof_ms, (uint64_t)at);
+    p->has_wake_failed_ms = 0;
+    p->wake_failed_ms = 0;
+    free(TAKE_PTR(p->wake_failure));
+    /* The duration is reliable, because the host that sent the wake command took both times. */
+    if (r->started_at_ms == 0 || r->ended_at_ms <= r->started_at_ms)
+        return;
+    uint32_t duration = (uint32_t)MIN(r->ended_at_ms - r->started_at_ms, (uint64_t)UINT32_MAX);
+    /* A repeated action measures only a part of the boot, so the value falls slowly. */
+    if (r->has_wake)
+        duration = MAX(duration, p->wake_ms / 4 * 3);
+    CODEC_SET(p, wake_ms, duration);
+}
+
 void state_power_reported(struct state *st, const struct plan_move *m, const Skein__ActionReport *r)
 {
     bool well = r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
     bool told = m->type == PLAN_STANDBY && r->host != NULL && detail_is_sound(r->host, m->to);
-    Skein__HostPower *p = plan_move_is_power(m) && (well || told) ? get(st, m->to) : NULL;
+    bool failed =
+        m->type == PLAN_WAKE && r->has_wake && r->wake == SKEIN__WAKE_OUTCOME__WAKE_FAILED;
+    Skein__HostPower *p = plan_move_is_power(m) && (well || told || failed) ? get(st, m->to) : NULL;
     if (p == NULL)
         return;
     if (told) {
         skein__host_detail__free_unpacked(p->detail, NULL);
         p->detail = CODEC_COPY(r->host);
     }
+    if (failed)
+        withdraw_proof(p, r, st->last.at);
     if (!well)
         return;
     set_asleep(p, m->type == PLAN_STANDBY, st->last.at);
-    if (m->type == PLAN_WAKE)
-        CODEC_SET(p, proof_ms, (uint64_t)st->last.at);
-    /* The duration is reliable, because the host that sent the wake command took both times. */
-    if (m->type == PLAN_WAKE && r->started_at_ms != 0 && r->ended_at_ms > r->started_at_ms)
-        CODEC_SET(p, wake_ms,
-                  (uint32_t)MIN(r->ended_at_ms - r->started_at_ms, (uint64_t)UINT32_MAX));
+    /* Entries of version 0.4.0 and earlier have no outcome. */
+    if (m->type == PLAN_WAKE && (!r->has_wake || r->wake == SKEIN__WAKE_OUTCOME__WAKE_PROVEN))
+        record_proof(p, r, st->last.at);
 }
 
 int state_power_restore(struct state *st, const Skein__StateImage *m, struct err *err)

@@ -73,7 +73,7 @@ static int check_params(const struct config *c, struct err *err)
 
 static int check_power(const struct config *c, struct err *err)
 {
-    static const char *const drivers[] = {"off", "suspend", "command", NULL};
+    static const char *const drivers[] = {"off", "bmc", "suspend", "command", NULL};
     static const char *const standby[] = {"allowed", "never", NULL};
     unsigned char address[4];
     int rc;

@@ -72,7 +72,7 @@ static const struct key keys[] = {
     STRING("migration", "ports", migration_ports, false, NULL),
     INT("migration", "bandwidth_mib_s", migration_bandwidth_mib_s, 0, 0, 1e6),
     INT("migration", "link_mbps", migration_mbps, 0, 0, 1e7),
-    STRING("power", "driver", power_driver, false, "off"),
+    STRING("power", "driver", power_driver, false, "bmc"),
     STRING("power", "command", power_command, false, ""),
     STRING("power", "standby", power_standby, false, "allowed"),
     STRING("power", "mac", power_mac, false, ""),

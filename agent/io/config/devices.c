@@ -75,7 +75,8 @@ int config_open_hypervisor(const struct config *config, struct manager_driver *m
     const struct power_driver_conf power_conf = {.driver = config->power_driver,
                                                  .command = config->power_command,
                                                  .broadcast = config->power_broadcast,
-                                                 .mesh = config->mesh_listen};
+                                                 .mesh = config->mesh_listen,
+                                                 .devices = config->fence_directory};
     struct hypervisor_conf conf = {
         .uri = config->hypervisor,
         .host = config->host,

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/io/base/command_run.h"
+#include "agent/io/host/departure_hook.h"
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
 #include "tls/pki/file.h"
@@ -268,6 +269,8 @@ static Skein__RollAnswer look_work(const struct program *p, const struct hv_find
         *words = p->task->not_now;
         return ANSWER(NOT_YET);
     }
+    if (!now.begun && departure_hook_run(p->conf->hooks, "update", p->conf->host, words) < 0)
+        return ANSWER(NOT_YET);
     if (!now.begun)
         return keep_findings(p, findings, words) < 0 ? ANSWER(FAILED) : begin(p, words);
     if (now.status < 0 && !now.rebooted)

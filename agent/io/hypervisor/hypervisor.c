@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/io/base/module.h"
+#include "agent/io/host/departure_hook.h"
 #include "agent/io/host/digest.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
@@ -10,6 +11,7 @@
 #include "agent/io/host/sanlock.h"
 #include "agent/io/hypervisor/fence_driver.h"
 #include "agent/io/hypervisor/none.h"
+#include "agent/io/hypervisor/power_facts.h"
 #include "agent/io/hypervisor/sim.h"
 #include "agent/io/managers/drivers.h"
 #include "agent/setup/fence_devices.h"
@@ -80,6 +82,13 @@ static int open_scheme(const struct hypervisor_conf *conf, struct hypervisor **r
     return ops->open(conf, strchr(conf->uri, ':') + 1, ret, err);
 }
 
+/* A witness or a simulated host must not shut down its machine, which runs other services. */
+static bool owns_machine(const struct hypervisor *hv)
+{
+    return hv->ops != &hypervisor_none_ops && hv->ops != &hypervisor_sim_ops &&
+           hv->ops->told == NULL;
+}
+
 int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)
 {
     struct firewall *firewall = NULL;
@@ -102,6 +111,8 @@ int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret,
         strcmp((*ret)->ops->scheme, "libvirt") == 0 && conf->far_mounts == NULL;
     if ((*ret)->is_local_libvirt && conf->state_dir != NULL)
         digest_open(conf->state_dir);
+    (*ret)->power_facts =
+        power_facts_new(power_driver_get_device_directory(conf->power), (*ret)->is_local_libvirt);
     (*ret)->firewall = firewall;
     snprintf((*ret)->host, sizeof(*ret)->host, "%s", conf->host);
     (*ret)->hooks = xstrdup(conf->hooks != NULL ? conf->hooks : HOOKS_DIRECTORY);
@@ -118,6 +129,7 @@ void hypervisor_close(struct hypervisor *hv)
     struct firewall *firewall = hv->firewall;
     char *hooks = hv->hooks;
     free(hv->fence_directory);
+    power_facts_free(hv->power_facts);
     if (hv->manager != NULL)
         hv->manager->ops->close(hv->manager);
     hv->ops->close(hv);
@@ -149,14 +161,12 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
         return err_set(err, ERR_UNSUPPORTED, "this host has no power driver");
     if (job->kind == HV_WAKE)
         return power_driver_wake(hv->power, job->move.to, job->mac, err);
-    /* A witness or a simulated host must not shut down its machine, which runs other services. */
     if (job->power_off)
-        return power_driver_power_off(hv->power, hv->host,
-                                      hv->ops != &hypervisor_none_ops &&
-                                          hv->ops != &hypervisor_sim_ops && hv->ops->told == NULL,
-                                      err);
-    int rc = hypervisor_check_no_active_vms(hv, err);
-    return rc < 0 ? rc : power_driver_standby(hv->power, hv->host, err);
+        return power_driver_power_off(hv->power, hv->host, owns_machine(hv), err);
+    if (departure_hook_run(hv->hooks, "standby", hv->host, err) < 0 ||
+        hypervisor_check_no_active_vms(hv, err) < 0)
+        return -(int)err->code;
+    return power_driver_standby(hv->power, hv->host, owns_machine(hv), err);
 }
 
 static int call_fence(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
@@ -222,6 +232,8 @@ static int call_observe(struct hypervisor *hv, const Skein__Sought *sought, stru
     int rc = hv->ops->observe(hv, &ret->detail, &ret->clock, &ret->err);
     if (rc == 0 && hv->is_local_libvirt)
         sanlock_find_leases(ret->detail);
+    if (rc == 0 && hv->power_facts != NULL && ret->detail->capability != NULL)
+        power_facts_add(hv->power_facts, ret->detail->capability);
     if (rc == 0 && sought != NULL)
         answer_sought(sought, ret->detail->capability);
     return rc;

@@ -117,7 +117,8 @@ struct hypervisor_ops {
 
 struct hypervisor {
     const struct hypervisor_ops *ops;
-    struct power_driver *power; /* owned; hypervisor.c's */
+    struct power_driver *power;      /* owned; hypervisor.c's */
+    struct power_facts *power_facts; /* likewise */
     char host[HV_NAME_MAX];
     struct manager_driver *manager; /* owned by hypervisor.c; NULL: none */
     struct firewall *firewall;      /* owned by hypervisor.c; NULL: none */

@@ -7,8 +7,10 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "agent/io/hypervisor/fence_driver.h"
 #include "proto/base/fd.h"
 #include "proto/base/process.h"
+#include "proto/base/texts.h"
 
 #define COMMAND_PATIENCE 120000 /* ms that a command may take, then it is killed */
 #define WAKE_PORT 9             /* discard: nobody listens, cards do */
@@ -16,7 +18,7 @@
 #define SYSTEMCTL "/usr/bin/systemctl"
 
 struct power_driver {
-    char *driver, *command, *broadcast, *mesh;
+    char *driver, *command, *broadcast, *mesh, *devices;
 };
 
 struct power_driver *power_driver_new(const struct power_driver_conf *conf)
@@ -26,6 +28,8 @@ struct power_driver *power_driver_new(const struct power_driver_conf *conf)
     p->command = xstrdup(conf->command);
     p->broadcast = xstrdup(conf->broadcast);
     p->mesh = xstrdup(conf->mesh);
+    if (strcmp(p->driver, "bmc") == 0 || strcmp(p->driver, "suspend") == 0)
+        p->devices = copy_or_null(conf->devices);
     return p;
 }
 
@@ -37,7 +41,13 @@ void power_driver_free(struct power_driver *p)
     free(p->command);
     free(p->broadcast);
     free(p->mesh);
+    free(p->devices);
     free(p);
+}
+
+const char *power_driver_get_device_directory(const struct power_driver *p)
+{
+    return p != NULL ? p->devices : NULL;
 }
 
 /* ---- commands ---- */
@@ -138,14 +148,16 @@ static int no_driver(struct err *err)
                          "power.driver is off in this host's configuration");
 }
 
-int power_driver_standby(const struct power_driver *p, const char *host, struct err *err)
+int power_driver_standby(const struct power_driver *p, const char *host, bool owns_machine,
+                         struct err *err)
 {
-    bool suspends = strcmp(p->driver, "suspend") == 0;
-    if (!suspends && strcmp(p->driver, "command") != 0)
+    if (strcmp(p->driver, "off") == 0)
         return no_driver(err);
-    if (suspends && p->command[0] == '\0')
-        return run(SYSTEMCTL, "suspend", NULL, NULL, err);
-    return run(p->command, "standby", host, NULL, err);
+    if (p->command[0] != '\0')
+        return run(p->command, "standby", host, NULL, err);
+    if (strcmp(p->driver, "bmc") == 0)
+        return power_driver_power_off(p, host, owns_machine, err);
+    return run(SYSTEMCTL, "suspend", NULL, NULL, err);
 }
 
 int power_driver_power_off(const struct power_driver *p, const char *host, bool owns_machine,
@@ -166,6 +178,8 @@ int power_driver_wake(const struct power_driver *p, const char *host, const char
     unsigned char binary[6], packet[POWER_DRIVER_PACKET];
     if (strcmp(p->driver, "command") == 0)
         return run(p->command, "wake", host, mac, err);
+    if (p->devices != NULL && mac[0] == '\0')
+        return fence_driver_wake(p->devices, host, err);
     if (strcmp(p->driver, "suspend") != 0)
         return no_driver(err);
     if (power_driver_mac(mac, binary, err) < 0)

@@ -1,0 +1,91 @@
+#include "agent/io/hypervisor/power_facts.h"
+
+#include <pthread.h>
+#include <sys/stat.h>
+
+#include "agent/io/host/device_files.h"
+#include "agent/io/host/served_storage.h"
+#include "proto/base/clock.h"
+#include "proto/base/texts.h"
+
+#define REFRESH_MS 30000
+
+struct power_facts {
+    char *directory;
+    bool detects_storage;
+    pthread_mutex_t lock; /* protects the members below */
+    msec refresh_at;
+    int64_t directory_version;
+    char **bmcs, **serves;
+    size_t n_bmcs, n_serves;
+};
+
+struct power_facts *power_facts_new(const char *device_directory, bool detects_storage)
+{
+    struct power_facts *facts = xcalloc(1, sizeof *facts);
+    facts->directory = copy_or_null(device_directory);
+    facts->detects_storage = detects_storage;
+    pthread_mutex_init(&facts->lock, NULL);
+    return facts;
+}
+
+void power_facts_free(struct power_facts *facts)
+{
+    if (facts == NULL)
+        return;
+    texts_free(facts->bmcs, facts->n_bmcs);
+    texts_free(facts->serves, facts->n_serves);
+    pthread_mutex_destroy(&facts->lock);
+    free(facts->directory);
+    free(facts);
+}
+
+static size_t list_bmcs(const char *directory, char ***ret)
+{
+    size_t n = 0;
+    for (size_t i = 0, n_files = device_files_list_hosts(directory, ret); i < n_files; i++) {
+        _cleanup_(bmc_record_done) struct bmc_record record = {0};
+        _cleanup_(freep) char *host = (*ret)[i];
+        struct err ignored; /* skein bmc check reports an invalid file */
+        if (device_files_load_bmc(directory, host, &record, &ignored) == 0)
+            (*ret)[n++] = TAKE_PTR(host);
+    }
+    return n;
+}
+
+/* skein bmc add renames files into the directory, so its changes take effect at once. */
+static int64_t read_directory_version(const char *directory)
+{
+    struct stat st;
+    if (directory == NULL || stat(directory, &st) < 0)
+        return 0;
+    return (int64_t)st.st_ctim.tv_sec * 1000000000 + st.st_ctim.tv_nsec;
+}
+
+static void refresh(struct power_facts *facts)
+{
+    int64_t version = read_directory_version(facts->directory);
+    if (version == facts->directory_version && clock_mono() < facts->refresh_at)
+        return;
+    facts->directory_version = version;
+    facts->refresh_at = clock_mono() + REFRESH_MS;
+    if (facts->directory != NULL) {
+        texts_free(facts->bmcs, facts->n_bmcs);
+        facts->n_bmcs = list_bmcs(facts->directory, &facts->bmcs);
+    }
+    if (facts->detects_storage) {
+        texts_free(facts->serves, facts->n_serves);
+        facts->n_serves = served_storage_list("", &facts->serves);
+    }
+}
+
+void power_facts_add(struct power_facts *facts, Skein__HostCapability *capability)
+{
+    pthread_mutex_lock(&facts->lock);
+    refresh(facts);
+    for (size_t i = 0; i < facts->n_bmcs; i++)
+        ARRAY_PUSH(capability->bmcs, capability->n_bmcs, xstrdup(facts->bmcs[i]));
+    for (size_t i = 0; i < facts->n_serves; i++)
+        ARRAY_PUSH(capability->serves, capability->n_serves, xstrdup(facts->serves[i]));
+    pthread_mutex_unlock(&facts->lock);
+}
