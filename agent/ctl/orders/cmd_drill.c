@@ -12,7 +12,7 @@ struct drill_args {
     struct wait_args wait;
 };
 
-/* Requests a plan for the host. For a wake test, this command never approves the plan. */
+/* Requests a plan for the host. */
 static int request(const struct cli *cli, const char *type, struct drill_args *a, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
@@ -30,8 +30,6 @@ static int request(const struct cli *cli, const char *type, struct drill_args *a
     }
     if (sign_post(cli, signer, command, is_drill ? "/v1/drills" : "/v1/power", &answer, err) < 0)
         return cli_failed(err);
-    if (is_drill)
-        return wait_answered(cli, answer, true, &a->wait);
     struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
     return self_approve_request(&approval, answer, &a->wait);
 }
@@ -42,8 +40,8 @@ CLI_COMMAND(
     "Test that a host wakes from standby. Policies only put a host into standby after it has\n"
     "passed this test. If the host is already in standby, it is only woken. A voter or a host\n"
     "with running VMs cannot be put into standby. During a freeze, the test does not start.\n\n"
-    "The command prints the ID of a plan, which needs approval. Requires the operator or admin\n"
-    "role. To test a host's fence devices instead, use skein fence drill.\n\n",
+    "Requires the operator or admin role. skein power enable drains and tests all hosts. To test\n"
+    "a host's fence devices instead, use skein fence drill.\n\n" SELF_APPROVAL_HELP,
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein drain --wait hv3 && skein drill hv3\n"))

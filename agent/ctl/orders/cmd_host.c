@@ -1,13 +1,18 @@
 /* skein cordon, uncordon, maintenance, restore: signed orders about hosts. (cmd_drain.c drains.) */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/restore_follow.h"
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+
+#define HANDOVER_MS 45000 /* for two changes of the voters and one of the leader */
 
 static const struct order {
     const char *type, *done;
@@ -117,6 +122,42 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     return follows ? restore_follow(&approval, &hosts, wait, err) : 0;
 }
 
+/* Returns true if one of at most two voters is among the hosts, so that the quorum needs it. */
+static bool holds_needed_vote(const struct cli *cli, const json_t *status)
+{
+    const json_t *voters = json_at(status, "voters");
+    JSON_EACH (voter, voters)
+        if (json_array_size(voters) <= 2 &&
+            texts_contain_n(cli->operands, cli->n_operands, text_of(voter, "host")))
+            return true;
+    return false;
+}
+
+/* Users power a host off as soon as skein maintenance returns. */
+static void wait_for_vote_handover(const struct cli *cli)
+{
+    _cleanup_json_ json_t *before = fetch_optional(cli, "/v1/status");
+    if (!holds_needed_vote(cli, before))
+        return;
+    _cleanup_json_ json_t *hosts = fetch_optional(cli, "/v1/hosts");
+    bool has_successor = false;
+    JSON_EACH (host, json_at(hosts, "hosts"))
+        if (json_path_equals(host, "state", "up") &&
+            !texts_contain_n(cli->operands, cli->n_operands, text_of(host, "name")))
+            has_successor = true;
+    if (has_successor)
+        fputs("Waiting for another host to take over as the voter...\n", stderr);
+    for (msec end = clock_mono() + HANDOVER_MS; has_successor && clock_mono() < end;
+         follow_pause()) {
+        _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
+        if (text_at(status, "planner.host") != NULL && !holds_needed_vote(cli, status))
+            return;
+    }
+    fputs("warning: no other host has taken over as the voter, so the cluster has no leader while "
+          "this host is off; VMs keep running\n",
+          stderr);
+}
+
 struct order_args {
     struct sign_args sign;
     struct wait_args wait;
@@ -149,6 +190,8 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
         return restore_and_return(cli, &a->sign, &a->wait, command, err) < 0 ? cli_failed(err) : 0;
     if (host_order_sign(cli, &a->sign, TAKE_PTR(command), &answer, err) < 0)
         return cli_failed(err);
+    if (maintenance)
+        wait_for_vote_handover(cli);
     if (shut_off != NULL)
         json_object_set(answer, "shut_off", shut_off);
     say_done(cli, order, answer);
