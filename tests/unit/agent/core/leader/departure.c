@@ -1,0 +1,154 @@
+/* The check before a host goes away. hv1 is the only voter, and each host has 10 cores. */
+#include "agent/core/leader/departure.h"
+
+#include "proto/canon.h"
+#include "proto/codec.h"
+#include "proto/json_read.h"
+#include "tests/lib/test.h"
+
+#define HOSTS 4
+
+static const char *const names[HOSTS] = {"hv1", "hv2", "hv3", "hv4"};
+static const struct node_conf conf = {
+    .host = "hv1", .voters = names, .n_voters = 1, .stale_after = 15000};
+static const struct step step = {.now = {.mono = 1000, .wall = 1000}, .conf = &conf};
+
+struct cluster_facts {
+    Skein__HostCapability hosts[HOSTS];
+    uint32_t millicores; /* of the VM on each host */
+    const char *leaving;
+};
+
+static struct cluster_facts make_facts(const char *driver)
+{
+    struct cluster_facts f = {0};
+    for (size_t i = 0; i < HOSTS; i++) {
+        skein__host_capability__init(&f.hosts[i]);
+        f.hosts[i].host = (char *)names[i];
+        f.hosts[i].power = (char *)driver;
+        CODEC_SET(&f.hosts[i], can_wake, 1);
+        CODEC_SET(&f.hosts[i], standby_allowed, 1);
+    }
+    return f;
+}
+
+static struct view *make_view(struct cluster_facts *f)
+{
+    struct view *view = view_new();
+    for (size_t i = 0; i < HOSTS; i++) {
+        _cleanup_(freep) char *uuid = xasprintf("00000000-0000-4000-8000-%012zu", i);
+        Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+        Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+        Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT, *vms = &vm;
+        vm.uuid = vm.name = uuid;
+        CODEC_SET(&vm, state, SKEIN__VM_STATE__VM_RUNNING);
+        CODEC_SET(&vm, cpu_used_millicores, f->millicores);
+        summary.host = f->hosts[i].host;
+        CODEC_SET(&summary, cores, 10);
+        CODEC_SET(&summary, state, SKEIN__HOST_STATE__HOST_UP);
+        detail.summary = &summary;
+        detail.capability = &f->hosts[i];
+        detail.vms = &vms;
+        detail.n_vms = 1;
+        view_detail(view, &detail, step.now, i == 0);
+        if (i > 0)
+            view_peer(view, names[i], true, step.now);
+    }
+    return view;
+}
+
+/* Checks the departure of hv4. refusal is a part of the message, or NULL if hv4 may leave. */
+static void expect(struct cluster_facts *f, enum departure_kind kind, const char *refusal)
+{
+    struct view *view = make_view(f);
+    struct state *state = state_new(&conf);
+    _cleanup_(departures_done) struct departures d = departures_open(&step, view, state);
+    struct err err = {0};
+    if (f->leaving != NULL)
+        departures_add(&d, f->leaving);
+    if (departure_check(&d, "hv4", kind, &err) == 0)
+        departure_check_load(&d, "hv4", kind, &err);
+    state_free(state);
+    view_free(view);
+    if (refusal == NULL || strstr(err.msg, refusal) == NULL)
+        assert_string_equal(err.msg, refusal != NULL ? refusal : "");
+}
+
+static void a_remaining_host_must_have_the_bmc(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("bmc");
+    f.hosts[2].bmcs = f.hosts[3].bmcs = (char **)names;
+    f.hosts[3].n_bmcs = HOSTS;
+    expect(&f, DEPARTURE_WAKE_TEST, "no host that stays up can wake it");
+    expect(&f, DEPARTURE_UPDATE, NULL);
+    f.hosts[2].n_bmcs = HOSTS;
+    expect(&f, DEPARTURE_STANDBY, NULL);
+    f.leaving = "hv3";
+    expect(&f, DEPARTURE_STANDBY, "no host that stays up can wake it");
+}
+
+static void the_issuer_leaves_only_briefly(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("command");
+    CODEC_SET(&f.hosts[3], issuer, 1);
+    expect(&f, DEPARTURE_STANDBY, "issues");
+    expect(&f, DEPARTURE_UPDATE, NULL);
+}
+
+static void only_replicated_storage_survives_an_update(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("command");
+    char *service = (char *)"Ceph";
+    f.hosts[2].serves = f.hosts[3].serves = &service;
+    f.hosts[2].n_serves = f.hosts[3].n_serves = 1;
+    expect(&f, DEPARTURE_STANDBY, "serves Ceph");
+    expect(&f, DEPARTURE_UPDATE, NULL);
+    f.leaving = "hv3";
+    expect(&f, DEPARTURE_UPDATE, "hv3, which does too, is away");
+    service = (char *)"NFS";
+    expect(&f, DEPARTURE_UPDATE, "skein host tag hv4 storage.served=ignore");
+    Skein__Tag *tag = codec_new_tag(DEPARTURE_STORAGE_TAG, "ignore");
+    f.hosts[3].tags = &tag;
+    f.hosts[3].n_tags = 1;
+    expect(&f, DEPARTURE_STANDBY, NULL);
+    skein__tag__free_unpacked(tag, NULL);
+}
+
+static void the_remaining_hosts_must_carry_the_load(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("command");
+    f.millicores = 6000;
+    expect(&f, DEPARTURE_STANDBY, NULL);
+    f.leaving = "hv3";
+    expect(&f, DEPARTURE_STANDBY, "need 120 %");
+    expect(&f, DEPARTURE_UPDATE, "need 120 %");
+}
+
+static void one_host_stays_awake_in_a_segment_without_a_voter(void **unused _unused_)
+{
+    struct cluster_facts f = make_facts("suspend");
+    for (size_t i = 1; i < HOSTS; i++) {
+        f.hosts[i].segment = (char *)"rack2";
+        f.hosts[i].wake_mac = (char *)"52:54:00:00:00:01";
+    }
+    struct view *view = make_view(&f);
+    struct state *state = state_new(&conf);
+    _cleanup_(departures_done) struct departures d = departures_open(&step, view, state);
+    _cleanup_json_ json_t *obstacles = departure_list_standby_obstacles(&d);
+    assert_int_equal(json_object_size(obstacles), 1);
+    assert_string_equal(text_of(obstacles, "hv3"), "it is needed to wake hv2");
+    state_free(state);
+    view_free(view);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_remaining_host_must_have_the_bmc),
+        cmocka_unit_test(the_issuer_leaves_only_briefly),
+        cmocka_unit_test(only_replicated_storage_survives_an_update),
+        cmocka_unit_test(the_remaining_hosts_must_carry_the_load),
+        cmocka_unit_test(one_host_stays_awake_in_a_segment_without_a_voter),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
