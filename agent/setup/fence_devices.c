@@ -381,7 +381,7 @@ const char *fence_device_get_or(const struct fence_device *device, const char *k
 }
 
 /* A BMC's address names one machine, whatever the other options are. */
-static char *target_of(const struct fence_device *device)
+char *fence_device_identify_target(const struct fence_device *device)
 {
     char id[HASH_HEX_SIZE];
     const char *ip = fence_device_get_or(device, "ip", "ipaddr", NULL);
@@ -397,7 +397,8 @@ static char *target_of(const struct fence_device *device)
 
 bool fence_device_same_target(const struct fence_device *a, const struct fence_device *b)
 {
-    _cleanup_(freep) char *x = target_of(a), *y = target_of(b);
+    _cleanup_(freep) char *x = fence_device_identify_target(a),
+                          *y = fence_device_identify_target(b);
     return strcasecmp(x, y) == 0;
 }
 

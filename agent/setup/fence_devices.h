@@ -95,6 +95,8 @@ void fence_group_compute_device_id(const struct fence_group *group, char *ret, s
  * keeps the ID, and with it the result of the drill. A new address or plug changes the ID. */
 void fence_device_id(const struct fence_device *device, char *ret, size_t size);
 
+/* Returns a text that identifies the machine that the device switches. To be freed. */
+char *fence_device_identify_target(const struct fence_device *device);
 /* True if both devices certainly switch the same machine. */
 bool fence_device_same_target(const struct fence_device *a, const struct fence_device *b);
 

@@ -16,13 +16,25 @@ struct model *standby_fetch_cluster_snapshot(const struct cli *cli)
     return m;
 }
 
+const char *standby_explain_why_not_allowed(const struct model_host *h)
+{
+    if (h->stays_awake != NULL)
+        return h->stays_awake;
+    if (h->standby_allowed == TRI_UNKNOWN)
+        return "it has no BMC (skein bmc add) and no other power.driver";
+    if (h->standby_allowed == TRI_NO)
+        return "power.standby is \"never\" in its agent.conf";
+    return "it has the tag standby=never";
+}
+
 char *standby_explain_why_no_host_qualifies(const struct model *m)
 {
     static const char *const causes[STANDBY_OBSTACLES] = {
         [STANDBY_POSSIBLE] = "needed for the memory and vCPUs of the VMs and for the N+1 reserve",
         [STANDBY_OUT_OF_SERVICE] = "not in service",
         [STANDBY_VOTER] = "voters, which always stay awake",
-        [STANDBY_NOT_ALLOWED] = "without power.driver in agent.conf, or with standby set to never",
+        [STANDBY_NOT_ALLOWED] =
+            "with a duty, without a BMC or power.driver, or with standby set to never",
         [STANDBY_UNTESTED] = "without a wake test",
     };
     int counts[STANDBY_OBSTACLES] = {0};
@@ -45,6 +57,13 @@ char *standby_explain_why_no_host_qualifies(const struct model *m)
         if (counts[i] > 0 && i == STANDBY_UNTESTED)
             buf_addf(&text, "; drain the host, then run: %s",
                      SHELL("skein host drill %s", first[i]));
+        if (counts[i] > 3 && i == STANDBY_VOTER)
+            buf_adds(&text, "; to use three voters, run: skein power enable --voters 3");
     }
+    if (counts[STANDBY_VOTER] == 3 && m->n_hosts == 3)
+        buf_adds(
+            &text,
+            "\nThe cluster needs three voters. A witness, which is a small machine without VMs, "
+            "can take over\none vote; to add one, run: skein setup --witness NAME");
     return buf_take(&text);
 }

@@ -11,4 +11,7 @@ struct model *standby_fetch_cluster_snapshot(const struct cli *cli);
 /* Returns why no host can enter standby and how to fix that, or else NULL. The caller frees it. */
 char *standby_explain_why_no_host_qualifies(const struct model *m);
 
+/* Returns the cause of STANDBY_NOT_ALLOWED, as a clause. */
+const char *standby_explain_why_not_allowed(const struct model_host *h);
+
 #endif

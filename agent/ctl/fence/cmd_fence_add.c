@@ -2,17 +2,15 @@
  * Credentials never pass through the cluster. */
 #include "agent/ctl/fence/cmd_fence.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "agent/ctl/common/declare.h"
-#include "agent/ctl/common/run.h"
 #include "agent/ctl/common/ssh.h"
+#include "agent/ctl/fence/device_store.h"
 #include "agent/ctl/show/text.h"
 #include "agent/setup/fence_devices.h"
 #include "proto/base/fd.h"
-#include "proto/base/installed.h"
 #include "proto/base/names.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -38,58 +36,16 @@ struct change {
 
 static int query_status(const struct fence_device *device, bool *ret_on, struct err *err)
 {
-    _cleanup_(freep) char *wrappers = installed_path("lib/skein");
-    _cleanup_(fence_command_done) struct fence_command command =
-        fence_command_make(device, "status", wrappers);
-    _cleanup_(freep) char *out = NULL, *errors = NULL;
-    const char *const argv[] = {command.wrapper != NULL ? command.wrapper : command.program, NULL};
     struct run run;
-    if (access(command.program, X_OK) < 0)
-        return err_set(err, ERR_NOT_FOUND,
-                       "cannot run %s (%m); check the name, and install the package fence-agents",
-                       command.program);
-    if (command.password_variable != NULL)
-        putenv(command.password_variable);
-    int rc = run_start(argv, command.input, strlen(command.input), &run, err);
-    if (command.password_variable != NULL)
-        unsetenv("IPMI_PASSWORD");
-    if (rc < 0)
+    if (device_query_start(device, &run, err) < 0)
+        return -(int)err->code;
+    int rc = device_query_end(device, &run, ret_on, err);
+    if (rc != -ERR_IO)
         return rc;
-    int status = run_end(&run, &out, &errors);
-    _cleanup_(freep) char *output = xasprintf("%s\n%s", errors, out);
-    const char *unknown = strstr(output, "unknown option '");
-    if (unknown != NULL) {
-        unknown += strlen("unknown option '");
-        return err_set(err, ERR_INVALID, "%s has no option %.*s; see: man %s", device->agent,
-                       (int)strcspn(unknown, "='\n"), unknown, device->agent);
-    }
-    if (fence_command_result(device, status, output, ret_on, err) == 0)
-        return 0;
     _cleanup_(freep) char *cause = xstrdup(err->msg);
     return err_set(err, ERR_UNAVAILABLE,
                    "%s; check the address, user name, password and options, or add --no-check",
                    cause);
-}
-
-static int load(const char *path, struct fence_devices *ret, struct err *err)
-{
-    _cleanup_(freep) char *text = NULL;
-    if (access(path, F_OK) < 0 && errno == ENOENT)
-        return 0;
-    if (file_read_text(path, FENCE_FILE_MAX, &text, NULL, err) < 0)
-        return -(int)err->code;
-    return fence_devices_parse(text, ret, err) < 0 ? err_wrap(err, "%s", path) : 0;
-}
-
-static int save(const char *directory, const char *path, const struct fence_devices *devices,
-                struct err *err)
-{
-    _cleanup_(freep) char *text = fence_devices_format(devices);
-    if (devices->n == 0)
-        return unlink(path) == 0 ? 0 : err_set(err, ERR_IO, "cannot remove %s: %m", path);
-    if (file_make_directory(directory, 0700, err) < 0)
-        return -(int)err->code;
-    return file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err);
 }
 
 static int put_device(struct fence_devices *devices, const struct fence_device *device,
@@ -115,7 +71,7 @@ static int check_other_host(const struct change *c, const char *file, struct err
         return 0;
     *suffix = '\0';
     if (!fence_name_is_valid(host) || strcmp(host, c->host) == 0 ||
-        load(path, &devices, &ignored) < 0)
+        device_store_load(path, &devices, &ignored) < 0)
         return 0;
     for (size_t i = 0; i < devices.n; i++)
         if (fence_device_same_target(&devices.items[i], c->device))
@@ -144,9 +100,9 @@ static int change_here(const struct change *c, const char **ret_power, struct er
     if (geteuid() != 0 && strcmp(c->directory, FENCE_DIRECTORY) == 0)
         return err_set(err, ERR_DENIED, "only root can change %s; use sudo, or --on", c->directory);
     if (c->device == NULL && c->name == NULL)
-        return file_exists(path) ? save(c->directory, path, &devices, err)
+        return file_exists(path) ? device_store_save(c->directory, path, &devices, err)
                                  : err_set(err, ERR_NOT_FOUND, "%s has no fence devices", c->host);
-    if (load(path, &devices, err) < 0)
+    if (device_store_load(path, &devices, err) < 0)
         return -(int)err->code;
     if (c->device == NULL && !fence_devices_remove(&devices, c->name))
         return err_set(err, ERR_NOT_FOUND, "%s has no fence device %s; try: skein fence list",
@@ -159,7 +115,7 @@ static int change_here(const struct change *c, const char **ret_power, struct er
             return -(int)err->code;
         *ret_power = on ? "on" : "off";
     }
-    return save(c->directory, path, &devices, err);
+    return device_store_save(c->directory, path, &devices, err);
 }
 
 /* ---- over SSH ---- */

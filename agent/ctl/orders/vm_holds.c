@@ -66,6 +66,27 @@ static json_t *release_command(const json_t *vm, const json_t *rows)
                      text_at(json_find_object_by_string(rows, "source", "metadata"), "until"));
 }
 
+int vm_holds_end_cooldowns_on_host(const struct cli *cli, const struct sign_args *sign,
+                                   const char *host, struct err *err)
+{
+    _cleanup_json_ json_t *vms = NULL, *holds = NULL;
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    if (cli_call(cli, "/v1/vms?fields=name,uuid,host", NULL, &vms, err) < 0 ||
+        cli_get(cli, "/v1/holds", &holds, err) < 0 || sign_open(cli, sign, &signer, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (vm, json_at(vms, "vms")) {
+        if (!json_path_equals(vm, "host", host))
+            continue;
+        _cleanup_json_ json_t *rows = vm_holds_filter_by_uuid(holds, text_of(vm, "uuid")),
+                              *answer = NULL;
+        if (json_array_size(rows) == 1 &&
+            json_path_equals(json_array_get(rows, 0), "source", "cooldown") &&
+            sign_post(cli, signer, release_command(vm, rows), "/v1/holds", &answer, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
 int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct err *err)
 {
     _cleanup_json_ json_t *vms = NULL, *holds = NULL, *answer = NULL;

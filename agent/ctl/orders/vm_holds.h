@@ -11,4 +11,8 @@ void vm_holds_print(const json_t *rows);
 /* Ends the holds and cooldowns of the VM that the first operand names. Returns the exit status. */
 int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct err *err);
 
+/* Ends the cooldowns of the host's VMs. A VM that also has a hold is left alone. */
+int vm_holds_end_cooldowns_on_host(const struct cli *cli, const struct sign_args *sign,
+                                   const char *host, struct err *err);
+
 #endif

@@ -34,6 +34,13 @@ int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent
 /* Returns "ADDRESS:PORT", with an IPv6 address in brackets. The caller frees the text. */
 char *fleet_with_port(const char *address, const char *port);
 
+/* ---- for skein bmc ---- */
+
+/* Gives the hosts the SSH settings with which skein setup reached them. directory may be "". */
+void fleet_fill_ssh_settings(const char *directory, struct inventory *hosts);
+/* Installs a fence agent's package and the package of a program that it needs, on this host. */
+int fleet_install_fence_agent(const char *package, const char *dependency, struct err *err);
+
 /* ---- for skein host remove ---- */
 
 /* True if skein setup has recorded how ssh reaches this host. */

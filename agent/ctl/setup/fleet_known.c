@@ -39,6 +39,14 @@ void fleet_recall_ways(const json_t *notes, struct inventory *hosts)
     }
 }
 
+void fleet_fill_ssh_settings(const char *directory, struct inventory *hosts)
+{
+    _cleanup_json_ json_t *notes = NULL;
+    struct err ignored; /* the user's SSH configuration then applies */
+    if (directory[0] != '\0' && fleet_read_notes(directory, &notes, &ignored) == 0)
+        fleet_recall_ways(notes, hosts);
+}
+
 void fleet_recall(const json_t *notes, struct inventory *hosts)
 {
     JSON_EACH_MEMBER (name, way, json_object_get(notes, "ssh")) {

@@ -34,6 +34,19 @@ static const char *const formats[][2] = {
 
 static const char from_repositories[] = DETECT INSTALL("skein-agent");
 
+/* Debian 12 and Ubuntu have no separate package for each fence agent. */
+int fleet_install_fence_agent(const char *package, const char *dependency, struct err *err)
+{
+#define SATISFY APT " --no-install-recommends satisfy \"$1 | fence-agents, $2\""
+    static const char script[] = DETECT "[ $format = deb ] || exec dnf -q -y install \"$@\"; " //
+        SATISFY " || { " APT " update && " SATISFY "; }";
+#undef SATISFY
+    const char *const argv[] = {"sh", "-c", script, "sh", package, dependency, NULL};
+    if (run_program(argv, NULL, NULL, err) < 0)
+        return err_wrap(err, "cannot install the fence agents and %s", dependency);
+    return 0;
+}
+
 /* A minimal installation of Enterprise Linux has no tar. */
 static const char from_archive[] =
     DETECT "[ $format = deb ] || command -v tar >/dev/null || " DNF_INSTALL("tar </dev/null; ") //

@@ -1,0 +1,455 @@
+/* skein bmc add: checks a list of BMCs from the hosts that will use them, and stores it there. */
+#include <unistd.h>
+
+#include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/fetch.h"
+#include "agent/ctl/power/bmc_certificate.h"
+#include "agent/ctl/power/bmc_jobs.h"
+#include "agent/ctl/power/commands.h"
+#include "agent/setup/bmc_list.h"
+#include "proto/base/file_read.h"
+#include "proto/base/names.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+#define PASSWORD_MAX 4096
+
+struct add_args {
+    struct bmc_place place;
+    const char *file, *user, *password_file, *on;
+    bool fence, new_certificate, dry_run, yes;
+};
+
+struct entry {
+    const char *host;
+    json_t *bmc;      /* borrowed from the list */
+    char *target;     /* identifies the machine */
+    json_t *holders;  /* the other hosts that get the record; one that fails is removed */
+    json_t *failures; /* the error of each removed holder */
+    json_t *response; /* the last successful result */
+    struct err error; /* if set, the BMC is not stored */
+};
+
+struct addition {
+    const struct add_args *args;
+    struct bmc_session session;
+    json_t *bmcs;
+    struct entry *entries;
+    size_t n;
+    FILE *progress;
+};
+
+static void addition_done(struct addition *a)
+{
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        free(e->target);
+        json_decref(e->holders);
+        json_decref(e->failures);
+        json_decref(e->response);
+    }
+    free(a->entries);
+    json_decref(a->bmcs);
+    bmc_session_close(&a->session);
+}
+
+/* ---- the list ---- */
+
+static int read_list(const struct cli *cli, const char *file, json_t *bmcs, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    for (int i = 0; i < cli->n_operands; i++) {
+        /* "HOST ADDRESS" is accepted as two arguments, too. */
+        const char *first = cli->operands[i];
+        bool is_pair =
+            strstr(first, "://") == NULL && strchr(first, '=') == NULL && i + 1 < cli->n_operands;
+        _cleanup_(freep) char *line = xasprintf("%s %s", first, is_pair ? cli->operands[++i] : "");
+        if (bmc_list_parse_line(line, bmcs, err) < 0)
+            return -(int)err->code;
+    }
+    JSON_EACH_MEMBER (host, bmc, bmcs)
+        JSON_EACH_MEMBER (key, value, json_at(bmc, "options"))
+            if (fence_option_is_secret(key))
+                return err_set(err, ERR_INVALID,
+                               "other users can read a command line, so pass %s with "
+                               "--password-file or --file",
+                               key);
+    if (file != NULL && file_read_text(file, BMC_INPUT_MAX, &text, NULL, err) < 0)
+        return -(int)err->code;
+    if (file != NULL && bmc_list_parse(text, bmcs, err) < 0)
+        return err_wrap(err, "%s", file);
+    return json_object_size(bmcs) > 0 ? 0 : err_set(err, ERR_INVALID, "the list has no BMC");
+}
+
+static int read_password(const char *file, char **ret, struct err *err)
+{
+    if (file == NULL && !isatty(STDIN_FILENO))
+        return err_set(err, ERR_INVALID, "the password is missing; use --password-file");
+    if (file == NULL)
+        *ret = xstrdup(or_empty(getpass("Password of the BMCs: ")));
+    else if (file_read_text(file, PASSWORD_MAX, ret, NULL, err) < 0)
+        return -(int)err->code;
+    (*ret)[strcspn(*ret, "\r\n")] = '\0';
+    return 0;
+}
+
+static int complete_options(const struct add_args *args, json_t *bmcs, struct err *err)
+{
+    _cleanup_(freep) char *password = NULL;
+    JSON_EACH_MEMBER (host, bmc, bmcs) {
+        json_t *options = json_at(bmc, "options"), *defaults = json_put_object(bmc, "defaults");
+        json_put_string(defaults, FENCE_OPTION_FENCING, "no");
+        if (json_path_equals(bmc, "agent", "fence_ipmilan"))
+            json_object_update_new(defaults,
+                                   json_pack("{s:s, s:s}", "lanplus", "1", "cipher", "17"));
+        if (args->fence && json_at(options, FENCE_OPTION_FENCING) == NULL)
+            json_put_string(options, FENCE_OPTION_FENCING, "yes");
+        if (json_at(options, "username") == NULL &&
+            json_put_string(options, "username", args->user) < 0)
+            return err_set(err, ERR_INVALID, "the BMC of %s has no user name; use --user", host);
+        if (args->dry_run || json_at(options, "password") != NULL ||
+            json_at(options, "password_script") != NULL)
+            continue;
+        if (password == NULL && read_password(args->password_file, &password, err) < 0)
+            return -(int)err->code;
+        if (json_put_string(options, "password", password) < 0)
+            return err_set(err, ERR_INVALID, "the password is not UTF-8 text");
+    }
+    return 0;
+}
+
+/* ---- who stores what ---- */
+
+/* Voters never enter standby, so they can always wake a host. Returns a new list. */
+static json_t *list_wakers(const struct addition *a)
+{
+    if (a->args->place.local)
+        return json_pack("[s]", BMC_LOCAL_HOLDER);
+    if (a->args->on != NULL)
+        return host_list_parse(a->args->on);
+    _cleanup_json_ json_t *status = fetch_optional(a->session.cli, "/v1/status");
+    _cleanup_json_ json_t *fencing =
+        a->args->fence ? fetch_optional(a->session.cli, "/v1/fence") : NULL;
+    json_t *names = json_array();
+    JSON_EACH (voter, json_at(status, "voters"))
+        json_array_append(names, json_at(voter, "host"));
+    JSON_EACH (fencer, json_at(fencing, "fencers"))
+        json_array_append(names, json_at(fencer, "host"));
+    /* The only voter's own BMC needs another holder. */
+    if (json_array_size(json_at(status, "voters")) == 1)
+        JSON_EACH_MEMBER (host, records, a->session.stored)
+            if (json_array_size(names) < 3 && !json_list_contains(names, host))
+                json_array_append_new(names, json_string(host));
+    return names;
+}
+
+static int check_host(const struct addition *a, const char *host, struct err *err)
+{
+    if (a->args->place.local || json_object_get(a->session.hosts, host) != NULL)
+        return 0;
+    return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list", host);
+}
+
+/* A host that already has the record always gets the new one, so that no old password remains. */
+static int choose_holders(const struct addition *a, const json_t *wakers, struct entry *e,
+                          struct err *err)
+{
+    JSON_EACH_MEMBER (holder, records, a->session.stored) {
+        const json_t *old = json_object_get(records, e->host);
+        if (json_path_is_true(old, "fencing") &&
+            strcasecmp(text_of(old, "target"), e->target) != 0 &&
+            json_at(e->bmc, "options." FENCE_OPTION_FENCING) == NULL)
+            return err_set(err, ERR_CONFLICT,
+                           "%s is fenced through %s://%s; give that address, or add --fence to "
+                           "replace the fence device",
+                           e->host, text_of(old, "protocol"), text_of(old, "address"));
+        if (strcmp(holder, e->host) != 0 && (old != NULL || json_list_contains(wakers, holder)))
+            json_array_append_new(e->holders, json_string(holder));
+    }
+    if (json_array_size(e->holders) == 0)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "no other host could wake %s; name one that SSH reaches with --on", e->host);
+    return 0;
+}
+
+static int make_entries(struct addition *a, struct err *err)
+{
+    _cleanup_json_ json_t *wakers = list_wakers(a), *owners = json_object();
+    JSON_EACH (waker, wakers)
+        if (check_host(a, json_string_value(waker), err) < 0)
+            return -(int)err->code;
+    JSON_EACH_MEMBER (holder, records, a->session.stored)
+        JSON_EACH_MEMBER (host, record, records)
+            if (json_object_get(a->bmcs, host) == NULL)
+                json_put_string(owners, text_of(record, "target"), host);
+    a->entries = xcalloc(json_object_size(a->bmcs), sizeof *a->entries);
+    JSON_EACH_MEMBER (host, bmc, a->bmcs) {
+        _cleanup_(fence_devices_done) struct fence_devices parsed = {0};
+        if (check_host(a, host, err) < 0 || bmc_list_put_device(bmc, "bmc", &parsed, err) < 0)
+            return -(int)err->code;
+        struct entry *e = &a->entries[a->n++];
+        *e = (struct entry){.host = host,
+                            .bmc = bmc,
+                            .target = fence_device_identify_target(&parsed.items[0]),
+                            .holders = json_array(),
+                            .failures = json_object()};
+        if (json_object_get(owners, e->target) != NULL)
+            return err_set(err, ERR_CONFLICT, "%s and %s have the same BMC address",
+                           json_string_by_key(owners, e->target), host);
+        json_put_string(owners, e->target, host);
+        if (choose_holders(a, wakers, e, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+/* ---- jobs ---- */
+
+static void add_job(json_t *jobs, const json_t *holder, const struct entry *e)
+{
+    json_object_set(json_put_object(jobs, json_string_value(holder)), e->host, e->bmc);
+}
+
+static json_t *find_result(const json_t *results, const json_t *holder, const struct entry *e)
+{
+    return json_object_get(json_object_get(results, json_string_value(holder)), e->host);
+}
+
+static void drop_failed_holders(struct entry *e, const json_t *results)
+{
+    for (size_t i = json_array_size(e->holders); i-- > 0;) {
+        const json_t *holder = json_array_get(e->holders, i);
+        json_t *result = find_result(results, holder, e);
+        const char *error = text_at(result, "error");
+        if (error != NULL) {
+            json_put_string(e->failures, json_string_value(holder), error);
+            if (json_array_size(e->holders) == 1)
+                err_set(&e->error, ERR_UNAVAILABLE, "on %s: %s", json_string_value(holder), error);
+            json_array_remove(e->holders, i);
+        } else if (result != NULL) {
+            json_decref(e->response);
+            e->response = json_incref(result);
+        }
+    }
+}
+
+/* Runs the operation on all holders of the entries that `wanted` selects. */
+static void run_everywhere(struct addition *a, const char *operation,
+                           bool (*wanted)(const struct entry *))
+{
+    _cleanup_json_ json_t *jobs = json_object();
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        JSON_EACH (holder, e->holders)
+            if (wanted(e))
+                add_job(jobs, holder, e);
+    }
+    _cleanup_json_ json_t *results = bmc_session_run(&a->session, operation, jobs);
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        drop_failed_holders(e, results);
+    }
+}
+
+static bool is_usable(const struct entry *e)
+{
+    return e->error.code == ERR_OK;
+}
+
+static bool needs_certificate(const struct entry *e)
+{
+    return is_usable(e) && json_path_equals(e->bmc, "agent", "fence_redfish") &&
+           json_at(e->bmc, "options.ssl_insecure") == NULL &&
+           json_at(e->bmc, "options.ssl_secure") == NULL &&
+           json_at(e->bmc, "options." FENCE_OPTION_CERTIFICATE) == NULL;
+}
+
+static void pin_certificate(const struct addition *a, struct entry *e)
+{
+    const char *certificate = text_at(e->response, "certificate");
+    if (certificate == NULL)
+        return;
+    _cleanup_(freep) char *fingerprint = bmc_certificate_fingerprint(certificate);
+    JSON_EACH_MEMBER (holder, records, a->session.stored) {
+        const json_t *old = json_object_get(records, e->host);
+        if (!a->args->new_certificate && json_path_equals(old, "target", e->target) &&
+            text_at(old, "certificate") != NULL &&
+            !json_path_equals(old, "certificate", certificate))
+            err_set(&e->error, ERR_DENIED,
+                    "its certificate has changed to %s; if you expect that, add --new-certificate",
+                    fingerprint);
+    }
+    json_put_string(json_at(e->bmc, "options"), FENCE_OPTION_CERTIFICATE, certificate);
+}
+
+static bool falls_back_to_older_cipher(struct entry *e)
+{
+    if (!json_path_equals(e->bmc, "defaults.cipher", "17") ||
+        json_at(e->bmc, "options.cipher") != NULL)
+        return false;
+    json_put_string(json_at(e->bmc, "defaults"), "cipher", "3");
+    return true;
+}
+
+/* One holder logs in first, because a wrong password from all of them could lock the account.
+ * Without a cipher suite, ipmitool needs 15 s for each call, so the two usual ones are tried. */
+static void try_first_logins(struct addition *a)
+{
+    _cleanup_json_ json_t *jobs = json_object();
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        if (is_usable(e))
+            add_job(jobs, json_array_get(e->holders, 0), e);
+    }
+    while (json_object_size(jobs) > 0) {
+        _cleanup_json_ json_t *results = bmc_session_run(&a->session, "query", jobs);
+        json_object_clear(jobs);
+        for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+            const json_t *holder = json_array_get(e->holders, 0),
+                         *result = find_result(results, holder, e);
+            const char *error = text_at(result, "error");
+            bool is_up = json_object_get(a->session.stored, e->host) != NULL;
+            if (error != NULL && falls_back_to_older_cipher(e))
+                add_job(jobs, holder, e);
+            else if (error != NULL)
+                err_set(&e->error, ERR_UNAVAILABLE,
+                        "on %s: %s; check the address, the user name and the password",
+                        json_string_value(holder), error);
+            else if (is_up && json_path_equals(result, "power", "off"))
+                err_set(&e->error, ERR_CONFLICT,
+                        "it reports that the power is off, so it belongs to another machine");
+        }
+    }
+}
+
+static void check_and_store(struct addition *a)
+{
+    fputs("Installing any missing fence agents...\n", a->progress);
+    fflush(a->progress);
+    run_everywhere(a, "install", is_usable);
+    fputs("Querying the BMCs...\n", a->progress);
+    fflush(a->progress);
+    try_first_logins(a);
+    run_everywhere(a, "query", is_usable);
+    /* Its own record allows a host to enter standby, and to read its sensors. */
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        if (json_object_get(a->session.stored, e->host) != NULL)
+            json_array_append_new(e->holders, json_string(e->host));
+        else if (!a->args->place.local)
+            json_put_string(e->failures, e->host, "repeat this command when SSH reaches the host");
+    }
+    run_everywhere(a, "store", is_usable);
+}
+
+/* ---- output ---- */
+
+static char *fingerprint_of(const struct entry *e)
+{
+    const char *certificate = text_at(e->bmc, "options." FENCE_OPTION_CERTIFICATE);
+    return certificate != NULL ? bmc_certificate_fingerprint(certificate) : NULL;
+}
+
+/* Returns false if no BMC is left to store. */
+static bool print_changes(const struct addition *a)
+{
+    bool any = false;
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        _cleanup_(freep) char *holders = json_join(e->holders, ", "),
+                              *fingerprint = fingerprint_of(e);
+        if (!is_usable(e))
+            continue;
+        any = true;
+        fprintf(a->progress, "%s: %s at %s, used by %s\n", e->host, text_of(e->bmc, "agent"),
+                text_of(e->bmc, "options.ip"), holders);
+        if (fingerprint != NULL)
+            fprintf(a->progress,
+                    "  No trusted CA has signed its certificate. Skein will accept only this "
+                    "SHA-256 fingerprint:\n  %s\n",
+                    fingerprint);
+    }
+    return any;
+}
+
+/* Returns the exit status. */
+static int print_outcome(const struct addition *a)
+{
+    _cleanup_json_ json_t *doc = json_pack("{s:b}", "dry_run", a->args->dry_run);
+    size_t n_usable = 0;
+    fflush(a->progress);
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        _cleanup_(freep) char *fingerprint = fingerprint_of(e);
+        if (is_usable(e)) {
+            n_usable++;
+            JSON_EACH_MEMBER (holder, error, e->failures)
+                fprintf(stderr, "warning: the BMC of %s is not stored on %s: %s\n", e->host, holder,
+                        json_string_value(error));
+        } else {
+            json_array_clear(e->holders);
+            fprintf(stderr, "error: the BMC of %s is not stored: %s\n", e->host, e->error.msg);
+        }
+        json_array_append_new(json_put_array(doc, "bmcs"),
+                              json_pack("{s:s, s:O, s:O, s:s?, s:s?}", "host", e->host, "holders",
+                                        e->holders, "failures", e->failures, "fingerprint",
+                                        fingerprint, "error", null_if_empty(e->error.msg)));
+    }
+    if (a->args->dry_run || n_usable == 0)
+        cli_print_result(a->session.cli, doc, "No BMC was stored.\n");
+    else
+        cli_print_result(a->session.cli, doc, "Stored %zu of %zu BMCs. Next, run: %s\n", n_usable,
+                         a->n, a->args->fence ? "skein fence drill HOST" : "skein power enable");
+    return n_usable == a->n ? 0 : 1;
+}
+
+CLI_COMMAND(
+    cmd_bmc_add, struct add_args, args,
+    (.name = "bmc add", .formats = CLI_JSON, .max = INVENTORY_HOSTS_MAX),
+    "usage: skein bmc add [OPTION]... HOST=ADDRESS...\n"
+    "       skein bmc add [OPTION]... --file FILE\n\n"
+    "Describe the BMCs of hosts, for power saving, sensors and, with --fence, fencing. ADDRESS is\n"
+    "ipmi://[USER@]NAME[:PORT] or redfish://[USER@]NAME[:PORT][/redfish/v1/Systems/ID].\n\n"
+    "The command logs in to the hosts with SSH, installs the fence agents, and queries each BMC.\n"
+    "It stores each BMC that works on its own host and on the voters, and pins a self-signed\n"
+    "certificate. To change a password or an address, run the command again.\n\n",
+    OPTION("--file FILE", args.file,
+           "read lines of the form HOST ADDRESS [OPTION=VALUE]..., with\n"
+           "options of the fence agent, such as username and password"),
+    OPTION("--user NAME", args.user, "the user name of the BMCs"),
+    OPTION("--password-file FILE", args.password_file,
+           "read the password from FILE, or with - from standard input\n"
+           "(default: prompt on a terminal)"),
+    OPTION("--fence", args.fence, "also allow fencing through these BMCs, after skein fence drill"),
+    OPTION("--on HOST,...", args.on, "the hosts that wake the others (default: the voters)"),
+    OPTION("--new-certificate", args.new_certificate,
+           "replace a pinned certificate that has changed"),
+    BMC_PLACE_OPTIONS(args.place),
+    OPTION("--dry-run", args.dry_run,
+           "show the changes and fingerprints, without logging in to a BMC"),
+    OPTION_SHORT('y', "--yes", args.yes, "do not ask for confirmation"),
+    EXAMPLES("  skein bmc add --user admin hv4=ipmi://192.0.2.204 hv5=redfish://192.0.2.205\n"
+             "  skein bmc add --user admin --password-file bmc-password --fence --file bmcs.txt\n"))
+{
+    _cleanup_(addition_done) struct addition a = {.args = &args,
+                                                  .session = {.cli = cli, .place = args.place},
+                                                  .bmcs = json_object(),
+                                                  .progress =
+                                                      cli->format == CLI_JSON ? stderr : stdout};
+    if (cli->n_operands == 0 && args.file == NULL)
+        return cli_usage(cli, "specify BMCs such as hv3=ipmi://192.0.2.13, or --file");
+    if (args.place.local && args.on != NULL)
+        return cli_usage(cli, "--on cannot be used with --local");
+    if (!args.yes && !args.dry_run && !isatty(STDIN_FILENO))
+        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
+    if (read_list(cli, args.file, a.bmcs, err) < 0 || complete_options(&args, a.bmcs, err) < 0 ||
+        bmc_session_open(&a.session, err) < 0 || make_entries(&a, err) < 0)
+        return cli_failed(err);
+    run_everywhere(&a, "certificate", needs_certificate);
+    for (struct entry *e = a.entries; e < a.entries + a.n; e++) {
+        if (needs_certificate(e))
+            pin_certificate(&a, e);
+    }
+    if (!print_changes(&a) || args.dry_run)
+        return print_outcome(&a);
+    if (!args.yes &&
+        !confirm("Install the fence agents and store the credentials on these hosts?")) {
+        fputs("No BMC was stored.\n", stderr);
+        return 1;
+    }
+    check_and_store(&a);
+    return print_outcome(&a);
+}

@@ -1,0 +1,262 @@
+/* skein power status and skein power disable. */
+#include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/saving.h"
+#include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/plan/self_approval.h"
+#include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/power/commands.h"
+#include "agent/ctl/power/wake_tests.h"
+#include "agent/ctl/show/table.h"
+#include "agent/ctl/show/text.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+/* Lists the shipped policies that can put hosts into standby now, as {NAME: MODE}. */
+static int fetch_policies(const struct cli *cli, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (cli_get(cli, "/v1/policies", &doc, err) < 0)
+        return -(int)err->code;
+    *ret = json_object();
+    JSON_EACH (policy, json_at(doc, "policies")) {
+        const char *name = text_of(policy, "name"), *mode = text_of(policy, "mode");
+        if ((strcmp(name, POWER_POLICY) == 0 || strcmp(name, "consolidation") == 0) &&
+            text_at(policy, "active.digest") != NULL && strcmp(mode, "off") != 0 &&
+            strcmp(mode, "shadow") != 0)
+            json_put_string(*ret, name, mode);
+    }
+    return 0;
+}
+
+/* ---- status ---- */
+
+static const struct table_column columns[] = {
+    {"HOST", .path = "host"},
+    {"STATE", .path = "state", .unit = CELL_STATE},
+    {"VMS", .path = "vms", .unit = CELL_NUMBER},
+    {"LAST WAKE-UP", .path = "last_wake_proof", .unit = CELL_AGO},
+    {"STAYS AWAKE BECAUSE", .path = "stays_awake", .wrap = true},
+};
+
+/* Returns NULL if a policy may put the host into standby. */
+static const char *describe_obstacle(const struct model_host *h)
+{
+    switch (standby_find_obstacle(h)) {
+    case STANDBY_OUT_OF_SERVICE:
+        return "it is not in service";
+    case STANDBY_VOTER:
+        return "it is a voter";
+    case STANDBY_NOT_ALLOWED:
+        return standby_explain_why_not_allowed(h);
+    case STANDBY_UNTESTED:
+        return h->state == HOST_UP ? "it needs a wake test; run: skein power enable" : NULL;
+    case STANDBY_POSSIBLE:
+    case STANDBY_OBSTACLES:
+        break;
+    }
+    return NULL;
+}
+
+static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = CLI_JSON),
+                         "usage: skein power status [-o table|json]\n\n"
+                         "Show whether power saving is on, and what keeps each host awake.\n",
+                         EXAMPLES("  skein power status\n"))
+{
+    _cleanup_json_ json_t *policies = NULL;
+    if (fetch_policies(cli, &policies, err) < 0)
+        return cli_failed(err);
+    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(cli);
+    if (m == NULL) {
+        err_set(err, ERR_UNAVAILABLE, "the leader has sent no snapshot; try: skein status");
+        return cli_failed(err);
+    }
+    bool enabled = false;
+    JSON_EACH_MEMBER (name, mode, policies)
+        enabled = enabled || text_is(json_string_value(mode), "auto");
+    _cleanup_json_ json_t *doc =
+        json_pack("{s:b, s:O, s:[]}", "enabled", enabled, "policies", policies, "hosts");
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        json_array_append_new(
+            json_at(doc, "hosts"),
+            json_pack("{s:s, s:s, s:i, s:o?, s:s?}", "host", h->name, "state",
+                      host_state_name(h->state), "vms", h->n_vms, "last_wake_proof",
+                      h->last_wake_proof > 0 ? canon_time((uint64_t)h->last_wake_proof) : NULL,
+                      "stays_awake", describe_obstacle(h)));
+    cli_print_result(cli, doc, "Power saving is %s\n",
+                     enabled ? "on." : "off. To switch it on, run: skein power enable");
+    if (cli->format == CLI_JSON)
+        return 0;
+    JSON_EACH_MEMBER (name, mode, policies)
+        printf("Policy %s: %s\n", name, json_string_value(mode));
+    putchar('\n');
+    text_tidy_json(&doc);
+    table_print_all(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "hosts"), false);
+    return 0;
+}
+
+/* ---- disable ---- */
+
+struct disable_args {
+    struct sign_args sign;
+    bool keep_voters, dry_run;
+};
+
+static int list_sleepers(const struct steps *s, json_t *names, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (steps_fetch(s, "/v1/snapshot?fields=hosts", &doc, err) < 0)
+        return -(int)err->code;
+    json_array_clear(names);
+    JSON_EACH (host, json_at(doc, "hosts"))
+        if (json_path_equals(host, "state", "standby") &&
+            strcasecmp(text_of(host, "tags.standby"), "keep") != 0)
+            json_array_append(names, json_at(host, "name"));
+    return 0;
+}
+
+/* A standby that has already begun cannot be cancelled, and its host must be woken too. */
+static int wait_for_policy_plans(const struct steps *s, const json_t *policies, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (steps_fetch(s, "/v1/plans", &doc, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (plan, json_at(doc, "plans")) {
+        _cleanup_json_ json_t *ended = NULL;
+        bool runs = json_path_equals(plan, "state", "ONGOING") ||
+                    json_path_equals(plan, "state", "CANCELLING");
+        if (runs && json_object_get(policies, text_of(plan, "policy")) != NULL &&
+            plan_follow(s->cli, text_of(plan, "id"), steps_output(s), 0, &ended, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+/* All plans are approved first, so that the hosts boot at the same time. */
+static int wake_hosts(const struct steps *s, const json_t *names, struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *plans = json_object();
+    struct err failure = {0};
+    if (sign_open(s->cli, &s->sign, &signer, err) < 0)
+        return -(int)err->code;
+    struct self_approval approval =
+        self_approval_open(s->cli, signer, &s->sign, &(struct wait_args){.given = true});
+    JSON_EACH (name, names) {
+        _cleanup_json_ json_t *answer = NULL;
+        const char *host = json_string_value(name);
+        if (sign_post(s->cli, signer, json_pack("{s:s, s:s}", "type", "wake", "host", host),
+                      "/v1/power", &answer, err) < 0) {
+            failure = *err;
+            continue;
+        }
+        json_put_string(plans, host, text_of(answer, "plan"));
+        while (!self_approve_for_hosts(&approval, text_of(answer, "plan"), "to", &host, 1))
+            follow_pause();
+        if (!approval.enabled)
+            steps_print(s, "Another user must approve plan %.12s, which wakes %s.\n",
+                        text_of(answer, "plan"), host);
+    }
+    JSON_EACH_MEMBER (host, id, plans) {
+        _cleanup_json_ json_t *ended = NULL;
+        if (plan_follow(s->cli, json_string_value(id), steps_output(s), 0, &ended, err) < 0)
+            return -(int)err->code;
+        if (!json_path_equals(ended, "state", "SUCCEEDED"))
+            err_set(&failure, ERR_UNAVAILABLE, "%s did not wake; try: skein bmc check", host);
+    }
+    *err = failure;
+    return -(int)err->code;
+}
+
+static int plan_disabling(const struct steps *s, const struct disable_args *a, json_t **ret,
+                          struct err *err)
+{
+    _cleanup_json_ json_t *policies = NULL, *config = NULL, *sleepers = json_array();
+    if (fetch_policies(s->cli, &policies, err) < 0 ||
+        cli_get(s->cli, "/v1/config", &config, err) < 0 || list_sleepers(s, sleepers, err) < 0)
+        return -(int)err->code;
+    const json_t *voters =
+        json_find_object_by_string(json_at(config, "settings"), "key", "raft.wanted");
+    bool resets = !a->keep_voters && json_path_equals(voters, "source", "cluster") &&
+                  json_path_equals(voters, "value", "3");
+    *ret =
+        json_pack("{s:b, s:O, s:O, s:o, s:b}", "dry_run", a->dry_run, "policies", policies, "wake",
+                  sleepers, "restore", wake_tests_list_interrupted(s->cli), "reset_voters", resets);
+    return 0;
+}
+
+/* Returns one line for each change. To be freed. */
+static char *describe_changes(const json_t *changes)
+{
+    struct buf text = {0};
+    JSON_EACH_MEMBER (name, mode, json_at(changes, "policies"))
+        buf_addf(&text, "  - Switch the policy %s off.\n", name);
+    JSON_EACH (host, json_at(changes, "wake"))
+        buf_addf(&text, "  - Wake %s.\n", json_string_value(host));
+    JSON_EACH (host, json_at(changes, "restore"))
+        buf_addf(&text, "  - Restore %s, whose wake test was interrupted.\n",
+                 json_string_value(host));
+    if (json_path_is_true(changes, "reset_voters"))
+        buf_adds(&text, "  - Return to the default number of voters.\n");
+    return buf_take(&text);
+}
+
+static int disable(const struct steps *s, const json_t *changes, struct err *err)
+{
+    JSON_EACH_MEMBER (name, mode, json_at(changes, "policies"))
+        if (!steps_run(s, cmd_policy, json_pack("[s, s, s]", "policy", "off", name)))
+            return err_set(err, ERR_UNAVAILABLE, "cannot switch %s off", name);
+    if (wait_for_policy_plans(s, json_at(changes, "policies"), err) < 0 ||
+        list_sleepers(s, json_at(changes, "wake"), err) < 0 ||
+        wake_hosts(s, json_at(changes, "wake"), err) < 0)
+        return -(int)err->code;
+    JSON_EACH (host, json_at(changes, "restore"))
+        if (!steps_run(s, cmd_restore, json_pack("[s, s, O]", "restore", "--wait", host)))
+            return err_set(err, ERR_UNAVAILABLE, "cannot restore %s", json_string_value(host));
+    if (json_path_is_true(changes, "reset_voters") &&
+        !steps_run(s, cmd_config, json_pack("[s, s, s]", "config", "unset", "raft.wanted")))
+        return err_set(err, ERR_UNAVAILABLE, "cannot reset the number of voters");
+    return 0;
+}
+
+static CLI_COMMAND(
+    cmd_power_disable, struct disable_args, a, (.name = "power disable", .formats = CLI_JSON),
+    "usage: skein power disable [--dry-run] [--keep-voters] [OPTION]...\n\n"
+    "Switch the consolidation policies off, wake all hosts without the tag standby=keep, and\n"
+    "return to the default number of voters. The BMCs and the results of the wake tests are\n"
+    "kept, and the VMs stay where they are. Requires the admin role.\n\n",
+    OPTION("--keep-voters", a.keep_voters, "keep the cluster setting raft.wanted"),
+    OPTION("--dry-run", a.dry_run, "show the changes without making them"), SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein power disable\n"))
+{
+    _cleanup_json_ json_t *changes = NULL;
+    int status = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
+    struct steps s = {cli, a.sign};
+    if (status != 0)
+        return status;
+    if (plan_disabling(&s, &a, &changes, err) < 0)
+        return cli_failed(err);
+    _cleanup_(freep) char *text = describe_changes(changes);
+    if (text[0] == '\0')
+        return cli_print_result(cli, changes, "Power saving is already off.\n");
+    steps_print(&s, "Changes:\n%s", text);
+    if (a.dry_run)
+        return cli_print_result(cli, changes, "Nothing was changed.\n");
+    if ((status = sign_prompt_for_confirmation(cli, &a.sign, "Switch power saving off?")) != 0)
+        return status;
+    s.sign.yes = true;
+    if (disable(&s, changes, err) < 0)
+        return cli_failed(err);
+    return cli_print_result(cli, changes, "Power saving is off.\n");
+}
+
+int cmd_power(int argc, char **argv)
+{
+    static const struct command commands[] = {
+        {"enable", "Test the hosts, and power off spare hosts at night", cmd_power_enable},
+        {"status", "Show what keeps each host awake", cmd_power_status},
+        {"disable", "Wake all hosts, and keep them awake", cmd_power_disable},
+    };
+    return commands_run("skein power", commands, ARRAY_SIZE(commands),
+                        "Examples:\n  skein power enable --dry-run\n", argc, argv);
+}

@@ -1,0 +1,343 @@
+/* skein power enable: the estimate, the voters, the wake tests and the policy, in one command. */
+#include <limits.h>
+#include <unistd.h>
+
+#include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/saving.h"
+#include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/policy/order_limits.h"
+#include "agent/ctl/power/commands.h"
+#include "agent/ctl/power/forecast.h"
+#include "agent/ctl/power/wake_tests.h"
+#include "agent/ctl/show/text.h"
+#include "proto/base/clock.h"
+#include "proto/base/time_of_day.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+#define FEWEST_SAFE_VOTERS 3
+#define VOTERS_TIMEOUT_MS 180000
+#define REPORTS_MS 8000 /* for each host to observe itself and report to the leader */
+#define DAY_MINUTES 1440
+
+struct enable_args {
+    struct sign_args sign;
+    struct policy_params typed;
+    const char *from, *to, *zone, *voters;
+    bool dry_run;
+};
+
+struct enabling {
+    struct steps steps;
+    json_t *status;
+    json_t *settings; /* the NAME=VALUE texts to pass to the policy */
+    json_t *params;   /* the policy's resulting parameters, as far as they concern the schedule */
+    struct model *model;
+    int voters_now, voters;
+    struct power_forecast forecast;
+};
+
+static void enabling_done(struct enabling *e)
+{
+    json_decref(e->status);
+    json_decref(e->settings);
+    json_decref(e->params);
+    model_free(e->model);
+}
+
+/* ---- the policy's parameters ---- */
+
+/* Returns the name of this machine's time zone, or NULL. To be freed. */
+static char *find_local_zone(void)
+{
+    char path[PATH_MAX] = "";
+    const char *variable = or_empty(getenv("TZ"));
+    if (consists_of(variable, LETTERS "/_-", PATH_MAX))
+        return xstrdup(variable);
+    const char *name =
+        readlink("/etc/localtime", path, sizeof path - 1) > 0 ? strstr(path, "zoneinfo/") : NULL;
+    return name != NULL && !ends_with(name, "UTC") ? xstrdup(name + strlen("zoneinfo/")) : NULL;
+}
+
+static void add_setting(struct enabling *e, const char *name, const char *value)
+{
+    if (value != NULL)
+        json_array_append_new(e->settings, json_sprintf("%s=%s", name, value));
+}
+
+/* Checks the parameters now, because the policy is activated only after hours of tests. Returns the
+ * exit status. */
+static int prepare_policy(struct enabling *e, const struct enable_args *a, struct err *err)
+{
+    _cleanup_json_ json_t *record = NULL;
+    _cleanup_(policy_params_done) struct policy_params params = {0};
+    _cleanup_(policy_version_done) struct policy_version version = {0};
+    _cleanup_(freep) char *local_zone = find_local_zone();
+    if (order_limits_record(e->steps.cli, POWER_POLICY, &record, err) < 0)
+        return cli_failed(err);
+    e->params = json_pack("{s:s, s:s, s:s}", "from", "22:00", "to", "05:30", "zone", "UTC");
+    json_object_update(e->params, json_at(record, "active.params"));
+    bool has_zone =
+        json_at(record, "active.params.zone") != NULL || json_path_equals(record, "mode", "auto");
+    for (const char *const *text = a->typed.texts; *text != NULL; text++) {
+        json_array_append_new(e->settings, json_string(*text));
+        has_zone = has_zone || starts_with(*text, "zone=");
+    }
+    add_setting(e, "from", a->from);
+    add_setting(e, "to", a->to);
+    add_setting(e, "zone", a->zone != NULL || has_zone ? a->zone : local_zone);
+    if (json_array_size(e->settings) > CLI_MANY_MAX)
+        return cli_usage(e->steps.cli, "too many parameters");
+    JSON_EACH_AT (i, setting, e->settings)
+        params.texts[i] = json_string_value(setting);
+    if (policy_params_take(e->steps.cli, &params) != 0)
+        return 2;
+    if (order_limits_version(record, POWER_POLICY, &params, &version, err) < 0)
+        return cli_failed(err);
+    json_object_update(e->params, params.all);
+    text_tidy_json(&e->params);
+    return 0;
+}
+
+static long minute_of_day(const char *time)
+{
+    _cleanup_(freep) char *text = time_of_day_to_24h(time);
+    char *rest;
+    long hours = strtol(text, &rest, 10);
+    return hours * 60 + (*rest == ':' ? strtol(rest + 1, NULL, 10) : 0);
+}
+
+static double night_hours(const json_t *params)
+{
+    long minutes = minute_of_day(text_of(params, "to")) - minute_of_day(text_of(params, "from"));
+    return (double)(minutes > 0 ? minutes : minutes + DAY_MINUTES) / 60;
+}
+
+/* ---- the estimate ---- */
+
+static bool has_host_without_driver(const struct model *m)
+{
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        if (h->state == HOST_UP && h->standby_allowed == TRI_UNKNOWN)
+            return true;
+    return false;
+}
+
+static int fetch_cluster(struct enabling *e, struct err *err)
+{
+    const struct cli *cli = e->steps.cli;
+    /* Directly after skein bmc add, the hosts have not reported their BMCs yet. */
+    for (msec end = clock_mono() + REPORTS_MS; clock_mono() < end; sleep(1)) {
+        model_free(e->model);
+        e->model = standby_fetch_cluster_snapshot(cli);
+        if (e->model != NULL && !has_host_without_driver(e->model))
+            break;
+    }
+    if (e->model == NULL)
+        return err_set(err, ERR_UNAVAILABLE, "the leader has sent no snapshot; try: skein status");
+    _cleanup_json_ json_t *interrupted = wake_tests_list_interrupted(cli);
+    for (struct model_host *h = e->model->hosts; h < e->model->hosts + e->model->n_hosts; h++)
+        if (json_list_contains(interrupted, h->name))
+            h->state = HOST_UP;
+    return cli_get(cli, "/v1/status", &e->status, err);
+}
+
+/* More voters survive more failures, so their number falls only if that saves power. */
+static void choose_voters(struct enabling *e, const char *option)
+{
+    e->voters = e->voters_now = (int)json_array_size(json_at(e->status, "voters"));
+    e->forecast = power_forecast_compute(e->model, 0);
+    int wanted = option != NULL ? option[0] - '0' : MIN(e->voters_now, FEWEST_SAFE_VOTERS);
+    struct power_forecast fewer = power_forecast_compute(e->model, e->voters_now - wanted);
+    bool is_changing = e->voters_now % 2 == 0; /* an earlier run was interrupted */
+    if (option != NULL || is_changing || fewer.asleep_idle > e->forecast.asleep_idle) {
+        e->voters = wanted;
+        e->forecast = fewer;
+    }
+}
+
+static void print_estimate(const struct enabling *e)
+{
+    const struct power_forecast *f = &e->forecast;
+    const struct steps *s = &e->steps;
+    long long watts = f->watts * f->asleep_idle;
+    steps_print(s, "Up to %d of %d hosts can be in standby at night, and %d at the present load.\n",
+                f->asleep_idle, e->model->n_hosts, f->asleep_now);
+    steps_print(s, "Expected saving: up to %lld W", watts);
+    if (!is_nonempty(text_at(e->params, "windows")))
+        steps_print(s, ", or %.1f kWh each night", (double)watts * night_hours(e->params) / 1000);
+    if (f->watts_assumed)
+        steps_print(s, ", assuming %d W for a host without a power sensor", FORECAST_ASSUMED_WATTS);
+    steps_print(s, ".\n\nChanges:\n");
+    if (e->voters != e->voters_now)
+        steps_print(s,
+                    "  - Use %d voters instead of %d, because voters stay awake. %d of them may "
+                    "then fail.\n",
+                    e->voters, e->voters_now, e->voters / 2);
+    if (f->untested > 0)
+        steps_print(s,
+                    "  - Test %d of the hosts without a vote, one at a time: drain, power off, "
+                    "power on, restore.\n",
+                    f->untested);
+    steps_print(s, "  - Make " POWER_POLICY " automatic, ");
+    if (is_nonempty(text_at(e->params, "windows")))
+        steps_print(s, "during %s.\n", text_of(e->params, "windows"));
+    else
+        steps_print(s, "from %s to %s (%s).\n", text_of(e->params, "from"),
+                    text_of(e->params, "to"), text_of(e->params, "zone"));
+    if (f->untested > 0 && !json_path_is_true(e->status, "one_person"))
+        steps_print(s,
+                    "Another user must approve the plans of each test, with skein plan approve.\n");
+}
+
+static int explain_no_saving(const struct enabling *e)
+{
+    _cleanup_(freep) char *why = standby_explain_why_no_host_qualifies(e->model);
+    if (e->forecast.candidates > 0)
+        fputs("error: no host can enter standby: the VMs and the N+1 reserve need the memory or "
+              "vCPUs of all hosts\n",
+              stderr);
+    else
+        fprintf(stderr, "error: %s\n", or_empty(why));
+    if (has_host_without_driver(e->model))
+        fputs("Some hosts have no BMC yet; see: skein bmc add --help\n", stderr);
+    return 1;
+}
+
+/* ---- the changes ---- */
+
+static bool are_voters_ready(const struct enabling *e)
+{
+    _cleanup_json_ json_t *status = fetch_optional(e->steps.cli, "/v1/status");
+    JSON_EACH (voter, json_at(status, "voters"))
+        if (!json_path_is_true(voter, "up"))
+            return false;
+    return json_array_size(json_at(status, "voters")) == (size_t)e->voters &&
+           text_at(status, "planner.host") != NULL;
+}
+
+static int set_voters(const struct enabling *e, struct err *err)
+{
+    if (e->voters == e->voters_now)
+        return 0;
+    steps_print(&e->steps, "\n==> Changing to %d voters\n", e->voters);
+    if (!steps_run(&e->steps, cmd_config,
+                   json_pack("[s, s, s, o]", "config", "set", "raft.wanted",
+                             json_sprintf("%d", e->voters))))
+        return err_set(err, ERR_UNAVAILABLE, "cannot set the number of voters");
+    /* The new voters elect a leader, which then needs the reports of all hosts. */
+    msec began = clock_mono(), last_change = began;
+    for (; clock_mono() - last_change < REPORTS_MS; follow_pause()) {
+        if (!are_voters_ready(e))
+            last_change = clock_mono();
+        if (last_change - began > VOTERS_TIMEOUT_MS)
+            return err_set(err, ERR_TIMEOUT,
+                           "the cluster does not have %d working voters yet; try: skein status",
+                           e->voters);
+    }
+    return 0;
+}
+
+static int make_policy_automatic(const struct enabling *e, struct err *err)
+{
+    struct steps lasting = e->steps;
+    json_t *words = json_pack("[s, s, s]", "policy", "auto", POWER_POLICY);
+    JSON_EACH (setting, e->settings)
+        json_array_append_new(words, json_sprintf("--param=%s", json_string_value(setting)));
+    lasting.sign.lifetime = NULL;
+    steps_print(&lasting, "\n==> Making " POWER_POLICY " automatic\n");
+    return steps_run(&lasting, cmd_policy, words)
+               ? 0
+               : err_set(err, ERR_UNAVAILABLE, "cannot make the policy automatic");
+}
+
+static int apply(const struct enabling *e, json_t *result, struct err *err)
+{
+    if (set_voters(e, err) < 0 || wake_tests_run(&e->steps, result, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *failed = json_join(json_at(result, "failed"), ", ");
+    if (json_array_size(json_at(result, "passed")) == 0 &&
+        e->forecast.untested == e->forecast.candidates)
+        return err_set(err, ERR_CONFLICT,
+                       "no host has passed its wake test; try: skein power status");
+    if (make_policy_automatic(e, err) < 0)
+        return -(int)err->code;
+    json_put_flag(result, "enabled", true);
+    steps_print(&e->steps, "\nPower saving is on. To follow it, run: skein power status\n");
+    if (failed[0] != '\0')
+        return err_set(err, ERR_CONFLICT,
+                       "these hosts have not passed their wake test, and stay awake: %s", failed);
+    return 0;
+}
+
+static json_t *describe(const struct enabling *e, bool dry_run)
+{
+    const struct power_forecast *f = &e->forecast;
+    return json_pack("{s:b, s:b, s:i, s:i, s:i, s:i, s:i, s:I, s:b, s:O, s:[], s:[]}", "dry_run",
+                     dry_run, "enabled", false, "voters_before", e->voters_now, "voters", e->voters,
+                     "wake_tests", f->untested, "standby_hosts", f->asleep_idle,
+                     "standby_hosts_now", f->asleep_now, "saving_watts",
+                     (json_int_t)f->watts * f->asleep_idle, "watts_assumed", f->watts_assumed,
+                     "params", e->params, "passed", "failed");
+}
+
+/* Returns the exit status. */
+static int confirm_and_apply(const struct enabling *e, bool dry_run, json_t *result,
+                             struct err *err)
+{
+    if (e->forecast.asleep_idle == 0)
+        return explain_no_saving(e);
+    print_estimate(e);
+    if (dry_run)
+        return 0;
+    int status =
+        sign_prompt_for_confirmation(e->steps.cli, &e->steps.sign, "Switch power saving on?");
+    if (status != 0 || apply(e, result, err) == 0)
+        return status;
+    status = cli_failed(err);
+    fputs("To continue, correct the cause and run the same command again.\n", stderr);
+    return status;
+}
+
+CLI_COMMAND(
+    cmd_power_enable, struct enable_args, a, (.name = "power enable", .formats = CLI_JSON),
+    "usage: skein power enable [--dry-run] [--from TIME] [--to TIME] [--zone ZONE] [OPTION]...\n\n"
+    "Switch power saving on. The command shows the expected saving and asks once. It then sets\n"
+    "the number of voters, tests that each other host powers off and returns, and makes the "
+    "policy\n"
+    "night_consolidation automatic. VMs keep running. Requires the admin role.\n\n"
+    "First describe the BMCs with skein bmc add. Run the command again to resume it, to test new\n"
+    "hosts, or to change the hours. skein power disable is its opposite.\n\n",
+    OPTION("--from TIME", a.from, "the start of the night (default: 22:00)"),
+    OPTION("--to TIME", a.to, "the end of the night (default: 05:30)"),
+    OPTION("--zone ZONE", a.zone, "the time zone (default: the policy's, or else this machine's)"),
+    OPTION("--param NAME=VALUE", a.typed.texts, "set another parameter of the policy (repeatable)"),
+    OPTION("--voters N", a.voters, "use 3, 5 or 7 voters (default: 3 if that saves more power)"),
+    OPTION("--dry-run", a.dry_run, "show the saving and the changes, without changing anything"),
+    SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein power enable --dry-run\n"
+             "  skein power enable --from 20:00 --to 06:00 --zone Europe/Berlin\n"))
+{
+    if (a.voters != NULL && !consists_of(a.voters, "357", 1))
+        return cli_usage(cli, "--voters must be 3, 5 or 7");
+    int status = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
+    if (status != 0)
+        return status;
+    _cleanup_(enabling_done) struct enabling e = {.steps = {cli, a.sign}, .settings = json_array()};
+    if ((status = prepare_policy(&e, &a, err)) != 0)
+        return status;
+    if (fetch_cluster(&e, err) < 0)
+        return cli_failed(err);
+    choose_voters(&e, a.voters);
+    if (e.voters > e.voters_now)
+        return cli_usage(cli,
+                         "the cluster has %d voters; to add more, use skein config set raft.wanted",
+                         e.voters_now);
+    _cleanup_json_ json_t *result = describe(&e, a.dry_run);
+    status = confirm_and_apply(&e, a.dry_run, result, err);
+    if (cli->format == CLI_JSON)
+        cli_print_json(result);
+    return status;
+}

@@ -1,0 +1,26 @@
+/* steps.h - runs other skein commands as the steps of skein power, with the user's connection and
+ * key. They run in this process, so a passphrase is requested only once. */
+#ifndef SKEIN_AGENT_CTL_POWER_STEPS_H
+#define SKEIN_AGENT_CTL_POWER_STEPS_H
+
+#include "agent/ctl/common/sign.h"
+
+#define POWER_POLICY "night_consolidation"
+
+struct steps {
+    const struct cli *cli;
+    struct sign_args sign; /* after sign_check() */
+};
+
+/* Runs the command with --yes, and returns true if it succeeds. `words` is a list of strings that
+ * starts with the command's own name, and is taken. With -o json, the output goes to stderr. */
+bool steps_run(const struct steps *s, int (*command)(int argc, char **argv), json_t *words);
+
+FILE *steps_output(const struct steps *s);
+void steps_print(const struct steps *s, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Like cli_get(), but waits for the leader, which changes together with the voters. */
+int steps_fetch(const struct steps *s, const char *path, json_t **ret, struct err *err);
+
+#endif

@@ -1,0 +1,155 @@
+#include "agent/ctl/power/wake_tests.h"
+
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
+#include "agent/ctl/orders/vm_holds.h"
+#include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/plan/self_approval.h"
+#include "proto/base/clock.h"
+#include "proto/base/shell.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+/* Marks the drains of this command. A drain with another reason belongs to a user. */
+#define DRAIN_REASON "wake test for power saving"
+#define HOSTS_PATH "/v1/snapshot?fields=hosts"
+#define REPORT_TIMEOUT_MS 30000 /* for a change to show in the leader's snapshot */
+
+json_t *wake_tests_list_interrupted(const struct cli *cli)
+{
+    _cleanup_json_ json_t *orders = fetch_optional(cli, "/v1/maintenance");
+    json_t *hosts = json_array();
+    JSON_EACH (order, json_at(orders, "hosts")) {
+        bool is_unfinished = json_path_equals(order, "state", "draining") ||
+                             json_array_size(json_at(order, "away")) > 0;
+        if (is_unfinished && starts_with(text_of(order, "reason"), DRAIN_REASON))
+            json_array_append(hosts, json_at(order, "host"));
+    }
+    return hosts;
+}
+
+static bool has_passed(const json_t *host)
+{
+    return text_at(host, "power.last_wake_proof") != NULL;
+}
+
+static bool is_off(const json_t *host)
+{
+    return host == NULL || json_path_equals(host, "state", "standby") ||
+           json_path_equals(host, "state", "offline");
+}
+
+static bool needs_test(const json_t *host)
+{
+    return (json_path_equals(host, "state", "up") || json_path_equals(host, "state", "standby")) &&
+           !json_path_is_true(host, "voter") && json_path_is_true(host, "power.standby_allowed") &&
+           strcasecmp(text_of(host, "tags.standby"), "never") != 0 && !has_passed(host);
+}
+
+/* Returns a new reference to the host in the snapshot, or NULL. */
+static json_t *fetch_host(const struct steps *s, const char *name)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    steps_fetch(s, HOSTS_PATH, &snapshot, &(struct err){0});
+    return json_incref(json_find_object_by_string(json_at(snapshot, "hosts"), "name", name));
+}
+
+static bool wait_until_on(const struct steps *s, const char *name)
+{
+    for (msec end = clock_mono() + REPORT_TIMEOUT_MS; clock_mono() < end; follow_pause()) {
+        _cleanup_json_ json_t *host = fetch_host(s, name);
+        if (!is_off(host))
+            return true;
+    }
+    return false;
+}
+
+static int follow_running_tests(const struct steps *s, struct err *err)
+{
+    _cleanup_json_ json_t *plans = NULL;
+    if (steps_fetch(s, "/v1/plans", &plans, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (plan, json_at(plans, "plans")) {
+        _cleanup_json_ json_t *ended = NULL;
+        bool runs = json_path_equals(plan, "state", "ONGOING") ||
+                    json_path_equals(plan, "state", "APPROVED");
+        if (runs && json_path_equals(plan, "class", "drill") &&
+            plan_follow(s->cli, text_of(plan, "id"), steps_output(s), 0, &ended, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+static bool run_on_host(const struct steps *s, int (*command)(int, char **), const char *word,
+                        const char *host)
+{
+    return steps_run(s, command, json_pack("[s, s, s]", word, "--wait", host));
+}
+
+static bool depends_on_host(const struct cli *cli, const char *host)
+{
+    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
+    return !cli->fails_over && json_path_equals(status, "host", host);
+}
+
+/* Returns 1 if the host has passed, and 0 if it has failed but is in service again. */
+static int test_host(const struct steps *s, const char *name, struct err *err)
+{
+    _cleanup_json_ json_t *host = fetch_host(s, name);
+    bool passed = has_passed(host);
+    if (!passed && depends_on_host(s->cli, name)) {
+        steps_print(s,
+                    "%s is not tested, because this command is connected to it; run the command on "
+                    "a voter or a workstation\n",
+                    name);
+        return 0;
+    }
+    if (!passed && (is_off(host) || run_on_host(s, cmd_drain, "drain", name))) {
+        steps_print(s, "\nPowering %s off and on. A server can take 20 minutes to boot.\n", name);
+        passed = run_on_host(s, cmd_drill, "drill", name);
+    }
+    if (!wait_until_on(s, name))
+        return err_set(
+            err, ERR_UNAVAILABLE,
+            "%s has not returned, so no further host is tested; to find the cause, run: %s", name,
+            SHELL("skein bmc check %s", name));
+    _cleanup_json_ json_t *drained = wake_tests_list_interrupted(s->cli);
+    if (!json_list_contains(drained, name))
+        return passed;
+    steps_print(s, "\nReturning %s to service.\n", name);
+    if (run_on_host(s, cmd_restore, "restore", name))
+        return passed;
+    /* A VM that cannot migrate back does not make the host unusable. */
+    _cleanup_json_ json_t *restored = fetch_host(s, name);
+    if (json_path_equals(restored, "state", "up"))
+        return passed;
+    return err_set(err, ERR_UNAVAILABLE, "%s is still drained", name);
+}
+
+int wake_tests_run(const struct steps *s, json_t *result, struct err *err)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    _cleanup_(freep) char *reason = xasprintf(
+        DRAIN_REASON "%s%s", s->sign.reason != NULL ? ": " : "", or_empty(s->sign.reason));
+    struct steps marked = *s;
+    marked.sign.reason = reason;
+    if (follow_running_tests(s, err) < 0 || steps_fetch(s, HOSTS_PATH, &snapshot, err) < 0)
+        return -(int)err->code;
+    _cleanup_json_ json_t *names = wake_tests_list_interrupted(s->cli);
+    JSON_EACH (host, json_at(snapshot, "hosts"))
+        if (needs_test(host) && !json_list_contains(names, text_of(host, "name")))
+            json_array_append(names, json_at(host, "name"));
+    JSON_EACH_AT (i, item, names) {
+        const char *name = or_empty(json_string_value(item));
+        struct err failure;
+        steps_print(s, "\n==> Wake test %zu of %zu: %s\n", i + 1, json_array_size(names), name);
+        int rc = test_host(&marked, name, err);
+        json_array_append(json_put_array(result, rc > 0 ? "passed" : "failed"), item);
+        if (rc < 0)
+            return rc;
+        /* The test's own migrations would otherwise keep the host awake in the first night. */
+        if (rc > 0 && vm_holds_end_cooldowns_on_host(s->cli, &marked.sign, name, &failure) < 0)
+            fprintf(stderr, "warning: the VMs of %s keep their cooldown: %s\n", name, failure.msg);
+    }
+    return 0;
+}

@@ -1,0 +1,26 @@
+# shellcheck shell=bash
+# bmcs.sh - simulated BMCs with the user fencer and the password lab-secret. Source lib.sh first.
+#
+# Each BMC has a directory with the program `chassis`, which answers "get power" and obeys "set power 0|1".
+
+# Like a BMC's own certificate, this one is self-signed and does not name its address.
+new_bmc_certificate() { # DIRECTORY
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bmc -keyout "$1/tls.key" -out "$1/tls.crt" 2>/dev/null
+    cat "$1/tls.key" "$1/tls.crt" >"$1/tls.pem"
+}
+
+# start_bmc ipmi|redfish DIRECTORY ADDRESS PORT [WRAPPER...]
+start_bmc() {
+    local own=$2 server
+    if [ "$1" = ipmi ]; then
+        (. "$REPO/deploy/labs/lab.d/bmc.sh" && bmc_files "$own" "$3" "$own/chassis")
+        sed -i "s/ 623\$/ $4/" "$own/lan.conf"
+        server=(ipmi_sim -c "$own/lan.conf" -f "$own/commands" -s "$own/state" -n)
+    else
+        new_bmc_certificate "$own"
+        server=(python3 "$E2E/lib/redfish_bmc.py" "$3" "$4" "$own" fencer:lab-secret)
+    fi
+    "${@:5}" "${server[@]}" </dev/null >>"$own/log" 2>&1 &
+    at_exit kill -9 $!
+    disown
+}
