@@ -12,6 +12,7 @@
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/power/commands.h"
 #include "proto/base/util.h"
 #include "proto/base/version.h"
 
@@ -190,6 +191,8 @@ static const struct command commands[] = {
     {"survey", "Assess libvirt hosts without installing anything", cmd_survey},
     {"setup", "Install and configure Skein on hosts", cmd_setup},
     {"ha", "Restart the VMs of failed hosts (high availability)", cmd_ha},
+    {"bmc", "Describe the hosts' BMCs, for power saving, sensors and fencing", cmd_bmc},
+    {"power", "Power off spare hosts at night", cmd_power},
     {"fence", "Configure and test the devices that power off failed hosts", cmd_fence},
     {"config", "Change cluster-wide settings, or apply a configuration file", cmd_config},
     {"context", "List or switch the clusters that this client uses", cmd_context},
@@ -270,6 +273,7 @@ static const char first_screen[] =
     "  survey   HOST...: assess libvirt hosts without installing anything\n"
     "  setup    HOST...: install Skein over SSH; with --undo, uninstall it\n"
     "  ha       enable | status | confirm HOST: restart the VMs of failed hosts\n"
+    "  power    enable | status | disable: power off spare hosts at night, after skein bmc add\n"
     "  config   show | set KEY VALUE; for notifications: set notices.to URL|mail:ADDRESS\n"
     "           (export | diff | apply) FILE: keep settings, tags, rules and policies in git\n"
     "\n"

@@ -70,9 +70,7 @@ static bool say_obstacle(struct why *w, const struct model_host *host)
         why_add_line(w, "It is awake because it is a voter, and voters always stay awake.");
         return true;
     case STANDBY_NOT_ALLOWED:
-        why_add_line(w,
-                     "It is awake because it has the tag standby=never, or its agent.conf does not "
-                     "allow standby (power.driver).");
+        why_add_line(w, "It is awake because %s.", standby_explain_why_not_allowed(host));
         return true;
     case STANDBY_UNTESTED:
         why_add_line(

@@ -90,6 +90,11 @@ static int check_assignment(const char *key, const char *value, struct err *err)
     if (value[0] == '\0')
         return err_set(err, ERR_INVALID, "the tag %.64s has no value; to remove it, use --remove",
                        key);
+    if (strcmp(key, "standby") == 0 && strcasecmp(value, "never") != 0 &&
+        strcasecmp(value, "keep") != 0)
+        fputs("warning: this value has no effect; standby=never keeps a host awake, and "
+              "standby=keep keeps it in standby\n",
+              stderr);
     int rc = tag_check(key, value, err);
     return rc == 0 && strcmp(key, WAY_TAG) == 0 ? way_read(value, &way, err) : rc;
 }

@@ -233,6 +233,8 @@ static char *power_obstacle(const struct model_host *h, bool wakes)
         return xasprintf("%s is already in standby", h->name);
     if (h->state == HOST_OFFLINE)
         return xasprintf("%s is offline", h->name);
+    if (h->stays_awake != NULL)
+        return xasprintf("%s cannot enter standby, because %s", h->name, h->stays_awake);
     if (h->standby_allowed == TRI_NO)
         return xasprintf("%s cannot enter standby, because its power.standby is \"never\"",
                          h->name);

@@ -3,7 +3,9 @@
 #include "tests/lib/test.h"
 
 #include "agent/core/execution/exec.h"
+#include "agent/core/leader/wake_proof.h"
 #include "agent/core/model/snapshot.h"
+#include "proto/base/cause.h"
 #include "tests/lib/plans.h"
 
 #define A(x) SKEIN__ACTION_STATE__ACTION_##x
@@ -260,6 +262,47 @@ static void a_drill_proves_that_a_host_wakes(void **state)
     state_free(f.st);
 }
 
+static void only_a_working_command_passes_a_drill(void **state _unused_)
+{
+    static const struct {
+        const char *cause;
+        Skein__ActionState reported, recorded;
+        bool is_proof, is_failure;
+    } cases[] = {
+        {"", A(SUCCEEDED), A(SUCCEEDED), true, false},
+        {CAUSE_WAKE_COMMAND_FAILED, A(SUCCEEDED), A(FAILED), false, true},
+        {CAUSE_WAKE_UNPROVEN, A(SUCCEEDED), A(FAILED), false, false},
+        {"", A(FAILED), A(FAILED), false, true},
+        {CAUSE_HOST_AWAY, A(FAILED), A(FAILED), false, false},
+    };
+    struct view *view = view_new();
+    view_protocol_version(view, "hv1", VIEW_SPEAKS);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct fixture f;
+        begin(&f);
+        assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+        assert_ok(apply(&f, report(&f, "s1-1", A(SUCCEEDED), NULL)), &f.err);
+        Skein__Entry *permit = test_permit(NOW, f.p, "s2-1", 1, 1);
+        free(permit->permit->source);
+        permit->permit->source = xstrdup("hv2");
+        assert_ok(apply(&f, permit), &f.err);
+
+        Skein__Entry *entry = report(&f, "s2-1", cases[i].reported, NULL);
+        Skein__ActionReport *original = entry->report, judged = *original;
+        judged.cause = (char *)cases[i].cause;
+        CODEC_SET(&judged, started_at_ms, NOW);
+        wake_proof_judge_report(view, &state_conf, f.p, plan_item(f.p, "s2-1"), &judged);
+        entry->report = CODEC_COPY(&judged);
+        skein__action_report__free_unpacked(original, NULL);
+        assert_ok(apply(&f, entry), &f.err);
+        assert_int_equal(plan_item_state(plan_item(f.p, "s2-1")), cases[i].recorded);
+        assert_int_equal(state_power(f.st, "hv3")->proof_ms != 0, cases[i].is_proof);
+        assert_int_equal(state_power(f.st, "hv3")->wake_failed_ms != 0, cases[i].is_failure);
+        state_free(f.st);
+    }
+    view_free(view);
+}
+
 static void what_a_host_says_of_others_is_not_kept(void **state)
 {
     (void)state;
@@ -281,6 +324,7 @@ int main(void)
         cmocka_unit_test(a_host_is_switched_once_a_step),
         cmocka_unit_test(a_drill_proves_that_a_host_wakes),
         cmocka_unit_test(a_woken_host_stays_in_standby_until_its_hypervisor_responds),
+        cmocka_unit_test(only_a_working_command_passes_a_drill),
         cmocka_unit_test(what_a_host_says_of_others_is_not_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
