@@ -4,6 +4,7 @@
 #include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/findings/defined_twice.h"
+#include "agent/core/leader/departure.h"
 #include "agent/core/model/judge.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/cluster_command.h"
@@ -60,8 +61,8 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
         return 0;
     if (step_votes(c->step->conf, host))
         return err_set(err, ERR_CONFLICT,
-                       "%s is a voter, and voters cannot enter standby; raft.wanted in each "
-                       "host's agent.conf sets the number of voters",
+                       "%s is a voter, and voters cannot enter standby; to set the number of "
+                       "voters, run: skein config set raft.wanted 3",
                        host);
     if (h != NULL && h->summary != NULL && h->summary->vms > 0)
         return err_set(err, ERR_CONFLICT,
@@ -69,8 +70,15 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
                        SHELL("skein drain %s", host));
     if (h != NULL && h->capability != NULL && text_is(h->capability->power, "off"))
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s cannot enter standby: set power.driver in its configuration", host);
-    return 0;
+                       "%s cannot enter standby: add its BMC with skein bmc add, or set "
+                       "power.driver in its configuration",
+                       host);
+    /* The leader repeats the check before the standby, when it has heard from all hosts. */
+    if (h == NULL || h->capability == NULL || !view_reachable(h))
+        return 0;
+    _cleanup_(departures_done) struct departures d = departures_open(c->step, c->view, c->state);
+    return departure_check(&d, host, verb == GATE_DRILL ? DEPARTURE_WAKE_TEST : DEPARTURE_STANDBY,
+                           err);
 }
 
 /* A disk's new place is on the VM's own host. */

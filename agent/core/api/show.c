@@ -5,6 +5,7 @@
 #include "agent/core/base/memory.h"
 #include "agent/core/findings/plan_drift.h"
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/leader/departure.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/freeze.h"
@@ -126,6 +127,8 @@ int api_show_snapshot(const struct api_context *c, const struct api_request *r, 
         fleet_build(c->view, c->state, c->step, step_random(c->step));
     if (c->state != NULL)
         fleet_add_alerts(fleet, c->state, NULL, &c->step->now);
+    if (c->state != NULL && api_leads(c))
+        departure_mark_fleet(c->step, c->view, c->state, fleet);
     _cleanup_json_ json_t *snapshot = snapshot_json(fleet, c->view, c->step->now);
     _cleanup_(freep) char *site = api_query_text(r->query, "site");
     _cleanup_(freep) char *to_site = api_query_text(r->query, "to_site");

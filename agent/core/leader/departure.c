@@ -5,6 +5,7 @@
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 #include "proto/json_read.h"
 
 /* The highest target of the consolidation policies. A packed host exceeds it only in a spike. */
@@ -317,4 +318,20 @@ json_t *departure_list_standby_obstacles(const struct departures *d)
         json_object_set_new(obstacles, h->name, json_string(why.msg));
     }
     return obstacles;
+}
+
+void departure_mark_fleet(const struct step *s, const struct view *view, const struct state *state,
+                          struct fleet_model *fleet)
+{
+    if (FIND_BY_VALUE(fleet->hosts, fleet->n_hosts, standby_allowed, TRI_YES) == NULL)
+        return;
+    _cleanup_(departures_done) struct departures d = departures_open(s, view, state);
+    _cleanup_json_ json_t *obstacles = departure_list_standby_obstacles(&d);
+    JSON_EACH_MEMBER (host, reason, obstacles) {
+        struct model_host *h = fleet_find_host(fleet, host);
+        if (h == NULL)
+            continue;
+        h->standby_allowed = TRI_NO;
+        h->stays_awake = fleet_copy_text(fleet, json_string_value(reason));
+    }
 }

@@ -16,6 +16,7 @@
 
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
+#include "planner/core/model/fleet_model.h"
 
 /* With the value "ignore", this host tag states that nothing depends on the host's storage. */
 #define DEPARTURE_STORAGE_TAG "storage.served"
@@ -47,6 +48,9 @@ bool departure_host_stays_awake(const struct state *state, const struct view_hos
 /* Returns a new object that maps each host that must stay awake to the reason, apart from voting or
  * a missing power driver. All other hosts can be in standby at the same time. */
 json_t *departure_list_standby_obstacles(const struct departures *d);
+/* Forbids the standby of these hosts in the fleet, so that no policy empties them in vain. */
+void departure_mark_fleet(const struct step *s, const struct view *view, const struct state *state,
+                          struct fleet_model *fleet);
 
 /* Returns true if the waker has the means to wake the host. Either capability may be NULL. */
 bool departure_can_wake(const Skein__HostCapability *waker, const char *host,

@@ -2,6 +2,7 @@
  */
 
 #include "agent/core/base/future_snapshot.h"
+#include "agent/core/leader/departure.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/protection.h"
@@ -126,6 +127,7 @@ struct fleet_model *leader_build_fleet(const struct leader *d, const struct step
     reservations_put(d->reservations, view, s->now.mono, fleet->terms);
     leader_add_reservations_to_snapshot(view, state, purpose, fleet->terms);
     leader_add_host_power_info(d, s, state, fleet);
+    departure_mark_fleet(s, view, state, fleet);
     if (purpose->request != NULL && leader_apply_what_if_changes(fleet, purpose->request, err) < 0)
         return NULL;
     if (purpose->asked)

@@ -109,7 +109,7 @@ static void set_power(struct model_host *h, const Skein__HostCapability *c,
     if (c == NULL)
         return;
     /* Waking must have worked once. A host that is already in standby is tried in any case. */
-    bool is_proven = p != NULL && (p->proof_ms != 0 || p->asleep);
+    bool is_proven = p != NULL && (p->proof_ms != 0 || (p->asleep && h->state == HOST_STANDBY));
     if (c->has_can_wake)
         h->can_wake = tri_of(c->can_wake && is_proven);
     h->standby_allowed = REPORTED_FLAG(c, standby_allowed);

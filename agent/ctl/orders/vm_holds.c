@@ -79,9 +79,11 @@ int vm_holds_end_cooldowns_on_host(const struct cli *cli, const struct sign_args
             continue;
         _cleanup_json_ json_t *rows = vm_holds_filter_by_uuid(holds, text_of(vm, "uuid")),
                               *answer = NULL;
-        if (json_array_size(rows) == 1 &&
-            json_path_equals(json_array_get(rows, 0), "source", "cooldown") &&
-            sign_post(cli, signer, release_command(vm, rows), "/v1/holds", &answer, err) < 0)
+        /* The cooldown of a policy that is not active yet is not listed, but ends too. */
+        size_t cooldowns = json_find_object_by_string(rows, "source", "cooldown") != NULL;
+        if (json_array_size(rows) > cooldowns)
+            continue;
+        if (sign_post(cli, signer, release_command(vm, rows), "/v1/holds", &answer, err) < 0)
             return -(int)err->code;
     }
     return 0;

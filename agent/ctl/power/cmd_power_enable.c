@@ -158,6 +158,19 @@ static void choose_voters(struct enabling *e, const char *option)
     }
 }
 
+static void print_energy(const struct steps *s, double kwh)
+{
+    _cleanup_json_ json_t *config = fetch_optional(s->cli, "/v1/config");
+    char *currency;
+    text_tidy_json(&config);
+    const json_t *setting =
+        json_find_object_by_string(json_at(config, "settings"), "key", "energy.price");
+    double price = strtod(text_of(setting, "value"), &currency);
+    steps_print(s, ", or %.1f kWh each night", kwh);
+    if (price > 0 && currency[0] != ',')
+        steps_print(s, " (%.0f%s a year)", kwh * 365 * price, currency);
+}
+
 static void print_estimate(const struct enabling *e)
 {
     const struct power_forecast *f = &e->forecast;
@@ -167,7 +180,7 @@ static void print_estimate(const struct enabling *e)
                 f->asleep_idle, e->model->n_hosts, f->asleep_now);
     steps_print(s, "Expected saving: up to %lld W", watts);
     if (!is_nonempty(text_at(e->params, "windows")))
-        steps_print(s, ", or %.1f kWh each night", (double)watts * night_hours(e->params) / 1000);
+        print_energy(s, (double)watts * night_hours(e->params) / 1000);
     if (f->watts_assumed)
         steps_print(s, ", assuming %d W for a host without a power sensor", FORECAST_ASSUMED_WATTS);
     steps_print(s, ".\n\nChanges:\n");

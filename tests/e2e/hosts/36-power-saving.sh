@@ -81,7 +81,8 @@ check "an interrupted run has left a host drained" skein drain --reason "wake te
 check "one command resumes it" shows ".enabled and .passed == [\"$sleeper\"]" power enable --yes --zone UTC $(as admin)
 check "three voters remain" shows '.voters | length == 3' status
 check "the BMCs may not fence" shows '.devices == []' fence list
-check "the policy powers the host off" wait_until 40 test -e "$SIM_FOLDER/off/$sleeper"
+powers_off() { wait_until 20 test -e "$SIM_FOLDER/off/$sleeper" || { skein why night_consolidation && false; }; }
+check "the policy powers the host off" powers_off
 check "the status shows that power saving is on" prints "Power saving is on" skein power status
 check "the opposite command succeeds" shows ".wake == [\"$sleeper\"]" power disable --yes $(as admin)
 check "and has woken the host" test ! -e "$SIM_FOLDER/off/$sleeper"
