@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "planner/core/constraints/survive.h"
+#include "planner/core/model/thermal_model.h"
 #include "planner/core/place_priv.h"
 #include "planner/core/solve.h"
 #include "planner/core/wake.h"
@@ -104,12 +105,16 @@ static void set_allowed_violations(struct search *q)
 
 /* ---- the ranking ---- */
 
+/* Poor cooling outweighs the objections of all policies together. */
+#define OBJECTIONS_PER_THERMAL_RANK 1000
+
 static struct candidate assess(struct placing *x, int vm, int host)
 {
     const struct place_job *job = x->job;
     struct candidate c = {
         .host = host,
-        .objections = place_terms_object(x, vm, host, NULL),
+        .objections = place_terms_object(x, vm, host, NULL) +
+                      OBJECTIONS_PER_THERMAL_RANK * host_thermal_rank(&x->m->hosts[host]),
         .cost = place_cost(x, vm, host),
         .repeated = job->previous_host[job->kind == PLACE_MIGRATE ? 0 : vm - job->first] == host};
     state_put(x->s, vm, host);
@@ -258,6 +263,12 @@ static const char *broken_should_rule(struct placing *x, int vm, int host)
 static json_t *drawback_of(struct placing *x, int vm, const struct candidate *c, int64_t cost_now)
 {
     struct planner_verdict v = {0};
+    const struct model_host *h = &x->m->hosts[c->host];
+    if (h->thermal.state != THERMAL_OK) {
+        snprintf(v.message, sizeof v.message, "%s is %s: %s", h->name,
+                 thermal_state_names[h->thermal.state], host_thermal_reason(h));
+        return text_json(v.message);
+    }
     if (c->objections > 0 && place_terms_object(x, vm, c->host, &v) > 0)
         return text_json(v.message);
     const char *rule = c->should_cost > cost_now ? broken_should_rule(x, vm, c->host) : NULL;

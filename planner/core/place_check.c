@@ -2,10 +2,8 @@
 #include <stdio.h>
 
 #include "planner/core/constraints/physical_memory.h"
+#include "planner/core/model/thermal_model.h"
 #include "planner/core/place_priv.h"
-
-/* A host this close to its maximum CPU temperature takes no VM, as in the shipped policies. */
-#define HOT_MARGIN_CELSIUS 8
 
 bool place_refuse(struct planner_verdict *ret, const char *code, const struct fit_refusal *why)
 {
@@ -20,22 +18,9 @@ bool place_refuse(struct planner_verdict *ret, const char *code, const struct fi
 
 static bool is_hot(const struct model_host *h, struct fit_refusal *why)
 {
-    bool cpu = h->cpu_celsius != QUANTITY_UNKNOWN && h->cpu_max_celsius != QUANTITY_UNKNOWN &&
-               h->cpu_celsius >= h->cpu_max_celsius - (milli)HOT_MARGIN_CELSIUS * 1000;
-    bool inlet = h->inlet_celsius != QUANTITY_UNKNOWN && h->inlet_max_celsius != QUANTITY_UNKNOWN &&
-                 h->inlet_celsius >= h->inlet_max_celsius;
-    if (!cpu && !inlet)
+    if (h->thermal.state < THERMAL_OVERHEATING)
         return false;
-    if (cpu)
-        fit_refuse(why, FIT_LOAD,
-                   "%s is too hot: its CPU is at %.1f °C, and the limit for placements is %.1f °C "
-                   "(%d °C below the CPU's maximum)",
-                   h->name, (double)h->cpu_celsius / 1000,
-                   (double)h->cpu_max_celsius / 1000 - HOT_MARGIN_CELSIUS, HOT_MARGIN_CELSIUS);
-    else
-        fit_refuse(why, FIT_LOAD,
-                   "%s is too hot: its inlet air is at %.1f °C, and the limit is %.1f °C", h->name,
-                   (double)h->inlet_celsius / 1000, (double)h->inlet_max_celsius / 1000);
+    fit_refuse(why, FIT_LOAD, "%s is too hot: %s", h->name, host_thermal_reason(h));
     fit_relax(why, FIT_LOAD, NULL, QUANTITY_UNKNOWN, NULL, "cool %s", h->name);
     return true;
 }

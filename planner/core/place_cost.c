@@ -1,8 +1,10 @@
 /* place_cost.c - the cost of a host that can take a VM: the cost from rank.h, and the host's
  * temperature and pressure. */
+#include "planner/core/model/thermal_model.h"
 #include "planner/core/place_priv.h"
 
-#define PRESSURE_WEIGHT 0.1 /* for each percent of time in which tasks wait */
+#define AMPLE_HEADROOM 20000 /* thousandths of a degree */
+#define PRESSURE_WEIGHT 0.1  /* for each percent of time in which tasks wait */
 
 static struct rank_vm vm_at(const struct instance *in, int vm)
 {
@@ -64,10 +66,11 @@ double place_memory_after(const struct placing *x, int vm, int host)
     return 1 - (double)after / (double)capacity(x, host, LOWER_MEMORY);
 }
 
-/* Ten degrees above the warm temperature cost one unit. */
+/* Of two healthy hosts, the one that is further from overheating is better. Ten degrees cost one
+ * unit. */
 static double strain_cost(const struct model_host *h)
 {
-    milli warm = MAX(known_or_zero(h->cpu_celsius) - (milli)PLACE_WARM_CELSIUS * 1000, (milli)0);
+    milli warm = MAX(known_or_zero(h->cpu_celsius) - host_cpu_limit(h) + AMPLE_HEADROOM, (milli)0);
     milli waits = MAX(known_or_zero(h->pressure_cpu), known_or_zero(h->pressure_memory));
     return (double)warm / 10000 + PRESSURE_WEIGHT * (double)waits / 1000;
 }

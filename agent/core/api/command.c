@@ -23,6 +23,7 @@
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/plan_classes.h"
 
 /* A refusal is part of the record, wherever it was given: who signed, as far as that was verified,
  * and by whose session or agent it came. */
@@ -106,6 +107,11 @@ static int check_standing(const struct api_context *c, const struct order *order
     if (order->until_revoked && view_check_min_protocol_version(
                                     c->view, c->step->conf, VIEW_SPEAKS_AUTO, "automation levels",
                                     "use skein order add until then", err) < 0)
+        return -(int)err->code;
+    if (order_names_emergencies(order) &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_EMERGENCY,
+                                        "approvals for emergencies",
+                                        "make the whole policy automatic", err) < 0)
         return -(int)err->code;
     if (order->alerts_from[0] != '\0' &&
         !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_ALERTS))

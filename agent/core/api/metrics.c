@@ -3,6 +3,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/gossip/membership.h"
+#include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/automation.h"
@@ -91,6 +92,23 @@ static void measurements(struct buf *b, const Skein__HostSummary *s)
     }
 }
 
+static void own_cooling(struct buf *b, const struct view_host *host)
+{
+    const struct view_thermal *thermal = view_thermal_of(host, false);
+    const Skein__HostCapability *c = host->capability;
+    gauge_if(b, true, "skein_host_thermal_state",
+             "Thermal state: 0 ok, 1 suspect, 2 strained, 3 overheating, 4 failing.",
+             thermal != NULL ? thermal->verdict.state : THERMAL_OK);
+    if (c == NULL)
+        return;
+    gauge_if(b, c->has_fan_percent, "skein_host_fan_ratio",
+             "Speed of this host's fastest fan, as a share of its full speed.",
+             c->fan_percent / 100.0);
+    gauge_if(b, c->has_throttled_percent, "skein_host_cpu_throttled_ratio",
+             "Share of the time in which this host's CPUs are throttled for heat.",
+             c->throttled_percent / 100.0);
+}
+
 static void own_host(struct buf *b, const struct view_host *host)
 {
     const Skein__HostSummary *s = host != NULL ? host->summary : NULL;
@@ -103,6 +121,7 @@ static void own_host(struct buf *b, const struct view_host *host)
     gauge_if(b, s->has_memory_total_mib, "skein_host_memory_total_bytes",
              "Total memory of this host.", (double)s->memory_total_mib * MIB);
     measurements(b, s);
+    own_cooling(b, host);
     gauge_if(b, s->has_vms, "skein_host_vms", "Number of VMs that run on this host.", s->vms);
 }
 
@@ -315,6 +334,7 @@ static void health(const struct api_context *c, struct buf *b)
 
 void metrics_render(const struct api_context *c, const struct tally *tally, struct buf *ret)
 {
+    fleet_update_thermal(c->view, c->state, c->step);
     own_host(ret, view_find(c->view, c->step->conf->host));
     host_state(c, ret);
     mesh(c, ret);

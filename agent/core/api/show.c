@@ -6,6 +6,7 @@
 #include "agent/core/findings/plan_drift.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/leader/departure.h"
+#include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/freeze.h"
@@ -110,6 +111,7 @@ int api_show_hosts(const struct api_context *c, const struct api_request *r, jso
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
     FOR_EACH_VIEW_HOST (host, c->view)
         fleet_add_host(fleet, host, c->state, c->step);
+    fleet_add_thermal(fleet, c->view, c->state, c->step);
     fleet_apply_host_settings(fleet, api_settings(c), c->state, c->step->now.wall);
     _cleanup_json_ json_t *list = fleet_hosts_to_json(fleet);
     JSON_EACH_AT (i, o, list)

@@ -7,6 +7,7 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/api/network_health.h"
 #include "agent/core/api/status_definitions.h"
+#include "agent/core/api/thermal_health.h"
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/idle_guards.h"
 #include "agent/core/findings/quorum.h"
@@ -137,15 +138,6 @@ static json_t *voters_json(const struct api_context *c, json_t *health)
     return list;
 }
 
-static void check_temperature(json_t *health, enum check check, const char *host, const char *what,
-                              bool known, int32_t now_milli, int32_t max_milli)
-{
-    if (known && now_milli >= max_milli)
-        add_health(health, check, host,
-                   "%s: %s temperature is %.1f C, at or above its limit of %.1f C", host, what,
-                   now_milli / 1000.0, max_milli / 1000.0);
-}
-
 /* People switched it off. Who does not vote has their order by the host's own last word. */
 static bool is_worked_on(const struct api_context *c, const struct view_host *host)
 {
@@ -215,12 +207,6 @@ static void check_host(const struct api_context *c, const struct view_host *host
                    "%s: its clock differs from the leader's by %d ms; approvals are refused beyond "
                    "%lld ms",
                    host->name, s->clock_offset_ms, (long long)conf->clock_skew_limit);
-    check_temperature(health, CHECK_HOT_INLET, host->name, "inlet",
-                      s->has_inlet_millicelsius && s->has_inlet_max_millicelsius,
-                      s->inlet_millicelsius, s->inlet_max_millicelsius);
-    check_temperature(health, CHECK_HOT_CPU, host->name, "CPU",
-                      s->has_cpu_millicelsius && s->has_cpu_max_millicelsius, s->cpu_millicelsius,
-                      s->cpu_max_millicelsius);
 }
 
 /* One line for all of them: a fleet without sensors is no hundred findings. */
@@ -282,6 +268,7 @@ static void put_hosts(const struct api_context *c, json_t *o, json_t *health)
         check_host(c, host, health);
     }
     check_sensors(c, health);
+    api_check_thermal(c, health);
     check_managers(c, health);
     json_object_set_new(o, "hosts", hosts);
     json_object_set_new(o, "vms", json_integer(vms));

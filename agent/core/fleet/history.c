@@ -192,6 +192,19 @@ void history_vm(struct history *h, const char *uuid, int64_t used_millicores, ms
     add(&h->vms, track, 0, true, used_millicores, wall);
 }
 
+size_t history_read_host(struct history *h, const char *host, const char *name, msec wall,
+                         int32_t ret[HISTORY_OF_HOST])
+{
+    struct table *t = &h->hosts;
+    size_t at = LOWER_BOUND(i, t->n, strcmp(t->tracks[i].key, host) < 0);
+    if (at == t->n || strcmp(t->tracks[at].key, host) != 0)
+        return 0;
+    for (size_t k = 0; k < t->n_series; k++)
+        if (strcmp(t->names[k], name) == 0)
+            return series_values(&t->tracks[at].series[k], t->size, minute_of(wall), ret);
+    return 0;
+}
+
 static void copy_track(struct table *to, const struct table *from, const char *key)
 {
     size_t at = LOWER_BOUND(i, from->n, strcmp(from->tracks[i].key, key) < 0);

@@ -23,6 +23,10 @@ void history_free(struct history *h);
 void history_host(struct history *h, const Skein__HostSummary *summary, msec wall);
 void history_vm(struct history *h, const char *uuid, int64_t used_millicores, msec wall);
 
+/* Returns the number of means in one series of a host. An unknown mean is INT32_MIN. */
+size_t history_read_host(struct history *h, const char *host, const char *name, msec wall,
+                         int32_t ret[HISTORY_OF_HOST]);
+
 /* Drops the hosts and VMs that have no recent measurement. */
 void history_expire(struct history *h, msec wall);
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/fleet/history.h"
+#include "agent/core/fleet/view_thermal.h"
 #include "agent/core/fleet/vm_index.h"
 #include "planner/core/model/profile.h"
 #include "proto/base/sorted.h"
@@ -43,6 +44,12 @@
 /* Two clocks say when a silent one was heard: never to the millisecond the same. */
 #define SILENT_SINCE_MS 10000
 
+/* A small cluster's thermal states follow every report. A large cluster's are updated on a timer.
+ */
+#define THERMAL_EAGER_HOSTS 64
+#define THERMAL_EVERY 1000
+#define THERMAL_EVERY_PER_HOST 3
+
 struct sample {
     msec
         world; /* as much of the hypervisors' time as passed since some moment: no clock is asked */
@@ -69,7 +76,8 @@ struct entry {
     struct stamp summary_stamp, detail_stamp;
     struct sample samples[TREND_SAMPLES]; /* ring, newest at n_samples - 1 (mod) */
     size_t n_samples;
-    msec sampled_mono; /* of the newest sample */
+    struct view_thermal *thermal; /* owned; NULL: ok */
+    msec sampled_mono;            /* of the newest sample */
 };
 
 struct view {
@@ -79,6 +87,7 @@ struct view {
     bool is_subset; /* the entries and the index of all hosts are borrowed */
     struct history *history;
     struct profile profile; /* of the whole fleet's load */
+    msec thermal_due;       /* monotonic */
     msec first_mono;        /* when something was first heard; 0: nothing yet */
     msec load_world;        /* when the load was last looked at */
     json_t *recalled;       /* owned: hosts of an earlier life; NULL: none, or they are entries */
@@ -115,6 +124,7 @@ struct view *view_subset(const struct view *view, const bool *wanted, bool with_
 static void entry_free(struct view *view, struct entry *e)
 {
     vm_index_remove_host(&view->index, e->copies, e->host.n_vms);
+    view_thermal_clear(&e->host);
     free(e->host.incoming);
     skein__host_summary__free_unpacked(e->summary, NULL);
     skein__host_capability__free_unpacked(e->capability, NULL);
@@ -312,6 +322,8 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
         return;
     Skein__HostSummary *copy = CODEC_COPY(summary);
     summary_sanitize(copy);
+    if (view->n <= THERMAL_EAGER_HOSTS)
+        view->thermal_due = 0;
     trend_add(e, copy, now);
     history_host(view->history, copy, moment_world(&now));
     int64_t slope;
@@ -464,6 +476,48 @@ void view_member(struct view *view, const char *host, const struct view_member *
     e->host.suspected = member->suspected;
     e->host.cloned = member->cloned;
     set_domain(e, member->failure_domain);
+}
+
+/* ---- thermal states ---- */
+
+static struct entry *entry_of(const struct view_host *host)
+{
+    _Static_assert(offsetof(struct entry, host) == 0, "a host is its entry");
+    return (struct entry *)host;
+}
+
+struct view_thermal *view_thermal_of(const struct view_host *host, bool create)
+{
+    struct entry *e = entry_of(host);
+    if (e->thermal == NULL && create)
+        e->thermal = xcalloc(1, sizeof *e->thermal);
+    return e->thermal;
+}
+
+void view_thermal_clear(const struct view_host *host)
+{
+    struct entry *e = entry_of(host);
+    if (e->thermal == NULL)
+        return;
+    free(e->thermal->reason);
+    free(e->thermal->zone);
+    free(TAKE_PTR(e->thermal));
+}
+
+bool view_thermal_begin_update(const struct view *view, msec mono)
+{
+    if (view->is_subset || mono < view->thermal_due)
+        return false;
+    ((struct view *)view)->thermal_due =
+        mono + THERMAL_EVERY + THERMAL_EVERY_PER_HOST * (msec)view->n;
+    return true;
+}
+
+void view_read_series(const struct view *view, const char *host, const char *name,
+                      struct moment now, struct thermal_series *ret)
+{
+    _Static_assert(THERMAL_SAMPLES == HISTORY_OF_HOST, "a series holds the whole history");
+    ret->n = history_read_host(view->history, host, name, moment_world(&now), ret->values);
 }
 
 /* ---- from one life to the next ---- */

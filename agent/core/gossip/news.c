@@ -41,7 +41,8 @@ static bool heat_differs(bool has, int32_t was, int32_t is, bool has_max, int32_
 
 static bool heat_is_news(const Skein__HostSummary *a, const Skein__HostSummary *b)
 {
-    return heat_differs(a->has_cpu_millicelsius && b->has_cpu_millicelsius, a->cpu_millicelsius,
+    return !texts_equal(a->failed_parts, b->failed_parts) ||
+           heat_differs(a->has_cpu_millicelsius && b->has_cpu_millicelsius, a->cpu_millicelsius,
                         b->cpu_millicelsius, b->has_cpu_max_millicelsius,
                         b->cpu_max_millicelsius) ||
            heat_differs(a->has_inlet_millicelsius && b->has_inlet_millicelsius,

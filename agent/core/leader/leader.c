@@ -4,6 +4,7 @@
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_order.h"
+#include "agent/core/model/fleet_thermal.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/state/automation.h"
@@ -459,6 +460,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_hooks_forget_ended(d, state);
     leader_validations_forget(d, state);
     d->ticks++;
+    fleet_update_thermal(view, state, s); /* here, because a task cannot store its results */
     leader_open_losses(d, s, view, state);
     tend_all(d, s, view, state);
     leader_recover(d, s, view, state);

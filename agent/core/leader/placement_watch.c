@@ -1,6 +1,7 @@
 #include "agent/core/leader/placement_watch.h"
 
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/view_thermal.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/storage.h"
 #include "proto/base/sorted.h"
@@ -49,6 +50,7 @@ static uint64_t state_hash(const struct placement_source *from, const struct vie
     static const Skein__HostSummary none = SKEIN__HOST_SUMMARY__INIT;
     const Skein__HostSummary *s = host->summary != NULL ? host->summary : &none;
     const Skein__HostAdmin *order = admin_host(state_admin(from->state), host->name);
+    const struct view_thermal *thermal = view_thermal_of(host, false);
     const bool flags[] = {view_fresh(host, from->step->now, from->step->conf->stale_after),
                           host->gone && !view_linked(host),
                           host->cloned,
@@ -62,6 +64,8 @@ static uint64_t state_hash(const struct placement_source *from, const struct vie
                           s->memory_reserved_mib > s->memory_total_mib};
     const uint64_t numbers[] = {s->has_state ? (uint64_t)s->state + 1 : 0,
                                 order != NULL ? (uint64_t)order->state + 1 : 0,
+                                thermal != NULL ? thermal->verdict.state : 0,
+                                thermal != NULL ? thermal->verdict.air : 0,
                                 s->cores,
                                 s->memory_total_mib,
                                 s->cpu_overcommit_milli,
@@ -80,6 +84,7 @@ static uint64_t capability_hash(const Skein__HostCapability *c)
 {
     Skein__HostCapability stable = *c;
     stable.checks = NULL;
+    stable.has_fan_percent = stable.has_throttled_percent = 0;
     stable.n_disk_files = stable.n_leftovers = stable.n_numa = stable.n_storage = 0;
     uint64_t hash = message_hash(&stable.base) + c->n_numa;
     for (size_t i = 0; i < c->n_storage; i++) {

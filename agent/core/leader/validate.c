@@ -21,6 +21,7 @@
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
 #include "planner/core/model/blocker.h"
+#include "proto/plan_classes.h"
 #include "proto/refusals.h"
 
 #define ANSWER_FRESH_MS 2000 /* less than one observation period of a host */
@@ -626,6 +627,11 @@ bool leader_validate(const struct drive *v)
         return hold_back(
             v, RECHECK_REFUSED,
             "a policy can stop and start VMs only after all voters run version 0.3.0 or later");
+    if (by_policy && v->p->body->emergency &&
+        view_check_min_protocol_version(v->view, v->d->conf, VIEW_SPEAKS_EMERGENCY,
+                                        "stopping VMs in an emergency", "stop the VMs yourself",
+                                        &why) < 0)
+        return hold_back(v, RECHECK_REFUSED, why.msg);
     if (m->type == PLAN_START && (by_policy || strcmp(v->p->body->class, "user") == 0)) {
         if (v->s->now.mono < v->run->next_validation || leader_action_busy(v))
             return false;

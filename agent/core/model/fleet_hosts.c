@@ -1,5 +1,6 @@
 /* fleet_hosts.c - the fleet's hosts, from their reports and the replicated state. */
 #include "agent/core/model/fleet.h"
+#include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/reported.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/plan/plan.h"
@@ -181,11 +182,12 @@ void fleet_add_hosts(struct fleet_model *fleet, const struct view *view, const s
     FOR_EACH_VIEW_HOST (host, view)
         if (host->summary == NULL || !host->summary->witness)
             fleet_add_host(fleet, host, state, s);
-    if (state == NULL)
-        return;
     /* A host may have entered standby before this agent started. */
-    FOR_EACH_OF_REVERSED (Skein__HostPower, power, state_powers, state)
-        if (power->asleep && view_find(view, power->host) == NULL)
-            fleet_add_host(fleet, &(struct view_host){.name = power->host}, state, s);
-    fleet_apply_host_settings(fleet, state_settings(state), state, s->now.wall);
+    if (state != NULL) {
+        FOR_EACH_OF_REVERSED (Skein__HostPower, power, state_powers, state)
+            if (power->asleep && view_find(view, power->host) == NULL)
+                fleet_add_host(fleet, &(struct view_host){.name = power->host}, state, s);
+        fleet_apply_host_settings(fleet, state_settings(state), state, s->now.wall);
+    }
+    fleet_add_thermal(fleet, view, state, s);
 }

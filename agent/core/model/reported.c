@@ -34,6 +34,9 @@ void fleet_set_summary(struct model_host *h, const Skein__HostSummary *s)
     if (s->has_cores)
         h->cores = (milli)s->cores * 1000;
     h->cpu_overcommit = METRIC_GET(s, cpu_overcommit_milli);
+    if (s->has_cpu_throttle_celsius)
+        h->cpu_throttle_celsius = (milli)s->cpu_throttle_celsius * 1000;
+    h->failed_parts = reported_text(s->failed_parts);
     h->total_mib = METRIC_GET(s, memory_total_mib);
     h->reserved_mib = METRIC_GET(s, memory_reserved_mib);
     h->memory_overcommit = METRIC_GET(s, memory_overcommit_milli);
@@ -143,6 +146,10 @@ void fleet_set_capability(struct fleet_model *fleet, struct model_host *h,
     fleet_set_local_tags(fleet, &h->tags, c->tags, c->n_tags);
     if (c->managed != NULL && c->managed->member)
         h->carrier = reported_text(c->managed->manager);
+    if (c->has_fan_percent)
+        h->fan_percent = (milli)c->fan_percent * 1000;
+    if (c->has_throttled_percent)
+        h->throttled_percent = (milli)c->throttled_percent * 1000;
     set_hugepages(fleet, h, c);
     set_numa(fleet, h, c);
     set_storage(fleet, h, c);

@@ -134,6 +134,8 @@ static int set_limits(const struct cli *cli, const struct auto_args *args, const
         json_object_set_new(command, "classes", json_pack("[s]", PLAN_CLASS_EMERGENCY));
         if (number_at(command, "moves_per_hour") <= 0)
             json_object_set_new(command, "moves_per_hour", json_integer(ORDER_LIMITS_MOVES_MAX));
+    } else if (json_list_contains(json_at(current, "classes"), PLAN_CLASS_EMERGENCY)) {
+        json_object_del(command, "moves_per_hour"); /* too high for everyday plans */
     }
     int rc = order_limits_apply(&args->limits, command, err);
     if (rc < 0 || number_at(command, "moves_per_hour") > 0)

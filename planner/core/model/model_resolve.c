@@ -6,6 +6,7 @@
 #include "planner/core/model/rule_groups.h"
 #include <strings.h>
 
+#include "planner/core/model/thermal_model.h"
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -498,5 +499,8 @@ int model_resolve(struct parser *p)
     name_table_done(&names.first);
     for (int h = 0; h < p->m->n_hosts; h++) /* after the rules have matched the tags as written */
         normalise_standby_tag(&p->m->hosts[h].tags);
+    /* Later versions of a shared model keep these hosts, and thus need their reasons. */
+    thermal_assess_model(p->m, p->shared != NULL && p->shared->is_base ? p->shared->strings.arena
+                                                                       : p->c.arena);
     return rc;
 }

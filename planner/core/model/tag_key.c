@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "planner/core/model/thermal_assess.h"
 #include "proto/base/hash.h"
 #include "proto/base/util.h"
 
@@ -41,5 +42,7 @@ int tag_check(const char *key, const char *value, struct err *err)
     if (value[0] == '\0' || strlen(value) > TAG_VALUE_MAX)
         return err_set(err, ERR_INVALID, "the value of the tag %s must have 1 to %d bytes", key,
                        TAG_VALUE_MAX);
+    if (strcmp(key, TAG_CPU_LIMIT) == 0 && thermal_parse_cpu_limit(value) == QUANTITY_UNKNOWN)
+        return err_set(err, ERR_INVALID, "the tag %s must be a temperature from 40 to 125", key);
     return 0;
 }

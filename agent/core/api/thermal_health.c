@@ -1,0 +1,116 @@
+#include "agent/core/api/thermal_health.h"
+
+#include "agent/core/model/fleet_thermal.h"
+#include "proto/base/failure_domain.h"
+
+/* All hosts in hot air form one incident. Its subject is constant, so that a failure that spreads
+ * from a rack to its room causes no second notification. */
+#define INCIDENT_SUBJECT "cooling"
+
+struct incident {
+    size_t n_hosts, n_vms;
+    struct buf zone;                    /* the smallest zone that contains all of these hosts */
+    const struct view_thermal *hottest; /* of the running hosts with an inlet sensor; or NULL */
+    milli minutes_left, evacuation_minutes;
+};
+
+static void widen_zone(struct buf *zone, const char *other)
+{
+    while (zone->len > 0 && !failure_domain_is_within(other, zone->data)) {
+        const char *slash = strrchr(zone->data, '/');
+        zone->len = slash != NULL ? (size_t)(slash - zone->data) : 0;
+        zone->data[zone->len] = '\0';
+    }
+}
+
+static void add_to_incident(struct incident *incident, const struct view_host *host,
+                            const struct view_thermal *t)
+{
+    if (incident->n_hosts++ == 0)
+        buf_adds(&incident->zone, or_empty(t->zone));
+    widen_zone(&incident->zone, t->zone);
+    incident->evacuation_minutes = t->evacuation_minutes;
+    if (t->presence != THERMAL_RUNNING)
+        return;
+    incident->n_vms += host->summary->vms;
+    if (t->verdict.minutes_left != QUANTITY_UNKNOWN)
+        incident->minutes_left = MIN(incident->minutes_left, t->verdict.minutes_left);
+    bool measures = t->air.celsius != QUANTITY_UNKNOWN && t->verdict.cause != THERMAL_BY_ZONE;
+    if (measures && (incident->hottest == NULL || t->air.celsius > incident->hottest->air.celsius))
+        incident->hottest = t;
+}
+
+static json_t *describe_incident(const struct incident *incident)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    if (incident->zone.len > 0)
+        buf_addf(&text, "%s: ", incident->zone.data);
+    buf_addf(&text, "cooling failure on %zu hosts", incident->n_hosts);
+    if (incident->hottest != NULL)
+        buf_addf(&text, "; the inlet air is at up to %.0f °C (%+.1f °C/min)",
+                 thermal_units(incident->hottest->air.celsius),
+                 thermal_units(incident->hottest->air.trend));
+    else
+        buf_adds(&text, "; no running host measures the air");
+    if (incident->minutes_left == 0)
+        buf_adds(&text, ", and has reached its limit");
+    else if (incident->minutes_left != INT64_MAX)
+        buf_addf(&text, ", and reaches its limit in %lld min",
+                 (long long)MAX(incident->minutes_left / 1000, (milli)1));
+
+    const char *plural = incident->n_vms == 1 ? "" : "s";
+    if (incident->n_vms == 0)
+        buf_adds(&text, "; no VM runs there");
+    else if (incident->evacuation_minutes == QUANTITY_UNKNOWN)
+        buf_addf(&text, "; there is no cool host for %zu VM%s", incident->n_vms, plural);
+    else
+        buf_addf(&text, "; evacuating %zu VM%s takes about %lld min", incident->n_vms, plural,
+                 (long long)incident->evacuation_minutes / 1000 + 1);
+    return api_text(text.data);
+}
+
+static void add_host_finding(json_t *health, enum check check, const struct view_host *host,
+                             const char *state, const char *reason)
+{
+    _cleanup_(freep) char *text = xasprintf("%s is %s: %s", host->name, state, reason);
+    api_add_finding(health, check, host->name, api_text(text));
+}
+
+static void check_host(const struct view_host *host, const struct view_thermal *t,
+                       bool has_incident, json_t *health)
+{
+    const char *state = thermal_state_names[t->verdict.state];
+    if (t->presence == THERMAL_RUNNING && host->summary->failed_parts != NULL) {
+        _cleanup_(freep) char *reason = xasprintf("%s failed", host->summary->failed_parts);
+        add_host_finding(health, CHECK_PART_FAILED, host, state, reason);
+    }
+    if (t->verdict.air == THERMAL_AIR_HOT && has_incident)
+        return;
+    if (t->verdict.state == THERMAL_OVERHEATING)
+        add_host_finding(health, CHECK_HOT_CPU, host, state, t->reason);
+    else if (t->verdict.state == THERMAL_SUSPECT)
+        add_host_finding(health, CHECK_SENSOR_SUSPECT, host, state, t->reason);
+    else if (t->verdict.air == THERMAL_AIR_HOT || t->verdict.cause == THERMAL_BY_INLET)
+        add_host_finding(health, CHECK_HOT_INLET, host, state, t->reason);
+}
+
+void api_check_thermal(const struct api_context *c, json_t *health)
+{
+    struct incident incident = {.minutes_left = INT64_MAX};
+    fleet_update_thermal(c->view, c->state, c->step);
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        const struct view_thermal *t = view_thermal_of(host, false);
+        if (t != NULL && t->verdict.air == THERMAL_AIR_HOT)
+            add_to_incident(&incident, host, t);
+    }
+    bool has_incident = incident.n_hosts > 1;
+    if (has_incident)
+        api_add_finding(health, CHECK_COOLING_FAILURE, INCIDENT_SUBJECT,
+                        describe_incident(&incident));
+    buf_done(&incident.zone);
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        const struct view_thermal *t = view_thermal_of(host, false);
+        if (t != NULL)
+            check_host(host, t, has_incident, health);
+    }
+}

@@ -1,0 +1,131 @@
+#include "agent/core/model/fleet_thermal.h"
+
+#include "agent/core/orders/tags.h"
+#include "agent/core/plan/plan.h"
+#include "agent/core/state/state.h"
+#include "proto/base/texts.h"
+
+/* Only the leader receives every change of a host's capability. */
+#define CAPABILITY_FRESH_MS 120000
+
+static enum thermal_presence presence_of(const struct view_host *host, const struct state *state,
+                                         const struct step *s)
+{
+    enum host_state host_state = fleet_host_state(host, state, s);
+    if (host_state == HOST_STANDBY)
+        return THERMAL_IN_STANDBY;
+    if (host_state == HOST_OFFLINE || host->summary == NULL || host->summary->witness)
+        return THERMAL_ABSENT;
+    return THERMAL_RUNNING;
+}
+
+static milli thousandths(bool is_known, uint32_t value)
+{
+    return is_known ? (milli)value * 1000 : QUANTITY_UNKNOWN;
+}
+
+static void read_reports(const struct view_host *host, const struct settings *settings, msec mono,
+                         struct thermal_host *ret)
+{
+    static const Skein__HostSummary no_summary = SKEIN__HOST_SUMMARY__INIT;
+    static const Skein__HostCapability no_capability = SKEIN__HOST_CAPABILITY__INIT;
+    const Skein__HostSummary *s = host->summary != NULL ? host->summary : &no_summary;
+    const Skein__HostCapability *c = host->capability != NULL ? host->capability : &no_capability;
+    bool is_fresh = mono - host->capability_mono <= CAPABILITY_FRESH_MS;
+
+    ret->name = host->name;
+    ret->zone =
+        tags_get_effective(settings, TAG_HOST, host->name, c->tags, c->n_tags, TAG_COOLING_ZONE);
+    if (ret->zone == NULL)
+        ret->zone = c->failure_domain != NULL ? c->failure_domain : host->failure_domain;
+    ret->cpu = METRIC_GET(s, cpu_millicelsius);
+    ret->cpu_throttle = thousandths(s->cpu_throttle_celsius > 0, s->cpu_throttle_celsius);
+    ret->cpu_limit = thermal_cpu_limit(
+        METRIC_GET(s, cpu_max_millicelsius), ret->cpu_throttle,
+        tags_get_effective(settings, TAG_HOST, host->name, c->tags, c->n_tags, TAG_CPU_LIMIT));
+    ret->inlet = METRIC_GET(s, inlet_millicelsius);
+    ret->inlet_max = METRIC_GET(s, inlet_max_millicelsius);
+    ret->failed_parts = s->failed_parts;
+    ret->fan_percent = thousandths(is_fresh && c->has_fan_percent, c->fan_percent);
+    ret->throttled_percent =
+        thousandths(is_fresh && c->has_throttled_percent, c->throttled_percent);
+    ret->cores = thousandths(s->has_cores, s->cores);
+    ret->used_cores = METRIC_GET(s, used_millicores);
+    ret->used_mib = s->vms > 0 ? METRIC_GET(s, memory_used_mib) : 0;
+    ret->migration_mbps = c->migration_mbps > 0 ? c->migration_mbps : c->interface_mbps;
+}
+
+static void store_result(const struct view_host *host, const struct thermal_host *result,
+                         milli evacuation_minutes)
+{
+    if (result->verdict.state == THERMAL_OK) {
+        view_thermal_clear(host);
+        return;
+    }
+    struct view_thermal *record = view_thermal_of(host, true);
+    replace_copy(&record->reason, result->reason);
+    replace_copy(&record->zone, result->zone);
+    record->verdict = result->verdict;
+    record->verdict.reason = record->reason;
+    record->air = result->air;
+    record->presence = result->presence;
+    record->kept_baseline = thermal_baseline_to_keep(result);
+    record->evacuation_minutes = evacuation_minutes;
+}
+
+void fleet_update_thermal(const struct view *view, const struct state *state, const struct step *s)
+{
+    if (!view_thermal_begin_update(view, s->now.mono))
+        return;
+    const struct settings *settings = s->conf->settings;
+    if (state != NULL && step_votes(s->conf, s->conf->host))
+        settings = state_settings(state);
+    size_t n = view_count(view);
+    _cleanup_(freep) struct thermal_host *hosts = xcalloc(n + 1, sizeof *hosts);
+    for (size_t i = 0; i < n; i++) {
+        const struct view_host *host = view_at(view, i);
+        const struct view_thermal *earlier = view_thermal_of(host, false);
+        read_reports(host, settings, s->now.mono, &hosts[i]);
+        hosts[i].presence = presence_of(host, state, s);
+        hosts[i].earlier_baseline = earlier != NULL ? earlier->kept_baseline : QUANTITY_UNKNOWN;
+        view_read_series(view, host->name, "temp.cpu", s->now, &hosts[i].cpu_past);
+        view_read_series(view, host->name, "temp.inlet", s->now, &hosts[i].inlet_past);
+        view_read_series(view, host->name, "cpu.util", s->now, &hosts[i].util_past);
+    }
+    thermal_assess(hosts, n);
+    milli evacuation_minutes = thermal_evacuation_minutes(hosts, n);
+    for (size_t i = 0; i < n; i++)
+        store_result(view_at(view, i), &hosts[i], evacuation_minutes);
+}
+
+/* After an emergency, its policy wakes only the hosts that it has powered down itself. */
+static void add_standby_origins(struct fleet_model *fleet, const struct state *state)
+{
+    FOR_EACH_PLAN (p, state)
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
+            if (item->move->type != PLAN_STANDBY || item->permit == NULL)
+                continue;
+            struct model_host *h = fleet_find_host(fleet, item->move->to);
+            if (h != NULL && h->state == HOST_STANDBY)
+                h->standby_by = p->body->policy[0] != '\0' ? p->body->policy : NULL;
+        }
+}
+
+void fleet_add_thermal(struct fleet_model *fleet, const struct view *view,
+                       const struct state *state, const struct step *s)
+{
+    bool any_in_standby = false;
+    fleet_update_thermal(view, state, s);
+    FOR_EACH_FLEET_HOST (h, fleet) {
+        const struct view_host *host = view_find(view, h->name);
+        const struct view_thermal *record = host != NULL ? view_thermal_of(host, false) : NULL;
+        any_in_standby = any_in_standby || h->state == HOST_STANDBY;
+        if (record == NULL)
+            continue;
+        h->thermal = record->verdict;
+        h->thermal.reason = fleet_copy_text(fleet, record->reason);
+    }
+    if (any_in_standby && state != NULL)
+        add_standby_origins(fleet, state);
+}
