@@ -3,6 +3,8 @@
 -- policy evens out CPU use only if the difference is large and persistent. I/O pressure causes no migration, because a
 -- VM would use the same shared storage on any host.
 
+local thermal = require "skein.thermal.state"
+
 local P = policy {
     name = "balance", api = 1, goal = "balance", class = "optimise", cooldown = "6h",
     description = "relieves hosts that are short of CPU or memory, and evens out large differences",
@@ -21,10 +23,10 @@ local P = policy {
                       doc = "highest CPU use of a destination" },
         memory_limit = { type = "percent", default = 85, min = 20, max = 100,
                          doc = "highest memory use of a destination, when another host is short of memory" },
-        temperature = { type = "celsius", default = 72, min = 40, max = 110,
-                        doc = "highest CPU temperature of a destination; keep it below the limit of thermal_relief" },
-        temperature_margin = { type = "celsius", default = 10, min = 0, max = 40,
-                               doc = "a destination's CPU stays this far below its maximum temperature" },
+        temperature = { type = "celsius", default = 0, min = 0, max = 110,
+                        doc = "highest CPU temperature of a destination; 0: only its thermal state counts" },
+        temperature_margin = { type = "celsius", default = 8, min = 0, max = 40,
+                               doc = "a destination's CPU stays this far below overheating" },
         max_moves = { type = "integer", default = 5, min = 1, max = 100, doc = "most moves in one plan" },
         replica_tag = { type = "string", default = "ha",
                         doc = "VMs with the same value of this tag stay apart; empty: none" },
@@ -47,16 +49,13 @@ end
 -- The CPU use that the host has had throughout that time.
 local function lasting(host, time) return math.min(host.cpu.util, host:history("cpu.util"):min(time) or 100) end
 
-local function warmest(p, host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
-
 local function memory_limit(p, what) return what == "mem" and p.memory_limit or p.memory_high end
 
 local function excluded(p, host)
     if math.max(host.cpu.psi or 0, host.mem.psi or 0) >= p.pressure then
         return reject("PRESSURE", "%s is under CPU or memory pressure itself", host.name)
-    elseif not settled(host, "temp.cpu", warmest(p, host), warmest(p, host) - 5, "10m") then
-        return reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
     end
+    return thermal.recovering(p, host)
 end
 
 -- A VM keeps its cooldown if its last migration is too recent to show in the measurements, or if it has migrated so
@@ -81,7 +80,7 @@ local function can_relieve(c, hosts, what, urgent)
             if host == vm.host or excluded(p, host) then return false end
             local after = host:after(vm)
             return (after.cpu.util or math.huge) <= p.cpu_limit and memory_use(after) <= memory_limit(p, what)
-                and (after.temp.cpu or 0) <= warmest(p, host)
+                and (after.temp.cpu or 0) <= thermal.warmest(p, host)
         end)
     end
     return hosts:any(function(host) return host.vms:any(can_leave) end)
@@ -161,7 +160,7 @@ function P.objective(c)
         limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT", advice = "raise the parameter cpu_limit" },
                    { of = "mem.used", max = memory_limit(p, what), optional = true,
                      advice = "raise the parameter " .. (what == "mem" and "memory_limit" or "memory_high") },
-                   { of = "temp", max = function(host) return warmest(p, host) end, code = "NO_HEADROOM", optional = true,
+                   { of = "temp", max = function(host) return thermal.warmest(p, host) end, code = "NO_HEADROOM", optional = true,
                      advice = "change the parameters temperature and temperature_margin" } },
         exclude = function(host) return excluded(p, host) end,
     }

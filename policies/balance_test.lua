@@ -191,7 +191,7 @@ test("no VM is sent where it is hot", function()
 end)
 
 test("no VM is sent to where it was hot a moment ago", function()
-    uneven{ history = { every_s = 60, hosts = { h2 = { ["temp.cpu"] = { 78, 74, 60, 58 } } } } }:run()
+    uneven{ history = { every_s = 60, hosts = { h2 = { ["temp.cpu"] = { 78, 74, 60, 58 } } } } }:params{ temperature = 72 }:run()
     expect.rejected("vm11", "h2", "RECOVERING")
     expect.allowed("vm11", "h3")
 end)

@@ -3,6 +3,8 @@
 -- few migrations as possible. Empty hosts enter standby, and wake when the other hosts are too full or the N+k reserve
 -- is lost.
 
+local thermal = require "skein.thermal.state"
+
 local P = policy {
     name = "consolidation", api = 1, goal = "consolidate", class = "optimise",
     cooldown = "3m", -- short, so that an overloaded host can give any VM away; packing waits for `rest`
@@ -20,10 +22,10 @@ local P = policy {
                           doc = "memory of a host given to VMs after a move, at most" },
         memory_pressure = { type = "percent", default = 10, min = 1, max = 100,
                             doc = "memory pressure at which a host takes no VMs" },
-        temperature = { type = "celsius", default = 72, min = 40, max = 110,
-                        doc = "CPU temperature of a destination after the move, at most: below what thermal_relief calls hot" },
-        temperature_margin = { type = "celsius", default = 10, min = 0, max = 40,
-                               doc = "a destination's CPU stays this far below its maximum" },
+        temperature = { type = "celsius", default = 0, min = 0, max = 110,
+                        doc = "highest CPU temperature of a destination; 0: only its thermal state counts" },
+        temperature_margin = { type = "celsius", default = 8, min = 0, max = 40,
+                               doc = "a destination's CPU stays this far below overheating" },
         n_plus = { type = "integer", default = 1, min = 0, max = 4,
                    doc = "hosts whose failure the rest must still carry" },
         empty_spares = { type = "boolean", default = true,
@@ -256,7 +258,7 @@ function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_ta
 
 function P.objective(c)
     local f, p = look(c), c.params
-    local function warmest(host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
+    local function warmest(host) return thermal.warmest(p, host) end
     local relieves = #f.overloaded > 0
     if f.secures then return { goal = "secure", n_plus = p.n_plus } end
     return {
@@ -271,8 +273,7 @@ function P.objective(c)
                      advice = "change the parameters temperature and temperature_margin" } },
         exclude = function(host)
             if (host.mem.psi or 0) >= p.memory_pressure then return reject("PRESSURE", "%s is under memory pressure", host.name) end
-            return not settled(host, "temp.cpu", warmest(host), warmest(host) - 5, "10m")
-                and reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
+            return thermal.recovering(p, host)
         end,
     }
 end

@@ -129,7 +129,7 @@ test("a host under memory pressure takes no VMs", function()
 end)
 
 test("a host that was too hot a moment ago takes no VMs", function()
-    loaded({ 1, 1, 1, 1 }, { history = { every_s = 60, hosts = { h1 = { ["temp.cpu"] = { 78, 74, 60, 58 } } } } }):run()
+    loaded({ 1, 1, 1, 1 }, { history = { every_s = 60, hosts = { h1 = { ["temp.cpu"] = { 78, 74, 60, 58 } } } } }):params{ temperature = 72 }:run()
     expect.rejected("vm7", "h1", "RECOVERING")
 end)
 

@@ -1,6 +1,8 @@
 -- enforce_rules: repairs violated placement rules with the fewest moves. Must rules come first.
 -- A should rule is repaired only if that is worth the moves, never against a hold, and never by undoing a recent move.
 
+local thermal = require "skein.thermal.state"
+
 local P = policy {
     name = "enforce_rules", api = 1, goal = "enforce", class = "safety", cooldown = "10m",
     description = "repairs violated placement rules",
@@ -18,7 +20,7 @@ function P.objective(c) return { max_moves = c.params.max_moves, no_return = dur
 local function strain(vm, host)
     local after, pressure = host:after(vm), math.max(host.cpu.psi or 0, host.mem.psi or 0)
     if (after.cpu.util or 0) > 90 then return "its CPU use would be %.0f %% (limit 90 %%)", after.cpu.util end
-    if (after.temp.headroom or math.huge) < 8 then return "it would be %.0f C below its maximum temperature (minimum 8 C)", after.temp.headroom end
+    if (after.temp.cpu or 0) > thermal.ceiling(host) then return "its CPU would be at %.0f °C, close to overheating", after.temp.cpu end
     if pressure >= 10 then return "its pressure is %.0f %% (limit 10 %%)", pressure end
 end
 

@@ -1,6 +1,8 @@
 -- maintenance_drain: empties hosts that are draining or in maintenance, and spreads their VMs over the other hosts.
 -- If a VM fits nowhere, other VMs move to make room. If that fails too, the VM stays and the plan says why.
 
+local thermal = require "skein.thermal.state"
+
 local P = policy {
     name = "maintenance_drain", api = 1, goal = "drain", class = "drain", cooldown = "0s",
     description = "empties hosts that are draining or in maintenance",
@@ -8,9 +10,9 @@ local P = policy {
         cpu_limit = { type = "percent", default = 90, min = 20, max = 100,
                       doc = "highest CPU use of a destination" },
         temperature_margin = { type = "celsius", default = 3, min = 0, max = 40,
-                               doc = "a destination's CPU stays this far below its maximum temperature" },
-        temperature = { type = "celsius", default = 72, min = 40, max = 110,
-                        doc = "a host above this CPU temperature takes VMs only if the drain needs it" },
+                               doc = "a destination's CPU stays this far below overheating" },
+        temperature = { type = "celsius", default = 0, min = 0, max = 110,
+                        doc = "a destination exceeds this CPU temperature only if the drain needs it; 0: no such limit" },
         memory_pressure = { type = "percent", default = 10, min = 1, max = 100,
                             doc = "a host at this memory pressure takes VMs only if the drain needs it" },
         replica_tag = { type = "string", default = "ha",
@@ -38,14 +40,13 @@ function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_ta
 -- Comfort limits keep VMs off unhealthy hosts, and give way if the sources cannot be emptied otherwise.
 function P.objective(c)
     local p = c.params
-    local function warmest(host) return host.temp.cpu_max and host.temp.cpu_max - p.temperature_margin end
-    local function is_hot(host) return host.state == "up" and (host.temp.cpu or 0) > p.temperature end
+    local function warmest(host) return host.temp.cpu_max and thermal.ceiling(host, p.temperature_margin) end
     local function is_short(host) return host.state == "up" and (host.mem.psi or 0) >= p.memory_pressure end
     local limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT", optional = true,
                        advice = "raise the parameter cpu_limit" },
                      { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true,
                        advice = "lower the parameter temperature_margin" } }
-    if c.hosts:any(is_hot) then
+    if p.temperature > 0 then
         limits[#limits + 1] = { of = "temp", max = p.temperature, code = "NO_HEADROOM", optional = true, comfort = true }
     end
     if c.hosts:any(is_short) then

@@ -25,6 +25,12 @@ test("stopped VMs are left alone", function()
     expect.move("vm4")
 end)
 
+test("the parameter temperature makes a warm host the last choice", function()
+    given("three-hosts"):with{ hosts = { h2 = { state = "draining" }, h1 = { temperature = { cpu_celsius = 73 } } } }
+        :params{ temperature = 72 }:run()
+    expect.move("vm3"):to("h3")
+end)
+
 test("a hot host takes none of them", function()
     given("three-hosts"):with{ hosts = {
         h2 = { state = "draining" }, h1 = { temperature = { cpu_celsius = 89 } },

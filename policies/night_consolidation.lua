@@ -7,6 +7,7 @@ local cpu_limits = require "skein.night.cpu_limits"
 local energy = require "skein.night.energy"
 local hosts = require "skein.night.hosts"
 local phases = require "skein.night.phases"
+local thermal = require "skein.thermal.state"
 
 local P = policy {
     name = "night_consolidation", api = 1, goal = "consolidate", class = "optimise",
@@ -29,10 +30,10 @@ local P = policy {
                           doc = "memory of a host given to VMs after packing, at most" },
         memory_pressure = { type = "percent", default = 10, min = 1, max = 100,
                             doc = "memory pressure at which a host takes no VMs" },
-        temperature = { type = "celsius", default = 72, min = 40, max = 110,
-                        doc = "CPU temperature of a packed host, at most: below what thermal_relief calls hot" },
-        temperature_margin = { type = "celsius", default = 10, min = 0, max = 40,
-                               doc = "a packed host's CPU stays this far below its maximum" },
+        temperature = { type = "celsius", default = 0, min = 0, max = 110,
+                        doc = "highest CPU temperature of a destination; 0: only its thermal state counts" },
+        temperature_margin = { type = "celsius", default = 8, min = 0, max = 40,
+                               doc = "a packed host's CPU stays this far below overheating" },
         n_plus = { type = "integer", default = 1, min = 0, max = 4,
                    doc = "hosts whose failure the rest must still carry" },
         least_freed = { type = "integer", default = 1, min = 1, max = 100,
@@ -77,7 +78,7 @@ end
 
 function P.objective(c)
     local p = c.params
-    local function warmest(host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
+    local function warmest(host) return thermal.warmest(p, host) end
     local o = {
         n_plus = p.n_plus, max_moves = p.max_moves, no_return = NO_RETURN,
         limits = { { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true,
@@ -86,8 +87,7 @@ function P.objective(c)
                      advice = "change the parameters temperature and temperature_margin" } },
         exclude = function(host)
             if (host.mem.psi or 0) >= p.memory_pressure then return reject("PRESSURE", "%s is under memory pressure", host.name) end
-            return not settled(host, "temp.cpu", warmest(host), warmest(host) - 5, "10m")
-                and reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
+            return thermal.recovering(p, host)
         end,
     }
     if phase.name == "strain" then

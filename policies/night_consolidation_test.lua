@@ -35,7 +35,7 @@ test("memory and temperature are kept in mind", function()
 end)
 
 test("a host that was hot a moment ago is not filled", function()
-    given("six-hosts"):with{ history = { every_s = 60, hosts = { h2 = { ["temp.cpu"] = { 78, 74, 60, 58 } } } } }:run()
+    given("six-hosts"):with{ history = { every_s = 60, hosts = { h2 = { ["temp.cpu"] = { 78, 74, 60, 58 } } } } }:params{ temperature = 72 }:run()
     expect.rejected("vm5", "h2", "RECOVERING")
 end)
 
@@ -93,7 +93,7 @@ test("of a fleet without VMs some stay awake", function()
 end)
 
 test("nor does packing make a host hot", function()
-    given("four-hosts"):at("2026-11-22T01:30:00Z"):with{ hosts = { h4 = { temperature = { cpu_celsius = 71 } } } }:run()
+    given("four-hosts"):at("2026-11-22T01:30:00Z"):with{ hosts = { h4 = { temperature = { cpu_celsius = 82 } } } }:run()
     expect.rejected("vm1", "h4", "NO_HEADROOM")
 end)
 

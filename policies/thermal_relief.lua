@@ -1,17 +1,21 @@
--- thermal_relief: moves VMs off hosts whose CPU is hot, the hottest host first, by the quickest sufficient migrations.
--- If a host's inlet air is hot, the room is at fault, so its VMs stay and the plan reports the inlet temperature.
--- A host above its hardware maximum is critical: cooldowns, hot inlet air and comfort limits no longer hold its VMs.
+-- thermal_relief: acts when cooling fails, and leaves hosts alone whose fans are in control.
+-- It evacuates a zone whose inlet air is failing (skein.thermal.zone), and takes load off a host that overheats.
+-- With `limit` or `below_max`, it also relieves hosts at that temperature, within cooldowns and comfort limits.
+
+local state = require "skein.thermal.state"
+local zone = require "skein.thermal.zone"
 
 local P = policy {
     name = "thermal_relief", api = 1, goal = "relieve", class = "thermal", cooldown = "10m",
     agreement = 2, -- a single reading may be wrong
-    description = "cools hot hosts by moving the smallest sufficient set of their VMs",
+    description = "relieves overheating hosts, and evacuates zones that lose their cooling",
     params = {
-        limit = { type = "celsius", default = 75, min = 40, max = 110, doc = "CPU temperature at which a host is hot" },
-        below_max = { type = "celsius", default = 8, min = 0, max = 40,
-                      doc = "a host is also hot this far below its hardware maximum" },
+        limit = { type = "celsius", default = 0, min = 0, max = 110,
+                  doc = "CPU temperature at which a host is relieved; 0: when it is overheating" },
+        below_max = { type = "celsius", default = 0, min = 0, max = 40,
+                      doc = "a host is also relieved this far below its sensor's maximum; 0: never" },
         margin = { type = "celsius", default = 5, min = 0, max = 30,
-                   doc = "a destination stays this far below its limit; for a critical host, below its maximum" },
+                   doc = "a destination stays this far below its limit" },
         relief_margin = { type = "celsius", default = 1, min = 0, max = 30,
                           doc = "a hot host is cooled to this far below its limit" },
         recover_below = { type = "celsius", default = 8, min = 0, max = 40,
@@ -19,8 +23,8 @@ local P = policy {
         recover_for = { type = "duration", default = "10m", min = "0s", max = "1h",
                         doc = "how long it must stay that cool first" },
         inlet_limit = { type = "celsius", default = 32, min = 15, max = 50,
-                        doc = "inlet temperature at which moving VMs no longer helps" },
-        look_ahead = { type = "duration", default = "5m", min = "0s", max = "30m",
+                        doc = "inlet temperature from which a host takes VMs only from an overheating host" },
+        look_ahead = { type = "duration", default = "0s", min = "0s", max = "30m",
                        doc = "a host that will be hot within this time counts as hot" },
         lag = { type = "duration", default = "3m", min = "10s", max = "1h",
                 doc = "time constant with which a CPU's temperature follows its load" },
@@ -29,7 +33,7 @@ local P = policy {
         spill = { type = "percent", default = 10, min = 0, max = 100,
                   doc = "share of the heat added to a rack that reaches each neighbour" },
         max_moves = { type = "integer", default = 0, min = 0, max = 1000,
-                      doc = "maximum number of moves in one plan; 0 allows four per hot host, and all VMs of a critical host" },
+                      doc = "maximum number of moves in one plan; 0 allows four per hot host, and all VMs of an overheating host" },
         replica_tag = { type = "string", default = "ha", doc = "VMs with the same value of this tag are kept apart" },
     },
 }
@@ -37,8 +41,28 @@ local P = policy {
 local WOKEN_CELSIUS <const> = 45 -- assumed for a host in standby, which reports no temperature
 local CPU_LIMIT <const>, PRESSURE_LIMIT <const> = 90, 10 -- percent, of a destination
 
+-- Heat estimates are rough, and a throttling CPU hides how hot it would get. A plan therefore moves a large share of
+-- the load, and the next plan sees the result.
+local SHARE_OVERHEATING <const>, SHARE_THROTTLING <const> = 0.3, 0.5
+local THROTTLING_ABOVE_LIMIT <const> = 4
+
+-- The parameter replaces a limit that is only assumed, but not one that the hardware reports.
+local function overheats_at(c, host)
+    local limit = state.of(host).cpu_limit
+    return host.temp.cpu_max and limit or math.max(limit, c.params.limit)
+end
+
 local function limit_of(c, host)
-    return math.min(c.params.limit, (host.temp.cpu_max or math.huge) - c.params.below_max)
+    local p, limit = c.params, overheats_at(c, host)
+    if p.limit > 0 then limit = math.min(limit, p.limit) end
+    if p.below_max > 0 and host.temp.cpu_max then limit = math.min(limit, host.temp.cpu_max - p.below_max) end
+    return limit
+end
+
+local function is_throttled(host) return (state.of(host).throttled or 0) > 0 end
+
+local function is_overheating(c, host)
+    return state.of(host).state == "overheating" and (is_throttled(host) or host.temp.cpu >= overheats_at(c, host))
 end
 
 -- The rise that is still to come within look_ahead. Temperature follows load with a lag, so a trend flattens out.
@@ -47,7 +71,7 @@ local function rise(c, host)
 end
 
 -- Set by the trigger. `filter` and `score` see the state in which a move happens, when the source has cooled already.
-local sources
+local sources, zone_task
 local critical, racks = {}, {}
 
 local function is_critical(host) return critical[host.name] end
@@ -61,39 +85,44 @@ end
 local function limit_text(c, host)
     local limit, lag = limit_of(c, host), c.params.lag
     local part = (limit - host.temp.cpu) / ((host.temp.trend or 0) * lag / 60)
-    if is_critical(host) then return ("above its maximum of %.1f °C"):format(host.temp.cpu_max) end
+    if is_critical(host) then return ("%s, limit %.1f"):format(is_throttled(host) and "throttled" or "overheating", limit) end
     if not (host.temp.cpu < limit and part > 0 and part < 1) then return ("limit %.1f"):format(limit) end
     return ("limit %.1f, reached in %.0f min"):format(limit, math.max(-lag * math.log(1 - part) / 60, 1))
 end
 
--- How far the host is above its limit. Critical hosts rank above all others.
+-- How far the host is above its limit. Critical (overheating) hosts rank above all others.
 local function urgency(c, host)
     if not (host and host.temp.cpu) then return 0 end
-    return is_critical(host) and 1000 - host.temp.headroom or host.temp.cpu + rise(c, host) - limit_of(c, host)
+    return (is_critical(host) and 1000 or 0) + host.temp.cpu + rise(c, host) - limit_of(c, host)
 end
 
 function P.trigger(c)
     local running = c.hosts:where(function(h) return h.state == "up" or h.state == "cordoned" or h.state == "draining" end)
-    local hot = running:where(function(h) return h.temp.cpu and h.temp.cpu + rise(c, h) >= limit_of(c, h) end)
-    for _, host in ipairs(#hot > 0 and hot or running) do
-        critical[host.name] = #hot > 0 and (host.temp.headroom or 1) <= 0
-        local advice = is_critical(host) and "cool the room" or "moving won't help, cool the room"
-        if hot_inlet(c, host) then c:refuse(host, reject("HOT_INLET", "%s; %s", hot_inlet(c, host), advice)) end
+    local hot = running:where(function(h)
+        if not h.temp.cpu or state.of(h).state == "suspect" then return false end
+        critical[h.name] = is_overheating(c, h)
+        return is_critical(h) or h.temp.cpu + rise(c, h) >= limit_of(c, h)
+    end)
+    local needs_relief = hot:any(function(h) return h.vms:any{ state = "running" } end)
+    zone_task = zone.evacuate(c) or zone.prepare(c)
+    if not zone_task or zone_task.is_stuck then
+        zone_task = #running > 0 and zone.recover(c) or zone_task
+        if needs_relief then zone_task = nil end
     end
+    if zone_task then return true, zone_task.reason end
     if #hot == 0 then return false, "no host is hot" end
     for _, h in ipairs(running:where(function(h) return h.temp.cpu and h.failure_domain end)
                               :sort_by(function(h) return limit_of(c, h) - h.temp.cpu end)) do
         racks[h.failure_domain] = racks[h.failure_domain] or {}
         table.insert(racks[h.failure_domain], { name = h.name, celsius = h.temp.cpu, limit = limit_of(c, h) })
     end
-    sources = hot:where(function(h) return is_critical(h) or not hot_inlet(c, h) end)
-    local _, worst = (#sources > 0 and sources or hot):max(function(h) return urgency(c, h) end)
+    sources = hot
+    local _, worst = hot:max(function(h) return urgency(c, h) end)
     local why = ("%s at %.1f °C (%s)"):format(worst.name, worst.temp.cpu, limit_text(c, worst))
-    if #sources == 0 then return false, why .. ", but moving won't help: its inlet air is too hot" end
     return true, why .. (#hot > 1 and (", %d hosts are hot"):format(#hot) or "")
 end
 
-function P.sources() return sources end
+function P.sources() return zone_task and zone_task.sources or sources end
 
 function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
 
@@ -106,10 +135,11 @@ end
 -- vm.heat is too high if the source is cooled poorly. A critical host's VMs are limited by the destination's estimate.
 local function heat_limits(c)
     local function room(h, ceiling) return ceiling - c.params.margin - (destination_celsius(c, h) or math.huge) end
-    local function hottest(h) return h.temp.cpu_max or limit_of(c, h) end
+    local function hottest(h) return math.max(state.ceiling(h, 0), overheats_at(c, h)) end
     local function heat(vm) return vm.heat end
+    local function comfort(h) return limit_of(c, h) < overheats_at(c, h) and room(h, limit_of(c, h)) or nil end
     return {
-        { unit = "°C", code = "NO_HEADROOM", comfort = true, load = heat, room = function(h) return room(h, limit_of(c, h)) end,
+        { unit = "°C", code = "NO_HEADROOM", comfort = true, optional = true, load = heat, room = comfort,
           advice = "change the parameters limit, below_max and margin" },
         { unit = "°C", code = "NO_HEADROOM", optional = true, load = heat,
           room = function(h) return h.state == "standby" and room(h, hottest(h)) or nil end },
@@ -119,7 +149,17 @@ local function heat_limits(c)
     }
 end
 
+-- Returns the degrees that must leave the host.
+local function relief(c, host)
+    local excess = math.max(host.temp.cpu + rise(c, host) - limit_of(c, host) + c.params.relief_margin, 0)
+    if not is_critical(host) then return excess end
+    local throttles = is_throttled(host) or host.temp.cpu >= overheats_at(c, host) + THROTTLING_ABOVE_LIMIT
+    local heat = host.vms:sum(function(vm) return vm.heat or 0 end)
+    return math.max(excess, heat * (throttles and SHARE_THROTTLING or SHARE_OVERHEATING))
+end
+
 function P.objective(c)
+    if zone_task then return zone_task.objective end
     local _, typical = c.hosts:where{ state = "up" }:min("heat")
     local urgent = c.hosts:where(is_critical)
     local moves = 4 * #(sources or c.hosts) + (urgent:sum(function(h) return #h.vms end) or 0)
@@ -132,7 +172,7 @@ function P.objective(c)
         resource = {
             unit = "°C",
             load = function(vm) return vm.heat end,
-            relief = function(h) return math.max(h.temp.cpu + rise(c, h) - limit_of(c, h) + c.params.relief_margin, 0) end,
+            relief = function(h) return relief(c, h) end,
         },
         limits = heat_limits(c),
         exclude = function(h)
@@ -156,6 +196,7 @@ local function discomfort(c, vm, host)
     if (host.mem.psi or 0) >= PRESSURE_LIMIT then
         return reject("PRESSURE", "%s is under memory pressure", host.name)
     end
+    if limit == overheats_at(c, host) then return nil end -- the thermal state covers the rest
     if not settled(host, "temp.cpu", limit - p.margin, limit - p.recover_below, p.recover_for) then
         return reject("RECOVERING", "%s was too warm, and has not yet stayed %.0f °C below its limit for long enough",
                       host.name, p.recover_below)
@@ -170,10 +211,12 @@ end
 
 -- A critical host may warm a destination beyond comfort, but only until it is safely below its own maximum.
 function P.filter(c, vm, host)
+    if zone_task then return nil end
     local urgent = is_critical(vm.host)
+    if limit_of(c, host) == overheats_at(c, host) then return not urgent and discomfort(c, vm, host) or nil end
     local after, comfort = host:after(vm).temp.cpu, limit_of(c, host) - c.params.margin
-    if after and after > comfort and not (urgent and vm.host.temp.headroom < c.params.margin) then
-        return reject("NO_HEADROOM", "%s would reach %.1f °C; more than %.1f °C is allowed only while %s is near its maximum",
+    if after and after > comfort and not (urgent and (vm.host.temp.cpu or 0) > overheats_at(c, vm.host) - c.params.margin) then
+        return reject("NO_HEADROOM", "%s would reach %.1f °C; more than %.1f °C is allowed only while %s is overheating",
                       host.name, after, comfort, vm.host.name)
     end
     if not urgent then return discomfort(c, vm, host) end
@@ -182,6 +225,7 @@ end
 -- The coolest destination is the best. One beside a hot neighbour comes later, and a poor one comes last.
 -- CPU pressure only lowers the rank, because a busy fleet must still relieve its hot hosts.
 function P.score(c, vm, host)
+    if zone_task then return 100 end
     local after = host.state == "standby" and WOKEN_CELSIUS or host:after(vm).temp.cpu or 100
     local cool = math.max(30 - after / 4, 0)
     local n = warmest_neighbour(vm, host)

@@ -1,11 +1,16 @@
--- Tests of thermal_relief.
+-- Tests of thermal_relief. The first part sets a temperature limit, and the second part uses the defaults.
+
+local function limited(params)
+    params.limit, params.below_max, params.look_ahead = params.limit or 75, 8, "5m"
+    return params
+end
 
 -- h1 at 80 degrees, most of it by vm1.
 local function hot(changes)
     local world = given("three-hosts"):with{
         hosts = { h1 = { temperature = { cpu_celsius = 80 }, cpu = { used_cores = 9.2 } } },
         vms = { vm1 = { cpu_used_cores = 6, vcpus = 8 }, vm2 = { cpu_used_cores = 3 } },
-    }:params{ relief_margin = 5 }
+    }:params(limited{ relief_margin = 5 })
     return changes and world:with(changes) or world
 end
 
@@ -43,7 +48,7 @@ test("a rising trend is hot before the limit is reached", function()
 end)
 
 test("a little below the limit is enough", function()
-    hot():params{}:run()
+    hot():params(limited{}):run()
     expect.moves(1)
     expect.move("vm2")
 end)
@@ -61,18 +66,6 @@ test("that a destination cools is no promise", function()
         h3 = { temperature = { cpu_celsius = 68, trend_celsius_per_min = -5 } },
     } }:run()
     expect.no_moves()
-end)
-
-test("hot inlet air: moving won't help", function()
-    hot{ hosts = { h1 = { temperature = { inlet_celsius = 36 } } } }:run()
-    expect.no_moves()
-    expect.rejected(nil, "h1", "HOT_INLET")
-end)
-
-test("hot inlet air is told even when no CPU is hot yet", function()
-    given("three-hosts"):with{ hosts = { h2 = { temperature = { inlet_celsius = 36 } } } }:run()
-    expect.no_moves()
-    expect.rejected(nil, "h2", "HOT_INLET")
 end)
 
 test("a destination with hot inlet air takes nothing", function()
@@ -103,7 +96,7 @@ end)
 
 -- h1 is hot; h2 stands beside it, h4 beside h3.
 local function beside(celsius, more)
-    local world = given("four-hosts"):with{ hosts = {
+    local world = given("four-hosts"):params(limited{}):with{ hosts = {
         h1 = { temperature = { cpu_celsius = 80 } }, h4 = { temperature = { cpu_celsius = celsius } },
     } }
     return more and world:with(more) or world
@@ -127,10 +120,10 @@ test("in a room with one rack the idle host relieves the hot one", function()
     local rack = {}
     for i = 1, 4 do rack["h" .. i] = { failure_domain = "dc/r1", temperature = { cpu_celsius = 74 } } end
     rack.h1.temperature.cpu_celsius, rack.h2.temperature.cpu_celsius = 85, 44
-    given("four-hosts"):with{ hosts = rack }:run()
+    given("four-hosts"):params(limited{}):with{ hosts = rack }:run()
     expect.move("vm1"):from("h1"):to("h2")
     rack.h3.temperature.cpu_celsius = 78 -- hot as well
-    given("four-hosts"):with{ hosts = rack }:run()
+    given("four-hosts"):params(limited{}):with{ hosts = rack }:run()
     expect.move("vm1"):to("h2")
 end)
 
@@ -141,7 +134,7 @@ test("pinned VMs stay", function()
 end)
 
 test("parameters are bounded", function()
-    hot():params{ limit = 500 }:run()
+    hot():params(limited{ limit = 500 }):run()
     expect.failed("parameter 'limit' is 500")
 end)
 
@@ -176,7 +169,7 @@ end)
 test("nor while it is only a little cooler", function()
     after(past({ 76, 5 }, { 68, 40 })):run()
     expect.rejected("vm1", "h3", "RECOVERING")
-    after(past({ 76, 5 }, { 68, 40 })):params{ relief_margin = 5, recover_below = 6 }:run()
+    after(past({ 76, 5 }, { 68, 40 })):params(limited{ relief_margin = 5, recover_below = 6 }):run()
     expect.move("vm1"):to("h3")
 end)
 
@@ -190,21 +183,21 @@ end)
 -- h1 is above its maximum of 85 degrees.
 local function critical(changes)
     local world = hot{ hosts = { h1 = { temperature = { cpu_celsius = 88, cpu_max_celsius = 85 } } } }
-        :params{}:at("2026-01-01T12:00:00Z")
+        :params(limited{}):at("2026-01-01T12:00:00Z")
     return changes and world:with(changes) or world
 end
 
 test("the hottest host gets the moves first", function()
-    critical{ hosts = { h2 = { temperature = { cpu_celsius = 78 } } } }:params{ max_moves = 1 }:run()
+    critical{ hosts = { h2 = { temperature = { cpu_celsius = 78 } } } }:params(limited{ max_moves = 1 }):run()
     expect.moves(1)
     expect.move("vm1"):from("h1")
-    expect.reason("h1 at 88.0 °C (above its maximum of 85.0 °C)")
+    expect.reason("h1 at 88.0 °C (overheating, limit 75.0)")
 end)
 
-test("a critical host is relieved despite hot inlet air, which is reported too", function()
-    critical{ hosts = { h1 = { temperature = { inlet_celsius = 36 } } } }:run()
+test("a critical host is relieved in a warm room", function()
+    local room = { temperature = { inlet_celsius = 33, inlet_max_celsius = 42 } }
+    critical{ hosts = { h1 = room, h2 = room, h3 = room } }:run()
     expect.move("vm1")
-    expect.rejected(nil, "h1", "HOT_INLET")
 end)
 
 test("a cooldown holds the VMs of a hot host, but not those of a critical one", function()
@@ -242,7 +235,7 @@ test("a host in standby is woken if no other host can take a VM", function()
 end)
 
 test("a quick migration is preferred to a slow one", function()
-    hot():params{}:with{ vms = { vm2 = { memory_mib = 16384, dirty_mib_s = 2000, wset_mib = 16384 } } }:run()
+    hot():params(limited{}):with{ vms = { vm2 = { memory_mib = 16384, dirty_mib_s = 2000, wset_mib = 16384 } } }:run()
     expect.moves(1)
     expect.move("vm1")
 end)
@@ -251,7 +244,7 @@ test("the move limit grows with the number of hot hosts", function()
     local hosts = {}
     for i = 1, 6 do hosts["h" .. i] = { temperature = { cpu_celsius = 76 } } end
     for i = 7, 24 do hosts["h" .. i] = { temperature = { cpu_celsius = 35 } } end
-    given(fleet(24, 2)):with{ hosts = hosts }:run()
+    given(fleet(24, 2)):params(limited{}):with{ hosts = hosts }:run()
     expect.moves(6)
 end)
 
@@ -301,7 +294,7 @@ end)
 
 local function held(after_move)
     local vm = { cpu_used_cores = 6, hold_until = "2026-11-22T02:00:00Z", hold_after_move = after_move }
-    return given("three-hosts"):with{
+    return given("three-hosts"):params(limited{}):with{
         hosts = { h1 = { cpu = { used_cores = 12 }, temperature = { cpu_celsius = 80 } } }, vms = { vm1 = vm, vm2 = vm },
     }
 end
@@ -321,4 +314,114 @@ test("a busy or contended host is not a destination", function()
     expect.rejected("vm1", "h2", "CPU_LIMIT")
     hot{ hosts = { h2 = { pressure = { memory = 30 } } } }:run()
     expect.rejected("vm1", "h2", "PRESSURE")
+end)
+
+-- ---- the defaults
+
+local function warm(temperature)
+    return given(fleet(4, 2)):with{ hosts = { h1 = { temperature = temperature, cpu = { used_cores = 8.2 } } },
+                                    vms = { vm1 = { cpu_used_cores = 4 }, vm2 = { cpu_used_cores = 4 } } }
+end
+
+test("a busy host whose fans are in control is left alone, also after a load step", function()
+    warm{ cpu_celsius = 84, trend_celsius_per_min = 8 }:run()
+    expect.no_moves()
+end)
+
+test("a host with only a CPU sensor is relieved, unless `limit` allows its temperature", function()
+    local world = warm{ cpu_celsius = 89, cpu_max_celsius = unknown, inlet_celsius = unknown }
+    world:run()
+    expect.moves(1)
+    world:params{ limit = 93 }:run()
+    expect.no_moves()
+end)
+
+test("a throttled host is relieved below its limit, and a host with a failed fan is the last choice", function()
+    warm{ cpu_celsius = 85, throttled_percent = 10 }
+        :with{ hosts = { h2 = { temperature = { cpu_celsius = 35, failed_parts = "Fan 2" } }, h4 = { state = "cordoned" } },
+               vms = { vm2 = unknown, vm3 = unknown, vm4 = unknown } }:unchecked():run()
+    expect.move("vm1"):to("h3")
+end)
+
+local HOT_AIR <const> = { temperature = { inlet_celsius = 36, inlet_max_celsius = 37 } }
+local ASLEEP <const> = { state = "standby", temperature = unknown }
+local MARKED <const> = { power_policy = "thermal_relief" }
+
+-- The rack of h1 and h2 has lost its cooling. Each host has one VM.
+local function failing(changes)
+    return given(fleet(4, 1)):with{ hosts = { h1 = HOT_AIR, h2 = HOT_AIR } }:with(changes or {})
+end
+
+test("a failing rack is emptied and powered down, despite cooldowns and hourly limits", function()
+    failing{ vms = { vm1 = { last_move = "2026-11-22T01:29:00Z", tags = MARKED } }, limits = { moves_per_hour = 1, n_plus = 2 } }:run()
+    expect.moves(2)
+    expect.standby("h1")
+    expect.standby("h2")
+    expect.actions(4)
+end)
+
+test("the highest priority leaves first", function()
+    failing{ vms = { vm2 = { priority = 900 } }, limits = { total = 1 } }:run()
+    expect.move("vm2"):in_step(1)
+end)
+
+test("must rules and holds stay in force", function()
+    failing{ rules = { { name = "licence", type = "run-on", enforcement = "must", vms = { "vm1" }, hosts = { "h1" } } },
+             vms = { vm2 = { hold_until = "2026-11-23T00:00:00Z" } } }:run()
+    expect.actions(0)
+end)
+
+test("a VM on a NAT network or with a slow handover is saved too", function()
+    local nat = { connectivity = { { name = "br-vm", forward = "nat" } } }
+    failing{ hosts = { h1 = nat, h2 = nat, h3 = nat, h4 = nat }, vms = { vm2 = { paused_handover = true, max_downtime_ms = 1 } } }:run()
+    expect.moves(2)
+end)
+
+test("the cool rack wakes", function()
+    failing{ hosts = { h3 = ASLEEP, h4 = ASLEEP }, vms = { vm3 = unknown, vm4 = unknown } }:run()
+    expect.wake("h3")
+    expect.sleeps("h4")
+    expect.moves(2)
+end)
+
+test("without a cool host, VMs are packed before any is stopped", function()
+    failing{ hosts = { h3 = HOT_AIR, h4 = HOT_AIR }, vms = { vm4 = { tags = MARKED } } }:run()
+    expect.moves(2)
+    expect.standby("h1")
+    expect.actions(4)
+end)
+
+test("then only marked VMs stop, the lowest priority first", function()
+    local voter = { voter = true, temperature = HOT_AIR.temperature }
+    local world = failing{ hosts = { h1 = voter, h2 = voter, h3 = voter, h4 = voter }, vms = { vm1 = { priority = 1 } } }
+    world:run()
+    expect.actions(0)
+    world:with{ vms = { vm2 = { tags = MARKED, priority = 90 }, vm3 = { tags = MARKED, priority = 10 } } }:run()
+    expect.shutdown("vm3")
+    expect.actions(1)
+end)
+
+test("what the policy has powered down returns when the air has stayed cool", function()
+    local stopped = { vms = { vm1 = { state = "stopped", stopped_by = "thermal_relief", tags = MARKED } } }
+    given(fleet(4, 1)):with(stopped):run()
+    expect.start("vm1")
+    local world = given(fleet(4, 1)):with{ hosts = { h2 = ASLEEP, h4 = ASLEEP }, vms = { vm2 = unknown, vm4 = unknown } }
+        :with{ hosts = { h2 = { power = { standby_by = "thermal_relief" } } } }
+    world:run()
+    expect.wake("h2")
+    expect.sleeps("h4")
+    world:with{ history = { every_s = 60, hosts = { h1 = { ["temp.inlet"] = { 36, 30, 25 } } } } }:run()
+    expect.actions(0)
+end)
+
+test("if a whole rack is powered down, one host wakes now and then to measure the air", function()
+    local function since(time)
+        local host = { state = "standby", observed_at = time, power = { standby_by = "thermal_relief" } }
+        return failing{ hosts = { h1 = host, h2 = host }, vms = { vm1 = unknown, vm2 = unknown } }
+    end
+    since("2026-11-22T01:25:00Z"):run()
+    expect.actions(0)
+    since("2026-11-22T01:10:00Z"):run()
+    expect.wake("h1")
+    expect.actions(1)
 end)

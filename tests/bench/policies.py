@@ -42,7 +42,7 @@ def relieved(plan: Json, hosts: list[Json], what: str) -> Outcome:
 
 
 def cooled(snapshot: Json, plan: Json) -> Outcome:
-    return relieved(plan, [h for h in snapshot["hosts"] if h["temperature"]["cpu_celsius"] >= 75], "hot")
+    return relieved(plan, [h for h in snapshot["hosts"] if h["temperature"]["cpu_celsius"] >= 90], "hot")
 
 
 def answered(snapshot: Json, plan: Json) -> Outcome:

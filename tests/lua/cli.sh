@@ -262,7 +262,7 @@ says 0 "a.lua: the policy has a schedule but never reads c.window" policy check 
 printf 'local P = policy { name = "a", api = 1, needs = { "host.temp" } }\nfunction P.trigger(c) return true end\nfunction P.score() return 1 end' >"$tmp/a.lua"
 says 1 "needs: 'host.temp' is not one value, as host.temp.cpu is" policy check "$tmp/a.lua"
 
-sed 's/default = 75/default = 85/; s/default = 8,/default = 0,/' "$thermal" >"$tmp/milder.lua"
+sed 's/name = "thermal_relief"/name = "milder"/' "$thermal" >"$tmp/milder.lua"
 says 0 "- web2  hv1 -> hv3" policy diff --snapshot "$hot" "$thermal" "$tmp/milder.lua"
 says 0 "  web2  hv1 -> hv3" policy diff --snapshot "$hot" "$thermal" "$thermal"
 says 0 "plan     1 actions in 1 steps" policy eval --snapshot "$hot" "$thermal"

@@ -255,7 +255,7 @@ static int balance(struct life *life, int days, struct err *err)
 
 #define SPOT_SAMPLES 24 /* two hours: one of failure, one in which all recovers */
 #define SPOT_STEP 60000
-#define LIMIT 75.0 /* thermal_relief's */
+#define LIMIT 75.0 /* the policy's parameter */
 
 /* The fewest VMs whose departure brings the host to the limit in the end, heaviest first. */
 static int fewest(const struct replay *r, int host)
@@ -333,6 +333,7 @@ static int thermal(struct life *life, int spots, struct err *err)
 {
     struct heat with = {0}, without = {0};
     int moves = 0, needed = 0;
+    life->params = "{\"limit\":75,\"look_ahead\":\"5m\"}";
     for (int i = 0; i < spots; i++) {
         int rc = spot(life, (int)between(0, HOSTS - 0.001), between(1.35, 1.9), &with, &without,
                       &moves, &needed, err);
@@ -705,7 +706,8 @@ int main(int argc, char **argv)
     int rc;
     if (strcmp(argv[1], "weeks") == 0)
         rc = weeks(life.stem, argv[2], argc > 3 ? n : 28, &err);
-    else if ((rc = policy_file_read(argv[2], (size_t)1 << 20, &life.policy, &life.policy_len, &err)) == 0)
+    else if ((rc = policy_file_read(argv[2], (size_t)1 << 20, &life.policy, &life.policy_len,
+                                    &err)) == 0)
         rc = is_balance ? balance(&life, n, &err)
              : is_night ? night(&life, n, week, &err)
                         : thermal(&life, n, &err);

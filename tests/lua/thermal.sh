@@ -12,8 +12,30 @@ is hot .health.errors 0
 edit hot-host inlet '.hosts[].temperature.inlet_celsius = 36'
 make inlet "$policy" "$tmp/inlet.snapshot"
 is inlet '.body.steps | length' 0
-is inlet '[.body.refused[] | select(.code == "HOT_INLET")] | length > 0' true
-is inlet '.body.refused | map(.message) | join(" ") | test("moving won.t help")' true
+is inlet '.body.reason | test("3 hosts are losing cooling")' true
+
+# The snapshot sets limit=75. By default, this host is healthy.
+edit hot-host default 'del(.policies)'
+make default "$policy" "$tmp/default.snapshot"
+is default '.body.steps | length' 0
+
+# One rack fails. It is evacuated, and no restart, drain or placement chooses it, although it is the emptiest.
+edit hot-host rack '.hosts[2].temperature.inlet_celsius = 38'
+make rack "$policy" "$tmp/rack.snapshot"
+is rack '[.body.class, .body.emergency, .body.steps[].actions[].vm] | @text' '["thermal",true,"app2"]'
+"$skein" plan verify --snapshot "$tmp/rack.snapshot" "$tmp/rack.json" >/dev/null || fail "rack: not verified"
+for option in --fail --drain; do
+    "$skein" plan make --snapshot "$tmp/rack.snapshot" $option hv1 -o json >"$tmp/away.json"
+    is away '[.body.steps[].actions[].to] | unique | join(" ")' hv2
+done
+"$skein" place --snapshot "$tmp/rack.snapshot" --like web1 -o json >"$tmp/placed.json"
+is placed .host hv2
+
+edit hot-host tied '.vms[0].blockers = ["a transient disk"]'
+"$skein" cooling --snapshot "$tmp/tied.snapshot" -o json >"$tmp/zones.json"
+is zones '[.zones[] | .zone, .fits, .stays[].vm] | @text' '["lab/r1",false,"web1","lab/r2",true,"lab/r3",true]'
+is zones '.zones[1].seconds > 0' true
+fails "$skein" cooling --snapshot "$tmp/tied.snapshot" lab/r9 2>/dev/null || fail "an unknown zone is accepted"
 
 for t in 0 -3 900 null; do
     edit hot-host odd ".hosts[].temperature.cpu_celsius = $t"

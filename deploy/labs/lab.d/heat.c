@@ -5,9 +5,11 @@
  * HOSTS/hvN holds, for each host: pidns (the identity of its process namespace), hwmon/ (what its
  * libsensors reads) and heat/ (what `lab heat` says: cpu.pin and inlet.pin hold a sensor still;
  * cpu.offset, inlet.offset and factor are numbers). Once a second, with a first-order lag of TAU
- * seconds, load  = factor x (PER_GUEST x guests + PER_CORE x processor cores that they use) inlet =
- * INLET + inlet.offset + load / 10    some warm air finds its way back to the front cpu   = inlet +
- * 16 + load + cpu.offset All temperatures are in degrees Celsius. */
+ * seconds:
+ *   load  = PER_GUEST x guests + PER_CORE x processor cores that they use
+ *   inlet = INLET + inlet.offset + load / 10, because some warm air returns to the front
+ *   cpu   = inlet + 16 + factor x load + cpu.offset, and at most 100
+ * All temperatures are in degrees Celsius. */
 #include <dirent.h>
 #include <limits.h>
 #include <stdbool.h>
@@ -19,6 +21,7 @@
 
 #define IDLE_RISE 16.0   /* of a processor without work, above the inlet */
 #define RECIRCULATE 10.0 /* a tenth of the load's heat comes back */
+#define THROTTLE 100.0   /* the CPU slows down to stay at this temperature */
 #define MAX_HOSTS 256
 #define MAX_GUESTS 4096
 
@@ -196,15 +199,17 @@ static void measure(void)
 
 static void follow(struct host *h)
 {
-    const double load =
-        read_number(h->name, "factor", 1) * (per_guest * h->guests + per_core * h->cores);
+    const double load = per_guest * h->guests + per_core * h->cores;
     const double to_inlet = inlet + read_number(h->name, "inlet.offset", 0) + load / RECIRCULATE;
-    const double to_cpu = to_inlet + IDLE_RISE + load + read_number(h->name, "cpu.offset", 0);
+    const double to_cpu = to_inlet + IDLE_RISE + read_number(h->name, "factor", 1) * load +
+                          read_number(h->name, "cpu.offset", 0);
 
     if (!h->known)
         h->inlet = to_inlet, h->cpu = to_cpu, h->known = true;
     h->inlet += (to_inlet - h->inlet) / tau;
     h->cpu += (to_cpu - h->cpu) / tau;
+    if (h->cpu > THROTTLE)
+        h->cpu = THROTTLE;
     if (!is_pinned(h->name, "inlet.pin"))
         write_sensor(h->name, "hwmon1/temp1_input", h->inlet);
     if (!is_pinned(h->name, "cpu.pin"))

@@ -13,7 +13,7 @@ set -eu
 
 TAKEOVER_MS=2500 # the configured election timeout (500 ms) + 2 s
 agents_of_own 3
-lab heat --model on --tau 2
+lab heat --model on --tau 2 --per-core 2
 
 other_host() { # NOT...: the first host that is none of these
     local host
@@ -83,7 +83,7 @@ wait_until 20 guests_seen 3 hv2
 kill_planner
 check "before the plan: another takes over" took_over
 lab start "$dead" agent
-lab heat hv1 x2.5
+lab heat hv1 x4
 check "and proposes" wait_until 30 plan_waits "$alive"
 plan=$(cat "$WORK/plan" 2>/dev/null || echo none)
 

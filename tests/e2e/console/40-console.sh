@@ -50,9 +50,8 @@ TUNNEL=$(grep -zo '^/tmp/skein-console-[^:]*' "/proc/$FIRST_SSH/cmdline" | tr -d
 kill "$FIRST_SSH"
 check "a connection that ends is made again" wait_until 30 ssh_is_back "$FIRST_SSH"
 
-# A sudden temperature change is a trend for three minutes. With a look-ahead, the plan would be replaced during the review.
 # shellcheck disable=SC2046
-check "the policy ignores trends" wait_until 10 skein policy manual --param look_ahead=0s thermal_relief --yes $(as admin)
+check "the policy gets a limit" wait_until 10 skein policy manual --param limit=75 thermal_relief --yes $(as admin)
 sim ctl heat hv2 78 >/dev/null
 { cat "$REPO/policies/thermal_relief.lua" && echo "-- the next version"; } >"$SIM_FOLDER/thermal_relief.lua"
 # shellcheck disable=SC2046

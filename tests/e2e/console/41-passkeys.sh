@@ -17,9 +17,8 @@ agents_of_own 3
 STATE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB
 lab guest add "one-$$" --host hv1 --memory 64
 lab guest add "two-$$" --host hv1 --memory 64
-# With a look-ahead, the trend of the sudden temperature change would replace the plan during the review.
 # shellcheck disable=SC2046
-check "the policy ignores trends" wait_until 10 skein_on hv1 policy manual --param look_ahead=0s thermal_relief --yes $(as admin)
+check "the policy gets a limit" wait_until 10 skein_on hv1 policy manual --param limit=75 thermal_relief --yes $(as admin)
 lab heat hv1 80
 
 # The browser sits on hv3, and trusts the machines' root. To it hv2 is another site with the same page.

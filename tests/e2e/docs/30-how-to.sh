@@ -70,8 +70,7 @@ for hour in 10 11 12; do jq ".taken_at = \"2026-11-22T$hour:00:00Z\"" "$SIM_FOLD
 chmod -R a+rX "$SIM_FOLDER"/{*.lua,week}
 follow test-policies test -s "$SIM_FOLDER/week.svg"
 
-limit_is() { skein policy show thermal_relief -o json | jq -e ".values.limit == $1"; }
-follow keep-hosts-cool limit_is 88
+follow keep-hosts-cool listed policy '^thermal_relief .* emergencies'
 
 follow automate-policies fails listed order thermal_relief
 check "an outdated version of the policy is active" terminal \

@@ -111,7 +111,7 @@ check "the policy has the local time zone" desk 'skein policy list | grep "^nigh
 check "the tutorial's migration runs" wait_until 20 step "skein migrate"
 check "the guest runs on hv2" runs hv2 web1
 check "another guest starts on hv1" machines guest hv1 web2 # web1 is held after its manual migration
-machines heat hv1 80
+machines heat hv1 92
 check "the guest leaves a hot host by itself" wait_until 60 fails runs hv1 web2
 check "and the chat is told" wait_until 20 desk 'grep thermal chat | grep web2'
 machines heat hv1 45

@@ -65,7 +65,7 @@ unattended_cluster() {
     read -r web _ <"$GOT/ports"
     wait_until 10 admin config set notices.to "http://127.0.0.1:$web/json" notices.to.chat "slack:http://127.0.0.1:$web/down" \
         notices.after_s 1 issuer.from "$(address_of hv1):7444"
-    wait_until 10 admin policy auto thermal_relief
+    wait_until 10 admin policy auto --param limit=75 thermal_relief
 }
 
 voters() { skein status -o json | jq -c '[.voters[].host]'; }

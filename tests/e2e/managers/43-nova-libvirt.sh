@@ -109,7 +109,7 @@ guest_is_arriving() { virsh_on "$to" domstate "$DOMAIN" | has paused; }
 
 check "servers are known by Nova's names" wait_until 30 named
 look
-lab heat hv1 80
+lab heat hv1 92
 check "a hot host gets a plan" wait_until 30 plan_waits hv1
 check "for the server that is not locked" eval 'skein plan show "$(<"$WORK/plan")" -o json | jq -e "[.body.steps[].actions[].vm] == [\"web\"]"'
 check "Nova is not asked before it is approved" lacks '^POST' "$PROXY/log"

@@ -43,7 +43,7 @@ check "nor change nodes" exits 1 may patch nodes
 
 # ---- from a hot host to an approved move, whose request arrives twice
 kube fate busy twice
-kube heat hv2 78
+kube heat hv2 91
 check "hot: a plan waits" wait_until 60 plan_waits thermal
 check "hot: nothing is asked of KubeVirt before its approval" vm_is busy hv2 0 0
 check "hot: approved" approved thermal

@@ -21,18 +21,14 @@ check "all agents see all guests" wait_until 20 eval 'guests_seen 4 hv1 && guest
 check "the guests of a quiet fleet stay" no_plan_waits hv1
 check "status says why nothing happens" prints "no host is hot" skein_on hv1 status
 
-# ---- inlet hot: moving does not help (the inlet first and the processor last, so that no moment looks like a hot host)
-lab heat hv1 40 --inlet
-lab heat hv1 80
-says_no_help() { skein_on hv1 status | grep >/dev/null "moving won't help"; }
-check "an inlet-hot host moves nothing and says why" wait_until 15 says_no_help
-check "and no plan waits" no_plan_waits hv1
-lab heat hv1 45
+# ---- a CPU that is merely warm is no reason
+lab heat hv1 82
 knows() { # FILTER: what the planner knows of hv1
     skein_on "$(planner_seen_by hv1)" hosts -o json | jq -e ".hosts[] | select(.name == \"hv1\") | $1" >/dev/null
 }
-wait_until 20 knows '.temperature.cpu_celsius == 45'
-lab heat hv1 24 --inlet
+wait_until 20 knows '.temperature.cpu_celsius == 82'
+sleep 3 # three evaluations
+check "a warm host keeps its guests" no_plan_waits hv1
 
 # ---- sensors that lie are no reason
 for value in 900 0 -3 garbage gone; do
@@ -47,8 +43,8 @@ lab heat hv1 auto
 lab heat hv1 auto --inlet
 
 # ---- the heat
-lab heat --model on --tau 2
-lab heat hv1 x2.5
+lab heat --model on --tau 2 --per-core 2
+lab heat hv1 x4
 began=$(date +%s%N)
 check "a hot host brings a plan" wait_until 25 plan_waits hv1
 plan=$(cat "$WORK/plan" 2>/dev/null || echo none)
@@ -102,7 +98,7 @@ for vm in $moved; do
         eval '((gap <= downtime + 1000 && gap < 2000))'
 done
 check "no guest's memory is readable on the wire" exits 1 grep -qa "$CANARY" "$WIRE/plan.pcap"
-check "the host cools because the guests left" wait_until 40 cooler hv1 cpu 75
+check "the host cools because the guests left" wait_until 40 cooler hv1 cpu 90
 check "the report names guest, hosts and approver" eval \
     'skein_on hv1 report "$plan" >"$WORK/report" && grep -q approver "$WORK/report" && grep -q "hv1" "$WORK/report"'
 for host in hv1 hv2 hv3; do

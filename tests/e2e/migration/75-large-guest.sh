@@ -20,7 +20,7 @@ relief_has_ended() { sleep 5 && plans_are 'any(. == "SUCCEEDED" or . == "FAILED"
 works_on() { runs "$1" big && wait_until 20 guest_says "$1" turn || ! on "$1" tail -n 40 "$GUEST_CONSOLE"; }
 
 on hv1 skein policy auto --yes thermal_relief
-machines heat hv1 80
+machines heat hv1 92
 check "thermal relief starts" wait_until 60 plans_are 'any(. == "ONGOING" or . == "SUCCEEDED")'
 check "and ends" wait_until 600 relief_has_ended
 check "the guest works on the cool host" works_on hv2

@@ -124,7 +124,7 @@ check "nobody was taken for dead" lacks "member hv[0-9]* is dead" "$SIM_FOLDER"/
 # ---- a fan fails
 sim ctl speed 30
 hot=$(world | jq -r '[.hosts[] | select(.running > 1)] | max_by(.used_cores) | .name')
-sim ctl fan "$hot" 0.3
+sim ctl fan "$hot" 0.2
 relieved() { skein plan list -o json | jq -e '[.plans[] | select(.class == "thermal" and (.state == "SUCCEEDED" or .state == "PARTIAL"))] | length > 0'; }
 check "$hot, whose fan fails, is relieved" wait_until 60 relieved
 check "nothing is doubled or lost" all_guests_well

@@ -44,7 +44,7 @@ check "the migration is cancelled" wait_until 20 cancelled_as_invalid "placement
 check "and the VM stays" guest_on a hv1
 check "the rule is removed" skein rule remove apart $(as operator)
 
-check "hv1 turns hot" sim ctl heat hv1 78
+check "hv1 turns hot" sim ctl heat hv1 88
 check "and is to be relieved" wait_until 40 plan_waits thermal
 check "then hv2 turns hotter" sim ctl heat hv2 95
 check "the approver is told" wait_until 8 differs "policy thermal_relief no longer allows"

@@ -59,7 +59,7 @@ repair_order_expired() { automatic; }
 break_policy_error() {
     local fault='for _, h in ipairs(c.hosts) do if h.name == "hv1" and h.state == "cordoned" then error("broken on purpose") end end'
     sed "s/^function P.trigger(c)/& $fault/" "$REPO/policies/thermal_relief.lua" >"$SIM_FOLDER/broken.lua"
-    admin policy promote "$SIM_FOLDER/broken.lua"
+    admin policy promote --param limit=75 "$SIM_FOLDER/broken.lua"
     admin cordon hv1
 }
 repair_policy_error() { admin uncordon hv1 && automatic; }

@@ -25,8 +25,8 @@ order() { # ARGUMENTS... AS
 # The order's envelope is small; its source is read inside the host, which sees the repository.
 check "an approver gives no standing order" eval 'fails order --moves-per-hour 1 approver'
 check "a misspelt window is refused" eval 'fails order --moves-per-hour 1 --windows nonsense admin'
-lab heat --model on --tau 2
-lab heat hv1 x2.5
+lab heat --model on --tau 2 --per-core 2
+lab heat hv1 x4
 check "the planner proposes a relief" wait_until 40 plan_waits hv1
 sleep 5
 check "without a standing order it waits" plan_waits hv1

@@ -101,7 +101,7 @@ step_thermal() {
     kvm_lab heat "$cool" 25
     check "the agent reads the BMC under its unit" eventually 300 cpu_reads "$cool" 25
     check "thermal relief becomes automatic" skein policy auto --yes thermal_relief
-    kvm_lab heat "$hot" 88
+    kvm_lab heat "$hot" 92
     check "the guest leaves the hot host" eventually 900 runs "$cool" web1
     check "by a plan of thermal_relief" eventually 300 shows 'any(.plans[]; .class == "thermal" and .state == "SUCCEEDED")' plan list
     check "the guest has not restarted" has_not_restarted
