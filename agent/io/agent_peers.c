@@ -148,6 +148,13 @@ static void frame(void *arg, const char *host, const uint8_t *bytes, size_t len)
         agent_step(a, &(struct event){.kind = EVENT_FRAME, .host = host, .frame = frame});
 }
 
+/* A late Raft message causes an election. */
+static bool is_voter(void *arg, const char *host)
+{
+    const struct agent *a = arg;
+    return step_votes(a->node_conf, host);
+}
+
 int agent_open_mesh(struct agent *a, struct err *err)
 {
     const struct transport_conf conf = {
@@ -166,6 +173,7 @@ int agent_open_mesh(struct agent *a, struct err *err)
         .on_frame = frame,
         .on_refused = peer_refused,
         .on_newer = newer_life,
+        .has_priority = is_voter,
     };
     return mesh_open(&a->loop, &conf, &a->mesh, err);
 }

@@ -18,6 +18,41 @@
 #define STRANGER_MS 2000 /* joining takes some 20 ms, a second on a crowded machine */
 #define RECONNECT_MS 250 /* libzmq's own retries, within our connect_ms */
 
+#define INPUTS_MAX 8192 /* at most 64 MiB; beyond that, input waits in ZeroMQ and the kernel */
+#define INPUTS_PER_LINK 16
+#define READ_AHEAD 64 /* messages that are read for each one that is processed */
+
+struct input {
+    struct input *next;
+    uint32_t route;
+    char address[TRANSPORT_ADDRESS_SIZE];
+    size_t len;
+    uint8_t bytes[];
+};
+
+static void push_input(struct input_queue *queue, struct input *input)
+{
+    input->next = NULL;
+    if (queue->first == NULL)
+        queue->first = input;
+    else
+        queue->last->next = input;
+    queue->last = input;
+}
+
+/* The queues alternate, so that urgent input cannot starve the rest. */
+static struct input *pop_input(struct transport *t)
+{
+    t->was_urgent = t->urgent.first != NULL && (!t->was_urgent || t->ordinary.first == NULL);
+    struct input_queue *queue = t->was_urgent ? &t->urgent : &t->ordinary;
+    struct input *input = queue->first;
+    if (input != NULL) {
+        queue->first = input->next;
+        t->n_inputs--;
+    }
+    return input;
+}
+
 static int zmq_failed(struct err *err, const char *what)
 {
     return err_set(err, ERR_IO, "%s: %s", what, zmq_strerror(errno));
@@ -55,6 +90,8 @@ int socket_open(struct transport *t, struct err *err)
 
 void socket_close(struct transport *t)
 {
+    while (t->n_inputs > 0)
+        free(pop_input(t));
     if (t->socket != NULL)
         zmq_close(t->socket);
     if (t->zmq != NULL)
@@ -276,7 +313,26 @@ static void on_message(struct transport *t, uint32_t id, const void *bytes, size
         link_fail(link, ERR_UNAVAILABLE, "connection closed");
 }
 
-bool socket_receive(struct transport *t)
+/* A link gains priority after its handshake, or when its host becomes a voter. Its waiting input
+ * then changes queues too, because TLS needs it in order. */
+static struct input_queue *choose_queue(struct transport *t, uint32_t id)
+{
+    struct route *r = route_find(t, id);
+    if (r == NULL || r->link == NULL)
+        return &t->ordinary;
+    if (!r->has_priority && r->link->state == LINK_UP && t->conf.has_priority != NULL &&
+        t->conf.has_priority(t->conf.arg, r->link->peer.host)) {
+        r->has_priority = true;
+        struct input *next;
+        for (struct input *input = TAKE_PTR(t->ordinary.first); input != NULL; input = next) {
+            next = input->next;
+            push_input(input->route == id ? &t->urgent : &t->ordinary, input);
+        }
+    }
+    return r->has_priority ? &t->urgent : &t->ordinary;
+}
+
+static bool read_input(struct transport *t)
 {
     zmq_msg_t id, body;
     uint32_t route;
@@ -287,10 +343,33 @@ bool socket_receive(struct transport *t)
     if (got && zmq_msg_more(&id) && zmq_msg_recv(&body, t->socket, ZMQ_DONTWAIT) >= 0 &&
         route_unpack(zmq_msg_data(&id), zmq_msg_size(&id), &route)) {
         const char *address = zmq_msg_gets(&body, "Peer-Address");
-        on_message(t, route, zmq_msg_data(&body), zmq_msg_size(&body),
-                   address != NULL ? address : "unknown");
+        size_t len = zmq_msg_size(&body);
+        struct input *input = xmalloc(sizeof *input + len);
+        input->route = route;
+        input->len = len;
+        memcpy(input->bytes, zmq_msg_data(&body), len);
+        snprintf(input->address, sizeof input->address, "%s",
+                 address != NULL ? address : "unknown");
+        push_input(choose_queue(t, route), input);
+        t->n_inputs++;
     }
     zmq_msg_close(&id);
     zmq_msg_close(&body);
     return got;
+}
+
+/* ZeroMQ serves the connections in turn, so a heartbeat would wait for the handshakes and reports
+ * of a thousand hosts. Reading is much cheaper than processing, and lets the heartbeat overtake. */
+bool socket_receive(struct transport *t)
+{
+    int n_read = 0;
+    /* The limit follows the number of links, so that one busy peer cannot delay the others much. */
+    size_t most = MIN(INPUTS_PER_LINK * (t->n_links + 1), (size_t)INPUTS_MAX);
+    while (n_read < READ_AHEAD && t->n_inputs < most && read_input(t))
+        n_read++;
+    _cleanup_(freep) struct input *input = pop_input(t);
+    if (input == NULL)
+        return false;
+    on_message(t, input->route, input->bytes, input->len, input->address);
+    return true;
 }

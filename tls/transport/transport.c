@@ -167,7 +167,7 @@ bool transport_process(struct transport *t, msec now, unsigned budget)
     retry_blocked(t);
     send_waiting(t);
     links_reap(t);
-    t->more = budget == 0 && socket_readable(t);
+    t->more = t->n_inputs > 0 || (budget == 0 && socket_readable(t));
     return t->more;
 }
 

@@ -77,6 +77,8 @@ struct transport_conf {
     /* Optional: a link was refused or failed before it was joined. address is as dialled, or the
      * caller's IP. For the log and the audit. */
     void (*on_refused)(void *arg, const char *address, const struct err *err);
+    /* Optional: whether input from this host overtakes the input that waits from others. */
+    bool (*has_priority)(void *arg, const char *host);
     /* Optional: a peer is linked with a newer life of this very host already. */
     void (*on_newer)(void *arg, uint64_t incarnation);
 };

@@ -23,6 +23,7 @@ struct route {
     uint32_t id;
     struct link *link; /* NULL: a tombstone */
     msec until;        /* of a tombstone */
+    bool has_priority; /* none of its input is in the ordinary queue */
     struct route *next;
 };
 
@@ -67,6 +68,11 @@ struct link {
     struct link *next_host;
 };
 
+/* Messages that were read from the socket, but not yet decrypted. */
+struct input_queue {
+    struct input *first, *last;
+};
+
 struct transport {
     struct transport_conf conf; /* strings owned below; defaults filled in */
     char *host, *listen, *directory, *version;
@@ -78,6 +84,9 @@ struct transport {
     size_t n_dials, cap_dials, n_busy; /* n_busy: dialled and not joined yet */
     struct route *routes[TABLE_SIZE];
     struct link *hosts[TABLE_SIZE];
+    struct input_queue urgent, ordinary;
+    bool was_urgent; /* the last input that was processed */
+    size_t n_inputs; /* in both queues */
     uint64_t next_id, random;
     msec now, deadline, next_sweep;
     bool more;    /* the last process stopped at its budget */

@@ -35,6 +35,37 @@ static void two_join_and_talk(void **state)
     assert_int_equal(crl, NOW + 30 * DAY);
 }
 
+static bool is_hv2(void *arg _unused_, const char *host)
+{
+    return strcmp(host, "hv2") == 0;
+}
+
+static void priority_input_overtakes_a_backlog(void **state _unused_)
+{
+    static const uint8_t report[64 << 10];
+    struct err err = {0};
+    struct node *leader = node_make(&world_one, "hv1");
+    struct transport_conf conf = conf_of(leader);
+    conf.has_priority = is_hv2;
+    node_start_with(leader, &conf);
+    struct node *voter = node_new(&world_one, "hv2"), *other = node_new(&world_one, "hv3");
+    dial(voter, leader);
+    dial(other, leader);
+    run_until(linked(voter, leader) && linked(other, leader));
+    assert_ok(transport_send(other->t, "hv1", report, sizeof report, &err), &err);
+    transport_pending(other->t);
+    usleep(200000);
+    transport_process(leader->t, mono(), 1); /* queues the rest of the report */
+    assert_ok(transport_send(voter->t, "hv1", "beat", 4, &err), &err);
+    transport_pending(voter->t);
+    for (int i = 0; i < 6 && leader->frames == 0; i++) { /* the report needs nine steps */
+        usleep(100000u << i);
+        transport_process(leader->t, mono(), 1);
+    }
+    assert_int_equal(leader->bytes, 4);
+    run_until(leader->bytes == 4 + sizeof report);
+}
+
 static void large_frames_pass_up_to_the_limit(void **state)
 {
     (void)state;
@@ -432,6 +463,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(two_join_and_talk, stop_all),
         cmocka_unit_test_teardown(large_frames_pass_up_to_the_limit, stop_all),
+        cmocka_unit_test_teardown(priority_input_overtakes_a_backlog, stop_all),
         cmocka_unit_test_teardown(twenty_thousand_frames, stop_all),
         cmocka_unit_test_teardown(frames_of_one_turn_go_together, stop_all),
         cmocka_unit_test_teardown(queue_is_bounded, stop_all),
