@@ -8,6 +8,12 @@ import { HOUR } from './sign.js'
 
 const LIFETIMES = [HOUR, 12 * HOUR, 72 * HOUR]
 
+/** The rest of a drain or a return, as in agent/ctl/plan/later_plans.c. @param {import('./types.js').Plan} plan */
+function laterPlans({ gate, body }) {
+  const hosts = body.class === 'drain' ? body.operation?.hosts : gate?.return?.hosts
+  return gate?.later_plans && hosts ? { class: body.class, hosts } : undefined
+}
+
 /** Actions that have not begun when the approval expires are cancelled. @param {import('./types.js').Plan} plan @param {number} [fixed] by skein console --lifetime */
 function lifetimes(plan, fixed) {
   const needed = lifetimeForPlan(plan)
@@ -18,13 +24,15 @@ function lifetimes(plan, fixed) {
 
 /** @param {import('./types.js').Plan} plan @param {import('./types.js').View} view @param {import('./dom.js').Child} reject its button */
 export function approval(plan, view, reject) {
+  const later = laterPlans(plan)
   const wanted = plan.gate?.ticket // an approval without one cannot be given a second time
   /** @param {import('./forms.js').Entered} entered */
   const approve = ({ text, number }) => signed(view, `/v1/plans/${plan.id}/approvals`,
-    { type: 'approve', plan: plan.id, digest: plan.digest, rollback: false, ticket: text('ticket') || undefined }, number('lifetime'))
+    { type: 'approve', plan: plan.id, digest: plan.digest, rollback: false, later_plans: later, ticket: text('ticket') || undefined }, number('lifetime'))
   return form(`approve ${plan.id}`, approve,
     field(wanted ? `Ticket (must match ${wanted})` : 'Ticket (optional)', 'ticket', { size: 12, required: Boolean(wanted) }),
     lifetimes(plan, view.session.lifetime_ms),
+    later && h('p', {}, `Your approval also covers the later plans that migrate VMs ${later.class === 'drain' ? 'away from' : 'back to'} ${later.hosts.join(', ')}.`),
     plan.gate?.delay && h('p', { class: 'warning' }, `The plan cannot start before ${time(plan.gate.delay.until)}, because ${plan.gate.delay.reason}. It expires if your approval ends earlier.`),
     h('p', {}, h('button', { id: `approve-${plan.id}`, class: 'approve' }, 'Approve'), reject))
 }

@@ -15,5 +15,8 @@ export function lifetimeForWork(delay, forecast, moves) {
 /** @param {import('./types.js').Plan} plan */
 export function lifetimeForPlan({ gate, body }) {
   const delay = gate?.delay ? Date.parse(gate.delay.until) - Date.now() : 0
-  return lifetimeForWork(delay, body.predicted?.makespan_ms ?? 0, body.steps.flatMap((step) => step.actions.map((action) => action.estimate ?? {})))
+  if (body.operation) return lifetimeForWork(delay, body.operation.makespan_ms, [body.operation])
+  const plans = gate?.return?.plans ?? 1
+  const moves = body.steps.flatMap((step) => step.actions.map((action) => ({ mib: plans * (action.estimate?.mib ?? 0) })))
+  return lifetimeForWork(delay, plans * (body.predicted?.makespan_ms ?? 0), moves)
 }

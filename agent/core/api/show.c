@@ -14,6 +14,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/site_refusals.h"
 #include "agent/core/sites/sites.h"
+#include "agent/core/state/later_plans.h"
 #include "planner/core/model/fleet_json.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -342,10 +343,11 @@ static json_t *gate_json(const struct api_context *c, const struct plan *plan)
     bool takes_later_plans =
         view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_LATER_PLANS, "", "",
                                         &(struct err){0}) == 0;
-    return json_pack("{s:b, s:b, s:i, s:i, s:b, s:o, s:s?, s:o, s:o}", "open", open, "later_plans",
-                     takes_later_plans, "approvals", (int)verdict.approvals, "needed",
-                     (int)verdict.needed, "one_person", gate_one_person(rules, &facts), "rules",
-                     names, "ticket", ticket_wanted(rules, plan->body, &facts), "message",
+    return json_pack("{s:b, s:o*, s:b, s:i, s:i, s:b, s:o, s:s?, s:o, s:o}", "open", open, "return",
+                     state_describe_return(c->state, plan), "later_plans", takes_later_plans,
+                     "approvals", (int)verdict.approvals, "needed", (int)verdict.needed,
+                     "one_person", gate_one_person(rules, &facts), "rules", names, "ticket",
+                     ticket_wanted(rules, plan->body, &facts), "message",
                      rc == 0 ? json_null() : api_text(err.msg), "delay",
                      delay_json(c, plan, open, concerned, n));
 }

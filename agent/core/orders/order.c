@@ -52,7 +52,7 @@ static int read_roll(const json_t *command, struct order *ret, struct err *err)
     if (roll_read_terms(command, &terms, err) < 0)
         return -(int)err->code;
     *ret = (struct order){
-        .name = ROLL_TYPE, .policy = ADMIN_DRAIN_POLICY, .moves_per_hour = ORDER_MOVES_MAX};
+        .name = ROLL_TYPE, .policy = ADMIN_DRAIN_POLICY, .moves_per_hour = ROLL_MOVES_PER_HOUR};
     ret->shuts_down = drain_fallbacks_contain(&terms.fallbacks, "shutdown");
     ret->suspends = drain_fallbacks_contain(&terms.fallbacks, "suspend");
     memcpy(ret->rolled, terms.hosts, sizeof ret->rolled);

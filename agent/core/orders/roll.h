@@ -20,6 +20,7 @@
 #define ROLL_HOSTS_MAX 256
 #define ROLL_NAMES_SIZE 8192 /* bytes of all their names; an envelope holds twice that */
 #define ROLL_WINDOWS_MAX 4
+#define ROLL_MOVES_PER_HOUR 10000 /* bounds a faulty leader, and is more than drains achieve */
 #define ROLL_N_PLUS_MAX 7
 #define ROLL_TIMEOUT_S 3600 /* a large drain, or a firmware's update */
 #define ROLL_AWAY_S 900     /* servers with much memory take ten minutes to boot */

@@ -2,6 +2,8 @@
 
 #include "agent/core/state/state_priv.h"
 #include "proto/canon.h"
+#include "proto/codec.h"
+#include "proto/plan_classes.h"
 
 static bool has_vote(const struct plan *p, const Skein__Vote *vote)
 {
@@ -82,6 +84,28 @@ const struct plan *state_find_plan_with_approval_for(const struct state *st, con
         if (find_approval(st, earlier, p, wall) != NULL)
             return earlier;
     return NULL;
+}
+
+json_t *state_describe_return(const struct state *st, const struct plan *p)
+{
+    if (strcmp(p->body->class, "restore") != 0)
+        return NULL;
+    const Skein__HostAdmin *home = admin_host(st->admin, p->body->moves[p->body->n_moves - 1].to);
+    if (home == NULL || home->state != SKEIN__HOST_STATE__HOST_UP)
+        return NULL;
+    _cleanup_json_ json_t *hosts = json_array();
+    size_t n_vms = 0;
+    FOR_EACH_OF (Skein__HostAdmin, host, admin_hosts, st->admin) {
+        if (host->n_departures == 0 || host->vote == NULL ||
+            !codec_equal(&host->vote->base, &home->vote->base))
+            continue;
+        json_array_append_new(hosts, json_string(host->host));
+        n_vms += host->n_departures;
+    }
+    if (json_array_size(hosts) <= 1 && n_vms <= PLAN_RETURN_MOVES_MAX)
+        return NULL;
+    return json_pack("{s:O, s:I, s:I}", "hosts", hosts, "migrations", (json_int_t)n_vms, "plans",
+                     (json_int_t)((n_vms + p->body->n_moves - 1) / p->body->n_moves));
 }
 
 int state_extend_approval(struct state *st, const struct plan *earlier, const char *plan,

@@ -16,4 +16,9 @@ const struct plan *state_find_plan_with_approval_for(const struct state *st, con
 int state_extend_approval(struct state *st, const struct plan *earlier, const char *plan,
                           struct err *err);
 
+/* Describes the whole return that p is a part of, as a new reference: the "hosts" that the same
+ * command has restored, their "migrations", and how many "plans" of p's size these fill. Returns
+ * NULL if p is not a return, or is all of it. */
+json_t *state_describe_return(const struct state *st, const struct plan *p);
+
 #endif

@@ -251,6 +251,8 @@ static int check_use(const struct state *st, const struct plan *p, const Skein__
         return -(int)err->code;
     if (o.start_at != 0 && !state_scheduled_drain_has_started(st, vote))
         return err_set(err, ERR_DENIED, "the scheduled drain has not started");
+    if (!st->has_large_tables) /* a voter of version 0.4.0 also applies this limit to a roll */
+        o.moves_per_hour = MIN(o.moves_per_hour, (unsigned)ORDER_MOVES_MAX);
     unsigned n = spent(st, vote->key, at);
     if (n + p->body->n_moves > o.moves_per_hour)
         return err_set(err, ERR_LIMIT,

@@ -24,13 +24,20 @@ msec lifetime_for_work(msec delay, msec forecast, int64_t mib)
     return whole_hours(sat_add(MAX(delay, 0), MAX(work, LIFETIME_HOUR_MS)));
 }
 
-msec lifetime_for_plan(msec delay, const json_t *body)
+msec lifetime_for_plans(msec delay, const json_t *body, int64_t n_plans)
 {
     int64_t mib = 0;
     JSON_EACH (step, json_object_get(body, "steps"))
         JSON_EACH (action, json_object_get(step, "actions"))
             mib = sat_add(mib, MAX(number_at(action, "estimate.mib"), 0));
-    return lifetime_for_work(delay, number_at(body, "predicted.makespan_ms"), mib);
+    return lifetime_for_work(delay,
+                             sat_mul(MAX(number_at(body, "predicted.makespan_ms"), 0), n_plans),
+                             sat_mul(mib, n_plans));
+}
+
+msec lifetime_for_plan(msec delay, const json_t *body)
+{
+    return lifetime_for_plans(delay, body, 1);
 }
 
 msec lifetime_for_request(int64_t mib, int64_t bandwidth_mib_s)

@@ -16,6 +16,8 @@
 /* For work that begins after `delay`, is forecast to take `forecast`, and copies `mib`. */
 msec lifetime_for_work(msec delay, msec forecast, int64_t mib);
 msec lifetime_for_plan(msec delay, const json_t *body);
+/* The same for a series of similar plans. */
+msec lifetime_for_plans(msec delay, const json_t *body, int64_t n_plans);
 /* For a request, which is signed before there is a forecast. bandwidth_mib_s may be 0. */
 msec lifetime_for_request(int64_t mib, int64_t bandwidth_mib_s);
 /* Returns the time from `now` until the windows (a list of texts) have been open for `needed`. */

@@ -47,6 +47,15 @@ static json_t *command_json(const struct verb *verb, const struct vote_args *arg
     return o;
 }
 
+/* A script that approves the plans of a return one by one must not fail at the second plan. */
+static bool is_included_in_earlier_approval(const json_t *doc, const struct signer *signer)
+{
+    const char *state = text_of(doc, "state");
+    return json_path_equals(doc, "body.class", "restore") &&
+           plan_approved_by(doc, sign_name(signer)) &&
+           (!plan_has_ended(state) || strcmp(state, "SUCCEEDED") == 0);
+}
+
 static int sign_vote(const struct cli *cli, const struct verb *verb, const struct vote_args *args,
                      char ret_digest[HASH_HEX_SIZE], bool *ret_drain, json_t **ret, struct err *err)
 {
@@ -64,6 +73,12 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
     fflush(stdout);
     if ((rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
+    if (strcmp(verb->type, "approve") == 0 && is_included_in_earlier_approval(doc, signer)) {
+        *ret = json_pack("{s:s, s:s, s:s, s:s, s:s}", "plan", text_of(doc, "id"), "verdict",
+                         verb->type, "person", sign_name(signer), "state", text_of(doc, "state"),
+                         "reason", text_of(doc, "reason"));
+        return 0;
+    }
     if (strcmp(verb->type, "approve") == 0)
         needed = plan_announce_approval(output, doc, signer);
     if (!args->sign.yes &&

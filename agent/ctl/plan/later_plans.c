@@ -3,35 +3,15 @@
 #include "agent/ctl/common/lifetime.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
-#include "proto/plan_classes.h"
-
-#define LATER_RETURN_PLANS 3 /* at most 2,000 VMs return to a host */
-
-/* Returns the restored host if more VMs may return than the plan has. A full plan can be smaller
- * than the limit, because it omits the VMs that cannot return. */
-static json_t *find_host_of_large_return(const json_t *doc)
-{
-    json_t *host = NULL;
-    size_t n = 0;
-    if (!json_path_equals(doc, "body.class", "restore"))
-        return NULL;
-    JSON_EACH (step, json_at(doc, "body.steps")) {
-        JSON_EACH (action, json_object_get(step, "actions")) {
-            host = json_object_get(action, "to");
-            n++;
-        }
-    }
-    return n >= PLAN_RETURN_MOVES_MAX / 2 ? host : NULL;
-}
 
 json_t *plan_get_later_plans(const json_t *doc)
 {
     const json_t *drained = json_at(doc, "body.operation.hosts");
-    json_t *restored = find_host_of_large_return(doc);
+    const json_t *restored = json_at(doc, "gate.return.hosts");
     if (!json_path_is_true(doc, "gate.later_plans"))
         return NULL;
-    if (restored != NULL)
-        return json_pack("{s:s, s:[O]}", "class", "restore", "hosts", restored);
+    if (restored != NULL && json_path_equals(doc, "body.class", "restore"))
+        return json_pack("{s:s, s:O}", "class", "restore", "hosts", restored);
     if (drained != NULL && json_path_equals(doc, "body.class", "drain"))
         return json_pack("{s:s, s:O}", "class", "drain", "hosts", drained);
     return NULL;
@@ -43,7 +23,8 @@ msec plan_get_later_plans_lifetime(const json_t *doc)
     if (scope == NULL)
         return 0;
     if (json_path_equals(scope, "class", "restore"))
-        return LATER_RETURN_PLANS * lifetime_for_plan(0, json_object_get(doc, "body"));
+        return lifetime_for_plans(0, json_object_get(doc, "body"),
+                                  json_integer_at_path(doc, "gate.return.plans"));
     return lifetime_for_work(0, json_integer_at_path(doc, "body.operation.makespan_ms"),
                              json_integer_at_path(doc, "body.operation.mib"));
 }

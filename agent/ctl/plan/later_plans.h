@@ -1,6 +1,7 @@
 /* later_plans.h - extends the approval of a large drain or return to its later plans.
  *
- * The scope follows from the plan's body, so the plan's digest determines what is signed. */
+ * The plan's body names the hosts of a drain, and the leader names those of a return. The user sees
+ * them before signing. */
 #ifndef SKEIN_AGENT_CTL_PLAN_LATER_PLANS_H
 #define SKEIN_AGENT_CTL_PLAN_LATER_PLANS_H
 

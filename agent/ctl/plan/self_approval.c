@@ -67,7 +67,7 @@ static bool plan_awaits_approval(const json_t *doc)
     return strcmp(state, "PENDING_APPROVAL") == 0 || strcmp(state, "RECOMMENDED") == 0;
 }
 
-static bool plan_approved_by(const json_t *doc, const char *user)
+bool plan_approved_by(const json_t *doc, const char *user)
 {
     JSON_EACH (vote, json_object_get(doc, "approvals"))
         if (json_path_equals(vote, "verdict", "approve") && json_path_equals(vote, "person", user))
@@ -170,8 +170,8 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
         return true;
     if (rc == 0) {
         enum coverage coverage = coverage_of(doc, side, hosts, n_hosts);
-        JSON_EACH (host,
-                   json_at(doc, "body.operation.hosts")) /* another user may drain hosts too */
+        _cleanup_json_ json_t *scope = plan_get_later_plans(doc);
+        JSON_EACH (host, json_object_get(scope, "hosts")) /* another user may drain hosts too */
             if (!texts_contain_n(hosts, n_hosts, or_empty(json_string_value(host))))
                 json_object_del(json_object_get(doc, "gate"), "later_plans");
         plan_view(output(a), doc, false);

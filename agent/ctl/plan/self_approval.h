@@ -48,4 +48,6 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
 /* Tells the user how to run the next request in one step, if that is possible. */
 void self_approval_hint(const struct self_approval *a);
 
+bool plan_approved_by(const json_t *doc, const char *person);
+
 #endif

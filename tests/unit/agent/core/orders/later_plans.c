@@ -3,16 +3,33 @@
 
 #include "agent/core/state/later_plans.h"
 
-static struct plan *put_drain(struct fixture *f, int vm, const char *from)
+static struct plan *put_move(struct fixture *f, const char *policy, const char *class,
+                             struct test_move move)
 {
-    const struct test_move move = {0, vm, from, "hv3"};
     struct plan *const *plans;
     size_t len;
-    _cleanup_(freep) char *body =
-        test_body(ADMIN_DRAIN_POLICY, "drain", (uint64_t)vm, NULL, &move, 1, &len);
+    _cleanup_(freep) char *body = test_body(policy, class, (uint64_t)move.vm, NULL, &move, 1, &len);
     assert_ok(apply(f, test_put(f->now, body, len, NULL, NULL)), &f->err);
     size_t n = state_plans(f->st, &plans);
     return plans[n - 1];
+}
+
+static struct plan *put_drain(struct fixture *f, int vm, const char *from)
+{
+    return put_move(f, ADMIN_DRAIN_POLICY, "drain", (struct test_move){0, vm, from, "hv3"});
+}
+
+/* Takes scope, which may be NULL. */
+static void approve_and_run(struct fixture *f, struct plan *p, json_t *scope)
+{
+    json_t *vote = test_vote("approve", p->body->digest);
+    if (scope != NULL)
+        json_object_set_new(vote, "later_plans", scope);
+    assert_ok(said(f, "anna", TRUST_APPROVER, vote), &f->err);
+    assert_ok(apply(f, test_change(f->now, p->body->id, P(ONGOING))), &f->err);
+    succeed(f, p, p->body->moves[0].id);
+    assert_ok(apply(f, test_change(f->now, p->body->id, P(SUCCEEDED))), &f->err);
+    f->now += 1000;
 }
 
 static struct plan *run_first_part(struct fixture *f, bool with_later_plans)
@@ -20,15 +37,9 @@ static struct plan *run_first_part(struct fixture *f, bool with_later_plans)
     assert_ok(ordered(f, "drain", "hv1"), &f->err);
     assert_ok(ordered(f, "drain", "hv2"), &f->err);
     struct plan *p = put_drain(f, 1, "hv1");
-    json_t *vote = test_vote("approve", p->body->digest);
-    if (with_later_plans)
-        json_object_set_new(vote, "later_plans",
-                            json_pack("{s:s, s:[s]}", "class", "drain", "hosts", "hv1"));
-    assert_ok(said(f, "anna", TRUST_APPROVER, vote), &f->err);
-    assert_ok(apply(f, test_change(f->now, p->body->id, P(ONGOING))), &f->err);
-    succeed(f, p, p->body->moves[0].id);
-    assert_ok(apply(f, test_change(f->now, p->body->id, P(SUCCEEDED))), &f->err);
-    f->now += 1000;
+    approve_and_run(f, p,
+                    with_later_plans ? json_pack("{s:s, s:[s]}", "class", "drain", "hosts", "hv1")
+                                     : NULL);
     return p;
 }
 
@@ -114,6 +125,28 @@ static void the_approval_expires(void **state _unused_)
     assert_false(host_accepts(&f, first, later));
 }
 
+static void a_return_includes_the_hosts_of_the_same_command(void **state _unused_)
+{
+    WITH_STATE;
+    run_first_part(&f, false);
+    approve_and_run(&f, put_drain(&f, 2, "hv2"), NULL);
+    assert_ok(said(&f, "olga", TRUST_OPERATOR,
+                   json_pack("{s:s, s:[s, s]}", "type", "restore", "hosts", "hv1", "hv2")),
+              &f.err);
+    struct plan *first = put_move(&f, "", "restore", (struct test_move){0, 1, "hv3", "hv1"});
+    struct plan *second = put_move(&f, "", "restore", (struct test_move){0, 2, "hv3", "hv2"});
+    _cleanup_json_ json_t *whole = state_describe_return(f.st, first);
+    _cleanup_json_ json_t *expected =
+        json_pack("{s:[s, s], s:i, s:i}", "hosts", "hv1", "hv2", "migrations", 2, "plans", 2);
+    assert_true(json_equal(whole, expected));
+    approve_and_run(
+        &f, first,
+        json_pack("{s:s, s:O}", "class", "restore", "hosts", json_object_get(whole, "hosts")));
+    assert_true(voters_extend(&f, first, second));
+    assert_true(host_accepts(&f, first, second));
+    assert_null(state_describe_return(f.st, second));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -123,6 +156,7 @@ int main(void)
         cmocka_unit_test(a_cancellation_ends_the_approval),
         cmocka_unit_test(a_new_drain_needs_a_new_approval),
         cmocka_unit_test(the_approval_expires),
+        cmocka_unit_test(a_return_includes_the_hosts_of_the_same_command),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
