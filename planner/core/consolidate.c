@@ -140,10 +140,15 @@ static int first_with(const struct packing *p, int64_t need)
 
 /* Of the tightest hosts that can take it, this many are weighed against one another. */
 #define WEIGHED 48
+/* Among so many receivers, the search for a better host ends soon after the first that fits.
+ * Otherwise packing would be quadratic in the size of the fleet. */
+#define MANY_RECEIVERS 1024
+#define FURTHER_HOSTS 128
 
 static bool place(struct packing *p, int vm)
 {
     int best = -1, weighed = 0;
+    int further = p->n_receivers >= MANY_RECEIVERS ? FURTHER_HOSTS : p->n_receivers;
     double least = 0;
     verdicts_enter(p->x->l->verdicts, p->s->at);
     for (int i = first_with(p, inst_demand(p->in, vm)[p->scarcest]);
@@ -153,6 +158,8 @@ static bool place(struct packing *p, int vm)
             continue;
         if (best >= 0 && least_waste(p, vm, h) >= least)
             break; /* all that follow have more room left */
+        if (best >= 0 && further-- == 0)
+            break;
         if (!state_has_room(p->s, vm, h, NULL))
             continue;
         double w = waste(p, vm, h);
