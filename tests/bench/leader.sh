@@ -6,17 +6,19 @@ shopt -s inherit_errexit
 help() {
     cat <<'END'
 usage: tests/bench/leader.sh [--hosts N] [--vms N] [--drain N] [--lose N] [--no-tags] [--timeout SECONDS] [--keep]
+                             [--election-timeout MS]
 
 Runs three real voters and --hosts (1000) scripted hosts with --vms (50000) dissimilar simulated VMs.
 Tags and protects all VMs. Then drains a host with --drain (50) of the VMs under one approval, and at the
 same time powers off hosts with --lose (2000) of them, 100 on each. Finally lists the VMs, places one and
 makes a backup. Each phase may take --timeout (900) seconds. --keep leaves the cluster up until Ctrl-C.
+On a machine that cannot give each voter a core, raise --election-timeout (500) accordingly.
 Prints one JSON document, and exits with status 1 if the work did not finish or an election took place.
 Set SKEIN_BUILD to choose the build, which must include the target bench_scripted_hosts.
 END
 }
 
-hosts=1000 vms=50000 drain=50 lose=2000 tags=yes timeout=900 keep=no
+hosts=1000 vms=50000 drain=50 lose=2000 tags=yes timeout=900 keep=no election_ms=500
 while [ $# -gt 0 ]; do
     case $1 in
     --hosts) hosts=$2 && shift 2 ;;
@@ -24,6 +26,7 @@ while [ $# -gt 0 ]; do
     --drain) drain=$2 && shift 2 ;;
     --lose) lose=$2 && shift 2 ;;
     --no-tags) tags=no && shift ;;
+    --election-timeout) election_ms=$2 && shift 2 ;;
     --keep) keep=yes && shift ;;
     --timeout) timeout=$2 && shift 2 ;;
     -h | --help) help && exit 0 ;;
@@ -109,6 +112,11 @@ has_drained() { as admin status -o json | jq -e '.running == []' && (($(running_
 
 write_fleet
 sim up --snapshot "$work/fleet.json" --agents 3 --replace-after 0 --policies balance --evaluate 30 >&2
+if ((election_ms != 500)); then
+    sim agent kill hv0001 hv0002 hv0003
+    sed -i "s/election_timeout_ms = 500/election_timeout_ms = $election_ms/" "$cluster"/hosts/hv000[123]/agent.conf
+    sim agent start hv0001 hv0002 hv0003
+fi
 ulimit -n "$(ulimit -Hn)" # each scripted host needs about 15 descriptors
 setsid "$SKEIN_BUILD/bench/scripted-hosts" "$lost_hosts" "$cluster"/hosts/*/agent.conf 2>"$cluster/log/scripted" &
 scripted=$!
@@ -154,7 +162,8 @@ unfinished=$((vms - $(running_on_survivors)))
 elections=$(($(metric hv0001 skein_raft_term) - first_term))
 jq -n --slurpfile turns "$work/turns" \
     "{hosts: $hosts, vms: $vms, drained: $drain, lost: $lose, unfinished: $unfinished, failed_commands: $failed,
-      elections: $elections, raft_snapshot: ($last_snapshot > $first_snapshot), restart_seconds: $restart_seconds,
+      elections: $elections, election_timeout_ms: $election_ms,
+      raft_snapshot: ($last_snapshot > $first_snapshot), restart_seconds: $restart_seconds,
       seconds: $seconds, longest_turn_ms: (\$turns | max * 1000 | round), voter_memory_mib: $(peak_memory_mib)}"
 [ "$keep" = no ] || wait "$scripted"
 ((unfinished == 0 && elections == 0 && failed == 0))

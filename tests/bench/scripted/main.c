@@ -22,18 +22,24 @@
 #include "proto/codec.h"
 #include "tests/bench/scripted/relay.h"
 #include "tests/lib/rng.h"
+#include "tls/pki/identity.h"
+#include "tls/signed/voucher.h"
 
 #define TICK_MS 100
-#define STARTS_PER_TICK 5
+#define STARTS_PER_TICK 2
 #define OBSERVE_EVERY_MS 26000 /* a host of a large fleet reports unchanged VMs every 50 s */
 #define PING_MS 5000
 #define SILENCE_MS 60000
 
 struct scripted_host {
+    struct trust trust; /* first, so that sign_with_loaded_key() finds the host */
+    const struct cluster *cluster;
+    struct identity *identity;
     struct config *config;
     struct node_conf *conf;
     struct node *node;
-    struct mesh *mesh; /* NULL before the host's start and after its failure */
+    struct mesh *mesh;             /* NULL before the host's start and after its failure */
+    struct hypervisor *hypervisor; /* owned by the jobs */
     struct jobs *jobs;
 };
 
@@ -41,6 +47,19 @@ struct scripted_fleet {
     struct scripted_host *hosts;
     size_t n, n_started, n_failing;
 };
+
+static void on_job_done(void *host, struct hv_result *result);
+
+static void run_job(struct scripted_host *h, struct hv_job *job)
+{
+    if (job->kind != HV_DEFINITION) {
+        jobs_submit(h->jobs, job);
+        return;
+    }
+    struct hv_result result; /* a simulated definition needs no I/O, and therefore no thread */
+    hypervisor_call(h->hypervisor, job, &result);
+    on_job_done(h, &result);
+}
 
 static void perform(struct scripted_host *h, struct effect *e)
 {
@@ -52,7 +71,7 @@ static void perform(struct scripted_host *h, struct effect *e)
     else if (e->kind == EFFECT_UNDIAL)
         transport_undial(mesh_get_transport(h->mesh), e->key);
     else if (e->kind == EFFECT_JOB)
-        jobs_submit(h->jobs, e->job);
+        run_job(h, e->job);
     else if (e->kind == EFFECT_NOTICE)
         log_info("%s: %s", h->config->host, e->key);
 }
@@ -138,14 +157,29 @@ static void on_job_done(void *host, struct hv_result *result)
     hv_result_done(result);
 }
 
+/* An agent loads its key for each signature, which costs more than the signature. */
+static int sign_with_loaded_key(const struct trust *trust, const char *host,
+                                const uint8_t digest[HASH_SIZE], msec wall, char **ret,
+                                struct err *err)
+{
+    const struct scripted_host *h = (const struct scripted_host *)trust;
+    return voucher_sign(digest, h->cluster, host, h->identity, wall, ret, err);
+}
+
 static int start_host(struct scripted_host *h, struct err *err)
 {
     const struct config *config = h->config;
     struct trust_store *trust;
-    struct hypervisor *hv;
-    if (trust_open(config->tls_directory, clock_wall(), &trust, err) < 0)
+    _cleanup_(freep) char *certificate = xasprintf("%s/host.pem", config->tls_directory);
+    _cleanup_(freep) char *key = xasprintf("%s/host.key", config->tls_directory);
+    if (trust_open(config->tls_directory, clock_wall(), &trust, err) < 0 ||
+        identity_load(certificate, key, NULL, NULL, &h->identity, err) < 0)
         return -(int)err->code;
     h->conf = node_conf_new(config, trust, (uint64_t)clock_wall());
+    h->cluster = trust_cluster(trust);
+    h->trust = *trust_of(trust);
+    h->trust.sign_as_host = sign_with_loaded_key;
+    h->conf->trust = &h->trust;
     h->conf->observe_every = OBSERVE_EVERY_MS;
     h->conf->stale_after += OBSERVE_EVERY_MS;
     h->conf->own->capability->checks = codec_new_message(&skein__host_checks__descriptor);
@@ -170,8 +204,8 @@ static int start_host(struct scripted_host *h, struct err *err)
                                              .on_down = on_link_down,
                                              .on_frame = on_frame};
     if (node_new(h->conf, transport.seed, NULL, 0, &h->node, err) < 0 ||
-        hypervisor_open(&hypervisor, &hv, err) < 0 ||
-        jobs_open(uv_default_loop(), hv, &jobs, &h->jobs, err) < 0)
+        hypervisor_open(&hypervisor, &h->hypervisor, err) < 0 ||
+        jobs_open(uv_default_loop(), h->hypervisor, &jobs, &h->jobs, err) < 0)
         return -(int)err->code;
     return mesh_open(uv_default_loop(), &transport, &h->mesh, err);
 }
