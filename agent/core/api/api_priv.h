@@ -47,6 +47,7 @@ struct call {
     bool merges_status;         /* RELAYED: the answer completes this agent's own status */
     bool to_host;               /* RELAYED: to a host that the caller named, not to the leader */
     json_t *answer;             /* PROPOSED: when applied; owned. NULL: what became of the plan */
+    bool is_backup;             /* PROPOSED: the response is a backup, which a task writes */
     bool is_reservation;        /* PROPOSED: the entry changes reservations, and is not signed */
     enum gate_verb verb;        /* PROPOSED, PLANNING ... */
     char person[128];           /* ... who signed */

@@ -3,6 +3,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/listing.h"
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/leader/departure.h"
 #include "agent/core/model/judge.h"
@@ -499,13 +500,12 @@ static int admit_cluster(const struct api_context *c, const struct trust_command
     if (cluster_command_parse(t, &command, err) < 0)
         return -(int)err->code;
     if (command.verb == CLUSTER_BACKUP && api_leads(c)) {
-        _cleanup_json_ json_t *hosts = view_list_host_names(c->view);
+
         if (state_get_state_loss_time(c->state) != 0)
             return err_set(err, ERR_CONFLICT,
                            "the cluster has lost its state, so a backup would be empty; see: skein "
                            "cluster restore --help");
-        return backup_create_from_cluster_state(c->state, hosts, c->step->now.wall, &call->answer,
-                                                err);
+        call->is_backup = true;
     }
     call->answer = receipt(t, NULL, NULL);
     return 0;
@@ -687,6 +687,13 @@ bool api_answer_request(struct api_context *c, const struct call *call)
     return true;
 }
 
+static int show_backup(const struct api_context *c, const struct api_request *r _unused_,
+                       json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *hosts = view_list_host_names(c->view);
+    return backup_create_from_cluster_state(c->state, hosts, c->step->now.wall, ret, err);
+}
+
 void api_proposed(struct api *api, struct api_context *c, uint64_t token, const struct err *err)
 {
     struct call *at = api_find_call(api, CALL_PROPOSED, token);
@@ -700,6 +707,8 @@ void api_proposed(struct api *api, struct api_context *c, uint64_t token, const 
     struct call call = api_take_call(api, at);
     if (err->code != ERR_OK)
         api_answer_err(c, &call.caller, err);
+    else if (call.is_backup)
+        api_start_listing(api, c, &call.caller, NULL, NULL, show_backup);
     else if (call.answer != NULL)
         api_answer(c, &call.caller, 200, TAKE_PTR(call.answer));
     else if (!gate_asks_for_plan(call.verb))

@@ -4,10 +4,12 @@
  * requests. Taking and parsing a snapshot and consulting the policies cost far more than a
  * placement. In a large cluster, the leader therefore keeps a model (leader/placement_model.h), and
  * consults the policies about a shortlist (placement_shortlist.h). In a small cluster, and if a
- * shortlist does not suffice, a whole snapshot is taken and cached with the policies' terms. */
+ * shortlist does not suffice, a whole snapshot is taken and cached with the policies' terms.
+ * With thousands of VMs, a task takes that snapshot, and only the worker reads it. */
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/placement_shortlist.h"
+#include "agent/core/base/future_snapshot.h"
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/placement_model.h"
@@ -63,6 +65,16 @@ struct api_placements {
 static struct placement_source source_of(const struct api_context *c)
 {
     return (struct placement_source){c->duty, c->step, c->view, c->state};
+}
+
+static bool has_many_vms(const struct api_context *c)
+{
+    return task_is_necessary(c->step, view_count_vms(c->view));
+}
+
+static bool may_keep_model(const struct api_context *c)
+{
+    return api_leads(c) && (view_count(c->view) > EXACT_HOSTS || has_many_vms(c));
 }
 
 /* ---- the cache ---- */
@@ -311,14 +323,26 @@ static int begin_job(struct api_placements *p, struct api_context *c, struct mod
     return 0;
 }
 
-/* Takes snapshot. */
+static int write_snapshot(void *context, struct buf *result, struct err *err)
+{
+    const struct api_context *c = context;
+    struct evaluation e = {0};
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        leader_placement_fleet(c->duty, c->step, c->view, c->state);
+    int rc = snapshot_text(fleet, c->view, c->step->now, &e.snapshot, &e.snapshot_len, err);
+    if (rc == 0)
+        future_snapshot_pack(&e, NULL, result);
+    return rc;
+}
+
+/* Takes snapshot. If that is NULL, a task takes a snapshot of the whole cluster. */
 static void consult_policies(struct api_placements *p, struct api_context *c, json_t *reserved,
                              json_t *policies, char *snapshot, size_t len)
 {
-    _cleanup_json_ json_t *task =
-        json_pack("{s:O, s:O, s:O, s:b, s:O*}", "request", p->queue[0].request, "reserved",
-                  reserved, "policies", policies, "partial", p->job.model != NULL, "whole_racks",
-                  p->queue[0].shortlist.racks);
+    _cleanup_json_ json_t *task = json_pack(
+        "{s:O, s:O, s:O, s:b, s:O*}", "request", p->queue[0].request, "reserved", reserved,
+        "policies", policies, "partial", p->job.model != NULL && snapshot != NULL, "whole_racks",
+        p->queue[0].shortlist.racks);
     struct evaluation *e = xcalloc(1, sizeof *e);
     e->class = "placement";
     e->policy = xstrdup("placement");
@@ -326,6 +350,8 @@ static void consult_policies(struct api_placements *p, struct api_context *c, js
     e->validate = json_dumps(task, JSON_COMPACT);
     e->snapshot = snapshot;
     e->snapshot_len = len;
+    if (snapshot == NULL)
+        e->future = future_snapshot_start(c->step, view_count_vms(c->view), write_snapshot, c);
     e->at = moment_world(&c->step->now);
     p->token = effect_evaluate(c->step, OWNER_API, e);
 }
@@ -404,6 +430,10 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
     _cleanup_json_ json_t *policies = leader_placement_policies(c->duty, c->state);
     bool consults =
         !job->skip_policies && job->kind != PLACE_EXISTS && json_array_size(policies) > 0;
+    if (consults && w->needs_cluster) {
+        consult_policies(p, c, reserved, policies, NULL, 0);
+        return true;
+    }
     /* Use the whole cluster if no shortlist is possible, or if only standby hosts could help. */
     if (consults &&
         (!shortlist_begin(&w->shortlist, job) ||
@@ -441,8 +471,9 @@ static void tend_model(struct api_placements *p, struct api_context *c)
         return;
     if (p->n > 0)
         p->model_until = c->step->now.mono + ON_DEMAND_MS;
-    bool wanted = view_count(c->view) > ON_DEMAND_HOSTS || c->step->now.mono < p->model_until;
-    if (!api_leads(c) || view_count(c->view) <= EXACT_HOSTS || !wanted)
+    bool wanted = has_many_vms(c) || view_count(c->view) > ON_DEMAND_HOSTS ||
+                  c->step->now.mono < p->model_until;
+    if (!may_keep_model(c) || !wanted)
         placement_model_free(TAKE_PTR(p->model));
     else if (p->model == NULL)
         p->model = placement_model_new();
@@ -493,8 +524,9 @@ static bool serve_from_snapshot(struct api_placements *p, struct api_context *c)
 static bool serve_first(struct api_placements *p, struct api_context *c)
 {
     leader_load_reservations(c->duty, c->step, c->state);
-    return p->model != NULL && !p->queue[0].needs_cluster ? serve_from_model(p, c)
-                                                          : serve_from_snapshot(p, c);
+    if (p->model != NULL && (!p->queue[0].needs_cluster || has_many_vms(c)))
+        return serve_from_model(p, c);
+    return serve_from_snapshot(p, c);
 }
 
 static struct api_placements *placements_of(struct api *api)
@@ -508,7 +540,7 @@ static struct api_placements *placements_of(struct api *api)
 
 void api_placements_tick(struct api *api, struct api_context *c)
 {
-    if (api_leads(c) && view_count(c->view) > EXACT_HOSTS)
+    if (may_keep_model(c))
         placements_of(api);
     struct api_placements *p = api->placements;
     struct err err;
@@ -539,6 +571,10 @@ static int take_result(struct api_placements *p, struct api_context *c, const js
     json_t *answer = json_object_get(result, "answer");
     if (!json_is_object(answer))
         return err_set(err, ERR_POLICY, "the policy worker returned no placement");
+    if (p->job.model != NULL) {
+        finish_from_model(p, c, json_incref(answer));
+        return 0;
+    }
     int rc = begin_job(p, c, p->base, reserved, &job, err);
     if (rc < 0)
         return rc;
@@ -565,7 +601,7 @@ void api_evaluated(struct api *api, struct api_context *c, uint64_t token,
     _cleanup_json_ json_t *result = evaluated != NULL && evaluated->refusals != NULL
                                         ? json_loads(evaluated->refusals, 0, NULL)
                                         : NULL;
-    if (p->job.model != NULL && api_leads(c))
+    if (p->job.model != NULL && api_leads(c) && !p->queue[0].needs_cluster)
         take_shortlist_result(p, c, result);
     else if (err.code != ERR_OK || (api_leads(c) && take_result(p, c, result, &err) < 0))
         fail(p, c, &err);

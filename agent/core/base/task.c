@@ -1,8 +1,15 @@
 #include "agent/core/base/task.h"
 
+#define NECESSARY_FACTOR 10
+
 bool task_is_worthwhile(const struct step *s, size_t n_vms)
 {
     return s->conf->tasks != NULL && n_vms >= s->conf->tasks->min_vms;
+}
+
+bool task_is_necessary(const struct step *s, size_t n_vms)
+{
+    return task_is_worthwhile(s, n_vms / NECESSARY_FACTOR);
 }
 
 void task_run(struct step *s, size_t n_vms, task_work *work, void *input, const struct task *task)

@@ -34,6 +34,10 @@ struct task_runner {
 /* Returns true if work that reads this many VMs should run as a task. */
 bool task_is_worthwhile(const struct step *s, size_t n_vms);
 
+/* Returns true if the fleet is so large that even a quick pass over its VMs should run as a task,
+ * although that makes a result older or slower. */
+bool task_is_necessary(const struct step *s, size_t n_vms);
+
 /* Starts a task. If that is not worthwhile or not possible, does the work and finishes the task
  * before it returns. `input` is borrowed for the duration of the call. */
 void task_run(struct step *s, size_t n_vms, task_work *work, void *input, const struct task *task);

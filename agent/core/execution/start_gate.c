@@ -13,6 +13,7 @@
 #define STORE_RETRY 5000
 #define STORE_CHECK 60000 /* a hook that was deleted is installed again */
 #define LIST_EVERY 250
+#define LIST_BYTES_PER_MS 500 /* a voter's list of 50,000 VMs is compared every 4 s */
 
 struct request {
     uint64_t token, claim;
@@ -23,6 +24,7 @@ struct request {
 };
 
 struct start_gate {
+    msec others_mono; /* until then, only a change of this host's own VMs renews the list */
     const struct view *view;
     const struct state *state;
     struct reporter *reporter;
@@ -171,11 +173,12 @@ static void keep_list_stored(struct start_gate *g, struct step *s)
     if (g->job != 0 || s->now.mono < g->list_mono || !reporter_is_synced(g->reporter))
         return;
     _cleanup_(freep) char *own = reporter_gate_list(g->reporter, s->conf->host), *list = NULL;
-    if (own == NULL)
+    if (own == NULL || (texts_equal(own, g->own) && s->now.mono < g->others_mono))
         return;
     if (reporter_consent(g->reporter) != NULL || own[0] != '\0') {
         list = complete_list(g, own);
         g->list_mono = s->now.mono + LIST_EVERY;
+        g->others_mono = s->now.mono + (msec)(strlen(list) / LIST_BYTES_PER_MS);
     }
     if (texts_equal(own, g->own) && texts_equal(list, g->stored) && s->now.mono < g->store_mono)
         return;

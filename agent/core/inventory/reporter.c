@@ -133,8 +133,10 @@ static bool take_all_protected(struct reporter *r, const Skein__InventorySynced 
     buf_done(&r->all_protected);
     r->all_revision = needed ? m->protected_revision : 0;
     for (size_t i = 0; needed && i < m->n_protected_uuids; i++)
-        if (uuid_is_valid(m->protected_uuids[i]))
-            buf_addf(&r->all_protected, "%s\n", m->protected_uuids[i]);
+        if (uuid_is_valid(m->protected_uuids[i])) {
+            buf_adds(&r->all_protected, m->protected_uuids[i]);
+            buf_adds(&r->all_protected, "\n");
+        }
     return true;
 }
 

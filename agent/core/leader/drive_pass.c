@@ -1,5 +1,6 @@
 #include "agent/core/leader/drive_pass.h"
 
+#include "agent/core/base/task.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/backoff.h"
 
@@ -34,8 +35,11 @@ static void collect_live_actions(const struct drive *v)
         if (!plan_item_live(item))
             continue;
         ARRAY_APPEND(pass->live, pass->n_live, pass->cap_live, (struct live_action){p, item});
-        if (item->move->type == PLAN_START)
-            increment(pass->starting, item->move->to);
+        if (item->move->type != PLAN_START)
+            continue;
+        increment(pass->starting, item->move->to);
+        pass->n_unconfirmed_starts +=
+            plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_PERMITTED;
     }
 }
 
@@ -57,9 +61,25 @@ static void count_proposals(const struct drive *v, size_t first)
         const struct proposal *proposal = &v->d->proposals[i];
         if (proposal->token != 0 && starts_with(proposal->key, v->p->body->id))
             v->pass->n_proposals++;
-        if (proposal->starts_on[0] != '\0')
+        if (proposal->starts_on[0] != '\0') {
             increment(v->pass->starting, proposal->starts_on);
+            v->pass->n_unconfirmed_starts++;
+        }
     }
+}
+
+size_t drive_pass_count_ends(const struct step *s, const struct view *view, const struct plan *p)
+{
+    bool is_large = task_is_worthwhile(s, view_count_vms(view));
+    unsigned step = plan_step(p);
+    size_t n = 0;
+    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
+        Skein__ActionState state = plan_item_state(item);
+        bool was_foreseen =
+            state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED && item->move->step == step;
+        n += plan_action_ended(state) && !(is_large && was_foreseen);
+    }
+    return n;
 }
 
 void drive_pass_begin(const struct drive *v, unsigned step)
@@ -73,8 +93,7 @@ void drive_pass_begin(const struct drive *v, unsigned step)
     v->pass->is_in_window = state_gate_when(v->state, v->p, v->s->now.wall, &err) == 0;
     collect_live_actions(v);
     collect_failed_actions(v, step);
-    for (size_t i = 0; i < v->p->body->n_moves; i++)
-        v->pass->n_ended += plan_action_ended(plan_item_state(&v->p->items[i]));
+    v->pass->n_ended = drive_pass_count_ends(v->s, v->view, v->p);
     count_proposals(v, 0);
 }
 

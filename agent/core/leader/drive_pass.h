@@ -22,7 +22,8 @@ struct drive_pass {
     size_t n_live, cap_live;
     const struct plan_item **failed; /* the actions of earlier steps that did not succeed */
     size_t n_failed, cap_failed;
-    size_t n_ended; /* actions of the plan */
+    size_t n_unconfirmed_starts; /* of all plans: permitted, but not yet reported as running */
+    size_t n_ended;              /* see drive_pass_count_ends() */
 
     json_t *starting;   /* {host: VM starts with a committed or proposed permit} */
     json_t *waiting;    /* {source host: examined actions that have to wait} */
@@ -35,5 +36,9 @@ void drive_pass_done(struct drive_pass *pass);
 
 /* Drives the pending action v->i, if it is this action's turn. */
 void drive_pass_examine_pending(struct drive *v);
+
+/* Counts the ended actions that outdate a validation. In a large fleet, some migration ends during
+ * almost every validation, so the successes of the current step, which it assumes, do not count. */
+size_t drive_pass_count_ends(const struct step *s, const struct view *view, const struct plan *p);
 
 #endif

@@ -77,6 +77,8 @@ struct run {
     bool is_ready;        /* at its last examination, it waited only for hooks or validation */
     msec invalid_since;   /* mono; 0: not refused */
     msec next_validation; /* mono */
+    struct err start_verdict;  /* for leader_start_check() */
+    msec start_verdict_until;  /* mono; 0: there is none */
     Skein__Progress *progress; /* owned */
     msec progress_at;          /* mono: when `progress` arrived */
 };
@@ -163,6 +165,7 @@ struct requests {
     char home_person[128];     /* ... and who restored it */
     char wave_person[128];     /* or, if both are "", who signed the site drain */
     msec wave_at;              /* mono: when the next site drain is examined */
+    bool is_planning_start;    /* a task is making the plan for `nonce` */
     size_t wave_turn;
     char wave_order[HASH_HEX_SIZE];  /* the site drain that was examined last ... */
     char wave_obstacle[ERR_MSG_MAX]; /* ... and why it got no wave, or "" */
@@ -191,9 +194,10 @@ struct inquiry {
 struct leader_told { /* what an agent that does not vote was told of people's orders */
     char *host;      /* owned */
     msec at;         /* mono; 0: never */
+    uint64_t index;  /* of the state, when its bulletin was last compared */
     uint8_t hash[HASH_SIZE];
     msec settings_sent, settings_at;    /* which version of the settings, and when (mono) */
-    struct settings_transfer *transfer; /* owned; NULL: none is under way */
+    struct settings_transfer *transfer; /* owned; NULL: none is under way or has just ended */
 };
 
 struct leader_absence { /* of a voter */
@@ -263,7 +267,8 @@ struct leader {
     struct reservations *reservations; /* for placements */
     unsigned library;                  /* its generation when they were made; 0: none yet */
     msec bulletin_at;                  /* mono */
-    uint64_t told_index;
+    size_t
+        bulletin_next; /* the host in the view at which the current round of bulletins continues */
     struct leader_told *told; /* sorted by host */
     size_t n_told, cap_told;
     msec return_at; /* mono: when to plan again what comes home */
@@ -296,6 +301,7 @@ struct leader {
     json_t *rule_states;                  /* owned, or NULL; see planner/check/rule_states.h */
     msec rules_at; /* monotonic time of the next check of the placement rules */
     bool is_checking_rules;
+    bool is_checking_start; /* a task is running for leader_start_check() */
 };
 
 /* The purpose of a cluster snapshot, which determines what the snapshot includes. */
@@ -537,6 +543,8 @@ void leader_hooks_forget_ended(struct leader *d, const struct state *state);
 /* True if the action may have a permit now. Otherwise it waits, and is cancelled if it stays
  * refused. */
 bool leader_validate(const struct drive *v);
+/* Call this for each permit that changes where VMs can run. */
+void leader_validation_note_permit(const struct drive *v);
 /* True if the evaluation with this token was a validation. */
 bool leader_validation_heard(struct leader *d, const struct step *s, const struct state *state,
                              uint64_t token, const struct err *err, const struct evaluated *answer);

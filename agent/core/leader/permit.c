@@ -17,6 +17,9 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
+/* The voters confirm and record each start. If thousands had a permit at once, the permits would
+ * expire in the voters' queues. */
+#define UNCONFIRMED_STARTS_MAX 48
 /* With more migrations on one link, flushing a socket can take longer than the downtime limit. */
 #define LINK_SHARING_MAX 5
 /* After a failed attempt, the manager has this time to finish with the VM or correct its records.
@@ -289,6 +292,8 @@ static const char *reached_limit(const struct drive *v)
 {
     if (v->i->move->type == PLAN_START && !start_has_room(v))
         return "the limit of concurrent starts on its host";
+    if (v->i->move->type == PLAN_START && v->pass->n_unconfirmed_starts >= UNCONFIRMED_STARTS_MAX)
+        return "the limit of starts that the voters handle at a time";
     if (v->i->move->type != PLAN_MIGRATE) /* no link is taken */
         return NULL;
     const struct node_conf *c = v->d->conf;
@@ -340,7 +345,7 @@ static void propose_permit(const struct drive *v)
     struct proposal *p = leader_propose(v->d, v->s, key, LEADER_ENTRY(PERMIT, permit, &t));
     p->permit = true;
     if (!plan_move_is_in_place(m))
-        v->d->constraints_version++;
+        leader_validation_note_permit(v);
     /* A further permit of a live one keeps its place. */
     if (!plan_item_live(v->i) && m->type == PLAN_START)
         snprintf(p->starts_on, sizeof p->starts_on, "%s", m->to);

@@ -138,6 +138,7 @@ static int check_hosts(struct recovery_round *r, const void *input _unused_,
 {
     const struct question *q = &r->question;
     restart_plan_check(q->snapshot, q->snapshot_len, q->snapshot_digest, r->vms, r->n_vms);
+    recovery_check_plan_to_free_capacity(r);
     return 0;
 }
 

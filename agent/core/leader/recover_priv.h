@@ -33,6 +33,7 @@ struct recovery_round {
     size_t n_records;
     struct question question; /* holds the snapshot */
     struct restart_needs needs;
+    struct err room_verdict; /* the plan checker's, on needs.room */
 };
 
 /* ---- recover.c ---- */
@@ -43,7 +44,8 @@ void recovery_end_round(struct recovery_round *r, const struct err *failure);
 
 /* ---- recover_task.c ---- */
 
-/* May write only the round's snapshot and needs, and the results in struct restart_vm. */
+/* May write only the round's snapshot, needs and room_verdict, and the results in struct
+ * restart_vm. */
 typedef int recovery_work(struct recovery_round *r, const void *input, struct err *err);
 typedef void recovery_next(struct recovery_round *r, const struct err *failure);
 
@@ -85,6 +87,8 @@ json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r);
 json_t *recovery_list_unmovable_vms(const struct recovery_round *r);
 /* While a make-room plan is running, postpones the VMs that are waiting for that capacity. */
 void recovery_postpone_vms_awaiting_capacity(struct recovery_round *r);
+/* Sets r->room_verdict. This reads the whole snapshot, so it belongs in a task. */
+void recovery_check_plan_to_free_capacity(struct recovery_round *r);
 /* Proposes the make-room plan in doc, unless such a plan already exists. */
 void recovery_propose_plan_to_free_capacity(struct recovery_round *r, const struct question *q,
                                             const json_t *doc);

@@ -128,6 +128,17 @@ static const struct plan *find_open_plan(const struct recovery_round *r)
     return NULL;
 }
 
+void recovery_check_plan_to_free_capacity(struct recovery_round *r)
+{
+    struct evaluated answer = {0};
+    struct err err;
+    if (r->needs.room != NULL &&
+        (canon_dump(r->needs.room, &answer.body, &answer.body_len, &err) < 0 ||
+         leader_check_plan(&r->question, &answer, moment_world(&r->s->now), &err) < 0))
+        r->room_verdict = err;
+    free(answer.body);
+}
+
 static int propose(const struct recovery_round *r, const struct question *q, const json_t *doc,
                    struct err *err)
 {
@@ -149,6 +160,7 @@ void recovery_propose_plan_to_free_capacity(struct recovery_round *r, const stru
 {
     const struct plan *open = find_open_plan(r);
     struct err obstacle = {0};
+    r->question.check = &r->room_verdict;
     if (open == NULL && propose(r, q, doc, &obstacle) < 0) {
         err_wrap(&obstacle, "no plan can make room");
         effect_trace(r->s, "duty: %s", obstacle.msg);

@@ -22,8 +22,9 @@ struct vm_result {
     struct err why;
 };
 
-/* The result is a new snapshot if there is one, a struct vm_result for each VM, and a JSON object.
- * The work gets a copy of the round, because a task must not change the original. */
+/* The result is a new snapshot if there is one, a struct vm_result for each VM, the verdict on a
+ * make-room plan, and a JSON object. The work gets a copy of the round, because a task must not
+ * change the original. */
 static int run_work(void *input, struct buf *result, struct err *err)
 {
     const struct recovery_task *task = input;
@@ -47,6 +48,7 @@ static int run_work(void *input, struct buf *result, struct err *err)
         buf_add(result, &one, sizeof one);
         free(vms[i].host);
     }
+    buf_add(result, &copy.room_verdict, sizeof copy.room_verdict);
     _cleanup_json_ json_t *rest = json_pack("{s:s, s:o*, s:o*}", "digest", q->snapshot_digest,
                                             "wake", copy.needs.wake, "room", copy.needs.room);
     task_push_json(result, rest);
@@ -60,7 +62,9 @@ static void take_result(struct recovery_round *r, struct buf *result)
     restart_needs_done(&r->needs);
     r->needs.wake = json_incref(json_object_get(rest, "wake"));
     r->needs.room = json_incref(json_object_get(rest, "room"));
-    REQUIRE(result->len >= r->n_vms * sizeof(struct vm_result));
+    REQUIRE(result->len >= r->n_vms * sizeof(struct vm_result) + sizeof r->room_verdict);
+    result->len -= sizeof r->room_verdict;
+    memcpy(&r->room_verdict, result->data + result->len, sizeof r->room_verdict);
     for (size_t i = r->n_vms; i-- > 0;) {
         struct vm_result one;
         result->len -= sizeof one;

@@ -198,20 +198,14 @@ static void ask_wave(struct leader *d, struct step *s, const struct view *view,
     leader_question_ask(&r->q, s, q);
 }
 
-/* A start needs no search, so the leader makes the plan at once. */
+/* A start needs no search, so the leader makes the plan without a worker. */
 static void plan_start(struct leader *d, struct step *s, const struct view *view,
                        const struct state *state, const Skein__RequestRecord *request)
 {
-    struct evaluated answer = {0};
-    struct err err = {0};
     _cleanup_json_ json_t *reason = reason_of("", request->vote);
     snprintf(d->requests.nonce, sizeof d->requests.nonce, "%s", request->nonce);
     d->requests.home[0] = '\0';
-    int rc = leader_start_plan(d, s, view, state, request, json_string_value(reason),
-                               &d->requests.q, &answer, &err);
-    leader_requests_heard(d, s, view, state, NULL, rc < 0 ? err.msg : NULL, &answer);
-    leader_question_forget(&d->requests.q);
-    free(answer.body);
+    leader_start_plan(d, s, view, state, request, json_string_value(reason));
 }
 
 /* An attempt is repeated only after a delay, but a queue of requests must not wait that long. */
@@ -228,7 +222,7 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
     const Skein__RequestRecord *request = next_request(d, s, state);
     leader_tend_reservations(d, s, view, state);
     bool due = s->now.mono >= r->q.next || (request != NULL && last_is_answered(r, state));
-    if (r->q.token != 0 || !fresh || !due)
+    if (r->is_planning_start || r->q.token != 0 || !fresh || !due)
         return;
     const Skein__HostAdmin *home = request == NULL ? next_return(d, s, state) : NULL;
     if (request == NULL && home == NULL) {

@@ -3,7 +3,6 @@
 #include "proto/codec.h"
 
 #define PART_BYTES (CODEC_FRAME_MAX / 4)
-#define PARTS_AT_ONCE 8 /* half of what a link queues */
 
 struct shared_message {
     Skein__Settings *message;
@@ -81,10 +80,15 @@ const Skein__Settings *settings_transfer_message(const struct settings_transfer 
     return t->shared->message;
 }
 
+bool settings_transfer_is_finished(const struct settings_transfer *t)
+{
+    return t->next.part == t->shared->parts;
+}
+
 bool settings_transfer_continue(struct settings_transfer *t, struct step *s, const char *host,
                                 size_t *sent)
 {
-    for (int i = 0; i < PARTS_AT_ONCE && t->next.part < t->shared->parts; i++) {
+    if (!settings_transfer_is_finished(t)) {
         size_t bytes;
         Skein__Settings part = take_part(t->shared->message, &t->next, &bytes);
         Skein__Frame frame = SKEIN__FRAME__INIT;
@@ -94,5 +98,5 @@ bool settings_transfer_continue(struct settings_transfer *t, struct step *s, con
         effect_send(s, host, &frame);
         *sent += bytes;
     }
-    return t->next.part == t->shared->parts;
+    return settings_transfer_is_finished(t);
 }

@@ -17,8 +17,10 @@ struct settings_transfer *settings_transfer_share(const struct settings_transfer
 void settings_transfer_free(struct settings_transfer *t); /* NULL is fine */
 const Skein__Settings *settings_transfer_message(const struct settings_transfer *t);
 
-/* Sends the next few parts, and adds their size to *sent. Returns true after the last part. */
+/* Sends the next part, and adds its size to *sent. Returns true after the last part. */
 bool settings_transfer_continue(struct settings_transfer *t, struct step *s, const char *host,
                                 size_t *sent);
+
+bool settings_transfer_is_finished(const struct settings_transfer *t);
 
 #endif

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "agent/core/base/task.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
@@ -13,6 +14,8 @@
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
+
+#define VERDICT_MS 1000 /* the next tick uses the result of a check */
 
 /* Checks that the host can start the VM. `placement` describes a new VM (NULL: a defined VM).
  * Returns new references to the VM's snapshot entry and to the hosts to wake first (or NULL). */
@@ -129,11 +132,27 @@ static int check_not_pending(const struct state *state, const char *uuid, const 
     return 0;
 }
 
-int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
-                      const struct state *state, const Skein__RequestRecord *request,
-                      const char *reason, struct question *q, struct evaluated *ret,
-                      struct err *err)
+struct plan_task {
+    struct leader *d;
+    const struct view *view;
+    const struct state *state;
+    uint64_t epoch, seed;
+    /* Valid only for the task's work. */
+    struct step *s;
+    const Skein__RequestRecord *request;
+    const char *reason;
+};
+
+/* The result is the snapshot, followed by a JSON object. */
+static int make_plan(void *input, struct buf *result, struct err *err)
 {
+    const struct plan_task *task = input;
+    const struct leader *d = task->d;
+    struct step *s = task->s;
+    const struct view *view = task->view;
+    const struct state *state = task->state;
+    const Skein__RequestRecord *request = task->request;
+    struct evaluated answer = {0};
     _cleanup_(trust_command_done) struct trust_command signed_request = {0};
     _cleanup_(model_freep) struct model *m = NULL;
     _cleanup_json_ json_t *vm = NULL, *wake = NULL;
@@ -147,7 +166,7 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
         return rc;
     const struct purpose purpose = {.asked = true};
     _cleanup_(fleet_model_freep) struct fleet_model *fleet =
-        leader_build_fleet(d, s, view, state, &purpose, step_random(s) % INT32_MAX, err);
+        leader_build_fleet(d, s, view, state, &purpose, task->seed, err);
     if (fleet == NULL)
         return -(int)err->code;
     /* check_host() counts the reservations, without the VM's own. */
@@ -162,25 +181,88 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
     /* The plan treats a new VM as shut off on its host. */
     if (placement != NULL && (rc = fleet_assume_vm(fleet, vm, request->to, VM_STOPPED, err)) < 0)
         return rc;
-    if ((rc = snapshot_text(fleet, view, s->now, &q->snapshot, &q->snapshot_len, err)) < 0 ||
+    if ((rc = snapshot_text(fleet, view, s->now, &result->data, &result->len, err)) < 0 ||
         (rc = model_from_fleet(fleet, &m, err)) < 0)
         return rc;
-    hash_domain_hex(SNAPSHOT_SCHEMA, q->snapshot, q->snapshot_len, m->digest);
-    if ((rc = make_body(m, request, reason, signed_request.command, wake, ret, err)) < 0)
+    result->cap = result->len;
+    hash_domain_hex(SNAPSHOT_SCHEMA, result->data, result->len, m->digest);
+    if ((rc = make_body(m, request, task->reason, signed_request.command, wake, &answer, err)) < 0)
         return rc;
-    JSON_EACH (item, wake) /* the start plan wakes these hosts itself */
-        reservations_block_host_standby(d->reservations, json_string_value(item), 0);
-    q->seed = m->seed;
-    memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
-    struct reservation_terms terms = {.id = (uint32_t)step_random(s)};
-    reservations_find(d->reservations, vm, s->now.mono, &terms);
-    terms.until = s->now.mono + RESERVATION_HOLD_MS;
-    reservations_add(d->reservations, view, request->to, vm, terms);
+    const struct question q = {.snapshot = result->data, .snapshot_len = result->len};
+    struct err verdict;
+    bool is_rejected = leader_check_plan(&q, &answer, moment_world(&s->now), &verdict) < 0;
+    _cleanup_json_ json_t *facts =
+        json_pack("{s:s%, s:s, s:s, s:O, s:O*, s:s*}", "body", answer.body, answer.body_len,
+                  "digest", m->digest, "host", request->to, "vm", vm, "wake", wake, "rejection",
+                  is_rejected ? verdict.msg : NULL);
+    free(answer.body);
+    task_push_json(result, facts);
     return 0;
 }
 
-int leader_start_check(const struct drive *v, struct err *err)
+static void reserve_capacity(const struct plan_task *task, struct step *s, const json_t *facts)
 {
+    struct reservations *reservations = task->d->reservations;
+    json_t *vm = json_object_get(facts, "vm");
+    JSON_EACH (item, json_object_get(facts, "wake")) /* the start plan wakes these hosts itself */
+        reservations_block_host_standby(reservations, json_string_value(item), 0);
+    struct reservation_terms terms = {.id = (uint32_t)step_random(s)};
+    reservations_find(reservations, vm, s->now.mono, &terms);
+    terms.until = s->now.mono + RESERVATION_HOLD_MS;
+    reservations_add(reservations, task->view, text_of(facts, "host"), vm, terms);
+}
+
+static void propose_plan(void *context, struct step *s, const struct err *err, struct buf *result)
+{
+    const struct plan_task *task = context;
+    struct leader *d = task->d;
+    struct question *q = &d->requests.q;
+    d->requests.is_planning_start = false;
+    if (task->epoch != d->epoch)
+        return;
+    if (err->code != ERR_OK) {
+        leader_requests_heard(d, s, task->view, task->state, NULL, err->msg,
+                              &(struct evaluated){0});
+        return;
+    }
+    _cleanup_json_ json_t *facts = task_pop_json(result);
+    _cleanup_(freep) char *body = xstrdup(text_of(facts, "body"));
+    struct err verdict = {0};
+    if (text_at(facts, "rejection") != NULL)
+        err_set(&verdict, ERR_POLICY, "%s", text_at(facts, "rejection"));
+    reserve_capacity(task, s, facts);
+    q->snapshot_len = result->len;
+    q->snapshot = buf_take(result);
+    q->seed = task->seed;
+    q->check = &verdict;
+    snprintf(q->snapshot_digest, sizeof q->snapshot_digest, "%s", text_of(facts, "digest"));
+    leader_requests_heard(d, s, task->view, task->state, NULL, NULL,
+                          &(struct evaluated){.body = body, .body_len = strlen(body)});
+    leader_question_forget(q);
+}
+
+void leader_start_plan(struct leader *d, struct step *s, const struct view *view,
+                       const struct state *state, const Skein__RequestRecord *request,
+                       const char *reason)
+{
+    struct plan_task *task = xmalloc(sizeof *task);
+    *task = (struct plan_task){d, view,    state, d->epoch, step_random(s) % INT32_MAX,
+                               s, request, reason};
+    d->requests.is_planning_start = true;
+    task_run(s, view_count_vms(view), make_plan, task, &(struct task){propose_plan, free, task});
+}
+
+/* ---- before the permit ---- */
+
+struct start_check {
+    struct leader *d;
+    uint64_t epoch;
+    char plan[PLAN_ID_SIZE], action[PLAN_ACTION_ID_MAX];
+};
+
+static int check_start(void *input, struct buf *result _unused_, struct err *err)
+{
+    const struct drive *v = input;
     const struct plan_move *move = v->i->move;
     _cleanup_json_ json_t *vm = NULL, *wake = NULL;
     _cleanup_json_ json_t *body =
@@ -198,4 +280,36 @@ int leader_start_check(const struct drive *v, struct err *err)
         return err_set(err, ERR_CAPACITY, "%s is in standby",
                        json_string_value(json_array_get(wake, 0)));
     return rc;
+}
+
+static void take_verdict(void *context, struct step *s, const struct err *err,
+                         struct buf *result _unused_)
+{
+    const struct start_check *check = context;
+    struct run *run = leader_run(check->d, check->plan, check->action);
+    check->d->is_checking_start = false;
+    if (run == NULL || check->epoch != check->d->epoch)
+        return;
+    run->start_verdict = *err;
+    run->start_verdict_until = s->now.mono + VERDICT_MS;
+}
+
+bool leader_start_check(const struct drive *v, struct err *ret)
+{
+    struct run *run = v->run;
+    if (v->s->now.mono >= run->start_verdict_until && !v->d->is_checking_start) {
+        size_t n_vms = view_count_vms(v->view);
+        struct start_check *check = xmalloc(sizeof *check);
+        *check = (struct start_check){.d = v->d, .epoch = v->d->epoch};
+        memcpy(check->plan, run->plan, sizeof check->plan);
+        memcpy(check->action, run->action, sizeof check->action);
+        v->d->is_checking_start = true;
+        task_run(v->s, task_is_necessary(v->s, n_vms) ? n_vms : 0, check_start, (void *)v,
+                 &(struct task){take_verdict, free, check});
+    }
+    if (v->s->now.mono >= run->start_verdict_until)
+        return false;
+    run->start_verdict_until = 0;
+    *ret = run->start_verdict;
+    return true;
 }

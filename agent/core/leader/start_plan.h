@@ -7,14 +7,14 @@
 
 #include "agent/core/leader/leader_priv.h"
 
-/* Stores a snapshot in q, with a new VM added as shut off on its host, and returns the plan's
- * body in ret->body. The caller frees the body. */
-int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
-                      const struct state *state, const Skein__RequestRecord *request,
-                      const char *reason, struct question *q, struct evaluated *ret,
-                      struct err *err);
+/* Makes and checks the plan, in a large fleet as a task, and passes it to leader_requests_heard().
+ * In the plan's snapshot, a new VM is shut off on its host. */
+void leader_start_plan(struct leader *d, struct step *s, const struct view *view,
+                       const struct state *state, const Skein__RequestRecord *request,
+                       const char *reason);
 
-/* Can the host still take the VM of this start action? */
-int leader_start_check(const struct drive *v, struct err *err);
+/* Checks whether the host can still take the VM of this start action. Returns false while a task
+ * is working on that. Otherwise sets *ret to the obstacle, or to ERR_OK. */
+bool leader_start_check(const struct drive *v, struct err *ret);
 
 #endif

@@ -12,7 +12,9 @@
 #define TELL_LOOK_MS 1000   /* how often is looked for changes */
 #define TELL_AGAIN_MS 15000 /* likewise for those that have been told: as news.c's details */
 /* Bytes of settings that one turn sends to all hosts together, so that the turn stays short. */
-#define SETTINGS_TURN_BYTES (6u << 20)
+#define SETTINGS_TURN_BYTES (512u << 10)
+#define BULLETINS_PER_TURN 100
+#define ALL_SETTINGS (-1)
 
 static struct leader_told *told_of(struct leader *d, const char *host)
 {
@@ -52,15 +54,28 @@ static void tell_one(struct step *s, const struct state *state, const char *host
     skein__bulletin__free_unpacked(b, NULL);
 }
 
-static struct settings_transfer *start_full_transfer(const struct leader *d,
-                                                     const struct settings *settings)
+/* Most hosts need the same message, which is slow to copy. since is ALL_SETTINGS or a version. */
+static struct settings_transfer *share_transfer(const struct leader *d,
+                                                const struct settings *settings, msec since)
 {
     for (size_t i = 0; i < d->n_told; i++) {
         const struct settings_transfer *other = d->told[i].transfer;
-        const Skein__Settings *m = other != NULL ? settings_transfer_message(other) : NULL;
-        if (m != NULL && !m->has_since_ms && (msec)m->changed_ms == settings_changed_at(settings))
+        if (other == NULL)
+            continue;
+        const Skein__Settings *m = settings_transfer_message(other);
+        msec its_since = m->has_since_ms ? (msec)m->since_ms : ALL_SETTINGS;
+        if (its_since == since && (msec)m->changed_ms == settings_changed_at(settings))
             return settings_transfer_share(other);
     }
+    return NULL;
+}
+
+static struct settings_transfer *start_full_transfer(const struct leader *d,
+                                                     const struct settings *settings)
+{
+    struct settings_transfer *shared = share_transfer(d, settings, ALL_SETTINGS);
+    if (shared != NULL)
+        return shared;
     return settings_transfer_new((Skein__Settings *)codec_copy(&settings_message(settings)->base));
 }
 
@@ -81,6 +96,9 @@ static struct settings_transfer *start_transfer(const struct leader *d, const st
         return NULL;
     if (h->capability->speaks < VIEW_SPEAKS_LARGE_TABLES)
         return start_full_transfer(d, settings);
+    struct settings_transfer *shared = share_transfer(d, settings, (msec)checks->settings_ms);
+    if (shared != NULL)
+        return shared;
     Skein__Settings *changes = settings_changes(settings, (msec)checks->settings_ms);
     /* Continue from the copy that was just sent. A host has ignored that copy if its own is newer,
      * as after a loss of the voters' state. */
@@ -89,49 +107,55 @@ static struct settings_transfer *start_transfer(const struct leader *d, const st
     return changes != NULL ? settings_transfer_new(changes) : start_full_transfer(d, settings);
 }
 
+/* A finished transfer is kept for a moment, so that the next hosts can share its message. */
 static void continue_transfer(struct step *s, struct leader_told *t, size_t *sent)
 {
-    if (t->transfer == NULL || !settings_transfer_continue(t->transfer, s, t->host, sent))
+    if (t->transfer == NULL)
         return;
-    t->settings_sent = (msec)settings_transfer_message(t->transfer)->changed_ms;
-    t->settings_at = s->now.mono;
-    settings_transfer_free(TAKE_PTR(t->transfer));
-}
-
-/* Transfers that are under way come first, so that few copies of the settings exist at a time. */
-static void tell_settings(struct leader *d, struct step *s, const struct view *view,
-                          const struct settings *settings)
-{
-    size_t sent = 0;
-    for (size_t i = 0; i < d->n_told && sent < SETTINGS_TURN_BYTES; i++)
-        continue_transfer(s, &d->told[i], &sent);
-    FOR_EACH_VIEW_HOST (h, view) {
-        if (sent >= SETTINGS_TURN_BYTES || !view_reachable(h) || step_votes(d->conf, h->name))
-            continue;
-        struct leader_told *t = told_of(d, h->name);
-        if (t->transfer != NULL || (t->settings_sent != 0 && t->settings_at == s->now.mono))
-            continue;
-        t->transfer = start_transfer(d, s, settings, h, t);
-        continue_transfer(s, t, &sent);
+    if (settings_transfer_is_finished(t->transfer)) {
+        if (s->now.mono - t->settings_at >= TELL_LOOK_MS / 2)
+            settings_transfer_free(TAKE_PTR(t->transfer));
+    } else if (*sent < SETTINGS_TURN_BYTES &&
+               settings_transfer_continue(t->transfer, s, t->host, sent)) {
+        t->settings_sent = (msec)settings_transfer_message(t->transfer)->changed_ms;
+        t->settings_at = s->now.mono;
     }
 }
 
+static void tell_host(struct leader *d, struct step *s, const struct state *state,
+                      const struct view_host *h, size_t *sent)
+{
+    if (!view_reachable(h) || step_votes(d->conf, h->name))
+        return;
+    struct leader_told *t = told_of(d, h->name);
+    if (t->index != state_index(state) || t->at == 0 || s->now.mono - t->at >= TELL_AGAIN_MS)
+        tell_one(s, state, h->name, t);
+    t->index = state_index(state);
+    if (*sent >= SETTINGS_TURN_BYTES || t->transfer != NULL)
+        return;
+    t->transfer = start_transfer(d, s, state_settings(state), h, t);
+    continue_transfer(s, t, sent);
+}
+
+/* A round over a large fleet takes several ticks. Transfers that are under way come first, so that
+ * few copies of the settings exist at a time. */
 void leader_tell_others(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state)
 {
-    if (s->now.mono < d->bulletin_at)
-        return;
-    d->bulletin_at = s->now.mono + TELL_LOOK_MS;
-    bool changed = state_index(state) != d->told_index;
-    d->told_index = state_index(state);
-    FOR_EACH_VIEW_HOST (h, view) {
-        if (!view_reachable(h) || step_votes(d->conf, h->name))
-            continue;
-        struct leader_told *t = told_of(d, h->name);
-        if (changed || t->at == 0 || s->now.mono - t->at >= TELL_AGAIN_MS)
-            tell_one(s, state, h->name, t);
+    size_t sent = 0;
+    for (size_t i = 0; i < d->n_told; i++)
+        continue_transfer(s, &d->told[i], &sent);
+    if (d->bulletin_next == 0) {
+        if (s->now.mono < d->bulletin_at)
+            return;
+        d->bulletin_at = s->now.mono + TELL_LOOK_MS;
     }
-    tell_settings(d, s, view, state_settings(state));
+    size_t end = MIN(d->bulletin_next + BULLETINS_PER_TURN, view_count(view));
+    for (size_t i = d->bulletin_next; i < end; i++)
+        tell_host(d, s, state, view_at(view, i), &sent);
+    d->bulletin_next = end < view_count(view) ? end : 0;
+    if (d->bulletin_next == 0 && sent >= SETTINGS_TURN_BYTES) /* more hosts need the settings */
+        d->bulletin_at = s->now.mono;
 }
 
 void leader_told_clear(struct leader *d)

@@ -2,7 +2,7 @@
  * for their approvers (docs/concepts/validation.md).
  *
  * Placement rules and N+1 are checked here, in the tick that proposes the permit. In a large fleet,
- * a task checks them, and its verdicts serve one tick unless they are outdated by then. The
+ * a task checks them, and its verdicts serve for some seconds unless they become outdated. The
  * policy's filter needs a worker, so its answer may be up to ANSWER_FRESH_MS old. Without an
  * answer, nothing starts. */
 
@@ -35,12 +35,17 @@
 
 #define VERDICT_TICKS 2 /* a task's verdicts are dropped if no action uses them this soon */
 #define OUTDATED_MAX 3
+/* A task's verdicts serve for twice as long as the validation took, within these bounds. Otherwise
+ * each migration would wait for a validation, which can take longer than the migration. */
+#define REUSE_MIN_MS 2000
+#define REUSE_MAX_MS 10000
+#define LOOP_VMS_MAX 5000 /* checking more VMs on the main loop could cause an election */
 
 enum verdicts_stage {
     VERDICTS_NONE,
     VERDICTS_AWAITED, /* a task is making them */
     VERDICTS_ARRIVED, /* in `tick`; they may be outdated */
-    VERDICTS_IN_USE,  /* they are valid during `tick` */
+    VERDICTS_IN_USE,  /* they are valid during `tick`, and possibly until `reuse_until` */
     VERDICTS_FAILED,  /* the task has failed, so the next ones are made on the main loop */
 };
 
@@ -48,13 +53,15 @@ struct validation {
     char plan[PLAN_ID_SIZE];
     struct question q;
     msec answered;      /* mono; 0: never */
-    size_t ended;       /* actions of the plan that had ended when the policy was asked */
+    size_t ended;       /* drive_pass_count_ends() when the policy was asked */
     json_t *vetoes;     /* {action: sentence}; owned; NULL: the last question failed */
     struct err failure; /* of the last question */
     enum verdicts_stage stage;
     uint64_t tick;
     msec checked_at;              /* mono: the verdicts describe the fleet at this time */
     uint64_t constraints_version; /* the leader's, at that time */
+    size_t checked_ends;          /* drive_pass_count_ends() at that time */
+    msec reuse_until;             /* mono */
     unsigned n_outdated; /* consecutive results that a change of constraints made useless */
     bool is_filtered;    /* the verdicts include a current answer of the policy */
     struct recheck_action *verdicts; /* the plan's actions first, in their order; owned */
@@ -95,14 +102,6 @@ void leader_validations_forget(struct leader *d, const struct state *state)
 }
 
 /* ---- the actions to validate ---- */
-
-static size_t count_ended(const struct plan *p)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < p->body->n_moves; i++)
-        n += plan_action_ended(plan_item_state(&p->items[i]));
-    return n;
-}
 
 /* A permit that is proposed counts as given. A permit that expired unused does not. */
 static bool is_under_way(const struct leader *d, const struct plan *p, const struct plan_item *item)
@@ -232,7 +231,7 @@ static void ask_policy(struct leader *d, struct step *s, const struct view *view
         return;
     }
     struct evaluation *e = leader_question_make(d, &x->q, s, view, state, p->body->policy, true);
-    x->ended = count_ended(p);
+    x->ended = drive_pass_count_ends(s, view, p);
     if (e == NULL) {
         question_failed(x, s, x->q.outcome);
         return;
@@ -349,24 +348,34 @@ static bool has_unused_verdicts(const struct leader *d, const struct validation 
 }
 
 /* Plans take turns, because a permit of one plan outdates the verdicts of all others. */
+static bool is_any_plan_being_checked(const struct leader *d)
+{
+    for (const struct validation *o = d->validations; o < d->validations + d->n_validations; o++)
+        if (o->stage == VERDICTS_AWAITED || has_unused_verdicts(d, o))
+            return true;
+    return false;
+}
+
 static void request_verdicts(const struct drive *v, struct validation *x, bool is_filtered)
 {
     struct leader *d = v->d;
-    for (const struct validation *o = d->validations; o < d->validations + d->n_validations; o++)
-        if (o->stage == VERDICTS_AWAITED || has_unused_verdicts(d, o))
-            return;
+    if (is_any_plan_being_checked(d))
+        return;
     bool is_outdated =
         x->stage == VERDICTS_ARRIVED && x->constraints_version != d->constraints_version;
     x->n_outdated = is_outdated ? x->n_outdated + 1 : 0;
     /* Nothing can change during a check on the main loop, so the plan always makes progress. */
     bool runs_on_loop = x->stage == VERDICTS_FAILED || x->n_outdated >= OUTDATED_MAX;
-    size_t n_vms = runs_on_loop ? 0 : view_count_vms(v->view);
+    size_t n_vms = view_count_vms(v->view);
+    if (runs_on_loop && n_vms <= LOOP_VMS_MAX)
+        n_vms = 0;
     struct recheck_task *task = xmalloc(sizeof *task);
     *task = (struct recheck_task){.d = d, .epoch = d->epoch};
     memcpy(task->plan, x->plan, sizeof task->plan);
     x->stage = VERDICTS_AWAITED;
     x->checked_at = v->s->now.mono;
     x->constraints_version = d->constraints_version;
+    x->checked_ends = v->pass->n_ended;
     x->is_filtered = is_filtered;
     task_run(v->s, n_vms, make_verdicts, (void *)v, &(struct task){take_verdicts, free, task});
 }
@@ -385,15 +394,46 @@ static bool destination_has_new_vm(const struct drive *v, msec since)
     return false;
 }
 
+static void begin_using_verdicts(const struct drive *v, struct validation *x)
+{
+    msec now = v->s->now.mono, took = now - (x->is_filtered ? x->q.asked : x->checked_at);
+    x->stage = VERDICTS_IN_USE;
+    x->tick = v->d->ticks;
+    x->reuse_until = 0;
+    if (task_is_worthwhile(v->s, view_count_vms(v->view)))
+        x->reuse_until = now + MIN(MAX(2 * took, (msec)REUSE_MIN_MS), (msec)REUSE_MAX_MS);
+}
+
+static bool are_verdicts_current(const struct drive *v, const struct validation *x)
+{
+    if (x->stage != VERDICTS_IN_USE)
+        return false;
+    if (x->tick == v->d->ticks)
+        return true;
+    return v->s->now.mono < x->reuse_until && x->checked_ends == v->pass->n_ended &&
+           x->constraints_version == v->d->constraints_version && !is_any_plan_being_checked(v->d);
+}
+
+/* The verdicts of a step hold for all of its migrations together, so a permit outdates only the
+ * verdicts of other plans. */
+void leader_validation_note_permit(const struct drive *v)
+{
+    struct validation *x = find_validation(v->d, v->p->body->id);
+    if (x != NULL && x->stage == VERDICTS_IN_USE &&
+        x->constraints_version == v->d->constraints_version) {
+        x->verdicts[v->i - v->p->items].phase = RECHECK_UNDER_WAY;
+        x->constraints_version++;
+    }
+    v->d->constraints_version++;
+}
+
 /* Returns the action's verdict, or NULL if there is none that still applies. */
 static const struct recheck_action *find_verdict(const struct drive *v, struct validation *x,
                                                  bool needs_filter)
 {
-    if (has_unused_verdicts(v->d, x)) {
-        x->stage = VERDICTS_IN_USE;
-        x->tick = v->d->ticks;
-    }
-    if (x->stage != VERDICTS_IN_USE || x->tick != v->d->ticks || (needs_filter && !x->is_filtered))
+    if (has_unused_verdicts(v->d, x))
+        begin_using_verdicts(v, x);
+    if (!are_verdicts_current(v, x) || (needs_filter && !x->is_filtered))
         return NULL;
     const struct recheck_action *a = &x->verdicts[v->i - v->p->items];
     /* An action that was running or belonged to a later step has not been judged. */
@@ -615,6 +655,16 @@ static bool policy_and_rules_allow(const struct drive *v)
     return a->verdict == RECHECK_ALLOWED || hold_back(v, a->verdict, a->message);
 }
 
+/* Repeating the other checks for each ready action in each tick would only cost time meanwhile. */
+static bool is_awaiting_result(const struct drive *v)
+{
+    const struct validation *x = find_validation(v->d, v->p->body->id);
+    if (x == NULL || are_verdicts_current(v, x) || has_unused_verdicts(v->d, x))
+        return false;
+    return x->stage == VERDICTS_AWAITED ||
+           (x->q.token != 0 && v->s->now.mono - x->q.asked < LEADER_EVALUATION_MS);
+}
+
 bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -635,7 +685,11 @@ bool leader_validate(const struct drive *v)
     if (m->type == PLAN_START && (by_policy || strcmp(v->p->body->class, "user") == 0)) {
         if (v->s->now.mono < v->run->next_validation || leader_action_busy(v))
             return false;
-        if (check_definitions(v, &why) < 0 || leader_start_check(v, &why) < 0)
+        if (check_definitions(v, &why) < 0)
+            return hold_back_after_check(v, &why);
+        if (!leader_start_check(v, &why))
+            return false;
+        if (why.code != ERR_OK)
             return hold_back_after_check(v, &why);
     }
     if ((disturbs_backup(v) || plan_move_is_power(m)) && leader_action_busy(v))
@@ -647,7 +701,7 @@ bool leader_validate(const struct drive *v)
         return true;
     }
     if (v->s->now.mono < v->run->next_validation || leader_action_busy(v) ||
-        !leader_knows_fleet(v->d, v->s, v->view))
+        !leader_knows_fleet(v->d, v->s, v->view) || is_awaiting_result(v))
         return false;
     if (m->type == PLAN_MIGRATE &&
         (check_jobs(v, &why) < 0 || check_storage(v, &why) < 0 ||

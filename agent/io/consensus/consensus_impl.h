@@ -7,7 +7,8 @@
 
 /* One group at a time is under way: libraft commits only up to what its leader wrote last, so a
  * stream of single entries could keep it from ever committing. */
-#define GROUP_MAX 64
+/* A group is applied in one turn, and verifying a host's statement takes some milliseconds. */
+#define GROUP_MAX 12
 
 struct proposal {
     struct proposal *next;

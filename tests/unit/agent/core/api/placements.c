@@ -1,6 +1,7 @@
 /* Placements in a cluster that is large enough for the leader's model and for shortlists. */
 #include "tests/lib/test.h"
 
+#include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/placement_model.h"
 #include "agent/core/model/external.h"
@@ -175,6 +176,12 @@ static void reservations_survive_a_leader_change(void **state _unused_)
     }
 }
 
+static bool refuse_task(void *arg _unused_, task_work *work _unused_, void *input _unused_,
+                        const struct task *task _unused_)
+{
+    return false; /* the work is then done at once */
+}
+
 static void policies_see_the_hosts_that_they_need(void **state _unused_)
 {
     static const struct {
@@ -208,6 +215,8 @@ static void policies_see_the_hosts_that_they_need(void **state _unused_)
         set_vms(c, 9, 0);
         assert_int_equal(host_for(c, DRY_RUN), cases[i].host);
         assert_int_equal(c->whole_runs, cases[i].whole_runs);
+        c->conf.tasks = &(struct task_runner){.min_vms = 1, .start = refuse_task};
+        assert_int_equal(host_for(c, DRY_RUN), cases[i].host); /* as with thousands of VMs */
         cluster_free(c);
     }
 }
