@@ -343,7 +343,7 @@ test("a throttled host is relieved below its limit, and a host with a failed fan
     expect.move("vm1"):to("h3")
 end)
 
-local HOT_AIR <const> = { temperature = { inlet_celsius = 36, inlet_max_celsius = 37 } }
+local HOT_AIR <const> = { temperature = { inlet_celsius = 36 } }
 local ASLEEP <const> = { state = "standby", temperature = unknown }
 local MARKED <const> = { power_policy = "thermal_relief" }
 
@@ -392,8 +392,10 @@ test("without a cool host, VMs are packed before any is stopped", function()
 end)
 
 test("then only marked VMs stop, the lowest priority first", function()
-    local voter = { voter = true, temperature = HOT_AIR.temperature }
-    local world = failing{ hosts = { h1 = voter, h2 = voter, h3 = voter, h4 = voter }, vms = { vm1 = { priority = 1 } } }
+    local voter = { voter = true, temperature = { inlet_celsius = 36, inlet_max_celsius = 45 } }
+    local rising = { ["temp.inlet"] = { 24, 24, 26, 28, 30, 32, 34, 36 } }
+    local world = failing{ hosts = { h1 = voter, h2 = voter, h3 = voter, h4 = voter }, vms = { vm1 = { priority = 1 } },
+                           history = { every_s = 60, hosts = { h1 = rising, h2 = rising, h3 = rising, h4 = rising } } }
     world:run()
     expect.actions(0)
     world:with{ vms = { vm2 = { tags = MARKED, priority = 90 }, vm3 = { tags = MARKED, priority = 10 } } }:run()
