@@ -123,7 +123,7 @@ static void put_event(struct bench *b, enum archive_event_kind kind, int64_t at,
 
 static void add_plan(struct bench *b, int64_t at)
 {
-    /* A real report of five migrations takes about 1.4 kB when it is compressed. */
+    /* This stands for a report of five migrations, and takes 1.4 kB when it is compressed. */
     char incompressible[2400] = "";
     for (size_t i = 0; i + 1 < sizeof incompressible; i++)
         incompressible[i] = (char)('a' + draw(b, 26));
@@ -144,9 +144,8 @@ static void add_plan(struct bench *b, int64_t at)
     }
 }
 
-static double bytes_written(void)
+static double read_io_counter(const char *key)
 {
-    static const char key[] = "write_bytes: ";
     FILE *io = fopen("/proc/self/io", "re");
     char line[128];
     double bytes = 0;
@@ -160,7 +159,8 @@ static double bytes_written(void)
 
 static void measure_writes(struct bench *b, struct archive_sample samples[2], int64_t minutes)
 {
-    double before = bytes_written();
+    double written = read_io_counter("wchar:"), dirtied = read_io_counter("write_bytes:");
+    double to_mb_per_day = 1440 / 1e6 / (double)minutes;
     for (int64_t minute = 0; minute < minutes; minute++) {
         for (int half = 0; half < 2; half++, b->now += 30)
             archive_record(b->archive, &samples[half], b->now, b->now + 30);
@@ -168,7 +168,9 @@ static void measure_writes(struct bench *b, struct archive_sample samples[2], in
             add_plan(b, b->now);
         maintain(b);
     }
-    printf("writes: %.0f MB a day\n", (bytes_written() - before) / 1e6 * 1440 / (double)minutes);
+    printf("writes: %.0f MB a day; the kernel counts %.0f MB of dirty page cache\n",
+           (read_io_counter("wchar:") - written) * to_mb_per_day,
+           (read_io_counter("write_bytes:") - dirtied) * to_mb_per_day);
 }
 
 /* Returns the CPU milliseconds for a chart's measurements and marks. */

@@ -10,10 +10,11 @@
 #define ITEM_OVERHEAD 64           /* bytes of a change's other fields */
 
 /* A rollback journal writes a new block once, whereas a write-ahead log would write it twice.
- * Debian's default of secure_delete would write it again when it is deleted. */
+ * Debian's default of secure_delete would write it again when it is deleted. The cache is small,
+ * but holds up to 1,000 changed pages until the commit. */
 static const char schema[] =
     "PRAGMA journal_mode = TRUNCATE; PRAGMA secure_delete = OFF; PRAGMA temp_store = MEMORY;"
-    "PRAGMA cache_size = -1024; BEGIN;"
+    "PRAGMA cache_size = 24; PRAGMA cache_spill = 1000; PRAGMA cell_size_check = ON; BEGIN;"
     "CREATE TABLE IF NOT EXISTS numbers (name TEXT PRIMARY KEY, value INT) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS blocks (sequence INTEGER PRIMARY KEY, tier INT, shard INT,"
     "  slot INT, data BLOB, UNIQUE (tier, slot, shard));"
@@ -58,6 +59,8 @@ static bool ensure_open(struct archive_db *db)
         int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
         if (sqlite3_open_v2(db->path, &db->sql, flags, NULL) != SQLITE_OK)
             record_failure(db);
+        else /* saves memory */
+            sqlite3_db_config(db->sql, SQLITE_DBCONFIG_LOOKASIDE, NULL, 0, 0);
         execute(db, schema);
     }
     return db->failure.code == ERR_OK;

@@ -4,13 +4,39 @@
 #include "agent/io/store/archive_sql.h"
 #include "proto/canon.h"
 
-#define REPORT_BYTES_MAX ((size_t)64 << 20)
+#define DOCUMENT_BYTES_MAX ((size_t)64 << 20)
 /* Events expire after ARCHIVE_DAYS, within these numbers. The minimum limits the damage of a wrong
  * clock. The maximum is a year of 1,000 migrations a day, each with a plan and a command. */
 #define EVENTS_MIN 100000
 #define EVENTS_MAX 1200000
 
 /* ---- documents ---- */
+
+/* Documents are too short to compress well alone, so zstd gets their usual text as a dictionary.
+ * Stored documents refer to these exact bytes: never change them. */
+static const char dictionary[] =
+    "{\"approvals\":[{\"at\":\"\",\"person\":\"admin\",\"reason\":null,\"verdict\":\"order\"}],"
+    "\"author\":\"\","
+    "\"changed_at\":\"\",\"class\":\"optimise\",\"digest\":\"\",\"ended_at\":\"\",\"expires_at\":"
+    "\"\",\"id\":\"\","
+    "\"made_at\":\"\",\"made_in_term\":1,\"moves\":[{\"action\":\"s1-1\",\"approvers\":\"\","
+    "\"code\":null,"
+    "\"downtime_limit_ms\":300,\"duration_ms\":0,\"evidence\":null,\"failure\":null,\"from\":\"\","
+    "\"message\":null,\"mode\":\"precopy\",\"parallel\":4,\"predicted\":{\"downtime_ms\":0,"
+    "\"duration_ms\":0,"
+    "\"transferred_mib\":0},\"reason\":\"\",\"reporter\":\"\",\"started_at\":\"\",\"step\":0,"
+    "\"type\":\"migrate\"}],"
+    "\"origins\":[],\"snapshot_digest\":\"\",\"state_reason\":\"\",\"totals\":{\"actions\":1,"
+    "\"cancelled\":0,"
+    "\"downtime_max_ms\":0,\"failed\":0,\"needs_operator\":0,\"pending\":0,\"running\":0,"
+    "\"skipped\":0,"
+    "\"succeeded\":1,\"unknown\":0},\"why\":\"\"}{\"cause\":\"request\",\"person\":\"\",\"policy\":"
+    "\"balance\"}"
+    "{\"approvers\":\"admin (standing order)\",\"at\":\"\",\"cause\":\"policy\",\"downtime_ms\":0,"
+    "\"event\":\"migrate\",\"host\":\"\",\"parameters\":{\"downtime_ms\":300,\"mode\":\"precopy\","
+    "\"parallel\":4},"
+    "\"plan\":\"\",\"policy\":\"night_consolidation\",\"reason\":\"policy thermal_relief: \","
+    "\"state\":\"SUCCEEDED\",\"to\":\"\",\"uuid\":\"\",\"vm\":\"\"}";
 
 static void encode_document(const struct archive_event *event, struct buf *out)
 {
@@ -20,27 +46,28 @@ static void encode_document(const struct archive_event *event, struct buf *out)
             json_object_set(members, key, value);
     _cleanup_(freep) char *text = json_dumps(members, JSON_COMPACT | JSON_SORT_KEYS);
     REQUIRE(text != NULL);
-    if (event->kind != ARCHIVED_REPORT) {
-        buf_adds(out, text);
-        return;
-    }
+    ZSTD_CCtx *zstd = ZSTD_createCCtx();
+    REQUIRE(zstd != NULL);
     ARRAY_RESERVE(out->data, out->cap, ZSTD_compressBound(strlen(text)));
-    out->len = ZSTD_compress(out->data, out->cap, text, strlen(text), ZSTD_CLEVEL_DEFAULT);
+    out->len = ZSTD_compress_usingDict(zstd, out->data, out->cap, text, strlen(text), dictionary,
+                                       sizeof dictionary, ZSTD_CLEVEL_DEFAULT);
+    ZSTD_freeCCtx(zstd);
     REQUIRE(!ZSTD_isError(out->len));
 }
 
 /* Returns NULL if the data is damaged. */
-static json_t *decode_document(enum archive_event_kind kind, const void *data, size_t len)
+static json_t *decode_document(const void *data, size_t len)
 {
-    if (kind != ARCHIVED_REPORT)
-        return json_loadb(data, len, 0, NULL);
     unsigned long long size = ZSTD_getFrameContentSize(data, len);
-    if (size > REPORT_BYTES_MAX) /* includes the error values */
+    if (size > DOCUMENT_BYTES_MAX) /* includes the error values */
         return NULL;
     _cleanup_(freep) char *text = xmalloc((size_t)size + 1);
-    if (ZSTD_decompress(text, (size_t)size, data, len) != size)
-        return NULL;
-    return json_loadb(text, (size_t)size, 0, NULL);
+    ZSTD_DCtx *zstd = ZSTD_createDCtx();
+    REQUIRE(zstd != NULL);
+    size_t n = ZSTD_decompress_usingDict(zstd, text, (size_t)size, data, len, dictionary,
+                                         sizeof dictionary);
+    ZSTD_freeDCtx(zstd);
+    return n == size ? json_loadb(text, n, 0, NULL) : NULL;
 }
 
 /* ---- writing ---- */
@@ -105,7 +132,7 @@ void archive_db_put_received_event(struct archive_db *db, const Skein__ArchiveEv
         has_event(db, received->id, received->version, data->data, data->len))
         return;
     enum archive_event_kind kind = (enum archive_event_kind)received->kind;
-    _cleanup_json_ json_t *document = decode_document(kind, data->data, data->len);
+    _cleanup_json_ json_t *document = decode_document(data->data, data->len);
     const struct archive_event event = {.id = received->id,
                                         .version = received->version,
                                         .kind = kind,
@@ -161,7 +188,7 @@ void archive_db_visit_events(struct archive_db *db, const struct archive_event_f
     while (archive_sql_step(db, s)) {
         enum archive_event_kind kind = (enum archive_event_kind)sqlite3_column_int(s, 2);
         _cleanup_json_ json_t *document =
-            decode_document(kind, sqlite3_column_blob(s, 5), (size_t)sqlite3_column_bytes(s, 5));
+            decode_document(sqlite3_column_blob(s, 5), (size_t)sqlite3_column_bytes(s, 5));
         const struct archive_event event = {.id = sqlite3_column_int64(s, 0),
                                             .version = sqlite3_column_int64(s, 1),
                                             .kind = kind,
