@@ -1,6 +1,8 @@
 /* node_own.c - this host: observed, completed, told. */
 #include "agent/core/execution/guest_check.h"
+#include "agent/core/fleet/history.h"
 #include "agent/core/node_priv.h"
+#include "planner/core/model/policy_text.h"
 #include "proto/codec.h"
 
 #define LOOK_EVERY_MS 1000   /* while this host does something: has it become important? */
@@ -284,8 +286,29 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
     tell(node, s); /* now, so that nobody wakes for it */
 }
 
+static bool reads_day(const Skein__PolicyVersion *version)
+{
+    return version != NULL &&
+           policy_text_reads_day((const char *)version->source.data, version->source.len);
+}
+
+/* Passes the archive's last day to the view, if that day or the policies have changed. */
+static void update_day_history(struct node *node)
+{
+    const struct library *library = state_library(node->state);
+    json_t *day = node->conf->day_history;
+    bool is_read = false;
+    if (day == view_get_day(node->view) && node->day_generation == library_generation(library))
+        return;
+    node->day_generation = library_generation(library);
+    FOR_EACH_OF (Skein__PolicyRecord, policy, library_records, library)
+        is_read |= day != NULL && (reads_day(policy->active) || reads_day(policy->shadow));
+    view_set_day(node->view, day, is_read);
+}
+
 void node_observe_and_tell(struct node *node, struct step *s)
 {
+    update_day_history(node);
     if (node->observing == 0 && s->now.mono >= node->observe_at) {
         struct hv_job job = {.kind = HV_OBSERVE};
         if (strcmp(node->leader, s->conf->host) == 0)

@@ -63,6 +63,7 @@ struct node {
     bool poll_failed;     /* the last poll failed; false until the first poll ends */
     char hung_mount[HV_NAME_MAX]; /* "": all shared mounts respond */
     uint8_t bulletin[HASH_SIZE];  /* digest of the last that was learnt */
+    unsigned day_generation;      /* of the policies, when the view received the last day */
     struct hv_clock clock;        /* of the hypervisors' world ... */
     struct hv_past past;          /* ... and before its speed was changed */
     msec clock_agreed;            /* wall: it was seen to go by that line last */

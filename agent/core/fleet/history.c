@@ -357,11 +357,18 @@ static void write_table(struct table *t, int64_t until, struct buf *out)
     buf_adds(out, "}");
 }
 
-void history_write(struct history *h, msec wall, const json_t *week, struct buf *out)
+void history_write(struct history *h, msec wall, const json_t *day, const json_t *week,
+                   struct buf *out)
 {
     int64_t until = minute_of(wall);
     history_expire(h, wall);
-    buf_addf(out, "{\"every_s\":%d,\"hosts\":", HISTORY_EVERY / 1000);
+    buf_adds(out, "{");
+    if (day != NULL) {
+        buf_adds(out, "\"day\":");
+        write_json(day, out);
+        buf_adds(out, ",");
+    }
+    buf_addf(out, "\"every_s\":%d,\"hosts\":", HISTORY_EVERY / 1000);
     write_table(&h->hosts, until, out);
     buf_addf(out, ",\"until\":\"%s\",\"vms\":", TIME_TEXT(until * HISTORY_EVERY));
     write_table(&h->vms, until, out);

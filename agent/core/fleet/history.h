@@ -37,7 +37,15 @@ void history_copy_vm(struct history *to, const struct history *from, const char 
 /* The snapshot's part: {every_s, until, hosts: {NAME: {"temp.inlet": [...]}}, vms: {UUID: ...}},
  * the oldest first, null where unknown; leading unknown ones are left out. A new reference. */
 json_t *history_json(struct history *h, msec wall);
-/* Appends the same as canonical JSON, with the member "week" unless week is NULL. */
-void history_write(struct history *h, msec wall, const json_t *week, struct buf *out);
+/* Appends the same as canonical JSON, with the members "day" and "week" unless they are NULL. */
+void history_write(struct history *h, msec wall, const json_t *day, const json_t *week,
+                   struct buf *out);
+
+struct view;
+
+/* Sets the last day from the archive, which may be NULL. view_history() always includes it, but
+ * the snapshots of evaluations are smaller without it. Both functions are defined in view.c. */
+void view_set_day(struct view *view, json_t *day, bool policies_read_it);
+const json_t *view_get_day(const struct view *view);
 
 #endif

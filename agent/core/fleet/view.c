@@ -91,6 +91,8 @@ struct view {
     msec first_mono;        /* when something was first heard; 0: nothing yet */
     msec load_world;        /* when the load was last looked at */
     json_t *recalled;       /* owned: hosts of an earlier life; NULL: none, or they are entries */
+    json_t *day;            /* owned; see view_set_day() */
+    bool policies_read_day;
 };
 
 struct view *view_new(void)
@@ -99,6 +101,17 @@ struct view *view_new(void)
     view->history = history_new();
     profile_init(&view->profile);
     return view;
+}
+
+static void copy_day_of_subset(struct view *subset, const struct view *view)
+{
+    json_t *hosts = json_object();
+    FOR_EACH_VIEW_HOST (host, subset)
+        json_object_set(hosts, host->name,
+                        json_object_get(json_object_get(view->day, "hosts"), host->name));
+    subset->day = json_copy(view->day);
+    subset->policies_read_day = true;
+    json_object_set_new(subset->day, "hosts", hosts);
 }
 
 struct view *view_subset(const struct view *view, const bool *wanted, bool with_history)
@@ -118,6 +131,8 @@ struct view *view_subset(const struct view *view, const bool *wanted, bool with_
             if (host->vms[k]->uuid != NULL)
                 history_copy_vm(subset->history, view->history, host->vms[k]->uuid);
     }
+    if (with_history && view->policies_read_day)
+        copy_day_of_subset(subset, view);
     return subset;
 }
 
@@ -142,6 +157,7 @@ void view_free(struct view *view)
     for (size_t i = 0; i < view->n && !view->is_subset; i++)
         entry_free(view, view->entries[i]);
     history_free(view->history);
+    json_decref(view->day);
     json_decref(view->recalled);
     free(view->entries);
     free(view);
@@ -437,19 +453,34 @@ void view_peer(struct view *view, const char *host, bool up, struct moment now)
     e->host.link_changed_mono = MAX(now.mono, (msec)1);
 }
 
+void view_set_day(struct view *view, json_t *day, bool policies_read_it)
+{
+    json_incref(day);
+    json_decref(view->day);
+    view->day = day;
+    view->policies_read_day = day != NULL && policies_read_it;
+}
+
+const json_t *view_get_day(const struct view *view)
+{
+    return view->day;
+}
+
 json_t *view_history(const struct view *view, struct moment now)
 {
     json_t *all = history_json(view->history, moment_world(&now));
     json_t *week = profile_json(&view->profile);
     if (week != NULL)
         json_object_set_new(all, "week", week);
+    json_object_set(all, "day", view->day);
     return all;
 }
 
 void view_write_history(const struct view *view, struct moment now, struct buf *out)
 {
     json_t *week = profile_json(&view->profile);
-    history_write(view->history, moment_world(&now), week, out);
+    history_write(view->history, moment_world(&now), view->policies_read_day ? view->day : NULL,
+                  week, out);
     json_decref(week);
 }
 
