@@ -2,15 +2,19 @@
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/policy/policy_values.h"
+#include "planner/core/wake.h"
 
 #define BLOCKED_NAMED 3 /* maximum number of VMs named as blocking a drain */
+#define RELIEF_POLICY "thermal_relief"
+#define DAY_MS 86400000
 
 static void say_order(struct why *w, const char *name, const json_t *order)
 {
     const json_t *plan = json_array_get(json_at(order, "plans"), 0);
     const char *reason = text_of(order, "reason");
-    why_add_line(w, "%s set it to %s at %s%s%s", text_of(order, "person"), text_of(order, "state"),
-                 text_of(order, "since"), reason[0] != '\0' ? ": " : "", reason);
+    why_add_line(w, "%s set %s to %s at %s%s%s", text_of(order, "person"), name,
+                 text_of(order, "state"), text_of(order, "since"), reason[0] != '\0' ? ": " : "",
+                 reason);
     if (plan != NULL) {
         why_add_line(w, "Plan %s, which moves its VMs, is %s.", text_of(plan, "id"),
                      text_of(plan, "state"));
@@ -35,31 +39,12 @@ static void say_away(struct why *w, const json_t *order)
     const json_t *away = json_at(order, "away"), *first = json_array_get(away, 0);
     if (first == NULL)
         return;
-    why_add_line(w, "%s has restored it. Drained VMs that are due to return: %zu, such as %s.",
-                 text_of(order, "person"), json_array_size(away), text_of(first, "vm"));
+    why_add_line(w, "%s has restored %s. Drained VMs that are due to return: %zu, such as %s.",
+                 text_of(order, "person"), text_of(order, "host"), json_array_size(away),
+                 text_of(first, "vm"));
     why_suggest_command(
         w, SHELL("skein why %s",
                  shell_choose_vm_name_or_uuid(text_at(first, "vm"), text_at(first, "uuid"))));
-}
-
-/* Prints the outcome of each active consolidation policy, and returns their number. */
-static int say_power_policies(struct why *w, const char *name)
-{
-    json_t *policies = json_at(w->policies, "policies");
-    int n = 0;
-    policy_values_add(w->cli, policies);
-    JSON_EACH (policy, policies) {
-        if (!why_policy_is_on(policy) || strcmp(text_of(policy, "goal"), "consolidate") != 0)
-            continue;
-        const json_t *refusal =
-            json_find_object_by_string(json_at(policy, "run.refused"), "host", name);
-        n++;
-        why_add_line(w, "Policy %s (%s): %s", text_of(policy, "name"), text_of(policy, "mode"),
-                     text_or(policy, "run.outcome", "not evaluated yet"));
-        if (refusal != NULL && text_at(refusal, "vm") == NULL)
-            why_add_refusal(w, name, refusal);
-    }
-    return n;
 }
 
 /* Prints why the host can never enter standby, and returns false if there is no such reason. */
@@ -67,14 +52,15 @@ static bool say_obstacle(struct why *w, const struct model_host *host)
 {
     switch (standby_find_obstacle(host)) {
     case STANDBY_VOTER:
-        why_add_line(w, "It is awake because it is a voter, and voters always stay awake.");
+        why_add_line(w, "The host is awake because it is a voter, and voters always stay awake.");
         return true;
     case STANDBY_NOT_ALLOWED:
-        why_add_line(w, "It is awake because %s.", standby_explain_why_not_allowed(host));
+        why_add_line(w, "The host is awake because %s.", standby_explain_why_not_allowed(host));
         return true;
     case STANDBY_UNTESTED:
         why_add_line(
-            w, "It is awake because it has not passed a wake test, which needs an empty host.");
+            w,
+            "The host is awake because it has not passed a wake test, which needs an empty host.");
         why_suggest_command(w, host->n_vms > 0 ? SHELL("skein drain %s", host->name)
                                                : SHELL("skein host drill %s", host->name));
         return true;
@@ -86,20 +72,170 @@ static bool say_obstacle(struct why *w, const struct model_host *host)
     return false;
 }
 
+/* The hold or cooldown that keeps a VM on its host for the longest time. */
+struct held_vm {
+    const struct model_vm *vm; /* NULL: no VM is held */
+    bool is_cooldown;
+    msec until;
+};
+
+/* Emptying a host waits for the last of its VMs, whereas a relief can start with the first. */
+enum which_vm { FIRST_RELEASED, LAST_RELEASED };
+
+static struct held_vm find_held_vm(const struct why *w, const struct model *m,
+                                   const struct model_host *host, enum which_vm which)
+{
+    _cleanup_json_ json_t *holds = NULL, *longest = json_object();
+    struct held_vm found = {0};
+    struct err ignored; /* on failure, the output omits this line */
+    if (cli_call(w->cli, "/v1/holds", NULL, &holds, &ignored) < 0)
+        return found;
+    JSON_EACH (hold, json_at(holds, "all"))
+        if (time_at(hold, "until") >
+            time_at(json_object_get(longest, text_of(hold, "uuid")), "until"))
+            json_object_set(longest, text_of(hold, "uuid"), hold);
+    for (int i = 0; i < host->n_vms; i++) {
+        const struct model_vm *vm = &m->vms[host->vms[i]];
+        const json_t *hold = json_object_get(longest, or_empty(vm->uuid));
+        msec until = time_at(hold, "until");
+        bool is_better = which == LAST_RELEASED ? until > found.until : until < found.until;
+        if (hold != NULL && vm_takes_resources(vm) && (found.vm == NULL || is_better))
+            found = (struct held_vm){vm, json_path_equals(hold, "source", "cooldown"), until};
+    }
+    return found;
+}
+
+static void say_held_vm(struct why *w, const char *introduction, struct held_vm held)
+{
+    why_add_line(w, "%s %s %s until %.19sZ.", introduction, vm_label(held.vm),
+                 held.is_cooldown ? "is in its cooldown" : "is held", TIME_TEXT(held.until));
+    why_suggest_command(w, SHELL("skein vm release %s",
+                                 shell_choose_vm_name_or_uuid(held.vm->name, held.vm->uuid)));
+}
+
+/* Prints the temporary obstacle to a standby that ends last, if there is one. */
+static void say_delay(struct why *w, const struct model *m, const struct model_host *host)
+{
+    struct held_vm held = find_held_vm(w, m, host, LAST_RELEASED);
+    msec up_until = sat_add(host->woken_at, sat_mul(m->limits.min_up_seconds, 1000));
+    if (host->needed_for != NULL)
+        why_add_line(w, "The host stays awake until the %s that needs it has ended.",
+                     wake_describe_why_host_is_needed(host));
+    else if (wake_host_must_stay_up(m, (int)(host - m->hosts), MAX(up_until, m->taken_at)))
+        why_add_line(w,
+                     "The host was woken %lld times in 24 hours, so it stays awake until %.19sZ at "
+                     "the latest.",
+                     (long long)host->wakes_24h, TIME_TEXT(MAX(host->woken_at, 0) + DAY_MS));
+    else if (up_until > m->taken_at && up_until > held.until)
+        why_add_line(
+            w,
+            "The host stays awake until %.19sZ, because it was woken recently (limits.min_up_s).",
+            TIME_TEXT(up_until));
+    else if (held.vm != NULL)
+        say_held_vm(w, "The host cannot be emptied, because", held);
+}
+
+static bool saves_power(const json_t *policy)
+{
+    return why_policy_is_on(policy) && json_path_equals(policy, "goal", "consolidate");
+}
+
+/* Prints why no policy puts the host into standby. */
+static void say_power_policies(struct why *w, const struct model *m, const struct model_host *host)
+{
+    json_t *policies = json_at(w->policies, "policies");
+    int n = 0;
+    policy_values_add(w->cli, policies);
+    JSON_EACH (policy, policies) {
+        if (!saves_power(policy))
+            continue;
+        const char *outcome = text_or(policy, "run.outcome", "not evaluated yet");
+        const char *start = text_at(policy, "run.health.params.from");
+        const json_t *refusal =
+            json_find_object_by_string(json_at(policy, "run.refused"), "host", host->name);
+        if (strstr(outcome, "outside its window") != NULL && start != NULL &&
+            json_path_equals(policy, "run.health.params.windows", ""))
+            why_add_line(w, "The host stays awake until the next night of %s starts, at %s %s.",
+                         text_of(policy, "name"), start, text_of(policy, "run.health.params.zone"));
+        if (n++ == 0)
+            say_delay(w, m, host);
+        why_add_line(w, "Policy %s (%s): %s", text_of(policy, "name"), text_of(policy, "mode"),
+                     outcome);
+        if (refusal != NULL && text_at(refusal, "vm") == NULL)
+            why_add_refusal(w, host->name, refusal);
+    }
+    if (n == 0) {
+        why_add_line(w, "The host is awake because no policy that saves power is on.");
+        why_suggest_command(w, "skein policy auto night_consolidation");
+    }
+}
+
+/* Prints the thermal state unless it is ok, and returns true if the host needs relief. */
+static bool say_heat(struct why *w, const char *name, const json_t *host)
+{
+    const char *state = text_at(host, "thermal.state"), *reason = text_of(host, "thermal.reason");
+    if (state == NULL)
+        return false;
+    why_add_line(w, "%s is %s: %s.", name, state, reason);
+    if (json_path_equals(host, "thermal.air", "hot"))
+        why_suggest_command(w, "skein cooling");
+    return text_is(state, "overheating") || text_is(state, "failing");
+}
+
+/* Prints what the relief of a hot host is waiting for. */
+static void say_relief(struct why *w, const char *name)
+{
+    const json_t *policy =
+        json_find_object_by_string(json_at(w->policies, "policies"), "name", RELIEF_POLICY);
+    if (why_add_line_if_frozen_or_paused(w))
+        return;
+    if (!why_policy_is_on(policy)) {
+        why_add_line(w, "Policy " RELIEF_POLICY " is not on.");
+        why_suggest_command(w, "skein policy auto " RELIEF_POLICY);
+        return;
+    }
+    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(w->cli);
+    int host = m != NULL ? model_find_host(m, name) : MODEL_NONE;
+    struct held_vm held = {0};
+    if (host != MODEL_NONE)
+        held = find_held_vm(w, m, &m->hosts[host], FIRST_RELEASED);
+    const json_t *plan =
+        json_find_object_by_string(json_at(w->status, "waiting"), "policy", RELIEF_POLICY);
+    if (plan != NULL)
+        why_suggest_command(w, SHELL("skein plan approve %s", text_of(plan, "id")));
+    else if (held.vm != NULL)
+        say_held_vm(w, "Its VM", held);
+    why_add_line(w, "Policy " RELIEF_POLICY ": %s",
+                 text_or(policy, "run.outcome", "not evaluated yet"));
+}
+
+/* Returns true if the CPU is above the limit that a user has set for the relief policy. */
+static bool say_above_policy_limit(struct why *w, const char *name, const json_t *host)
+{
+    const json_t *policy =
+        json_find_object_by_string(json_at(w->policies, "policies"), "name", RELIEF_POLICY);
+    milli limit = milli_at(policy, "run.health.params.limit");
+    milli celsius = milli_at(host, "temperature.cpu_celsius");
+    if (limit <= 0 || celsius < limit)
+        return false;
+    why_add_line(w,
+                 "%s is too hot: its CPU is at %s C, and the limit of " RELIEF_POLICY " is %s C.",
+                 name, MILLI_TEXT(celsius), MILLI_TEXT(limit));
+    return true;
+}
+
 static void say_awake(struct why *w, const char *name)
 {
     _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(w->cli);
     int host = m != NULL ? model_find_host(m, name) : MODEL_NONE, asleep = 0;
     if (host == MODEL_NONE || say_obstacle(w, &m->hosts[host]))
         return;
+    if (!why_add_line_if_frozen_or_paused(w))
+        say_power_policies(w, m, &m->hosts[host]);
     _cleanup_json_ json_t *woken = why_find_last_event(w, "host", name, "wake");
     if (woken != NULL)
         why_add_line(w, "It was woken at %.19sZ: %s", text_of(woken, "at"),
                      text_of(woken, "reason"));
-    if (!why_add_line_if_frozen_or_paused(w) && say_power_policies(w, name) == 0) {
-        why_add_line(w, "It is awake because no policy that saves power is on.");
-        why_suggest_command(w, "skein policy auto night_consolidation");
-    }
     for (int h = 0; h < m->n_hosts; h++)
         asleep += m->hosts[h].state == HOST_STANDBY;
     why_add_line(w, "The present load allows at most %d of the %d hosts in standby, and %d %s.",
@@ -119,6 +255,8 @@ int why_explain_host(struct why *w, const char *name, struct err *err)
     const json_t *host = json_find_object_by_string(json_at(hosts, "hosts"), "name", name);
     const json_t *order = json_find_object_by_string(json_at(orders, "hosts"), "host", name);
     const char *state = text_or(host, "state", "unknown");
+    bool is_offline = strcmp(state, "offline") == 0;
+    bool is_hot = !is_offline && say_heat(w, name, host);
     if (strcmp(state, "standby") == 0) {
         _cleanup_json_ json_t *slept = why_find_last_event(w, "host", name, "standby");
         why_add_line(w, "%s is in standby.", name);
@@ -131,11 +269,10 @@ int why_explain_host(struct why *w, const char *name, struct err *err)
 
     int64_t vms = MAX(number_at(host, "vms"), (int64_t)0);
     why_format_host_load(host, load);
-    if (strcmp(state, "offline") == 0)
+    if (is_offline)
         why_add_line(w, "%s is offline.", name);
-    else
-        why_add_line(w, "%s (%s) runs %lld VM%s: %s.", name, state, (long long)vms,
-                     vms == 1 ? "" : "s", load);
+    else if ((is_hot || say_above_policy_limit(w, name, host)) && vms > 0)
+        say_relief(w, name);
     why_add_findings(w, name);
     if (json_path_equals(order, "state", "up"))
         say_away(w, order);
@@ -143,6 +280,9 @@ int why_explain_host(struct why *w, const char *name, struct err *err)
         say_order(w, name, order);
     else if (strcmp(state, "up") == 0)
         say_awake(w, name);
+    if (!is_offline)
+        why_add_line(w, "%s (%s) runs %lld VM%s: %s.", name, state, (long long)vms,
+                     vms == 1 ? "" : "s", load);
     why_suggest_command(w, SHELL("skein host show %s", name));
     return 0;
 }
