@@ -5,7 +5,8 @@
  * repeats the request, which attaches to the running preview.
  *
  * A request of the kind "version" only loads a policy with new parameters, so that a client without
- * Lua, such as the console, can validate a policy version before a user signs it. */
+ * Lua, such as the console, can validate a policy version before a user signs it. With
+ * "plan", the result is the plan that this version would propose now. */
 #include "agent/core/api/api_priv.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/leader/protection.h"
@@ -91,6 +92,20 @@ static int version_evaluation(const struct api_context *c, struct preview *p,
     return 0;
 }
 
+/* Prepares a run of the same version on a new snapshot. */
+static int version_plan_evaluation(struct api_context *c, struct preview *p,
+                                   struct evaluation **ret, struct err *err)
+{
+    _cleanup_json_ json_t *request = json_pack("{s:s, s:b}", "kind", "policy", "preview", 1);
+    struct evaluation *trial = NULL;
+    int rc = version_evaluation(c, p, &trial, err);
+    if (trial == NULL)
+        return rc;
+    rc = leader_build_policy_preview(c->duty, c->step, c->view, c->state, request, trial, ret, err);
+    evaluation_free(trial);
+    return rc;
+}
+
 /* Returns a copy of the request, plus the members that the leader adds for a real plan. */
 static json_t *complete(const struct api_context *c, const json_t *asked)
 {
@@ -127,7 +142,9 @@ static void begin(struct preview *p, struct api_context *c)
     _cleanup_json_ json_t *request = complete(c, p->request);
     struct evaluation *e = NULL;
     int rc;
-    if (asks_for_version(request))
+    if (asks_for_version(request) && json_path_is_true(request, "plan"))
+        rc = version_plan_evaluation(c, p, &e, &p->failure);
+    else if (asks_for_version(request))
         rc = version_evaluation(c, p, &e, &p->failure);
     else
         rc = leader_build_planning_job(c->duty, c->step, c->view, c->state, request, &e,
@@ -188,6 +205,9 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
         p->failure = *failure;
         if (failure->code == ERR_OK && evaluated != NULL && evaluated->outcome != NULL)
             p->outcome = json_loads(evaluated->outcome, 0, NULL);
+        else if (failure->code == ERR_OK && evaluated != NULL && evaluated->body != NULL)
+            p->outcome = json_pack("{s:o}", "plan",
+                                   json_loadb(evaluated->body, evaluated->body_len, 0, NULL));
         if (p->outcome != NULL && p->source != NULL)
             json_object_set(p->outcome, "source", p->source);
         if (failure->code == ERR_OK && p->outcome == NULL)

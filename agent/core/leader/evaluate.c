@@ -275,6 +275,23 @@ int leader_build_planning_job(const struct leader *d, struct step *s, const stru
     return 0;
 }
 
+int leader_build_policy_preview(const struct leader *d, struct step *s, const struct view *view,
+                                const struct state *state, json_t *request,
+                                const struct evaluation *version, struct evaluation **ret,
+                                struct err *err)
+{
+    const struct purpose purpose = {.policy = version->policy,
+                                    .drains = leader_is_drain_policy(d, version->policy)};
+    struct evaluation *e = new_evaluation(d, s, view, state, &purpose, request, err);
+    if (e == NULL)
+        return -(int)err->code;
+    e->policy = xstrdup(version->policy);
+    e->source = xmemdup(version->source, version->source_len);
+    e->source_len = version->source_len;
+    *ret = e;
+    return 0;
+}
+
 void leader_question_ask(struct question *q, struct step *s, struct evaluation *question)
 {
     q->snapshot = question->snapshot;

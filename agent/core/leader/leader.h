@@ -102,6 +102,13 @@ bool leader_has_chosen_drain_policy(const struct leader *d);
 int leader_reject_drain_self_approval(const struct leader *d, const struct state *state,
                                       const struct gate_vote *vote, struct err *err);
 
+/* Builds the worker's job that runs the policy and source of `version` on the current snapshot.
+ * request is a preview of the kind "policy", and is borrowed. */
+int leader_build_policy_preview(const struct leader *d, struct step *s, const struct view *view,
+                                const struct state *state, json_t *request,
+                                const struct evaluation *version, struct evaluation **ret,
+                                struct err *err);
+
 /* Builds the worker's job for a planning request (planner/core/plan_request.h) on the current
  * snapshot. Both plans and previews use this function. request is borrowed. */
 int leader_build_planning_job(const struct leader *d, struct step *s, const struct view *view,
