@@ -1,5 +1,18 @@
 # The web page, compiled in: each file of page/ is an array, and assets.c finds it by its name.
 file(GLOB pages CONFIGURE_DEPENDS page/*)
+
+# The chart library is compiled in as well, so that the console needs no other server.
+set(dygraphs_version 2.2.1)
+find_file(SKEIN_DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs DOC "dygraph.min.js of dygraphs ${dygraphs_version}")
+if(SKEIN_DYGRAPHS)
+    file(READ ${SKEIN_DYGRAPHS} dygraphs_banner LIMIT 100)
+endif()
+if(NOT dygraphs_banner MATCHES "/v${dygraphs_version}/")
+    message(FATAL_ERROR "The console requires dygraphs ${dygraphs_version}. Install libjs-dygraphs, or unpack the result of "
+        "'npm pack dygraphs@${dygraphs_version}' and pass -DSKEIN_DYGRAPHS=/PATH/package/dist/dygraph.min.js")
+endif()
+list(APPEND pages ${SKEIN_DYGRAPHS})
+
 set(headers "")
 set(table "")
 foreach(page ${pages})

@@ -38,7 +38,7 @@ const row = (text) => page.locator('main tr').filter({ hasText: text })
 /** Clicks, and waits for the message. @param {import('playwright-core').Locator} what @param {string | RegExp} [message] */
 async function act(what, message = 'accepted') {
   await what.click()
-  await page.locator('#said p').filter({ hasNotText: /^(Signing|Waiting)/ }).waitFor()
+  await page.locator('#said p').filter({ hasNotText: /^(Signing|Waiting|Planning)/ }).waitFor()
   const said = await page.innerText('#said')
   if (!said.match(message)) throw new Error(`the console says: ${said}`)
   await button('Close', page.locator('#said')).click()
@@ -138,11 +138,14 @@ await run({
     await visit('policies')
     await switchTo('State of thermal_relief', 'auto')
     await page.click('a[href="#/policy/thermal_relief"]')
+    await page.click('.parameters summary')
     await page.fill('[name=limit]', '500')
     await act(button('Save the parameters'), /limit.*40 to 110/)
     page.problems.length = 0 // the browser logs the refusal
     await page.fill('[name=limit]', '70')
     await page.fill('[name=look_ahead]', '2m')
+    await act(button('Preview the plan'), /Nothing was changed/)
+    await shows(page, 'main', /Preview with .*limit = 70.*would propose/)
     await check('parameters')
     await act(button('Save the parameters'))
     await visit('policies')

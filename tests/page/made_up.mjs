@@ -6,8 +6,10 @@ import { createServer } from 'node:http'
 import { digest, hex } from '../../agent/console/page/canon.js'
 import { chosen, go, looks, open, quiet, run, say, shows } from './browser.mjs'
 import { fleetOf, ODD_NAMES } from './fleet.mjs'
+import { archiveOf } from './measurements.mjs'
 
 const FILES = new URL('../../agent/console/page/', import.meta.url)
+const DYGRAPHS = '/usr/share/javascript/dygraphs/dygraph.min.js'
 const TYPES = { html: 'text/html', css: 'text/css', js: 'text/javascript', svg: 'image/svg+xml' }
 const HOUR = 3_600_000
 
@@ -29,11 +31,6 @@ async function answersOf(n, seed) {
   const fleet = fleetOf(n, seed)
   const plan = await planOf(fleet)
   const past = Array.from({ length: 40 }, (_, i) => ({ id: `p${i}`, state: 'SUCCEEDED', reason: 'night', actions: 5, succeeded: 1 + (i % 5), failed: Number(i === 6), made_at: ago(11 * i + 1), changed_at: ago(11 * i + 1) }))
-  const points = Array.from({ length: 168 }, (_, i) => {
-    const day = (1 + Math.sin((i * Math.PI) / 12)) / 2
-    return { at: ago(167 - i), cpu_percent: 15 + 40 * day, busiest_percent: 50 + 40 * day, cpu_celsius: 55 + 25 * day, inlet_celsius: null, watts: 900 + 600 * day, asleep: day < 0.3 ? 2 : 0,
-      ...(n <= 8 && { hosts: Object.fromEntries(fleet.hosts.map(({ name }, k) => [name, { cpu_percent: 10 + 20 * k * day, cpu_celsius: 40 + 8 * k + 20 * day }])) }) }
-  })
   return {
     '/console/session': { person: 'anna', signs: 'key', cluster: 'dc1', challenge: '', domains: [] },
     '/v1/status': { cluster: 'dc1', host: 'hv1', planner: { host: 'hv1' }, vms: 10 * n, health: [], in_flight: [plan.body.steps[0].actions[0]] },
@@ -43,7 +40,7 @@ async function answersOf(n, seed) {
     '/v1/plans': { plans: [{ ...plan, body: undefined, reason: plan.body.reason, actions: 3 }, ...past] },
     [`/v1/plans/${plan.id}`]: plan,
     [`/v1/vms/${fleet.vms.at(-4).uuid}/places`]: { places: [] },
-    '/v1/history': { points },
+    ...archiveOf(ODD_NAMES[0]),
     '/v1/timeline': { total: 1, records: [{ at: ago(2), event: 'migrate', vm: ODD_NAMES[0], uuid: 'u', host: null, to: 'hv1', state: 'SUCCEEDED', cause: 'manual', reason: 'migrated outside Skein' }] },
     '/v1/placements': { ranking: [], rejected: [], warnings: [] },
     '/v1/ha': { enabled: false, consent: null, hosts: [], vms: [], fencing: [] },
@@ -72,8 +69,10 @@ function pick(whole, fields) {
 let answers = {}
 let older = false // the agent knows neither `fields` nor `having`
 
-/** @param {string} path @param {{fields?: string, having?: string}} query */
-function answerTo(path, { fields, having }) {
+/** @param {string} path @param {Record<string, string>} query */
+function answerTo(path, query) {
+  if (typeof answers[path] === 'function') return answers[path](query)
+  const { fields, having } = query
   const name = path.slice('/v1/'.length)
   if (!fields || older || !answers[path][name]) return answers[path]
   const list = answers[path][name].filter((one) => !having || having.split(',').some((key) => one[key]?.length ?? one[key]))
@@ -86,7 +85,7 @@ const server = createServer(async (request, response) => {
   response.setHeader('Content-Security-Policy', "default-src 'self'")
   if (path === '/v1/events') return void response.writeHead(200).flushHeaders()
   if (path in answers) return void response.writeHead(answers[path].error ? 413 : 200).end(JSON.stringify(answerTo(path, Object.fromEntries(url.searchParams))))
-  const file = await readFile(new URL(path.slice(1), FILES)).catch(() => null)
+  const file = await readFile(path === '/dygraph.min.js' ? DYGRAPHS : new URL(path.slice(1), FILES)).catch(() => null)
   response.writeHead(file ? 200 : 404, { 'Content-Type': TYPES[path.split('.').at(-1)] ?? '' }).end(file)
 })
 await new Promise((listens) => server.listen(0, '127.0.0.1', listens))
@@ -145,9 +144,11 @@ await run({
     answers = await answersOf(3)
     const page = await openConsole()
     await namesStayText(page)
+    await shows(page, '.night', /Last night.*1\.4 kWh0\.42 EUR.*hv2 97 °C.*hv3.*7 h.*too hot.*measured power.*missing for 60 min/)
     await looks(page, 'fleet of 3')
     await go(page, '#/history/168')
     await shows(page, 'main', /CPU temperature of each host.*hv3.*Hosts in standby.*highest 2.*outside Skein.*1 failed/)
+    await page.waitForSelector('skein-chart canvas')
     await looks(page, 'week')
     await go(page, '#/work')
     await shows(page, 'main', /1 of 3 hosts finished.*hv2 has not come back.*Resume without hv2/)
@@ -170,6 +171,40 @@ await run({
     answers['/v1/plans'] = { error: { code: 'UNAVAILABLE', message: 'no planner' } }
     await go(page, '#/plans')
     await shows(page, 'main', 'Cannot load the plans. No planner')
+    await page.close()
+  },
+  /** The values under the pointer, gaps, marks, zoom and ranges, and the charts of a zone and a VM. */
+  async charts() {
+    answers = await answersOf(3)
+    const page = await openConsole()
+    await go(page, '#/host/hv2')
+    const chart = page.locator('figure', { hasText: 'CPU temperature' }).locator('canvas').last()
+    await chart.scrollIntoViewIfNeeded()
+    const { x, y, width } = await chart.boundingBox()
+    /** The axis takes about 70 pixels. @param {number} share of the period */
+    const pointAt = (share) => page.mouse.move(x + 70 + share * (width - 75), y + 60)
+    await pointAt(0.25)
+    await shows(page, 'skein-chart p', 'no measurements')
+    await pointAt(0.48)
+    await shows(page, 'skein-chart p', /mean [\d.]+ °C · limit 90 °C.*hv2 is too hot/s)
+    await namesStayText(page)
+    await page.mouse.down()
+    await pointAt(0.6)
+    await page.mouse.up()
+    await shows(page, '#period', 'in steps of 60 s')
+    await page.click('#charts >> text=Year')
+    await shows(page, '#charts', /in steps of 24 h.*highest 97 °C/)
+    await page.click('#charts >> text=Week')
+    await shows(page, '#period', 'in steps of 30 min')
+    await looks(page, 'charts of a host')
+    await go(page, '#/history')
+    await page.selectOption('[name=zone]', { index: 1 })
+    await shows(page, 'main', /History of dc1.*Highest CPU temperature/)
+    await looks(page, 'charts of a zone')
+    await go(page, `#/vm/${answers['/v1/vms'].vms.at(-4).uuid}`)
+    await shows(page, '#charts', /CPU contention.*Disk/)
+    await looks(page, 'charts of a VM')
+    quiet(page)
     await page.close()
   },
   /** A hot and a dead host stand out in every colouring and size, and alarms come before policy output. */

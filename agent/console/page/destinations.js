@@ -2,7 +2,7 @@
 import { isShutOff, moveCommand } from './actions.js'
 import { callBehind } from './api.js'
 import { h } from './dom.js'
-import { byName, count, sentence } from './format.js'
+import { byName, count, percent, sentence, share } from './format.js'
 import { measures } from './measures.js'
 import { actionButton, card, hostLink, longTable, signed, unready } from './parts.js'
 
@@ -31,12 +31,13 @@ function merge(placement, places) {
 
 /** @param {View} view @param {Vm} vm @param {Destination} to @param {import('./types.js').Host | undefined} host */
 function row(view, vm, to, host) {
-  /** @param {import('./measures.js').Measure} measure @param {number | undefined} after */
-  const load = (measure, after) => [host && measure.text(host), after !== undefined && ` → ${after} %`]
+  /** @param {string | undefined} before @param {number | undefined} after */
+  const load = (before, after) => [before, after !== undefined && ` → ${after} %`]
+  const allocated = percent(share(host?.memory?.allocated_mib, host?.memory?.capacity_mib))
   let label = isShutOff(vm) ? `Start on ${to.host}` : `Migrate to ${to.host}`
   if (to.rank === undefined && to.against) label += ' anyway'
   const button = to.possible && actionButton(label, `migrate ${label}`, async () => signed(view, '/v1/migrations', ...await moveCommand(vm, to.host)))
-  return [hostLink(to.host), to.rank, load(measures.cpu, to.cpu_percent), load(measures.memory, to.memory_percent), host && measures.heat.text(host), sentence(to.against), button]
+  return [hostLink(to.host), to.rank, load(host && measures.cpu.text(host), to.cpu_percent), load(allocated, to.memory_percent), host && measures.heat.text(host), sentence(to.against), button]
 }
 
 /** @param {View} view @param {Vm} vm */
@@ -52,5 +53,5 @@ export function destinationsCard(view, vm) {
   return card(title,
     h('p', {}, `${fit === 0 ? 'None' : fit} of ${count(all.length, 'host')} can run this VM now.`, fit > 0 && ' Each button creates a plan, which you review before anything happens.'),
     h('p', { class: 'warning' }, unranked ? `The hosts are not ranked: ${placement.message}` : placement.warnings.map(sentence).join(' ')),
-    longTable(['Host', 'Rank', 'CPU', 'Memory', 'Temperature', 'Reason against', 'Action'], all.map((to) => row(view, vm, to, hosts.get(to.host))), 'host'))
+    longTable(['Host', 'Rank', 'CPU', 'Memory allocated', 'Temperature', 'Reason against', 'Action'], all.map((to) => row(view, vm, to, hosts.get(to.host))), 'host'))
 }

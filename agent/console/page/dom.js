@@ -4,7 +4,7 @@
  */
 
 /**
- * @typedef {string | number | boolean | null | undefined | ((event: Event) => void)} Value
+ * @typedef {string | number | boolean | null | undefined | ((event: Event) => void) | import('./chart.js').Chart} Value
  * @typedef {{tag: string, svg: boolean, attributes: Record<string, Value>, children: (Part | string)[]}} Part
  * @typedef {Part | string | number | null | undefined | false} Child
  */
@@ -31,7 +31,7 @@ function maker(svg) {
   }
 }
 
-/** An HTML element. Attributes that are functions listen to events; those that begin with "--" are variables of its style. */
+/** An HTML element. Attributes that are functions listen to events; those that begin with "--" are variables of its style, and with "." properties. */
 export const h = maker(false)
 /** The same for SVG. */
 export const s = maker(true)
@@ -40,6 +40,7 @@ export const s = maker(true)
 function setAttribute(element, name, before, value) {
   if (typeof before === 'function') element.removeEventListener(name, before)
   if (typeof value === 'function') element.addEventListener(name, value)
+  else if (name.startsWith('.')) Reflect.set(element, name.slice(1), value)
   else if (name.startsWith('--')) /** @type {HTMLElement} */ (element).style.setProperty(name, String(value ?? ''))
   else if (value === null || value === undefined || value === false) element.removeAttribute(name)
   else element.setAttribute(name, value === true ? '' : String(value))

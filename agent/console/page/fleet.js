@@ -5,6 +5,7 @@ import { h, s } from './dom.js'
 import { byName, count, percent, quantity, share } from './format.js'
 import { FIGURED, fleetMap, vmsPerDot } from './map.js'
 import { actionsOf, alarmOf, keeps, levelOf, measures, overheats, shadeOf, speaks, stateOf } from './measures.js'
+import { summaryCard } from './night.js'
 import { badge, figures, heatBadge, hostAddress, hostLink, planLink, tileInWords, vmLink } from './parts.js'
 
 /** @typedef {import('./types.js').Host} Host @typedef {import('./types.js').Vm} Vm @typedef {import('./types.js').View} View */
@@ -14,6 +15,7 @@ import { badge, figures, heatBadge, hostAddress, hostLink, planLink, tileInWords
 export const FEW = 24 // up to so many hosts a tile names its VMs ...
 const NAMED = 16 // ... so many of them
 const MANY = 120 // more hosts are a map
+const SQUARES = 25 // fit into the narrowest tile
 const FOUND = 20
 const LISTED = 5 // hosts of one state
 
@@ -84,14 +86,17 @@ function largeTile({ host, vms, count: all, leave, arrive }, measure, moving) {
     all > first.length && h('li', { class: 'more' }, count(all - first.length, first.length > 0 ? 'more VM' : 'VM'))))
 }
 
-/** A host with one square a VM. @param {Tile} tile @param {Measure} measure */
-function smallTile(tile, measure) {
+/** @param {Tile[]} tiles */
+const vmsPerSquare = (tiles) => Math.ceil(Math.max(1, ...tiles.map((tile) => tile.count)) / SQUARES)
+
+/** A host with a row of squares for its VMs. @param {Tile} tile @param {Measure} measure @param {number} perSquare */
+function smallTile(tile, measure, perSquare) {
   const { host, stay, leave, arrive } = tile
   const state = stateOf(host)
   const figure = speaks(host) ? measure.text(host) : state
   const marks = `${overheats(host) ? 'too hot ' : ''}${leave ? `↑${leave} ` : ''}${arrive ? `↓${arrive} ` : ''}${stay ? `⚑${stay} ` : ''}${speaks(host) && state !== 'up' ? state : ''}`
   return h('a', { class: look(host, measure) + (leave || arrive ? ' busy' : ''), id: `host-${host.name}`, href: hostAddress(host.name),
-    title: tileInWords(tile), 'data-marks': marks, '--vms': tile.count }, h('b', {}, host.name), ` ${figure}`)
+    title: tileInWords(tile), 'data-marks': marks, '--vms': Math.ceil(tile.count / perSquare) }, h('b', {}, host.name), ` ${figure}`)
 }
 
 /** @param {Fleet} fleet @param {Tile[]} tiles */
@@ -154,7 +159,7 @@ async function found({ fleet }) {
 /** What the tiles' signs mean. @param {Tile[]} tiles */
 function signs(tiles) {
   if (tiles.length <= FEW) return ['→ migration planned']
-  const perDot = tiles.length > MANY ? vmsPerDot(tiles) : 1
+  const perDot = tiles.length > MANY ? vmsPerDot(tiles) : vmsPerSquare(tiles)
   return ['↑ outgoing, ↓ incoming', `▪ ${perDot === 1 ? 'one VM' : count(perDot, 'VM')}`, ...(tiles.length > MANY ? [`values shown for the top ${FIGURED} hosts`] : [])]
 }
 
@@ -194,6 +199,7 @@ export async function fleetPage(view) {
     h('ul', { class: 'open' }, fleet.open.map(openPlan)),
     h('div', {}, incidentOf(fleet) && coolingCard(fleet)),
     summary(fleet, tiles),
+    summaryCard(view),
     notUp(few ? [] : tiles),
     choices(view, measure, tiles),
     await found(view),
@@ -201,7 +207,7 @@ export async function fleetPage(view) {
       tiles.length > MANY ? fleetMap(byRack(tiles), measure, view.room) : h('div', { class: 'racks' }, byRack(tiles).map(([rack, inside]) => h('div', { class: 'rack', '--hosts': inside.length },
         h('h2', {}, rack || 'Hosts'),
         few ? h('ul', { class: 'tiles' }, inside.map((tile) => largeTile(tile, measure, moving)))
-          : h('div', { class: 'tiles' }, inside.map((tile) => smallTile(tile, measure)))))),
+          : h('div', { class: 'tiles' }, inside.map((tile) => smallTile(tile, measure, vmsPerSquare(tiles))))))),
       s('svg', { id: 'arrows', 'aria-hidden': 'true' })),
     h('div', {}, measure === measures.heat && !incidentOf(fleet) && coolingCard(fleet)),
   ]

@@ -36,6 +36,15 @@ export function time(text) {
   return at.toDateString() === new Date().toDateString() ? clock.format(at) : day.format(at)
 }
 
+const dayAndMinute = new Intl.DateTimeFormat(undefined, { day: 'numeric', month: 'short', hour: 'numeric', minute: '2-digit' })
+const HALF_YEAR = 183 * 86_400_000
+
+/** A time to the minute, with its year only if that is not obvious. @param {string | number} at */
+export function moment(at) {
+  const date = new Date(at)
+  return (Math.abs(Date.now() - date.getTime()) > HALF_YEAR ? day : dayAndMinute).format(date)
+}
+
 /** An agent's sentence, with its times in the reader's zone. @param {string | null | undefined} text */
 export const sentence = (text) => (text ?? '').replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (at) => (isNaN(Date.parse(at)) ? at : time(at)))
 

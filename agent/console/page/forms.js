@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { attempt } from './parts.js'
 
 /** @typedef {import('./dom.js').Child} Child @typedef {Record<string, import('./dom.js').Value>} Attributes */
-/** @typedef {{text: (name: string) => string, number: (name: string) => number | undefined, all: (name: string) => string[], reset: () => void}} Entered */
+/** @typedef {{text: (name: string) => string, number: (name: string) => number | undefined, all: (name: string) => string[], reset: () => void, button: string}} Entered */
 
 /** For holds, freezes and suspended rules, in seconds. @type {[string, string][]} */
 export const DURATIONS = [['3600', '1 hour'], ['14400', '4 hours'], ['86400', '1 day'], ['604800', '1 week']]
@@ -35,7 +35,8 @@ export function form(key, work, ...children) {
     const text = (name) => String(data.get(name) ?? '').trim()
     /** @param {string} name */
     const number = (name) => (text(name) === '' ? undefined : Number(text(name)))
-    void attempt(async () => work({ text, number, all: (name) => data.getAll(name).map(String), reset: () => element.reset() }))
+    const button = /** @type {SubmitEvent} */ (event).submitter?.getAttribute('value') ?? ''
+    void attempt(async () => work({ text, number, all: (name) => data.getAll(name).map(String), reset: () => element.reset(), button }))
   }
   return h('form', { submit, 'data-key': key }, ...children)
 }

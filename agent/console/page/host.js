@@ -1,9 +1,9 @@
 /** One host: how it is, and what runs there. */
 import { vmsOf } from './api.js'
+import { chartsOf } from './charts.js'
 import { h } from './dom.js'
 import { count, memory, quantity } from './format.js'
 import { downCard, haOfHost, isLost, lossCards, protectionOf } from './ha.js'
-import { hostCharts } from './history.js'
 import { isDown, keeps, measures, speaks, stateOf, withRefusals } from './measures.js'
 import { badge, card, figures, heatBadge, longTable, orderButton, pageButton, vmLink } from './parts.js'
 import { hostTags, tagCard, tagText } from './tags.js'
@@ -36,7 +36,7 @@ export async function hostPage(view) {
   const reported = fleet.hosts.find((one) => one.name === argument)
   if (!reported) return [h('h1', {}, argument), h('p', {}, 'The cluster has no host with this name.')]
   const [listed, ha, tags, charts, timeline] = await Promise.all([vmsOf(argument).catch((error) => (fleet.lacks ? [] : Promise.reject(error))),
-    haOfHost(argument), hostTags(argument), hostCharts(argument), timelineCard('History', `host=${encodeURIComponent(argument)}`)])
+    haOfHost(argument), hostTags(argument), chartsOf(view, { kind: 'host', name: argument }), timelineCard('History', `host=${encodeURIComponent(argument)}`)])
   const host = ha?.hosts.some(isLost) ? { ...reported, alive: false } : reported // the leader can know of the loss before this agent
   const vms = withRefusals(listed, fleet).sort((a, b) => (b.cpu_used_cores ?? 0) - (a.cpu_used_cores ?? 0))
   const about = [host.failure_domain, host.cpu?.model, host.cpu?.cores && count(host.cpu.cores, 'core'), host.memory?.total_mib && memory(host.memory.total_mib),
@@ -50,9 +50,9 @@ export async function hostPage(view) {
     h('p', { id: 'commands' }, commands(host, view)),
     figures([...Object.values(measures).map(({ label, text }) => /** @type {[string, string]} */ ([label, text(host)])),
       ['Inlet air', quantity(host.temperature?.inlet_celsius, '°C')]]),
+    charts,
     card(fleet.lacks ? 'VMs' : count(vms.length, 'VM'), h('p', { class: 'small' }, fleet.lacks), vms.length > 0 && vmTable(vms, ha)),
     tagCard(view, 'host', host.name, tags),
-    charts,
     timeline,
   ]
 }

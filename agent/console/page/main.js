@@ -6,7 +6,7 @@ import { h, patch, tidy } from './dom.js'
 import { drainPage } from './drain.js'
 import { arrowsOf, FEW, fleetPage } from './fleet.js'
 import { haPage } from './ha.js'
-import { historyPage } from './history.js'
+import { historyPage, zonePage } from './history.js'
 import { hostPage } from './host.js'
 import { hasEnded, KEEPERS, withRefusals } from './measures.js'
 import { plansUnread, say } from './parts.js'
@@ -29,7 +29,7 @@ const EVERY = 5000 // milliseconds between two looks: loads and temperatures are
 const EVERY_MOVING = 1000
 const AFTER_EVENT = 300 // events come in bursts
 // What is asked of all hosts every few seconds: a tenth of what there is. Older agents send the whole.
-const OF_HOSTS = 'name,state,alive,thermal,tags.cooling_zone,failure_domain,vms,planner,voter,cpu.cores,cpu.used_cores,cpu.model,memory.total_mib,memory.used_mib,' +
+const OF_HOSTS = 'name,state,alive,thermal,tags.cooling_zone,failure_domain,vms,planner,voter,cpu.cores,cpu.used_cores,cpu.model,memory.total_mib,memory.used_mib,memory.allocated_mib,memory.capacity_mib,' +
   'temperature.cpu_celsius,temperature.cpu_max_celsius,temperature.inlet_celsius,temperature.inlet_max_celsius,power.watts,power.curve_watts,power.can_wake'
 
 /** Those without `below` stand in the menu. @type {Record<string, {title: string, below?: string, page: (view: View) => Child[] | Promise<Child[]>}>} */
@@ -45,6 +45,7 @@ const pages = {
   history: { title: 'History', page: historyPage },
   settings: { title: 'Settings', page: settingsPage },
   host: { title: 'Host', below: 'fleet', page: hostPage },
+  zone: { title: 'Zone', below: 'history', page: zonePage },
   drain: { title: 'Drain', below: 'work', page: drainPage },
   vm: { title: 'VM', below: 'vms', page: vmPage },
   place: { title: 'Place', below: 'vms', page: placePage },
@@ -62,7 +63,8 @@ let fleet
 const isOutside = () => session.person === null && session.challenge !== ''
 
 function route() {
-  const [, name = '', argument = ''] = location.hash.split('/')
+  const [, name = '', ...rest] = location.hash.split('/')
+  const argument = rest.filter(Boolean).join('/') // the name of a zone has slashes
   const known = Object.hasOwn(pages, name) ? name : 'fleet'
   try {
     return { name: known, argument: decodeURIComponent(argument) }

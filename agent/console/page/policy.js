@@ -1,14 +1,14 @@
 /** The commands that change a policy, and the page with its parameters. */
 import { call, callBehind } from './api.js'
 import { h } from './dom.js'
-import { byName } from './format.js'
+import { byName, count, sentence } from './format.js'
 import { choice, field, form } from './forms.js'
-import { ACCEPTED, card, submit, unready } from './parts.js'
+import { ACCEPTED, card, longTable, refusals, say, submit, unready } from './parts.js'
 
 /**
  * @typedef {import('./types.js').View} View @typedef {import('./policies.js').Policy} Policy
- * @typedef {{type: string, default: unknown, min?: number | string, max?: number | string, unit?: string, doc?: string, choices?: string}} Parameter
- * @typedef {{digest: string, class: string, source: string, parameters: Record<string, Parameter>}} Version
+ * @typedef {{type: string, default: unknown, min?: number | string, max?: number | string, unit?: string, doc?: string, choices?: string, main?: boolean}} Parameter
+ * @typedef {{digest: string, class: string, description?: string, source: string, parameters: Record<string, Parameter>}} Version
  * @typedef {{policy: string, digest: string, policy_digest?: string, moves_per_hour: number, until_revoked?: boolean} & Record<string, unknown>} Order
  */
 
@@ -16,6 +16,7 @@ import { ACCEPTED, card, submit, unready } from './parts.js'
 const MOVES = 60
 const DRAIN_MOVES = 200
 const MOVES_MAX = 1000
+const MAIN_PARAMETERS = 4 // of a policy that marks none as main
 const LIMITS = ['moves_per_hour', 'hosts', 'max_actions', 'windows', 'rollback', 'alerts_from']
 /** @type {Record<string, string>} */
 const UNITS = { celsius: '°C', percent: '%' }
@@ -91,6 +92,33 @@ function typed(text, { type }) {
   return type === 'string' || type === 'choice' || !Number.isFinite(Number(text)) ? text : Number(text)
 }
 
+/** A Lua table has no order, so this finds each parameter's declaration in the source. @param {Version} version */
+function inDeclaredOrder({ parameters, source }) {
+  const declared = [...source.matchAll(/(\w+)\s*=\s*\{/g)].map((match) => match[1])
+  return Object.entries(parameters).sort(([a], [b]) => declared.indexOf(a) - declared.indexOf(b) || byName(a, b))
+}
+
+/** The last preview, until the user leaves the page. @type {import('./dom.js').Child} */
+let preview
+addEventListener('hashchange', () => { preview = null })
+
+/** @param {View} view @param {string} name @param {Record<string, unknown>} params */
+async function previewPlan(view, name, params) {
+  say('Planning …')
+  /** @type {{plan?: import('./types.js').Plan['body']}} */
+  const { plan } = await call('/v1/previews', { ...versionRequest(name, params), plan: true })
+  if (!plan) throw new Error('A preview requires version 0.5.0 or later on the leader.')
+  const actions = plan.steps.flatMap((step) => step.actions)
+  const values = Object.entries(params).map(([key, value]) => `${key} = ${value}`).join(', ') || 'the current values'
+  preview = card(`Preview with ${values}`,
+    h('p', {}, `If it ran now, the policy would propose ${actions.length > 0 ? count(actions.length, 'action') : 'nothing'}: ${sentence(plan.reason)}`),
+    actions.length > 0 && longTable(['Action', 'VM', 'Hosts', 'Reason'],
+      actions.map((one) => [one.type, one.vm, one.type === 'migrate' ? `${one.from} → ${one.to}` : one.host, one.reason]), 'action'),
+    plan.refused?.length > 0 && refusals(plan.refused))
+  view.redraw()
+  return 'The preview is below the form. Nothing was changed.'
+}
+
 /** @param {View} view */
 export async function policyPage(view) {
   const name = view.argument
@@ -101,11 +129,17 @@ export async function policyPage(view) {
   if (version === undefined || version instanceof Error) return [title, unready(version)]
   const last = (policy.mode === 'shadow' ? policy.shadow : null) ?? policy.active ?? policy.shadow ?? policy.retired // the version that ran last, selected as the leader does
   const set = { ...policy.configured_params, ...last?.params }
-  const all = Object.entries(version.parameters).sort(([a], [b]) => byName(a, b)).map(([key, declared]) => ({ key, declared, value: String(set[key] ?? declared.default) }))
+  const all = inDeclaredOrder(version).map(([key, declared]) => ({ key, declared, value: String(set[key] ?? declared.default) }))
   /** @param {import('./forms.js').Entered} entered */
   const changes = ({ text }) => Object.fromEntries(all.filter(({ key, value }) => text(key) !== value).map(({ key, declared }) => [key, typed(text(key), declared)]))
-  return [title, card('Values', all.length === 0 ? h('p', {}, 'This policy has no parameters.') : [
+  const marked = all.filter(({ declared }) => declared.main)
+  const main = marked.length > 0 ? marked : all.slice(0, MAIN_PARAMETERS)
+  const others = all.filter((one) => !main.includes(one))
+  /** @param {typeof all} list */
+  const fields = (list) => list.map(({ key, declared, value }) => parameterField(key, declared, value))
+  return [title, h('p', { class: 'description' }, version.description), card('Values', all.length === 0 ? h('p', {}, 'This policy has no parameters.') : [
     h('p', { class: 'small' }, policy.active || policy.shadow ? 'Saving creates a new version of the policy, which stays off, in shadow mode, manual or automatic.' : 'Saving activates the policy. Its plans need approval.'),
-    form(`parameters ${last?.digest}`, (entered) => setParameters(view, name, changes(entered)),
-      all.map(({ key, declared, value }) => parameterField(key, declared, value)), h('button', { class: 'best' }, 'Save the parameters'))])]
+    form(`parameters ${last?.digest}`, (entered) => (entered.button === 'preview' ? previewPlan : setParameters)(view, name, changes(entered)), fields(main),
+      others.length > 0 && h('details', { class: 'parameters' }, h('summary', {}, count(others.length, 'more parameter')), fields(others)),
+      h('button', { class: 'best' }, 'Save the parameters'), h('button', { value: 'preview' }, 'Preview the plan'))]), preview]
 }

@@ -19,6 +19,7 @@ import { badge, card, longTable, planLink, vmLink } from './parts.js'
  * @property {string | null} plan
  * @property {string | null} message
  * @property {number | null} downtime_ms
+ * @property {{key: string, old: string | null, new: string | null}[]} [changes]
  */
 
 const LIMIT = 100
@@ -27,7 +28,11 @@ const LIMIT = 100
 export const readTimeline = (query) => callSeldom(`/v1/timeline?limit=${LIMIT}&${query}`).then(({ records }) => [...records].reverse(), (error) => error)
 
 /** @param {Entry} entry */
-export const whyOf = ({ plan, reason }) => (plan ? planLink(plan, reason ?? plan) : sentence(reason))
+export function whyOf({ plan, reason, changes = [] }) {
+  if (plan) return planLink(plan, reason ?? plan)
+  const values = changes.map((one) => (one.old === null && one.new === null ? one.key : `${one.key}: ${one.old ?? 'unset'} → ${one.new ?? 'unset'}`))
+  return sentence(reason) + (values.length > 0 ? ` (${values.join('; ')})` : '')
+}
 
 /** @param {Entry} entry */
 function row(entry) {

@@ -10,7 +10,7 @@
  * @property {boolean} [planner]
  * @property {boolean} [voter]
  * @property {{cores?: number, used_cores?: number, model?: string}} [cpu]
- * @property {{total_mib?: number, used_mib?: number}} [memory]
+ * @property {{total_mib?: number, used_mib?: number, allocated_mib?: number, capacity_mib?: number}} [memory]
  * @property {{cpu_celsius?: number, cpu_max_celsius?: number, inlet_celsius?: number, inlet_max_celsius?: number}} [temperature]
  * @property {{state?: string, reason?: string}} [thermal] absent if the state is ok
  * @property {Record<string, string>} [tags]
@@ -60,6 +60,7 @@
  * @typedef {{vm: string | null, host: string | null, code: string, message: string, relax?: {text?: string} | null}} Refusal
  *
  * @typedef {object} PlanBody
+ * @property {{hosts: string[], makespan_ms: number, mib: number}} [operation]
  * @property {string} class
  * @property {string} reason
  * @property {{name: string} | null} [policy]
@@ -89,7 +90,7 @@
  * @property {{person: string, verdict: string, at: string, expires_at?: string, ticket?: string | null}[]} approvals
  * @property {Result[]} results
  * @property {Record<string, Progress>} progress
- * @property {{open: boolean, message: string | null, ticket?: string | null, delay?: {until: string, reason: string} | null}} [gate]
+ * @property {{open: boolean, message: string | null, ticket?: string | null, delay?: {until: string, reason: string} | null, later_plans?: boolean, return?: {hosts: string[], plans: number}}} [gate]
  * @property {string[]} [differs]
  * @property {Origin[]} [origins]
  *

@@ -1,5 +1,6 @@
 /** One VM: why it is where it is, where else it could be and why not, its tags and its history. */
 import { agentTime, vmNames, vmsOf } from './api.js'
+import { chartsOf } from './charts.js'
 import { destinationsCard } from './destinations.js'
 import { h } from './dom.js'
 import { memory, quantity, time } from './format.js'
@@ -44,7 +45,8 @@ export async function vmPage(view) {
   const vm = shown = found ?? { ...listed, state: 'migrating' } // it has just left that host
   const settling = (inTransit || !found) && 'The destinations appear when the migration has settled.'
   const obstacle = vm.availability ? `The VM cannot migrate, because ${vm.host} does not report it.` : settling
-  const [tags, ha, holds] = await Promise.all([tagsOf(vm.uuid, vm.tags), haOfHost(vm.host), readHolds().catch(() => [])])
+  const [tags, ha, holds, charts] = await Promise.all([tagsOf(vm.uuid, vm.tags), haOfHost(vm.host), readHolds().catch(() => []),
+    chartsOf(view, { kind: 'vm', name: vm.uuid })])
   const record = ha?.vms.find(isIt)
   return [
     h('h1', {}, h('bdi', {}, vm.name), ' ', badge(vm.availability ?? vm.state)),
@@ -52,6 +54,7 @@ export async function vmPage(view) {
     whyHere(vm, moves.find((entry) => entry.state === 'SUCCEEDED'), plans),
     h('div', {}, record && protectionCard(record, view)),
     obstacle ? card('Destinations', h('p', {}, obstacle)) : destinationsCard(view, vm),
+    charts,
     holdCard(vm, holds, view),
     tagCard(view, 'vm', vm.uuid, tags),
     timelineOf('History', timeline),
