@@ -120,11 +120,9 @@ fi
 ulimit -n "$(ulimit -Hn)" # each scripted host needs about 15 descriptors
 setsid "$SKEIN_BUILD/bench/scripted-hosts" "$lost_hosts" "$cluster"/hosts/*/agent.conf 2>"$cluster/log/scripted" &
 scripted=$!
-say "starting the hosts in $cluster"
-await shows "VMs $vms\b" status
-first_term=$(metric hv0001 skein_raft_term)
-say "protecting the VMs"
+say "starting the hosts and protecting their VMs in $cluster"
 await as admin ha enable --yes
+first_term=$(metric hv0001 skein_raft_term)
 await shows "\b$vms VMs protected" status
 say "tagging the VMs"
 [ "$tags" = no ] || tag_vms

@@ -26,7 +26,7 @@
 #include "tls/signed/voucher.h"
 
 #define TICK_MS 100
-#define STARTS_PER_TICK 2
+#define STARTS_PER_TICK 3
 #define OBSERVE_EVERY_MS 26000 /* a host of a large fleet reports unchanged VMs every 50 s */
 #define PING_MS 5000
 #define SILENCE_MS 60000

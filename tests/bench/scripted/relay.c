@@ -6,6 +6,7 @@
 
 #define RELAY_EVERY_MS 1000
 #define ITEMS_PER_MESSAGE 200
+#define DIALS_MAX 64 /* all hosts share an address, and a voter limits the handshakes of each */
 
 struct membership {
     struct view *view;
@@ -18,6 +19,7 @@ static struct {
     struct membership **hosts;
     size_t n_hosts, cap_hosts;
     json_t *addresses;
+    json_t *dials; /* {"FROM TO": true} of the links that are not up yet */
     struct gossip_carried *queue;
     size_t n_queue, cap_queue;
     msec flush_at;
@@ -25,8 +27,10 @@ static struct {
 
 void relay_add_address(const char *host, const char *address)
 {
-    if (relay.addresses == NULL)
+    if (relay.addresses == NULL) {
         relay.addresses = json_object();
+        relay.dials = json_object();
+    }
     json_object_set_new(relay.addresses, host, json_string(address));
 }
 
@@ -162,14 +166,20 @@ void membership_tell(struct membership *m, struct step *s, const Skein__HostSumm
 
 void membership_reach(struct membership *m, struct step *s, const char *host)
 {
-    if (!is_linked(m, host))
-        effect_dial(s, EFFECT_DIAL, get_address(host));
+    if (is_linked(m, host) || (m != relay.hosts[0] && json_object_size(relay.dials) >= DIALS_MAX))
+        return;
+    _cleanup_(freep) char *link = xasprintf("%s %s", s->conf->host, host);
+    json_object_set_new(relay.dials, link, json_true());
+    effect_dial(s, EFFECT_DIAL, get_address(host));
 }
 
 void membership_peer(struct membership *m _unused_, struct step *s, const char *host, bool up)
 {
-    if (up)
-        effect_dial(s, EFFECT_UNDIAL, get_address(host));
+    if (!up)
+        return;
+    _cleanup_(freep) char *link = xasprintf("%s %s", s->conf->host, host);
+    json_object_del(relay.dials, link);
+    effect_dial(s, EFFECT_UNDIAL, get_address(host));
 }
 
 uint64_t membership_incarnation(const struct membership *m _unused_, const struct node_conf *conf)
