@@ -156,6 +156,7 @@ struct api_context node_api_context(const struct node *node, struct step *s)
         .fence = node->fence,
         .leader = node->leader,
         .term = node->term,
+        .api = node->api,
     };
 }
 

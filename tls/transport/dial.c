@@ -160,11 +160,13 @@ static msec try_one(struct transport *t, struct dial *dial, unsigned *started)
         dial->state = DIAL_PARKED;
         return INT64_MAX;
     }
+    /* A new leader dials every host, and the search below reads every link. */
+    if (*started >= STARTS_PER_TICK || t->n_busy >= t->conf.max_dials)
+        return t->now + PACE_MS;
     struct link *there = link_there(t, dial->address, false);
     if (adopt(dial, there) || adopt(dial, link_there(t, dial->address, true)))
         return INT64_MAX;
-    if (*started >= STARTS_PER_TICK || t->n_busy >= t->conf.max_dials ||
-        t->n_links >= t->conf.max_links || there != NULL)
+    if (t->n_links >= t->conf.max_links || there != NULL)
         return t->now + PACE_MS;
     start(t, dial);
     ++*started;

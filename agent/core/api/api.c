@@ -45,6 +45,7 @@ void api_free(struct api *api)
     parts_done(&api->parts);
     api_placements_free(api->placements);
     api_previews_free(api->previews);
+    json_decref(api->vm_findings.last);
     free(api->calls);
     free(api);
 }
@@ -651,6 +652,7 @@ void api_tick(struct api *api, struct api_context *c)
 {
     api_placements_tick(api, c);
     api_previews_tick(api, c);
+    vm_findings_tick(&api->vm_findings, c);
     /* From the end: what takes a place that became free was looked at or is new. */
     for (size_t i = api->n; i > 0; i--)
         if (i <= api->n)

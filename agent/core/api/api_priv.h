@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #include "agent/core/api/api.h"
+#include "agent/core/api/vm_findings.h"
 #include "agent/core/base/health.h"
 #include "agent/core/base/pace.h"
 #include "agent/core/base/parts.h"
@@ -63,7 +64,8 @@ struct api {
     size_t n, cap;
     struct api_placements *placements; /* NULL until the first request */
     struct api_previews *previews;     /* NULL while no preview exists */
-    struct hush guesses;               /* of tokens */
+    struct vm_findings vm_findings;
+    struct hush guesses; /* of tokens */
 };
 
 /* Calls are few: a list will do. */
@@ -234,5 +236,8 @@ void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, 
 
 api_get api_show_cluster_state;
 void api_add_cluster_state_findings(const struct api_context *c, json_t *health);
+
+/* Adds the part of the leader's status that reads every VM. See vm_findings.h. */
+void api_check_all_vms(const struct api_context *c, json_t *status, json_t *health);
 
 #endif

@@ -552,6 +552,15 @@ static void put_world(const struct api_context *c, json_t *o)
     json_object_set_new(o, "world", world);
 }
 
+void api_check_all_vms(const struct api_context *c, json_t *status, json_t *health)
+{
+    check_guards(c, health);
+    check_copies(c, health);
+    api_add_definition_findings(c, health);
+    api_check_networks(c, health);
+    put_managed(c, status);
+}
+
 json_t *api_status(const struct api_context *c)
 {
     const struct node_conf *conf = c->step->conf;
@@ -583,15 +592,13 @@ json_t *api_status(const struct api_context *c)
     put_roll(c, o, health);
     api_put_sites(c, o, health);
     api_add_cluster_state_findings(c, health);
-    check_guards(c, health);
+    if (!api_leads(c))
+        check_guards(c, health);
     api_check_fencing(c, health);
     api_check_automation(c, health);
     api_check_hosts_reports(c, health);
     if (api_leads(c)) {
-        check_copies(c, health);
-        api_add_definition_findings(c, health);
-        api_check_networks(c, health);
-        put_managed(c, o);
+        vm_findings_add(c, o, health);
         put_duty(c, o, health);
     }
     json_object_set_new(o, "health", health);

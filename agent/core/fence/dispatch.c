@@ -13,6 +13,7 @@ void fence_dispatch_clear(struct fence_dispatch *d)
         skein__fence_note__free_unpacked(d->news[i].note, NULL);
     free(d->fencers);
     free(d->news);
+    json_decref(d->without_leases);
     *d = (struct fence_dispatch){0};
 }
 
@@ -252,6 +253,21 @@ static void expire_news(struct fence_dispatch *d, msec now)
     d->n_news = kept;
 }
 
+/* The search decodes every definition of the host, and a loss can stay unproven for hours. */
+static bool has_leases(struct fence_dispatch *d, const struct fence_context *c,
+                       const Skein__HostRecord *host)
+{
+    const json_t *searched = json_object_get(d->without_leases, host->host);
+    if (searched != NULL && (uint64_t)json_integer_value(searched) == host->revision)
+        return false;
+    if (state_fence_has_leases(c->state, host->host))
+        return true;
+    if (d->without_leases == NULL)
+        d->without_leases = json_object();
+    json_object_set_new(d->without_leases, host->host, json_integer((json_int_t)host->revision));
+    return false;
+}
+
 void fence_dispatch_tick(struct fence_dispatch *d, const struct fence_context *c)
 {
     const Skein__FenceDrill *drill = state_fence_drill(c->state);
@@ -262,8 +278,7 @@ void fence_dispatch_tick(struct fence_dispatch *d, const struct fence_context *c
     expire_news(d, now.mono);
     FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(c->state))
         if (ha_is_lost(host) && !ha_is_proven_lost(host) &&
-            (state_fence_verified(c->state, host->host) ||
-             state_fence_has_leases(c->state, host->host)))
+            (state_fence_verified(c->state, host->host) || has_leases(d, c, host)))
             order_loss(d, c, host);
     if (fence_drill_is_open(drill, now.wall))
         order_drill(d, c, drill);

@@ -169,6 +169,8 @@ bool fence_drill_step(struct fence_drill *d, const struct fence_context *c,
 /* ---- dispatch.c ---- */
 
 struct fence_dispatch {
+    json_t *without_leases; /* {host: revision at which none of its VMs had a lease}; or NULL */
+
     struct fence_member {
         char name[HV_NAME_MAX];
         Skein__FenceReport *report; /* owned */

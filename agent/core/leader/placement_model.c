@@ -1,5 +1,6 @@
 #include "agent/core/leader/placement_model.h"
 
+#include "agent/core/base/task.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
@@ -16,7 +17,7 @@
  * grown by at least this size. */
 #define GARBAGE_MIN ((size_t)1 << 20)
 /* A tick adds about this many VMs to a new model, so that it does not delay Raft's heartbeats. */
-#define VMS_PER_TICK 5000
+#define VMS_PER_TICK 2000
 
 struct placement_model {
     struct model_base *base;  /* NULL: there is no model */
@@ -222,11 +223,15 @@ static void complete_manager_rules(json_t *doc, const struct view *view)
 }
 
 /* Reads the changed hosts into the model. */
-static int update(struct placement_model *pm, const struct placement_source *from, struct err *err)
+static int update(struct placement_model *pm, const struct placement_source *from, size_t max_vms,
+                  struct err *err)
 {
     _cleanup_(freep) bool *wanted = xcalloc(pm->n_hosts + 1, sizeof *wanted);
-    for (size_t i = 0; i < pm->n_watched; i++)
+    for (size_t i = 0, n_vms = 0; i < pm->n_watched && n_vms < max_vms; i++) {
         wanted[i] = pm->hosts[i].changed;
+        if (wanted[i])
+            n_vms += view_at(from->view, i)->n_vms;
+    }
     pm->shared_hash = shared_hash(pm, from, wanted);
     host_watch_add_related(pm->hosts, pm->n_hosts, wanted);
     _cleanup_(view_freep) struct view *subset = view_subset(from->view, wanted, false);
@@ -243,7 +248,7 @@ static int update(struct placement_model *pm, const struct placement_source *fro
     if (pm->size == 0 && pm->n_watched == pm->n_hosts)
         pm->size = model_base_size(pm->base);
     for (size_t i = 0; i < pm->n_watched; i++)
-        if (pm->hosts[i].changed)
+        if (pm->hosts[i].changed && wanted[i])
             host_watch_settle(&pm->hosts[i], from, view_at(from->view, i));
     return 0;
 }
@@ -266,7 +271,7 @@ static int rebuild(struct placement_model *pm, const struct placement_source *fr
             (struct host_watch){.name = xstrdup(view_at(from->view, i)->name), .changed = true};
     watch_more_hosts(pm, from->view, max_vms);
     scan(pm, from);
-    return update(pm, from, err);
+    return update(pm, from, max_vms, err);
 }
 
 /* ---- the whole ---- */
@@ -288,7 +293,7 @@ bool placement_model_lags(struct placement_model *pm, const struct placement_sou
     return host == NULL ? has_changed_hosts(pm) : w != NULL && w->changed;
 }
 
-/* Applies all changes, and reads further hosts until it has added max_vms VMs. */
+/* Reads changed and further hosts until it has read max_vms VMs. */
 static int refresh(struct placement_model *pm, const struct placement_source *from, size_t max_vms,
                    struct err *err)
 {
@@ -300,7 +305,7 @@ static int refresh(struct placement_model *pm, const struct placement_source *fr
         watch_more_hosts(pm, from->view, max_vms);
         scan(pm, from);
         if (pm->shared_hash != shared_hash(pm, from, NULL) || has_changed_hosts(pm))
-            update(pm, from, &ignored);
+            update(pm, from, max_vms, &ignored);
     } else {
         clear(pm);
     }
@@ -310,9 +315,15 @@ static int refresh(struct placement_model *pm, const struct placement_source *fr
 int placement_model_get(struct placement_model *pm, const struct placement_source *from,
                         struct model_base **ret, struct err *err)
 {
-    int rc = refresh(pm, from, SIZE_MAX, err);
+    bool is_gradual = task_is_necessary(from->step, view_count_vms(from->view));
+    int rc = refresh(pm, from, is_gradual ? VMS_PER_TICK : SIZE_MAX, err);
     if (rc < 0)
         return rc;
+    if (is_gradual && has_changed_hosts(pm)) {
+        pm->tick_at = from->step->now.mono + TICK_EVERY_MS; /* the request continues the work */
+        return err_set(err, ERR_UNAVAILABLE,
+                       "the leader is still reading the VMs of the hosts; try again");
+    }
     *ret = pm->base;
     return 0;
 }
@@ -329,6 +340,6 @@ void placement_model_tick(struct placement_model *pm, const struct placement_sou
         clear(pm);
     if (now >= pm->rebuild_at || has_same_hosts(pm, from->view))
         refresh(pm, from, VMS_PER_TICK, &ignored);
-    if (pm->n_watched < pm->n_hosts)
+    if (has_changed_hosts(pm))
         pm->tick_at = now + 1;
 }

@@ -221,6 +221,21 @@ static void policies_see_the_hosts_that_they_need(void **state _unused_)
     }
 }
 
+static void a_large_model_is_built_in_several_turns(void **state _unused_)
+{
+    struct cluster *c = cluster_new(250, 10, 1, NULL);
+    c->conf.tasks = &(struct task_runner){.min_vms = 1, .start = refuse_task};
+    struct placement_model *pm = placement_model_new();
+    const struct placement_source from = {c->leader, &c->step, c->view, c->state};
+    struct model_base *base;
+    struct err err;
+    assert_int_equal(placement_model_get(pm, &from, &base, &err), -ERR_UNAVAILABLE);
+    assert_ok(placement_model_get(pm, &from, &base, &err), &err);
+    assert_int_equal(model_base_model(base)->n_vms, view_count_vms(from.view));
+    placement_model_free(pm);
+    cluster_free(c);
+}
+
 static void vms_of_different_sizes_share_no_objections(void **state _unused_)
 {
     struct cluster *c = cluster_new(
@@ -542,6 +557,7 @@ static void settings_reach_the_model(void **state _unused_)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_large_model_is_built_in_several_turns),
         cmocka_unit_test(a_change_counts_at_once),
         cmocka_unit_test(reservations_prevent_overbooking),
         cmocka_unit_test(hundreds_of_reservations_count),
