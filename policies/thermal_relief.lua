@@ -104,6 +104,7 @@ function P.trigger(c)
         return is_critical(h) or h.temp.cpu + rise(c, h) >= limit_of(c, h)
     end)
     local needs_relief = hot:any(function(h) return h.vms:any{ state = "running" } end)
+        and running:any(function(h) return state.of(h).state ~= "failing" end)
     zone_task = zone.evacuate(c) or zone.prepare(c)
     if not zone_task or zone_task.is_stuck then
         zone_task = #running > 0 and zone.recover(c) or zone_task
