@@ -8,7 +8,8 @@
 #include "agent/core/state/capacity.h"
 
 #define LOOK_MS 1000
-#define AGAIN_MS 5000 /* after a change was proposed: the group may end with it */
+#define AGAIN_MS 5000           /* after a change was proposed: the group may end with it */
+#define VIEW_SPEAKS_HANDOVER 15 /* two voters can shrink to one */
 
 /* It is heard of, knows the present group, and is the voter that it was if it is one. */
 static bool is_there(const struct node_conf *conf, const struct view_host *h)
@@ -136,6 +137,17 @@ static bool take_back(struct leader *d, struct step *s, const struct view *view)
     return false;
 }
 
+/* An older agent refuses the handover's second step, which would leave two voters for good. */
+static bool is_supported(const struct leader *d, const struct view *view,
+                         const struct voters_change *change, unsigned wanted)
+{
+    size_t n = d->conf->group.n;
+    bool is_handover = (n == 1 && wanted == 1) || (n == 2 && change->add == NULL);
+    struct err ignored;
+    return !is_handover || view_check_min_protocol_version(view, d->conf, VIEW_SPEAKS_HANDOVER,
+                                                           "the handover", "", &ignored) == 0;
+}
+
 void leader_voters(struct leader *d, struct step *s, const struct view *view,
                    const struct state *state)
 {
@@ -160,7 +172,8 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
     for (size_t i = 0; i < n; i++) /* the voters follow the last VM of a drained site */
         hosts[i].leaves =
             hosts[i].leaves || leader_site_is_vacated(d, s, view, state, drains, hosts[i].name);
-    if (voters_choose(&conf, hosts, n, &change))
+    if (voters_choose(&conf, hosts, n, &change) &&
+        is_supported(d, view, &change, voters_wanted(&conf, hosts, n)))
         propose(d, s, change.add, change.add != NULL ? view_store(view_find(view, change.add)) : 0,
                 change.remove, change.why);
     free(hosts);

@@ -198,7 +198,9 @@ int group_check_next(const struct voter_group *g, const struct voter_group *next
         if (v->store == 0 && !is_same(before, v))
             return err_set(err, ERR_INVALID, "the store ID of voter %s is unknown", v->host);
     }
-    if (next->n < MIN(g->n, (size_t)LEAST))
+    /* A pair may shrink, which completes the only voter's handover. Three voters never become a
+     * pair, so they cannot become one voter either. */
+    if (next->n < LEAST && g->n >= LEAST)
         return err_set(err, ERR_INVALID,
                        "cannot shrink to %zu of %zu voters: with fewer than %d, a single host "
                        "could control the cluster",

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/voters/group.h"
 #include "agent/core/voters/voters.h"
 #include "proto/base/util.h"
 #include "tests/lib/rng.h"
@@ -82,6 +83,18 @@ static void the_only_voter_hands_over_before_its_maintenance(void **state _unuse
     host(&f, 'a')->self = false;
     host(&f, 'b')->self = true;
     expect(&f, "-a");
+}
+
+static void only_a_pair_may_shrink_below_three(void **state _unused_)
+{
+    struct voter_group one = {.number = 1, .n = 1, .voters = {{"a", 1}}}, two, three, next;
+    struct err err = {0};
+    assert_ok(group_next(&one, "b", 2, NULL, "", &two, &err), &err);
+    assert_ok(group_next(&two, NULL, 0, "a", "", &next, &err), &err);
+    assert_string_equal(next.voters[0].host, "b");
+    assert_ok(group_next(&two, "c", 3, NULL, "", &three, &err), &err);
+    assert_err(group_next(&three, NULL, 0, "a", "", &next, &err), &err, ERR_INVALID,
+               "cannot shrink");
 }
 
 static void a_host_that_may_sleep_gives_up_its_vote_first(void **state _unused_)
@@ -298,6 +311,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_only_voter_hands_over_before_its_maintenance),
+        cmocka_unit_test(only_a_pair_may_shrink_below_three),
         cmocka_unit_test(a_host_that_may_sleep_gives_up_its_vote_first),
         cmocka_unit_test(where_all_is_well_nothing_changes),
         cmocka_unit_test(a_lost_voter_is_replaced_after_a_while),
