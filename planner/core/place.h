@@ -14,7 +14,6 @@
 #define PLACE_COUNT_MAX 256 /* VMs in one request */
 #define PLACE_RESERVE_DEFAULT_S 60
 #define PLACE_RESERVE_MAX_S 1800
-#define PLACE_WARM_CELSIUS 65 /* from this CPU temperature on, a host ranks lower */
 
 enum place_kind {
     PLACE_NEW,     /* VMs that do not exist yet */

@@ -140,7 +140,7 @@ await run({
     await page.click('a[href="#/policy/thermal_relief"]')
     await page.click('.parameters summary')
     await page.fill('[name=limit]', '500')
-    await act(button('Save the parameters'), /limit.*40 to 110/)
+    await act(button('Save the parameters'), /limit.*0 to 110/)
     page.problems.length = 0 // the browser logs the refusal
     await page.fill('[name=limit]', '70')
     await page.fill('[name=look_ahead]', '2m')
@@ -239,9 +239,9 @@ await run({
   },
   /** The alarm's button leads to the drain, whose preview, approval and result are on one page. */
   async drain() {
-    await sim('ctl', 'heat', 'hv3', '40', '--inlet')
+    await sim('ctl', 'fan', 'hv3', '0.5')
     await visit('alarms')
-    await shows(page, 'main tr', /warning.*hv3.*inlet/)
+    await shows(page, 'main tr', /warning.*hv3.*Fan 1/)
     await check('alarms')
     await page.locator('main').getByRole('link', { name: 'Drain hv3' }).click()
     await shows(page, '#preview', /Can migrate2 VMs.*Cannot migrate0 VMs.*mail1.*hv3 → hv/s)
@@ -252,7 +252,7 @@ await run({
     await act(button('Approve'))
     await shows(page, 'main', 'The host is empty after migrating 2 VMs')
     say(page.url().endsWith('#/drain/hv3') && (await guests()).every((one) => one.host !== 'hv3'), 'a drain is previewed, approved and finished on one page')
-    await sim('ctl', 'heat', 'hv3', 'auto', '--inlet')
+    await sim('ctl', 'fan', 'hv3', '1')
   },
   async restore() {
     await act(button('Restore the host and migrate its VMs back'))

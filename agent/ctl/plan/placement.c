@@ -325,13 +325,9 @@ void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char
 
 static bool is_warm(const struct cli *cli, const char *name)
 {
-    _cleanup_json_ json_t *answer = fetch_optional(cli, "/v1/hosts?fields=name,temperature");
+    _cleanup_json_ json_t *answer = fetch_optional(cli, "/v1/hosts?fields=name,thermal");
     const json_t *host = json_find_object_by_string(json_at(answer, "hosts"), "name", name);
-    const json_t *inlet_max = json_at(host, "temperature.inlet_max_celsius");
-    return json_number_value(json_at(host, "temperature.cpu_celsius")) >= PLACE_WARM_CELSIUS ||
-           (json_is_number(inlet_max) &&
-            json_number_value(json_at(host, "temperature.inlet_celsius")) >=
-                json_number_value(inlet_max));
+    return strcmp(text_or(host, "thermal.state", "ok"), "ok") != 0;
 }
 
 void placement_warn_of_heat(const struct cli *cli, const char *uuid, const char *host)
