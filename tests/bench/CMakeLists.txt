@@ -6,7 +6,7 @@ target_compile_options(skein_bench_thorough PRIVATE -ffp-contract=off)
 target_link_libraries(test_planner_core_search PRIVATE skein_bench_thorough)
 
 # Benchmarks, one program a file, in build/bench: they measure, others judge.
-foreach(name roadef ganeti scale watcher policy_pairs admission place_latency)
+foreach(name roadef ganeti scale watcher policy_pairs admission fleet_model place_latency)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${name}.c)
         add_executable(bench_${name} ${name}.c)
         target_link_libraries(bench_${name} PRIVATE skein_bench_thorough skein_planner skein_planner_worker)
@@ -15,6 +15,7 @@ foreach(name roadef ganeti scale watcher policy_pairs admission place_latency)
     endif()
 endforeach()
 
+target_link_libraries(bench_fleet_model PRIVATE skein_agent_core)
 target_link_libraries(bench_place_latency PRIVATE skein_agent_core skein_planner_trace)
 
 add_executable(bench_mesh_sim mesh_sim.c)
