@@ -7,6 +7,7 @@
 
 #define LOOK_EVERY_MS 1000   /* while this host does something: has it become important? */
 #define OBSERVE_PAUSE_MS 100 /* minimum interval between two polls of the hypervisor */
+#define RELAYED_HOSTS_MIN 8  /* fewer hosts are all linked with each other */
 #define CLOCK_SLACK_MS 500   /* real time */
 
 static void complete_clock(const struct node *node, const struct step *s,
@@ -128,6 +129,21 @@ Skein__HostSummary *node_own_summary(struct node *node, struct step *s)
     return summary;
 }
 
+/* The voters compare their clocks with the leader's summary, and the leader resigns if they differ.
+ * Time that a relayed summary spends in the input queues of busy hosts would look like that. */
+static void send_summary_to_voters(const struct node *node, struct step *s,
+                                   const Skein__HostSummary *summary)
+{
+    Skein__Frame frame = SKEIN__FRAME__INIT;
+    if (!leader_leads(node->duty) || membership_alive(node->membership) < RELAYED_HOSTS_MIN)
+        return;
+    frame.kind_case = SKEIN__FRAME__KIND_SUMMARY;
+    frame.summary = (Skein__HostSummary *)summary;
+    for (size_t i = 0; i < s->conf->n_voters; i++)
+        if (strcmp(s->conf->voters[i], s->conf->host) != 0)
+            effect_gossip(s, s->conf->voters[i], &frame);
+}
+
 static void tell_summary(struct node *node, struct step *s, const Skein__HostSummary *summary,
                          bool urgent)
 {
@@ -136,6 +152,7 @@ static void tell_summary(struct node *node, struct step *s, const Skein__HostSum
     node->summary_at = s->now.mono + s->conf->summary_every - early;
     news_told(&node->news, summary, urgent, s->now.mono);
     membership_tell(node->membership, s, summary, urgent);
+    send_summary_to_voters(node, s, summary);
     /* Without observations, this host would take itself for unreachable. */
     const struct view_host *own = view_find(node->view, s->conf->host);
     if (!node->hypervisor_ok && own != NULL && own->summary != NULL)

@@ -42,12 +42,17 @@ static void send_response(void *context, struct step *s, const struct err *err, 
         effect_answer_text(s, to->token, 200, buf_take(result), len);
 }
 
+size_t api_listing_size(const struct api_context *c)
+{
+    return MAX(view_count_vms(c->view), ha_count_vms(state_ha(c->state)));
+}
+
 void api_start_listing(struct api *api, struct api_context *c, const struct caller *caller,
                        const struct api_request *r, api_get *get, api_show *show)
 {
     struct listing_input input = {c, r, get, show};
     struct listing *listing = xmemdup(&(struct listing){api, *caller}, sizeof *listing);
     api->n_listings++;
-    task_run(c->step, view_count_vms(c->view), write_response, &input,
+    task_run(c->step, api_listing_size(c), write_response, &input,
              &(struct task){send_response, free, listing});
 }

@@ -209,7 +209,7 @@ static struct evaluation *new_evaluation(const struct leader *d, struct step *s,
     e->class = "user";
     e->request = json_incref(doc);
     struct freeze_input input = {d, s, view, state, purpose, e};
-    size_t n_vms = view_count_vms(view);
+    size_t n_vms = MAX(view_count_vms(view), ha_count_vms(state_ha(state)));
     if (task_is_worthwhile(s, n_vms)) {
         e->future = future_snapshot_start(s, n_vms, freeze_in_task, &input);
         return e;

@@ -251,7 +251,9 @@ void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const s
     p->pause_until = now + PAUSE_MS + (msec)view_count(view) * PAUSE_MS_PER_HOST;
     p->is_listing = true;
     struct listing *l = xmemdup(&(struct listing){d, view, state, d->epoch}, sizeof *l);
-    task_run(s, view_count_vms(view), list_protected_vms, l, &(struct task){begin_check, free, l});
+    /* A new leader has the whole inventory before any host has reported to it. */
+    task_run(s, ha_count_vms(state_ha(state)), list_protected_vms, l,
+             &(struct task){begin_check, free, l});
 }
 
 static void take_outcome(struct leader_protection *p, const struct step *s, json_t *outcome)
