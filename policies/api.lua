@@ -5,7 +5,8 @@
 ---@alias celsius number
 ---@alias mib integer
 ---@alias percent number
----@alias seconds number a number of seconds; declarations also accept text such as "90s", "5m", "1h30m", "1d"
+---@alias seconds number
+---@alias duration number|string a number of seconds, or text such as "90s", "5m", "1h30m", "1d"
 
 -- ---- the declaration
 
@@ -16,6 +17,7 @@
 ---@field max? any
 ---@field unit? string
 ---@field doc? string
+---@field main? boolean the console shows this parameter first
 ---@field choices? any[] the allowed values of the type "choice"
 
 ---@class skein.Window
@@ -27,17 +29,18 @@
 
 ---@class skein.Declaration
 ---@field name string a word of at most 63 letters, digits, _ and -
----@field api 1
+---@field api 1|2
+---@field copy_storage? boolean without a trigger: the policy's migrations may copy local disks
 ---@field goal? "relieve"|"balance"|"consolidate"|"drain"|"enforce"|"secure" what the planner optimises (default: balance)
 ---@field class? "safety"|"drain"|"thermal"|"user"|"optimise" the priority of its plans when plans conflict (default: optimise)
 ---@field params? table<string, skein.Param>
 ---@field needs? string[] required fields, such as "host.temp.cpu"; the policy does not run while no host reports one of them
 ---@field schedule? skein.Window|skein.Window[]|fun(params: table): skein.Window|skein.Window[] when c.window is open (default: always)
 ---@field scope? table<string, string> tags that a VM must have to be moved
----@field cooldown? seconds the minimum time between two migrations of a VM (default: "30m")
+---@field cooldown? duration the minimum time between two migrations of a VM (default: "30m")
 ---@field guards? boolean|"rules" if true, its filter also applies to all policies that optimise; if true or "rules", its `rules` apply to all policies
 ---@field agreement? integer the number of consecutive evaluations that must propose moves before they become a plan (default: 1)
----@field hold? seconds how long the policy must keep proposing moves before they become a plan (default: 0)
+---@field hold? duration how long the policy must keep proposing moves before they become a plan (default: 0)
 ---@field min_gain? number the minimum ratio of a plan's benefit to the cost of its moves (default: the cluster's limit)
 ---@field moves_per_hour? integer the maximum number of moves per hour for this policy (default: the cluster's remaining budget)
 ---@field description? string
@@ -45,7 +48,11 @@
 ---@class skein.Policy
 ---@field name string
 ---@field params table<string, any>
----@field trigger fun(c: skein.Context): boolean, string? returns whether to make a plan, and the reason
+---@field allow? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any, ...: any decides whether the VM may run on the host, in every decision
+---@field prefer? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any rates the host in points, in every decision
+---@field limits? fun(c: skein.Context): skein.Sum|skein.Sum[]|nil returns the sums that every decision keeps
+---@field plan? fun(c: skein.Context) requests migrations with `c:move`
+---@field trigger? fun(c: skein.Context): boolean, string? returns whether to make a plan, and the reason
 ---@field sources? fun(c: skein.Context): skein.Host|skein.Host[]|skein.Hosts the hosts that VMs may leave (default: all)
 ---@field select? fun(c: skein.Context, host: skein.Host): skein.Vm|skein.Vm[]|skein.Vms the VMs that may leave this host (default: all)
 ---@field filter? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): skein.Verdict|boolean|nil decides whether the VM may go to the host; nil accepts
@@ -58,6 +65,14 @@
 ---@field unplaceable? fun(c: skein.Context, vm: skein.Vm, why: skein.Why): skein.Verdict|nil called if a VM must leave but no host can run it; returns shutdown(why), suspend(why) or reject(code, why)
 ---@field verify? fun(c: skein.Context, plan: skein.Plan, before: skein.Context, after: skein.Context): table<string, number>|nil returns named values that describe the plan's expected effect
 
+---@class skein.Sum One entry of the hook `limits`. A string is a field's name.
+---@field max number|string|table<string, number>|fun(host: skein.Host): any the highest sum
+---@field load? number|string|fun(vm: skein.Vm): any what a VM adds (default: 1)
+---@field per? string|fun(host: skein.Host): any "host" (default), "cluster", or what the hosts of one sum share
+---@field each? string|fun(vm: skein.Vm): any what the VMs of one sum share
+---@field used? string|fun(host: skein.Host): any the host's measured total
+---@field name? string the unit, for messages
+
 ---Declare the policy. Call this function once per file, and define the hooks on the returned table.
 ---@param declaration skein.Declaration
 ---@return skein.Policy
@@ -69,7 +84,7 @@ function policy(declaration) end
 
 ---Refuse a destination in `filter`, a move in `permit`, or a plan in `accept`.
 ---@param code string a reason code, such as "HOT_INLET"
----@param fmt? string the explanation for users, as a format for string.format
+---@param fmt? string|false the explanation for users, as a format for string.format
 ---@return skein.Verdict
 function reject(code, fmt, ...) end
 
@@ -83,7 +98,7 @@ function allow() end
 
 ---Require an approval for a move in `permit`. `approvers` is the name of an approval rule, the name of a user, or
 ---"approver" for any approver. A standing order cannot replace this approval. The plan waits for at most `timeout`.
----@param spec { approvers?: string, timeout?: seconds, reason?: string }
+---@param spec { approvers?: string, timeout?: duration, reason?: string }
 ---@return skein.Verdict
 function wait(spec) end
 
@@ -102,7 +117,21 @@ function suspend(why) end
 ---@return number
 function duration(text) end
 
----Print debug output, which `skein plan make` shows. The output is not part of the plan.
+---@class skein.Version Compares with `<` and `>` to another version or to text, and with `==` to another version.
+---@field major integer
+---@field minor integer
+---@field number integer such as 9002001 for 9.2.1
+
+---@param text any such as "9.2"
+---@return skein.Version? # nil if the text is not a version
+function version(text) end
+
+---Load a module from the policy's directory, or a shipped module.
+---@param name string a literal name; "lib.racks" is the file lib/racks.lua
+---@return any
+function require(name) end
+
+---Print values with their contents, for `skein policy eval` and `skein policy show`. The output is not part of the plan.
 function print(...) end
 
 -- ---- the cluster state
@@ -115,7 +144,10 @@ function print(...) end
 ---@field policy string the name of the policy
 ---@field params table<string, any>
 ---@field hosts skein.Hosts all hosts, sorted by name
----@field vms skein.Vms all VMs
+---@field vms skein.Vms all VMs; with api 2, without those that are shut off
+---@field stopped_vms skein.Vms the VMs that are shut off or crashed
+---@field why "placement"|"policy"|"return"|"request"|"drain"|"emergency"|"restart" the decision for which `allow`, `prefer` or `limits` is called
+---@field memory table with api 2: lasts between evaluations
 ---@field window { open: boolean, ends_in?: seconds, starts_in?: seconds, ended_ago?: seconds } `ended_ago` is set for one day after a window
 ---@field utc skein.Date
 ---@field external table<string, number> the cluster's values from PromQL queries; a stale value is nil
@@ -131,6 +163,18 @@ local Context = {}
 ---@param time? seconds a Unix time (default: c.now)
 ---@return skein.Date
 function Context:date(zone, time) end
+
+---Request a migration in `plan`.
+---@param vm skein.Vm
+---@param hosts skein.Host|skein.Hosts|string|table a host, a host's name, or a list of these
+---@param why? string a format for string.format
+---@return skein.Host? # the chosen destination
+function Context:move(vm, hosts, why, ...) end
+
+---With api 2, return a day of an external value, such as "external.price".
+---@param what string
+---@return skein.History
+function Context:history(what) end
 
 ---@param name string
 ---@return skein.Host?
@@ -258,8 +302,8 @@ function Memory:pct() end
 ---@field neighbours skein.Hosts the other hosts of its failure domain
 ---@field alerts { name: string, since: number?, labels: table<string, string> }[] the firing Alertmanager alerts that a standing order passes to this policy; `since` is a Unix time
 ---@field heat celsius? the same as temp.cpu
----@field qemu string?
----@field libvirt string?
+---@field qemu skein.Version|string|nil text only with api 1
+---@field libvirt skein.Version|string|nil text only with api 1
 ---@field arch string?
 ---@field migration_mbps integer?
 ---@field implausible string? the reason why the host's data is considered invalid
@@ -283,6 +327,7 @@ function Host:history(what) end
 
 ---A history has one sample per minute, which is the mean of that minute.
 ---A cluster keeps 60 samples for a host, and 15 for a VM.
+---With api 2, a longer window uses a day of half-hour means, except for pressures and VMs. "external.NAME" has only those.
 ---A method returns nil if less than half of its window has data.
 ---@class skein.History
 local History = {}
@@ -361,7 +406,6 @@ function settled(host, what, high, low, time) end
 ---@field starting boolean true if the VM is new, shut off or on a failed host, so that `filter` is asked about a start and not about a live migration
 ---@field stopped_by string? for a VM that is shut off: the policy that shut it down
 ---@field postcopy_allowed boolean?
-
 local Vm = {}
 
 ---Return the hosts that can run this VM if no other VM moves. The policy's `filter` is not applied.
@@ -385,20 +429,20 @@ function Vm:history(what) end
 ---@class skein.Hosts: skein.List
 ---@field [integer] skein.Host
 ---@field where fun(self: skein.Hosts, spec: table|fun(host: skein.Host): any): skein.Hosts the elements that have these field values, or for which the function returns true
----@field sort_by fun(self: skein.Hosts, key: string|fun(host: skein.Host): any, order?: "asc"|"desc"): skein.Hosts sorts by a field such as "temp.cpu"; a leading "-" or "desc" reverses the order; unknown values come last
+---@field sort_by fun(self: skein.Hosts, key: string|(fun(host: skein.Host): any), order?: "asc"|"desc"): skein.Hosts sorts by a field such as "temp.cpu"; a leading "-" or "desc" reverses the order; unknown values come last
 ---@field take fun(self: skein.Hosts, n: integer): skein.Hosts the first n
----@field first fun(self: skein.Hosts): skein.Host?
----@field max fun(self: skein.Hosts, key: string|fun(host: skein.Host): any): number?, skein.Host? the largest known value and its element
----@field min fun(self: skein.Hosts, key: string|fun(host: skein.Host): any): number?, skein.Host? the smallest known value and its element
+---@field first fun(self: skein.Hosts, spec?: table|function): skein.Host?
+---@field max fun(self: skein.Hosts, key: string|fun(host: skein.Host): any): number?, skein.Host the largest known value and its element; both are nil if no value is known
+---@field min fun(self: skein.Hosts, key: string|fun(host: skein.Host): any): number?, skein.Host the smallest known value and its element; both are nil if no value is known
 
 ---@class skein.Vms: skein.List
 ---@field [integer] skein.Vm
 ---@field where fun(self: skein.Vms, spec: table|fun(vm: skein.Vm): any): skein.Vms the elements that have these field values, or for which the function returns true
----@field sort_by fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any, order?: "asc"|"desc"): skein.Vms sorts by a field such as "cpu.used"; a leading "-" or "desc" reverses the order; unknown values come last
+---@field sort_by fun(self: skein.Vms, key: string|(fun(vm: skein.Vm): any), order?: "asc"|"desc"): skein.Vms sorts by a field such as "cpu.used"; a leading "-" or "desc" reverses the order; unknown values come last
 ---@field take fun(self: skein.Vms, n: integer): skein.Vms the first n
----@field first fun(self: skein.Vms): skein.Vm?
----@field max fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any): number?, skein.Vm? the largest known value and its element
----@field min fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any): number?, skein.Vm? the smallest known value and its element
+---@field first fun(self: skein.Vms, spec?: table|function): skein.Vm?
+---@field max fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any): number?, skein.Vm the largest known value and its element; both are nil if no value is known
+---@field min fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any): number?, skein.Vm the smallest known value and its element; both are nil if no value is known
 ---@field movable fun(self: skein.Vms): skein.Vms the VMs that can be migrated
 
 ---@class skein.Moves: skein.List
@@ -422,8 +466,15 @@ function Vm:history(what) end
 ---@class skein.List
 local List = {}
 
+---@param spec? table|fun(o: any): any with api 2, counts only the matching elements
 ---@return integer
-function List:count() end
+function List:count(spec) end
+---@param key string|fun(o: any): any
+---@return any # a list of the known values
+function List:map(key) end
+---@param key string|fun(o: any): any
+---@return table # a list of elements for each known value; a host is represented by its name
+function List:group_by(key) end
 ---@param key string|fun(o: any): any
 ---@return number? # the sum, or nil if any value is unknown
 function List:sum(key) end
@@ -590,7 +641,18 @@ function World:at(time) end
 function World:seed(n) end
 ---@return skein.World
 function World:unchecked() end
+---Activate other policies, which are shipped or next to the tests.
+---@return skein.World
+function World:beside(...) end
+---@param values table the contents of `c.memory`
+---@return skein.World
+function World:memory(values) end
+---@return any
 function World:run() end
+---Plan a drain of the named hosts.
+function World:drain(...) end
+---@param request? table a new VM, with `vcpus`, `memory_mib`, `tags`, `owner`, `name` or `count`
+function World:place(request) end
 
 ---@param what string|table a snapshot, or the NAME of a file fixtures/NAME.json, such as "three-hosts"
 ---@return skein.World
@@ -605,6 +667,11 @@ unknown = {}
 expect = {}
 function expect.moves(n) end
 function expect.no_moves() end
+---Assert that the new VMs get these hosts, or any host.
+function expect.placed(...) end
+function expect.not_placed(text) end
+---Assert that this many VMs move against a policy.
+function expect.overrides(n) end
 ---@return { to: function, from: function, in_step: function, because: function, with: function }
 function expect.move(vm) end
 function expect.stays(vm) end

@@ -5,10 +5,14 @@
 local native, globals, load_lists = ...
 local HOOKS <const> = {
     "trigger", "sources", "select", "filter", "score", "objective", "accept", "permit",
-    "migration", "unplaceable", "verify", "rules",
+    "migration", "unplaceable", "verify", "rules", "allow", "prefer", "limits", "plan",
 }
+local API_2_HOOKS <const> = { "allow", "prefer", "limits", "plan" }
+-- These describe a search, which only a trigger starts.
+local TRIGGERED_HOOKS <const> = { "sources", "select", "filter", "score", "objective", "rules" }
+local TRIGGERED_FIELDS <const> = { "goal", "needs", "min_gain", "guards" }
 local FIELDS <const> = { "name", "api", "goal", "class", "params", "needs", "schedule", "scope",
-                         "cooldown", "agreement", "hold", "min_gain", "moves_per_hour", "description", "guards" }
+                         "cooldown", "agreement", "hold", "min_gain", "moves_per_hour", "description", "guards", "copy_storage" }
 local CLASSES <const> = { "safety", "drain", "thermal", "user", "optimise" }
 local GOALS <const> = { "relieve", "balance", "consolidate", "drain", "enforce", "secure" }
 
@@ -50,7 +54,7 @@ globals.duration = function(text) return seconds(text, 2) end
 
 -- ---- parameters: typed, bounded, with defaults
 
-local PARAM_FIELDS <const> = { "type", "default", "min", "max", "unit", "doc", "choices" }
+local PARAM_FIELDS <const> = { "type", "default", "min", "max", "unit", "doc", "choices", "main" }
 local PARAM_TYPES <const> = { "number", "integer", "percent", "celsius", "duration", "boolean",
                               "string", "choice" }
 
@@ -147,7 +151,8 @@ local function resolve_params(policy_name, specs, level)
         values[name] = checked(name, spec, spec.default, level + 1)
         names[#names + 1] = name
         told[name] = { type = spec.type, default = spec.default, min = spec.min, max = spec.max,
-                       unit = spec.unit, doc = spec.doc,
+                       unit = spec.unit, doc = spec.doc, main = spec.main and true or nil,
+                      
                        choices = spec.type == "choice" and listed(spec.choices) or nil }
     end
     for name, value in native.pairs(native.settings(policy_name)) do
@@ -271,7 +276,14 @@ end
 
 -- ---- policy{}: the declaration
 
-local declared, locked
+local declared, locked, lists, api_2
+
+local function load_api_2()
+    api_2 = api_2 or native.load_part("api2")(native, lists.getter, unknown)
+    return api_2
+end
+
+globals.version = function(text) return load_api_2().version(text) end
 
 local function check_name(name, level)
     if type(name) ~= "string" or not name:match("^[%a][%w_%-]*$") or #name > 63 then
@@ -287,6 +299,9 @@ local function set_hook(hooks, name, f)
         error(("hook '%s' must be a function, not a %s"):format(name, type(f)), 3)
     end
     if hooks[name] then error(("hook '%s' is defined twice"):format(name), 3) end
+    if declared.api < 2 and contains(API_2_HOOKS, name) then
+        error(("hook '%s' needs api = 2 in policy { ... }"):format(name), 3)
+    end
     native.check_hook(name, f)
     hooks[name] = f
 end
@@ -365,9 +380,9 @@ globals.policy = function(decl)
         end
         if not contains(FIELDS, k) then unknown("field of policy{}:", k, FIELDS, 2) end
     end
-    if decl.api == nil then error("policy: api = 1 is missing", 2) end
-    if decl.api ~= 1 then
-        error(("policy: api is %s, this skein offers api 1"):format(native.format("%q", decl.api)), 2)
+    if decl.api == nil then error("policy: api is missing; add api = 2", 2) end
+    if decl.api ~= 1 and decl.api ~= 2 then
+        error(("policy: api is %s, this skein offers api 1 and 2"):format(native.format("%q", decl.api)), 2)
     end
     local name = check_name(decl.name, 2)
     local values, told = resolve_params(name, decl.params, 2)
@@ -380,7 +395,9 @@ globals.policy = function(decl)
     local params = frozen_record(values, "parameter")
     local d = {
         name = name,
-        api = 1,
+        api = math.tointeger(decl.api),
+        given = decl,
+        copy_storage = decl.copy_storage,
         class = one_of("class", decl.class or "optimise", CLASSES, 2),
         goal = one_of("goal", decl.goal or "balance", GOALS, 2),
         description = decl.description,
@@ -399,6 +416,10 @@ globals.policy = function(decl)
         hooks = {},
     }
     check_needs(d.needs, 2)
+    if d.api >= 2 then
+        d.version, d.compile_limits = load_api_2().version, load_api_2().compile_limits
+        lists.use_api_2(d.version)
+    end
     declared = d
     return setmetatable({}, {
         __index = function(_, k)
@@ -410,6 +431,27 @@ globals.policy = function(decl)
         __newindex = function(_, k, v) set_hook(d.hooks, k, v) end,
         __metatable = false,
     })
+end
+
+-- Returns why a part of the policy could have no effect, or nil.
+local function find_conflict(d)
+    if d.hooks.trigger then
+        if d.hooks.plan then return "use either 'plan' or 'trigger'; in 'plan', return early to do nothing" end
+        return d.copy_storage and "with a trigger, copy_storage belongs into the objective" or nil
+    end
+    if d.api < 2 then return nil end
+    for _, name in ipairs(TRIGGERED_HOOKS) do
+        if d.hooks[name] then
+            return ("hook '%s' has no effect without 'trigger'; use allow, prefer, limits or plan"):format(name)
+        end
+    end
+    for _, name in ipairs(TRIGGERED_FIELDS) do
+        if rawget(d.given, name) then return ("the field %s has no effect without 'trigger'; remove it"):format(name) end
+    end
+    for _, name in ipairs(API_2_HOOKS) do
+        if d.hooks[name] then return nil end
+    end
+    return "the policy has no hook; add function P.allow(c, vm, host), P.prefer(c, vm, host), P.limits(c) or P.plan(c)"
 end
 
 -- ---- verdicts
@@ -458,11 +500,16 @@ globals.wait = function(spec)
                           tostring(spec.reason or "") }, WAIT)
 end
 
+local inspect
+local log_has_room = true
+
 -- For looking into a policy while it is written: shown by the command line, not part of the plan.
 globals.print = function(...)
+    if not log_has_room then return end
+    inspect = inspect or native.load_part("inspect")(native)
     local parts = table.pack(...)
-    for i = 1, parts.n do parts[i] = native.tostring(parts[i]) end
-    native.log(table.concat(parts, "\t"))
+    for i = 1, parts.n do parts[i] = inspect(parts[i]) end
+    log_has_room = native.log(table.concat(parts, "\t"))
 end
 
 local modules, loading = {}, {}
@@ -478,7 +525,7 @@ globals.require = function(name)
     return modules[name]
 end
 
-local lists = load_lists(native, globals, seconds, unknown)
+lists = load_lists(native, globals, seconds, unknown)
 
 for _, name in ipairs{ "reject", "deny", "wait", "duration" } do globals[name] = native.framed(globals[name]) end
 
@@ -518,6 +565,7 @@ return {
     unmet = unmet,
     declared = function()
         locked = true
+        if declared then declared.conflict = find_conflict(declared) end
         return declared
     end,
     window_at = window_at,

@@ -19,15 +19,20 @@ setmetatable(methods, {
     end,
 })
 
+-- With api = 2, selectors and comparisons are more lenient. In api 1, that would change what a policy does.
+local is_api_2, version = false, nil
+
 local ALIASES <const> = { load = "cpu.util" }
 
 -- "temp.cpu" -> a function from an object to that field; nil where a part is unknown.
 local function getter(key, level)
     if type(key) == "function" then return key end
+    if key == nil and is_api_2 then return function(o) return o end end
     if type(key) ~= "string" then
         error("a list's method takes a field's name or a function: hosts:max(\"temp.cpu\")", level + 1)
     end
     local a, b = (ALIASES[key] or key):match("^([%a_][%w_]*)%.?([%w_]*)$")
+    if not a then a, b = key:match("^(tags)%.(.+)$") end
     if not a then error(("'%s' is not a field like \"temp.cpu\""):format(key), level + 1) end
     if b == "" then return function(o) return o[a] end end
     return function(o)
@@ -36,16 +41,42 @@ local function getter(key, level)
     end
 end
 
+local function is_object(value)
+    local kind = native.kind(value)
+    return kind == "host" or kind == "vm" or kind == "version"
+end
+
+-- Tags are text, and hosts and versions can be given by name. A list means any of its items.
+local function equals_leniently(have, want)
+    if type(want) == "table" and not is_object(want) then
+        for _, item in ipairs(want) do
+            if have == item or equals_leniently(have, item) then return true end
+        end
+        return false
+    end
+    if type(want) == "boolean" then return want == (have ~= nil and have ~= false and have ~= "false") end
+    if native.kind(have) == "version" then return have == version(want) end
+    if is_object(have) then return have.name == want end
+    return type(have) ~= type(want) and have ~= nil and tonumber(want) ~= nil and tonumber(have) == tonumber(want)
+end
+
 local function matches(o, spec)
     for k, want in native.pairs(spec) do
         local have = o[k]
-        if type(want) == "table" and type(have) == "table" then
+        if type(want) == "table" and type(have) == "table" and not is_object(want)
+            and not (is_api_2 and is_object(have) and want[1] ~= nil) then
             if not matches(have, want) then return false end
-        elseif have ~= want then
+        elseif have ~= want and not (is_api_2 and equals_leniently(have, want)) then
             return false
         end
     end
     return true
+end
+
+-- With api = 2, the tag "10" is greater than the tag "9".
+local function less(a, b)
+    if is_api_2 and type(a) == "string" and tonumber(a) and tonumber(b) then return tonumber(a) < tonumber(b) end
+    return a < b
 end
 
 -- The elements for which a function says true, or whose fields are those of a table.
@@ -79,8 +110,8 @@ function methods.sort_by(self, key, order)
     native.sort(values, function(a, b)
         local x, y = a[2], b[2]
         if x == nil or y == nil then return x ~= nil and y == nil end
-        if down then return y < x end
-        return x < y
+        if down then return less(y, x) end
+        return less(x, y)
     end)
     for i, v in ipairs(values) do out[i] = v[1] end
     return list(out)
@@ -92,8 +123,32 @@ function methods.take(self, n)
     return list(out)
 end
 
-function methods.first(self) return self[1] end
-function methods.count(self) return #self end
+-- The known results of a function or a field.
+function methods.map(self, key)
+    local get, out = getter(key, 2), {}
+    for i = 1, #self do out[#out + 1] = get(self[i]) end
+    return list(out)
+end
+
+-- Returns { value = list }. A host, a VM or a version is represented by its name, so that pairs can order the keys.
+function methods.group_by(self, key)
+    local get, groups = getter(key, 2), {}
+    for i = 1, #self do
+        local value = get(self[i])
+        if is_object(value) then value = native.kind(value) == "version" and tostring(value) or value.name end
+        if value ~= nil then
+            groups[value] = groups[value] or {}
+            table.insert(groups[value], self[i])
+        end
+    end
+    for value, members in pairs(groups) do groups[value] = list(members) end
+    return groups
+end
+
+local function selected(self, test) return is_api_2 and test ~= nil and self:where(test) or self end
+
+function methods.first(self, test) return selected(self, test)[1] end
+function methods.count(self, test) return #selected(self, test) end
 
 -- nil as soon as one value is unknown: a sum with a hole in it is not a sum.
 function methods.sum(self, key)
@@ -128,8 +183,8 @@ local function extreme(self, key, better)
     return best, owner
 end
 
-function methods.max(self, key) return extreme(self, key, function(a, b) return a > b end) end
-function methods.min(self, key) return extreme(self, key, function(a, b) return a < b end) end
+function methods.max(self, key) return extreme(self, key, function(a, b) return less(b, a) end) end
+function methods.min(self, key) return extreme(self, key, less) end
 
 local NAMES_SHOWN <const> = 10
 
@@ -182,6 +237,14 @@ setmetatable(series, {
         unknown("method of a history:", k, names, 2)
     end,
 })
+
+-- With api = 2, a window beyond the detailed history uses the day's coarse samples.
+local function covering(self, window)
+    if not is_api_2 or type(self) ~= "table" or seconds(window, 2) <= self.reach then return self end
+    if self.day and seconds(window, 2) <= self.day.reach then return self.day end
+    error(("this history covers only %d minutes, so a window of %s would never have a value")
+              :format((self.day or self).reach // 60, window), 0)
+end
 
 -- The known ones among the last samples that cover the time; nil where fewer than half are known:
 -- then nothing can be said of that time.
@@ -272,8 +335,15 @@ function series.trend(self, window)
     return (n * xy - x * y) / (n * xx - x * x) * 60 / self.every
 end
 
+for name, position in pairs{ avg = 1, trend = 1, p = 2, above = 2, settled = 3 } do
+    local method = series[name]
+    series[name] = function(self, ...) return method(covering(self, (select(position, ...))), ...) end
+end
+
 for _, class in ipairs{ methods, series } do
     for name, f in native.pairs(class) do class[name] = native.framed(f) end
 end
 
-return { getter = getter, list_meta = list_meta, series_meta = series_meta }
+local function use_api_2(make_version) is_api_2, version = true, make_version end
+
+return { getter = getter, use_api_2 = use_api_2, list_meta = list_meta, series_meta = series_meta }

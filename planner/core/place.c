@@ -25,6 +25,7 @@ struct candidate {
     int64_t must_violations; /* in the whole cluster: a placement may repair a violation */
     int objections;          /* of policies that do not guard */
     int64_t should_cost;
+    milli preference; /* of the policies */
     double cost;
     bool repeated; /* an earlier request for this VM got this host */
 };
@@ -117,6 +118,10 @@ static struct candidate assess(struct placing *x, int vm, int host)
                       OBJECTIONS_PER_THERMAL_RANK * host_thermal_rank(&x->m->hosts[host]),
         .cost = place_cost(x, vm, host),
         .repeated = job->previous_host[job->kind == PLACE_MIGRATE ? 0 : vm - job->first] == host};
+    if (x->policies->prefer != NULL)
+        c.preference = x->policies->prefer(x->policies->ctx, vm, host);
+    else if (x->preferences != NULL)
+        c.preference = x->preferences[host];
     state_put(x->s, vm, host);
     c.must_violations = x->s->hard_violations;
     c.should_cost = x->s->cost + lower_wishes(x->l, vm, host);
@@ -137,6 +142,8 @@ static int by_rank(const void *a, const void *b)
         return p->objections - q->objections;
     if (p->should_cost != q->should_cost)
         return p->should_cost < q->should_cost ? -1 : 1;
+    if (p->preference != q->preference)
+        return p->preference > q->preference ? -1 : 1;
     if (p->cost != q->cost)
         return p->cost < q->cost ? -1 : 1;
     return p->host - q->host;
@@ -497,10 +504,10 @@ static void search_init(struct search *q, struct place_job *job,
 static void search_done(struct search *q)
 {
     struct placing *x = &q->x;
-    void *const owned[] = {x->added_cores, x->added_mib,        x->other_cores,
-                           x->term_index,  x->first_objection,  x->next_objection,
-                           q->new_vms,     q->banned,           q->path,
-                           q->best_path,   q->violations_before};
+    void *const owned[] = {
+        x->added_cores,       x->added_mib,  x->other_cores, x->term_index, x->first_objection,
+        x->next_objection,    q->new_vms,    q->banned,      q->path,       q->best_path,
+        q->violations_before, x->preferences};
     ranking_done(&q->first);
     survive_free(q->survive);
     search_state_freep(&x->s);

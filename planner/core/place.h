@@ -72,13 +72,16 @@ bool place_same_vm(const json_t *a, const json_t *b);
  *
  * A host with an objection or an exceeded limit is used only as a last resort. If the terms cover
  * only some hosts, they also have "hosts": [name], to which the indexes refer, and "vetoes":
- * [{"host": index, "code", "message"}] for the hosts that a guard rejects. */
+ * [{"host": index, "code", "message"}] for the hosts that a guard rejects. They may also have
+ * "preferences": [points] and "traits" (model/traits.h). A host that was not judged then has
+ * the preference of the judged hosts of its class. */
 struct place_policies {
     const json_t *terms; /* or NULL */
     /* The filters of guards, which reject hosts; both may be NULL. `moved` reports that
      * a VM is now on a host, which is its original host if the search takes the VM back. */
     void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret);
     void (*moved)(void *ctx, int vm, int host);
+    milli (*prefer)(void *ctx, int vm, int host); /* higher is better; may be NULL */
     void *ctx;
 };
 

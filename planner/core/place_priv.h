@@ -29,6 +29,7 @@ struct placing {
     int *term_index;                       /* [host] its index in the terms, or -1 */
     int *first_objection, *next_objection; /* [host], [objection]: lists that end with -1 */
 
+    milli *preferences; /* [host] from the terms, or NULL */
     struct rank rank;
 };
 

@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "planner/core/model/prefetch.h"
+#include "planner/core/model/traits.h"
 #include "planner/core/place_priv.h"
+#include "proto/canon.h"
 #include "proto/json_read.h"
 
 static void add_rule(struct model *m, const json_t *term)
@@ -47,6 +49,34 @@ void place_terms_add_rules(struct place_job *job, const json_t *terms)
         lower_update_rules(job->lowering->l);
 }
 
+/* A host of a class that was not judged ranks first, so that the caller has it judged. */
+static void index_preferences(struct placing *x)
+{
+    const json_t *given = json_object_get(x->policies->terms, "preferences");
+    const json_t *traits = json_object_get(x->policies->terms, "traits");
+    if (given == NULL)
+        return;
+
+    _cleanup_(freep) struct judged_host {
+        uint64_t class;
+        milli preference;
+    } *judged = xcalloc((size_t)x->n_hosts + 1, sizeof *judged);
+
+    int n = 0;
+    for (int h = 0; h < x->n_hosts; h++) {
+        const json_t *value = json_array_get(given, (size_t)x->term_index[h]);
+        if (json_is_number(value))
+            judged[n++] = (struct judged_host){traits_host_class(&x->m->hosts[h], traits),
+                                               canon_to_milli(value)};
+    }
+    x->preferences = xcalloc((size_t)x->n_hosts + 1, sizeof *x->preferences);
+    for (int h = 0; h < x->n_hosts; h++) {
+        uint64_t own = traits_host_class(&x->m->hosts[h], traits);
+        const struct judged_host *same = FIND_BY_VALUE(judged, n, class, own);
+        x->preferences[h] = same != NULL ? same->preference : INT64_MAX;
+    }
+}
+
 void place_terms_index(struct placing *x)
 {
     const json_t *list = json_object_get(x->policies->terms, "objections");
@@ -64,6 +94,7 @@ void place_terms_index(struct placing *x)
         if (host != MODEL_NONE)
             x->term_index[host] = (int)i;
     }
+    index_preferences(x);
     for (size_t i = json_array_size(list); i-- > 0;) {
         json_int_t index = json_integer_at_path(json_array_get(list, i), "host");
         if (index < 0 || index >= x->n_hosts)

@@ -12,6 +12,7 @@
 /* So many units, at most, are tried in every way, and for so many evaluations. */
 #define FEW_UNITS 14
 #define EFFORT_FEW 600000
+#define EFFORT_FEW_JUDGED 5000 /* if each evaluation calls Lua */
 
 struct unit {
     int first, n; /* in restart.vms */
@@ -116,6 +117,17 @@ static bool is_beyond_repair(const struct state *s)
     return false;
 }
 
+/* A judge that follows the placement sees the VMs that have started so far. */
+static bool is_allowed_now(struct restart *r, int vm, int host)
+{
+    const struct instance *in = r->x->s->in;
+    if (r->x->p->judge_state != NULL) {
+        verdicts_enter(r->x->l->verdicts, r->x->s->at);
+        verdicts_ask_now(r->x->l->verdicts, vm, host);
+    }
+    return in->allowed(in->allowed_ctx, vm, host);
+}
+
 /* All of u on host; false, and none of them, where that is not allowed. last: no more follow. */
 static bool put(struct restart *r, const struct unit *u, int host, bool last)
 {
@@ -126,7 +138,7 @@ static bool put(struct restart *r, const struct unit *u, int host, bool last)
         int vm = r->vms[u->first + i];
         s->evaluations++;
         if (in->fixed[vm] || in->closed[host] || !state_has_room(s, vm, host, NULL) ||
-            !in->allowed(in->allowed_ctx, vm, host))
+            !is_allowed_now(r, vm, host))
             break;
         state_put(s, vm, host);
     }
@@ -273,8 +285,9 @@ static void start_best(struct restart *r)
             take_out(r, &r->units[i], r->units[i].n);
     }
     state_ratchet(s);
-    w.by_cost = n_ways <= EFFORT_FEW / 4;
-    w.end = s->evaluations + EFFORT_FEW;
+    int64_t effort = r->x->p->judge_state != NULL ? EFFORT_FEW_JUDGED : EFFORT_FEW;
+    w.by_cost = n_ways <= effort / 4;
+    w.end = s->evaluations + effort;
     try_ways(&w, 0, 0);
     for (int i = 0; i < r->n_units; i++) {
         r->units[i].done = w.best[i] >= 0;

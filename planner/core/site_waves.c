@@ -36,7 +36,9 @@ struct site_waves {
     int *sources, n_sources;
     bool *is_source, *is_destination; /* [n_hosts] */
     int wave_size;
-    const json_t *refusals; /* of the hosts; may be NULL */
+    const json_t *refusals;    /* of the hosts; may be NULL */
+    site_waves_search *search; /* or NULL */
+    void *search_ctx;
     struct site_windows windows;
     bool has_budget; /* of the link */
     int *members;
@@ -469,6 +471,12 @@ static void apply_wave(struct site_waves *w, const struct planner_result *r)
     w->applied = applied_new(w->base, w->at);
 }
 
+void site_waves_set_search(struct site_waves *w, site_waves_search *search, void *ctx)
+{
+    w->search = search;
+    w->search_ctx = ctx;
+}
+
 int site_waves_next(struct site_waves *w, msec now, struct planner_result **ret, msec *ret_retry_at,
                     struct err *err)
 {
@@ -496,7 +504,9 @@ int site_waves_next(struct site_waves *w, msec now, struct planner_result **ret,
         if (n_chosen == 0)
             return 0;
         problem.effort = EFFORT_MIN + (int64_t)EFFORT_PER_PAIR * n_chosen * w->base->n_hosts;
-        if (planner_run(&problem, &r, err) < 0)
+        int rc = w->search != NULL ? w->search(w->search_ctx, &problem, &r, err)
+                                   : planner_run(&problem, &r, err);
+        if (rc < 0)
             return -(int)err->code;
         if (!accept_wave(w, r)) { /* in the end, a smaller wave is better than none */
             size = attempt >= attempts / 2 && r->n_actions > 0 ? r->n_actions : w->wave_size;

@@ -23,6 +23,11 @@ struct site_waves *site_waves_new(struct model *m, const json_t *command);
 void site_waves_free(struct site_waves *w);
 DEFINE_CLEANUP(struct site_waves, site_waves_free)
 
+/* Plans the waves with this function instead of planner_run(). */
+typedef int site_waves_search(void *ctx, const struct planner_problem *problem,
+                              struct planner_result **ret, struct err *err);
+void site_waves_set_search(struct site_waves *w, site_waves_search *search, void *ctx);
+
 /* Plans the wave that starts now, and treats it as finished in later calls. If there is no such
  * wave, *ret is NULL, and *ret_retry_at is the time for the next call, or QUANTITY_UNKNOWN if no
  * remaining VM can move. */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "planner/core/model/model.h"
+#include "planner/trace/measured.h"
 #include "planner/trace/trace.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -15,6 +16,7 @@ void trace_free(struct trace *t)
         return;
     json_decref(t->base);
     json_decref(t->external);
+    measured_free(t->measured);
     free(t->at);
     free(t->used);
     free(t->warming);
@@ -144,6 +146,7 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
     trace->last = n > 1 ? trace->at[n - 1] - trace->at[n - 2] : 60000;
     take_hosts(trace, m);
     take_external(trace, m);
+    measured_add_sample(trace, m);
     *ret_left_out = take_sample(trace, m);
     return 0;
 }

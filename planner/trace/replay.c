@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "planner/trace/measured.h"
 #include "planner/trace/planetlab_model.h"
 #include "planner/trace/replay_parts.h"
 #include "proto/base/order.h"
@@ -351,5 +352,6 @@ void replay_advance(struct replay *r)
     if (t->cloudsim && r->sample + 1 < t->n_samples)
         cloudsim_end_idle(r);
     r->sample++;
+    measured_apply(r);
     note_trends(r, r->now - began);
 }

@@ -29,6 +29,7 @@ struct trace {
     uint8_t *ordered;
     /* The external values, with one item for each sample (recorded.c), or NULL. Owned. */
     json_t *external;
+    struct measured *measured;      /* see measured.h; owned, or NULL */
     double *first_celsius_per_watt; /* [n_hosts] while recorded snapshots are added; owned */
     bool empty_takes_off;           /* a host without VMs draws nothing and needs no waking */
     bool cloudsim;                  /* replays count as CloudSim does (replay_cloudsim.c) */
@@ -37,7 +38,7 @@ struct trace {
 /* ---- recorded */
 
 /* Snapshots come in the order of their taken_at; VMs that the first does not know are left out
- * (counted in *ret_left_out). Later snapshots give the VMs' CPU use, the hosts that are cordoned,
+ * (counted in *ret_left_out). Later snapshots give the measurements, the hosts that are cordoned,
  * draining, in maintenance or in quarantine, and large changes of a host's cooling.
  * what names the text in messages. */
 int trace_recorded_add(struct trace **t, const char *text, size_t len, const char *what,

@@ -2,6 +2,8 @@
 set(generated "")
 embed(${CMAKE_SOURCE_DIR}/policies/prelude.lua api/prelude_lua)
 embed(${CMAKE_SOURCE_DIR}/policies/prelude_lists.lua api/prelude_lists_lua)
+embed(${CMAKE_SOURCE_DIR}/policies/prelude_api2.lua api/prelude_api2_lua)
+embed(${CMAKE_SOURCE_DIR}/policies/prelude_inspect.lua api/prelude_inspect_lua)
 embed(${CMAKE_CURRENT_SOURCE_DIR}/evaluate/testkit.lua evaluate/testkit_lua)
 embed(${CMAKE_CURRENT_SOURCE_DIR}/evaluate/specimen.json evaluate/specimen_json)
 

@@ -33,6 +33,7 @@ static const struct shape shapes[] = {
     {"mem", api_mem_fields, ""},
     {"temp", api_temp_fields, ""},
     {"power", api_power_fields, ""},
+    {"thermal", api_thermal_fields, ""},
     {"window", api_window_fields, ""},
     {"utc", api_utc_fields, ""},
     {"limits", api_limits_fields, ""},
@@ -83,6 +84,7 @@ struct scan {
     struct parameter parameters[PARAMETERS_MAX]; /* of the hook that is being read */
     int blocks;                                  /* open within that hook; 0: outside of any */
     int braces;                                  /* open within where{ } */
+    bool maps;                                   /* the source calls map */
     bool declaring; /* among the names behind local, for and function */
 };
 
@@ -293,7 +295,8 @@ static int check_key(struct scan *s, const struct token *t)
 
 static int check_series(struct scan *s, const struct token *t)
 {
-    if (token_among(t, api_host_series) || token_among(t, api_vm_series))
+    if (starts_with(t->at, API_EXTERNAL_SERIES) || token_among(t, api_host_series) ||
+        token_among(t, api_vm_series))
         return 0;
     _cleanup_(freep) char *word = word_of(t);
     const char *near = nearest_word(word, api_vm_series),
@@ -314,8 +317,10 @@ static int check_token(struct scan *s, const struct token *t)
         return check_state(s, t);
     if (t->kind == TOKEN_TEXT && token_is(method_of(s, t), "history"))
         return check_series(s, t);
-    if (t->kind == TOKEN_TEXT &&
-        is_keyword(method_of(s, t), WORDS("sort_by", "sum", "mean", "deviation", "max", "min")))
+    bool is_mapped_field = s->maps && is_own(s, t); /* map can return the policy's own tables */
+    if (t->kind == TOKEN_TEXT && !is_mapped_field &&
+        is_keyword(method_of(s, t),
+                   WORDS("sort_by", "sum", "mean", "deviation", "max", "min", "map", "group_by")))
         return check_key(s, t);
     if (t->kind != TOKEN_NAME || is_member(t))
         return 0;
@@ -350,6 +355,7 @@ int words_check(const char *name, const char *source, json_t *warnings, struct e
     struct scan s = {.file = name,
                      .warnings = warnings,
                      .err = err,
+                     .maps = strstr(source, ":map") != NULL,
                      .own = own_words(tokens + TOKENS_AROUND),
                      .tags = tag_variables(tokens + TOKENS_AROUND)};
     int rc = 0;

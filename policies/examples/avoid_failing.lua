@@ -1,12 +1,10 @@
--- A guard that keeps optimising policies and skein place away from a host on which two migrations or starts failed
--- within the last hour. steal_relief_test.lua tests this guard.
-local P = policy { name = "avoid_failing", api = 1, guards = true }
+-- No VM goes to a host on which two migrations or starts failed within the last hour. Its VMs may stay.
+-- steal_relief_test.lua tests this policy.
+local P = policy { name = "avoid_failing", api = 2 }
 
-function P.trigger(c) return false, "this policy is only a guard" end
-
-function P.filter(c, vm, host)
-    local failures = #c.recent_failures:where{ to = host.name }
-    if failures >= 2 then return reject("FAILING", "%d VMs recently failed to reach %s", failures, host.name) end
+function P.allow(c, vm, host)
+    local failures = c.recent_failures:count{ to = host.name }
+    if host ~= vm.host and failures >= 2 then return reject("FAILING", "%d VMs recently failed to reach %s", failures, host) end
 end
 
 return P

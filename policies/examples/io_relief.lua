@@ -1,18 +1,12 @@
--- After five minutes of I/O pressure, moves the VM with the highest disk throughput to the host with the lowest
--- pressure.
-local P = policy { name = "io_relief", api = 1, goal = "drain" }
+-- After five minutes of I/O pressure, moves the VM with the highest disk throughput to a host with quiet disks.
+local P = policy { name = "io_relief", api = 2 }
 
-function P.sources(c) return c.hosts:where(function(h) return h:history("io.psi"):above(20, "5m") end) end
-function P.trigger(c) return #P.sources(c) > 0, #P.sources(c) .. " hosts have lasting I/O pressure" end
-
-function P.select(c, host)
-    return host.vms:movable():where(function(vm) return (vm.io or 0) > 0 end):sort_by("io", "desc"):take(1)
+function P.plan(c)
+    local quiet = c.hosts:where(function(host) return (host.psi_io or 100) <= 10 end)
+    for _, host in ipairs(c.hosts) do
+        local _, busiest = host.vms:movable():max("io")
+        if busiest and host:history("io.psi"):above(20, "5m") then c:move(busiest, quiet, "I/O pressure on %s", host) end
+    end
 end
-
-function P.filter(c, vm, host)
-    if (host.psi_io or 100) > 10 then return reject("IO_PRESSURE", "the disks of %s are busy", host.name) end
-end
-
-function P.score(c, vm, host) return 100 - (host.psi_io or 100) end
 
 return P

@@ -16,10 +16,4 @@ function P.filter(c, vm, host)
     if gold then return reject("BESIDE_GOLD", "%s runs on %s", gold.name, host.name) end
 end
 
-function P.score(c, vm, host)
-    local cpu = host:after(vm).cpu.util
-    if not cpu then return 0 end
-    return 100 - cpu, "%.0f %% busy after the move", cpu
-end
-
 return P

@@ -1,7 +1,5 @@
-local function racks(vms) -- the rack of h1 and h2 draws 400 W, and each other rack draws 360 W
-    return given("six-hosts"):params{ high = 385, low = 375 }:with{
-        hosts = { h1 = { power = { watts = 220 } } }, vms = vms,
-    }
+local function racks(vms) -- the rack of h1 and h2 draws 390 W, and each other rack draws 360 W
+    return given("six-hosts"):params{ watts = 375 }:with{ hosts = { h1 = { power = { watts = 210 } } }, vms = vms }
 end
 
 test("two VMs leave, and no rack takes both", function()

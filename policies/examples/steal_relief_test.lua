@@ -7,15 +7,15 @@ test("the starved VM moves to a host with spare CPU", function()
     expect.move("vm2"):to("h3")
 end)
 
-test("the guard avoids the host with failures", function()
+test("another policy avoids the host with failures", function()
     local failure = { from = "h2", to = "h3", at = "2026-11-22T01:20:00Z" }
-    given("three-hosts"):guarded_by("avoid_failing.lua"):with{ decision_state = { failures = { failure, failure } } }
+    given("three-hosts"):beside("avoid_failing.lua"):with{ decision_state = { failures = { failure, failure } } }
         :with{ hosts = { h1 = { cpu = { used_cores = 15 } } }, vms = { vm2 = { cpu_steal_percent = 35 } } }:run()
     expect.rejected("vm2", "h3", "FAILING")
     expect.move("vm2"):to("h2")
 end)
 
-test("the guard holds the VM during its backup", function()
+test("another policy holds the VM during its backup", function()
     given("three-hosts"):guarded_by("backup_window.lua"):at("2026-11-22T01:30:00Z")
         :with{ hosts = { h1 = { cpu = { used_cores = 15 } } } }
         :with{ vms = { vm2 = { cpu_steal_percent = 35, tags = { backup = "23-03" } } } }:run()

@@ -48,7 +48,7 @@ fi
 # api.lua only declares, for editors.
 mapfile -t policies < <(git ls-files 'policies/*.lua' ':!policies/api.lua')
 luacheck -q --no-color --std lua54 --codes --no-unused-args --no-max-line-length \
-    --globals policy reject allow wait deny suspend duration settled given expect fleet test unknown -- "${policies[@]}" || bad=1
+    --globals policy reject allow wait deny suspend duration version settled given expect fleet test unknown -- "${policies[@]}" || bad=1
 
 [ $bad = 0 ] && echo "style: ${#c_files[@]} C files, ${#scripts[@]} scripts, ${#policies[@]} Lua files"
 exit $bad

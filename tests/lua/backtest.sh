@@ -135,7 +135,7 @@ says 1 'both declare the policy name "balance"' balance "$policies/balance.lua" 
 says 0 "Examples:" --help
 says 2 "--trace is missing" "$tmp/pack.lua"
 says 2 "name at least one policy" --trace "$tmp/hour"
-says 2 "use recorded or planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format csv
+says 2 "use csv, recorded or planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format xml
 says 2 "--cloudsim is for --format planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format recorded --cloudsim
 says 1 "contains no file named NAME.json" "$tmp/pack.lua" --trace "$tmp/empty"
 says 1 "nowhere" "$tmp/pack.lua" --trace "$tmp/nowhere"

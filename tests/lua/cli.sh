@@ -268,7 +268,7 @@ says 0 "  web2  hv1 -> hv3" policy diff --snapshot "$hot" "$thermal" "$thermal"
 says 0 "plan     1 actions in 1 steps" policy eval --snapshot "$hot" "$thermal"
 says 0 "hook     trigger    called 1 times" policy eval --snapshot "$hot" --policy "$thermal"
 says 0 '"actions":1' policy eval --snapshot "$hot" "$thermal" -o json
-says 2 "one policy" policy eval --snapshot "$hot"
+says 2 "one policy" policy eval --snapshot "$hot" a.lua b.lua
 says 2 "two policies" policy diff --snapshot "$hot" "$thermal"
 says 0 "hv2  thermal_relief 85.7   57 °C after the move" policy explain --snapshot "$hot" "$thermal" web1 hv2
 says 0 "thermal_relief -           other VMs move: hv1 at 80.0 °C (limit 75.0)" policy explain --snapshot "$hot" "$thermal" web1
@@ -292,7 +292,7 @@ says 1 "parameter 'limit' is 500" plan make --snapshot "$hot" --policy "$thermal
 says 1 "unknown parameter 'limt'; did you mean 'limit'?" plan make --snapshot "$hot" --policy "$thermal" --param limt=70
 says 1 "a.lua has no tests; write them in $tmp/a_test.lua" policy test "$tmp/a.lua"
 (cd "$tmp" && "$skein" policy new skeleton >/dev/null)
-says 0 "$tmp/skeleton.lua: 2 tests" policy test "$tmp/skeleton_test.lua"
+says 0 "$tmp/skeleton.lua: 3 tests" policy test "$tmp/skeleton_test.lua"
 [ "$("$skein" policy test "$tmp"/skeleton*.lua 2>&1 | grep -c 'skeleton')" = 1 ] || fail "a policy and its test file run once"
 says 2 'unknown command "chek"; did you mean "check"?' policy chek
 mkdir "$tmp/day"

@@ -21,7 +21,7 @@ done
 
 # The examples for common tasks are short, and the skeleton works and overwrites nothing.
 mkdir "$tmp/new"
-for policy in $(sed -nE 's/^\| .* \| \[`([a-z_]+\.lua)`.*/\1/p' "$src/docs/how-to/write-policies.md" | grep -vE 'gold_apart|rack_power'); do
+for policy in $(sed -nE 's/^\| .* \| \[`([a-z_]+\.lua)`.*/\1/p' "$src/docs/how-to/advanced-policies.md" | grep -v gold_apart); do
     [ "$(grep -vc '^--' "$tmp/$policy")" -lt 30 ] || fail "$policy has 30 lines of code or more"
 done
 program=$(realpath "$skein")

@@ -166,7 +166,7 @@ export async function planParts(plan, view) {
           ['Longest downtime', pauses.length > 0 ? duration(Math.max(...pauses)) : 'none']]),
         h('div', {}, (body.predicted?.transfer_notes ?? []).map((note) => h('p', { class: note.startsWith('warning') ? 'warning' : 'small' }, sentence(note)))),
         h('div', {}, differs.length > 0 && card('Changed since the plan was made', h('ul', { class: 'warning' }, differs.map((fact) => h('li', {}, sentence(fact)))))),
-        h('div', {}, body.cautions && card('Effects on the guests', h('ul', { class: 'warning' }, body.cautions.map((one) => h('li', {}, `${one.vms.join(', ')}: ${one.text}.`))))),
+        h('div', {}, body.cautions && card('Warnings', h('ul', { class: 'warning' }, body.cautions.map((one) => h('li', {}, `${one.vms.join(', ')}: ${one.text}.`))))),
         card('Steps', body.steps.map((step, i) => h('div', { class: 'step' },
           h('h3', {}, `Step ${i + 1}`, step.actions.length > 1 && h('span', { class: 'small' }, step.actions[0]?.parameters?.concurrent ? ` at most ${step.actions[0].parameters.concurrent} at a time` : ' in parallel')),
           h('ul', { class: 'steps' }, step.actions.map((action) => move(plan, action)))))),

@@ -20,6 +20,7 @@
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
 #include "planner/core/model/blocker.h"
+#include "planner/core/model/policy_text.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -438,7 +439,9 @@ static int admit_admin(const struct api_context *c, const struct trust_command *
     return api_leads(c) ? check_order(c, order, err) : 0;
 }
 
-static int admit_policy(const struct api_context *c _unused_, const struct trust_command *t,
+#define VIEW_SPEAKS_POLICY_API_2 15
+
+static int admit_policy(const struct api_context *c, const struct trust_command *t,
                         struct call *call, struct err *err)
 {
     _cleanup_(library_command_done) struct library_command policy = {0};
@@ -448,6 +451,10 @@ static int admit_policy(const struct api_context *c _unused_, const struct trust
         return err_set(err, ERR_CONFLICT,
                        "%s runs only during drains, so its level must be manual or auto",
                        policy.policy);
+    if (policy.source != NULL && policy_text_has_api_2(policy.source, policy.source_len) &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_POLICY_API_2,
+                                        "policies with api = 2", "use api = 1 until then", err) < 0)
+        return -(int)err->code;
     call->answer = receipt(t, "policy", policy.policy);
     json_object_set_new(call->answer, "digest", json_string(policy.digest));
     return 0;

@@ -1,5 +1,6 @@
 #include "agent/core/api/placement_shortlist.h"
 
+#include "planner/core/model/traits.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -33,8 +34,32 @@ static void add_samples(struct shortlist *s, size_t n)
     }
 }
 
+/* Adds the best candidate of each class. Returns false, and adds none, if there are too many. */
+static bool add_classes(struct shortlist *s, const struct model *m)
+{
+    _cleanup_json_ json_t *best = json_array();
+    _cleanup_(freep) uint64_t *classes = xcalloc((size_t)m->n_hosts + 1, sizeof *classes);
+    int n = 0;
+    if (json_object_size(s->traits) == 0)
+        return true;
+    JSON_EACH (name, s->candidates) {
+        int host = model_find_host(m, json_string_value(name));
+        uint64_t class = host != MODEL_NONE ? traits_host_class(&m->hosts[host], s->traits) : 0;
+        if (ARRAY_CONTAINS(classes, n, class))
+            continue;
+        if (n == m->n_hosts / SHARE_MAX)
+            return false;
+        classes[n++] = class;
+        json_array_append(best, name);
+    }
+    JSON_EACH (name, best)
+        add_once(s->hosts, name);
+    return true;
+}
+
 void shortlist_done(struct shortlist *s)
 {
+    json_decref(TAKE_PTR(s->traits));
     json_decref(TAKE_PTR(s->hosts));
     json_decref(TAKE_PTR(s->candidates));
     json_decref(TAKE_PTR(s->racks));
@@ -50,6 +75,7 @@ bool shortlist_begin(struct shortlist *s, struct place_job *job)
     s->hosts = json_array();
     for (size_t i = 0; i < (size_t)job->count + SPARE_HOSTS; i++)
         json_array_append(s->hosts, json_array_get(s->candidates, i));
+    add_classes(s, job->base);
     add_samples(s, SAMPLES);
     return true;
 }
@@ -177,6 +203,16 @@ enum shortlist_outcome shortlist_decide(struct shortlist *s, struct place_job *j
         return add_racks(s, job) ? SHORTLIST_EXTENDED : SHORTLIST_TOO_SHORT;
     if (!json_is_false(json_object_get(notes, "needs_cluster")))
         return SHORTLIST_TOO_SHORT;
+    json_t *traits = json_object_get(terms, "traits");
+    if (!json_equal(traits, s->traits)) {
+        size_t before = json_array_size(s->hosts);
+        json_decref(s->traits);
+        s->traits = json_incref(traits);
+        if (!add_classes(s, job->base) && json_object_get(terms, "preferences") != NULL)
+            return SHORTLIST_TOO_SHORT;
+        if (json_array_size(s->hosts) > before)
+            return s->racks == NULL || add_racks(s, job) ? SHORTLIST_EXTENDED : SHORTLIST_TOO_SHORT;
+    }
     _cleanup_json_ json_t *answer = place_run(job, &(struct place_policies){.terms = terms});
     JSON_EACH (item, json_object_get(answer, "hosts"))
         if (!json_list_contains(judged, json_string_value(item)))

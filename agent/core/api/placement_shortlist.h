@@ -2,7 +2,10 @@
  *
  * A policy can only lower a host's rank or reject the host, so the list begins with the best hosts.
  * Hosts to which a policy objects stay empty and gather at the top of the ranking. The list
- * therefore also has samples from further down. The chosen host is always one that was judged. */
+ * therefore also has samples from further down. The chosen host is always one that was judged.
+ *
+ * The hook prefer can also raise a host's rank. If it reads only traits, such as tags, the list
+ * gets the best host of each class. Otherwise, the policies must see all hosts. */
 #ifndef SKEIN_AGENT_CORE_API_PLACEMENT_SHORTLIST_H
 #define SKEIN_AGENT_CORE_API_PLACEMENT_SHORTLIST_H
 
@@ -12,6 +15,7 @@ struct shortlist {
     json_t *hosts;      /* [name]; NULL until shortlist_begin() */
     json_t *candidates; /* [name], the best first */
     json_t *racks;      /* {name: true}: the policies see all hosts of these racks; or NULL */
+    json_t *traits;     /* that decided the last request (planner/core/model/traits.h); or NULL */
     int n_vms;          /* that will be placed */
 };
 

@@ -57,7 +57,8 @@ struct api_placements {
     char *snapshot; /* NULL: the cache is empty */
     size_t snapshot_len;
     struct model_base *base;
-    json_t *terms; /* {key: terms} */
+    json_t *terms;  /* {key: terms} */
+    json_t *traits; /* of the last shortlist, which saves the next request a consultation */
     uint64_t fingerprint;
     msec expires; /* mono */
 };
@@ -434,6 +435,8 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
         consult_policies(p, c, reserved, policies, NULL, 0);
         return true;
     }
+    if (w->shortlist.hosts == NULL && w->shortlist.traits == NULL)
+        w->shortlist.traits = json_incref(p->traits);
     /* Use the whole cluster if no shortlist is possible, or if only standby hosts could help. */
     if (consults &&
         (!shortlist_begin(&w->shortlist, job) ||
@@ -456,6 +459,8 @@ static void take_shortlist_result(struct api_placements *p, struct api_context *
     enum shortlist_outcome outcome =
         shortlist_decide(&p->queue[0].shortlist, &p->job, notes, &answer);
     if (outcome == SHORTLIST_DECIDED) {
+        json_decref(p->traits);
+        p->traits = json_incref(p->queue[0].shortlist.traits);
         finish_from_model(p, c, answer);
         return;
     }
@@ -641,6 +646,7 @@ void api_placements_free(struct api_placements *p)
         dequeue(p);
     clear_cache(p);
     placement_model_free(p->model);
+    json_decref(p->traits);
     free(p->queue);
     free(p);
 }

@@ -132,6 +132,8 @@ int api_show_snapshot(const struct api_context *c, const struct api_request *r, 
         fleet_add_alerts(fleet, c->state, NULL, &c->step->now);
     if (c->state != NULL && api_leads(c))
         departure_mark_fleet(c->step, c->view, c->state, fleet);
+    if (c->duty != NULL)
+        leader_add_policy_memory(c->duty, fleet->terms);
     _cleanup_json_ json_t *snapshot = snapshot_json(fleet, c->view, c->step->now);
     _cleanup_(freep) char *site = api_query_text(r->query, "site");
     _cleanup_(freep) char *to_site = api_query_text(r->query, "to_site");

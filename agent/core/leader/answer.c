@@ -395,6 +395,9 @@ static void remember_answer(struct evaluator *e, const struct evaluated *answer,
         return;
     e->moves = moves_of(body);
     e->cooldown = answer->cooldown;
+    _cleanup_json_ json_t *health = json_loads(or_empty(answer->health), 0, NULL);
+    json_decref(e->memory);
+    e->memory = json_incref(json_object_get(health, "memory"));
     memcpy(e->heard, e->q.snapshot_digest, sizeof e->heard);
 }
 

@@ -434,6 +434,7 @@ static void take_version(struct leader *d, struct step *s, struct evaluator *e,
     if (leader_source(d, e, state, &len, digest) == NULL || strcmp(digest, e->digest) == 0)
         return;
     memcpy(e->digest, digest, sizeof e->digest);
+    json_decref(TAKE_PTR(e->memory));
     e->q.failures = e->disagreed = 0;
     e->wanted = 0;
     e->proven = false;

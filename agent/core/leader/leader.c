@@ -52,6 +52,8 @@ void leader_free(struct leader *d)
     json_decref(d->recovery.waiting);
     reservations_free(d->reservations);
     json_decref(d->recovery.vetoes);
+    json_decref(d->recovery.hooks.verdicts);
+    json_decref(d->recovery.hooks.asked);
     json_decref(d->recovery.waking);
     json_decref(d->recovery.short_of_room);
     start_order_free(d->start_order);

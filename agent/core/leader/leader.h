@@ -146,6 +146,8 @@ void leader_start_next_migration(struct leader *d, struct step *s, const struct 
 
 /* True if the next step of a restart should not wait for the next tick. */
 bool leader_is_recovering(struct leader *d, const struct step *s, const struct state *state);
+/* Adds each policy's c.memory to the snapshot's decision_state. */
+void leader_add_policy_memory(const struct leader *d, json_t *snapshot);
 /* Why no plan restarts this VM although the inventory allows it; NULL if nothing is in the way. */
 const char *leader_restart_waits(const struct leader *d, const char *uuid);
 

@@ -145,6 +145,7 @@ struct evaluator {
     json_t *moves;             /* ... and the answer: [{"vm", "uuid", "from", "to", "reason"}], or
                                 * NULL; owned */
     msec cooldown;             /* the cooldown that this policy version declares */
+    json_t *memory;            /* c.memory after this version's last evaluation; owned, or NULL */
     struct shadow shadow;
     struct drain_trial trial;
     bool implicit;        /* the drains' policy, where the configuration does not name it: it ... */
@@ -225,7 +226,16 @@ struct leader_roll {
 };
 
 /* Of the VMs that are to be restarted. */
+/* See recover_hooks.c. The JSON members are owned, or NULL. */
+struct restart_hooks {
+    json_t *verdicts; /* {UUID: {"wanted": host, "unwanted": {host: objection}}} */
+    json_t *asked;    /* {UUID: true}: the VMs that were expected to restart at the last look */
+    uint64_t token;   /* of the open question, or 0 */
+    msec next_look, next_refresh; /* mono */
+};
+
 struct leader_recovery {
+    struct restart_hooks hooks;
     msec returning_since; /* mono: VMs have waited for their own hosts since then; 0: none does */
     uint64_t asked[16];   /* tokens of the policies that have not answered yet */
     size_t n_asked;

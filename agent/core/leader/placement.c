@@ -88,6 +88,7 @@ struct fleet_model *leader_placement_fleet(const struct leader *d, const struct 
 {
     struct fleet_model *fleet = fleet_build(view, state, s, 0);
     json_object_del(fleet->terms, "guards"); /* all active policies are consulted anyway */
+    leader_add_policy_memory(d, fleet->terms);
     leader_drop_back_off(fleet->terms);
     fleet_add_alerts(fleet, state, NULL, &s->now);
     FOR_EACH_FLEET_HOST (h, fleet)

@@ -17,6 +17,7 @@ static void evaluator_done(struct evaluator *e)
     leader_question_done(&e->q);
     free(e->policy);
     json_decref(e->moves);
+    json_decref(e->memory);
     json_decref(e->shadow.recorded);
 }
 
@@ -179,6 +180,17 @@ const char *leader_source(const struct leader *d, const struct evaluator *e,
     return p->source;
 }
 
+/* A shadow version has its own memory, because the key is the version's digest. */
+void leader_add_policy_memory(const struct leader *d, json_t *snapshot)
+{
+    _cleanup_json_ json_t *all = json_object();
+    for (size_t i = 0; i < d->n_evaluators; i++)
+        if (d->evaluators[i].memory != NULL && d->evaluators[i].digest[0] != '\0')
+            json_object_set(all, d->evaluators[i].digest, d->evaluators[i].memory);
+    if (json_object_size(all) > 0)
+        json_object_set(json_object_get(snapshot, "decision_state"), "memory", all);
+}
+
 void leader_guards(const struct leader *d, const struct state *state, json_t *snapshot)
 {
     size_t len;
@@ -190,7 +202,11 @@ void leader_guards(const struct leader *d, const struct state *state, json_t *sn
             e != NULL && e->broken[0] != '\0' ? leader_source(d, e, state, &len, digest) : NULL;
         if (source != NULL)
             json_object_set_new(guard, "source", json_stringn(source, len));
+        /* Lua cannot interrupt such a hook, so it would take the asking worker down with it. */
+        if (e != NULL && e->q.failures > 0 && strstr(e->q.outcome, "in a library function") != NULL)
+            json_object_set_new(guard, "failure", json_string("over the time limit"));
     }
+    leader_add_policy_memory(d, snapshot);
 }
 
 void leader_policy_failed(struct step *s, struct evaluator *e, const struct state *state,

@@ -12,6 +12,21 @@
 #define REPLAN_FACTOR 3 /* the pause as a multiple of the round's duration; limits CPU use */
 #define EXTRA_TICKS 8   /* per second */
 
+struct recovery_round *recovery_new_round(struct leader *d, struct step *s, const struct view *view,
+                                          const struct state *state)
+{
+    struct recovery_round *r = xmalloc(sizeof *r);
+    *r = (struct recovery_round){.d = d,
+                                 .s = s,
+                                 .view = view,
+                                 .state = state,
+                                 .verdicts = json_incref(d->recovery.hooks.verdicts),
+                                 .n_owners = 1,
+                                 .epoch = d->epoch,
+                                 .question.asked = s->now.mono};
+    return r;
+}
+
 void recovery_release_round(struct recovery_round *r)
 {
     if (--r->n_owners > 0)
@@ -24,13 +39,12 @@ void recovery_release_round(struct recovery_round *r)
     free(r->vms);
     free(r->attempts);
     json_decref(r->vetoes);
+    json_decref(r->verdicts);
     codec_free_message_list(r->records, r->n_records);
     leader_question_done(&r->question);
     restart_needs_done(&r->needs);
     free(r);
 }
-
-DEFINE_CLEANUP(struct recovery_round, recovery_release_round)
 
 /* Each VM that begins to wait is audited once. failure: of the whole round, or ERR_OK. */
 static void note_waiting(const struct recovery_round *r, const struct err *failure)
@@ -70,8 +84,8 @@ static bool has_news(const struct recovery_round *r)
     return false;
 }
 
-void leader_recover(struct leader *d, struct step *s, const struct view *view,
-                    const struct state *state)
+static void start_round_if_due(struct leader *d, struct step *s, const struct view *view,
+                               const struct state *state)
 {
     Skein__VmRecord *const *down;
     struct err err = {0};
@@ -88,14 +102,8 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
         !leader_knows_fleet(d, s, view) || leader_find_unreported_migration(s, view, state) != NULL)
         return;
     d->recovery.index = state_index(state);
-    _cleanup_(recovery_release_roundp) struct recovery_round *r = xmalloc(sizeof *r);
-    *r = (struct recovery_round){.d = d,
-                                 .s = s,
-                                 .view = view,
-                                 .state = state,
-                                 .n_owners = 1,
-                                 .epoch = d->epoch,
-                                 .question.asked = s->now.mono};
+    _cleanup_(recovery_release_roundp) struct recovery_round *r =
+        recovery_new_round(d, s, view, state);
     recovery_collect_restart_attempts(r);
     if (!is_time && !has_news(r))
         return;
@@ -117,6 +125,13 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
         return;
     }
     recovery_end_round(r, &err);
+}
+
+void leader_recover(struct leader *d, struct step *s, const struct view *view,
+                    const struct state *state)
+{
+    start_round_if_due(d, s, view, state);
+    recovery_ask_hooks_ahead(d, s, view, state);
 }
 
 /* The entries that lead from a proof to the first permits follow each other at once. After that,

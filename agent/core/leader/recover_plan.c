@@ -14,6 +14,18 @@ static int by_priority(const void *a, const void *b)
     return strcmp(x->record->uuid, y->record->uuid);
 }
 
+static json_t *start_reason(const struct recovery_round *r, const struct restart_vm *vm)
+{
+    _cleanup_json_ json_t *reason = recovery_format_restart_reason(r, vm->record);
+    const char *objection = restart_vm_get_objection(vm, vm->host);
+    if (objection[0] == '\0')
+        return TAKE_PTR(reason);
+    struct err line; /* limits the length of the policy's text, and keeps it printable */
+    err_set(&line, ERR_POLICY, "%s; overrides %s", json_string_value(reason), objection);
+    json_t *text = json_string(line.msg);
+    return text != NULL ? text : TAKE_PTR(reason);
+}
+
 static json_t *start_action(const struct recovery_round *r, const struct restart_vm *vm,
                             size_t number)
 {
@@ -24,7 +36,7 @@ static json_t *start_action(const struct recovery_round *r, const struct restart
                      json_sprintf("s1-%zu", number), "type", "start", "vm", record->name, "uuid",
                      record->uuid, "from", record->host, "to", vm->host, "definition_digest",
                      digest, "down_since_ms", (json_int_t)record->down_since_ms, "reason",
-                     recovery_format_restart_reason(r, record));
+                     start_reason(r, vm));
 }
 
 static json_t *list_actions(const struct recovery_round *r, const json_t *wake)
@@ -118,7 +130,7 @@ static void apply_start_order(struct recovery_round *r)
     }
 }
 
-static int choose_hosts(struct recovery_round *r, const void *terms, struct err *err)
+struct fleet_model *recovery_take_snapshot(struct recovery_round *r, struct err *err)
 {
     struct question *q = &r->question;
     _cleanup_(fleet_model_freep) struct fleet_model *fleet =
@@ -128,9 +140,18 @@ static int choose_hosts(struct recovery_round *r, const void *terms, struct err 
     close_old_hosts(r, fleet);
     restart_plan_prepare(fleet, r->vms, r->n_vms);
     if (snapshot_text(fleet, r->view, r->s->now, &q->snapshot, &q->snapshot_len, err) < 0)
-        return -(int)err->code;
+        return NULL;
     hash_domain_hex(SNAPSHOT_SCHEMA, q->snapshot, q->snapshot_len, q->snapshot_digest);
-    return restart_plan_place(fleet, q->snapshot_digest, r->vms, r->n_vms, terms, &r->needs, err);
+    return TAKE_PTR(fleet);
+}
+
+static int choose_hosts(struct recovery_round *r, const void *terms, struct err *err)
+{
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = recovery_take_snapshot(r, err);
+    if (fleet == NULL)
+        return -(int)err->code;
+    return restart_plan_place(fleet, r->question.snapshot_digest, r->vms, r->n_vms, terms,
+                              &r->needs, err);
 }
 
 static int check_hosts(struct recovery_round *r, const void *input _unused_,

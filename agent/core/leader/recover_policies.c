@@ -1,8 +1,8 @@
 /* leader/recover_policies.c - asks the active policies which hosts they refuse for the VMs that are
  * about to restart, and which rules they derive from tags. A policy that fails or is late has no
  * say. */
-#include "agent/core/leader/leader_priv.h"
-#include "agent/core/restart/restart_plan.h"
+#include "agent/core/leader/recover_priv.h"
+#include "planner/core/model/policy_text.h"
 
 #define ANSWER_MS 500  /* the longest delay that policies can add to a restart */
 #define PAIRS_MAX 5000 /* the VMs with the highest priority come first */
@@ -33,6 +33,40 @@ static char *pairs_text(const struct view *view, const struct restart_vm *vms, s
     return json_array_size(list) > 1 ? json_dumps(list, JSON_COMPACT) : NULL;
 }
 
+uint64_t recovery_ask_policy(struct step *s, struct question *q, const char *policy,
+                             const char *source, size_t len, const char *request)
+{
+    struct evaluation *e = xcalloc(1, sizeof *e);
+    *e = (struct evaluation){.snapshot = q->snapshot,
+                             .snapshot_holders = snapshot_share(&q->snapshot_holders),
+                             .snapshot_len = q->snapshot_len,
+                             .policy = xstrdup(policy),
+                             .source = xmemdup(source, len),
+                             .source_len = len,
+                             .validate = xstrdup(request),
+                             .class = "user",
+                             .at = moment_world(&s->now),
+                             .seed = q->seed};
+    memcpy(e->snapshot_digest, q->snapshot_digest, sizeof e->snapshot_digest);
+    return effect_evaluate(s, OWNER_LEADER, e);
+}
+
+static bool has_only_shared_hooks(const char *source, size_t len)
+{
+    return policy_text_has_api_2(source, len) &&
+           memmem(source, len, "trigger", strlen("trigger")) == NULL;
+}
+
+/* Returns true if the hooks were not asked in advance about a VM, as after a change of leader. */
+static bool has_unforeseen_vm(const struct leader_recovery *r, const struct restart_vm *vms,
+                              size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (vms[i].chosen && json_object_get(r->hooks.asked, vms[i].record->uuid) == NULL)
+            return true;
+    return false;
+}
+
 bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *view,
                          const struct state *state, struct question *q,
                          const struct restart_vm *vms, size_t n)
@@ -40,6 +74,10 @@ bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *vi
     struct leader_recovery *r = &d->recovery;
     _cleanup_(freep) char *pairs = pairs_text(view, vms, n, &r->n_hosts);
     r->n_asked = 0;
+    if (pairs != NULL && has_unforeseen_vm(r, vms, n)) {
+        r->asked[0] = recovery_ask_hooks(d, s, state, q, vms, n);
+        r->n_asked = r->asked[0] != 0;
+    }
     for (size_t i = 0; pairs != NULL && i < d->n_evaluators && r->n_asked < ARRAY_SIZE(r->asked);
          i++) {
         const struct evaluator *policy = &d->evaluators[i];
@@ -48,19 +86,8 @@ bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *vi
         const char *source = leader_source(d, policy, state, &len, digest);
         if (source == NULL || policy->in_shadow || policy->implicit || policy->q.failures > 0)
             continue;
-        struct evaluation *e = xcalloc(1, sizeof *e);
-        *e = (struct evaluation){.snapshot = q->snapshot,
-                                 .snapshot_holders = snapshot_share(&q->snapshot_holders),
-                                 .snapshot_len = q->snapshot_len,
-                                 .policy = xstrdup(policy->policy),
-                                 .source = xmemdup(source, len),
-                                 .source_len = len,
-                                 .validate = xstrdup(pairs),
-                                 .class = "user",
-                                 .at = moment_world(&s->now),
-                                 .seed = q->seed};
-        memcpy(e->snapshot_digest, q->snapshot_digest, sizeof e->snapshot_digest);
-        r->asked[r->n_asked++] = effect_evaluate(s, OWNER_LEADER, e);
+        if (!has_only_shared_hooks(source, len))
+            r->asked[r->n_asked++] = recovery_ask_policy(s, q, policy->policy, source, len, pairs);
     }
     if (r->n_asked == 0)
         return false;
@@ -95,11 +122,14 @@ static void add_tag_rule(json_t *rules, json_t *item)
 bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evaluated *answer)
 {
     struct leader_recovery *r = &d->recovery;
+    bool is_from_hooks = token != 0 && token == r->hooks.token;
+    if (is_from_hooks)
+        recovery_store_verdicts(d, answer);
     size_t i = 0;
     while (i < r->n_asked && r->asked[i] != token)
         i++;
     if (i == r->n_asked || r->vetoes == NULL)
-        return false;
+        return is_from_hooks;
     r->asked[i] = r->asked[--r->n_asked];
     if (r->n_asked == 0)
         r->next = 0;

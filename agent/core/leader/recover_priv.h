@@ -5,6 +5,7 @@
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/restart/restart_plan.h"
+#include "planner/core/model/fleet_model.h"
 
 #define RECOVERY_KEY "recovery"
 
@@ -21,6 +22,7 @@ struct recovery_round {
     const struct view *view;
     const struct state *state;
     json_t *vetoes;                    /* of the policies; owned; NULL: they have not been asked */
+    json_t *verdicts;                  /* a reference to those of struct restart_hooks, or NULL */
     struct recovery_attempt *attempts; /* sorted by UUID; wake actions come first */
     size_t n_attempts, cap_attempts;
     struct restart_vm *vms;
@@ -38,7 +40,10 @@ struct recovery_round {
 
 /* ---- recover.c ---- */
 
+struct recovery_round *recovery_new_round(struct leader *d, struct step *s, const struct view *view,
+                                          const struct state *state);
 void recovery_release_round(struct recovery_round *r);
+DEFINE_CLEANUP(struct recovery_round, recovery_release_round)
 /* Records why VMs have to wait. failure: of the whole round, or ERR_OK. */
 void recovery_end_round(struct recovery_round *r, const struct err *failure);
 
@@ -77,6 +82,8 @@ void recovery_account_for_starting_vms(struct recovery_round *r);
 
 /* Adds the higher-priority VMs of hosts that have just failed or rebooted. Call this last. */
 void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r);
+/* Adds, as expected, all VMs that need a restart or may soon need one. */
+void recovery_add_vms_that_may_restart(struct recovery_round *r);
 uint32_t recovery_get_vm_priority(const struct restart_vm *vm);
 
 /* ---- recover_room.c ---- */
@@ -93,7 +100,26 @@ void recovery_check_plan_to_free_capacity(struct recovery_round *r);
 void recovery_propose_plan_to_free_capacity(struct recovery_round *r, const struct question *q,
                                             const json_t *doc);
 
+/* ---- recover_policies.c ---- */
+
+/* Sends a validation request with the snapshot of q to a worker. Returns its token. */
+uint64_t recovery_ask_policy(struct step *s, struct question *q, const char *policy,
+                             const char *source, size_t len, const char *request);
+
+/* ---- recover_hooks.c ---- */
+
+void recovery_ask_hooks_ahead(struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state);
+/* Asks about the expected and the chosen VMs. Returns the token, or 0 if no policy has hooks. */
+uint64_t recovery_ask_hooks(struct leader *d, struct step *s, const struct state *state,
+                            struct question *q, const struct restart_vm *vms, size_t n);
+/* answer: NULL if the worker has failed. */
+void recovery_store_verdicts(struct leader *d, const struct evaluated *answer);
+
 /* ---- recover_plan.c ---- */
+
+/* Stores the round's snapshot in r->question. Returns its fleet, which the caller owns, or NULL. */
+struct fleet_model *recovery_take_snapshot(struct recovery_round *r, struct err *err);
 
 /* Chooses hosts for r->vms, proposes the plan and ends the round, possibly in a later event. */
 void recovery_propose_restart_plan(struct recovery_round *r);

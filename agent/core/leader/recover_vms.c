@@ -87,6 +87,7 @@ void recovery_add_vms_to_restart(struct recovery_round *r)
             continue;
         vm->excluded = recovery_list_hosts_to_avoid(r, down);
         vm->unwanted = json_object_get(r->vetoes, down->uuid);
+        vm->verdict = json_object_get(r->verdicts, down->uuid);
         if (can_stay(r, vm))
             vm->host = xstrdup(down->host);
         vm->must_fit = must_fit(r, filled, down);
@@ -142,7 +143,7 @@ static bool may_be_down(const struct recovery_round *r, const Skein__VmRecord *v
     return !h->left && (is_new_leader || (silence >= 0 && silence < EXPECTED_MS));
 }
 
-static void add_expected_of_host(struct recovery_round *r, const char *host, uint32_t above)
+static void add_expected_of_host(struct recovery_round *r, const char *host, int64_t above)
 {
     FOR_EACH_OF (Skein__VmRecord, record, ha_vms_of, state_ha(r->state), host) {
         if (!record->protect || record->state != HA_RECORD(RUNNING) || record->n_holders != 1 ||
@@ -161,6 +162,18 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, uin
             r->n_vms--;
         }
     }
+}
+
+void recovery_add_vms_that_may_restart(struct recovery_round *r)
+{
+    FOR_EACH_OF (Skein__VmRecord, down, ha_down_vms, state_ha(r->state)) {
+        struct restart_vm *vm = recovery_vm_needs_restart(r, down) ? add_vm(r, down) : NULL;
+        if (vm != NULL)
+            vm->expected = true;
+    }
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(r->state))
+        if (remembered_host(view_find(r->view, host->host), r->d->conf))
+            add_expected_of_host(r, host->host, -1);
 }
 
 void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r)

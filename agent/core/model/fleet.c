@@ -13,6 +13,7 @@
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/network.h"
+#include "planner/core/model/policy_text.h"
 #include "proto/base/names.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -128,8 +129,7 @@ static json_t *failures_list(const struct state *state, const struct moment *now
     return list;
 }
 
-/* Lists the source of each active policy that may filter the plans of other policies. Only Lua can
- * tell which do, so this includes every policy that contains the word "guards". */
+/* Lists the source of each active policy that may affect other decisions than its own plans. */
 static json_t *guards_list(const struct state *state)
 {
     json_t *list = json_array();
@@ -138,7 +138,7 @@ static json_t *guards_list(const struct state *state)
     for (size_t i = 0; i < n; i++) {
         const Skein__PolicyVersion *v = records[i]->active;
         if (v == NULL || records[i]->switched_to != NULL ||
-            memmem(v->source.data, v->source.len, "guards", 6) == NULL)
+            !policy_text_is_shared((const char *)v->source.data, v->source.len))
             continue;
         json_t *source = json_stringn((const char *)v->source.data, v->source.len);
         if (source != NULL)

@@ -11,7 +11,8 @@
 #include "proto/json_read.h"
 #include "proto/plan_classes.h"
 
-#define HOME_SCORE 100000 /* score for a VM's own host; outranks all other hosts */
+#define HOME_SCORE 100000  /* score for a VM's own host; outranks all other hosts */
+#define WANTED_SCORE 50000 /* score for the host that the policies' hooks want */
 #define TAG_WEIGHT_MAX ((milli)1000000000)
 
 /* ---- the search ---- */
@@ -20,6 +21,7 @@ struct search {
     struct model *m;        /* VMs to be placed are marked as running on a placeholder host */
     struct restart_vm **of; /* [n_vms] NULL: the VM is not interrupted */
     bool *overruled;        /* [n_vms] the policies left it without a host */
+    bool *has_tag_rule;     /* [n_vms] such a rule outranks the hooks, which did not know it */
     bool *may_migrate;      /* [n_vms] the VM may be migrated to make room; may be NULL */
     bool *may_wake;         /* [n_hosts] */
     int *sources;           /* the stand-ins */
@@ -32,6 +34,7 @@ static void search_done(struct search *x)
     model_free(x->m);
     free(x->of);
     free(x->overruled);
+    free(x->has_tag_rule);
     free(x->may_migrate);
     free(x->may_wake);
     free(x->sources);
@@ -66,6 +69,7 @@ static int search_init(struct search *x, const struct fleet_model *fleet, struct
     size_t n_vms = (size_t)x->m->n_vms + 1, n_hosts = (size_t)x->m->n_hosts + 1;
     x->of = xcalloc(n_vms, sizeof(struct restart_vm *));
     x->overruled = xcalloc(n_vms, sizeof *x->overruled);
+    x->has_tag_rule = xcalloc(n_vms, sizeof *x->has_tag_rule);
     x->sources = xcalloc(n_hosts, sizeof *x->sources);
     x->may_wake = xcalloc(n_hosts, sizeof *x->may_wake);
     add_vms(x, vms, n);
@@ -81,8 +85,9 @@ static int search_init(struct search *x, const struct fleet_model *fleet, struct
 }
 
 /* The rules come from a policy worker, so no value is trusted. */
-static void add_tag_rules(struct model *m, const json_t *list)
+static void add_tag_rules(struct search *x, const json_t *list)
 {
+    struct model *m = x->m;
     struct model_rule *rules =
         arena_array(&m->arena, (size_t)m->n_rules + json_array_size(list) + 1, sizeof *rules);
     _cleanup_(freep) size_t *listed_in = xcalloc((size_t)m->n_vms + 1, sizeof *listed_in);
@@ -107,11 +112,25 @@ static void add_tag_rules(struct model *m, const json_t *list)
             if (vm < 0 || listed_in[vm] == i + 1)
                 continue;
             listed_in[vm] = i + 1;
+            x->has_tag_rule[vm] = true;
             rule.vms[rule.n_vms++] = vm;
         }
         if (rule.n_vms >= 2 && rule.weight > 0)
             rules[m->n_rules++] = rule;
     }
+}
+
+const char *restart_vm_get_objection(const struct restart_vm *vm, const char *host)
+{
+    return json_string_by_key(json_object_get(vm->verdict, "unwanted"), host);
+}
+
+/* Returns the host that this attempt prefers for the VM on behalf of the hooks, or NULL. */
+static const char *wanted_host(const struct search *x, int vm)
+{
+    if (!x->asks_policies || x->of[vm] == NULL || x->has_tag_rule[vm])
+        return NULL;
+    return text_at(x->of[vm]->verdict, "wanted");
 }
 
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
@@ -124,9 +143,13 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
         return;
     if (r->host != NULL && strcmp(r->host, name) == 0)
         ret->score = HOME_SCORE;
+    else if (text_is(wanted_host(x, vm), name))
+        ret->score = WANTED_SCORE;
     const char *why = json_string_by_key(r->excluded, name);
     if (why[0] == '\0' && x->asks_policies && !x->overruled[vm])
         why = json_string_by_key(r->unwanted, name);
+    if (why[0] == '\0' && x->asks_policies && !x->overruled[vm])
+        why = restart_vm_get_objection(r, name);
     if (why[0] == '\0')
         return;
     ret->reject = true;
@@ -182,14 +205,15 @@ static int attempt_run(struct search *x, enum reach_of_attempt reach, struct att
                        struct err *err)
 {
     _cleanup_(freep) int *at = xcalloc((size_t)x->m->n_vms + 1, sizeof *at);
-    bool prefers_homes = false;
+    bool has_scores = false;
     for (int v = 0; v < x->m->n_vms; v++) {
+        has_scores = has_scores || wanted_host(x, v) != NULL;
         at[v] = home_of(x, v);
         if (at[v] == MODEL_NONE)
             continue;
         if ((reach == RELEASE_HOMES || x->of[v]->must_fit) && can_release(x, v, at[v])) {
             at[v] = MODEL_NONE;
-            prefers_homes = true;
+            has_scores = true;
         }
     }
     ret->m = applied_new(x->m, at);
@@ -198,7 +222,7 @@ static int attempt_run(struct search *x, enum reach_of_attempt reach, struct att
                                        .n_sources = x->n_sources,
                                        .judge = judge,
                                        .judge_ctx = x,
-                                       .ranks = prefers_homes};
+                                       .ranks = has_scores};
     if (reach != ONLY_STARTS) {
         problem.may_wake = x->may_wake;
         problem.may_migrate = x->may_migrate;
@@ -338,7 +362,8 @@ static void follow_policies(struct search *x, struct attempt *best)
     for (int v = 0; v < x->m->n_vms; v++) {
         if (best->r.delay[v] != RECOVERY_AT_ONCE)
             return;
-        has_wishes = has_wishes || (x->of[v] != NULL && x->of[v]->unwanted != NULL);
+        const struct restart_vm *vm = x->of[v];
+        has_wishes = has_wishes || (vm != NULL && (vm->unwanted != NULL || vm->verdict != NULL));
     }
     x->asks_policies = true;
     for (int i = 0; i < 2 && has_wishes; i++) {
@@ -414,7 +439,7 @@ int restart_plan_place(const struct fleet_model *fleet, const char *digest, stru
     if (x.n_sources == 0)
         return 0;
     snprintf(x.m->digest, sizeof x.m->digest, "%s", digest);
-    add_tag_rules(x.m, terms->tag_rules);
+    add_tag_rules(&x, terms->tag_rules);
     if (find_best(&x, &best, err) < 0 || yield_to_rivals(&x, &best, err) < 0)
         return -(int)err->code;
     follow_policies(&x, &best);

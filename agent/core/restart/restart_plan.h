@@ -29,9 +29,13 @@ struct restart_vm {
     bool awaits_room; /* the VM can start once other VMs have been migrated */
     bool chosen;      /* the search has chosen host */
     const json_t *unwanted; /* {host: reason}, by the policies; or NULL */
+    const json_t *verdict;  /* of their hooks (worker/evaluate/restart_verdicts.h); or NULL */
     json_t *excluded;       /* {host: reason}; owned, or NULL */
     struct err why;         /* set if no host can take it */
 };
+
+/* Returns which policies' hooks object to this host for the VM and why, or "". */
+const char *restart_vm_get_objection(const struct restart_vm *vm, const char *host);
 
 /* Returns the VM as it would restart, in the snapshot's format but without a host or a state. */
 json_t *restart_describe_vm(const Skein__VmRecord *record, const Skein__VmDefinition *definition);

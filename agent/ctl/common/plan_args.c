@@ -87,7 +87,7 @@ int plan_args_validate_and_convert(struct plan_args *a, const struct cli *cli)
     int rc;
     if ((rc = take_lists(a, &a->texts)) != 0 || (rc = take_numbers(a, &a->texts)) != 0)
         return rc;
-    return a->snapshot != NULL ? 0 : cli_usage(cli, "--snapshot is missing");
+    return a->snapshot != NULL || a->may_use_cluster ? 0 : cli_usage(cli, "--snapshot is missing");
 }
 
 void plan_args_done(struct plan_args *a)
@@ -119,7 +119,18 @@ int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t
                                      .has_at = a->has_at,
                                      .at = a->at,
                                      .limits = {.lua_ms = a->lua_ms}};
-    int rc = policy_source_read(a->policy, &policy, &request.policy_len, err);
+    int rc = 0;
+    if (a->expressions != NULL) {
+        request.task = WORKER_CHECK;
+        request.moves = a->expressions;
+    }
+    if (a->policy != NULL) {
+        rc = policy_source_read(a->policy, &policy, &request.policy_len, err);
+    } else {
+        policy = xstrdup("policy { name = 'eval', api = 2 }.plan = function() end");
+        request.policy_len = strlen(policy);
+        request.policy_name = "eval";
+    }
     if (rc == 0 && a->params != NULL) {
         _cleanup_json_ json_t *typed =
             params_for_policy(a->params, a->texts.params, policy, request.policy_len);

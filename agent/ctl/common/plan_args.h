@@ -36,6 +36,8 @@ struct plan_args {
     const char *snapshot, *policy, *save, *mode, *like;
     struct plan_names drain, domains, fail, add, rules;
     bool json, copy_storage, standby, has_seed, has_at;
+    bool may_use_cluster;    /* --snapshot is optional */
+    const char *expressions; /* a JSON list of Lua code to run instead of the hooks, or NULL */
     uint64_t seed;
     msec at;
     int lua_ms, deadline_s, max_moves;       /* 0: not given */

@@ -4,12 +4,16 @@
 
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "planner/trace/csv.h"
 #include "planner/trace/replay.h"
 
 struct backtest_options {
     char **paths; /* of the policies */
     int n_paths;
     const char *trace, *svg;
+    const char *snapshot; /* for a CSV file; NULL: the running cluster */
+    enum load_unit load_unit;
+    bool csv;
     bool planetlab, cloudsim, memory_counts, json, list_moves, has_seed;
     uint64_t seed;
     json_t *params; /* {NAME or POLICY.NAME: value}; owned */

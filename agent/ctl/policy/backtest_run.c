@@ -5,6 +5,8 @@
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/backtest.h"
+#include "planner/core/model/policy_text.h"
+#include "planner/trace/replay_state.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
 #include "proto/base/texts.h"
@@ -130,7 +132,7 @@ int backtest_load(struct backtest *b, struct err *err)
 static void add_guards(const struct backtest *b, struct replay *r)
 {
     for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
-        if (b->n_policies == 1 || strstr(p->source, "guards") == NULL)
+        if (b->n_policies == 1 || !policy_text_is_shared(p->source, p->len))
             continue;
         replay_put_named(r, "guards",
                          json_pack("{s:s, s:s%}", "name", p->name, "source", p->source, p->len));
@@ -155,8 +157,10 @@ static int decide(const struct backtest *b, struct backtest_policy *p, struct re
         snprintf(p->last_error, sizeof p->last_error, "%s", err->msg);
         return 0;
     }
-    if (rc == 0)
-        rc = plan_doc_from_json(result.body, &plan, err);
+    if (rc < 0)
+        return rc;
+    replay_set_memory(r, text_of(result.manifest, "digest"), json_at(result.health, "memory"));
+    rc = plan_doc_from_json(result.body, &plan, err);
     return rc < 0 ? rc : replay_begin(r, plan);
 }
 
@@ -180,11 +184,16 @@ static int decide_all(struct backtest *b, struct replay *r, struct err *err)
 int backtest_run(struct backtest *b, struct replay *r, int n_samples, struct err *err)
 {
     bool shows = isatty(STDERR_FILENO);
+    bool reads_day = false;
+    for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++)
+        reads_day = reads_day || policy_text_reads_day(p->source, p->len);
     add_guards(b, r);
     for (int i = 0; !replay_ended(r); i++) {
         int rc = decide_all(b, r, err);
         if (rc < 0)
             return rc;
+        if (reads_day)
+            replay_extend_day(r);
         replay_advance(r);
         if (shows)
             fprintf(stderr, "\r%d of %d samples, %ld moves%s", i + 1, n_samples,

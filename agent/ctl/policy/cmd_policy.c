@@ -96,13 +96,18 @@ static void print_parameters(const json_t *parameters)
 
 static void print_manifest(const char *path, const json_t *m, bool with_parameters)
 {
-    printf("%s: ok: %s (class %s, goal %s), hooks", path, text_of(m, "name"), text_of(m, "class"),
-           text_of(m, "goal"));
+    printf("%s: ok: %s", path, text_of(m, "name"));
+    if (json_list_contains(json_object_get(m, "hooks"), "trigger"))
+        printf(" (class %s, goal %s)", text_of(m, "class"), text_of(m, "goal"));
+    printf(", hooks");
     JSON_EACH (h, json_object_get(m, "hooks"))
         printf(" %s", json_string_value(h));
     printf("\n");
-    if (with_parameters)
-        print_parameters(json_object_get(m, "parameters"));
+    if (!with_parameters)
+        return;
+    JSON_EACH (line, json_object_get(m, "affects"))
+        printf("  %s\n", json_string_value(line));
+    print_parameters(json_object_get(m, "parameters"));
 }
 
 static int check_all(int n, char **paths, const char *roster, bool json)
@@ -136,7 +141,9 @@ static CLI_COMMAND(
     "Load each policy in the sandbox, and call each hook once on a small fleet.\n"
     "Report errors in the syntax, declaration, parameters and hook results, and misspelt fields,\n"
     "states and approvers, including those in branches that do not run.\n"
-    "Two policies with the same name are an error. For a single policy, list its parameters.\n\n",
+    "Warn about hooks, selectors and history windows that can have no effect.\n"
+    "Two policies with the same name are an error.\n"
+    "For a single policy, list the decisions that it affects, and its parameters.\n\n",
     OPTION("--roster FILE", roster,
            "Check approvers against this roster.json or its directory (default on a\n"
            "host: " POLICY_HOST_ROSTER ")"),

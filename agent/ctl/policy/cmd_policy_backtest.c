@@ -7,8 +7,11 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/policy/policy_prompt.h"
+#include "agent/ctl/show/text.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 #include "tls/pki/file.h"
 
 #define SAMPLES_MAX ((size_t)64 << 10) /* of a PlanetLab file; the real ones have about 1 KiB */
@@ -117,13 +120,32 @@ static int read_planetlab(const struct backtest_options *o, struct trace **ret,
     return rc < 0 ? rc : trace_cloudsim(all, n, day, CLOUDSIM_FIRST_FIT, ret_unmoved, err);
 }
 
-static int backtest(const struct backtest_options *o, struct err *err)
+static int read_csv(const struct cli *cli, const struct backtest_options *o, struct trace **ret,
+                    struct err *err)
+{
+    _cleanup_(freep) char *text = NULL, *snapshot = NULL;
+    _cleanup_json_ json_t *warnings = json_array();
+    size_t len;
+    if (file_read_text(o->trace, SNAPSHOT_MAX, &text, NULL, err) < 0 ||
+        policy_read_snapshot(cli, o->snapshot, &snapshot, &len, err) < 0 ||
+        trace_from_csv(&(struct load_table){text, o->trace, o->load_unit}, snapshot, len, warnings,
+                       ret, err) < 0)
+        return -(int)err->code;
+    text_tidy_json(&warnings);
+    JSON_EACH (warning, warnings)
+        fprintf(stderr, "warning: %s\n", json_string_value(warning));
+    return 0;
+}
+
+static int backtest(const struct cli *cli, const struct backtest_options *o, struct err *err)
 {
     _cleanup_(backtest_done) struct backtest b = {.o = o};
     _cleanup_(trace_freep) struct trace *t = NULL, *unmoved = NULL;
     _cleanup_(replay_freep) struct replay *r = NULL, *idle = NULL;
     int rc = backtest_load(&b, err);
-    if (rc == 0)
+    if (rc == 0 && o->csv)
+        rc = read_csv(cli, o, &t, err);
+    else if (rc == 0)
         rc = o->planetlab ? read_planetlab(o, &t, &unmoved, err) : read_recorded(o, &t, err);
     if (rc == 0)
         rc = replay_new(t, &r, err);
@@ -149,13 +171,13 @@ static int one_of(const struct cli *cli, const char *option, const char *text, c
 
 struct backtest_args {
     struct backtest_options options;
-    const char *format, *memory, *seed;
+    const char *format, *memory, *seed, *load_unit;
 };
 
 CLI_COMMAND(
     cmd_policy_backtest, struct backtest_args, a,
     (.name = "policy backtest", .formats = CLI_JSON, .max = INT_MAX),
-    "usage: skein policy backtest POLICY... --trace DIR [OPTION]...\n\n"
+    "usage: skein policy backtest POLICY... --trace DIR|FILE.csv [OPTION]...\n\n"
     "Replay recorded load with one or more policies in control, and compare the result with\n"
     "making no moves. The replay models migration time, power and CPU temperature.\n"
     "Several policies run together as in a cluster: guards apply, and a plan that only optimises\n"
@@ -163,8 +185,14 @@ CLI_COMMAND(
     "  POLICY              A Lua file, or the name of a shipped policy\n",
     OPTION("--trace DIR", a.options.trace,
            "Read the load from DIR: snapshots named NAME.json (recorded), or one\n"
-           "file of 288 percentages per VM (planetlab)"),
-    OPTION("--format FORMAT", a.format, "recorded (default) or planetlab"),
+           "file of 288 percentages per VM (planetlab). A CSV file has the columns\n"
+           "time, VM and load, or a time and one column per VM"),
+    OPTION("--format FORMAT", a.format,
+           "recorded (default), planetlab, or csv (default for FILE.csv)"),
+    OPTION("--snapshot FILE", a.options.snapshot,
+           "For csv: take the hosts and VMs from FILE (default: the running cluster)"),
+    OPTION("--load-unit UNIT", a.load_unit,
+           "For csv: cores, or percent of a VM's vCPUs (default: detected)"),
     OPTION("--memory MODE", a.memory,
            "For planetlab: ignore memory as the published model does (ignore, the\n"
            "default), or count it on hosts that are large enough (count)"),
@@ -190,7 +218,18 @@ CLI_COMMAND(
 {
     _cleanup_(options_done) struct backtest_options o = a.options;
     int rc;
-    if ((rc = one_of(cli, "--format", a.format, "planetlab", "recorded", &o.planetlab)) != 0 ||
+    bool is_percent;
+    const char *suffix = or_empty(strrchr(or_empty(o.trace), '.'));
+    o.csv = strcasecmp(suffix, ".csv") == 0 || strcasecmp(suffix, ".tsv") == 0;
+    if (a.format != NULL)
+        o.csv = text_is(a.format, "csv");
+    o.planetlab = text_is(a.format, "planetlab");
+    if (a.format != NULL && !o.csv && !o.planetlab && !text_is(a.format, "recorded"))
+        return cli_usage(cli, "--format \"%.20s\" is not known; use csv, recorded or planetlab",
+                         a.format);
+    if (!o.csv && (o.snapshot != NULL || a.load_unit != NULL))
+        return cli_usage(cli, "--snapshot and --load-unit are for --format csv");
+    if ((rc = one_of(cli, "--load-unit", a.load_unit, "percent", "cores", &is_percent)) != 0 ||
         (rc = one_of(cli, "--memory", a.memory, "count", "ignore", &o.memory_counts)) != 0 ||
         (rc = cli_seed(cli, a.seed, &o.has_seed, &o.seed)) != 0)
         return rc;
@@ -201,12 +240,14 @@ CLI_COMMAND(
         return cli_usage(cli, "name at least one policy");
     if (o.trace == NULL)
         return cli_usage(cli, "--trace is missing");
-    if (o.cloudsim && a.format == NULL)
+    if (a.load_unit != NULL)
+        o.load_unit = is_percent ? LOAD_PERCENT : LOAD_CORES;
+    if (o.cloudsim && a.format == NULL && !o.csv)
         o.planetlab = true;
     if (o.cloudsim && (!o.planetlab || o.memory_counts))
         return cli_usage(cli, "--cloudsim is for --format planetlab, and ignores memory");
     o.paths = cli->operands;
     o.n_paths = cli->n_operands;
     o.json = cli->format == CLI_JSON;
-    return backtest(&o, err) < 0 ? cli_failed(err) : 0;
+    return backtest(cli, &o, err) < 0 ? cli_failed(err) : 0;
 }

@@ -6,6 +6,8 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/plan_args.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/policy/policy_prompt.h"
+#include "agent/ctl/show/text.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -59,14 +61,29 @@ static void print_waits(const json_t *asked)
         printf("waits    %zu actions, for the approval of %s\n", json_array_size(asked), list);
 }
 
+static void print_moves(const json_t *body)
+{
+    _cleanup_json_ json_t *steps = text_sanitize_json_copy(json_at(body, "steps"));
+    JSON_EACH (step, steps)
+        JSON_EACH (a, json_at(step, "actions"))
+            if (json_path_equals(a, "type", "migrate"))
+                printf("move     %s: %s -> %s: %s\n", text_of(a, "vm"), text_of(a, "from"),
+                       text_of(a, "to"), text_of(a, "reason"));
+}
+
 static void print_text(const struct worker_result *r)
 {
-    printf("policy   %s (class %s, goal %s)\n", text_of(r->manifest, "name"),
-           text_of(r->manifest, "class"), text_of(r->manifest, "goal"));
+    if (json_list_contains(json_at(r->manifest, "hooks"), "trigger"))
+        printf("policy   %s (class %s, goal %s)\n", text_of(r->manifest, "name"),
+               text_of(r->manifest, "class"), text_of(r->manifest, "goal"));
+    else
+        printf("policy   %s\n", text_of(r->manifest, "name"));
     printf("reason   %s\n", text_of(r->body, "reason"));
     printf("plan     %ld actions in %zu steps, %zu refusals\n", count_actions(r->body),
            json_array_size(json_object_get(r->body, "steps")),
            json_array_size(json_object_get(r->body, "refused")));
+    if (json_integer_at_path(r->manifest, "api") >= 2)
+        print_moves(r->body);
     print_waits(json_object_get(r->body, "approvals_required"));
     print_hooks(r->health);
     print_notes(r->notes);
@@ -86,14 +103,10 @@ static int print_json(const struct worker_result *r, struct err *err)
     return print_canonical_json(doc, err);
 }
 
-static int eval(const struct plan_args *a, struct err *err)
+static int eval(const struct plan_args *a, const char *snapshot, size_t len, struct err *err)
 {
-    _cleanup_(freep) char *snapshot = NULL;
     _cleanup_(worker_result_done) struct worker_result r = {0};
-    size_t len;
-    int rc = file_read_text(a->snapshot, SNAPSHOT_MAX, &snapshot, &len, err);
-    if (rc == 0)
-        rc = plan_args_run_policy(a, snapshot, len, &r, err);
+    int rc = plan_args_run_policy(a, snapshot, len, &r, err);
     if (rc == 0 && a->json)
         rc = print_json(&r, err);
     else if (rc == 0)
@@ -101,26 +114,45 @@ static int eval(const struct plan_args *a, struct err *err)
     return rc;
 }
 
+struct eval_args {
+    struct plan_args run;
+    const char *expressions[CLI_MANY_MAX + 1];
+    bool is_interactive;
+};
+
 CLI_COMMAND(
-    cmd_policy_eval, struct plan_args, given,
-    (.name = "policy eval", .formats = CLI_JSON, .max = INT_MAX, .column = 22),
-    "usage: skein policy eval --snapshot FILE [OPTION]... POLICY\n\n"
-    "Evaluate a policy once on a snapshot. Show the result of its trigger, the number of calls "
-    "and\n"
-    "errors of each hook, its notes and printed lines, and the number of actions.\n"
+    cmd_policy_eval, struct eval_args, given,
+    (.name = "policy eval", .formats = CLI_JSON, .max = INT_MAX, .column = 24),
+    "usage: skein policy eval [OPTION]... POLICY\n"
+    "       skein policy eval [OPTION]... [-e LUA]... [POLICY]\n\n"
+    "Evaluate a policy once, on the running cluster or on a snapshot. Nothing is changed.\n"
+    "Show the outcome, the calls and errors of each hook, and the policy's notes and output.\n"
+    "With -e, print the value of an expression instead. The variable c is the cluster.\n"
+    "Without a policy and without -e, read expressions from a prompt.\n"
     "To see the plan, use skein plan make. To ask about one VM, use skein policy explain.\n\n",
-    OPTION("--policy FILE", given.policy, "Give POLICY as an option, as in skein plan make"),
-    POLICY_RUN_OPTIONS(given),
+    OPTION("-e, --expression LUA", given.expressions, "Evaluate this Lua code; may be repeated"),
+    OPTION("-i, --interactive", given.is_interactive,
+           "Open the prompt with the parameters and modules of POLICY"),
+    OPTION("--policy FILE", given.run.policy, "Give POLICY as an option, as in skein plan make"),
+    POLICY_RUN_OPTIONS(given.run),
     EXAMPLES(
-        "  skein policy eval --snapshot now.json policies/balance.lua\n"
+        "  skein policy eval mine.lua\n"
+        "  skein policy eval -e 'c.hosts[1]'\n"
         "  skein policy eval --snapshot now.json --at 2026-11-23T02:00:00Z -o json mine.lua\n"))
 {
-    _cleanup_(plan_args_done) struct plan_args a = given;
+    _cleanup_(plan_args_done) struct plan_args a = given.run;
+    _cleanup_(freep) char *snapshot = NULL;
+    size_t len;
+    a.may_use_cluster = true;
     int status = plan_args_validate_and_convert(&a, cli);
     if (status != 0)
         return status;
     plan_args_take_policy(&a);
-    if (a.cli.n_operands > 0 || a.policy == NULL)
+    if (a.cli.n_operands > 0)
         return cli_usage(&a.cli, "name exactly one policy");
-    return eval(&a, err) < 0 ? cli_failed(err) : 0;
+    if (policy_read_snapshot(cli, a.snapshot, &snapshot, &len, err) < 0)
+        return cli_failed(err);
+    if (a.policy == NULL || given.is_interactive || given.expressions[0] != NULL)
+        return policy_prompt_run(&a, snapshot, len, given.expressions);
+    return eval(&a, snapshot, len, err) < 0 ? cli_failed(err) : 0;
 }

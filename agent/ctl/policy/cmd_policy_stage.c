@@ -115,6 +115,21 @@ static void print_notes(const json_t *p)
     }
 }
 
+static void print_last_output(const json_t *run, const char *version)
+{
+    const json_t *memory = json_at(run, "health.memory");
+    JSON_EACH (hint, json_at(run, "health.hints"))
+        printf("\nwarning: %s\n", json_string_value(hint));
+    if (json_at(run, "health.printed") != NULL)
+        printf("\nlast output of the %s version:\n", version);
+    JSON_EACH (line, json_at(run, "health.printed"))
+        printf("  %s\n", json_string_value(line));
+    if (memory != NULL) {
+        _cleanup_(freep) char *text = json_dumps(memory, JSON_REAL_PRECISION(15));
+        printf("\nmemory of the %s version: %s\n", version, text);
+    }
+}
+
 static void print_details(const json_t *p)
 {
     print_params(p, "active");
@@ -192,6 +207,8 @@ CLI_PLAIN_COMMAND(
     text_tidy_json(&record);
     table_print_details(stdout, list_columns, ARRAY_SIZE(list_columns), record);
     print_details(record);
+    print_last_output(json_at(record, "run"), "active");
+    print_last_output(json_at(record, "shadow_run"), "shadow");
     return 0;
 }
 

@@ -119,7 +119,7 @@ static int run_tests(const char *policy, json_t **ret, struct err *err)
         rc = file_read_text(path, POLICY_MAX, &test, &req.test_len, err);
     if (rc == 0)
         rc = load_files(policy, NULL, all, err);
-    if (rc == 0 && strstr(test, "guarded_by") != NULL)
+    if (rc == 0 && (strstr(test, "guarded_by") != NULL || strstr(test, ":beside") != NULL))
         rc = load_files(policy, test, all, err);
     if (rc == 0)
         rc = canon_dump(all, &fixtures, &req.snapshot_len, err);

@@ -321,7 +321,7 @@ static int64_t pair_cost(void *ctx, int vm, int host)
     int64_t cost = w->distance != 0 ? w->distance * levels_apart(l, home, host) : 0;
     cost += lower_wish_cost(l, vm, host) + lower_thermal_cost(l, vm, host);
     if (l->p->judge != NULL && l->p->judge_only_filters)
-        return cost + w->score * 100;
+        return l->p->judge_adds_no_cost ? cost : cost + w->score * 100;
     const struct planner_verdict *v = w->score != 0 ? verdicts_ask(l->verdicts, vm, host) : NULL;
     if (v != NULL)
         cost += w->score * (100000 - MIN(MAX(v->score, 0), 100000)) / 1000;

@@ -147,6 +147,7 @@ struct planner_problem {
     void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret);
     void (*judge_state)(void *ctx, const int *at);
     bool judge_only_filters; /* its scores are all 0 */
+    bool judge_adds_no_cost; /* and a move does not pay for that low score */
     void *judge_ctx;
 
     const struct planner_move *moves; /* mode MOVES */
@@ -207,6 +208,7 @@ struct planner_action {
     uint32_t optional_limit_mib_s; /* its share of the link if the plan is optional, else 0 */
     struct planner_estimate estimate;
     char reason[2 * FIT_TEXT_MAX];
+    char overrides[FIT_TEXT_MAX]; /* the policies that object to the action, and why; or empty */
     struct planner_alternative *alternatives; /* owned; the cheapest first, then those refused */
     int n_alternatives, n_hosts_fit;          /* hosts that could take it, the chosen one too */
 };

@@ -95,6 +95,10 @@ void side_effects_put_cautions(json_t *doc, const struct model *m, const struct 
 {
     for (int i = 0; i < r->n_actions; i++) {
         const struct planner_action *a = &r->actions[i];
+        if (a->overrides[0] != '\0') {
+            _cleanup_(freep) char *text = xasprintf("this plan overrides %s", a->overrides);
+            add_caution(doc, &m->vms[a->vm], text);
+        }
         if (a->type == PLAN_MIGRATE && a->from == m->vms[a->vm].host)
             side_effects_add_cautions(doc, &m->vms[a->vm], &m->hosts[a->from]);
     }

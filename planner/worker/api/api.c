@@ -1,4 +1,5 @@
 /* The API's life: views of the fleet, and what policies left behind. */
+#include "planner/core/model/model_extend.h"
 #include "planner/worker/api/api_internal.h"
 
 #include <lauxlib.h>
@@ -43,6 +44,24 @@ static void forget_fields(struct api *a, int ref_objects, int index, int n)
     lua_settop(L, top);
 }
 
+/* Likewise for c.vms. */
+static void forget_vm_list(struct api *a)
+{
+    lua_State *L = a->L;
+    int top = lua_gettop(L);
+    if (a->views[API_SNAPSHOT].ref_context == LUA_NOREF)
+        return;
+    lua_rawgeti(L, LUA_REGISTRYINDEX, a->views[API_SNAPSHOT].ref_context);
+    luaL_getmetafield(L, -1, "__index");
+    lua_pushliteral(L, "vms");
+    if (lua_rawget(L, top + 2) != LUA_TNIL) {
+        lua_pushliteral(L, "vms");
+        lua_pushnil(L);
+        lua_rawset(L, top + 2);
+    }
+    lua_settop(L, top);
+}
+
 void api_move_figures(const struct api *a, struct figures *f, int vm, int host, int sign)
 {
     figures_move(f, &a->model->vms[vm], figures_heat_on(a->model, vm, a->heat[vm], host), sign);
@@ -61,6 +80,9 @@ static void recount(struct api *a, int host)
     v->figures[host].cpu_celsius = m->hosts[host].cpu_celsius; /* cooling takes minutes */
     for (int vm = a->first_arrival[host]; vm != MODEL_NONE; vm = a->next_arrival[vm])
         api_move_figures(a, &v->figures[host], vm, host, 1);
+    if (a->lifted != MODEL_NONE && v->place[a->lifted] == host &&
+        vm_takes_resources(&m->vms[a->lifted]))
+        api_move_figures(a, &v->figures[host], a->lifted, host, -1);
     forget_fields(a, v->ref_hosts, host, (int)ARRAY_SIZE(placed_fields));
 }
 
@@ -91,6 +113,28 @@ void api_place(struct api *a, int vm, int host)
     forget_fields(a, v->ref_vms, vm, 1);
     recount(a, from);
     recount(a, host);
+    if (from == a->staging || host == a->staging)
+        forget_vm_list(a);
+}
+
+void api_lift(struct api *a, int vm)
+{
+    const int *place = a->views[API_SNAPSHOT].place;
+    int before = a->lifted;
+    if (before == vm)
+        return;
+    a->lifted = vm;
+    a->last.which = PROJECTION_NONE;
+    if (before != MODEL_NONE && place[before] != MODEL_NONE && place[before] != place[vm])
+        recount(a, place[before]);
+    if (place[vm] != MODEL_NONE)
+        recount(a, place[vm]);
+    forget_vm_list(a);
+}
+
+void api_set_why(struct api *a, const char *why)
+{
+    a->why = why;
 }
 
 void api_set_partial(struct api *a, const json_t *whole_racks)
@@ -127,6 +171,7 @@ static int l_setup(lua_State *L)
     for (int k = KIND_HOST; k <= KIND_CONTEXT; k++) {
         lua_createtable(L, 0, 1);
         l_add_method(a, "__index", l_missing_field);
+        l_add_method(a, "__keys", l_list_object_fields);
         a->ref_class[k] = luaL_ref(L, LUA_REGISTRYINDEX);
     }
     lua_createtable(L, (int)ARRAY_SIZE(placed_fields), 0);
@@ -219,7 +264,14 @@ int policy_api_new(struct policy *p, const struct model *m, msec now, uint64_t s
                       .first_arrival = xcalloc((size_t)m->n_hosts, sizeof *a->first_arrival),
                       .next_arrival = xcalloc((size_t)m->n_vms, sizeof *a->next_arrival),
                       .last = {.which = PROJECTION_NONE},
+                      .staging = MODEL_NONE,
+                      .lifted = MODEL_NONE,
+                      .ref_memory = LUA_NOREF,
                       .notes = json_object()};
+    if (m->n_hosts > 0 && strcmp(m->hosts[m->n_hosts - 1].name, MODEL_STAGING_HOST) == 0)
+        a->staging = m->n_hosts - 1;
+    for (int k = KIND_HOST; p->api >= 2 && k <= KIND_CONTEXT; k++)
+        a->reads[k] = json_object();
     for (int h = 0; h < m->n_hosts; h++)
         a->first_arrival[h] = MODEL_NONE;
     sandbox_set_user(p->sb, a);
@@ -249,6 +301,9 @@ void policy_api_free(struct api *a)
     free(a->next_arrival);
     free(a->movable);
     free(a->refusals);
+    for (int k = KIND_HOST; k <= KIND_CONTEXT; k++)
+        json_decref(a->reads[k]);
+    json_decref(a->memory);
     json_decref(a->notes);
     json_decref(a->decisions);
     json_decref(a->history);

@@ -36,6 +36,31 @@ int api_project(struct api *a, const struct planner_move *moves, int n, struct e
  * than filter and score is called. Never raises. */
 void api_place(struct api *a, int vm, int host);
 
+/* Hides the VM from all lists and from its host's figures, until another VM is lifted. A hook can
+ * then judge the VM's present host just as it judges any other host. Never raises. */
+void api_lift(struct api *a, int vm);
+
+/* Sets c.why, which is static, and makes c.memory read-only. Call this before any hook. */
+void api_set_why(struct api *a, const char *why);
+
+/* Adds the fields that a policy with api = 2 has read, as in planner/core/model/traits.h. */
+void api_add_reads(const struct api *a, json_t *of_hosts, json_t *of_vms);
+
+/* Returns c.memory as a new reference, or NULL if the policy has none. */
+int api_save_memory(struct api *a, json_t **ret, struct err *err);
+
+/* A call of c:move(). */
+struct api_move {
+    int vm;
+    bool *hosts; /* [n_hosts] */
+    char unknown_host[64], why[FIT_TEXT_MAX];
+};
+
+struct api_mover {
+    int (*move)(void *ctx, const struct api_move *move); /* returns a host, or MODEL_NONE */
+    void *ctx;
+};
+
 /* The snapshot contains only some of the cluster's hosts. api_cluster_reads() counts how often the
  * policy has read something that depends on the missing hosts, such as c.hosts. The keys of
  * whole_racks are the failure domains that lack no host; it is borrowed, and may be NULL. */

@@ -82,6 +82,13 @@ struct api {
     unsigned cluster_reads;    /* likewise */
     const json_t *whole_racks; /* likewise */
     bool missed_neighbours;
+    int staging;                     /* the host on which new VMs wait, or MODEL_NONE */
+    int lifted;                      /* see api_lift() */
+    const char *why;                 /* see api_set_why(); NULL in a policy's own evaluation */
+    const struct api_mover *mover;   /* only while the hook plan runs */
+    json_t *reads[KIND_CONTEXT + 1]; /* {field: true}; NULL with api = 1 */
+    json_t *memory;                  /* as the snapshot has it, once it was asked for */
+    int ref_memory;
     struct api_refusal *refusals;
     size_t n_refusals, cap_refusals;
 };
@@ -171,7 +178,16 @@ void l_set_projection_class(struct api *a);
 int l_destinations(lua_State *L);
 int l_seconds_to(lua_State *L);
 
+/* ---- api/hooks_shared.c, api/memory.c, api/reads.c */
+
+int l_request_move(lua_State *L);
+void l_push_memory(struct api *a);
+void api_note_read(struct api *a, enum kind kind, const char *field);
+void l_push_tags(struct api *a, struct object o); /* the table is not frozen yet */
+
 /* ---- api/history.c */
+
+const json_t *api_decision_state(struct api *a); /* or NULL */
 
 void l_push_recent_moves(struct api *a, const char *list); /* a key of decision_state */
 
@@ -186,6 +202,7 @@ void l_new_values(struct api *a, struct object o,
                   int fields); /* a table of values of that object */
 void l_add_method(struct api *a, const char *name, lua_CFunction f);
 int l_missing_field(lua_State *L);
+int l_list_object_fields(lua_State *L); /* for pairs() */
 
 /* Add the VM to the host's figures (sign +1), or take it away (-1). Never raises. */
 void api_move_figures(const struct api *a, struct figures *f, int vm, int host, int sign);

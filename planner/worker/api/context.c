@@ -20,9 +20,12 @@ static int l_find(lua_State *L)
     bool host = lua_toboolean(L, lua_upvalueindex(1));
     if (o.kind != KIND_CONTEXT)
         return luaL_error(L, "called on c: c:%s(name)", host ? "host" : "vm");
+    if (lua_isnil(L, 2) && a->policy->api >= 2) /* such as a tag that is not set */
+        return 1;
     const char *name = luaL_checkstring(L, 2);
     int i = host ? model_find_host(a->model, name) : model_find_vm(a->model, name);
     a->cluster_reads += i == MODEL_NONE;
+    api_note_read(a, KIND_CONTEXT, host ? "host" : "vm");
     if (i == MODEL_NONE)
         lua_pushnil(L);
     else if (host)
@@ -270,6 +273,9 @@ static void l_new_context(struct api *a, int view)
     l_add_finder(a, "host", true);
     l_add_finder(a, "vm", false);
     l_add_method(a, "note", l_note);
+    l_add_method(a, "move", l_request_move);
+    l_add_method(a, "history", l_history);
+    l_put_text(L, "why", a->why != NULL ? a->why : "policy");
     l_add_method(a, "refuse", l_refuse);
     l_add_method(a, "survives", l_survives);
     l_add_method(a, "date", l_date);

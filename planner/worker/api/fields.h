@@ -13,4 +13,12 @@ extern const char *const api_recent_fields[];
 extern const char *const api_thermal_fields[];
 extern const char *const api_host_series[], *const api_vm_series[]; /* what :history() takes */
 
+/* How far a cluster's histories reach, in seconds, and the hosts' series that are kept for a day.
+ */
+#define API_VM_HISTORY_S 900
+#define API_HOST_HISTORY_S 3600
+#define API_DAY_HISTORY_S 86400
+#define API_EXTERNAL_SERIES "external."
+extern const char *const api_day_series[];
+
 #endif

@@ -19,6 +19,8 @@
 
 const char *const api_host_series[] = {"cpu.util", HOST_METRICS(METRIC_SERIES) NULL};
 const char *const api_vm_series[] = {"cpu.used", NULL};
+const char *const api_day_series[] = {"cpu.util",   "mem.used",    "temp.cpu",
+                                      "temp.inlet", "power.watts", NULL};
 
 /* ---- The history of a large cluster has megabytes, and a policy reads a few series. The canonical
  * text is therefore parsed on demand: an integer in a->history is the offset of unparsed text. */
@@ -86,15 +88,62 @@ static void l_fill_samples(lua_State *L, const json_t *samples)
     }
 }
 
+/* Pushes the fields of a series that has no coarse samples. */
+static void l_begin_series(struct api *a, const json_t *samples, const json_t *every,
+                           const char *until_text, int64_t reach_s)
+{
+    lua_State *L = a->L;
+    msec until = a->model->taken_at;
+    struct err err;
+    if (until_text != NULL && time_parse(until_text, &until, &err) < 0)
+        luaL_error(L, "the snapshot's history.until is not a time");
+    l_fill_samples(L, samples);
+    lua_pushnumber(L, json_is_number(every) ? MAX(json_number_value(every), 1.0) : 60.0);
+    lua_setfield(L, -2, "every");
+    lua_pushnumber(L, (lua_Number)MAX(sat_sub(a->now, until), (msec)0) / 1000);
+    lua_setfield(L, -2, "ended");
+    if (a->policy->api < 2)
+        return;
+    l_put_integer(L, "reach", reach_s);
+    lua_pushboolean(L, false);
+    lua_setfield(L, -2, "day");
+}
+
+static void l_end_series(struct api *a)
+{
+    lua_rawgeti(a->L, LUA_REGISTRYINDEX, a->policy->ref_series_meta);
+    lua_setmetatable(a->L, -2);
+    l_freeze(a->L, "series", 0);
+}
+
+/* history.day has the form of `history`, with "cluster": {SERIES: [...]} instead of VMs. */
+static void l_push_day_series(struct api *a, struct object o, const char *key)
+{
+    json_t *day = member_of(a, history_of(a), "day", false);
+    json_t *owner = member_of(a, day, o.kind == KIND_HOST ? "hosts" : "cluster", false);
+    if (o.kind == KIND_HOST)
+        owner = member_of(a, owner, a->model->hosts[o.index].name, false);
+    l_begin_series(a, member_of(a, owner, key, true), member_of(a, day, "every_s", true),
+                   json_string_value(member_of(a, day, "until", true)), API_DAY_HISTORY_S);
+    l_end_series(a);
+}
+
 int l_history(lua_State *L)
 {
     struct api *a = api_of(L);
     struct object o = object_of(sandbox_identity(L, 1));
-    if (o.kind != KIND_HOST && o.kind != KIND_VM)
+    if (o.kind == KIND_NONE)
         return luaL_error(
             L, "history must be called on a host or VM, as in host:history(\"temp.inlet\")");
-    bool host = o.kind == KIND_HOST;
+    bool host = o.kind == KIND_HOST, has_day = a->policy->api >= 2 && o.kind != KIND_VM;
     const char *key = luaL_checkstring(L, 2);
+    if (has_day && starts_with(key, API_EXTERNAL_SERIES)) {
+        l_push_day_series(a, o, key);
+        return 1;
+    }
+    if (o.kind == KIND_CONTEXT)
+        return luaL_error(
+            L, "c:history needs api = 2, and an external value such as \"external.price\"");
     const char *const *names = host ? api_host_series : api_vm_series;
     if (!texts_contain(names, key)) {
         const char *near = nearest_word(key, names);
@@ -106,19 +155,14 @@ int l_history(lua_State *L)
     const char *id = host ? a->model->hosts[o.index].name : a->model->vms[o.index].id;
     json_t *one = member_of(a, member_of(a, all, host ? "hosts" : "vms", false), id, false);
     const json_t *every = member_of(a, all, "every_s", true);
-    const char *until_text = json_string_value(member_of(a, all, "until", true));
-    msec until = a->model->taken_at;
-    struct err err;
-    if (until_text != NULL && time_parse(until_text, &until, &err) < 0)
-        return luaL_error(L, "the snapshot's history.until is not a time");
-    l_fill_samples(L, member_of(a, one, key, true));
-    lua_pushnumber(L, json_is_number(every) ? MAX(json_number_value(every), 1.0) : 60.0);
-    lua_setfield(L, -2, "every");
-    lua_pushnumber(L, (lua_Number)MAX(sat_sub(a->now, until), (msec)0) / 1000);
-    lua_setfield(L, -2, "ended");
-    lua_rawgeti(L, LUA_REGISTRYINDEX, a->policy->ref_series_meta);
-    lua_setmetatable(L, -2);
-    l_freeze(L, "series", 0);
+    const char *until = json_string_value(member_of(a, all, "until", true));
+    l_begin_series(a, member_of(a, one, key, true), every, until,
+                   host ? API_HOST_HISTORY_S : API_VM_HISTORY_S);
+    if (has_day && texts_contain(api_day_series, key)) {
+        l_push_day_series(a, o, key);
+        lua_setfield(L, -2, "day");
+    }
+    l_end_series(a);
     return 1;
 }
 
@@ -198,12 +242,17 @@ static void l_push_recent(struct api *a, const json_t *move)
     l_freeze_named(a->L, "recent move", api_recent_fields);
 }
 
-void l_push_recent_moves(struct api *a, const char *list)
+const json_t *api_decision_state(struct api *a)
 {
     const char *text = a->model->decision_state_json;
     if (a->decisions == NULL && text != NULL)
         a->decisions = json_loads(text, 0, NULL);
-    const json_t *moves = json_object_get(a->decisions, list);
+    return a->decisions;
+}
+
+void l_push_recent_moves(struct api *a, const char *list)
+{
+    const json_t *moves = json_object_get(api_decision_state(a), list);
     luaL_checkstack(a->L, 12, NULL);
     lua_newtable(a->L);
     JSON_EACH_AT (i, move, moves) {

@@ -64,7 +64,8 @@ static int l_trigger(lua_State *L)
 int hook_trigger(struct hooks *k, bool *ret, char reason[FIT_TEXT_MAX], struct err *err)
 {
     struct call c = {.k = k, .hook = HOOK_TRIGGER, .reason = reason};
-    int rc = hooks_run(&c, l_trigger, err);
+    reason[0] = '\0';
+    int rc = k->policy->has[HOOK_TRIGGER] ? hooks_run(&c, l_trigger, err) : 0;
     *ret = rc == 0 && c.yes;
     return rc;
 }

@@ -16,6 +16,28 @@ void l_make_list(struct api *a)
     l_freeze(a->L, "list", 0);
 }
 
+/* A VM that is being placed or judged is in no list, so that a policy counts it only once. */
+static bool is_listed(const struct api *a, const struct view *v, int vm)
+{
+    if (vm == a->lifted || (a->staging != MODEL_NONE && v->place[vm] == a->staging))
+        return false;
+    return a->policy->api < 2 || vm_takes_resources(&a->model->vms[vm]);
+}
+
+static void l_push_stopped_vms(struct api *a, int view)
+{
+    lua_Integer n = 0;
+    a->cluster_reads++;
+    lua_newtable(a->L);
+    for (int i = 0; i < a->model->n_vms; i++) {
+        if (vm_takes_resources(&a->model->vms[i]))
+            continue;
+        l_push_vm(a, view, i);
+        lua_rawseti(a->L, -2, ++n);
+    }
+    l_make_list(a);
+}
+
 /* The VMs of a host (MODEL_NONE: all VMs) in a view. */
 static void l_push_vms(struct api *a, int view, int host)
 {
@@ -29,14 +51,14 @@ static void l_push_vms(struct api *a, int view, int host)
         for (int i = 0, came = a->first_arrival[host]; i < h->n_vms || came != MODEL_NONE;) {
             int vm = came != MODEL_NONE && (i == h->n_vms || came < h->vms[i]) ? came : h->vms[i++];
             came = vm == came ? a->next_arrival[came] : came;
-            if (v->place[vm] != host)
+            if (v->place[vm] != host || !is_listed(a, v, vm))
                 continue;
             l_push_vm(a, view, vm);
             lua_rawseti(a->L, -2, ++n);
         }
     } else {
         for (int i = 0; i < m->n_vms; i++) {
-            if (host != MODEL_NONE && v->place[i] != host)
+            if ((host != MODEL_NONE && v->place[i] != host) || !is_listed(a, v, i))
                 continue;
             l_push_vm(a, view, i);
             lua_rawseti(a->L, -2, ++n);
@@ -50,6 +72,8 @@ static void l_push_hosts(struct api *a, int view)
     a->cluster_reads++;
     lua_createtable(a->L, a->model->n_hosts, 0);
     for (int i = 0; i < a->model->n_hosts; i++) {
+        if (i == a->staging && a->policy->api >= 2)
+            break;
         l_push_host(a, view, i);
         lua_rawseti(a->L, -2, i + 1);
     }
@@ -93,6 +117,15 @@ static bool is_starting(const struct model *m, const struct model_vm *vm)
     return host->state == HOST_OFFLINE || strcmp(host->name, MODEL_STAGING_HOST) == 0;
 }
 
+static void l_push_version(struct api *a, const char *text)
+{
+    if (a->policy->api >= 2)
+        lua_rawgeti(a->L, LUA_REGISTRYINDEX, a->policy->ref_version);
+    lua_pushstring(a->L, text);
+    if (a->policy->api >= 2)
+        lua_call(a->L, 1, 1);
+}
+
 #define HOST_FIELDS(X)                                                                             \
     X(name, lua_pushstring(a->L, h->name))                                                         \
     X(state, lua_pushstring(a->L, host_state_name(h->state)))                                      \
@@ -100,8 +133,8 @@ static bool is_starting(const struct model *m, const struct model_vm *vm)
     X(site, lua_pushstring(a->L, h->site))                                                         \
     X(voter, api_push_tri(a->L, h->voter))                                                         \
     X(age, push_age(a, h->observed_at))                                                            \
-    X(qemu, lua_pushstring(a->L, h->qemu))                                                         \
-    X(libvirt, lua_pushstring(a->L, h->libvirt))                                                   \
+    X(qemu, l_push_version(a, h->qemu))                                                            \
+    X(libvirt, l_push_version(a, h->libvirt))                                                      \
     X(arch, lua_pushstring(a->L, h->arch))                                                         \
     X(implausible, lua_pushstring(a->L, h->implausible))                                           \
     X(migration_mbps, api_push_integer(a->L, h->migration_mbps))                                   \
@@ -222,7 +255,7 @@ static int l_host_part(struct api *a, struct object o, const char *key)
     if (strcmp(key, "heat") == 0)
         return api_push_milli(L, a->views[o.view].figures[o.index].cpu_celsius), 1;
     if (strcmp(key, "tags") == 0)
-        l_fill_tags(L, &h->tags);
+        l_push_tags(a, o);
     else if (strcmp(key, "alerts") == 0)
         l_fill_alerts(L, h);
     else if (strcmp(key, "external") == 0)
@@ -288,6 +321,8 @@ static int l_vm_part(struct api *a, struct object o, const char *key)
     int host = a->views[o.view].place[o.index];
     VM_FIELDS(PUSH_IF_ASKED)
     VM_METRICS(PUSH_VM_METRIC)
+    if (host == a->staging && a->policy->api >= 2)
+        host = MODEL_NONE;
     if (strcmp(key, "host") == 0 && host != MODEL_NONE)
         return l_push_host(a, o.view, host), 1;
     if (strcmp(key, "mem") == 0)
@@ -297,7 +332,7 @@ static int l_vm_part(struct api *a, struct object o, const char *key)
     if (strcmp(key, "devices") == 0)
         l_fill_devices(L, vm);
     else if (strcmp(key, "tags") == 0)
-        l_fill_tags(L, &vm->tags);
+        l_push_tags(a, o);
     else if (strcmp(key, "external") == 0)
         l_fill_values(L, &vm->external);
     else if (strcmp(key, "blockers") == 0 && vm->blockers.known)
@@ -318,6 +353,10 @@ static int l_context_part(struct api *a, struct object o, const char *key)
         l_push_hosts(a, o.view);
     else if (strcmp(key, "vms") == 0)
         l_push_vms(a, o.view, MODEL_NONE);
+    else if (strcmp(key, "stopped_vms") == 0)
+        l_push_stopped_vms(a, o.view);
+    else if (strcmp(key, "memory") == 0 && a->policy->api >= 2)
+        l_push_memory(a);
     else if (strcmp(key, "recent_moves") == 0)
         l_push_recent_moves(a, "moves");
     else if (strcmp(key, "recent_failures") == 0)
@@ -375,12 +414,14 @@ const char *const api_vm_fields[] = {"name",       "uuid",
                                      "starting",   "stopped_by",
                                      "history",    "destinations",
                                      "seconds_to", VM_METRICS(NAME_METRIC) NULL};
-const char *const api_context_fields[] = {"now",      "taken_at",        "cluster",  "seed",
-                                          "params",   "hosts",           "vms",      "window",
-                                          "utc",      "limits",          "host",     "vm",
-                                          "note",     "refuse",          "survives", "policy",
-                                          "usual",    "usual_range",     "date",     "recent_moves",
-                                          "external", "recent_failures", NULL};
+const char *const api_context_fields[] = {
+    "now",      "taken_at",        "cluster",     "seed",
+    "params",   "hosts",           "vms",         "window",
+    "utc",      "limits",          "host",        "vm",
+    "note",     "refuse",          "survives",    "policy",
+    "usual",    "usual_range",     "date",        "recent_moves",
+    "external", "recent_failures", "why",         "move",
+    "memory",   "history",         "stopped_vms", NULL};
 
 static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_fields,
                                                   api_context_fields};
@@ -399,6 +440,7 @@ int l_missing_field(lua_State *L)
     static int (*const make[])(struct api *, struct object,
                                const char *) = {NULL, l_host_part, l_vm_part, l_context_part};
     unsigned reads = a->cluster_reads;
+    api_note_read(a, o.kind, key);
     if (make[o.kind](a, o, key) == 1) {
         if (a->is_partial && a->cluster_reads != reads) /* not stored, so that every read counts */
             return 1;
@@ -412,6 +454,17 @@ int l_missing_field(lua_State *L)
         return 1;
     }
     return l_no_such_field(L, class_names[o.kind], class_fields[o.kind]);
+}
+
+int l_list_object_fields(lua_State *L)
+{
+    struct object o = object_self(api_of(L), 1);
+    lua_newtable(L);
+    for (const char *const *name = class_fields[o.kind]; name != NULL && *name != NULL; name++) {
+        lua_pushboolean(L, true);
+        lua_setfield(L, -2, *name);
+    }
+    return 1;
 }
 
 /* A new table of values of that object, with its identity and class. */
@@ -442,6 +495,13 @@ static void l_push_object(struct api *a, int ref, struct object o)
         lua_pop(L, 1);
         l_new_values(a, o, 1);
         l_freeze(L, class_names[o.kind], object_identity(o.kind, o.view, o.index));
+        if (a->policy->api >= 2) { /* tostring() and "%s" give the name */
+            const struct model *m = a->model;
+            lua_getmetatable(L, -1);
+            l_put_text(L, "__text",
+                       o.kind == KIND_HOST ? m->hosts[o.index].name : vm_label(&m->vms[o.index]));
+            lua_pop(L, 1);
+        }
         lua_pushvalue(L, -1);
         lua_rawseti(L, -3, o.index + 1);
     }

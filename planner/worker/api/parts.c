@@ -196,7 +196,8 @@ static void project(struct api *a, uintptr_t which)
 {
     int host = host_of(which), vm = vm_of(which);
     const struct view *view = &a->views[view_of(which)];
-    bool there = view->place[vm] == host, after = (which & PROJECTION_AFTER) != 0;
+    bool there = view->place[vm] == host && vm != a->lifted;
+    bool after = (which & PROJECTION_AFTER) != 0;
     a->last = (struct projected){which, &a->model->hosts[host], view->figures[host]};
     if (after != there)
         api_move_figures(a, &a->last.figures, vm, host, after ? 1 : -1);

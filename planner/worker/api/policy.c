@@ -5,10 +5,13 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "planner/core/model/policy_text.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/planner.h"
 #include "planner/worker/api/hooks_internal.h"
+#include "planner/worker/api/prelude_api2_lua.h"
+#include "planner/worker/api/prelude_inspect_lua.h"
 #include "planner/worker/api/prelude_lists_lua.h"
 #include "planner/worker/api/prelude_lua.h" /* generated from policies/prelude.lua */
 #include "planner/worker/api/zone.h"
@@ -224,18 +227,58 @@ static int l_settings(lua_State *L)
     return 1;
 }
 
-/* log(text): kept with the answer, as far as there is room. */
+/* Returns the length of the next line of output. A long text breaks at a space. */
+static size_t line_length(const char *text, size_t len)
+{
+    if (len <= SANDBOX_TEXT_MAX)
+        return len;
+    const char *space = memrchr(text, ' ', SANDBOX_TEXT_MAX);
+    return space != NULL ? (size_t)(space - text) + 1 : len;
+}
+
+/* log(text): kept with the answer. Returns false once there is no more room. */
 static int l_log(lua_State *L)
 {
     struct policy *p = lua_touserdata(L, lua_upvalueindex(1));
-    size_t len;
+    size_t len, at = 0;
     const char *s = luaL_checklstring(L, 1, &len);
-    if (json_array_size(p->log) < POLICY_LOG_MAX) {
-        char *clean = sandbox_clean_text(s, len);
+    while (p->log != NULL && json_array_size(p->log) < POLICY_LOG_MAX) {
+        size_t n = line_length(s + at, len - at);
+        char *clean = sandbox_clean_text(s + at, n);
         json_array_append_new(p->log, json_string(clean));
         free(clean);
+        at += n;
+        if (at == len)
+            break;
     }
-    return 0;
+    lua_pushboolean(L, json_array_size(p->log) < POLICY_LOG_MAX);
+    return 1;
+}
+
+/* kind(value): "host", "list" and so on for the API's own tables, or else nil. */
+static int l_kind(lua_State *L)
+{
+    if (luaL_getmetafield(L, 1, "__name") == LUA_TNIL)
+        lua_pushnil(L);
+    return 1;
+}
+
+/* The parts of the prelude that are loaded on demand, because every placement starts sandboxes. */
+static const struct prelude_part {
+    const char *name;
+    const unsigned char *source;
+    size_t len;
+} prelude_parts[] = {{"api2", prelude_api2_lua, sizeof prelude_api2_lua},
+                     {"inspect", prelude_inspect_lua, sizeof prelude_inspect_lua}};
+
+static int l_load_part(lua_State *L)
+{
+    const struct prelude_part *part =
+        FIND_BY_TEXT(prelude_parts, ARRAY_SIZE(prelude_parts), name, luaL_checkstring(L, 1));
+    REQUIRE(part != NULL);
+    if (compiled_load(L, (const char *)part->source, part->len, "@" SANDBOX_PRELUDE) != LUA_OK)
+        return lua_error(L);
+    return 1;
 }
 
 /* load_module(name): compiles a module. A source that was never bundled has the shipped ones. */
@@ -274,6 +317,8 @@ static int l_prelude(lua_State *L)
                                        {"zone_offset", l_zone_offset},
                                        {"check_hook", l_check_hook},
                                        {"framed", l_native_framed},
+                                       {"kind", l_kind},
+                                       {"load_part", l_load_part},
                                        {"seconds", l_native_seconds},
                                        {"days", l_native_days},
                                        {"windows", l_native_windows},
@@ -359,12 +404,14 @@ static int l_take_declaration(lua_State *L)
     lua_rawgeti(L, LUA_REGISTRYINDEX, p->ref_params); /* until now the prelude's declared() */
     lua_call(L, 0, 1);
     if (!lua_istable(L, -1))
-        return luaL_error(L, "%s: the file declares no policy; add policy { name = ..., api = 1 }",
+        return luaL_error(L, "%s: the file declares no policy; add policy { name = ..., api = 2 }",
                           p->file);
     char goal[16];
     copy_text(L, "name", p->name, sizeof p->name);
     copy_text(L, "class", p->class, sizeof p->class);
     copy_text(L, "goal", goal, sizeof goal);
+    copy_text(L, "description", p->description, sizeof p->description);
+    sandbox_repair_text(p->description);
     p->goal = goal_of(goal);
     lua_getfield(L, -1, "cooldown_ms");
     p->cooldown_ms = lua_tointeger(L, -1);
@@ -377,6 +424,14 @@ static int l_take_declaration(lua_State *L)
     lua_getfield(L, -5, "moves_per_hour");
     p->moves_per_hour = lua_tointeger(L, -1);
     lua_pop(L, 5);
+    if (lua_getfield(L, -1, "conflict") != LUA_TNIL)
+        return luaL_error(L, "%s: %s", p->file, lua_tostring(L, -1));
+    lua_getfield(L, -2, "api");
+    p->api = (int)lua_tointeger(L, -1);
+    lua_pop(L, 2);
+    p->ref_version = l_hook_function(L, "version");
+    p->ref_compile_limits = l_hook_function(L, "compile_limits");
+    p->copies_storage = l_hook_flag(L, "copy_storage");
     l_take_scope(L, p);
     p->guards = l_hook_flag(L, "guards");
     p->shares_rules = l_hook_flag(L, "shares_rules");
@@ -402,6 +457,10 @@ static int l_take_declaration(lua_State *L)
     lua_getfield(L, -1, "params");
     luaL_unref(L, LUA_REGISTRYINDEX, p->ref_params);
     p->ref_params = luaL_ref(L, LUA_REGISTRYINDEX);
+    if (!p->has[HOOK_TRIGGER] && p->api >= 2) {
+        p->goal = PLANNER_DRAIN; /* see evaluate/wishes.h */
+        return 0;
+    }
     if (!p->has[HOOK_TRIGGER])
         return luaL_error(L, "%s: hook 'trigger' is missing; add function P.trigger(c) ... end",
                           p->file);
@@ -420,6 +479,9 @@ void policy_compile_prelude(void)
         return;
     compiled_load(L, (const char *)prelude_lua, prelude_lua_len, "@" SANDBOX_PRELUDE);
     compiled_load(L, (const char *)prelude_lists_lua, prelude_lists_lua_len, "@" SANDBOX_PRELUDE);
+    compiled_load(L, (const char *)prelude_api2_lua, prelude_api2_lua_len, "@" SANDBOX_PRELUDE);
+    compiled_load(L, (const char *)prelude_inspect_lua, prelude_inspect_lua_len,
+                  "@" SANDBOX_PRELUDE);
     lua_close(L);
 }
 
@@ -483,7 +545,11 @@ int policy_load(struct policy *p, struct sandbox *sb, const char *text, size_t l
         rc = sandbox_call(sb, 0, 0, err);
     if (rc < 0)
         return names_file(file, err) ? rc : err_wrap(err, "%s", file);
-    return sandbox_call_c_function(sb, l_take_declaration, p, 0, err);
+    rc = sandbox_call_c_function(sb, l_take_declaration, p, 0, err);
+    if (rc == 0 && p->api >= 2 && !policy_text_has_api_2(text, len))
+        return err_set(err, ERR_POLICY, "%s: write api = 2 literally, because agents search for it",
+                       file);
+    return rc;
 }
 
 /* The scalars among the fields of the table on top, into out; numbers that no document holds, such
@@ -559,7 +625,7 @@ json_t *policy_manifest(struct policy *p)
         if (p->has[i])
             json_array_append_new(names, json_string(hooks[i].name));
     return json_pack("{s:s, s:i, s:s, s:s, s:s, s:o, s:o, s:I, s:I, s:o, s:I, s:I}", "name",
-                     p->name, "api", 1, "class", p->class, "goal", planner_mode_name(p->goal),
+                     p->name, "api", p->api, "class", p->class, "goal", planner_mode_name(p->goal),
                      "digest", p->digest, "hooks", names, "params", ask_params(p, l_list_params),
                      "agreement", (json_int_t)p->agreement, "hold_ms", (json_int_t)p->hold_ms,
                      "min_gain", canon_milli(p->min_gain), "moves_per_hour",

@@ -23,7 +23,11 @@
     X(MIGRATION, "migration", "c move")        /* the migration's parameters */                    \
     X(UNPLACEABLE, "unplaceable", "c vm why")  /* what of a VM that finds no host? */              \
     X(VERIFY, "verify", "c plan before after") /* what is expected of the plan? */                 \
-    X(RULES, "rules", "c")                     /* should rules derived from tags */
+    X(RULES, "rules", "c")                     /* should rules derived from tags */                \
+    X(ALLOW, "allow", "c vm host")             /* may the VM run there? */                         \
+    X(PREFER, "prefer", "c vm host")           /* how good is that host? */                        \
+    X(LIMITS, "limits", "c")                   /* quantities that add up */                        \
+    X(PLAN, "plan", "c")                       /* calls c:move() */
 
 enum policy_hook {
 
@@ -45,7 +49,10 @@ struct policy {
     const char *file;    /* borrowed */
     struct bundle files; /* borrows the source */
     char name[64], class[16];
+    char description[SANDBOX_TEXT_MAX];
+    int api;
     enum planner_mode goal;
+    bool copies_storage; /* only without a trigger */
     msec cooldown_ms;
     int64_t agreement;      /* evaluations in a row in which a plan is wanted before it is made */
     msec hold_ms;           /* and for how long */
@@ -58,7 +65,8 @@ struct policy {
     int ref_hook[HOOK_COUNT]; /* in the registry */
     int line[HOOK_COUNT];     /* of its file, where the hook begins */
     int ref_params, ref_schedule, ref_window_at, ref_unmet, ref_format, ref_list_meta, ref_reject,
-        ref_wait, ref_allow, ref_judge, ref_series_meta, ref_fallback, ref_told;
+        ref_wait, ref_allow, ref_judge, ref_series_meta, ref_fallback, ref_told, ref_version,
+        ref_compile_limits;
     struct hook_health health[HOOK_COUNT];
     struct err spent;                     /* what ended its time, once that is over */
     int64_t pairs_asked, pairs_not_asked; /* by the search; the budget was used up */
@@ -75,8 +83,15 @@ struct policy {
 
 const char *policy_hook_name(enum policy_hook h);
 
-#define POLICY_LOG_MAX 100 /* lines of print() that are kept */
-#define POLICY_ANY "*"     /* settings under this name are for the policy whatever its name */
+/* Returns true if the policy has a hook that applies to every decision. */
+static inline bool policy_has_shared_hooks(const struct policy *p)
+{
+    return p->has[HOOK_ALLOW] || p->has[HOOK_PREFER] || p->has[HOOK_LIMITS];
+}
+
+#define POLICY_MEMORY_MAX 16384 /* bytes of c.memory, as JSON */
+#define POLICY_LOG_MAX 100      /* lines of print() that are kept */
+#define POLICY_ANY "*"          /* settings under this name are for the policy whatever its name */
 
 /* Load the policy's text into a fresh sandbox. settings is a list [{name, params}] as the snapshot
  * has it, or NULL. A parameter is what settings have for POLICY_ANY, else what the text carries

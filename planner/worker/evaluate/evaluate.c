@@ -6,6 +6,7 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/thermal.h"
+#include "planner/worker/evaluate/wishes.h"
 #include "proto/base/clock.h"
 #include "proto/base/order.h"
 #include "proto/canon.h"
@@ -16,6 +17,10 @@
 void evaluation_done(struct evaluation *e)
 {
     planner_result_free(e->result);
+    wishes_free(e->wishes);
+    shared_free(e->shared);
+    json_decref(e->memory);
+    json_decref(e->guard_errors);
     guards_free(e->guards);
     policy_api_free(e->api);
     policy_done(&e->policy);
@@ -113,8 +118,7 @@ int evaluation_load(struct evaluation *e, struct err *err)
     return rc;
 }
 
-/* Hosts the policy names, and which of their VMs may leave. */
-static int take_sources(struct evaluation *e, struct err *err)
+void evaluation_allocate_sources(struct evaluation *e)
 {
     const struct model *m = e->model;
     e->is_source = xcalloc((size_t)m->n_hosts, sizeof *e->is_source);
@@ -124,6 +128,13 @@ static int take_sources(struct evaluation *e, struct err *err)
     e->refused_of = xcalloc((size_t)m->n_vms, sizeof *e->refused_of);
     for (int v = 0; v < m->n_vms; v++)
         e->refused_of[v] = -1;
+}
+
+/* Hosts the policy names, and which of their VMs may leave. */
+static int take_sources(struct evaluation *e, struct err *err)
+{
+    const struct model *m = e->model;
+    evaluation_allocate_sources(e);
     if (e->policy.has[HOOK_SOURCES]) {
         int rc = hook_sources(&e->hooks, e->is_source, err);
         if (rc < 0)
@@ -197,6 +208,10 @@ static void word_action(struct evaluation *e, struct planner_action *a)
     const char *goal = planner_mode_name(e->objective.goal);
     if (a->parking)
         return;
+    if (e->wishes != NULL) {
+        sandbox_text(a->reason, sizeof a->reason, "%s", e->wishes->of[a->vm]->why);
+        return;
+    }
     if (e->policy.has[HOOK_SCORE]) {
         evaluation_place(e, a->vm, a->from);
         hook_judge(&e->hooks, API_SNAPSHOT, a->vm, a->to, JUDGE_REASON, &v);
@@ -355,39 +370,65 @@ static bool data_is_implausible(const struct evaluation *e, char *why, size_t si
     return true;
 }
 
-static int evaluate(struct evaluation *e, struct err *err)
+/* Sets e->triggered and e->reason. */
+static int ask_trigger(struct evaluation *e, struct err *err)
 {
     char why[FIT_TEXT_MAX];
+    if (!e->policy.has[HOOK_TRIGGER]) {
+        evaluation_load_shared(e);
+        return wishes_collect(e, err);
+    }
     int rc = hook_trigger(&e->hooks, &e->triggered, why, err);
     if (rc < 0)
         return rc;
-    sandbox_text(e->reason, sizeof e->reason, "%s", why[0] != '\0' ? why : e->policy.name);
-    if (!e->triggered) {
+    if (e->triggered)
+        sandbox_text(e->reason, sizeof e->reason, "%s", why[0] != '\0' ? why : e->policy.name);
+    else
         sandbox_text(e->reason, sizeof e->reason, "not triggered%s%.200s",
                      why[0] != '\0' ? ": " : "", why);
+    return 0;
+}
+
+/* Calls the hooks that describe the search of a policy with a trigger. */
+static int describe_search(struct evaluation *e, struct err *err)
+{
+    int rc = evaluation_add_rules(e, &e->hooks, err);
+    if (rc < 0)
+        return rc;
+    guards_load(e);
+    evaluation_load_shared(e);
+    if ((rc = take_sources(e, err)) < 0 || (rc = take_objective(e, err)) < 0)
+        return rc;
+    return evaluation_numbers(e, e->candidate, err);
+}
+
+static int evaluate(struct evaluation *e, struct err *err)
+{
+    char why[FIT_TEXT_MAX];
+    int rc = ask_trigger(e, err);
+    if (rc < 0)
+        return rc;
+    if (!e->triggered)
         return evaluation_propose_nothing(e, e->reason, err);
-    }
     if (data_is_implausible(e, why, sizeof why)) {
         e->triggered = false;
         sandbox_text(e->reason, sizeof e->reason, "%s", why);
         return evaluation_propose_nothing(e, why, err);
     }
-    if ((rc = evaluation_add_rules(e, &e->hooks, err)) < 0)
-        return rc;
-    guards_load(e);
-    if ((rc = take_sources(e, err)) < 0 || (rc = take_objective(e, err)) < 0 ||
-        (rc = evaluation_numbers(e, e->candidate, err)) < 0)
+    if (e->wishes == NULL && (rc = describe_search(e, err)) < 0)
         return rc;
     if (!e->objective.is_emergency && (e->objective.stop != NULL || e->objective.start != NULL))
         return evaluation_plan_vm_power(e, err);
-    if ((rc = evaluation_plan(e, err)) < 0)
+    rc = e->wishes != NULL ? wishes_plan(e->wishes, err) : evaluation_plan(e, err);
+    if (rc < 0)
         return rc;
     if (e->objective.is_emergency && (rc = evaluation_finish_emergency(e, err)) < 0)
         return rc;
     if ((rc = dense_hosts_plan_whole_job(e, err)) < 0 || (rc = ask_accept(e, err)) < 0 ||
         (rc = dense_hosts_keep_first_part(e, err)) < 0)
         return rc;
-    name_cooldowns(e);
+    if (e->wishes == NULL) /* the refusal of a wish already names the cooldown */
+        name_cooldowns(e);
     word_actions(e);
     ask_unplaceable(e);
     add_fallbacks(e);
@@ -402,7 +443,8 @@ int evaluation_run(struct evaluation *e, struct err *err)
     e->approvals = json_array();
     e->search_until = clock_mono() + e->req->limits.run_ms * SEARCH_SHARE_PCT / 100;
     int rc = evaluation_load(e, err);
-    if (rc < 0 || (rc = evaluate(e, err)) < 0)
+    if (rc < 0 || (rc = evaluate(e, err)) < 0 ||
+        (rc = api_save_memory(e->api, &e->memory, err)) < 0)
         return rc;
     return evaluation_plan_wakeups(e, err);
 }

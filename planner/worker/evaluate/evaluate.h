@@ -8,6 +8,7 @@
 #include "planner/worker/api/hooks.h"
 #include "planner/worker/evaluate/allowance.h"
 #include "planner/worker/evaluate/task.h"
+#include "planner/worker/shared/shared.h"
 
 struct pair {
     int vm, host;
@@ -33,6 +34,10 @@ struct evaluation {
     struct hooks hooks;
     struct guard *guards;         /* other policies, see guard.h */
     char unguarded[FIT_TEXT_MAX]; /* one of them that cannot be asked, and why; "": none */
+    json_t *guard_errors;         /* {policy: message} of guards that failed to load, or NULL */
+    struct shared *shared;        /* see evaluation_load_shared() */
+    struct wishes *wishes;        /* only for a policy without a trigger */
+    json_t *memory;               /* c.memory after the evaluation, or NULL */
     json_t *settings;             /* [{name, params}] */
     msec now;
     uint64_t seed;
@@ -92,6 +97,19 @@ int evaluation_prepare_may_move(struct evaluation *e, const bool *wanted, struct
 
 /* Add the policy's tag rules to e->model, unless it has rules of these names already. */
 int evaluation_add_rules(struct evaluation *e, struct hooks *hooks, struct err *err);
+
+/* Describes a decision about the model, with the request's time, seed and limits. */
+struct shared_conf evaluation_shared_conf(const struct worker_request *req, const struct model *m,
+                                          enum shared_why why);
+/* Loads the policies of the model's list "guards". */
+struct shared *evaluation_new_shared(const struct worker_request *req, const struct model *m,
+                                     enum shared_why why);
+/* Sets e->shared, with the policy itself and those of the snapshot, unless that has been done. */
+void evaluation_load_shared(struct evaluation *e);
+
+/* Returns the policy's health with its memory, its last output, its hints and the errors of other
+ * policies, as a new reference. Call this once, after the evaluation. */
+json_t *evaluation_health(struct evaluation *e);
 
 /* A sandbox as the request wants it. */
 int evaluation_sandbox(const struct worker_request *req, struct sandbox_clock *clock, uint64_t seed,

@@ -3,6 +3,7 @@
 #define SKEIN_PLANNER_WORKER_EVALUATE_EVALUATE_PRIV_H
 
 #include "planner/worker/evaluate/evaluate.h"
+#include "planner/worker/shared/search.h"
 
 /* The rest is about hosts alone: nothing for filter, permit or migration. */
 static inline bool is_move(const struct planner_action *x)
@@ -11,6 +12,19 @@ static inline bool is_move(const struct planner_action *x)
 }
 
 void verdict_refuse(struct planner_verdict *ret, enum fit_code code, const char *message);
+
+/* Allocates the lists of sources, candidates and refusals, all of them empty. */
+void evaluation_allocate_sources(struct evaluation *e);
+
+/* Returns how the next search treats the hooks of all policies. */
+struct shared_terms evaluation_shared_terms(const struct evaluation *e);
+
+/* Returns true if the VM is on one of the objective's urgent hosts. */
+static inline bool evaluation_vm_is_urgent(const struct evaluation *e, int vm)
+{
+    int host = e->model->vms[vm].host;
+    return e->objective.urgent != NULL && host != MODEL_NONE && e->objective.urgent[host];
+}
 
 /* Call the functions in e->objective. wanted: the VMs that may move; NULL: all. */
 int evaluation_numbers(struct evaluation *e, const bool *wanted, struct err *err);

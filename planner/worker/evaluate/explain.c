@@ -56,13 +56,32 @@ static void set_reason(const struct evaluation *e, int vm, const char *reason, j
     if (reason[0] == '\0')
         reason = "the host is a suitable destination";
     if (policy_in_scope(&e->policy, v) &&
-        (e->candidate == NULL || e->candidate[vm] || !e->is_source[v->host])) {
+        (e->candidate == NULL || e->wishes != NULL || e->candidate[vm] || !e->is_source[v->host])) {
         set_text(o, "reason", reason);
         return;
     }
     sandbox_text(text, sizeof text, "%s, but %s leaves %s out", reason,
                  policy_in_scope(&e->policy, v) ? "`select`" : "`scope`", vm_label(v));
     set_text(o, "reason", text);
+}
+
+static bool shared_hooks_refuse(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
+{
+    struct shared_objections objections;
+    evaluation_load_shared(e);
+    if (shared_objects(e->shared, vm, host, &objections)) {
+        *ret = objections.first;
+        return true;
+    }
+    if (!e->shared->prefers || ret->reason[0] != '\0')
+        return false;
+    milli there = shared_preference(e->shared, NULL, vm, host);
+    milli here = shared_preference(e->shared, NULL, vm, e->model->vms[vm].host);
+    if (there != QUANTITY_UNKNOWN && here != QUANTITY_UNKNOWN)
+        sandbox_text(ret->reason, sizeof ret->reason,
+                     "the preference is %.12g, and %.12g for the present host",
+                     (double)there / 1000, (double)here / 1000);
+    return false;
 }
 
 /* Where the planner refuses, the policy may have words of its own for it. */
@@ -83,7 +102,8 @@ static void explain_pair(struct evaluation *e, struct places *places, int vm, in
         v = (struct planner_verdict){0};
     else if (!evaluation_objective_refuses(e, vm, host, &v))
         hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_REASON, &v);
-    if (v.reject || guards_refuse(e->guards, API_SNAPSHOT, vm, host, &v)) {
+    if (v.reject || guards_refuse(e->guards, API_SNAPSHOT, vm, host, &v) ||
+        shared_hooks_refuse(e, vm, host, &v)) {
         add_refusal(list, answer_of(e, vm, host, e->policy.name), v.code, v.message);
     } else if (e->unguarded[0] != '\0') {
         add_refusal(list, answer_of(e, vm, host, e->policy.name), fit_code_name(FIT_GUARD_BROKEN),
@@ -101,10 +121,11 @@ json_t *evaluation_pairs(struct evaluation *e, int vm, int host)
     const struct model *m = e->model;
     _cleanup_(places_freep) struct places *places = new_places(e);
     json_t *list = json_array();
-    if (!e->triggered && vm != MODEL_NONE) /* nobody has needed them so far */
+    if (!e->triggered && vm != MODEL_NONE && e->wishes == NULL) /* nobody has needed them so far */
         guards_load(e);
     for (int v = 0; v < m->n_vms; v++) {
-        if (vm != MODEL_NONE ? v != vm : e->candidate == NULL || !e->candidate[v])
+        bool is_candidate = e->wishes != NULL || (e->candidate != NULL && e->candidate[v]);
+        if (vm != MODEL_NONE ? v != vm : !is_candidate)
             continue;
         for (int h = 0; h < m->n_hosts; h++) {
             if ((host != MODEL_NONE && h != host) || h == m->vms[v].host)

@@ -1,10 +1,12 @@
 #include "planner/worker/evaluate/guard.h"
 
+#include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 
 struct guard {
     struct guard *next;
+    const struct evaluation *asker;
     char *name;     /* as the cluster has it */
     json_t *source; /* kept, because a hook can load a module later */
     struct sandbox *sandbox;
@@ -78,10 +80,13 @@ void guards_load(struct evaluation *e)
         const json_t *source = json_object_get(o, "source");
         if (name == NULL || !json_is_string(source) || strcmp(name, e->policy.name) == 0)
             continue;
+        if (strstr(json_string_value(source), "guards") == NULL)
+            continue;
         if (!optimises && strstr(json_string_value(source), "rules") == NULL)
             continue;
         struct guard *g = xcalloc(1, sizeof *g);
         g->name = xstrdup(name);
+        g->asker = e;
         g->source = json_incref(json_unconst(source));
         struct err err;
         const char *text = json_string_value(source);
@@ -93,9 +98,11 @@ void guards_load(struct evaluation *e)
             at = &g->next;
             continue;
         }
-        if (rc < 0 && optimises && e->unguarded[0] == '\0' && says_it_guards(text))
+        if (rc < 0 && optimises && e->unguarded[0] == '\0' && says_it_guards(text)) {
             sandbox_text(e->unguarded, sizeof e->unguarded,
                          "the guard policy %s cannot be loaded: %.180s", name, err.msg);
+            e->guard_errors = json_pack("{s:o}", name, clean_json(err.msg));
+        }
         guards_free(g);
     }
 }
@@ -107,13 +114,23 @@ bool guards_refuse(struct guard *list, int view, int vm, int host, struct planne
         if (!policy_in_scope(&g->policy, &g->hooks.model->vms[vm]))
             continue;
         hook_judge(&g->hooks, view, vm, host, JUDGE_FILTER, &v);
-        if (!v.reject)
+        /* A broken guard must not keep VMs on a host that needs urgent relief. */
+        if (!v.reject || (text_is(v.code, fit_code_name(FIT_POLICY_ERROR)) &&
+                          evaluation_vm_is_urgent(g->asker, vm)))
             continue;
         *ret = v;
         sandbox_text(ret->message, sizeof ret->message, "%s guards: %.180s", g->name, v.message);
         return true;
     }
     return false;
+}
+
+void guards_list_errors(const struct guard *list, json_t *errors)
+{
+    for (const struct guard *g = list; g != NULL; g = g->next)
+        if (g->policy.health[HOOK_FILTER].errors > 0)
+            json_object_set_new(errors, g->name,
+                                json_string(g->policy.health[HOOK_FILTER].last_error));
 }
 
 void guards_place(struct guard *list, int vm, int host)

@@ -18,6 +18,9 @@ void guards_free(struct guard *list);
 /* The first refusal goes to ret; false: all accept. view as in hook_judge(). */
 bool guards_refuse(struct guard *list, int view, int vm, int host, struct planner_verdict *ret);
 
+/* Adds {policy: message} for each guard whose filter has failed. */
+void guards_list_errors(const struct guard *list, json_t *errors);
+
 /* As api_place(), of each. */
 void guards_place(struct guard *list, int vm, int host);
 

@@ -38,5 +38,13 @@ task_handler policy_validate;
  * other hosts. "needs_racks" means that the hosts' rack neighbours may suffice. The request then
  * lists the complete racks in "whole_racks": {name: true}. */
 task_handler placement_run;
+struct sandbox_coverage;
+/* The same for a policy's tests. */
+int placement_run_with_coverage(const struct worker_request *req, struct sandbox_clock *clock,
+                                struct sandbox_coverage *coverage, json_t **ret, struct err *err);
+
+/* req->moves is a list of Lua expressions or statements, which run in order with the global c.
+ * *ret is {manifest, log}, with the output of the last one. */
+task_handler expression_run;
 
 #endif

@@ -1,15 +1,18 @@
 /* placement.c - a placement that consults the active policies.
  *
- * As in a plan, only the filter of a guard is binding. The limits, exclusions and filters of all
- * other policies mark hosts from which a policy would move VMs away, so these hosts rank last. */
+ * As in a plan, the hooks allow and limits and the filter of a guard are binding. The objective's
+ * limits, exclusions and filters of all other policies mark hosts from which a policy would move
+ * VMs away, so these hosts rank last. */
 #include "planner/worker/evaluate/handlers.h"
 
 #include <stdio.h>
 
 #include "planner/core/constraints/lower.h"
+#include "planner/core/model/policy_text.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/place.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
+#include "planner/worker/shared/partial.h"
 #include "proto/canon.h"
 
 struct consulted {
@@ -27,6 +30,7 @@ struct consultation {
     struct model model; /* the job's, without the guards that each evaluation would load again */
     struct consulted *policies;
     size_t n_policies;
+    struct shared *shared;
     json_t *terms;
     bool is_partial;
     const json_t *whole_racks;
@@ -182,6 +186,9 @@ static int consult_all(struct consultation *c, const json_t *list, bool guards, 
         if (name == NULL || source == NULL ||
             (memmem(source, len, "guards", strlen("guards")) != NULL) != guards)
             continue;
+        if (memmem(source, len, "trigger", strlen("trigger")) == NULL &&
+            policy_text_has_api_2(source, len))
+            continue; /* it has only the hooks in c->shared */
         struct consulted *p = &c->policies[c->n_policies++];
         p->name = name;
         p->file = xasprintf("%.48s.lua", name);
@@ -202,9 +209,20 @@ static int consult_all(struct consultation *c, const json_t *list, bool guards, 
     return 0;
 }
 
+static milli prefer(void *ctx, int vm, int host)
+{
+    struct consultation *c = ctx;
+    return shared_preference(c->shared, NULL, vm, host);
+}
+
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     struct consultation *c = ctx;
+    struct shared_objections objections;
+    if (shared_objects(c->shared, vm, host, &objections)) {
+        *ret = objections.first;
+        return;
+    }
     for (struct consulted *p = c->policies; p < c->policies + c->n_policies; p++) {
         struct planner_verdict v;
         if (!p->binding)
@@ -221,6 +239,7 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 static void moved(void *ctx, int vm, int host)
 {
     struct consultation *c = ctx;
+    shared_place(c->shared, vm, host);
     for (struct consulted *p = c->policies; p < c->policies + c->n_policies; p++)
         if (p->binding)
             api_place(p->e.api, vm, host);
@@ -265,6 +284,15 @@ static bool needs_cluster(const struct consulted *p)
     return reads > p->e.trigger_reads || (reads > 0 && placement_hooks_keep_state(&p->e.policy));
 }
 
+static void warn_of_shared_errors(const struct consultation *c, json_t *warnings)
+{
+    _cleanup_json_ json_t *errors = json_object();
+    shared_list_errors(c->shared, errors);
+    JSON_EACH_MEMBER (name, message, errors)
+        json_array_append_new(
+            warnings, json_sprintf("policy %s failed: %s", name, json_string_value(message)));
+}
+
 static json_t *partial_notes(struct consultation *c)
 {
     json_t *names = json_array();
@@ -272,7 +300,15 @@ static json_t *partial_notes(struct consultation *c)
     for (int h = 0; h < c->job.base->n_hosts; h++)
         json_array_append_new(names, json_string(c->job.base->hosts[h].name));
     json_object_set_new(c->terms, "hosts", names);
+    bool has_preferences = partial_add_preferences(c->shared, c->job.first, c->terms);
     take_vetoes(c);
+    partial_add_traits(c->shared, c->terms);
+    warn_of_shared_errors(c, json_object_get(c->terms, "warnings"));
+    guarded = c->shared->policies != NULL;
+    if (!has_preferences || partial_needs_cluster(c->shared, &racks_may_help)) {
+        incomplete = true;
+        racks_may_help = racks_may_help && has_preferences;
+    }
     for (size_t i = 0; i < c->n_policies; i++) {
         guarded = guarded || c->policies[i].binding;
         if (!needs_cluster(&c->policies[i]))
@@ -292,13 +328,33 @@ static void consultation_done(struct consultation *c)
         evaluation_done(&c->policies[i].e);
         free(c->policies[i].file);
     }
+    shared_free(c->shared);
     free(c->policies);
     json_decref(c->terms);
     place_job_done(&c->job);
 }
 
+static void load_shared(struct consultation *c, const json_t *list,
+                        struct sandbox_coverage *coverage)
+{
+    struct shared_conf conf = evaluation_shared_conf(
+        c->req, &c->model, c->job.kind == PLACE_MIGRATE ? WHY_REQUEST : WHY_PLACEMENT);
+    conf.questions_max = INT64_MAX; /* the placement's own effort bounds them */
+    conf.sandbox.coverage = coverage;
+    conf.is_partial = c->is_partial;
+    conf.whole_racks = c->whole_racks;
+    c->shared = shared_new(&conf);
+    shared_add_list(c->shared, list, NULL, false);
+}
+
 int placement_run(const struct worker_request *req, struct sandbox_clock *clock, json_t **ret,
                   struct err *err)
+{
+    return placement_run_with_coverage(req, clock, NULL, ret, err);
+}
+
+int placement_run_with_coverage(const struct worker_request *req, struct sandbox_clock *clock,
+                                struct sandbox_coverage *coverage, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *task = NULL;
     _cleanup_(model_base_freep) struct model_base *base = NULL;
@@ -327,16 +383,18 @@ int placement_run(const struct worker_request *req, struct sandbox_clock *clock,
     c.whole_racks = json_object_get(task, "whole_racks");
     if ((rc = consult_all(&c, list, false, err)) < 0 || (rc = consult_all(&c, list, true, err)) < 0)
         return rc;
+    load_shared(&c, list, coverage);
     if (c.is_partial) {
         *ret = partial_notes(&c);
         return 0;
     }
-    bool reusable = c.job.kind == PLACE_NEW;
+    bool reusable = c.job.kind == PLACE_NEW && c.shared->policies == NULL;
     for (size_t i = 0; i < c.n_policies; i++)
         reusable = reusable && !c.policies[i].binding;
     const struct place_policies policies = {
-        .terms = c.terms, .judge = judge, .moved = moved, .ctx = &c};
+        .terms = c.terms, .judge = judge, .moved = moved, .prefer = prefer, .ctx = &c};
     *ret = json_pack("{s:{s:o, s:O, s:b}}", "notes", "answer", place_run(&c.job, &policies),
                      "terms", c.terms, "reusable", reusable);
+    warn_of_shared_errors(&c, c.job.warnings);
     return 0;
 }

@@ -9,6 +9,7 @@
 #include "planner/core/tiers.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/wishes.h"
 #include "proto/base/clock.h"
 
 /* Searches at most: each round forbids what the filter refused in a projected state. */
@@ -148,6 +149,11 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     struct evaluation *e = ctx;
     const struct pair *p = evaluation_refused(e, vm, host);
+    if (p == NULL && e->wishes != NULL) {
+        wishes_judge(e->wishes, vm, host, ret);
+        if (ret->reject)
+            return;
+    }
     if (p != NULL) {
         *ret = p->verdict;
     } else if (sandbox_is_spent(e->sandbox)) {
@@ -253,10 +259,12 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
                                   .stop = stop_search,
                                   .stop_ctx = e};
     set_bounds(e, p);
-    if (comfort_gives_way_first(e))
+    /* If a wish broke a should rule, enforce_rules would move the VM back. */
+    if (comfort_gives_way_first(e) || e->wishes != NULL)
         p->should = tiers_first_pass(p);
     if (e->policy.has[HOOK_FILTER] || e->policy.has[HOOK_SCORE] || e->policy.has[HOOK_PERMIT] ||
-        (e->policy.has[HOOK_MIGRATION] && o->deadline_s > 0) || e->guards != NULL) {
+        (e->policy.has[HOOK_MIGRATION] && o->deadline_s > 0) || e->guards != NULL ||
+        e->wishes != NULL) {
         p->judge = judge;
         p->judge_state = judge_state;
         p->judge_only_filters = !e->policy.has[HOOK_SCORE];
@@ -385,7 +393,7 @@ int evaluation_fail_if_spent(const struct evaluation *e, struct err *err)
 static int run_search(struct evaluation *e, const struct planner_problem *p, struct err *err)
 {
     struct planner_result *r = NULL;
-    int rc = planner_run(p, &r, err);
+    int rc = shared_search(e->shared, p, evaluation_shared_terms(e), &r, err);
     evaluation_show(e, NULL);
     if (rc < 0)
         return rc;
@@ -442,7 +450,9 @@ static int keep_waiting(struct evaluation *e, struct err *err)
     p.should = PLANNER_SHOULD_AUTO;
     p.moves = moves;
     p.n_moves = n;
-    int rc = planner_run(&p, &old, err);
+    struct shared_terms terms = evaluation_shared_terms(e);
+    terms.authority = SHARED_OBEY; /* only a new search can show that an override is needed */
+    int rc = shared_search(e->shared, &p, terms, &old, err);
     evaluation_show(e, NULL);
     if (rc < 0)
         return rc;

@@ -5,6 +5,8 @@
 #include <stdio.h>
 
 #include "planner/check/check.h"
+#include "planner/core/model/settings.h"
+#include "planner/core/model/shipped.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/worker/api/hooks_internal.h"
 #include "planner/worker/evaluate/evaluate.h"
@@ -23,8 +25,10 @@ struct testing {
     json_t *fixtures, *snapshot, *answer; /* of the last run */
     char *params;                         /* of the last run, JSON or NULL */
     struct worker_request run;            /* a copy of `req` with the options of the last run */
-    json_t *tests, *failures;             /* what came of them */
-    char name[SANDBOX_TEXT_MAX + 1];      /* of the test that runs */
+    json_t *other; /* {name, source} of the policy that runs instead of the tested one, or NULL */
+    char *own_source;                /* of the tested policy, with the parameters of a run */
+    json_t *tests, *failures;        /* what came of them */
+    char name[SANDBOX_TEXT_MAX + 1]; /* of the test that runs */
     int64_t runs, checks;
     struct sandbox_coverage coverage;
     int ref_tests, ref_begin, ref_array;
@@ -45,6 +49,8 @@ static void testing_done(struct testing *t)
     json_decref(t->failures);
     free(t->params);
     free(t->coverage.lines);
+    free(t->own_source);
+    json_decref(t->other);
 }
 
 /* ---- JSON and Lua */
@@ -126,9 +132,10 @@ static json_t *table_to_json(lua_State *L, const struct testing *t, int idx, int
 
 static json_t *answer_of(struct evaluation *e, json_t *body)
 {
-    return json_pack("{s:o, s:o, s:O, s:o, s:o}", "body", body, "health", policy_health(&e->policy),
-                     "notes", api_notes(e->api), "pairs",
-                     evaluation_pairs(e, MODEL_NONE, MODEL_NONE), "warnings",
+    /* A placement or a drain would ask about these pairs, so an error there is a failure. */
+    json_t *pairs = evaluation_pairs(e, MODEL_NONE, MODEL_NONE);
+    return json_pack("{s:o, s:o, s:O, s:o, s:o}", "body", body, "health", evaluation_health(e),
+                     "notes", api_notes(e->api), "pairs", pairs, "warnings",
                      evaluation_warnings(e));
 }
 
@@ -142,6 +149,12 @@ static json_t *run_once(struct testing *t, const json_t *snapshot)
     req.snapshot_len = text != NULL ? strlen(text) : 0;
     req.params = t->params;
     req.limits.lua_ms = req.limits.search_ms = POLICY_MS;
+    if (t->other != NULL) {
+        req.policy = text_of(t->other, "source");
+        req.policy_len = strlen(req.policy);
+        req.policy_name = text_of(t->other, "name");
+        req.params = NULL;
+    }
     _cleanup_(evaluation_done) struct evaluation e = {.req = &req, .coverage = &t->coverage};
     json_t *body = NULL;
     t->runs++;
@@ -228,6 +241,15 @@ static void check_properties(struct testing *t, json_t *body)
         check_step_safe(t, partly, next_body, "safe after partial failure");
 }
 
+/* After another policy's plan, the tested policy must not move those VMs back. */
+static void check_beside(struct testing *t, json_t *body)
+{
+    check_step_safe(t, t->snapshot, body, "step-safe");
+    json_decref(TAKE_PTR(t->other));
+    _cleanup_json_ json_t *after = variation_apply(t->snapshot, body, INT32_MAX);
+    check_rests(t, after, body, true, "stable beside other policies");
+}
+
 /* ---- what C lends to the test kit */
 
 static void l_take_options(lua_State *L, struct testing *t)
@@ -244,7 +266,68 @@ static void l_take_options(lua_State *L, struct testing *t)
         luaL_error(L, "at: %s", err.msg);
     t->run.has_seed = lua_getfield(L, 2, "seed") == LUA_TNUMBER;
     t->run.seed = (uint64_t)lua_tointeger(L, -1);
-    lua_pop(L, 3);
+    json_decref(t->other);
+    lua_getfield(L, 2, "policy");
+    t->other = to_json(L, t, -1, 0);
+    lua_pop(L, 4);
+}
+
+/* own(nil, options): the name and the source of the tested policy, as a cluster would store it. */
+static int l_own(lua_State *L)
+{
+    struct testing *t = testing_of(L);
+    struct err err;
+    size_t len = 0;
+    l_take_options(L, t);
+    free(TAKE_PTR(t->own_source));
+    json_t *params = json_loads(t->params != NULL ? t->params : "{}", 0, NULL);
+    int rc = settings_write(t->req->policy, t->req->policy_len, params, &t->own_source, &len, &err);
+    json_decref(params);
+    if (rc < 0)
+        return luaL_error(L, "%s", err.msg);
+    lua_pushstring(L, t->req->policy_name);
+    lua_pushlstring(L, t->own_source, len);
+    return 2;
+}
+
+static int l_shipped(lua_State *L)
+{
+    size_t len;
+    const char *source = shipped_policy(luaL_checkstring(L, 1), &len);
+    if (source == NULL)
+        return 0;
+    lua_pushlstring(L, source, len);
+    return 1;
+}
+
+/* Raises nothing. */
+static json_t *place_once(lua_State *L, struct testing *t)
+{
+    _cleanup_json_ json_t *snapshot = to_json(L, t, 1, 0), *task = to_json(L, t, 3, 0);
+    _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT | JSON_REAL_PRECISION(15));
+    _cleanup_(freep) char *task_text = json_dumps(task, JSON_COMPACT);
+    struct worker_request req = t->run;
+    struct err err = {0};
+    json_t *answer = NULL;
+    req.snapshot = text;
+    req.snapshot_len = text != NULL ? strlen(text) : 0;
+    req.moves = task_text;
+    req.limits.lua_ms = POLICY_MS;
+    t->runs++;
+    if (placement_run_with_coverage(&req, NULL, &t->coverage, &answer, &err) < 0)
+        return error_answer(&err);
+    return answer;
+}
+
+/* place(snapshot, options, {request, policies}) */
+static int l_place(lua_State *L)
+{
+    struct testing *t = testing_of(L);
+    l_take_options(L, t);
+    json_decref(t->answer);
+    t->answer = place_once(L, t);
+    l_push_json(L, t, t->answer);
+    return 1;
 }
 
 static int l_run(lua_State *L)
@@ -261,8 +344,12 @@ static int l_run(lua_State *L)
     t->answer = run_once(t, t->snapshot);
     json_t *body = json_object_get(t->answer, "body");
     lua_getfield(L, 2, "unchecked");
-    if (body != NULL && !lua_toboolean(L, -1))
-        check_properties(t, body);
+    if (body != NULL && !lua_toboolean(L, -1)) {
+        if (t->other != NULL)
+            check_beside(t, body);
+        else
+            check_properties(t, body);
+    }
     l_push_json(L, t, t->answer);
     return 1;
 }
@@ -281,7 +368,9 @@ static int l_kit(lua_State *L)
     t->ref_array = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_pushvalue(L, 1);
     lua_newtable(L);
-    static const luaL_Reg natives[] = {{"run", l_run}, {"fixture", l_fixture}, {NULL, NULL}};
+    static const luaL_Reg natives[] = {{"run", l_run},     {"fixture", l_fixture},
+                                       {"own", l_own},     {"shipped", l_shipped},
+                                       {"place", l_place}, {NULL, NULL}};
     lua_pushlightuserdata(L, t);
     luaL_setfuncs(L, natives, 1);
     lua_pushcfunction(L, l_native_nearest);

@@ -193,18 +193,102 @@ local function check_seen(level)
     if current and current.error and not seen then error("the run failed: " .. current.error.message, level + 1) end
 end
 
-function World:run()
-    check_seen(2)
-    current, ran, seen = native.run(self.snapshot, self.options), self.snapshot, false
+local function other_policy(file, level)
+    local name = tostring(file):gsub("%.lua$", "")
+    local source = native.fixture(name .. ".lua") or native.shipped(name)
+    if not source then error(("there is no %s.lua beside the tests, and no such shipped policy"):format(name), level + 1) end
+    return { name = name, source = source }
+end
+
+-- These policies are active too: shipped ones, or files beside the tests.
+function World:beside(...)
+    for _, file in ipairs{ ... } do table.insert(self.others, other_policy(file, 2)) end
+    return self
+end
+
+function World:memory(values)
+    self.snapshot.decision_state = self.snapshot.decision_state or {}
+    self.snapshot.decision_state.memory = { ["*"] = copy(values) }
+    return self
+end
+
+-- Returns the snapshot as a cluster would make it, with the sources of the active policies.
+local function with_policies(world, lists_own)
+    if #world.others == 0 and not lists_own then return world.snapshot end
+    local snapshot = copy(world.snapshot)
+    snapshot.guards = table.move(world.others, 1, #world.others, #(snapshot.guards or {}) + 1, snapshot.guards or {})
+    if lists_own then
+        local name, source = native.own(nil, world.options)
+        table.insert(snapshot.guards, { name = name, source = source })
+    end
+    return snapshot
+end
+
+-- Evaluates another policy, or the tested one if `other` is nil.
+local function evaluate(world, other)
+    local options = copy(world.options)
+    options.policy = other
+    check_seen(3)
+    current, ran, seen = native.run(with_policies(world, other ~= nil), options), world.snapshot, false
     -- What a snapshot does not have, a policy does not see: the test would be of an unchanged fleet.
     for _, warning in ipairs(current.warnings or {}) do
         local key = warning:match('unknown key "(.-)"')
-        if key and self.keys[key] then
-            error(("with: %s; the names are those of a snapshot, as cpu = { used_cores = 3 }"):format(warning), 2)
+        if key and world.keys[key] then
+            error(("with: %s; the names are those of a snapshot, as cpu = { used_cores = 3 }"):format(warning), 3)
         end
+    end
+    if current.error then return end
+    -- A failing allow, prefer or limits would otherwise look like a refusal.
+    for name, hook in native.pairs(current.health.hooks) do
+        if hook.errors > 0 and (name == "allow" or name == "prefer" or name == "limits") then
+            current.error = { message = hook.last_error }
+        end
+    end
+    for _, message in native.pairs(other and current.health.guard_errors or {}) do current.error = { message = message } end
+end
+
+-- The result is the first plan with actions, of the tested policy or of one beside it.
+function World:run()
+    evaluate(self)
+    if not current.error and (current.health.memory or (self.snapshot.decision_state or {}).memory) then
+        self:memory(current.health.memory or {})
+    end
+    for _, other in ipairs(self.others) do
+        if current.error or #current.body.steps > 0 then break end
+        evaluate(self, other)
     end
     return current
 end
+
+function World:drain(...)
+    local world = { snapshot = copy(self.snapshot), options = self.options, keys = self.keys, others = self.others }
+    if select("#", ...) == 0 then error("drain takes the names of hosts", 2) end
+    for _, name in ipairs{ ... } do
+        local at = place_of(world.snapshot.hosts, name)
+        if not at then error(("drain: there is no host %s"):format(tostring(name)), 2) end
+        world.snapshot.hosts[at].state = "draining"
+    end
+    evaluate(world)
+    if not current.error and current.body.class ~= "drain" then evaluate(world, other_policy("maintenance_drain", 2)) end
+    return current
+end
+
+-- Takes the members of a placement request, such as vcpus, memory_mib, tags, owner and count.
+function World:place(request)
+    request = copy(request or {})
+    if not request.vm and not request.like then
+        request.vcpus, request.memory_mib = request.vcpus or 2, request.memory_mib or 2048
+    end
+    evaluate(self) -- reports mistakes in the snapshot and in the policy
+    if current.error then return current end
+    current = native.place(self.snapshot, self.options, { request = request, policies = with_policies(self, true).guards })
+    current.placement = current.notes and current.notes.answer
+    for _, warning in ipairs(current.placement and current.placement.warnings or {}) do
+        if warning:match("^policy %S+ failed") then current.error = { message = warning } end
+    end
+    return current
+end
+
 guard(World, "given(...):")
 
 globals.given = function(what)
@@ -218,7 +302,7 @@ globals.given = function(what)
                    .. "\"three-hosts\""):format(tostring(what), tostring(what)), 2)
         end
     end
-    return setmetatable({ snapshot = snapshot, options = {}, keys = {} }, World)
+    return setmetatable({ snapshot = snapshot, options = {}, keys = {}, others = {} }, World)
 end
 
 globals.fleet = function(n, vms_per_host)
@@ -244,10 +328,48 @@ local function check_name(part, name, level)
                                                     near and "; did you mean " .. near .. "?" or ""), level + 1)
 end
 
-local function answer(level)
+local function answer(level, of_placement)
     if not current then error("no policy has run yet; call given(...):run() first", level + 1) end
     if current.error then error("the run failed: " .. current.error.message, level + 1) end
+    if of_placement and not current.placement then error("call given(...):place{ ... } first", level + 1) end
+    if current.placement and not of_placement then error("after :place, use expect.placed or expect.not_placed", level + 1) end
     return current
+end
+
+local function placement_text(placement)
+    local parts = { placement.host and "placed on " .. table.concat(placement.hosts, ", ") or placement.message }
+    for _, r in ipairs(placement.rejected) do parts[#parts + 1] = ("%s: %s: %s"):format(r.host, r.code, r.message) end
+    return table.concat(parts, "; ")
+end
+
+-- The VMs get exactly these hosts, in any order. Without arguments, any host will do.
+function expect.placed(...)
+    local placement = answer(2, true).placement
+    local want, have = { ... }, copy(placement.hosts)
+    table.sort(want)
+    table.sort(have)
+    if not placement.host or (#want > 0 and table.concat(want, ", ") ~= table.concat(have, ", ")) then
+        error(("expected a placement on %s; %s"):format(#want > 0 and table.concat(want, ", ") or "any host",
+                                                        placement_text(placement)), 2)
+    end
+end
+
+function expect.not_placed(part)
+    local placement = answer(2, true).placement
+    if placement.host or not placement_text(placement):find(part or "", 1, true) then
+        error(("expected a refusal%s; %s"):format(part and " with \"" .. part .. "\"" or "", placement_text(placement)), 2)
+    end
+end
+
+-- This many VMs move against a policy.
+function expect.overrides(n)
+    local found = {}
+    for _, caution in ipairs(answer(2).body.cautions or {}) do
+        for _, name in ipairs(caution.text:match("^this plan overrides") and caution.vms or {}) do
+            found[#found + 1] = ("; %s: %s"):format(name, caution.text)
+        end
+    end
+    if #found ~= n then error(("expected %s overrides; there are %d%s"):format(n, #found, table.concat(found)), 2) end
 end
 
 local function moves()

@@ -4,6 +4,7 @@
 #include "planner/worker/evaluate/handlers.h"
 
 #include "planner/core/planner.h"
+#include "planner/worker/evaluate/effects.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/specimen_json.h" /* generated from specimen.json */
 #include "proto/canon.h"
@@ -48,6 +49,39 @@ static void try_choice(struct evaluation *e)
     free(marks);
 }
 
+static int ignore_move(void *ctx _unused_, const struct api_move *move _unused_)
+{
+    return MODEL_NONE;
+}
+
+/* Calls allow, prefer and limits whatever the policy's scope and schedule are. */
+static void try_shared_hooks(struct evaluation *e, const char *why)
+{
+    if (!policy_has_shared_hooks(&e->policy))
+        return;
+    _cleanup_(evaluation_done) struct evaluation other = {
+        .req = e->req, .clock = e->clock, .model = e->model};
+    struct hook_limit limits[HOOK_LIMITS_MAX];
+    struct hook_limit_entry entry;
+    struct planner_verdict verdict;
+    milli preference;
+    int n;
+    if (evaluation_load(&other, &(struct err){0}) < 0)
+        return;
+    api_set_why(other.api, why);
+    hook_limits(&other.hooks, limits, &n, NULL);
+    for (int i = 0; i < n; i++) {
+        hook_limit_entry(&other.hooks, &limits[i], OF_HOSTS, TRIAL_TO, &entry, NULL);
+        hook_limit_entry(&other.hooks, &limits[i], OF_VMS, TRIAL_VM, &entry, NULL);
+    }
+    api_lift(other.api, TRIAL_VM);
+    hook_allow(&other.hooks, TRIAL_VM, TRIAL_TO, &verdict, NULL);
+    hook_prefer(&other.hooks, TRIAL_VM, TRIAL_TO, &preference, NULL);
+    for (int h = 0; h < HOOK_COUNT; h++)
+        if (other.policy.health[h].errors > 0)
+            e->policy.health[h] = other.policy.health[h];
+}
+
 /* What is asked about a plan. */
 static int try_plan(struct evaluation *e, struct err *err)
 {
@@ -81,6 +115,8 @@ static int try_plan(struct evaluation *e, struct err *err)
  * that is called: functions are no data. */
 static bool is_perhaps_nil(const char *message)
 {
+    if (strstr(message, "c:move: ") != NULL)
+        return strstr(message, " is nil;") != NULL;
     if (strstr(message, ": attempt to ") != NULL)
         return strstr(message, "nil") != NULL && strstr(message, ": attempt to call ") == NULL;
     if (strstr(message, ": bad argument ") != NULL)
@@ -91,7 +127,8 @@ static bool is_perhaps_nil(const char *message)
 /* A schedule only says when c.window is open: what follows from it is the policy's to say. */
 static bool never_looks_at_window(const struct evaluation *e)
 {
-    return e->policy.has_schedule && strstr(e->req->policy, "window") == NULL;
+    return e->policy.has_schedule && e->policy.has[HOOK_TRIGGER] &&
+           strstr(e->req->policy, "window") == NULL;
 }
 
 /* Returns true if the policy triggers and selects the test host as a source when that host has this
@@ -126,6 +163,12 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
         return rc;
     complete_metrics(e.model);
     try_choice(&e);
+    hook_plan(&e.hooks, &(struct api_mover){.move = ignore_move}, NULL);
+    if (!sandbox_is_spent(e.sandbox) && (rc = api_save_memory(e.api, &e.memory, err)) < 0)
+        return rc;
+#define X(name, text) try_shared_hooks(&e, text);
+    SHARED_WHYS(X)
+#undef X
     if ((rc = try_plan(&e, err)) < 0)
         return rc;
     _cleanup_json_ json_t *warnings = evaluation_warnings(&e);
@@ -143,7 +186,13 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
             json_sprintf(
                 "%s: the policy has a schedule but never reads c.window, so it can act at any time",
                 req->policy_name));
-    json_t *manifest = policy_manifest(&e.policy);
+    effects_find_idle_hooks(&e, warnings);
+    effects_find_pitfalls(&e.policy, warnings);
+    json_t *manifest = policy_manifest(&e.policy), *affects = json_array();
+    effects_describe(&e, affects);
+    json_object_set_new(manifest, "affects", affects);
+    if (e.policy.description[0] != '\0')
+        json_object_set_new(manifest, "description", json_string(e.policy.description));
     json_object_set_new(manifest, "parameters", policy_parameters(&e.policy));
     if (strcmp(e.policy.class, "drain") == 0)
         json_object_set_new(manifest, "empties_draining_hosts",

@@ -7,6 +7,7 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/restart_tag_rules.h"
+#include "planner/worker/evaluate/restart_verdicts.h"
 #include "proto/canon.h"
 
 static bool one_leaves(const struct model *m, const struct planner_move *moves, int n, int host)
@@ -24,7 +25,7 @@ static int policy_refuses(struct evaluation *e, const struct planner_move *moves
 {
     const struct planner_move m = moves[n];
     int rc = 0;
-    if (e->unguarded[0] != '\0') {
+    if (e->unguarded[0] != '\0' && !evaluation_vm_is_urgent(e, m.vm)) {
         verdict_refuse(ret, FIT_GUARD_BROKEN, e->unguarded);
         return 0;
     }
@@ -37,6 +38,21 @@ static int policy_refuses(struct evaluation *e, const struct planner_move *moves
     if (!ret->reject)
         guards_refuse(e->guards, API_PROJECTED, m.vm, m.to, ret);
     return evaluation_fail_if_spent(e, err);
+}
+
+/* Urgent plans are not checked, because they may override these hooks. */
+static void shared_hooks_refuse(struct evaluation *e, const struct planner_move *moves, int n,
+                                struct planner_verdict *ret)
+{
+    struct shared_objections objections;
+    if (strcmp(e->policy.class, "optimise") != 0)
+        return;
+    evaluation_load_shared(e);
+    for (int i = 0; i < n; i++)
+        shared_place(e->shared, moves[i].vm, moves[i].to);
+    if (shared_objects(e->shared, moves[n].vm, moves[n].to, &objections) &&
+        (objections.refusals > 0 || !evaluation_vm_is_urgent(e, moves[n].vm)))
+        *ret = objections.first;
 }
 
 /* The objective's limits hold for all arrivals on a host together. */
@@ -111,6 +127,8 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
     if (req->moves == NULL)
         return err_set(err, ERR_INVALID, "the request names no migrations to validate");
     int rc = canon_parse(req->moves, strlen(req->moves), "moves", &list, err), n = 0;
+    if (json_object_get(list, "restarts") != NULL)
+        return restart_verdicts_run(req, json_object_get(list, "restarts"), ret, err);
     if (rc < 0 || (rc = evaluation_load(&e, err)) < 0)
         return rc;
     int first_tag_rule = e.model->n_rules;
@@ -135,6 +153,8 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
         bool alone = json_is_true(json_object_get(item, "alone"));
         if (alone && !v.reject)
             continue;
+        if (judged && !v.reject)
+            shared_hooks_refuse(&e, moves, n, &v);
         if (action != NULL && !v.reject)
             tag_rules_refuse(e.model, first_tag_rule, changes, moves[n], &v);
         if (!v.reject) {

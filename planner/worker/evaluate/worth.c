@@ -9,6 +9,8 @@
 
 milli evaluation_min_gain(const struct evaluation *e)
 {
+    if (e->wishes != NULL) /* only the policy knows what its moves gain */
+        return 0;
     if (policy_overrides_holds(&e->policy) || e->objective.is_emergency)
         return 0;
     return MAX(e->policy.min_gain, e->model->limits.min_gain);
@@ -153,7 +155,7 @@ static int plan_urgent(struct evaluation *e, bool emergency, struct err *err)
 int evaluation_plan(struct evaluation *e, struct err *err)
 {
     int rc = plan_within_bounds(e, err);
-    if (rc < 0 || e->objective.urgent == NULL || e->unguarded[0] != '\0')
+    if (rc < 0 || e->objective.urgent == NULL)
         return rc;
     if (urgent_need(e) > 0 && (e->none_moves || e->limited))
         rc = plan_urgent(e, false, err);

@@ -3,6 +3,7 @@
 
 #include "planner/core/wake.h"
 #include "planner/worker/plan/planning_priv.h"
+#include "planner/worker/shared/search.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 
@@ -186,7 +187,11 @@ static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
         .n_plus = QUANTITY_UNKNOWN,
         .seed = planning_get_random_seed(p),
     };
-    int rc = planner_run(&problem, &result, err);
+    const struct shared_terms terms = {.authority = is_restore ? SHARED_OBEY : SHARED_ONLY_NAME,
+                                       .is_optional = is_restore};
+    _cleanup_(shared_freep) struct shared *shared =
+        evaluation_new_shared(p->task, x->model, is_restore ? WHY_RETURN : WHY_REQUEST);
+    int rc = shared_search(shared, &problem, terms, &result, err);
     if (rc < 0)
         return rc;
     if (result->n_actions > 0)

@@ -83,6 +83,9 @@ json_t *planning_list_moves(const struct model *m, const struct planner_result *
                             (json_int_t)a->estimate.ms, "downtime_ms",
                             (json_int_t)a->estimate.downtime_ms, "mib", (json_int_t)a->estimate.mib,
                             "step", a->step + 1, "parameters", migration_request(&a->how)));
+        if (a->overrides[0] != '\0')
+            json_object_set_new(json_array_get(list, json_array_size(list) - 1), "overrides",
+                                json_string(a->overrides));
     }
     return list;
 }

@@ -29,13 +29,14 @@ int planning_handle_policy_request(const struct planning *p, json_t **ret, struc
         explain_pairs(&e, &pairs, err) < 0)
         return -(int)err->code;
     json_t *answer =
-        json_pack("{s:O, s:o, s:o, s:O, s:o, s:O*}", "body", body, "health",
-                  policy_health(&e.policy), "warnings", evaluation_warnings(&e), "notes",
-                  api_notes(e.api), "manifest", policy_manifest(&e.policy), "pairs", pairs);
+        json_pack("{s:O, s:o, s:o, s:O, s:o, s:O*}", "body", body, "health", evaluation_health(&e),
+                  "warnings", evaluation_warnings(&e), "notes", api_notes(e.api), "manifest",
+                  policy_manifest(&e.policy), "pairs", pairs);
     /* The leader keeps the health, so the console can show the values in effect. */
     json_object_set(json_object_get(answer, "health"), "params",
                     json_object_get(json_object_get(answer, "manifest"), "params"));
     json_object_set(answer, "log", e.policy.log);
+    json_array_extend(json_object_get(answer, "warnings"), json_at(answer, "health.hints"));
     *ret = answer;
     return 0;
 }

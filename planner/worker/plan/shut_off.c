@@ -38,6 +38,14 @@ static bool rules_allow(const struct model *m, int vm, int host, struct fit_refu
 static bool policy_allows(struct evaluation *e, int vm, int host, struct fit_refusal *why)
 {
     struct planner_verdict verdict = {0};
+    struct shared_objections objections;
+    if (e != NULL) {
+        evaluation_load_shared(e);
+        if (shared_objects(e->shared, vm, host, &objections) && objections.refusals > 0) {
+            fit_refuse(why, FIT_POLICY, "%s", objections.first.message);
+            return false;
+        }
+    }
     if (e == NULL || !e->policy.has[HOOK_FILTER])
         return true;
     hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_FILTER, &verdict);

@@ -3,6 +3,7 @@
 #include "planner/core/model/sites.h"
 #include "planner/core/site_waves.h"
 #include "planner/worker/plan/planning_priv.h"
+#include "planner/worker/shared/search.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 #include "proto/json_read.h"
@@ -200,12 +201,21 @@ static int forecast(const struct planning *p, struct model *m, struct site_waves
     return 0;
 }
 
+static int search_with_policies(void *shared, const struct planner_problem *problem,
+                                struct planner_result **ret, struct err *err)
+{
+    return shared_search(shared, problem, (struct shared_terms){.authority = SHARED_LAST_RESORT},
+                         ret, err);
+}
+
 int planning_handle_site_drain_wave_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
     _cleanup_(site_waves_freep) struct site_waves *waves = site_waves_new(m, p->request->order);
     _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
     msec retry_at;
+    _cleanup_(shared_freep) struct shared *shared = evaluation_new_shared(p->task, m, WHY_DRAIN);
+    site_waves_set_search(waves, search_with_policies, shared);
     if (p->request->preview)
         return forecast(p, m, waves, ret, err);
     if (site_waves_next(waves, planning_get_time(p), &wave, &retry_at, err) < 0)

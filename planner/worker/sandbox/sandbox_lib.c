@@ -278,6 +278,9 @@ static int l_pairs(lua_State *L)
     luaL_checktype(L, 1, LUA_TTABLE);
     lua_settop(L, 1);
     l_push_backing(L, 1);
+    /* A frozen table that is filled on demand provides another table with all of its keys. */
+    if (!lua_rawequal(L, 1, 2) && luaL_callmeta(L, 2, "__keys"))
+        lua_replace(L, 2);
     lua_newtable(L);
     lua_Integer n = 0;
     for (lua_pushnil(L); lua_next(L, 2);) {
@@ -406,7 +409,7 @@ static int l_undefined(lua_State *L)
 static int l_define(lua_State *L)
 {
     /* These names were not built in from the start, so existing policies may define them. */
-    static const char *const replaceable[] = {"require", NULL};
+    static const char *const replaceable[] = {"require", "version", NULL};
     bool is_free = lua_type(L, 2) == LUA_TSTRING && texts_contain(replaceable, lua_tostring(L, 2));
     lua_pushvalue(L, 2);
     if (!is_free && lua_rawget(L, lua_upvalueindex(1)) != LUA_TNIL)

@@ -1,0 +1,134 @@
+#include "planner/trace/measured.h"
+
+#include <math.h>
+
+#include "planner/trace/replay_parts.h"
+#include "proto/canon.h"
+
+static const struct metric {
+    bool is_of_vms;
+    size_t offset;
+    int scale;
+    const char *member, *group, *key;
+} metrics[] = {
+
+#define X(member, wire, type, group, key, ...)                                                     \
+    {false, offsetof(struct model_host, member), METRIC_SCALE_##type, #member, #group, #key},
+    HOST_METRICS(X)
+#undef X
+#define X(member, wire, type, group, key, ...)                                                     \
+    {true, offsetof(struct model_vm, member), METRIC_SCALE_##type, #member, #group, #key},
+        VM_METRICS(X)
+#undef X
+};
+
+struct measured {
+    /* [metric][sample][host or VM]; NAN is unknown. Weeks of samples make memory matter, so these
+     * are floats, and a row without any known value is NULL. */
+    float **rows[ARRAY_SIZE(metrics)];
+    int n_samples;
+};
+
+static bool is_computed(const struct metric *metric)
+{
+    static const char *const of_hosts[] = {
+        "used_cores", "used_mib",          "pressure_cpu", "cpu_celsius", "trend_celsius_per_min",
+        "watts",      "throttled_percent", "fan_percent",  NULL};
+    if (metric->is_of_vms)
+        return strcmp(metric->member, "cpu_used_cores") == 0;
+    return texts_contain(of_hosts, metric->member) || texts_contain(of_hosts, metric->key);
+}
+
+/* items[i] is the struct model_host or model_vm, or NULL. */
+static float *read_row(const struct metric *metric, const void *const *items, int n)
+{
+    _cleanup_(freep) float *row = xcalloc((size_t)n + 1, sizeof *row);
+    bool has_values = false;
+    for (int i = 0; i < n; i++) {
+        int64_t value = QUANTITY_UNKNOWN;
+        if (items[i] != NULL)
+            memcpy(&value, (const char *)items[i] + metric->offset, sizeof value);
+        row[i] = value != QUANTITY_UNKNOWN ? (float)((double)value / metric->scale) : NAN;
+        has_values = has_values || value != QUANTITY_UNKNOWN;
+    }
+    return has_values ? TAKE_PTR(row) : NULL;
+}
+
+void measured_add_sample(struct trace *t, const struct model *m)
+{
+    _cleanup_(freep) const void **hosts = xcalloc((size_t)t->n_hosts + 1, sizeof *hosts);
+    _cleanup_(freep) const void **vms = xcalloc((size_t)t->n_vms + 1, sizeof *vms);
+    JSON_EACH_AT (i, doc, json_object_get(t->base, "hosts")) {
+        int h = model_find_host(m, text_of(doc, "name"));
+        hosts[i] = h >= 0 ? &m->hosts[h] : NULL;
+    }
+    JSON_EACH_AT (i, doc, json_object_get(t->base, "vms")) {
+        int v = model_find_vm(m, text_or(doc, "uuid", text_of(doc, "name")));
+        vms[i] = v >= 0 ? &m->vms[v] : NULL;
+    }
+    if (t->measured == NULL)
+        t->measured = xcalloc(1, sizeof *t->measured);
+    int sample = t->measured->n_samples++;
+    for (size_t k = 0; k < ARRAY_SIZE(metrics); k++) {
+        float **rows = xrealloc(t->measured->rows[k], (size_t)sample + 1, sizeof *rows);
+        t->measured->rows[k] = rows;
+        if (is_computed(&metrics[k]))
+            rows[sample] = NULL;
+        else if (metrics[k].is_of_vms)
+            rows[sample] = read_row(&metrics[k], vms, t->n_vms);
+        else
+            rows[sample] = read_row(&metrics[k], hosts, t->n_hosts);
+    }
+}
+
+void measured_free(struct measured *measured)
+{
+    for (size_t k = 0; measured != NULL && k < ARRAY_SIZE(metrics); k++) {
+        for (int s = 0; s < measured->n_samples; s++)
+            free(measured->rows[k][s]);
+        free(measured->rows[k]);
+    }
+    free(measured);
+}
+
+/* An unknown value keeps the last known one: a host that was in standby during the recording may
+ * be awake in the replay. */
+static void write_value(json_t *doc, const struct metric *metric, float value)
+{
+    if (isnan(value))
+        return;
+    if (strcmp(metric->group, "top") != 0) {
+        if (!json_is_object(json_object_get(doc, metric->group)))
+            json_object_set_new(doc, metric->group, json_object());
+        doc = json_object_get(doc, metric->group);
+    }
+    json_object_set_new(doc, metric->key, canon_milli(llround((double)value * 1000)));
+}
+
+static double number_or(const json_t *doc, const char *path, double fallback)
+{
+    const json_t *value = json_at(doc, path);
+    return json_is_number(value) ? json_number_value(value) : fallback;
+}
+
+void measured_apply(struct replay *r)
+{
+    const struct trace *t = r->t;
+    if (t->measured == NULL || r->sample >= t->measured->n_samples)
+        return;
+    for (size_t k = 0; k < ARRAY_SIZE(metrics); k++) {
+        const float *row = t->measured->rows[k][r->sample];
+        bool is_of_vms = metrics[k].is_of_vms;
+        for (int i = 0; row != NULL && i < (is_of_vms ? t->n_vms : t->n_hosts); i++)
+            write_value(is_of_vms ? r->vms[i].doc : r->hosts[i].doc, &metrics[k], row[i]);
+    }
+    /* The replay's own models depend on these two. */
+    for (struct fleet_host *h = r->hosts; h < r->hosts + t->n_hosts; h++)
+        h->inlet = number_or(h->doc, "temperature.inlet_celsius", h->inlet);
+    for (struct fleet_vm *vm = r->vms; vm < r->vms + t->n_vms; vm++) {
+        double used_mib = number_or(vm->doc, "memory_used_mib", vm->used_mib);
+        if (vm->host >= 0)
+            r->hosts[vm->host].used_mib += used_mib - vm->used_mib;
+        vm->used_mib = used_mib;
+    }
+}

@@ -1,0 +1,18 @@
+/* measured.h - the recorded measurements that a replay does not compute itself. Pure.
+ *
+ * These are all rows of planner/core/model/metrics.h, except those that follow from the placement:
+ * CPU use and, of a host, its memory use, CPU pressure, CPU temperature and power. */
+#ifndef SKEIN_PLANNER_TRACE_MEASURED_H
+#define SKEIN_PLANNER_TRACE_MEASURED_H
+
+#include "planner/core/model/model.h"
+#include "planner/trace/replay.h"
+
+/* Stores the model's measurements as the trace's newest sample. */
+void measured_add_sample(struct trace *t, const struct model *m);
+void measured_free(struct measured *measured); /* NULL is fine */
+
+/* Writes the measurements of the replay's current sample into its hosts and VMs. */
+void measured_apply(struct replay *r);
+
+#endif

@@ -1,0 +1,252 @@
+#include "planner/worker/api/hooks_shared.h"
+
+#include <lauxlib.h>
+#include <math.h>
+#include <stdio.h>
+
+#include "planner/worker/api/api_internal.h"
+#include "planner/worker/api/hooks_internal.h"
+
+#define PREFERENCE_MAX 1e12
+
+static int l_is_scheduled(lua_State *L)
+{
+    struct call *c = lua_touserdata(L, 1);
+    l_push_context(c->k->api, API_SNAPSHOT);
+    lua_getfield(L, -1, "window");
+    c->yes = l_hook_flag(L, "open");
+    return 0;
+}
+
+bool hooks_are_scheduled(struct hooks *k)
+{
+    struct call c = {.k = k, .hook = HOOK_PLAN, .yes = true};
+    if (k->policy->has_schedule)
+        hooks_run(&c, l_is_scheduled, NULL);
+    return c.yes;
+}
+
+/* Copies the values from idx to the top of the stack: a text, or a format and its arguments. */
+static void l_take_reason(lua_State *L, const struct policy *p, int idx, char to[FIT_TEXT_MAX])
+{
+    int n = lua_gettop(L) - idx + 1;
+    luaL_checkstack(L, 6, NULL);
+    if (n > 1) {
+        lua_rawgeti(L, LUA_REGISTRYINDEX, p->ref_format);
+        lua_insert(L, idx);
+        lua_call(L, n, 1);
+    }
+    l_hook_text(L, idx, to, FIT_TEXT_MAX);
+}
+
+/* ---- allow and prefer ---- */
+
+static void l_call_with_pair(lua_State *L, struct call *c, int n_results)
+{
+    l_hook_begin(L, c);
+    l_push_vm(c->k->api, API_SNAPSHOT, c->vm);
+    l_push_host(c->k->api, API_SNAPSHOT, c->host);
+    lua_call(L, 3, n_results);
+    luaL_checkstack(L, 6, NULL);
+}
+
+/* A hook that returns nothing allows the pair. A returned nil refuses it, so that
+ * `return host.tags.gpu` means what it says. */
+static int l_allow(lua_State *L)
+{
+    struct call *c = lua_touserdata(L, 1);
+    struct planner_verdict *v = c->verdict;
+    l_call_with_pair(L, c, LUA_MULTRET);
+    if (lua_gettop(L) < 2)
+        return 0;
+    if (hooks_has_class(L, 2, c->k->policy->ref_reject)) {
+        l_hook_part(L, 2, 1, v->code, sizeof v->code);
+        l_hook_part(L, 2, 2, v->message, sizeof v->message);
+        v->reject = true;
+    } else if (!lua_toboolean(L, 2)) {
+        snprintf(v->code, sizeof v->code, "%s", fit_code_name(FIT_POLICY));
+        l_take_reason(L, c->k->policy, 3, v->message);
+        v->reject = true;
+    } else if (lua_istable(L, 2) && strcmp(l_tostring(L, 2, NULL), "list") == 0) {
+        return luaL_error(L, "'allow' returned a list, which is true even if it is empty; "
+                             "use list:any(...) or #list > 0");
+    }
+    return 0;
+}
+
+int hook_allow(struct hooks *k, int vm, int host, struct planner_verdict *ret, struct err *err)
+{
+    struct call c = {.k = k, .hook = HOOK_ALLOW, .vm = vm, .host = host, .verdict = ret};
+    ret->reject = false;
+    return k->policy->has[HOOK_ALLOW] ? hooks_run(&c, l_allow, err) : 0;
+}
+
+static int l_prefer(lua_State *L)
+{
+    struct call *c = lua_touserdata(L, 1);
+    l_call_with_pair(L, c, 1);
+    if (luaL_getmetafield(L, 2, "__name") == LUA_TSTRING &&
+        strcmp(lua_tostring(L, -1), "version") == 0) {
+        lua_getfield(L, 2, "number");
+        lua_replace(L, 2);
+    }
+    double points = lua_isboolean(L, 2) ? lua_toboolean(L, 2) : lua_tonumber(L, 2);
+    if (isnan(points) || !(lua_isnumber(L, 2) || lua_isboolean(L, 2) || lua_isnil(L, 2)))
+        return luaL_error(L, "'prefer' returned '%s'; return a number, true or false",
+                          l_tostring(L, 2, NULL));
+    *c->numbers = llround(fmin(fmax(points, -PREFERENCE_MAX), PREFERENCE_MAX) * 1000);
+    return 0;
+}
+
+int hook_prefer(struct hooks *k, int vm, int host, milli *ret, struct err *err)
+{
+    struct call c = {.k = k, .hook = HOOK_PREFER, .vm = vm, .host = host, .numbers = ret};
+    *ret = 0;
+    return k->policy->has[HOOK_PREFER] ? hooks_run(&c, l_prefer, err) : 0;
+}
+
+/* ---- limits ---- */
+
+struct limits_call {
+    struct call call; /* first, because hooks_run() passes its address */
+    struct hook_limit *limits;
+    int n;
+    struct hook_limit_entry *entry;
+};
+
+static int l_limits(lua_State *L)
+{
+    struct limits_call *c = lua_touserdata(L, 1);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, c->call.k->policy->ref_compile_limits);
+    l_hook_begin(L, &c->call);
+    lua_call(L, 1, LUA_MULTRET);
+    lua_call(L, lua_gettop(L) - 2, 1);
+    if (lua_rawlen(L, 2) > HOOK_LIMITS_MAX)
+        return luaL_error(L,
+                          "limits: a policy can have at most %d limits; one limit covers many "
+                          "hosts or VMs with `per` and `each`",
+                          HOOK_LIMITS_MAX);
+    for (; lua_rawgeti(L, 2, c->n + 1) == LUA_TTABLE; lua_settop(L, 2)) {
+        struct hook_limit *limit = &c->limits[c->n++];
+        l_hook_part(L, 3, 1, limit->name, sizeof limit->name);
+        lua_rawgeti(L, 3, 2);
+        limit->spans_hosts = lua_toboolean(L, -1);
+        lua_rawgeti(L, 3, 3);
+        limit->ref_of_host = luaL_ref(L, LUA_REGISTRYINDEX);
+        lua_rawgeti(L, 3, 4);
+        limit->ref_of_vm = luaL_ref(L, LUA_REGISTRYINDEX);
+    }
+    return 0;
+}
+
+int hook_limits(struct hooks *k, struct hook_limit ret[HOOK_LIMITS_MAX], int *ret_n,
+                struct err *err)
+{
+    struct limits_call c = {.call = {.k = k, .hook = HOOK_LIMITS}, .limits = ret};
+    int rc = k->policy->has[HOOK_LIMITS] ? hooks_run(&c.call, l_limits, err) : 0;
+    *ret_n = rc == 0 ? c.n : 0;
+    return rc;
+}
+
+static milli amount_at(lua_State *L, int idx)
+{
+    return lua_isnil(L, idx) ? QUANTITY_UNKNOWN : llround(lua_tonumber(L, idx) * 1000);
+}
+
+static int l_limit_entry(lua_State *L)
+{
+    struct limits_call *c = lua_touserdata(L, 1);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, c->call.ref);
+    if (c->call.of_vms)
+        l_push_vm(c->call.k->api, API_SNAPSHOT, c->call.vm);
+    else
+        l_push_host(c->call.k->api, API_SNAPSHOT, c->call.host);
+    lua_call(L, 1, 3);
+    c->entry->is_covered = !lua_isnil(L, 2);
+    l_hook_text(L, 2, c->entry->group, sizeof c->entry->group);
+    c->entry->max = amount_at(L, 3);
+    c->entry->amount = amount_at(L, 4);
+    return 0;
+}
+
+int hook_limit_entry(struct hooks *k, const struct hook_limit *limit, enum numbers_of of, int index,
+                     struct hook_limit_entry *ret, struct err *err)
+{
+    struct limits_call c = {.call = {.k = k,
+                                     .hook = HOOK_LIMITS,
+                                     .vm = index,
+                                     .host = index,
+                                     .of_vms = of == OF_VMS,
+                                     .ref = of == OF_VMS ? limit->ref_of_vm : limit->ref_of_host},
+                            .entry = ret};
+    return hooks_run(&c.call, l_limit_entry, err);
+}
+
+/* ---- plan ---- */
+
+/* Marks the host, or the host's name, on top of the stack. An unknown name marks nothing, because
+ * one wrong tag must not stop the policy for all other VMs. */
+static void l_mark_destination(lua_State *L, struct api *a, struct api_move *move)
+{
+    int host = api_host_at(a, -1);
+    if (lua_type(L, -1) == LUA_TSTRING)
+        host = model_find_host(a->model, lua_tostring(L, -1));
+    else if (host == MODEL_NONE)
+        luaL_error(L,
+                   "c:move: the destination is %s; give a host, a host's name, a list of these, "
+                   "or c.hosts for any other host",
+                   lua_isnil(L, -1) ? "nil" : "not a host");
+    if (host != MODEL_NONE)
+        move->hosts[host] = true;
+    else
+        l_hook_text(L, -1, move->unknown_host, sizeof move->unknown_host);
+}
+
+/* c:move(vm, hosts, why, ...) */
+int l_request_move(lua_State *L)
+{
+    struct api *a = api_of(L);
+    struct api_move move = {.vm = api_vm_at(a, 2)};
+    if (a->mover == NULL)
+        return luaL_error(L, "c:move can be called only from the hook plan");
+    if (move.vm == MODEL_NONE)
+        return luaL_error(L, "c:move: the VM is %s; write c:move(vm, hosts, why)",
+                          lua_isnil(L, 2) ? "nil" : "not a VM");
+    lua_settop(L, MAX(lua_gettop(L), 4));
+    l_take_reason(L, a->policy, 4, move.why);
+    size_t size = (size_t)a->model->n_hosts * sizeof *move.hosts;
+    move.hosts = memset(lua_newuserdatauv(L, size, 0), 0, size);
+    if (lua_istable(L, 3) && sandbox_identity(L, 3) == 0) {
+        for (lua_Integer i = 1, n = luaL_len(L, 3); i <= n; i++) {
+            if (lua_geti(L, 3, i) != LUA_TNIL)
+                l_mark_destination(L, a, &move);
+            lua_pop(L, 1);
+        }
+    } else {
+        lua_pushvalue(L, 3);
+        l_mark_destination(L, a, &move);
+    }
+    luaL_checkstack(L, LUA_MINSTACK, NULL);
+    int host = a->mover->move(a->mover->ctx, &move);
+    if (host == MODEL_NONE)
+        lua_pushnil(L);
+    else
+        l_push_host(a, API_SNAPSHOT, host);
+    return 1;
+}
+
+static int l_plan(lua_State *L)
+{
+    l_hook_begin(L, lua_touserdata(L, 1));
+    lua_call(L, 1, 0);
+    return 0;
+}
+
+int hook_plan(struct hooks *k, const struct api_mover *mover, struct err *err)
+{
+    struct call c = {.k = k, .hook = HOOK_PLAN};
+    k->api->mover = mover;
+    int rc = k->policy->has[HOOK_PLAN] ? hooks_run(&c, l_plan, err) : 0;
+    k->api->mover = NULL;
+    return rc;
+}

@@ -1,0 +1,58 @@
+/* wishes.h - the plan of a policy without a trigger. Inside the worker only.
+ *
+ * Such a policy wishes that VMs move: by c:move(), or because they are where its allow, limits or
+ * prefer do not want them. Each wish gets a destination at once, so that later wishes see its
+ * effect. Otherwise, two VMs that avoid or seek each other would both move. The wishes then become
+ * an ordinary drain of just these VMs, which the planner checks, orders and explains. */
+#ifndef SKEIN_PLANNER_WORKER_EVALUATE_WISHES_H
+#define SKEIN_PLANNER_WORKER_EVALUATE_WISHES_H
+
+#include "planner/core/solve.h"
+#include "planner/worker/evaluate/evaluate.h"
+
+#define WISHES_MOVES_MAX 200 /* in one plan; the next plan continues */
+#define WISHES_STUCK_MAX 16  /* VMs without a destination that one plan explains */
+
+enum wish_strength {
+    WISH_MUST,   /* without a destination, the planner tries harder, and explains a failure */
+    WISH_TRY,    /* without a destination, the wish is dropped, because another VM may do */
+    WISH_PREFER, /* only for a destination that all policies together prefer to the present host */
+};
+
+struct wish {
+    enum wish_strength strength;
+    bool *hosts; /* [n_hosts] the possible destinations; NULL: all */
+    int to;      /* the chosen destination, or MODEL_NONE */
+    char why[FIT_TEXT_MAX];
+};
+
+struct wishes {
+    struct evaluation *e;
+    struct wish **of; /* [n_vms] or NULL */
+    int n_moves, n_stuck, n_wishes;
+    int n_requests; /* calls of c:move() */
+    struct planner_problem problem;
+    struct solve solve;           /* the placement after the wishes so far; made at its first use */
+    struct planner_move *waiting; /* the policy's plan that awaits approval */
+    int n_waiting;
+    char remark[FIT_TEXT_MAX]; /* something that the policy wants, but that is not a wish */
+};
+
+/* Collects the wishes, and sets e's trigger, reason, objective, sources and candidates. */
+int wishes_collect(struct evaluation *e, struct err *err);
+void wishes_free(struct wishes *w); /* NULL is fine */
+
+/* Returns the VM's destination, or MODEL_NONE. A VM moves for at most one wish. */
+int wishes_add(struct wishes *w, int vm, const bool *hosts, enum wish_strength strength,
+               const char *why);
+
+/* Adds the wishes that follow from the policy's allow, limits and prefer (repairs.c). */
+void wishes_add_repairs(struct wishes *w);
+
+/* Sets e->result. */
+int wishes_plan(struct wishes *w, struct err *err);
+
+/* The search's filter. */
+void wishes_judge(const struct wishes *w, int vm, int host, struct planner_verdict *ret);
+
+#endif

@@ -1,0 +1,113 @@
+/* with_shared.c - connects an evaluation with the hooks of all active policies. */
+#include "planner/worker/evaluate/effects.h"
+#include "planner/worker/evaluate/evaluate_priv.h"
+#include "planner/worker/evaluate/guard.h"
+#include "proto/canon.h"
+
+#define PRINTED_KEPT 20 /* lines of output that the leader keeps */
+
+struct shared_conf evaluation_shared_conf(const struct worker_request *req, const struct model *m,
+                                          enum shared_why why)
+{
+    return (struct shared_conf){.model = m,
+                                .why = why,
+                                .now = req->has_at ? req->at : m->taken_at,
+                                .sandbox = {.memory_max = req->limits.lua_mib << 20,
+                                            .lua_ms = req->limits.lua_ms,
+                                            .seed = req->has_seed ? req->seed : m->seed},
+                                .questions_max = req->limits.pairs};
+}
+
+/* Guards do not bind drains and emergencies, but such a plan names the guards that it overrides. */
+static void add_active_policies(struct shared *s, const char *except)
+{
+    const char *text = s->conf.model->guards_json;
+    _cleanup_json_ json_t *list = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    shared_add_list(s, list, except, s->conf.why == WHY_DRAIN || s->conf.why == WHY_EMERGENCY);
+}
+
+struct shared *evaluation_new_shared(const struct worker_request *req, const struct model *m,
+                                     enum shared_why why)
+{
+    const struct shared_conf conf = evaluation_shared_conf(req, m, why);
+    struct shared *s = shared_new(&conf);
+    add_active_policies(s, NULL);
+    return s;
+}
+
+static enum shared_why why_of(const struct policy *p)
+{
+    if (strcmp(p->class, "optimise") == 0)
+        return WHY_POLICY;
+    if (strcmp(p->class, "user") == 0)
+        return WHY_REQUEST;
+    return strcmp(p->class, "drain") == 0 ? WHY_DRAIN : WHY_EMERGENCY;
+}
+
+void evaluation_load_shared(struct evaluation *e)
+{
+    if (e->shared != NULL)
+        return;
+    struct shared_conf conf = evaluation_shared_conf(e->req, e->model, why_of(&e->policy));
+    conf.sandbox.clock = e->clock;
+    conf.sandbox.coverage = e->coverage;
+    e->shared = shared_new(&conf);
+    shared_add_own(e->shared, &e->policy, e->req->policy, e->req->policy_len);
+    add_active_policies(e->shared, e->policy.name);
+}
+
+struct shared_terms evaluation_shared_terms(const struct evaluation *e)
+{
+    const struct objective *o = &e->objective;
+    /* Comfort limits and no_return give way before any policy does (worth.c). */
+    bool can_give_way = o->urgent != NULL && !e->emergency &&
+                        (e->n_firm_limits < e->n_limits || o->no_return_s > 0);
+    bool may_override = why_of(&e->policy) != WHY_POLICY && !can_give_way;
+    return (struct shared_terms){.authority = may_override ? SHARED_LAST_RESORT : SHARED_OBEY,
+                                 .is_optional =
+                                     o->goal == PLANNER_BALANCE || o->goal == PLANNER_CONSOLIDATE};
+}
+
+/* The policy's allow, prefer and limits have run in a second instance. */
+static void merge_own_instance(struct evaluation *e)
+{
+    static const enum policy_hook hooks[] = {HOOK_ALLOW, HOOK_PREFER, HOOK_LIMITS};
+    const struct shared_policy *own = e->shared->own;
+    for (size_t i = 0; i < ARRAY_SIZE(hooks); i++)
+        e->policy.health[hooks[i]] = own->policy.health[hooks[i]];
+    JSON_EACH (line, own->policy.log)
+        if (json_array_size(e->policy.log) < POLICY_LOG_MAX &&
+            !json_list_contains(e->policy.log, json_string_value(line)))
+            json_array_append(e->policy.log, line);
+    if (own->api != NULL)
+        JSON_EACH_MEMBER (key, value, api_notes(own->api))
+            api_note(e->api, key, json_incref(value));
+}
+
+static void put_unless_empty(json_t *health, const char *key, json_t *value)
+{
+    if (json_array_size(value) + json_object_size(value) > 0)
+        json_object_set(health, key, value);
+}
+
+json_t *evaluation_health(struct evaluation *e)
+{
+    _cleanup_json_ json_t *errors = json_object(), *printed = json_array(), *hints = json_array();
+    if (e->shared != NULL && e->shared->own != NULL)
+        merge_own_instance(e);
+    json_object_update(errors, e->guard_errors);
+    guards_list_errors(e->guards, errors);
+    if (e->shared != NULL)
+        shared_list_errors(e->shared, errors);
+    JSON_EACH_AT (i, line, e->policy.log)
+        if (i < PRINTED_KEPT)
+            json_array_append(printed, line);
+    effects_find_unmatched(e, hints);
+
+    json_t *health = policy_health(&e->policy);
+    put_unless_empty(health, "guard_errors", errors);
+    put_unless_empty(health, "printed", printed);
+    put_unless_empty(health, "hints", hints);
+    put_unless_empty(health, "memory", e->memory);
+    return health;
+}

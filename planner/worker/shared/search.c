@@ -1,0 +1,404 @@
+#include "planner/worker/shared/search.h"
+
+#include <stdio.h>
+
+#include "planner/core/constraints/lower.h"
+#include "planner/core/planner.h"
+#include "planner/core/tiers.h"
+#include "planner/worker/shared/scale.h"
+#include "proto/base/texts.h"
+
+/* The search caches answers and then orders the moves, so a move can turn out to be refused where
+ * it stands in the plan. The search is repeated this often without such moves. */
+#define SEARCHES_MAX 3
+/* A VM that overrides a limit can displace another one, which then needs an override too. */
+#define OVERRIDE_ROUNDS_MAX 3
+/* Of a score, the planning policy's own `score` makes up this share, and so only breaks ties. */
+#define OWN_SCORE_PERCENT 5
+#define REFUSALS_NOTED 16
+
+struct refused_pair {
+    int vm, host;
+    struct planner_verdict verdict;
+};
+
+struct vm_notes {
+    struct scale *scale; /* made at its first use */
+    bool may_override, has_ban;
+};
+
+struct search {
+    struct shared *shared;
+    const struct planner_problem *given;
+    struct planner_problem problem; /* `given` with this file's judge */
+    struct shared_terms terms;
+    bool ranks, overrides;
+    struct vm_notes *vms;
+    const int *at; /* the placement that the planner asks about; NULL: that of the model */
+    bool is_shown;
+    struct refused_pair *bans; /* moves that were refused in an earlier result */
+    size_t n_bans, cap_bans;
+    struct refused_pair noted[REFUSALS_NOTED]; /* the first refusal of each VM */
+    int n_noted;
+};
+
+static void search_done(struct search *x)
+{
+    for (int v = 0; v < x->given->model->n_vms; v++)
+        free(x->vms[v].scale);
+    free(x->vms);
+    free(x->bans);
+    shared_show(x->shared, x->given->model, NULL);
+}
+
+/* ---- the judge ---- */
+
+static bool leaves_urgent_host(const struct planner_problem *p, int vm)
+{
+    return p->urgent != NULL && p->urgent[p->model->vms[vm].host];
+}
+
+static bool may_pass(const struct search *x, int vm, const struct shared_objections *o)
+{
+    if (x->terms.authority == SHARED_ONLY_NAME)
+        return true;
+    if (o->is_own)
+        return false;
+    /* A plan that can never override must still relieve an urgent host if a policy is broken. */
+    bool is_only_broken = o->refusals == 0 && x->shared->conf.why == WHY_POLICY &&
+                          text_is(o->first.code, fit_code_name(FIT_POLICY_ERROR));
+    return x->vms[vm].may_override || (is_only_broken && leaves_urgent_host(x->given, vm));
+}
+
+static bool is_less_preferred(struct search *x, int vm, int host, struct planner_verdict *ret)
+{
+    const struct model *m = x->given->model;
+    int home = m->vms[vm].host;
+    if (!x->terms.is_optional || !x->shared->prefers || leaves_urgent_host(x->given, vm))
+        return false;
+    milli here = shared_preference(x->shared, NULL, vm, home),
+          there = shared_preference(x->shared, NULL, vm, host);
+    bool is_known = here != QUANTITY_UNKNOWN && there != QUANTITY_UNKNOWN;
+    if (is_known ? here - there < SHARED_POINT : !x->shared->is_exhausted)
+        return false;
+    if (shared_host_is_busy(x->shared, vm, home))
+        return false;
+    struct shared_policy *p = x->shared->policies;
+    while (p->next != NULL &&
+           shared_preference(x->shared, p, vm, home) <= shared_preference(x->shared, p, vm, host))
+        p = p->next;
+    *ret = (struct planner_verdict){.reject = true};
+    snprintf(ret->code, sizeof ret->code, "%s",
+             fit_code_name(is_known ? FIT_POLICY : FIT_NOT_ASKED));
+    sandbox_text(ret->message, sizeof ret->message, "policy %s %s %s for %s", p->name,
+                 is_known ? "prefers" : "may prefer", m->hosts[home].name, vm_label(&m->vms[vm]));
+    return true;
+}
+
+static milli preference_score(struct search *x, int vm, int host)
+{
+    const struct model *m = x->given->model;
+    struct scale **scale = &x->vms[vm].scale;
+    if (*scale == NULL) {
+        *scale = xcalloc(1, sizeof **scale);
+        for (int h = 0; h < m->n_hosts; h += 1 + (m->n_hosts - 1) / SCALE_SAMPLES)
+            if (m->hosts[h].state == HOST_UP && h != m->vms[vm].host)
+                scale_add_sample(*scale, shared_preference(x->shared, NULL, vm, h));
+    }
+    return scale_score(*scale, shared_preference(x->shared, NULL, vm, host));
+}
+
+static bool is_banned(const struct search *x, int vm, int host, struct planner_verdict *ret)
+{
+    for (size_t i = 0; x->vms[vm].has_ban && i < x->n_bans; i++)
+        if (x->bans[i].vm == vm && x->bans[i].host == host) {
+            *ret = x->bans[i].verdict;
+            return true;
+        }
+    return false;
+}
+
+static void note_refusal(struct search *x, int refused, int host, const struct planner_verdict *v)
+{
+    if (x->n_noted < REFUSALS_NOTED && FIND_BY_VALUE(x->noted, x->n_noted, vm, refused) == NULL)
+        x->noted[x->n_noted++] = (struct refused_pair){refused, host, *v};
+}
+
+static void judge_state(void *ctx, const int *at)
+{
+    struct search *x = ctx;
+    x->at = at;
+    x->is_shown = false;
+    if (x->given->judge_state != NULL)
+        x->given->judge_state(x->given->judge_ctx, at);
+}
+
+static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
+{
+    struct search *x = ctx;
+    struct shared_objections objections;
+    *ret = (struct planner_verdict){0};
+    if (x->given->judge != NULL)
+        x->given->judge(x->given->judge_ctx, vm, host, ret);
+    if (ret->reject)
+        return;
+    if (!x->is_shown)
+        shared_show(x->shared, x->given->model, x->at);
+    x->is_shown = true;
+    if (shared_objects(x->shared, vm, host, &objections) && !may_pass(x, vm, &objections))
+        *ret = objections.first;
+    if (ret->reject || is_banned(x, vm, host, ret) || is_less_preferred(x, vm, host, ret)) {
+        note_refusal(x, vm, host, ret);
+        return;
+    }
+    if (x->ranks)
+        ret->score = (ret->score * OWN_SCORE_PERCENT +
+                      preference_score(x, vm, host) * (100 - OWN_SCORE_PERCENT)) /
+                     100;
+    /* Each overridden policy halves the score, which outweighs all preferences. */
+    if (x->overrides)
+        ret->score = (SCALE_SCORE_MAX + ret->score) >>
+                     MIN(1 + objections.refusals + objections.failures, 16);
+}
+
+/* ---- checking a result ---- */
+
+static bool moves_vm(const struct planner_action *a)
+{
+    return a->type == PLAN_MIGRATE || a->type == PLAN_START;
+}
+
+/* Asks about each move after the moves before it. Bans the refused moves, names the overrides, and
+ * lists the final host of each VM whose moves pass. Returns true if all moves pass. */
+static bool check_result(struct search *x, struct planner_result *r, struct planner_move *passed,
+                         int *ret_n_passed)
+{
+    struct shared *s = x->shared;
+    size_t n_bans = x->n_bans;
+    *ret_n_passed = 0;
+    shared_show(s, x->given->model, NULL);
+    s->n_questions = 0; /* the search may have used up the budget */
+    for (int i = 0; i < r->n_actions; i++) {
+        struct planner_action *a = &r->actions[i];
+        struct shared_objections objections;
+        if (!moves_vm(a))
+            continue;
+        if (shared_objects(s, a->vm, a->to, &objections) && !may_pass(x, a->vm, &objections)) {
+            ARRAY_APPEND(x->bans, x->n_bans, x->cap_bans,
+                         (struct refused_pair){a->vm, a->to, objections.first});
+            x->vms[a->vm].has_ban = true;
+            note_refusal(x, a->vm, a->to, &objections.first);
+            continue;
+        }
+        shared_describe_objections(s, a->vm, a->to, a->overrides);
+        shared_place(s, a->vm, a->to);
+        struct planner_move *earlier = FIND_BY_VALUE(passed, *ret_n_passed, vm, a->vm);
+        if (earlier != NULL)
+            earlier->to = a->to;
+        else if (!a->parking)
+            passed[(*ret_n_passed)++] = (struct planner_move){a->vm, a->to};
+    }
+    return x->n_bans == n_bans;
+}
+
+/* Consolidation has no use for a host that is emptied only in part. Returns the new number. */
+static int drop_futile_moves(const struct search *x, size_t first_ban, struct planner_move *moves,
+                             int n)
+{
+    const struct model *m = x->given->model;
+    _cleanup_(freep) bool *stays_in_use = xcalloc((size_t)m->n_hosts, sizeof *stays_in_use);
+    int kept = 0;
+    for (size_t i = first_ban; i < x->n_bans; i++)
+        stays_in_use[m->vms[x->bans[i].vm].host] = true;
+    for (int i = 0; i < n; i++)
+        if (!stays_in_use[m->vms[moves[i].vm].host])
+            moves[kept++] = moves[i];
+    return kept;
+}
+
+/* Searches until a result passes the check. In the end, only the moves that have passed are planned
+ * again. Each such round bans another move, so the loop ends. */
+static int find_checked_result(struct search *x, struct planner_result **ret, struct err *err)
+{
+    struct planner_problem p = x->problem;
+    _cleanup_(freep) struct planner_move *passed =
+        xcalloc((size_t)p.model->n_vms + 1, sizeof *passed);
+    x->n_bans = 0;
+    for (int round = 1;; round++) {
+        _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+        size_t first_ban = x->n_bans;
+        int n_passed;
+        judge_state(x, NULL);
+        x->shared->n_questions = 0;
+        if (planner_run(&p, &r, err) < 0)
+            return -(int)err->code;
+        if (check_result(x, r, passed, &n_passed)) {
+            *ret = TAKE_PTR(r);
+            return 0;
+        }
+        if (round < SEARCHES_MAX || p.mode == PLANNER_RESTART)
+            continue;
+        p.packed = p.packed || p.mode == PLANNER_CONSOLIDATE;
+        p.mode = PLANNER_MOVES;
+        p.moves = passed;
+        p.n_moves = p.packed ? drop_futile_moves(x, first_ban, passed, n_passed) : n_passed;
+    }
+}
+
+/* ---- the last resort ---- */
+
+static int64_t missing_relief(const struct planner_problem *p, const struct planner_result *r,
+                              int host)
+{
+    if (p->host_relief == NULL || p->host_relief[host] <= 0)
+        return 0;
+    return MAX(p->host_relief[host] - (r->before[host].load - r->after[host].load), (int64_t)0);
+}
+
+/* Returns how much of the goal the result misses. Only comparisons are meaningful. */
+static int64_t unmet_goal(const struct planner_problem *p, const struct planner_result *r)
+{
+    struct planner_problem as_drain = *p;
+    int64_t unmet = 0;
+    switch (p->mode) {
+    case PLANNER_DRAIN:
+        return tiers_unmet(p, r);
+    case PLANNER_RESTART:
+        as_drain.mode = PLANNER_DRAIN;
+        return tiers_unmet(&as_drain, r) - r->n_actions;
+    case PLANNER_RELIEVE:
+        for (int i = 0; i < p->n_sources; i++)
+            unmet += missing_relief(p, r, p->sources[i]);
+        return unmet;
+    case PLANNER_ENFORCE:
+        return r->violations_after;
+    case PLANNER_MOVES:
+        return MAX(p->n_moves - r->n_actions, 0);
+    case PLANNER_BALANCE:
+    case PLANNER_CONSOLIDATE:
+    case PLANNER_SECURE:
+        break;
+    }
+    return 0;
+}
+
+/* Returns true if moving the VM would serve the part of the goal that the result misses. */
+static bool is_left_behind(const struct planner_problem *p, const struct planner_result *r,
+                           int left)
+{
+    const struct model *m = p->model;
+    int host = m->vms[left].host;
+    if (host == MODEL_NONE || (p->urgent != NULL && !p->urgent[host]) ||
+        FIND_BY_VALUE(r->actions, r->n_actions, vm, left) != NULL)
+        return false;
+    if (p->mode == PLANNER_MOVES)
+        return FIND_BY_VALUE(p->moves, p->n_moves, vm, left) != NULL;
+    if (p->mode == PLANNER_RELIEVE)
+        return missing_relief(p, r, host) > 0;
+    if (p->mode != PLANNER_ENFORCE)
+        return ARRAY_CONTAINS(p->sources, p->n_sources, host);
+    for (int i = 0; i < m->n_rules; i++)
+        if (m->rules[i].must && ARRAY_CONTAINS(m->rules[i].vms, m->rules[i].n_vms, left))
+            return true;
+    return false;
+}
+
+static bool permit_overrides(struct search *x, const struct planner_result *r)
+{
+    bool any = false;
+    for (int v = 0; v < x->given->model->n_vms; v++)
+        if (!x->vms[v].may_override && is_left_behind(x->given, r, v))
+            x->vms[v].may_override = any = true;
+    return any;
+}
+
+static void enable_scores(struct search *x)
+{
+    x->problem.judge_only_filters = false;
+    if (lower_weights(x->given).score == 0)
+        x->problem.weights.score = lower_default_weights(x->given->mode).score;
+}
+
+/* Replaces *best if overrides achieve more of the goal. */
+static int try_overrides(struct search *x, struct planner_result **best, struct err *err)
+{
+    /* A plan that was cut short has a successor, which may need no override. */
+    bool continues = (*best)->n_actions > 0 && ((*best)->limited || x->shared->is_exhausted);
+    if (continues || unmet_goal(x->given, *best) == 0)
+        return 0;
+    x->overrides = true;
+    enable_scores(x);
+    bool has_more = permit_overrides(x, *best);
+    for (int round = 0; has_more && round < OVERRIDE_ROUNDS_MAX; round++) {
+        _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+        if (find_checked_result(x, &r, err) < 0)
+            return -(int)err->code;
+        has_more = permit_overrides(x, r);
+        if (unmet_goal(x->given, r) < unmet_goal(x->given, *best)) {
+            planner_result_free(*best);
+            *best = TAKE_PTR(r);
+        }
+    }
+    return 0;
+}
+
+/* ---- the whole ---- */
+
+/* A search in which every VM may stay does not report refusals, but they may explain its result. */
+static void report_refusals(const struct search *x, struct planner_result *r)
+{
+    for (const struct refused_pair *pair = x->noted; pair < x->noted + x->n_noted; pair++) {
+        if (FIND_BY_VALUE(r->actions, r->n_actions, vm, pair->vm) != NULL ||
+            FIND_BY_VALUE(r->refusals, r->n_refusals, vm, pair->vm) != NULL)
+            continue;
+        r->refusals = xrealloc(r->refusals, (size_t)r->n_refusals + 1, sizeof *r->refusals);
+        struct planner_refusal *refusal = &r->refusals[r->n_refusals++];
+        *refusal =
+            (struct planner_refusal){.vm = pair->vm, .host = pair->host, .nearest = pair->host};
+        fit_refuse(&refusal->why, FIT_POLICY, "%s", pair->verdict.message);
+        memcpy(refusal->code, pair->verdict.code, sizeof refusal->code);
+    }
+}
+
+static bool constrains_search(const struct shared *s, struct shared_terms terms)
+{
+    for (const struct shared_policy *p = s->policies; p != NULL; p = p->next)
+        if (p->api == NULL || policy_has_shared_hooks(&p->policy))
+            return terms.authority != SHARED_ONLY_NAME;
+    return false;
+}
+
+int shared_search(struct shared *s, const struct planner_problem *p, struct shared_terms terms,
+                  struct planner_result **ret, struct err *err)
+{
+    if (s == NULL || s->policies == NULL)
+        return planner_run(p, ret, err);
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    _cleanup_(search_done) struct search x = {
+        .shared = s,
+        .given = p,
+        .problem = *p,
+        .terms = terms,
+        .ranks = s->prefers && !terms.is_optional && p->mode != PLANNER_MOVES,
+        .vms = xcalloc((size_t)p->model->n_vms + 1, sizeof *x.vms)};
+    s->is_exhausted = false;
+    if (constrains_search(s, terms)) {
+        x.problem.judge = judge;
+        x.problem.judge_state = judge_state;
+        x.problem.judge_ctx = &x;
+        x.problem.judge_only_filters = p->judge == NULL || p->judge_only_filters;
+        x.problem.judge_adds_no_cost = p->judge == NULL || p->judge_adds_no_cost;
+    }
+    if (x.ranks)
+        enable_scores(&x);
+    if (find_checked_result(&x, &r, err) < 0 ||
+        (terms.authority == SHARED_LAST_RESORT && x.n_noted > 0 && try_overrides(&x, &r, err) < 0))
+        return -(int)err->code;
+    report_refusals(&x, r);
+    if (x.n_noted > 0) /* what was refused beside some moves may pass beside others */
+        r->proven = r->cheapest = false;
+    if (s->is_exhausted && strcmp(r->stopped_by, "clock") != 0)
+        r->stopped_by = "pairs";
+    *ret = TAKE_PTR(r);
+    return 0;
+}

@@ -1,0 +1,11 @@
+-- All VMs of a host with the tag successor=HOST move to that host.
+local P = policy { name = "host_pairs", api = 2 }
+
+function P.plan(c)
+    for _, vm in ipairs(c.vms) do
+        local successor = vm.host.tags.successor
+        if successor then c:move(vm, successor, "%s replaces %s", successor, vm.host) end
+    end
+end
+
+return P

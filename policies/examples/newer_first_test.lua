@@ -1,0 +1,5 @@
+test("the VMs go to the upgraded host", function()
+    given("three-hosts"):with{ hosts = { h1 = { qemu = "9.2.0" }, h2 = { qemu = "9.2.0" }, h3 = { qemu = "10.0.2" } } }:drain("h1")
+    expect.move("vm1"):to("h3")
+    expect.move("vm2"):to("h3")
+end)
