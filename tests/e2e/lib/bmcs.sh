@@ -11,16 +11,16 @@ new_bmc_certificate() { # DIRECTORY
 
 # start_bmc ipmi|redfish DIRECTORY ADDRESS PORT [WRAPPER...]
 start_bmc() {
-    local own=$2 server
+    local directory=$2 server
     if [ "$1" = ipmi ]; then
-        (. "$REPO/deploy/labs/lab.d/bmc.sh" && bmc_files "$own" "$3" "$own/chassis")
-        sed -i "s/ 623\$/ $4/" "$own/lan.conf"
-        server=(ipmi_sim -c "$own/lan.conf" -f "$own/commands" -s "$own/state" -n)
+        (. "$REPO/deploy/labs/lab.d/bmc.sh" && bmc_files "$directory" "$3" "$directory/chassis")
+        sed -i "s/ 623\$/ $4/" "$directory/lan.conf"
+        server=(ipmi_sim -c "$directory/lan.conf" -f "$directory/commands" -s "$directory/state" -n)
     else
-        new_bmc_certificate "$own"
-        server=(python3 "$E2E/lib/redfish_bmc.py" "$3" "$4" "$own" fencer:lab-secret)
+        new_bmc_certificate "$directory"
+        server=(python3 "$E2E/lib/redfish_bmc.py" "$3" "$4" "$directory" fencer:lab-secret)
     fi
-    "${@:5}" "${server[@]}" </dev/null >>"$own/log" 2>&1 &
+    "${@:5}" "${server[@]}" </dev/null >>"$directory/log" 2>&1 &
     at_exit kill -9 $!
     disown
 }

@@ -2,7 +2,7 @@
 
 usage: redfish_bmc.py ADDRESS PORT DIRECTORY USER:PASSWORD
 
-DIRECTORY has tls.pem, which is read for each connection, and the program chassis, which is called as ipmi_sim calls it.
+DIRECTORY has tls.pem, which is read for each connection, and the program chassis, as for ipmi_sim.
 """
 import base64
 import json
@@ -33,7 +33,7 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def is_authorized(self) -> bool:
-        return self.headers["Authorization"] == "Basic " + base64.b64encode(CREDENTIALS.encode()).decode()
+        return str(self.headers["Authorization"]) == "Basic " + base64.b64encode(CREDENTIALS.encode()).decode()
 
     def do_GET(self) -> None:
         path = self.path.rstrip("/")
