@@ -1,4 +1,5 @@
 /* What the leader and the voters record for skein history. */
+#include "agent/core/archive/events.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/timeline.h"
 #include "tests/unit/agent/core/leader/leader_fixture.h"
@@ -61,6 +62,20 @@ static void a_manual_migration_is_recorded_once(void **state)
     assert_string_equal(json_string_value(json_object_get(vm, "previous_host")), "hv2");
 }
 
+/* Returns the only migration that is new for the archive, without its document. */
+static struct archive_event collect_migration(struct world *w, struct archive_collector *collector,
+                                              size_t n_events)
+{
+    _cleanup_(archive_events_done) struct archive_events events = {0};
+    const struct hv_clock clock = {0};
+    for (int round = 0; round < 2; round++) /* the second round finds nothing new */
+        assert_true(archive_collect_events(collector, leaders_state(w), w->voters[w->leader].view,
+                                           &clock, &events));
+    assert_int_equal(events.n, n_events);
+    assert_int_equal(events.items[0].kind, ARCHIVED_MIGRATION);
+    return (struct archive_event){.id = events.items[0].id, .version = events.items[0].version};
+}
+
 static void a_migration_outlives_its_plan(void **state)
 {
     (void)state;
@@ -70,6 +85,8 @@ static void a_migration_outlives_its_plan(void **state)
     run_to_ongoing(&w);
     run_until(&w, S(SUCCEEDED), 60000);
     memcpy(id, newest(&w)->body->id, sizeof id);
+    _cleanup_(archive_collector_reset) struct archive_collector collector = {0};
+    struct archive_event from_plan = collect_migration(&w, &collector, 2); /* and its report */
     const struct test_move move = {0, 1, "hv2", "hv3"};
     for (unsigned i = 0; i < STATE_ENDED_MAX; i++) {
         size_t len;
@@ -87,6 +104,8 @@ static void a_migration_outlives_its_plan(void **state)
     assert_string_equal(records[0]->state, "SUCCEEDED");
     assert_string_equal(records[0]->approvers, "anna");
     assert_string_equal(records[0]->policy, "alpha");
+    struct archive_event from_timeline = collect_migration(&w, &collector, 1);
+    assert_true(from_timeline.id == from_plan.id && from_timeline.version < from_plan.version);
 }
 
 static void the_oldest_records_are_dropped(void **state)

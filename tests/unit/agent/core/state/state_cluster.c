@@ -1,6 +1,7 @@
 /* Backups and their restore, the kinds of freezes, and the stages of a cluster shutdown. */
 #include "tests/unit/agent/core/state/state_fixture.h"
 
+#include "agent/core/api/timeline.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/cluster.h"
@@ -333,9 +334,41 @@ static void only_the_start_ends_a_shutdown(void **arg _unused_)
     assert_non_null(admin_freeze(state_admin(f.st), f.now));
 }
 
+static void assert_changes(struct fixture *f, const char *text, const char *expected)
+{
+    Skein__TimelineRecord *const *records;
+    _cleanup_(buf_done) struct buf shown = {0};
+    assert_ok(command(f, text), &f->err);
+    size_t n = timeline_records(state_timeline(f->st), &records);
+    _cleanup_json_ json_t *record = timeline_record_json(NULL, records[n - 1], NULL);
+    JSON_EACH (change, json_object_get(record, "changes"))
+        buf_addf(&shown, "%s %s %s;", text_of(change, "key"), text_or(change, "old", "-"),
+                 text_or(change, "new", "-"));
+    assert_string_equal(or_empty(shown.data), expected);
+}
+
+static void the_history_has_old_and_new_values_but_no_secret(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    assert_changes(&f, "{'type':'config-set', 'values':{'limits.total':'7'}}", "limits.total - 7;");
+    assert_changes(&f, "{'type':'config-set', 'values':{'limits.total':'7'}}", "");
+    assert_changes(&f, "{'type':'config-set', 'values':{'limits.total':null}}",
+                   "limits.total 7 -;");
+    assert_changes(&f, "{'type':'config-set', 'values':{'notices.to.ops':'https://a/b'}}",
+                   "notices.to.ops - (hidden);");
+    assert_changes(&f, "{'type':'config-set', 'values':{'prometheus.url':'https://a:b@c'}}",
+                   "prometheus.url - (hidden);");
+    assert_ok(command(&f, RULE), &f.err);
+    assert_changes(&f,
+                   "{'type':'rule-set', 'rule':{'name':'apart', 'type':'anti-affinity', "
+                   "'enforcement':'should', 'select':{'role':'db'}}}",
+                   "enforcement must should;");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_history_has_old_and_new_values_but_no_secret),
         cmocka_unit_test(the_configuration_returns_but_no_approval),
         cmocka_unit_test(a_command_from_before_the_restore_is_refused),
         cmocka_unit_test(a_changed_or_foreign_backup_is_refused),
