@@ -213,7 +213,8 @@ static void record(struct agent *a, struct moment now, msec interval)
     job->owner = r;
     job->wall = now.wall;
     job->world = moment_world(&now);
-    job->commits = is_due(&r->commit_due, now.mono, COMMIT_MS);
+    /* After a failure, the warning should end as soon as the disk works again. */
+    job->commits = is_due(&r->commit_due, now.mono, COMMIT_MS) || r->failure.code != ERR_OK;
     take_sample(a, now, job);
     /* The status costs more than a sample, so only every second sample includes it. */
     if (is_due(&r->alarms_due, now.mono, interval * 3 / 2))

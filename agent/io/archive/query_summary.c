@@ -194,15 +194,18 @@ static json_t *summarize(struct archive *archive, const struct archive_request *
     archive_scan(archive, &s.range, SHARD_HOSTS, NULL, add_host_row, &s);
     const struct archive_event_filter alarms = {.from = period.from * 1000,
                                                 .until = period.until * 1000};
-    json_t *summary =
-        json_pack("{s:o, s:o, s:I, s:o, s:o, s:o, s:o?, s:o?, s:o}", "from",
-                  archive_time_json(period.from), "until", archive_time_json(period.until),
-                  "recorded_seconds", (json_int_t)s.cluster[ARCHIVE_STANDBY].seconds, "saving",
-                  saving_json(&s, &request->settings), "standby", standby_json(&s), "migrations",
-                  archive_count_migrations(archive, period), "hottest",
-                  peak_json(archive, &s, &s.hottest, "celsius"), "busiest",
-                  peak_json(archive, &s, &s.busiest, "percent"), "alarms",
-                  archive_list_alarms(archive, alarms, ALARMS_MAX));
+    /* Only the leader records the saving, so it can have gaps that the other values do not. */
+    int64_t recorded = s.cluster[ARCHIVE_SAVED_WATTS].seconds;
+    if (recorded == 0)
+        recorded = s.cluster[ARCHIVE_STANDBY].seconds;
+    json_t *summary = json_pack(
+        "{s:o, s:o, s:I, s:o, s:o, s:o, s:o?, s:o?, s:o}", "from", archive_time_json(period.from),
+        "until", archive_time_json(period.until), "recorded_seconds", (json_int_t)recorded,
+        "saving", saving_json(&s, &request->settings), "standby", standby_json(&s), "migrations",
+        archive_count_migrations(archive, period), "hottest",
+        peak_json(archive, &s, &s.hottest, "celsius"), "busiest",
+        peak_json(archive, &s, &s.busiest, "percent"), "alarms",
+        archive_list_alarms(archive, alarms, ALARMS_MAX));
     for (size_t i = 0; i < s.n_hosts; i++)
         json_decref(s.hosts[i].periods);
     free(s.hosts);
