@@ -16,7 +16,7 @@ import { ACCEPTED, card, longTable, refusals, say, submit, unready } from './par
 const MOVES = 60
 const DRAIN_MOVES = 200
 const MOVES_MAX = 1000
-const MAIN_PARAMETERS = 4 // of a policy that marks none as main
+const MAIN_PARAMETERS = 5 // of a policy that marks none as main
 const LIMITS = ['moves_per_hour', 'hosts', 'max_actions', 'windows', 'rollback', 'alerts_from']
 /** @type {Record<string, string>} */
 const UNITS = { celsius: '°C', percent: '%' }
