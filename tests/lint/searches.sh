@@ -14,9 +14,11 @@ restarts='agent/core/restart/restart_plan.c'
 # Exception 2: a placement uses the leader's cached model, which keeps it fast.
 placement='agent/core/api/placements.c agent/core/api/placement_shortlist.c agent/core/leader/start_plan.c
     planner/worker/evaluate/placement.c agent/ctl/plan/placement.c'
+# A forecast for skein cooling and the survey, which never becomes a plan.
+forecast='planner/core/cooling_forecast.c'
 
 callers=$(grep -rlE '\b(planner_run|place_run|recovery_plan_restarts|site_waves_next)\(' --include='*.c' agent planner | sort)
-allowed="$function $searches $restarts $placement"
+allowed="$function $searches $restarts $placement $forecast"
 bad=0
 for file in $callers; do
     listed=0
