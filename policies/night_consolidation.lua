@@ -46,6 +46,8 @@ local P = policy {
                         doc = "hosts wake this long before the load that needs them, and with wake_all before the window's end" },
         look_ahead = { type = "duration", default = "2h", min = "0s", max = "12h",
                        doc = "packed hosts carry what usually comes within this time, others wake for it" },
+        burst_reserve = { type = "boolean", default = true,
+                          doc = "keep the hosts running that a nightly burst needs; false saves more energy, with more moves" },
         wake_above = { type = "percent", default = 85, min = 30, max = 100,
                        doc = "CPU use above which a host gives VMs to other hosts, which are woken if necessary" },
         spread = { type = "percent", default = 5, min = 1, max = 50,

@@ -357,6 +357,18 @@ test("what comes within two hours has its room", function()
     expect.move("vm1")
 end)
 
+test("the hosts that a nightly burst needs keep their VMs before and after it", function()
+    local cores = {}
+    for slot = 0, 7 * 48 - 1 do cores[slot + 1] = slot % 48 == 4 and 70 or 4 end
+    local backup = { history = { week = { every_s = 1800, used_cores = cores } } }
+    for _, at in ipairs{ "2026-11-22T22:10:00Z", "2026-11-23T02:40:00Z" } do
+        given("six-hosts"):with(backup):at(at):run()
+        expect.no_moves()
+        given("six-hosts"):with(backup):at(at):params{ burst_reserve = false }:run()
+        expect.move("vm1")
+    end
+end)
+
 test("a sleep that costs more than it saves is not worth it", function()
     local function short(wake_seconds)
         local hosts = {}
@@ -410,6 +422,8 @@ test("by day it relieves a host that its own moves have overloaded", function()
     given("six-hosts"):at("2026-11-22T12:00:00Z"):with(full):run()
     expect.no_moves()
     given("six-hosts"):at("2026-11-22T12:00:00Z"):with(full):with{ vms = { vm1 = { last_move = "2026-11-22T05:00:00Z" } } }:run()
+    expect.moves(1)
+    given("six-hosts"):at("2026-11-22T12:00:00Z"):with(full):with{ hosts = { h6 = { power = { wakes_24h = 1 } } } }:run()
     expect.moves(1)
 end)
 

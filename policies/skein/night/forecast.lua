@@ -8,6 +8,10 @@ local SLOT <const> = 1800 -- c:usual() knows half-hours
 local GROWS <const> = 1.1 -- a load increase by less than this factor counts as normal variation
 local RISES <const> = 1.25 -- the load within one night varies by less than this factor
 local NIGHT <const> = 0.6 -- a week has quiet nights only if its lowest load is below this share of its peak
+local BURST <const> = 1.5 -- a burst exceeds the load before and after it by this factor ...
+local BURST_TIME <const> = 10800 -- ... within these seconds, unlike a working day
+local NIGHT_TIME <const> = 28800 -- seconds before the window's end in which a past burst belongs to this night
+local DAY <const> = 86400
 local IDLE_SHARE <const> = 0.05 -- share of its vCPUs that an idle VM is assumed to use in a load forecast
 
 M.SLOT, M.GROWS, M.RISES = SLOT, GROWS, RISES
@@ -49,10 +53,14 @@ local function wanting(host)
     return 100 / (100 - math.min(host.cpu.psi or 0, 50))
 end
 
+local function cores_used(host) return host.cpu.used or 0 end
+
 -- Returns functions that predict the peak CPU demand, in cores, of a VM and of a host within `time` seconds.
-function M.within(c, time)
+-- With `least`, the whole cluster is assumed to need at least that many cores.
+function M.within(c, time, least)
     local running = hosts.up(c)
-    local more = rise(c, running:sum(function(h) return h.cpu.used or 0 end), time)
+    local used = running:sum(cores_used)
+    local more = math.max(rise(c, used, time), (least or 0) - used)
     local share = more > 0 and more / math.max(running:sum(host_weight), 1) or 0
     local function of_host(host)
         if host.state == "standby" then return 0 end
@@ -67,6 +75,27 @@ function M.within(c, time)
             return load and host.cpu.cores * percent / 100 - load
         end,
     }
+end
+
+-- Returns the cores of the highest burst, such as a backup, that is usual in the rest of this night or earlier in the next
+-- night, or 0. Hosts that are emptied after a burst would have to be filled again for the next one.
+function M.nightly_burst(c)
+    local used = hosts.up(c):sum(cores_used)
+    local function usual(time) return c:usual(time % (7 * DAY)) or used end
+    local function lowest(from, to)
+        local load = math.huge
+        for time = from, to, SLOT do load = math.min(load, usual(time)) end
+        return load
+    end
+    local left, highest = math.min(c.window.ends_in or NIGHT_TIME, NIGHT_TIME), 0
+    for slot = (left - NIGHT_TIME) // SLOT, left // SLOT do
+        local time = slot * SLOT % DAY
+        local load = usual(time)
+        if load > BURST * lowest(time - BURST_TIME, time) and load > BURST * lowest(time, time + BURST_TIME) then
+            highest = math.max(highest, load)
+        end
+    end
+    return highest
 end
 
 -- Returns true if it is too late to pack: the load will rise soon, or is already in the upper half of its weekly range.

@@ -37,6 +37,12 @@ end
 
 local function moved_within(c, vm, time) return vm.last_move ~= nil and c.now - vm.last_move < time end
 
+-- The leader may have woken the last host in standby, days after the packing.
+local function was_packed(c)
+    return c.hosts:any(function(h) return (h.power.wakes_24h or 0) > 0 end)
+        or c.vms:any(function(vm) return moved_within(c, vm, DAY) end)
+end
+
 -- Returns the reason for a relief, and the hosts that need it.
 -- Outside the window, other policies handle them unless the cluster has been packed.
 local function strain(c, sleeping)
@@ -45,9 +51,7 @@ local function strain(c, sleeping)
         return hosts.is_overloaded(p, h) or soon.rises and (soon.room(h, p.wake_above) or 0) < 0
     end)
     if #strained == 0 then return nil end
-    if #sleeping == 0 and not c.window.open and not c.vms:any(function(vm) return moved_within(c, vm, DAY) end) then
-        return nil
-    end
+    if #sleeping == 0 and not c.window.open and not was_packed(c) then return nil end
     local now = strained:any(function(h) return hosts.is_overloaded(p, h) end)
     return string.format("%s %sabove %d %% CPU%s%s", strained:names(), now and "" or "will be ", p.wake_above,
                          (soon.rises or c.window.open and forecast.soon_day(c)) and " as the day's load comes" or "",
@@ -96,11 +100,17 @@ function M.choose(c)
     if to_wake then return { name = "morning" }, to_wake end
     local to_relieve, strained = strain(c, sleeping)
     local to_pack, why_not = night(c)
-    local ahead = (to_relieve or to_pack) and forecast.within(c, math.max(p.look_ahead, p.wake_before))
+    local horizon = math.max(p.look_ahead, p.wake_before)
+    local ahead = to_relieve and forecast.within(c, horizon)
     if to_relieve and (not to_pack or can_relieve(c, sleeping, strained, ahead)) then
         return { name = "strain", ahead = ahead, strained = strained }, to_relieve
     end
-    if to_pack then return { name = "night", ahead = ahead }, to_pack end
+    if to_pack then
+        local burst = p.burst_reserve and forecast.nightly_burst(c) or 0
+        if burst > 0 then to_pack = string.format("%s, with room for a usual burst of %.0f cores", to_pack, burst) end
+        -- A burst is short, so it may fill the hosts as far as a relief does.
+        return { name = "night", ahead = forecast.within(c, horizon, burst * p.cpu_target / hosts.relieved(p)) }, to_pack
+    end
     if #sleeping > 0 and not c:survives(p.n_plus) then
         return { name = "reserve" }, string.format("the N+%d reserve is lost while hosts sleep", p.n_plus)
     end
