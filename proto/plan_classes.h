@@ -16,7 +16,7 @@
 
 #define PLAN_CLASSES                                                                               \
     "safety", "drain", "thermal", "user", "optimise", "restore", "rollback", "drill",              \
-        PLAN_CLASS_RECOVERY, PLAN_CLASS_MAKE_ROOM
+        PLAN_CLASS_RECOVERY, PLAN_CLASS_MAKE_ROOM, PLAN_CLASS_WAKE
 
 /* The most VMs that one plan returns to a restored host. Later plans return the others. */
 #define PLAN_RETURN_MOVES_MAX 500

@@ -13,6 +13,8 @@
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
+#include "proto/codec.h"
+#include "tls/pki/pki.h"
 
 void agent_watch_certificates(struct agent *a)
 {
@@ -30,6 +32,11 @@ void agent_watch_certificates(struct agent *a)
     replace_copy(&own->ending, whose);
     own->has_ending_at_ms = whose != NULL;
     own->ending_at_ms = (uint64_t)end;
+
+    _cleanup_(freep) char *path = xasprintf("%s/host.pem", a->config->tls_directory);
+    msec valid_from, valid_until;
+    if (pki_certificate_life(path, &valid_from, &valid_until, NULL) == 0)
+        CODEC_SET(own, certificate_expires_ms, (uint64_t)valid_until);
 }
 
 /* Those who read the files of tls.directory for themselves. */

@@ -72,10 +72,11 @@ struct world {
     int32_t ahead[HOSTS];             /* its clock, ms */
     bool host_up[HOSTS];
     msec host_back[HOSTS];
-    uint64_t stores[HOSTS];    /* where voters are replaced */
-    bool begins[HOSTS];        /* it waits, with an empty store */
-    bool says_no_store[HOSTS]; /* not yet */
-    uint32_t cores;            /* of every host; 0: not reported */
+    uint64_t stores[HOSTS];          /* where voters are replaced */
+    bool begins[HOSTS];              /* it waits, with an empty store */
+    bool says_no_store[HOSTS];       /* not yet */
+    uint32_t cores;                  /* of every host; 0: not reported */
+    uint32_t used_millicores[HOSTS]; /* 0: unknown */
     int nonce;
 
     struct {

@@ -250,6 +250,8 @@ static void show_host(struct world *w, int h)
     summary.hypervisor_ok = 1;
     summary.has_cores = w->cores > 0;
     summary.cores = w->cores;
+    summary.has_used_millicores = w->used_millicores[h] > 0;
+    summary.used_millicores = w->used_millicores[h];
     summary.has_voters = w->voters[0].conf.group.number != 0;
     summary.voters = w->begins[h] ? 0 : w->voters[0].conf.group.number;
     if (w->leader >= 0 && w->leader != h) {

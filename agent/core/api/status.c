@@ -4,8 +4,10 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/capacity_health.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/api/network_health.h"
+#include "agent/core/api/policy_conflicts.h"
 #include "agent/core/api/status_definitions.h"
 #include "agent/core/api/thermal_health.h"
 #include "agent/core/findings/duplicate_vm.h"
@@ -346,6 +348,8 @@ static void put_duty(const struct api_context *c, json_t *o, json_t *health)
     JSON_EACH (policy, json_object_get(duty, "policies")) {
         const char *about = text_of(policy, "name"), *name = text_or(policy, "name", "?");
         const char *outcome = text_or(policy, "outcome", "see the log");
+        if (text_at(policy, "guard_error") != NULL)
+            add_health(health, CHECK_GUARD_FAILS, about, "%s", text_at(policy, "guard_error"));
         if (json_object_get(policy, "broken") != NULL)
             add_health(
                 health, CHECK_POLICY_FAILS, about,
@@ -599,6 +603,8 @@ json_t *api_status(const struct api_context *c)
     api_check_hosts_reports(c, health);
     if (api_leads(c)) {
         vm_findings_add(c, o, health);
+        api_add_capacity_findings(c, health);
+        api_add_policy_conflict_findings(c, health);
         put_duty(c, o, health);
     }
     json_object_set_new(o, "health", health);

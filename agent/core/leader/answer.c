@@ -4,10 +4,14 @@
 
 #include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/relief.h"
+#include "agent/core/leader/wake_duty.h"
 #include "agent/core/orders/tags.h"
 #include "proto/json_read.h"
 
 #define REFUSED_MAX 200 /* VMs whose refusals are kept for the status */
+
+#define GUARD_ERROR_MS ((msec)12 * 3600000) /* a failure at night is still shown in the morning */
 
 #define BLOCKED_MS ((msec)15 * 60000)          /* longer than a host needs to cool after a plan */
 #define BLOCKED_COOLDOWN_MS ((msec)35 * 60000) /* longer than the shipped policies' cooldowns */
@@ -221,6 +225,15 @@ static char *explain_hold(const struct leader *d, const struct step *s, const st
     return xasprintf("wanted for %lld of %lld s", (long long)held / 1000, (long long)hold / 1000);
 }
 
+static const struct plan *find_approved_plan(const struct state *state, const char *policy)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (!plan_state_ended(p->state) && !plan_state_waits(p->state) &&
+            strcmp(p->body->policy, policy) == 0)
+            return p;
+    return NULL;
+}
+
 /* A sound plan of a policy: is it news? */
 static void hear_policy_plan(struct leader *d, struct step *s, const struct view *view,
                              const struct state *state, struct evaluator *e,
@@ -228,15 +241,19 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
 {
     const char *vm = NULL;
     const struct plan *busy = leader_vms_busy(state, body, NULL, &vm);
+    const struct plan *own = find_approved_plan(state, body->policy);
     const struct plan *waiting = leader_find_waiting(state, body->policy);
     _cleanup_(freep) char *text = NULL;
     struct err later;
     if (e->wanted++ == 0)
         e->wanted_since = moment_world(&s->now);
-    if (busy != NULL) {
+    relief_interrupt_plans(d, s, state, body);
+    if (own != NULL && !relief_is_in_plan(d, body)) {
+        text = xasprintf("plan %s is running", own->body->id);
+    } else if (busy != NULL) {
         text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
     } else if ((text = leader_explain_drain_policy_conflict(d, state, body)) != NULL ||
-               (text = leader_gives_way(state, body, NULL)) != NULL) {
+               (text = leader_gives_way(d, state, body, NULL)) != NULL) {
         e->disagreed = 0; /* what waits of it gives way as well, or not */
     } else if (find_for_later(state, body, s->now.wall, &later) != NULL) {
         text = xasprintf("approved, but %s", later.msg);
@@ -429,11 +446,30 @@ static void track_blocked(struct evaluator *e, const struct step *s, const json_
     e->blocked = e->blocked || s->now.mono - e->blocked_since >= delay;
 }
 
+/* A guard runs only while another policy plans migrations, so its failure is kept for a while. */
+static void track_guard_errors(struct leader *d, const struct step *s, struct evaluator *e)
+{
+    if (s->now.mono - e->guard_failed_at >= GUARD_ERROR_MS)
+        e->guard_error.code = ERR_OK;
+    if (e->q.health == NULL || e->in_shadow)
+        return;
+    _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
+    JSON_EACH_MEMBER (name, message, json_object_get(health, "guard_errors")) {
+        struct evaluator *guard = leader_find_evaluator(d, name, false);
+        if (guard == NULL)
+            continue;
+        err_set(&guard->guard_error, ERR_POLICY, "guard %s fails on the migrations of %s: %s", name,
+                e->policy, or_empty(json_string_value(message)));
+        guard->guard_failed_at = s->now.mono;
+    }
+}
+
 static void hear_policy(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state, struct evaluator *e, const struct err *failure,
                         const char *nothing, const struct evaluated *answer, const json_t *body)
 {
     remember_answer(e, failure != NULL ? NULL : answer, body);
+    track_guard_errors(d, s, e);
     track_blocked(e, s, nothing != NULL && !e->in_shadow ? body : NULL);
     if (failure != NULL) {
         e->wanted = 0;
@@ -475,6 +511,7 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
     struct evaluator *e = find_evaluator(d, token);
     struct question *q = e != NULL ? &e->q : &d->requests.q;
     if (leader_validation_heard(d, s, state, token, err, answer) ||
+        wake_duty_take_result(d, s, view, state, token, err, answer) ||
         leader_on_drain_policy_test_result(d, s, state, token, answer) ||
         leader_on_rolling_update_hosts_chosen(d, s, view, state, token, err, answer) ||
         token == 0 || q->token != token || !d->leads)

@@ -4,6 +4,7 @@
  * that protect do not wait for one another's approval: of the VMs of one that runs the others keep
  * their hands off (leader_vms_busy). */
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/relief.h"
 
 /* Classes that give way to no other. All else optimises. */
 static bool is_needed(const char *class)
@@ -35,11 +36,11 @@ static char *common(const struct plan_body *a, const struct plan_body *b)
     return NULL;
 }
 
-char *leader_gives_way(const struct state *state, const struct plan_body *body,
-                       const struct plan *self)
+char *leader_gives_way(const struct leader *d, const struct state *state,
+                       const struct plan_body *body, const struct plan *self)
 {
     bool earlier = true;
-    if (body->policy[0] == '\0' || is_needed(body->class))
+    if (body->policy[0] == '\0' || is_needed(body->class) || relief_is_in_plan(d, body))
         return NULL;
     FOR_EACH_PLAN (p, state) { /* the earlier ones first */
         earlier = earlier && p != self;

@@ -5,6 +5,8 @@
 
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/needed.h"
+#include "agent/core/leader/power_log.h"
 #include "agent/core/leader/wake_proof.h"
 #include "agent/core/permits/verify.h"
 
@@ -278,10 +280,11 @@ static bool overdue(const struct drive *v)
         return v->s->now.mono - v->run->permit_since >= LEADER_UNKNOWN_MS;
     if (may_be_progressing(v))
         return false;
+    if (v->i->move->type == PLAN_WAKE && !source_silent(v))
+        return false; /* the host that sends the command has its own time limit */
     if (plan_item_state(v->i) == UNKNOWN && now - (msec)r->ended_at_ms >= LEADER_UNKNOWN_MS)
         return true;
-    if ((v->i->move->type == PLAN_COPY_STORAGE || v->i->move->type == PLAN_WAKE) &&
-        !source_silent(v))
+    if (v->i->move->type == PLAN_COPY_STORAGE && !source_silent(v))
         return false;
     msec allowed = MAX(v->d->conf->action_timeout, 4 * v->i->move->slow_estimate_ms);
     return now - (msec)v->i->permit->issued_at_ms >= allowed + 2 * LEADER_UNKNOWN_MS;
@@ -324,16 +327,32 @@ static bool host_has_failed(const struct drive *v, const char *name)
     return (host != NULL && host->gone) || ha_is_lost(ha_host(state_ha(v->state), name));
 }
 
-/* Returns true if the host that should wake another one for an HA restart has failed. The next
- * recovery plan then uses another host for the wake-up. */
+/* Returns true if the host that should wake another one has failed. The next plan then
+ * uses another host for the wake-up. */
 static bool waker_has_failed(const struct drive *v)
 {
-    if (v->i->move->type != PLAN_WAKE || !plan_class_is_recovery(v->p->body->class) ||
+    if (v->i->move->type != PLAN_WAKE || plan_class_is_asked_for(v->p->body->class) ||
         !host_has_failed(v, leader_actor(v->i)))
         return false;
     _cleanup_(freep) char *why =
         xasprintf("%s became unreachable while it woke %s", leader_actor(v->i), v->i->move->to);
     leader_found_cause(v, FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
+    return true;
+}
+
+/* A policy makes no new plan while its plan runs, so that plan does not wait for a dead host. */
+static bool policy_wake_is_overdue(const struct drive *v)
+{
+    const char *host = v->i->move->to;
+    if (v->i->move->type != PLAN_WAKE || v->p->body->policy[0] == '\0' ||
+        power_log_get_progress(v->s, v->state, v->p, v->i) != WAKE_OVERDUE ||
+        !leader_knows_fleet(v->d, v->s, v->view) ||
+        !leader_host_is_in_standby(v->s, v->view, v->state, host))
+        return false;
+    _cleanup_(freep) char *why =
+        xasprintf("%s did not respond within %lld s of the wake-up command", host,
+                  (long long)power_log_get_wake_timeout(v->state, host) / 1000);
+    leader_found(v, FAILED, ERR_TIMEOUT, why, "");
     return true;
 }
 
@@ -362,7 +381,7 @@ static void drive_live(const struct drive *v)
     char why[2 * HV_NAME_MAX + 64];
     note_permit(v);
     note_transient(v);
-    if (restart_has_failed(v) || waker_has_failed(v))
+    if (restart_has_failed(v) || waker_has_failed(v) || policy_wake_is_overdue(v))
         return;
     if (given_up(v, why, sizeof why)) {
         leader_found_cause(v, NEEDS_OPERATOR, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");

@@ -6,6 +6,7 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/protection.h"
+#include "agent/core/leader/relief.h"
 #include "agent/core/model/snapshot.h"
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
@@ -128,6 +129,8 @@ struct fleet_model *leader_build_fleet(const struct leader *d, const struct step
     leader_add_reservations_to_snapshot(view, state, purpose, fleet->terms);
     leader_add_host_power_info(d, s, state, fleet);
     departure_mark_fleet(s, view, state, fleet);
+    if (purpose->policy != NULL)
+        leader_forbid_failed_standbys(s, state, fleet);
     if (purpose->request != NULL && leader_apply_what_if_changes(fleet, purpose->request, err) < 0)
         return NULL;
     if (purpose->asked)
@@ -379,7 +382,7 @@ static const struct plan *settling(const struct leader *d, const struct step *s,
         bool carried_out = p->state == SKEIN__PLAN_STATE__PLAN_SUCCEEDED ||
                            p->state == SKEIN__PLAN_STATE__PLAN_PARTIAL ||
                            p->state == SKEIN__PLAN_STATE__PLAN_FAILED;
-        if (strcmp(p->body->policy, policy) == 0 &&
+        if (strcmp(p->body->policy, policy) == 0 && !relief_may_interrupt(d, s, p) &&
             (p->state == SKEIN__PLAN_STATE__PLAN_APPROVED || plan_state_running(p->state) ||
              (carried_out && leader_lately(s, p->changed_at, settle_time(d, policy)))))
             return p;
@@ -436,6 +439,7 @@ static void take_version(struct leader *d, struct step *s, struct evaluator *e,
     memcpy(e->digest, digest, sizeof e->digest);
     json_decref(TAKE_PTR(e->memory));
     e->q.failures = e->disagreed = 0;
+    e->guard_error.code = ERR_OK;
     e->wanted = 0;
     e->proven = false;
     const struct plan *waiting = e->in_shadow ? NULL : leader_find_waiting(state, e->policy);
@@ -491,6 +495,12 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
         e->q.next = s->now.mono + MIN(d->conf->evaluate_every, (msec)LEADER_RESEND_MS);
     if (e->resting) {
         e->q.failures = 0;
+        return;
+    }
+    /* Otherwise, a relief would move VMs to hosts that have not reported the same surge yet. */
+    msec reports_due = saturation_get_reports_due(&d->saturation, s);
+    if (s->now.mono < reports_due && !leader_is_drain_policy(d, e->policy)) {
+        e->q.next = reports_due;
         return;
     }
     _cleanup_(freep) char *waits = waits_for(d, s, e, view, state);

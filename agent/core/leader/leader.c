@@ -4,6 +4,7 @@
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_order.h"
+#include "agent/core/leader/wake_duty.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/orders/start_request.h"
@@ -37,6 +38,7 @@ static void forget_term(struct leader *d)
     leader_validations_forget(d, NULL);
     leader_told_clear(d); /* a new planner does not know what another one told */
     leader_roll_clear(d);
+    wake_duty_free(d);
     leader_free_ha_restart_forecast(d);
     json_decref(TAKE_PTR(d->vm_hosts));
     json_decref(TAKE_PTR(d->rule_states));
@@ -57,6 +59,7 @@ void leader_free(struct leader *d)
     json_decref(d->recovery.waking);
     json_decref(d->recovery.short_of_room);
     start_order_free(d->start_order);
+    saturation_done(&d->saturation);
     free(d->runs);
     free(d->inquiries);
     free(d->validations);
@@ -67,6 +70,11 @@ void leader_free(struct leader *d)
 bool leader_leads(const struct leader *d)
 {
     return d->leads;
+}
+
+const struct saturation *leader_get_saturation(const struct leader *d)
+{
+    return &d->saturation;
 }
 
 void leader_role(struct leader *d, struct step *s, uint64_t term, const char *leader)
@@ -210,7 +218,7 @@ void leader_proposed(struct leader *d, struct step *s, const struct state *state
 const struct plan *leader_vms_busy(const struct state *state, const struct plan_body *body,
                                    const struct plan *p, const char **ret_vm)
 {
-    if (plan_class_is_recovery(body->class))
+    if (plan_class_never_waits(body->class))
         return NULL;
     FOR_EACH_PLAN (other, state) {
         if (other == p || !plan_state_running(other->state))
@@ -286,7 +294,7 @@ static void tend_waiting(struct leader *d, struct step *s, const struct state *s
     else if (successor != NULL)
         reason = xasprintf("replaced by plan %s", successor->body->id);
     else
-        reason = leader_gives_way(state, p->body, p);
+        reason = leader_gives_way(d, state, p->body, p);
     if (reason != NULL)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
     else
@@ -452,6 +460,8 @@ static void start_scheduled_drains(struct leader *d, struct step *s, const struc
 void leader_tick(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state)
 {
+    if (step_votes(d->conf, d->conf->host))
+        saturation_update(&d->saturation, s, view, state);
     if (!d->leads) {
         leader_explain(d, s, view, state);
         return;
@@ -466,6 +476,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_open_losses(d, s, view, state);
     tend_all(d, s, view, state);
     leader_recover(d, s, view, state);
+    wake_duty_tick(d, s, view, state);
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);
     follow_shutdowns(d, s, view, state);

@@ -115,6 +115,8 @@ int leader_build_planning_job(const struct leader *d, struct step *s, const stru
                               const struct state *state, json_t *request, struct evaluation **ret,
                               struct err *err);
 
+const struct saturation *leader_get_saturation(const struct leader *d);
+
 /* Returns the rule's state (planner/check/rule_states.h), or NULL if it is off or not checked. */
 const json_t *leader_get_rule_state(const struct leader *d, const char *rule);
 

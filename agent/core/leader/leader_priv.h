@@ -4,6 +4,7 @@
 #define SKEIN_AGENT_CORE_LEADER_LEADER_PRIV_H
 
 #include "agent/core/leader/leader.h"
+#include "agent/core/leader/saturation.h"
 #include "agent/core/model/reservations.h"
 #include "planner/core/model/fleet_model.h"
 #include "proto/canon.h"
@@ -88,6 +89,7 @@ struct plan_runs {
     struct plan_body *body; /* shared with the plan */
     struct run **of_action; /* in the order of the actions; owned; NULL: not driven yet, or ended */
     json_t *sent_to;        /* {host: true}: these hosts were sent the body; owned */
+    bool is_interrupted;    /* see relief_interrupt_plans() */
 };
 
 /* Between two looks at newer files; one that finds none costs nothing. */
@@ -141,6 +143,8 @@ struct evaluator {
     bool proven;                /* it has answered */
     char broken[HASH_HEX_SIZE]; /* a version that never answered: the one before it runs */
     char broken_why[200];
+    struct err guard_error;    /* its last failure as a guard of another policy */
+    msec guard_failed_at;      /* mono */
     char heard[HASH_HEX_SIZE]; /* the snapshot that was answered last ... */
     json_t *moves;             /* ... and the answer: [{"vm", "uuid", "from", "to", "reason"}], or
                                 * NULL; owned */
@@ -296,6 +300,8 @@ struct leader {
     msec revisit_at;   /* mono: of what needs an operator */
     msec shutdowns_at; /* mono: when hosts' word of them is looked at again */
     struct leader_roll roll;
+    struct saturation saturation;
+    struct wake_duty *wake_duty; /* NULL until a host has been in standby */
 
     struct {
         uint64_t index;            /* log index of the cluster shutdown or start */
@@ -391,8 +397,8 @@ void leader_manual_moves(struct leader *d, struct step *s, const struct view *vi
 
 /* Why a policy's plan (self; NULL: it is not one yet) makes way for another that stands; to be
  * freed. NULL: it need not. */
-char *leader_gives_way(const struct state *state, const struct plan_body *body,
-                       const struct plan *self);
+char *leader_gives_way(const struct leader *d, const struct state *state,
+                       const struct plan_body *body, const struct plan *self);
 
 /* ---- leader/policies.c ---- */
 

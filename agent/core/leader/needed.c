@@ -1,6 +1,8 @@
 #include "agent/core/leader/needed.h"
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/power_log.h"
+#include "agent/core/leader/wake_duty.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/automation.h"
 #include "proto/base/shell.h"
@@ -10,8 +12,6 @@
 /* How long a host stays up for a refused placement, which the client is expected to retry. */
 #define PLACEMENT_MS (5 * 60000)
 #define FIRST_REPORT_MS 5000
-/* After a failed wake-up, the host is skipped for this long, and other hosts are woken instead. */
-#define FAILED_WAKE_MS (15 * 60000)
 /* After a host is restored, it stays up this long for the plan that migrates its VMs back. */
 #define RETURN_MS 60000
 
@@ -96,24 +96,16 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
             mark(fleet, roll->hosts[i]->host, "roll");
 }
 
-/* Records each host's most recent wake-up, and sets the host's item of `failed` after a recent
- * failure. */
-static void mark_wakes(const struct step *s, const struct state *state, struct fleet_model *fleet,
-                       bool *failed)
+/* Records each host's most recent wake-up. */
+static void mark_wakes(const struct step *s, const struct state *state, struct fleet_model *fleet)
 {
     FOR_EACH_PLAN (p, state)
         for (size_t k = 0; k < p->body->n_moves; k++) {
             const struct plan_item *item = &p->items[k];
             struct model_host *h =
                 item->move->type == PLAN_WAKE ? find_wakeable(fleet, item->move->to) : NULL;
-            if (h == NULL)
+            if (h == NULL || plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
                 continue;
-            if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_FAILED &&
-                leader_lately(s, p->changed_at, FAILED_WAKE_MS))
-                failed[h - fleet->hosts] = true;
-            if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
-                continue;
-            failed[h - fleet->hosts] = false;
             /* A plan that begins with standby is a wake test, which does not set "woken_at". */
             if (p->body->moves[0].type == PLAN_STANDBY) {
                 h->woken_at = QUANTITY_UNKNOWN;
@@ -130,20 +122,35 @@ void leader_add_host_power_info(const struct leader *d, const struct step *s,
 {
     if (FIND_BY_VALUE(fleet->hosts, fleet->n_hosts, can_wake, TRI_YES) == NULL)
         return;
-    _cleanup_(freep) bool *failed = xcalloc(fleet->n_hosts, sizeof *failed);
+    _cleanup_(power_log_done) struct power_log log;
+    power_log_init(&log, s, state);
     FOR_EACH_FLEET_HOST (h, fleet)
         if (h->can_wake == TRI_YES)
             h->woken_at = h->last_wake_proof;
     mark_needs(d, s, state, fleet);
-    mark_wakes(s, state, fleet, failed);
+    mark_wakes(s, state, fleet);
     FOR_EACH_FLEET_HOST (h, fleet) {
         if (h->can_wake != TRI_YES || h->state != HOST_STANDBY)
             continue;
         bool is_closed =
             admin_host_state(state_admin(state), h->name) != SKEIN__HOST_STATE__HOST_UP &&
             !text_is(h->needed_for, "roll");
-        if (is_closed || failed[h - fleet->hosts])
+        if (is_closed || power_log_avoids_wake(power_log_get(&log, h->name), s))
             h->can_wake = TRI_NO;
+    }
+}
+
+void leader_forbid_failed_standbys(const struct step *s, const struct state *state,
+                                   struct fleet_model *fleet)
+{
+    _cleanup_(power_log_done) struct power_log log;
+    power_log_init(&log, s, state);
+    for (size_t i = 0; i < log.n_entries; i++) {
+        struct model_host *h = fleet_find_host(fleet, log.entries[i].host);
+        if (h == NULL || !power_log_avoids_standby(&log.entries[i], s))
+            continue;
+        h->standby_allowed = TRI_NO;
+        h->stays_awake = "its last standby has failed";
     }
 }
 
@@ -255,6 +262,19 @@ static bool wakes_automatically(const struct step *s, const struct state *state,
     return false;
 }
 
+static bool leader_wakes_hosts(const struct step *s, const struct view *view,
+                               const struct state *state, const json_t *hosts)
+{
+    _cleanup_(power_log_done) struct power_log log;
+    power_log_init(&log, s, state);
+    JSON_EACH (item, hosts) {
+        const char *host = or_empty(json_string_value(item));
+        if (state_power(state, host) == NULL || power_log_get(&log, host)->is_standby_manual)
+            return false;
+    }
+    return json_array_size(hosts) > 0 && wake_duty_find_obstacle(s, view, state) == NULL;
+}
+
 void leader_wake_hosts_for_placement(const struct leader *d, const struct step *s,
                                      const struct view *view, const struct state *state,
                                      json_t *wake)
@@ -271,5 +291,7 @@ void leader_wake_hosts_for_placement(const struct leader *d, const struct step *
             json_object_update_new(wake, json_pack("{s:s, s:s}", "plan", p->body->id, "plan_state",
                                                    plan_state_name(p->state)));
     }
-    json_object_set_new(wake, "automatic", json_boolean(wakes_automatically(s, state, wake)));
+    bool is_automatic = leader_wakes_hosts(s, view, state, json_at(wake, "hosts")) ||
+                        wakes_automatically(s, state, wake);
+    json_object_set_new(wake, "automatic", json_boolean(is_automatic));
 }

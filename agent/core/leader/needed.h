@@ -1,9 +1,8 @@
 /* needed.h - tracks the hosts that open plans, a rolling update or placements need to be up. This
  * is the leader's part of power management (planner/core/wake.h). Pure.
  *
- * The leader does not wake these hosts itself, but marks them in the snapshots. The drain policy
- * then wakes a host for a rolling update, and a consolidation policy wakes one for a placement.
- * Each wake-up therefore needs the same approval as the other plans of that policy. */
+ * The leader marks these hosts in the snapshots. The drain policy then wakes a host for a rolling
+ * update. For a placement, wake_duty.h or a consolidation policy wakes one. */
 #ifndef SKEIN_AGENT_CORE_LEADER_NEEDED_H
 #define SKEIN_AGENT_CORE_LEADER_NEEDED_H
 
@@ -14,6 +13,10 @@
  * host in standby that could take no VMs, or whose last wake-up has just failed. */
 void leader_add_host_power_info(const struct leader *d, const struct step *s,
                                 const struct state *state, struct fleet_model *fleet);
+
+/* Keeps a policy from repeating a standby that has just failed. A user may still try it. */
+void leader_forbid_failed_standbys(const struct step *s, const struct state *state,
+                                   struct fleet_model *fleet);
 
 /* Returns ERR_CONFLICT if a plan other than p, or a rolling update, needs the host to stay up. */
 int leader_check_standby_conflict(const struct step *s, const struct state *state,

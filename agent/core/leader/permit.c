@@ -5,6 +5,7 @@
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/relief.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/model/connectivity.h"
 #include "planner/core/model/manager.h"
@@ -529,7 +530,7 @@ void leader_drive_pending(const struct drive *v)
         leader_found(v, CANCELLED, ERR_EXPIRED, v->pass->approval.msg, "");
     else if (leader_action_busy(v) || v->pass->is_frozen || !retry_due(v) || !is_time(v))
         return;
-    else if (is_forbidden(v, &err))
+    else if (is_forbidden(v, &err) || relief_check_pending_action(v, &err) < 0)
         leader_found(v, CANCELLED, ERR_CANCELLED, err.msg, "");
     else if (!is_in_place(v) || !hosts_reachable(v))
         wait_for_hosts(v);

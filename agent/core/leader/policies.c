@@ -292,6 +292,8 @@ static json_t *version_state(const struct evaluator *e)
         json_object_set_new(o, "broken",
                             json_pack("{s:s, s:s}", "digest", e->broken, "reason", e->broken_why));
     json_object_set_new(o, "cooldown_ms", json_integer(e->cooldown));
+    if (e->guard_error.code != ERR_OK)
+        json_object_set_new(o, "guard_error", json_string(e->guard_error.msg));
     if (e->blocked)
         json_object_set_new(o, "blocked", json_true());
     return o;

@@ -669,7 +669,7 @@ bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     struct err why;
-    if (!plan_class_is_recovery(v->p->body->class) && strcmp(v->p->body->class, "wake") != 0 &&
+    if (!plan_class_never_waits(v->p->body->class) &&
         misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &why) < 0)
         return hold_back(v, RECHECK_WAIT, why.msg);
     bool by_policy = plan_move_is_policy_power(v->p->body, m);

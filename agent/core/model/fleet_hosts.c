@@ -107,6 +107,10 @@ static void set_power(struct model_host *h, const Skein__HostCapability *c,
     const Skein__HostPower *p = state != NULL ? state_power(state, h->name) : NULL;
     if (p != NULL && p->proof_ms != 0)
         h->last_wake_proof = reported_time(in_world(now, p->proof_ms));
+    if (p != NULL && p->wake_ms > 0 && p->wake_ms < p->proof_ms) {
+        uint64_t wake_ms = in_world(now, p->proof_ms) - in_world(now, p->proof_ms - p->wake_ms);
+        h->wake_seconds = (int64_t)((wake_ms + 999) / 1000);
+    }
     if (c == NULL)
         return;
     /* Waking must have worked once. A host that is already in standby is tried in any case. */

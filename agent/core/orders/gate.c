@@ -330,8 +330,8 @@ static bool brings_tags(const struct gate_rule *rule, const struct gate_facts *f
 bool gate_rule_concerns(const struct gate_rule *rule, const struct plan_body *body,
                         const struct gate_facts *facts)
 {
-    if (rule->classes == NULL && plan_class_is_recovery(body->class))
-        return false; /* only a rule that names this class delays a restart */
+    if (rule->classes == NULL && plan_class_never_waits(body->class))
+        return false; /* only a rule that names this class delays a restart or a wake-up */
     return !rule->asked && gate_rule_names_class(rule, body->class) &&
            body->n_moves >= rule->min_actions && names_a_host(rule, body) &&
            brings_tags(rule, facts);
@@ -425,8 +425,9 @@ static int judge_rules(const struct gate_rules *rules, const struct gate_facts *
                        struct gate_verdict *ret, struct err *err)
 {
     struct err later;
-    /* The consent to high availability approves a recovery plan. Voters and hosts check it. */
-    int rc = plan_class_is_ha(body->class) ? 0 : judge_rule(&everyones, body, b, ret, err);
+    /* The consent to high availability approves a recovery plan. Voters and hosts check it. For a
+     * wake plan, the voters check that its hosts are in an approved standby. */
+    int rc = plan_class_is_preapproved(body->class) ? 0 : judge_rule(&everyones, body, b, ret, err);
     for (size_t i = 0; rules != NULL && i < rules->n; i++)
         if (gate_rule_concerns(&rules->rules[i], body, facts) &&
             judge_rule(&rules->rules[i], body, b, ret, rc < 0 ? &later : err) < 0)
@@ -494,7 +495,7 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
                const struct plan_body *body, const struct gate_vote *votes, size_t n, msec wall,
                struct gate_verdict *ret, struct err *err)
 {
-    *ret = (struct gate_verdict){.needed = plan_class_is_ha(body->class) ? 0 : 1,
+    *ret = (struct gate_verdict){.needed = plan_class_is_preapproved(body->class) ? 0 : 1,
                                  .open_until = INT64_MAX};
     const struct gate_vote *no = NULL, *left_out = NULL;
     struct ballots ballots = {.n = 0};

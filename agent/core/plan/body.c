@@ -302,6 +302,8 @@ static bool is_allowed(const struct plan_body *b, const struct plan_move *m)
         return (restarts || m->type == PLAN_WAKE) && m->definition == NULL;
     if (plan_class_is_ha(b->class))
         return is_plain_migration(m);
+    if (plan_class_is_wake(b->class))
+        return m->type == PLAN_WAKE && b->policy[0] == '\0';
     return !restarts;
 }
 
@@ -447,6 +449,21 @@ bool plan_class_is_ha(const char *class)
     return plan_class_is_recovery(class) || strcmp(class, PLAN_CLASS_MAKE_ROOM) == 0;
 }
 
+bool plan_class_is_wake(const char *class)
+{
+    return strcmp(class, PLAN_CLASS_WAKE) == 0;
+}
+
+bool plan_class_is_preapproved(const char *class)
+{
+    return plan_class_is_ha(class) || plan_class_is_wake(class);
+}
+
+bool plan_class_never_waits(const char *class)
+{
+    return plan_class_is_recovery(class) || plan_class_is_wake(class);
+}
+
 bool plan_move_restarts_in_place(const struct plan_move *m)
 {
     return m->definition_digest != NULL && text_is(m->previous, m->to);
@@ -462,6 +479,7 @@ struct plan_class {
 static const struct plan_class classes[] = {
     {"recovery", 0, false, true},   /* Restart the VMs of a failed host */
     {"make-room", 0, false, false}, /* Migrate VMs so that the VMs of a failed host can restart */
+    {"wake", 0, false, false},      /* Wake hosts from standby without a policy */
     {"safety", 0, false, true},     /* Repair rule violations */
     {"drain", 1, false, true},      /* Empty hosts */
     {"thermal", 2, false, false},   /* Cool hot hosts, or evacuate a hot zone */

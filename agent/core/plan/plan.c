@@ -263,8 +263,8 @@ static int check_item(const struct plan *p, const struct plan_item *i, unsigned 
 
 static bool has_approval(const struct plan *p)
 {
-    if (plan_class_is_ha(p->body->class))
-        return true; /* the consent to high availability */
+    if (plan_class_is_preapproved(p->body->class))
+        return true;
     for (size_t i = 0; i < p->n_votes; i++)
         if (strcmp(p->votes[i]->verdict, "approve") == 0 ||
             strcmp(p->votes[i]->verdict, "order") == 0)

@@ -113,6 +113,11 @@ bool plan_body_only_moves(const struct plan_body *b);     /* is every action a m
 bool plan_class_is_recovery(const char *class);
 bool plan_class_is_ha(
     const char *class); /* true for recovery and make-room, which enabling HA approves */
+bool plan_class_is_wake(const char *class);
+bool plan_class_is_preapproved(const char *class); /* true for the HA classes and wake */
+/* True for recovery and wake, which other plans, general approval rules and the circuit breaker do
+ * not delay. */
+bool plan_class_never_waits(const char *class);
 bool plan_move_restarts_in_place(const struct plan_move *m); /* on the host that last ran the VM */
 /* Classes of plans that answer a person's request: user, rollback, drill. */
 bool plan_class_is_asked_for(const char *class);

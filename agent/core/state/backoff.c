@@ -105,7 +105,8 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
             bool ended = r != NULL && p->items[k].move->type != PLAN_START && had_begun(r) &&
                          plan_action_ended(r->state) &&
                          sat_sub(wall, (msec)r->ended_at_ms) < BREAKER_WINDOW_MS;
-            if (!ended)
+            /* A broken BMC must not stop the migrations that relieve the other hosts. */
+            if (!ended || plan_move_is_power(p->items[k].move))
                 continue;
             ret->ended++;
             if (r->state != FAILED && r->state != NEEDS_OPERATOR)
@@ -121,7 +122,7 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
 int breaker_check(const struct state *st, const char *class, msec wall, struct err *err)
 {
     struct breaker b;
-    if (plan_class_is_asked_for(class) || plan_class_is_recovery(class))
+    if (plan_class_is_asked_for(class) || plan_class_never_waits(class))
         return 0; /* people look at what they ask for; failed migrations must not delay restarts */
     breaker_read(st, wall, &b);
     if (!b.open)

@@ -15,7 +15,7 @@ void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char
  * of a host has left unfinished: its claim keeps the VM from running twice. */
 static int check_vms_free(const struct state *st, const struct plan *p, struct err *err)
 {
-    for (size_t i = 0; i < st->n_plans && !plan_class_is_recovery(p->body->class); i++) {
+    for (size_t i = 0; i < st->n_plans && !plan_class_never_waits(p->body->class); i++) {
         const struct plan *o = st->plans[i];
         if (o == p || !plan_state_running(o->state))
             continue;
@@ -196,12 +196,32 @@ static int approve_recovery(const struct state *st, struct plan *p, struct err *
     return 0;
 }
 
+/* Only an approved plan can record a host as being in standby, and that approval covers the way
+ * back. A host that is off for another reason, such as fencing, is never switched on like this. */
+static int approve_wake(const struct state *st, struct plan *p, struct err *err)
+{
+    struct err closed;
+    if (!plan_class_is_wake(p->body->class))
+        return 0;
+    for (size_t i = 0; i < p->body->n_moves; i++) {
+        const Skein__HostPower *power = state_power(st, p->body->moves[i].to);
+        if (power == NULL || !power->asleep)
+            return err_set(err, ERR_DENIED, "plan %s: Skein has not put %s into standby",
+                           p->body->id, p->body->moves[i].to);
+    }
+    if (state_judge(st, p, st->last.at, &closed) < 0)
+        return 0;
+    p->state = SKEIN__PLAN_STATE__PLAN_APPROVED;
+    replace_copy(&p->reason, "the approval of the standby covers the wake-up");
+    return 0;
+}
+
 int state_apply_put(struct state *st, const Skein__PlanPut *put, struct err *err)
 {
     _cleanup_(plan_freep) struct plan *p = NULL;
     if (check_put(st, put, err) < 0 || plan_new(put, &p, err) < 0 ||
         check_vms_free(st, p, err) < 0 || attach_request(st, p, err) < 0 ||
-        approve_recovery(st, p, err) < 0)
+        approve_recovery(st, p, err) < 0 || approve_wake(st, p, err) < 0)
         return -(int)err->code;
     p->changed_at = st->last.at;
     p->made_at = MAX(st->last.at, admin_newest_hold(st->admin));

@@ -11,6 +11,8 @@
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/leader/protection.h"
+#include "agent/core/leader/saturation.h"
+#include "agent/core/leader/wake_duty.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -50,6 +52,23 @@ json_t *leader_objections(const struct leader *d _unused_, const struct step *s 
                           const struct plan *p _unused_)
 {
     return json_array();
+}
+
+const struct saturation *leader_get_saturation(const struct leader *d _unused_)
+{
+    static const struct saturation none;
+    return &none;
+}
+
+const char *wake_duty_describe(const struct leader *d _unused_)
+{
+    return NULL;
+}
+
+bool leader_host_is_in_standby(const struct step *s _unused_, const struct view *view _unused_,
+                               const struct state *state _unused_, const char *host _unused_)
+{
+    return false;
 }
 
 bool leader_leads(const struct leader *d _unused_)

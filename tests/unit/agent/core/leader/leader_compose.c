@@ -1,6 +1,7 @@
 /* Two policies that want things of the same VMs and hosts. */
 #include "tests/lib/test.h"
 
+#include "agent/core/api/policy_conflicts.h"
 #include "agent/core/model/snapshot.h"
 #include "proto/canon.h"
 #include "tests/lib/deciders.h"
@@ -253,6 +254,111 @@ static void an_urgent_plan_ignores_the_hour(void **state)
     let_run(&w, "beta");
 }
 
+static void a_relief_ignores_a_waiting_plan(void **state _unused_)
+{
+    struct world w __attribute__((cleanup(world_close)));
+    open_two(&w, "thermal", "optimise");
+    wish(0, 0, "hv1", "hv3");
+    wait_for(&w, "alpha", S(PENDING_APPROVAL));
+    wish(1, 0, "hv1", "hv2");
+    world_run(&w, 30000);
+    assert_null(plan_of(&w, "beta", S(PENDING_APPROVAL)));
+    w.cores = 64;
+    w.used_millicores[0] = 64000;
+    wait_for(&w, "beta", S(PENDING_APPROVAL));
+}
+
+static struct plan *approve_next_plan(struct world *w, const char *policy)
+{
+    wait_for(w, policy, S(PENDING_APPROVAL));
+    struct plan *p = plan_of(w, policy, S(PENDING_APPROVAL));
+    say(w, "anna", TRUST_APPROVER, test_vote("approve", p->body->digest));
+    return p;
+}
+
+/* The first plan cannot proceed, because its destination is down. */
+static void a_relief_interrupts_the_running_plan_of_its_policy(void **state _unused_)
+{
+    struct world w __attribute__((cleanup(world_close)));
+    open_two(&w, "optimise", "optimise");
+    wish(0, 0, "hv1", "hv4");
+    wait_for(&w, "alpha", S(PENDING_APPROVAL));
+    w.host_up[3] = false;
+    world_run(&w, 1000);
+    const struct plan *first = approve_next_plan(&w, "alpha");
+    wait_for(&w, "alpha", S(ONGOING));
+    wish(0, 1, "hv2", "hv3");
+    world_run(&w, 30000);
+    assert_null(plan_of(&w, "alpha", S(PENDING_APPROVAL)));
+    w.cores = 64;
+    w.used_millicores[1] = 64000;
+    wait_for(&w, "alpha", S(PENDING_APPROVAL));
+    world_run(&w, 2000);
+    assert_non_null(strstr(first->reason, "the relief of an overloaded host has priority"));
+}
+
+static void no_vm_moves_to_a_host_that_has_become_saturated(void **state _unused_)
+{
+    struct world w __attribute__((cleanup(world_close)));
+    open_two(&w, "optimise", "optimise");
+    wish(0, 0, "hv1", "hv3");
+    wait_for(&w, "alpha", S(PENDING_APPROVAL));
+    world_run(&w, 2000);
+    w.cores = 64;
+    w.used_millicores[2] = 64000;
+    world_run(&w, 30000);
+    const struct plan *p = approve_next_plan(&w, "alpha");
+    world_run(&w, 5000);
+    assert_non_null(strstr(p->reason, "hv3 has become saturated"));
+    assert_int_equal(w.vm_at[0], 0);
+}
+
+static json_t *find_conflicts(struct world *w)
+{
+    struct step s = {.now = {.mono = w->now, .wall = wall(w)}};
+    json_t *health = json_array();
+    api_add_policy_conflict_findings(&(struct api_context){.step = &s, .state = leaders_state(w)},
+                                     health);
+    return health;
+}
+
+static void the_third_return_of_a_vm_is_a_conflict(void **state _unused_)
+{
+    struct world w __attribute__((cleanup(world_close)));
+    open_two(&w, "optimise", "optimise");
+    wish(0, 0, "hv1", "hv3");
+    wish(1, 0, "hv3", "hv1");
+    for (int i = 0; i < 6; i++) {
+        _cleanup_json_ json_t *none = find_conflicts(&w);
+        assert_int_equal(json_array_size(none), 0);
+        approve_next_plan(&w, i % 2 == 0 ? "alpha" : "beta");
+        world_run(&w, 60000);
+    }
+    _cleanup_json_ json_t *health = find_conflicts(&w);
+    assert_int_equal(json_array_size(health), 1);
+    assert_non_null(
+        strstr(text_of(json_array_get(health, 0), "message"), "beta repeatedly undoes alpha"));
+}
+
+/* Such a plan needs no approval, so a dishonest leader must gain nothing else from its class. */
+static void a_wake_plan_can_only_end_a_standby(void **state _unused_)
+{
+    struct world w __attribute__((cleanup(world_close)));
+    struct plan_body *body = NULL;
+    struct err err;
+    size_t len;
+    open_two(&w, "optimise", "optimise");
+    world_run(&w, 2000);
+    _cleanup_(freep) char *moves =
+        test_body("", "wake", 1, NULL, &(struct test_move){0, 0, "hv1", "hv3"}, 1, &len);
+    assert_int_equal(plan_body_parse((const uint8_t *)moves, len, &body, &err), -ERR_INVALID);
+    _cleanup_(freep) char *wakes =
+        test_body("", "wake", 1, NULL, &(struct test_move){0, -1, "hv4", "hv4"}, 1, &len);
+    commit(&w, test_put(wall(&w), wakes, len, NULL, NULL));
+    catch_up(&w, w.leader);
+    assert_int_equal(state_last(leaders_state(&w))->err.code, ERR_DENIED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -264,6 +370,11 @@ int main(void)
         cmocka_unit_test(the_hour_is_one_for_all),
         cmocka_unit_test(heat_has_an_hour_of_its_own),
         cmocka_unit_test(an_urgent_plan_ignores_the_hour),
+        cmocka_unit_test(a_relief_ignores_a_waiting_plan),
+        cmocka_unit_test(a_relief_interrupts_the_running_plan_of_its_policy),
+        cmocka_unit_test(no_vm_moves_to_a_host_that_has_become_saturated),
+        cmocka_unit_test(the_third_return_of_a_vm_is_a_conflict),
+        cmocka_unit_test(a_wake_plan_can_only_end_a_standby),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

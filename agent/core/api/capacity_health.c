@@ -1,0 +1,122 @@
+#include "agent/core/api/capacity_health.h"
+
+#include "agent/core/leader/needed.h"
+#include "agent/core/leader/power_log.h"
+#include "agent/core/leader/saturation.h"
+#include "agent/core/leader/wake_duty.h"
+
+/* A failure of a host that is running again is reported for this long, unless a test passes. */
+#define FAILURE_REPORTED_MS (24 * (msec)3600000)
+#define STANDBY_TOO_LONG_MS (30 * FAILURE_REPORTED_MS)
+
+/* ---- saturation ---- */
+
+static const struct plan *find_open_relief(const struct state *state, const char *host)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        for (size_t i = 0; !plan_state_ended(p->state) && i < p->body->n_moves; i++)
+            if (p->body->moves[i].type == PLAN_MIGRATE && strcmp(p->body->moves[i].from, host) == 0)
+                return p;
+    return NULL;
+}
+
+static void check_saturation(const struct api_context *c, const struct saturated_host *host,
+                             json_t *health)
+{
+    if (host->duration < SATURATION_LASTING_MS)
+        return;
+    _cleanup_(buf_done) struct buf text = {0};
+    buf_addf(&text, "%s: %s for %lld minutes", host->name,
+             host->kind == SATURATION_CPU ? "the CPUs have been saturated"
+                                          : "VMs have been stalling on memory",
+             (long long)host->duration / 60000);
+    const struct plan *relief = find_open_relief(c->state, host->name);
+    if (relief == NULL)
+        buf_adds(&text, "; no plan relieves the host");
+    else if (plan_state_waits(relief->state))
+        buf_addf(&text, "; plan %s is waiting for approval", relief->body->id);
+    else
+        buf_addf(&text, "; plan %s moves VMs away", relief->body->id);
+    if (host->kind == SATURATION_CPU && wake_duty_describe(c->duty) != NULL)
+        buf_addf(&text, "; %s", wake_duty_describe(c->duty));
+    api_add_finding(health, CHECK_HOST_SATURATED, host->name, api_text(text.data));
+}
+
+/* ---- power ---- */
+
+static bool is_recent(const struct api_context *c, uint64_t wall)
+{
+    return sat_sub(c->step->now.wall, (msec)wall) < FAILURE_REPORTED_MS;
+}
+
+static void check_wake(const struct api_context *c, const Skein__HostPower *power,
+                       const struct power_log_entry *log, bool is_in_standby, json_t *health)
+{
+    _cleanup_(freep) char *text = NULL;
+    if (is_in_standby && log->wakes.count > 0)
+        text = xasprintf("%s did not wake, so its capacity is not available: %s", power->host,
+                         or_empty(log->wakes.last->message));
+    else if (is_in_standby && log->progress == WAKE_OVERDUE)
+        text = xasprintf("%s has not woken within %lld s, so its capacity is not available",
+                         power->host,
+                         (long long)power_log_get_wake_timeout(c->state, power->host) / 1000);
+    else if (power->wake_failed_ms != 0 && (is_in_standby || is_recent(c, power->wake_failed_ms)))
+        text = xasprintf("the last wake-up of %s failed, so the host needs a new wake test: %s",
+                         power->host, or_empty(power->wake_failure));
+    if (text != NULL)
+        api_add_finding(health, CHECK_WAKE_FAILED, power->host, api_text(text));
+}
+
+/* The regular wake-up prevents this, unless a user keeps the host in standby. */
+static void check_standby_duration(const struct api_context *c, const Skein__HostPower *power,
+                                   json_t *health)
+{
+    const Skein__HostCapability *capability =
+        power->detail != NULL ? power->detail->capability : NULL;
+    msec since = (msec)power->since_ms, limit = STANDBY_TOO_LONG_MS;
+    bool knows_expiry = capability != NULL && capability->has_certificate_expires_ms;
+    if (knows_expiry) /* the regular wake-up is due after half of this time */
+        limit = MIN(limit, sat_sub((msec)capability->certificate_expires_ms, since) / 4 * 3);
+    if (sat_sub(c->step->now.wall, since) < limit)
+        return;
+    _cleanup_(buf_done) struct buf text = {0};
+    buf_addf(&text, "%s has been in standby since %s", power->host, TIME_TEXT(since / 1000 * 1000));
+    if (knows_expiry)
+        buf_addf(&text, ", and cannot rejoin after its certificate expires at %s",
+                 TIME_TEXT((msec)MIN(capability->certificate_expires_ms, (uint64_t)TIME_MAX)));
+    api_add_finding(health, CHECK_STANDBY_TOO_LONG, power->host, api_text(text.data));
+}
+
+static void check_standby(const struct api_context *c, const struct power_log_entry *log,
+                          json_t *health)
+{
+    const Skein__ActionReport *report = log->standbys.last;
+    /* A conflict means that the host has found work, for example a VM that a user has started. */
+    if (report == NULL || !is_recent(c, report->ended_at_ms) ||
+        text_is(report->code, err_name(ERR_CONFLICT)))
+        return;
+    _cleanup_(freep) char *text =
+        xasprintf("%s did not enter standby: %s", log->host, or_empty(report->message));
+    api_add_finding(health, CHECK_STANDBY_FAILED, log->host, api_text(text));
+}
+
+void api_add_capacity_findings(const struct api_context *c, json_t *health)
+{
+    const struct saturation *saturation = leader_get_saturation(c->duty);
+    for (size_t i = 0; i < saturation->n_hosts; i++)
+        check_saturation(c, &saturation->hosts[i], health);
+
+    _cleanup_(power_log_done) struct power_log log = {0};
+    power_log_init(&log, c->step, c->state);
+    for (size_t i = 0; i < log.n_entries; i++)
+        check_standby(c, &log.entries[i], health);
+    FOR_EACH_OF (Skein__HostPower, power, state_powers, c->state) {
+        if (admin_host_state(state_admin(c->state), power->host) ==
+            SKEIN__HOST_STATE__HOST_MAINTENANCE)
+            continue;
+        bool is_in_standby = leader_host_is_in_standby(c->step, c->view, c->state, power->host);
+        check_wake(c, power, power_log_get(&log, power->host), is_in_standby, health);
+        if (is_in_standby && power->asleep)
+            check_standby_duration(c, power, health);
+    }
+}

@@ -1,0 +1,110 @@
+#include "agent/core/leader/relief.h"
+
+#include "agent/core/state/automation.h"
+
+static bool only_optimises(const struct plan_body *body)
+{
+    return strcmp(body->class, "optimise") == 0;
+}
+
+bool relief_is_in_plan(const struct leader *d, const struct plan_body *body)
+{
+    bool relieves = body->urgent;
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
+        if (m->type == PLAN_STANDBY)
+            return false;
+        if (m->type == PLAN_WAKE ||
+            (m->type == PLAN_MIGRATE && saturation_find(&d->saturation, m->from) != NULL))
+            relieves = true;
+    }
+    return relieves;
+}
+
+/* One relief never interrupts another, because neither might finish. */
+static bool can_be_interrupted(const struct leader *d, const struct plan *p)
+{
+    return !plan_state_ended(p->state) && !plan_state_waits(p->state) && only_optimises(p->body) &&
+           !relief_is_in_plan(d, p->body);
+}
+
+bool relief_may_interrupt(const struct leader *d, const struct step *s, const struct plan *p)
+{
+    for (size_t i = 0; i < d->saturation.n_hosts; i++)
+        if (saturation_is_confirmed(&d->saturation.hosts[i], s))
+            return can_be_interrupted(d, p);
+    return false;
+}
+
+static bool is_automatic(const struct step *s, const struct state *state, const char *policy)
+{
+    _cleanup_(freep) struct automation *orders = NULL;
+    size_t n_orders = automation_list(state, s->now.wall, &orders);
+    const struct automation *order = automation_of(orders, n_orders, policy);
+    return order != NULL && order->state >= AUTOMATION_EXPIRING;
+}
+
+/* Returns true if the plan has a VM or host of the relief, or puts its destination into standby. */
+static bool is_in_the_way(const struct plan_body *plan, const struct plan_body *relief)
+{
+    for (const struct plan_move *m = relief->moves; m < relief->moves + relief->n_moves; m++) {
+        const struct plan_move standby = {.type = PLAN_STANDBY, .to = m->to};
+        if (plan_body_next_of_subject(plan, m, NULL) != NULL ||
+            plan_body_next_of_subject(plan, &standby, NULL) != NULL)
+            return true;
+    }
+    return false;
+}
+
+void relief_interrupt_plans(struct leader *d, struct step *s, const struct state *state,
+                            const struct plan_body *body)
+{
+    if (!relief_is_in_plan(d, body))
+        return;
+    FOR_EACH_PLAN (p, state) {
+        if (!can_be_interrupted(d, p))
+            continue;
+        /* A relief that may never be approved does not stop the work of another policy. */
+        bool is_own = strcmp(p->body->policy, body->policy) == 0;
+        if (!is_own && !(is_in_the_way(p->body, body) && is_automatic(s, state, body->policy)))
+            continue;
+        struct plan_runs *runs = leader_find_plan_runs(d, p->body->id);
+        if (p->state == SKEIN__PLAN_STATE__PLAN_APPROVED)
+            leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED,
+                          "the relief of an overloaded host has priority");
+        else if (runs != NULL)
+            runs->is_interrupted = true;
+    }
+}
+
+static bool is_source(const struct plan_body *body, const char *host)
+{
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
+        if (m->type == PLAN_MIGRATE && strcmp(m->from, host) == 0)
+            return true;
+    return false;
+}
+
+int relief_check_pending_action(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    const struct saturation *saturation = &v->d->saturation;
+    const struct plan_runs *runs = leader_find_plan_runs(v->d, v->p->body->id);
+    if (runs != NULL && runs->is_interrupted)
+        return err_set(err, ERR_CANCELLED, "the relief of an overloaded host has priority");
+    if (m->type != PLAN_MIGRATE || !only_optimises(v->p->body))
+        return 0;
+    /* A policy may choose a busy host on purpose, but not a load that came after its plan. */
+    const struct saturated_host *destination = saturation_find(saturation, m->to);
+    if (saturation_is_confirmed(destination, v->s) && !is_source(v->p->body, m->to) &&
+        v->s->now.mono - destination->began < v->s->now.wall - v->p->made_at)
+        return err_set(err, ERR_CANCELLED, "%s has become saturated", m->to);
+    /* A backup can take hours, and the policy can choose another VM only after this plan. */
+    if (v->run->invalid.code == ERR_OK ||
+        !saturation_is_confirmed(saturation_find(saturation, m->from), v->s))
+        return 0;
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    if (vm != NULL && vm->n_blockers > 0)
+        return err_set(err, ERR_CANCELLED, "the relief of %s cannot wait: %s", m->from,
+                       v->run->invalid.msg);
+    return 0;
+}
