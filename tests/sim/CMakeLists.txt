@@ -12,8 +12,9 @@ foreach(part 0 1)
         ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
 endforeach()
 add_test(NAME sim.ha-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --ha)
+add_test(NAME sim.days-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --days)
 add_test(NAME sim.ha-incidents COMMAND simulate --scenario all --seeds 3)
-set_tests_properties(sim.ha-seeds sim.ha-incidents PROPERTIES LABELS sim TIMEOUT 14400
+set_tests_properties(sim.ha-seeds sim.days-seeds sim.ha-incidents PROPERTIES LABELS sim TIMEOUT 14400
     ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
 # One test for each mutant. tests/schedule.txt says when the mutants run.
 if(NOT SKEIN_SANITIZE AND NOT SKEIN_COVERAGE)

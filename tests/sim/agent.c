@@ -1,11 +1,11 @@
 /* agent.c - one agent: what agent/io does around a node. Effects wait for the disk, group by group
  * and in order (performer.h); death comes between any two, and keeps a prefix of what was being
  * written. */
-#include "tests/sim/ha.h"
+#include "tests/sim/days.h"
 
 struct moment agent_time(const struct sim *s, const struct sim_host *h)
 {
-    return (struct moment){.mono = s->now, .wall = SIM_WALL + s->now + h->skew};
+    return (struct moment){.mono = s->now, .wall = SIM_WALL + s->skipped + s->now + h->skew};
 }
 
 static const char *const policies[] = {"simulated"};
@@ -148,6 +148,8 @@ static void hand_out(struct sim *s, struct sim_host *h, struct effect *e)
             people_answered(s, h, e);
         break;
     case EFFECT_JOB:
+        if (s->days != NULL && days_run_power_job(s, h, e->job))
+            break;
         if (s->ha == NULL)
             witness_job(s, h, e->job);
         if (s->ha == NULL || !ha_job(s, h, e))

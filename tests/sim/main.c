@@ -14,6 +14,7 @@ static const char *const help =
     "  --seeds N       how many (100)\n"
     "  --hosts N       hosts of the cluster (3 to 6, by the seed)\n"
     "  --ha            with high availability: hosts fail, and their VMs are restarted\n"
+    "  --days          two days with the shipped policies, standby, load, heat and failures\n"
     "  --scenario NAME play a scripted incident with high availability; \"all\" plays each one\n"
     "  --quiet         no faults\n"
     "  --virtual N     seconds of faults (10 to 120, by the seed)\n"
@@ -41,19 +42,13 @@ static int read_number(const char *text, uint64_t *ret)
 static int read_options(int argc, char **argv, struct options *o)
 {
     static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},
-        {"from", required_argument, NULL, 'f'},
-        {"seeds", required_argument, NULL, 'n'},
-        {"hosts", required_argument, NULL, 'h'},
-        {"virtual", required_argument, NULL, 'v'},
-        {"ha", no_argument, NULL, 'a'},
-        {"scenario", required_argument, NULL, 'c'},
-        {"quiet", no_argument, NULL, 'q'},
-        {"trace", no_argument, NULL, 't'},
-        {"twice", no_argument, NULL, '2'},
-        {"need-variety", no_argument, NULL, 'y'},
-        {"help", no_argument, NULL, '?'},
-        {NULL, 0, NULL, 0},
+        {"seed", required_argument, NULL, 's'},    {"from", required_argument, NULL, 'f'},
+        {"seeds", required_argument, NULL, 'n'},   {"hosts", required_argument, NULL, 'h'},
+        {"virtual", required_argument, NULL, 'v'}, {"ha", no_argument, NULL, 'a'},
+        {"days", no_argument, NULL, 'd'},          {"scenario", required_argument, NULL, 'c'},
+        {"quiet", no_argument, NULL, 'q'},         {"trace", no_argument, NULL, 't'},
+        {"twice", no_argument, NULL, '2'},         {"need-variety", no_argument, NULL, 'y'},
+        {"help", no_argument, NULL, '?'},          {NULL, 0, NULL, 0},
     };
 
     *o = (struct options){.from = 1, .n = 100};
@@ -77,7 +72,8 @@ static int read_options(int argc, char **argv, struct options *o)
         }
         o->conf.quiet = o->conf.quiet || c == 'q';
         o->conf.trace = o->conf.trace || c == 't';
-        o->conf.ha = o->conf.ha || c == 'a' || c == 'c';
+        o->conf.ha = o->conf.ha || c == 'a' || c == 'c' || c == 'd';
+        o->conf.days = o->conf.days || c == 'd';
         o->twice = o->twice || c == '2';
         o->variety = o->variety || c == 'y';
         if (c == '?')
@@ -98,6 +94,8 @@ static void print_replay(const struct options *o, const char *program)
     printf("replay: %s --seed %llu --trace", program, (unsigned long long)o->conf.seed);
     if (o->conf.scenario != NULL)
         printf(" --scenario %s", o->conf.scenario->name);
+    else if (o->conf.days)
+        printf(" --days");
     else if (o->conf.ha)
         printf(" --ha");
     if (o->conf.hosts != 0)
@@ -123,8 +121,8 @@ static int run_one(struct options *o, struct sim_counts *counts, const char *pro
     return rc;
 }
 
-static int print_counts(const struct sim_counts *c, uint64_t seeds, double cpu, bool ha,
-                        bool variety)
+static int print_counts(const struct sim_counts *c, uint64_t seeds, double cpu,
+                        const struct sim_conf *conf, bool variety)
 {
     bool missing = false;
     printf("%llu seeds, %.1f s of CPU, %.1f virtual hours, %.0f virtual seconds a second of CPU\n",
@@ -136,7 +134,9 @@ static int print_counts(const struct sim_counts *c, uint64_t seeds, double cpu, 
         printf("(NEVER)  ");                                                                       \
         missing = true;                                                                            \
     }
-    if (ha) {
+    if (conf->days) {
+        SIM_DAYS_COUNTS(X)
+    } else if (conf->ha) {
         SIM_HA_COUNTS(X)
     } else {
         SIM_COUNTS(X)
@@ -187,5 +187,5 @@ int main(int argc, char **argv)
         return run_scenarios(&o, &counts, argv[0]);
     if (run_seeds(&o, &counts, argv[0]) < 0)
         return 1;
-    return print_counts(&counts, o.n, cpu_seconds() - began, o.conf.ha, o.variety) < 0;
+    return print_counts(&counts, o.n, cpu_seconds() - began, &o.conf, o.variety) < 0;
 }

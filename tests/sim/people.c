@@ -125,7 +125,7 @@ struct signing {
 /* Takes command. */
 static char *envelope(struct sim *s, const struct signing *g, json_t *command)
 {
-    msec wall = SIM_WALL + s->now;
+    msec wall = SIM_WALL + s->skipped + s->now;
     bool lasts = json_is_true(json_object_get(command, "until_revoked")) && s->ha != NULL;
     _cleanup_json_ json_t *e =
         json_pack("{s:s, s:o, s:b, s:I, s:I, s:o}", "person", g->person->name, "nonce",
@@ -175,6 +175,8 @@ static json_t *command(const struct sim *s, const struct signing *g)
 static void call(struct sim *s, const char *path, const char *text)
 {
     struct sim_host *h = &s->hosts[rng_below(&s->rng, (uint64_t)s->n_hosts)];
+    if (s->days != NULL && s->agreement.leader >= 0) /* these users do not repeat a lost command */
+        h = &s->hosts[s->agreement.leader];
     Skein__ApiCall c = SKEIN__API_CALL__INIT;
     c.method = (char *)"POST";
     c.path = (char *)path;
@@ -258,6 +260,15 @@ static void say(struct sim *s, const struct plan *p, const struct person *person
                               .digest = p->body->digest,
                               .forged = forged,
                               .lifetime = lifetime(s)});
+}
+
+void people_approve(struct sim *s, const struct plan *p)
+{
+    sign(s, &(struct signing){.person = &persons[0],
+                              .verb = "approve",
+                              .plan = p->body->id,
+                              .digest = p->body->digest,
+                              .lifetime = LONG_MS});
 }
 
 static struct later *about_plan(struct sim *s, const char *plan, msec delay,

@@ -4,7 +4,7 @@
  * and the drains. */
 #include "agent/core/plan/cache.h"
 #include "proto/canon.h"
-#include "tests/sim/ha.h"
+#include "tests/sim/days.h"
 #include "tests/sim/real_plans.h"
 
 #define MOVES_MAX 4
@@ -317,8 +317,12 @@ static bool is_for_real_planner(const struct sim *s, const struct evaluation *e)
 static void ask_real_planner(struct sim *s, const struct evaluation *e, struct evaluated *ret,
                              struct err *err)
 {
-    const struct real_question question = {e->request,      e->policy, e->snapshot,
-                                           e->snapshot_len, e->seed,   e->at};
+    const struct real_question question = {.request = e->request,
+                                           .policy = e->policy,
+                                           .snapshot = e->snapshot,
+                                           .snapshot_len = e->snapshot_len,
+                                           .seed = e->seed,
+                                           .at = e->at};
     _cleanup_json_ json_t *answer = NULL;
     if (real_plan(&question, &answer, err) < 0)
         return;
@@ -367,10 +371,12 @@ static void evaluated(struct sim *s, struct later *l)
     struct evaluated answer = {0};
     if (e->failure.code != ERR_OK)
         event.err = e->failure;
+    else if (s->days != NULL && strcmp(text_of(e->request, "kind"), "restart") != 0)
+        days_evaluate(s, e, &answer, &event.err);
     else if (s->faults && sim_chance(s, 5000))
         err_set(&event.err, ERR_TIMEOUT, "the worker took too long");
     else if (e->validate != NULL)
-        answer.refusals = (char *)"[]";
+        answer.refusals = xstrdup("[]");
     else if (strcmp(text_of(e->request, "kind"), "restart") == 0)
         check_restarts(s, e, &answer, &event.err);
     else if (e->policy != NULL && (s->ha == NULL || !s->ha->enters_standby) &&
@@ -380,7 +386,7 @@ static void evaluated(struct sim *s, struct later *l)
         ask_real_planner(s, e, &answer, &event.err);
     else
         make_plan(s, e, &answer);
-    if (answer.body != NULL && sim_imitates_large_fleet(s))
+    if (answer.body != NULL && s->days == NULL && sim_imitates_large_fleet(s))
         enlarge_plan(&answer);
     event.evaluated = &answer;
     evaluation_free(e);
@@ -388,6 +394,8 @@ static void evaluated(struct sim *s, struct later *l)
     free(answer.body);
     free(answer.nothing);
     free(answer.outcome);
+    free(answer.refusals);
+    free(answer.health);
 }
 
 static void forget(struct later *l)

@@ -15,6 +15,9 @@ struct real_question {
     size_t snapshot_len;
     uint64_t seed;
     msec at;
+    const char *source; /* replaces the shipped policy, or NULL */
+    size_t source_len;
+    const char *validate; /* the moves to validate instead of making a plan, or NULL */
 };
 
 /* *ret is the answer of planning_handle_request(), which runs in this process. */

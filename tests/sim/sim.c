@@ -1,9 +1,10 @@
 /* sim.c - the clock, and one seed from its beginning to its end. */
-#include "tests/sim/ha.h"
+#include "tests/sim/days.h"
 
 #include <stdarg.h>
 
 #define TICK_MS 100
+#define DAYS_TICK_MS 500  /* minutes matter there, and a seed must stay cheap */
 #define CALM_MS 4000      /* before the first fault */
 #define SETTLE_MS 2400000 /* after the last one, everything has ended */
 #define RELEASE_MS 400000 /* by then what hangs for good has been given up: it lets go */
@@ -140,13 +141,18 @@ void sim_wait(struct sim *s, msec duration)
     s->now = MAX(s->now, until); /* also after a failure, so that loops end */
 }
 
+static msec tick_interval(const struct sim *s)
+{
+    return s->days != NULL ? DAYS_TICK_MS : TICK_MS;
+}
+
 static void host_tick(struct sim *s, struct later *l)
 {
     struct sim_host *h = &s->hosts[l->host];
     bool frozen = h->node != NULL && h->frozen_until > s->now;
     if (!frozen)
         agent_tick(s, h);
-    l->again = frozen ? next_look(s, h) - s->now : TICK_MS;
+    l->again = frozen ? next_look(s, h) - s->now : tick_interval(s);
 }
 
 static void cluster_tick(struct sim *s, struct later *l)
@@ -158,8 +164,9 @@ static void cluster_tick(struct sim *s, struct later *l)
         ha_check_tick(s);
     }
     agreement_tick(s);
-    people_tick(s);
-    l->again = TICK_MS;
+    if (s->days == NULL)
+        people_tick(s);
+    l->again = tick_interval(s);
 }
 
 /* ---- a seed ---- */
@@ -188,6 +195,12 @@ static void make(struct sim *s)
         s->n_vms = s->n_hosts;
     if (s->ha != NULL) /* one host may be missing in the end */
         s->n_vms = 2 * s->n_hosts;
+    if (s->conf.days) {
+        s->days = xcalloc(1, sizeof *s->days);
+        s->n_hosts = s->conf.hosts != 0 ? MAX(s->conf.hosts, 4) : (int)sim_between(s, 5, 6);
+        s->n_voters = 3;
+        s->n_vms = 12;
+    }
     s->net = network_new(s->n_hosts, rng_next(&s->rng));
     people_make(s);
     s->limit_total = (unsigned)sim_between(s, 1, 3);
@@ -204,14 +217,18 @@ static void make(struct sim *s)
                                   .timeout = STALL_MS,
                                   .slack = 4000});
     world_make(s);
-    s->replaces =
-        !s->power && s->n_hosts > s->n_voters && s->seed % 2 == 0 && s->conf.scenario == NULL;
+    s->replaces = !s->power && s->n_hosts > s->n_voters && s->seed % 2 == 0 &&
+                  s->conf.scenario == NULL && s->days == NULL;
     if (s->replaces)
         electors_make(s);
     if (s->ha != NULL)
         ha_hosts_make(s);
     else
         faults_make(s);
+    if (s->days != NULL) {
+        days_make_world(s);
+        days_make_policies(s);
+    }
     /* Voters that believe anything, and hosts that do not vote and are honest. */
     s->captured = !s->conf.quiet && s->n_hosts > s->n_voters && sim_chance(s, 30000);
     s->captured = s->captured && !s->replaces && s->ha == NULL; /* others than those would vote */
@@ -254,6 +271,7 @@ static void unmake(struct sim *s)
     if (s->ha != NULL)
         free(s->ha->backup);
     free(s->ha);
+    free(s->days);
 }
 
 /* What still went to sleep is switched on by people. */
@@ -308,7 +326,9 @@ int sim_run(const struct sim_conf *conf, struct sim_counts *counts, uint64_t *re
     s->counts = counts;
     s->hash = 0xcbf29ce484222325u;
     make(s);
-    if (s->ha != NULL)
+    if (s->days != NULL)
+        days_run(s);
+    else if (s->ha != NULL)
         ha_run(s);
     else
         run_migrations(s);

@@ -12,7 +12,8 @@
  *   faults.c     what goes wrong
  *   witness.c    turns what happens into facts
  *   sim.c        the clock; one seed from its beginning to its end
- *   ha.h         the mode with high availability, which has invariants of its own */
+ *   ha.h         the mode with high availability, which has invariants of its own
+ *   days.h       the mode with the shipped policies and power management, likewise */
 #ifndef SKEIN_TESTS_SIM_SIM_H
 #define SKEIN_TESTS_SIM_SIM_H
 
@@ -35,6 +36,7 @@
 
 struct sim;
 struct sim_host;
+struct days_sim;
 struct ha_sim;
 struct ha_scenario;
 
@@ -286,10 +288,27 @@ struct sim_rates { /* in 100000 a tick of 100 ms, for the whole cluster */
     X(ordered_starts) /* of a VM that had to wait for another one */                               \
     X(shortfalls)     /* VMs that stay down for lack of capacity */
 
+#define SIM_DAYS_COUNTS(X)                                                                         \
+    X(healthy_evenings)                                                                            \
+    X(hosts_in_standby)                                                                            \
+    X(spikes)                                                                                      \
+    X(needed_wakes) /* a host is saturated while another one could help */                         \
+    X(wakes_by_leader)                                                                             \
+    X(weekly_wakes)                                                                                \
+    X(power_findings)                                                                              \
+    X(reliefs)                                                                                     \
+    X(failed_power_commands)                                                                       \
+    X(policy_failures)                                                                             \
+    X(leader_changes)                                                                              \
+    X(long_starvations) /* of a VM, for five minutes */                                            \
+    X(long_overheatings)                                                                           \
+    X(long_outages)
+
 struct sim_counts {
 #define X(name) uint64_t name;
     SIM_COUNTS(X)
     SIM_HA_COUNTS(X)
+    SIM_DAYS_COUNTS(X)
 #undef X
     uint64_t virtual_ms;
 };
@@ -301,6 +320,7 @@ struct sim_conf {
     bool quiet;                         /* no faults at all: for measuring */
     msec chaos;                         /* ms of faults; 0: by the seed */
     bool ha;                            /* with high availability */
+    bool days;                          /* see days.h; requires ha */
     const struct ha_scenario *scenario; /* instead of random faults; NULL: none */
     struct sim_counts *counts;
 };
@@ -310,6 +330,7 @@ struct sim {
     uint64_t seed;
     struct rng rng;
     msec now;
+    msec skipped;     /* the date has jumped ahead by this much */
     bool faults;      /* things may go wrong now */
     bool people_rest; /* no new requests */
     bool power;       /* plans put hosts on standby and wake them: not in every run */
@@ -345,7 +366,8 @@ struct sim {
     struct cancelled *cancelled; /* owned */
     size_t n_cancelled, cap_cancelled;
     struct people people;
-    struct ha_sim *ha; /* owned; NULL: high availability is disabled */
+    struct ha_sim *ha;     /* owned; NULL: high availability is disabled */
+    struct days_sim *days; /* owned, or NULL */
 
     bool captured;  /* some voters are */
     bool unchecked; /* facts came since the whole was checked */
@@ -412,6 +434,7 @@ void world_tick(struct sim *s); /* a hypervisor that goes on does what it was to
 void world_release(struct sim *s);
 void world_repair(struct sim *s);
 bool world_migrating(const struct sim *s);
+void world_shut_down_for_standby(struct sim *s, const struct sim_host *h, msec delay);
 void world_wake(struct sim *s, struct sim_host *h); /* nothing, where it does not sleep */
 Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h);
 void world_set(struct sim *s, int host, int vm, struct dom dom);
@@ -490,6 +513,7 @@ void people_answered(struct sim *s, struct sim_host *h, const struct effect *e);
 void people_command(struct sim *s, json_t *command);
 /* The same with a signature that is valid from margin before now until margin after now. */
 void people_command_around(struct sim *s, json_t *command, msec margin);
+void people_approve(struct sim *s, const struct plan *p);
 void people_done(struct sim *s);
 
 /* ---- faults.c ---- */

@@ -1,7 +1,7 @@
 /* world.c - the hypervisors. What an agent asked for is carried out even when the agent has died.
  */
 #include "agent/core/fleet/view.h"
-#include "tests/sim/ha.h"
+#include "tests/sim/days.h"
 
 #define PERSON_MS 3000    /* people take that long to see what happened and do something */
 #define HASTE_MS 17000    /* nobody lays hands on a VM so soon after its move began ... */
@@ -484,6 +484,13 @@ static void fall_asleep(struct sim *s, struct later *l)
     s->links_changed++;
 }
 
+void world_shut_down_for_standby(struct sim *s, const struct sim_host *h, msec delay)
+{
+    struct later *l = sim_later(s, delay, h->index, fall_asleep);
+    l->always = true;
+    l->a = true; /* its agent ends */
+}
+
 void world_wake(struct sim *s, struct sim_host *h)
 {
     if (!h->asleep)
@@ -566,6 +573,8 @@ Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h)
         if (s->ha != NULL)
             ha_add_metadata(s, i, vm);
     }
+    if (s->days != NULL)
+        days_add_measurements(s, h->index, &detail);
     return (Skein__HostDetail *)codec_copy(&detail.base);
 }
 
