@@ -187,6 +187,18 @@ int leader_build_planning_job(const struct leader *d _unused_, struct step *s _u
     return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }
 
+int leader_build_policy_preview(const struct leader *d, struct step *s, const struct view *view,
+                                const struct state *state, json_t *request,
+                                const struct evaluation *version _unused_, struct evaluation **ret,
+                                struct err *err)
+{
+    return leader_build_planning_job(d, s, view, state, request, ret, err);
+}
+
+void leader_add_policy_memory(const struct leader *d _unused_, json_t *snapshot _unused_)
+{
+}
+
 static bool policy_is_blocked;
 
 json_t *leader_status(const struct leader *d _unused_)
