@@ -157,16 +157,25 @@ static bool is_comparison(const struct token *t)
     return token_is(t, "==") || token_is(t, "~=");
 }
 
+/* Returns true if `owner`.state is compared with a value of host.thermal.state. A function's result
+ * may be that table. */
+static bool is_thermal_state(const struct token *owner, const struct token *value)
+{
+    return (token_is(owner, "thermal") || token_is(owner, ")")) &&
+           token_among(value, WORDS("ok", "suspect", "strained", "failing", "overheating"));
+}
+
 static bool stands_for_a_state(const struct scan *s, const struct token *t)
 {
     if (t->kind != TOKEN_TEXT)
         return false;
     if (is_comparison(t + 1) && token_is(t + 3, ".") && token_is(t + 4, "state"))
-        return !holds_tags(s, t + 2);
+        return !holds_tags(s, t + 2) && !is_thermal_state(t + 2, t);
     if (!token_is(t - 2, "state"))
         return false;
-    return token_is(t - 3, ".") ? is_comparison(t - 1) && !holds_tags(s, t - 4)
-                                : s->braces == 1 && token_is(t - 1, "=");
+    return token_is(t - 3, ".")
+               ? is_comparison(t - 1) && !holds_tags(s, t - 4) && !is_thermal_state(t - 4, t)
+               : s->braces == 1 && token_is(t - 1, "=");
 }
 
 static int check_state(struct scan *s, const struct token *t)
