@@ -4,6 +4,8 @@
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 
+#define SATURATED_PERCENT 95
+
 struct guard {
     struct guard *next;
     const struct evaluation *asker;
@@ -107,6 +109,18 @@ void guards_load(struct evaluation *e)
     }
 }
 
+/* A policy need not declare its hosts urgent, so the relief of a saturated host also counts. */
+static bool needs_urgent_relief(const struct evaluation *e, int vm)
+{
+    int source = e->model->vms[vm].host;
+    if (evaluation_vm_is_urgent(e, vm))
+        return true;
+    if (source == MODEL_NONE || e->objective.goal != PLANNER_RELIEVE)
+        return false;
+    const struct model_host *host = &e->model->hosts[source];
+    return host->cores > 0 && host->used_cores >= host->cores / 100 * SATURATED_PERCENT;
+}
+
 bool guards_refuse(struct guard *list, int view, int vm, int host, struct planner_verdict *ret)
 {
     for (struct guard *g = list; g != NULL; g = g->next) {
@@ -115,8 +129,8 @@ bool guards_refuse(struct guard *list, int view, int vm, int host, struct planne
             continue;
         hook_judge(&g->hooks, view, vm, host, JUDGE_FILTER, &v);
         /* A broken guard must not keep VMs on a host that needs urgent relief. */
-        if (!v.reject || (text_is(v.code, fit_code_name(FIT_POLICY_ERROR)) &&
-                          evaluation_vm_is_urgent(g->asker, vm)))
+        if (!v.reject ||
+            (text_is(v.code, fit_code_name(FIT_POLICY_ERROR)) && needs_urgent_relief(g->asker, vm)))
             continue;
         *ret = v;
         sandbox_text(ret->message, sizeof ret->message, "%s guards: %.180s", g->name, v.message);
