@@ -4,6 +4,7 @@
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/wake_proof.h"
+#include "agent/core/permits/verify.h"
 #include "agent/core/plan/cache.h"
 
 #define PENDING SKEIN__ACTION_STATE__ACTION_PENDING
@@ -40,6 +41,8 @@ static bool may_recover(const Skein__ActionReport *report)
     enum err_code c = report->code != NULL ? err_from_name(report->code) : ERR_OK;
     if (c == ERR_UNAUTHENTICATED) /* the next attempt waits until the manager accepts a token */
         return text_is(report->cause, CAUSE_MANAGER);
+    if (c == ERR_DENIED)
+        return text_is(report->cause, VERIFY_ORDER_REVOKED);
     return c == ERR_UNAVAILABLE || c == ERR_HYPERVISOR || c == ERR_UNKNOWN || c == ERR_IO;
 }
 
@@ -161,7 +164,8 @@ static void hear_source(struct leader *d, struct step *s, const struct view *vie
     } else if (reply->code != NULL && reply->code[0] != '\0') {
         err_set_cause(&r->err, err_from_name(reply->code), cause_received(reply->cause), "%s: %s",
                       host, reply->message != NULL ? reply->message : "refused");
-        r->stop = r->stop || is_final_refusal(r->err.code);
+        r->stop = r->stop ||
+                  (is_final_refusal(r->err.code) && !text_is(reply->cause, VERIFY_ORDER_REVOKED));
         effect_trace(s, "duty: %s/%s: %s", r->plan, r->action, r->err.msg);
     } else if (reply->kind_case == SKEIN__REPLY__KIND_REPORT) {
         hear_report(d, s, view, p, item, r, final, host, reply->report);

@@ -200,11 +200,14 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
         (rc = find_facts(s, parsed, permit, known, &facts, err)) < 0)
         return rc;
     add_tagged_rules(s, &facts, tagged_rules);
+    size_t n_given = n_approvals;
     _cleanup_(freep) ProtobufCBinaryData *valid = without_revoked(s, approvals, &n_approvals);
     rc = gate_check_parsed(s->conf->trust, s->conf->cluster_uuid, parsed, valid, n_approvals,
                            &facts, s->now.wall, &verdict, err);
     if (ret_verdict != NULL)
         *ret_verdict = verdict;
+    if (rc == -ERR_DENIED && n_approvals < n_given)
+        snprintf(err->cause, sizeof err->cause, "%s", VERIFY_ORDER_REVOKED);
     if (rc < 0)
         return rc;
     if (!verdict.open)

@@ -10,6 +10,10 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
 
+/* The cause of a refusal if the permit came with a revoked standing order. A new order may have
+ * taken the plan over since, so the leader tries again with the plan's current approvals. */
+#define VERIFY_ORDER_REVOKED "order-revoked"
+
 /* What this host knows by itself. */
 struct verify_facts {
     const Skein__VmDetail

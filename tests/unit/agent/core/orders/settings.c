@@ -262,6 +262,7 @@ static void a_host_never_accepts_a_revoked_order_again(void **state _unused_)
     assert_ok(settings_learn(held, settings_message(agreed(&w)), &test_trust, "", wall(&w), &err),
               &err);
     assert_int_equal(verify_under(held, loose, &err), -ERR_DENIED);
+    assert_string_equal(err.cause, VERIFY_ORDER_REVOKED);
     assert_ok(verify_under(held, strict, &err), &err);
 
     say(&w, "bea", TRUST_APPROVER,
