@@ -1,6 +1,7 @@
 /* api/automation.c - automation levels and standing orders in the status, listings and metrics. */
 #include "agent/core/state/automation.h"
 #include "agent/core/api/api_priv.h"
+#include "agent/core/state/scheduled_drains.h"
 #include "planner/core/model/shipped.h"
 #include "proto/canon.h"
 
@@ -66,6 +67,26 @@ static void check_night_policy(const struct library *library, json_t *health)
                     "wakes hosts only when they are needed, unless you set wake_all=true"));
 }
 
+static void check_scheduled_drains(const struct api_context *c, json_t *health)
+{
+    FOR_EACH_OF (Skein__Vote, vote, state_orders, c->state) {
+        struct order o;
+        struct err why;
+        if (!state_scheduled_drain_waits(c->state, vote, c->step->now.wall, &o))
+            continue;
+        _cleanup_(freep) char *id = xasprintf("%.12s", vote->key);
+        /* Each name in o.rolled is followed by a space. */
+        if (automation_check_signer(c->state, vote, c->step->now.wall, &why) < 0)
+            api_add_finding(
+                health, CHECK_DRAIN_SCHEDULE_INVALID, id,
+                json_sprintf("the scheduled drain of %swill not start: %s", o.rolled, why.msg));
+        else
+            api_add_finding(health, CHECK_DRAIN_SCHEDULED, id,
+                            json_sprintf("%s has scheduled a drain of %sfor %s", vote->person,
+                                         o.rolled, TIME_TEXT(o.start_at)));
+    }
+}
+
 void api_check_automation(const struct api_context *c, json_t *health)
 {
     check_admin_certificate(c, health);
@@ -80,6 +101,7 @@ void api_check_automation(const struct api_context *c, json_t *health)
                         json_sprintf("all policies were paused by %s%s%s", pause->person,
                                      pause->reason[0] != '\0' ? ": " : "", pause->reason));
     check_night_policy(library, health);
+    check_scheduled_drains(c, health);
     size_t n = automation_list(c->state, c->step->now.wall, &list);
     for (size_t i = 0; i < n; i++) {
         const Skein__PolicyRecord *r = library_find(library, list[i].policy);
