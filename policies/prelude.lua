@@ -196,6 +196,14 @@ local function days_of(text, level)
     return bits
 end
 
+-- Separates the zone from a text such as "22:00-06:00 Europe/Berlin". Any further zone stays in the text.
+local function split_zone(during)
+    local pattern = "%s+(%a+/[%w/_+%-]+)"
+    if type(during) ~= "string" or during:upper():find(" UTC", 1, true) then return during end
+    local zone = during:match(pattern)
+    return (during:gsub(pattern, function(name) return name == zone and "" end)), zone
+end
+
 local function add_windows(windows, w, level)
     if type(w) ~= "table" then error("schedule: a window is { from = \"22:00\", to = \"06:00\" }", level + 1) end
     for k in native.pairs(w) do
@@ -203,7 +211,8 @@ local function add_windows(windows, w, level)
             unknown("field of a schedule's window:", k, WINDOW_FIELDS, level + 1)
         end
     end
-    local zone = w.zone == nil and "UTC" or w.zone
+    local during, named = split_zone(w.during)
+    local zone = named or w.zone == nil and "UTC" or w.zone
     if type(zone) ~= "string" or not native.zone_offset(zone, 0) then
         error(("schedule: zone '%s' is not known (a name such as \"Europe/Berlin\", \"UTC\", \"+02:00\")")
               :format(tostring(zone)), level + 1)
@@ -214,7 +223,7 @@ local function add_windows(windows, w, level)
         return
     end
     if w.from or w.to or w.days then error("schedule: give either during, or from, to and days", level + 1) end
-    local list = type(w.during) == "string" and native.windows(w.during)
+    local list = type(during) == "string" and native.windows(during)
     if not list or #list == 0 then
         error(("schedule: windows must be like \"22:00-06:00; sat-sun 00:00-24:00\", with the time zone in `zone`, not '%s'")
               :format(tostring(w.during)), level + 1)

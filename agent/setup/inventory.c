@@ -199,13 +199,15 @@ static int take_all(json_t *groups, const char *only, struct inventory *to, stru
     return inventory_limit_check(limit, groups, to->n > 0, err);
 }
 
-/* Text that is pasted from a web page often has no-break spaces. */
+/* Text that is pasted from a web page often has no-break spaces. A lone CR ends a line. */
 static char *with_plain_spaces(const char *text)
 {
     char *copy = xstrdup(text), *to = copy;
     for (const char *p = text; *p != '\0'; p++) {
         bool no_break = p[0] == '\xc2' && p[1] == '\xa0';
         *to++ = *p;
+        if (p[0] == '\r' && p[1] != '\n')
+            to[-1] = '\n';
         if (no_break) {
             to[-1] = ' ';
             p++;

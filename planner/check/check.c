@@ -7,6 +7,7 @@
 #include "planner/check/site_pairs.h"
 #include "planner/check/world.h"
 #include "proto/base/format.h"
+#include "proto/base/time_of_day.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -82,7 +83,8 @@ static bool held(const struct checker *c, const json_t *vm)
     const char *s = text_of(vm, "hold_until");
     if (json_path_is_true(vm, "hold_after_move") && json_path_equals(c->body, "class", "thermal"))
         return false;
-    return s[0] != '\0' && !c->override && time_parse(s, &until, NULL) == 0 && until > c->now;
+    return s[0] != '\0' && !c->override && time_parse_spaced(s, &until, NULL) == 0 &&
+           until > c->now;
 }
 
 static bool has_fixed_device(const json_t *vm)
@@ -701,7 +703,7 @@ static void check_steps(struct checker *c, const struct check_options *options)
     const json_t *steps = json_object_get(c->body, "steps");
     c->now = options->now;
     if (c->now == QUANTITY_UNKNOWN)
-        time_parse(text_of(c->w.doc, "taken_at"), &c->now, NULL);
+        time_parse_spaced(text_of(c->w.doc, "taken_at"), &c->now, NULL);
     c->override = goes_over_holds(text_of(c->body, "class"));
     for (int k = 0; k < c->w.n_rules; k++)
         c->w.rules[k].before = world_violations(&c->w, &c->w.rules[k], NULL);

@@ -1,6 +1,7 @@
 #include "proto/base/window.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -120,10 +121,45 @@ static size_t day_length(const char *text)
     return day >= 0 && strncasecmp(text, day_names[day], len) == 0 ? len : 0;
 }
 
+/* Appends the long form of a word, or the word itself. */
+static void expand_word(const char *word, struct buf *out)
+{
+    static const char *const days[][2] = {{"weekdays", "mon-fri"},
+                                          {"weekends", "sat-sun"},
+                                          {"weekend", "sat-sun"},
+                                          {"daily", "mon-sun"}};
+    char first[3], second[3], sign[2], rest;
+    for (size_t i = 0; i < ARRAY_SIZE(days); i++)
+        if (strcasecmp(word, days[i][0]) == 0)
+            word = days[i][1];
+    const char *offset = strncasecmp(word, "UTC", 3) == 0 ? word + 3 : "";
+    if (sscanf(word, "%2[0-9]-%2[0-9]%c", first, second, &rest) == 2)
+        buf_addf(out, "%s:00-%s:00", first, second);
+    else if (sscanf(offset, "%1[+-]%2[0-9]%c", sign, first, &rest) == 2)
+        buf_addf(out, "%s%02ld:00", sign, strtol(first, NULL, 10));
+    else if (sscanf(offset, "%1[+-]%2[0-9]:%2[0-9]%c", sign, first, second, &rest) == 3)
+        buf_addf(out, "%s%02ld:%s", sign, strtol(first, NULL, 10), second);
+    else
+        buf_adds(out, word);
+}
+
+char *window_expand_shorthand(const char *text)
+{
+    _cleanup_(freep) char *clean = time_of_day_to_24h(text);
+    struct buf out = {0};
+    for (const char *p = clean; *p != '\0';) {
+        size_t len = MAX(strcspn(p, " \t,;"), (size_t)1);
+        _cleanup_(freep) char *word = xasprintf("%.*s", (int)len, p);
+        expand_word(word, &out);
+        p += len;
+    }
+    return buf_take(&out);
+}
+
 char *window_normalise(const char *text)
 {
     static const char en_dash[] = "\xe2\x80\x93";
-    _cleanup_(freep) char *clean = time_of_day_to_24h(text);
+    _cleanup_(freep) char *clean = window_expand_shorthand(text);
     struct buf out = {0};
     buf_adds(&out, "");
     for (const char *p = clean; *p != '\0' && strcasecmp(p, " UTC") != 0;) {

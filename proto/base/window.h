@@ -27,6 +27,8 @@ struct window {
 /* "[DAY[-DAY][,DAY...] ]HH:MM-HH:MM[ ZONE]"; without days: every day. ZONE is "+01:00" or
  * "Europe/Berlin (CET-1CEST,M3.5.0,M10.5.0/3)", and the default is UTC. */
 int window_parse(const char *text, struct window *ret, struct err *err);
+/* Spells out "weekdays", "weekends", "daily", "22-06", "10pm" and "UTC+1". To be freed. */
+char *window_expand_shorthand(const char *text);
 /* Rewrites a window as users type it ("Monday - Friday, sun 22:00 - 06:00 UTC") for window_parse().
  * Apply this before signing, because agents of all versions parse the signed text. To be freed. */
 char *window_normalise(const char *text);

@@ -27,6 +27,7 @@ done <<'END'
 { from = "22:00", to = "06:00", days = "sun" }|2026-11-23T06:00:00Z|false nil 576000
 { from = "00:00", to = "24:00" }|2026-11-25T22:30:00Z|true nil nil
 { during = "mon-fri 22:00-06:00, Saturday Sunday 00:00-24:00", zone = "Europe/Berlin" }|2026-11-27T21:00:00Z|true 180000 nil
+{ during = "22:00-06:00 Europe/Berlin", zone = "UTC" }|2026-03-29T01:30:00Z|true 9000 nil
 { during = "22:00-05:30; sat,sun 00:00-24:00;" }|2026-11-25T12:00:00Z|false nil 36000
 END
 for bad in 'during = ""' 'during = "22:00"' 'during = "22:00-06:00 +01:00"' 'during = 5'; do

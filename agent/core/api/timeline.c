@@ -13,6 +13,7 @@ void timeline_filter_done(struct timeline_filter *f)
 {
     free(f->vm);
     free(f->host);
+    free(f->rule);
     free(f->user);
 }
 
@@ -46,6 +47,7 @@ int timeline_filter_read(const char *query, msec now, struct timeline_filter *f,
     int64_t seconds = 0, from = 0, until = TIME_MAX / 1000;
     f->vm = api_query_name(query, "vm");
     f->host = api_query_name(query, "host");
+    f->rule = api_query_name(query, "rule");
     f->user = api_query_name(query, "user");
     f->limit = LIMIT_DEFAULT;
     if (api_query_number(query, "limit", (int64_t)10 * TIMELINE_MAX, &f->limit, err) < 0 ||
@@ -75,10 +77,19 @@ static bool is_approver(const char *user, const char *approvers)
     return false;
 }
 
+/* The description of a rule's command starts with the rule's name. */
+static bool is_about_rule(const char *rule, const Skein__TimelineRecord *r)
+{
+    const char *text = or_empty(r->reason);
+    return starts_with(or_empty(r->event), "rule-") && starts_with(text, rule) &&
+           strcspn(text, " :;,") == strlen(rule);
+}
+
 static bool matches(const struct timeline_filter *f, const Skein__TimelineRecord *r)
 {
     return r->at_ms >= (uint64_t)f->since && r->at_ms < (uint64_t)f->until &&
            is_either(f->vm, r->vm, r->uuid) && is_either(f->host, r->host, r->to) &&
+           (f->rule == NULL || is_about_rule(f->rule, r)) &&
            (is_either(f->user, r->person, NULL) || is_approver(f->user, r->approvers));
 }
 

@@ -9,7 +9,7 @@ struct api_request;
 struct plan_item;
 
 struct timeline_filter {
-    char *vm, *host, *user; /* owned; NULL matches every record */
+    char *vm, *host, *rule, *user; /* owned; NULL matches every record */
     msec since, until;
     int64_t limit;
 };

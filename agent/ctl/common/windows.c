@@ -6,7 +6,6 @@
 #include "planner/worker/api/tzdata.h"
 #include "planner/worker/api/zone.h"
 #include "proto/base/tidy.h"
-#include "proto/base/time_of_day.h"
 #include "proto/base/util.h"
 #include "proto/base/window.h"
 #include "proto/canon.h"
@@ -71,7 +70,7 @@ int windows_resolve(json_t *list, struct err *err)
     JSON_EACH_AT (i, item, list) {
         if (!json_is_string(item))
             continue;
-        _cleanup_(freep) char *typed = time_of_day_to_24h(json_string_value(item));
+        _cleanup_(freep) char *typed = window_expand_shorthand(json_string_value(item));
         const char *zone = zone_part(typed);
         _cleanup_(freep) char *times = strndup(typed, (size_t)(zone - typed));
         _cleanup_(freep) char *clean = window_normalise(times);
@@ -93,7 +92,7 @@ int windows_from_option(const char *text, json_t *command, struct err *err)
     bool some_without = false, some_local = false;
     if (text == NULL)
         return 0;
-    _cleanup_(freep) char *typed = time_of_day_to_24h(text);
+    _cleanup_(freep) char *typed = window_expand_shorthand(text);
     for (const char *p = typed; *p != '\0'; p += *p != '\0') {
         _cleanup_(freep) char *one = strndup(p, window_list_first_entry_length(p));
         p += strlen(one);

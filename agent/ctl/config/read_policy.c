@@ -5,6 +5,7 @@
 #include "agent/ctl/policy/order_limits.h"
 #include "planner/core/model/settings.h"
 #include "proto/json_write.h"
+#include "proto/plan_classes.h"
 
 static int read_code(struct config_reader *r, const char *name, const json_t *mapping,
                      struct policy_version *v)
@@ -112,7 +113,12 @@ static int read_limits(struct config_reader *r, const char *name, const json_t *
     if (reader_read_fields(r, mapping, "limits", config_limit_fields, limits) < 0)
         return -(int)r->err->code;
     reader_enter(r, mapping, "classes");
-    if (args_classes(json_at(limits, "classes"), "classes", r->err) < 0)
+    _cleanup_json_ json_t *classes = json_array();
+    JSON_EACH (word, json_at(limits, "classes"))
+        if (!text_is(json_string_value(word),
+                     PLAN_CLASS_EMERGENCY)) /* only standing orders have it */
+            json_array_append(classes, word);
+    if (args_classes(classes, "classes", r->err) < 0)
         return -(int)r->err->code;
     if (json_at(limits, "moves_per_hour") != NULL)
         return 0;

@@ -111,6 +111,13 @@ static int fetch_for(const struct cli *cli, const char *base, const char *word, 
     rc = fetch(cli, base, subject.is_host ? "host" : "vm", subject.id, ret, err);
     if (rc == 0 && number_at(*ret, "total") == 0 && subject.id == word)
         rc = fetch(cli, base, "host", subject.id, ret, err);
+    if (rc == 0 && number_at(*ret, "total") == 0) {
+        rc = fetch(cli, base, "rule", starts_with(word, "rule/") ? word + strlen("rule/") : word,
+                   ret, err);
+        JSON_EACH (record, json_at(*ret, "records")) /* an older leader ignores the filter */
+            if (!starts_with(text_of(record, "event"), "rule-"))
+                json_object_set_new(*ret, "total", json_integer(0));
+    }
     if (rc < 0 || number_at(*ret, "total") > 0)
         return rc;
     *err = unknown;
@@ -139,7 +146,7 @@ CLI_COMMAND(
     cmd_history, struct history_args, a,
     (.name = "history", .formats = CLI_JSON | CLI_WIDE, .max = 1),
     "usage: skein history [--since TIME] [--until TIME] [--user NAME] [--limit N]\n"
-    "                     [-o table|wide|json] [VM|HOST]\n\n"
+    "                     [-o table|wide|json] [VM|HOST|RULE]\n\n"
     "Show who moved which VM, when and why, oldest first. The history covers the whole cluster,\n"
     "and every agent gives the same answer. It includes migrations by users and policies,\n"
     "migrations outside Skein (virsh), drains, rolling updates, cordons, holds and freezes.\n"

@@ -246,6 +246,8 @@ static void why_rule(struct why *w, const json_t *rule)
 
 /* ---- resolving the argument ---- */
 
+#define FINDINGS_SHOWN 7
+
 /* Returns word without `prefix`, or NULL if word has the prefix of another kind of object. */
 static const char *name_of_kind(const char *word, const char *prefix)
 {
@@ -254,6 +256,35 @@ static const char *name_of_kind(const char *word, const char *prefix)
         if (strncmp(word, prefixes[i], strlen(prefixes[i])) == 0)
             return strcmp(prefixes[i], prefix) == 0 ? word + strlen(prefix) : NULL;
     return word;
+}
+
+/* Accepts thermal-relief and thermal_relief.lua, unless a policy has exactly that name. */
+static char *policy_name_of(const struct why *w, const char *word)
+{
+    char *name = copy_or_null(word);
+    if (name == NULL)
+        return NULL;
+    if (ends_with(name, ".lua"))
+        *strrchr(name, '.') = '\0';
+    if (json_find_object_by_string(json_at(w->policies, "policies"), "name", name) == NULL)
+        for (char *dash = name; (dash = strchr(dash, '-')) != NULL;)
+            *dash = '_';
+    return name;
+}
+
+static void why_health_code(struct why *w, const char *code)
+{
+    const json_t *first = json_find_object_by_string(json_at(w->status, "health"), "code", code);
+    size_t n = 0;
+    if (first == NULL) {
+        why_add_line(w, "The cluster does not report %s now; skein-agent(8) describes the codes.",
+                     code);
+        return;
+    }
+    JSON_EACH (finding, json_at(w->status, "health"))
+        if (json_path_equals(finding, "code", code) && n++ < FINDINGS_SHOWN)
+            why_add_line(w, "%s", text_of(finding, "message"));
+    why_add_line(w, "Remedy: %s", text_of(first, "remedy"));
 }
 
 /* Explains a policy, rule or plan. On entry, `err` holds the error of the host and VM lookup. */
@@ -270,7 +301,7 @@ static int explain_other(struct why *w, const char *word, struct err *err)
         why_policy(w, found);
         return 0;
     }
-    if (policy != NULL && shipped_policy(policy, &len) != NULL) {
+    if (policy != NULL && !ends_with(policy, ".lua") && shipped_policy(policy, &len) != NULL) {
         why_add_line(w, "Policy %s is off: it is shipped with Skein, but was never switched on.",
                      policy);
         why_suggest_command(w, SHELL("skein policy shadow %s", policy));
@@ -281,6 +312,13 @@ static int explain_other(struct why *w, const char *word, struct err *err)
     if (rule != NULL &&
         (found = json_find_object_by_string(json_at(rules, "rules"), "name", rule)) != NULL) {
         why_rule(w, found);
+        return 0;
+    }
+    _cleanup_(freep) char *respelt = policy_name_of(w, policy);
+    if (!texts_equal(respelt, policy) && explain_other(w, respelt, err) == 0)
+        return 0;
+    if (starts_with(word, "SKEIN_")) {
+        why_health_code(w, word);
         return 0;
     }
     struct err no_plan;
@@ -324,7 +362,7 @@ static void why_done(struct why *w)
 
 CLI_PLAIN_COMMAND(
     cmd_why, (.name = "why", .formats = CLI_JSON, .min = 1, .max = 2),
-    "usage: skein why [-o json] VM|HOST|PLAN|POLICY|RULE\n"
+    "usage: skein why [-o json] VM|HOST|PLAN|POLICY|RULE|HEALTH-CODE\n"
     "       skein why [-o json] VM HOST\n\n"
     "Explain in at most ten lines why a VM moved or does not move, why a host is awake, why a "
     "plan\n"
@@ -339,7 +377,21 @@ CLI_PLAIN_COMMAND(
              "  skein why night_consolidation\n"))
 {
     _cleanup_(why_done) struct why w = {.cli = cli, .lines = json_array()};
-    if (explain(&w, err) < 0)
+    int rc = explain(&w, err);
+    /* "why vm db1" means "why vm/db1", unless a VM has the name "vm". */
+    _cleanup_(freep) char *joined =
+        xasprintf("%s/%s", cli->operands[0], cli->operands[cli->n_operands - 1]);
+    if (rc == -ERR_NOT_FOUND && cli->n_operands == 2 && strchr(cli->operands[0], '/') == NULL &&
+        name_of_kind(joined, "") == NULL) {
+        struct cli qualified = *cli;
+        qualified.operands = &joined;
+        qualified.n_operands = 1;
+        why_done(&w);
+        w = (struct why){.cli = &qualified, .lines = json_array()};
+        rc = explain(&w, err);
+        w.cli = cli;
+    }
+    if (rc < 0)
         return cli_failed(err);
     _cleanup_json_ json_t *doc = json_pack("{s:O, s:s?}", "reasons", w.lines, "command", w.command);
     if (cli->format == CLI_JSON) {

@@ -10,10 +10,12 @@
 struct drill_args {
     struct sign_args sign;
     struct wait_args wait;
+    bool all;
 };
 
 /* Requests a plan for the host. */
-static int request(const struct cli *cli, const char *type, struct drill_args *a, struct err *err)
+static int request(const struct cli *cli, const char *type, const char *host, struct drill_args *a,
+                   struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *answer = NULL;
@@ -23,7 +25,7 @@ static int request(const struct cli *cli, const char *type, struct drill_args *a
         return rc;
     if (sign_open(cli, &a->sign, &signer, err) < 0)
         return cli_failed(err);
-    json_t *command = json_pack("{s:s, s:s}", "type", type, "host", cli->operands[0]);
+    json_t *command = json_pack("{s:s, s:s}", "type", type, "host", host);
     if (command == NULL) {
         err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
         return cli_failed(err);
@@ -46,21 +48,37 @@ CLI_COMMAND(
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein drain --wait hv3 && skein drill hv3\n"))
 {
-    return request(cli, "drill", &a, err);
+    return request(cli, "drill", cli->operands[0], &a, err);
 }
 
 CLI_COMMAND(
-    cmd_host_wake, struct drill_args, a,
-    (.name = "host wake", .formats = CLI_JSON, .min = 1, .max = 1),
-    "usage: skein host wake [--reason TEXT] [--yes] [--wait[=SECONDS]] HOST\n\n"
+    cmd_host_wake, struct drill_args, a, (.name = "host wake", .formats = CLI_JSON, .max = 1),
+    "usage: skein host wake [--reason TEXT] [--yes] [--wait[=SECONDS]] HOST | --all\n\n"
     "Wake a host that is in standby. Policies leave the host up for at least an hour\n"
     "(limits.min_up_s). To keep the host up for good, give it the tag standby=never. Requires\n"
     "the operator or admin role.\n\n" SELF_APPROVAL_HELP,
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    OPTION("--all", a.all, "wake all hosts in standby, each with its own plan"),
     EXAMPLES("  skein host wake --yes --wait hv4\n"))
 {
-    return request(cli, "wake", &a, err);
+    _cleanup_json_ json_t *response = NULL;
+    int status = 0;
+    if (a.all == (cli->n_operands > 0))
+        return cli_usage(cli, "specify either a host or --all");
+    if (!a.all)
+        return request(cli, "wake", cli->operands[0], &a, err);
+    if (cli_call(cli, "/v1/hosts?fields=name,state", NULL, &response, err) < 0)
+        return cli_failed(err);
+    if (json_find_object_by_string(json_at(response, "hosts"), "state", "standby") == NULL)
+        fputs("No host is in standby.\n", stderr);
+    JSON_EACH (host, json_at(response, "hosts")) {
+        if (!json_path_equals(host, "state", "standby"))
+            continue;
+        int rc = request(cli, "wake", text_of(host, "name"), &a, err);
+        status = MAX(status, rc);
+    }
+    return status;
 }
 
 CLI_COMMAND(
@@ -75,5 +93,5 @@ CLI_COMMAND(
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein host standby --yes --wait hv4\n"))
 {
-    return request(cli, "standby", &a, err);
+    return request(cli, "standby", cli->operands[0], &a, err);
 }

@@ -244,8 +244,8 @@ CLI_COMMAND(
 
 CLI_COMMAND(
     cmd_vm_release, struct timed_args, a,
-    (.name = "vm release", .formats = CLI_JSON, .min = 1, .max = 1),
-    "usage: skein vm release [--reason TEXT] VM\n"
+    (.name = "vm release", .formats = CLI_JSON, .min = 1, .max = CLI_MANY_MAX),
+    "usage: skein vm release [--reason TEXT] VM...\n"
     "       skein vm release --local VM\n\n"
     "End a VM's holds and cooldowns, so that policies can move the VM at once. A local hold ends\n"
     "only with --local, and a backup keeps the VM on its host until the backup is done.\n"
@@ -254,9 +254,18 @@ CLI_COMMAND(
     OPTION("--local", a.local, "on the VM's host: end the local hold of a backup script"),
     SIGNING_OPTIONS(a.sign), EXAMPLES("  skein vm release db1\n"))
 {
-    if (a.local)
-        return hold_locally(cli, 0, NULL, false);
-    return sign_check(cli, &a.sign) != 0 ? 2 : vm_holds_release(cli, &a.sign, err);
+    int status = 0;
+    if (!a.local && sign_check(cli, &a.sign) != 0)
+        return 2;
+    for (int i = 0; i < cli->n_operands; i++) {
+        struct cli one = *cli;
+        one.operands += i;
+        one.n_operands = 1;
+        int rc =
+            a.local ? hold_locally(&one, 0, NULL, false) : vm_holds_release(&one, &a.sign, err);
+        status = MAX(status, rc);
+    }
+    return status;
 }
 
 CLI_COMMAND(

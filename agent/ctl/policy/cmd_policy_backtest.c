@@ -1,5 +1,6 @@
 /* skein policy backtest: what policies would have done over a recorded time. */
 #include <dirent.h>
+#include <errno.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
@@ -37,6 +38,11 @@ static void names_done(struct names *names)
 static int list_files(const char *dir, const char *ending, struct names *ret, struct err *err)
 {
     DIR *d = opendir(dir);
+    if (d == NULL && errno == ENOTDIR)
+        return err_set(err, ERR_INVALID,
+                       "%s is a file, but a trace is a directory from skein policy record or in "
+                       "the PlanetLab format; CSV is not supported",
+                       dir);
     if (d == NULL)
         return err_set(err, ERR_NOT_FOUND, "%s: %m", dir);
     for (const struct dirent *e; (e = readdir(d)) != NULL;)

@@ -34,6 +34,7 @@ int archive_query_timeline(struct archive *archive, const struct archive_request
                                                 .until = wanted.until,
                                                 .host = wanted.host,
                                                 .vm = wanted.vm,
+                                                .rule = wanted.rule,
                                                 .user = wanted.user};
     const Skein__TimelineRecord empty = SKEIN__TIMELINE_RECORD__INIT;
     _cleanup_json_ json_t *null_members = timeline_record_json(NULL, &empty, NULL);

@@ -474,7 +474,8 @@ static const char *mistake_at(const struct scanner *s, const char *p, size_t len
     if (starts_value && (*p == '/' || (is_word && !is_boolean(p, len))))
         return "a text value needs double quotes (\")";
     if (is_word && memchr(p, '.', len) != NULL && is_key(p, len))
-        return "a key cannot contain a dot; write GROUP = { NAME = VALUE; };";
+        return "a key cannot contain a dot; write GROUP = { NAME = VALUE; };, or add NAME to the "
+               "group if the file has it";
     if (s->keys > KEYS_MAX)
         return "the file has more than 10000 keys";
     return s->depth > DEPTH_MAX ? "groups and lists are nested too deeply" : NULL;
@@ -540,8 +541,11 @@ static int parse(config_t *file, const char *path, struct err *err)
     if (rc < 0 || config_read_string(file, text) != CONFIG_FALSE)
         return rc;
     const char *included = config_error_file(file);
-    return err_set(err, ERR_INVALID, "%s:%d: %s", included != NULL ? included : path,
-                   config_error_line(file), config_error_text(file));
+    bool is_duplicate = strstr(config_error_text(file), "duplicate") != NULL;
+    return err_set(
+        err, ERR_INVALID, "%s:%d: %s%s", included != NULL ? included : path,
+        config_error_line(file), config_error_text(file),
+        is_duplicate ? "; the file already has this key or group, so edit the earlier one" : "");
 }
 
 /* One list of seeds does for all hosts: nobody calls itself. */

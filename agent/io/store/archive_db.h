@@ -51,9 +51,9 @@ void archive_db_prune_events(struct archive_db *db, msec wall);
 
 struct archive_event_filter {
     enum archive_event_kind first_kind, last_kind;
-    bool by_world;                /* the times and the order refer to archive_event.world */
-    msec from, until;             /* `until` is excluded */
-    const char *host, *vm, *user; /* NULL matches every event */
+    bool by_world;                       /* the times and the order refer to archive_event.world */
+    msec from, until;                    /* `until` is excluded */
+    const char *host, *vm, *user, *rule; /* NULL matches every event */
 };
 
 /* The event is borrowed, and its document has no null members. Return false to stop. */

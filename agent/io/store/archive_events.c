@@ -171,10 +171,13 @@ static sqlite3_stmt *select_events(struct archive_db *db, const struct archive_e
         buf_adds(&sql, " AND (vm = ?6 OR uuid = ?6)");
     if (f->user != NULL)
         buf_adds(&sql, " AND instr(users, ' ' || ?7 || ' ')");
+    if (f->rule != NULL) /* the description of a rule's command starts with the rule's name */
+        buf_adds(&sql, " AND CAST(data AS TEXT) GLOB"
+                       " '*\"event\":\"rule-*\"reason\":\"' || ?8 || '[ :;,\"]*'");
     if (ordered)
         buf_addf(&sql, " ORDER BY %s%s DESC, sequence DESC", plus, time);
     sqlite3_stmt *s = ARCHIVE_SQL(db, sql.data, f->from, f->until - 1, f->first_kind, f->last_kind);
-    const char *const texts[] = {f->host, f->vm, f->user};
+    const char *const texts[] = {f->host, f->vm, f->user, f->rule};
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         if (texts[i] != NULL)
             sqlite3_bind_text(s, 5 + (int)i, texts[i], -1, SQLITE_STATIC);

@@ -5,6 +5,7 @@
 #include "planner/core/model/fields_value.h"
 #include "proto/base/format.h"
 #include "proto/base/suggest.h"
+#include "proto/base/time_of_day.h"
 
 #define MESSAGE_SIZE 400
 #define WARNINGS_MAX 1000
@@ -189,7 +190,7 @@ static int read_time(struct fields_ctx *c, const struct jnode *v, const struct w
     if (v->type != J_STRING)
         return fields_bad(c, w, "must be a time such as \"2026-11-22T01:30:00Z\"");
     struct err why;
-    if (time_parse(v->text, ret, &why) < 0)
+    if (time_parse_spaced(v->text, ret, &why) < 0)
         return fields_bad(c, w, "%s", why.msg);
     return 0;
 }

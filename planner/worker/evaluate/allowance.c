@@ -4,6 +4,7 @@
 
 #include "planner/core/constraints/fit.h"
 #include "proto/base/sorted.h"
+#include "proto/base/time_of_day.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -40,7 +41,7 @@ static bool is_recent(const json_t *move, msec now, msec *ret_at)
 {
     const char *at = json_string_value(json_object_get(move, "at"));
     *ret_at = now;
-    return at == NULL || (time_parse(at, ret_at, NULL) == 0 && *ret_at > now - HOUR);
+    return at == NULL || (time_parse_spaced(at, ret_at, NULL) == 0 && *ret_at > now - HOUR);
 }
 
 struct allowance allowance_of(const struct policy *p, const struct model *m, msec now)

@@ -99,6 +99,11 @@ check "once" gives 0 changed=0 play --check
 check "VMs are filtered and sorted" test "$(skein vm list --name 'db*' --state running --sort memory -o csv | cut -d, -f1,6 | xargs)" = \
     'name,memory_mib db2,1024 db1,512'
 check "VMs are filtered by a tag's key" test "$(skein vm list --tag backup -o name)" = db1
+check "why takes a noun" prints db1 skein why vm db1
+check "and a policy's file name with a dash" omits 'never switched on' skein why thermal-relief.lua
+check "a rule has a history" prints rule-add skein history --since yesterday db-apart
+for vm in db1 db2; do skein vm hold --for 1h "$vm" >/dev/null; done
+check "two VMs are released" prints 'db2 is released' skein vm release db1 db2
 open_pages cluster/43-configuration.sh how-to/configuration-in-git.md how-to/use-api.md
 check "the manual's export applies" step 'config export'
 check "skein api signs" step 'skein api'
@@ -109,6 +114,7 @@ check "its VM has left" test "$(guest_host web1)" != hv3
 
 is_empty() { world | jq -e --arg h "$1" 'all(.guests[]; .host != $h)'; }
 check "a drain is scheduled for a window" skein drain --yes --windows "$(LC_ALL=C date -ud '+3 days' +%a) 06:00-08:00" hv2
+check "the status shows it" prints 'scheduled a drain of hv2' skein why SKEIN_DRAIN_SCHEDULED
 check "the list shows it" prints 'drain of hv2 is scheduled' skein drain --list
 check "a drain is scheduled for a time" skein drain --yes --at "$(date -ud '+5 seconds' +%FT%TZ)" hv4
 check "it runs without a further approval" wait_until 40 is_empty hv4

@@ -90,6 +90,8 @@ cat >snapshot.json <<'END'
   "rules": [ { "name": "apart", "type": "anti-affinity", "scope": "failure_domain", "select": {"role": "db"} } ] }
 END
 check "two spellings of a rack are one rack" says '-> c' plan make --snapshot snapshot.json --policy "$REPO/policies/enforce_rules.lua"
+jq '.taken_at = "2026-11-22 12:00:00Z"' snapshot.json >spaced.json
+check "a space can replace the T of a time" says '-> c' plan make --snapshot spaced.json --drain a
 sed 's,dc1/r2,DC1/R1,' snapshot.json >capitals.json
 check "racks that differ only in case are reported" says 'differ only in case' plan make --snapshot capitals.json --drain a
 check "a drain needs no taken_at" says '-> c' plan make --snapshot snapshot.json --policy "$REPO/policies/maintenance_drain.lua" --drain a

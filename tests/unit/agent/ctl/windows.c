@@ -28,6 +28,8 @@ static void utc_is_signed_without_a_zone(void **state _unused_)
 {
     assert_signed("mon,Friday 22:00 - 06:00, sat 0:00-24:00 utc,",
                   "[\"mon,Fri 22:00-06:00\",\"sat 0:00-24:00\"]");
+    assert_signed("weekdays 22-06, Daily midnight-noon",
+                  "[\"mon-fri 22:00-06:00\",\"mon-sun 00:00-12:00\"]");
     assert_signed("22:00-06:00 +0000", "[\"22:00-06:00\"]");
 }
 
@@ -36,6 +38,7 @@ static void a_name_is_signed_with_its_rule(void **state _unused_)
 {
     assert_signed("22:00-06:00 etc/gmt-3, sun 1:00-2:00 UTC,3:00-4:00-05:30",
                   "[\"22:00-06:00 Etc/GMT-3 (<+03>-3)\",\"sun 1:00-2:00\",\"3:00-4:00 -05:30\"]");
+    assert_signed("22-6 UTC+1; 1-2 utc-3:30", "[\"22:00-6:00 +01:00\",\"1:00-2:00 -03:30\"]");
     assert_signed("22:00-06:00 Etc/GMT-3 (CET-1CEST,M3.5.0,M10.5.0/3)",
                   "[\"22:00-06:00 Etc/GMT-3 (<+03>-3)\"]");
 }

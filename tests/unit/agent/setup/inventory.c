@@ -38,6 +38,7 @@ static void plain_lists(void **state _unused_)
 {
     READS("hv1\nhv2\nhv3\n", NULL, "hv1 hv2 hv3");
     READS("# mine\r\n\r\n  hv1  \r\nroot@hv2:2222 # spare\r\nhv1\r\n", NULL, "hv1 root@hv2:2222");
+    READS("[kvm]\rhv1 ansible_port=2222\rhv2\r", NULL, "hv1:2222 hv2");
     READS("hv1, hv2,hv3", NULL, "hv1 hv2 hv3");
     READS("[2001:db8::7]:2222\n2001:db8::8\n192.0.2.7:22", NULL,
           "2001:db8::7:2222 2001:db8::8 192.0.2.7:22");
@@ -156,7 +157,8 @@ static void ansible_yaml(void **state _unused_)
           "INVALID: hosts: group hypervisors has the unknown key \"host\"; expected hosts, "
           "children or vars");
     READS("---\nall:\n  hosts: [hv1\n", NULL,
-          "INVALID: hosts, line 4: did not find expected ',' or ']'");
+          "INVALID: hosts, line 4: did not find expected ',' or ']' while parsing a flow sequence "
+          "that starts in line 3");
 }
 
 /* What ansible-inventory --list prints. */
