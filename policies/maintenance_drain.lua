@@ -11,8 +11,8 @@ local P = policy {
                       doc = "highest CPU use of a destination" },
         temperature_margin = { type = "celsius", default = 3, min = 0, max = 40,
                                doc = "a destination's CPU stays this far below overheating" },
-        temperature = { type = "celsius", default = 0, min = 0, max = 110,
-                        doc = "a destination exceeds this CPU temperature only if the drain needs it; 0: no such limit" },
+        temperature = { type = "celsius", default = 110, min = 40, max = 110,
+                        doc = "a destination exceeds this CPU temperature only if the drain needs it; 110: no such limit" },
         memory_pressure = { type = "percent", default = 10, min = 1, max = 100,
                             doc = "a host at this memory pressure takes VMs only if the drain needs it" },
         replica_tag = { type = "string", default = "ha",
@@ -46,7 +46,7 @@ function P.objective(c)
                        advice = "raise the parameter cpu_limit" },
                      { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true,
                        advice = "lower the parameter temperature_margin" } }
-    if p.temperature > 0 then
+    if p.temperature < thermal.NO_LIMIT then
         limits[#limits + 1] = { of = "temp", max = p.temperature, code = "NO_HEADROOM", optional = true, comfort = true }
     end
     if c.hosts:any(is_short) then

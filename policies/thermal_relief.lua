@@ -10,10 +10,10 @@ local P = policy {
     agreement = 2, -- a single reading may be wrong
     description = "relieves overheating hosts, and evacuates zones that lose their cooling",
     params = {
-        limit = { type = "celsius", default = 0, min = 0, max = 110,
-                  doc = "CPU temperature at which a host is relieved; 0: when it is overheating" },
-        below_max = { type = "celsius", default = 0, min = 0, max = 40,
-                      doc = "a host is also relieved this far below its sensor's maximum; 0: never" },
+        limit = { type = "celsius", default = 110, min = 40, max = 110,
+                  doc = "CPU temperature at which a host is relieved; 110: only when it is overheating" },
+        below_max = { type = "celsius", default = -1, min = -1, max = 40,
+                      doc = "a host is also relieved this far below its sensor's maximum; -1: never" },
         margin = { type = "celsius", default = 5, min = 0, max = 30,
                    doc = "a destination stays this far below its limit" },
         relief_margin = { type = "celsius", default = 1, min = 0, max = 30,
@@ -49,13 +49,14 @@ local THROTTLING_ABOVE_LIMIT <const> = 4
 -- The parameter replaces a limit that is only assumed, but not one that the hardware reports.
 local function overheats_at(c, host)
     local limit = state.of(host).cpu_limit
-    return host.temp.cpu_max and limit or math.max(limit, c.params.limit)
+    if host.temp.cpu_max or c.params.limit == state.NO_LIMIT then return limit end
+    return math.max(limit, c.params.limit)
 end
 
 local function limit_of(c, host)
     local p, limit = c.params, overheats_at(c, host)
-    if p.limit > 0 then limit = math.min(limit, p.limit) end
-    if p.below_max > 0 and host.temp.cpu_max then limit = math.min(limit, host.temp.cpu_max - p.below_max) end
+    if p.limit < state.NO_LIMIT then limit = math.min(limit, p.limit) end
+    if p.below_max >= 0 and host.temp.cpu_max then limit = math.min(limit, host.temp.cpu_max - p.below_max) end
     return limit
 end
 

@@ -136,6 +136,8 @@ end)
 test("parameters are bounded", function()
     hot():params(limited{ limit = 500 }):run()
     expect.failed("parameter 'limit' is 500")
+    hot():params{ limit = 7 }:run()
+    expect.failed("allowed is 40 to 110")
 end)
 
 test("where all that fits is not sufficient, it helps at least", function()
@@ -334,6 +336,14 @@ test("a host with only a CPU sensor is relieved, unless `limit` allows its tempe
     expect.moves(1)
     world:params{ limit = 93 }:run()
     expect.no_moves()
+end)
+
+test("below_max = 0 relieves a host at its sensor's maximum", function()
+    local world = warm{ cpu_celsius = 86, cpu_max_celsius = 85, cpu_throttle_celsius = 100 }
+    world:run()
+    expect.no_moves()
+    world:params{ below_max = 0 }:run()
+    expect.moves(1)
 end)
 
 test("a throttled host is relieved below its limit, and a host with a failed fan is the last choice", function()

@@ -140,7 +140,7 @@ await run({
     await page.click('a[href="#/policy/thermal_relief"]')
     await page.click('.parameters summary')
     await page.fill('[name=limit]', '500')
-    await act(button('Save the parameters'), /limit.*0 to 110/)
+    await act(button('Save the parameters'), /limit.*40 to 110/)
     page.problems.length = 0 // the browser logs the refusal
     await page.fill('[name=limit]', '70')
     await page.fill('[name=look_ahead]', '2m')

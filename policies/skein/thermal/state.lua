@@ -2,6 +2,9 @@
 
 local M = {}
 
+-- The default and highest value of the parameters `limit` and `temperature`.
+M.NO_LIMIT = 110
+
 local MARGIN <const> = 8
 local DEFAULT_CPU_LIMIT <const> = 88
 -- Predictions assume a constant fan speed, but fans with speed to spare absorb much of the added heat.
@@ -27,12 +30,12 @@ end
 -- Like `ceiling`, for a policy with the parameters `temperature` and `temperature_margin`.
 function M.warmest(params, host)
     local ceiling = M.ceiling(host, params.temperature_margin)
-    return params.temperature > 0 and math.min(params.temperature, ceiling) or ceiling
+    return params.temperature < M.NO_LIMIT and math.min(params.temperature, ceiling) or ceiling
 end
 
 -- Refuses a host that has recently exceeded the parameter `temperature`. The planner does that for overheated hosts.
 function M.recovering(params, host)
-    if params.temperature > 0 and not settled(host, "temp.cpu", params.temperature, params.temperature - 5, "10m") then
+    if params.temperature < M.NO_LIMIT and not settled(host, "temp.cpu", params.temperature, params.temperature - 5, "10m") then
         return reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
     end
 end
