@@ -64,6 +64,8 @@ static json_t *describe_stay(const struct model *m, const struct planner_result 
     const struct planner_refusal *refusal = FIND_BY_VALUE(r->refusals, r->n_refusals, vm, vm);
     const char *code = refusal != NULL ? refusal->code : "NO_HOST";
     const char *message = refusal != NULL ? refusal->why.message : "no other host can take the VM";
+    if (refusal != NULL && refusal->why.code == FIT_NOT_DESTINATION)
+        message = "no host in cool air can take the VM";
     return json_pack("{s:s, s:s, s:o?}", "vm", vm_label(&m->vms[vm]), "code", code, "message",
                      json_string(message));
 }

@@ -35,6 +35,8 @@ edit hot-host tied '.vms[0].blockers = ["a transient disk"]'
 "$skein" cooling --snapshot "$tmp/tied.snapshot" -o json >"$tmp/zones.json"
 is zones '[.zones[] | .zone, .fits, .stays[].vm] | @text' '["lab/r1",false,"web1","lab/r2",true,"lab/r3",true]'
 is zones '.zones[1].seconds > 0' true
+"$skein" cooling --snapshot "$tmp/inlet.snapshot" -o json >"$tmp/all-hot.json"
+is all-hot '.zones[0].stays[0].message' "no host in cool air can take the VM"
 fails "$skein" cooling --snapshot "$tmp/tied.snapshot" lab/r9 2>/dev/null || fail "an unknown zone is accepted"
 
 for t in 0 -3 900 null; do
