@@ -413,6 +413,38 @@ test("then only marked VMs stop, the lowest priority first", function()
     expect.actions(1)
 end)
 
+test("a plan that cannot stop all marked VMs also begins with the lowest priority", function()
+    local voter = { voter = true, temperature = { inlet_celsius = 36 } }
+    failing{ hosts = { h1 = voter, h2 = voter, h3 = voter, h4 = voter },
+             vms = { vm2 = { tags = MARKED, priority = 90 }, vm3 = { tags = MARKED, priority = 10 } } }:params{ max_moves = 1 }:run()
+    expect.shutdown("vm3")
+    expect.actions(1)
+end)
+
+test("a marked VM for which a cool host has capacity stops only in the last minutes", function()
+    local function with_limit(celsius)
+        local host = { voter = true, temperature = { inlet_celsius = 36, inlet_max_celsius = celsius } }
+        local rising = { ["temp.inlet"] = { 24, 30, 31, 32, 33, 34, 35 } }
+        return failing{ hosts = { h1 = host, h2 = host }, history = { every_s = 60, hosts = { h1 = rising, h2 = rising } },
+                        vms = { vm1 = { tags = MARKED, hold_until = "2026-11-22T01:32:00Z" }, vm2 = unknown } }
+    end
+    with_limit(45):run()
+    expect.reason("losing cooling")
+    expect.actions(0)
+    with_limit(39):run()
+    expect.shutdown("vm1")
+end)
+
+test("one inlet sensor stops no VM if its neighbour contradicts it", function()
+    local world = given(fleet(2, 1)):with{ hosts = { h1 = { voter = true, temperature = { inlet_celsius = 44 } }, h2 = { voter = true } },
+                                           vms = { vm1 = { tags = MARKED, devices = { "gpu" } } } }
+    world:run()
+    expect.reason("losing cooling")
+    expect.actions(0)
+    world:with{ hosts = { h2 = HOT_AIR } }:run()
+    expect.shutdown("vm1")
+end)
+
 test("what the policy has powered down returns when the air has stayed cool", function()
     local stopped = { vms = { vm1 = { state = "stopped", stopped_by = "thermal_relief", tags = MARKED } } }
     given(fleet(4, 1)):with(stopped):run()

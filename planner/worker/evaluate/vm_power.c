@@ -138,6 +138,11 @@ static int by_falling_priority(const void *a, const void *b, void *model)
     return x - y;
 }
 
+static int by_rising_priority(const void *a, const void *b, void *model)
+{
+    return by_falling_priority(b, a, model);
+}
+
 static bool needs_action(const struct evaluation *e, int v)
 {
     const struct model_vm *vm = &e->model->vms[v];
@@ -156,7 +161,8 @@ int evaluation_plan_vm_power(struct evaluation *e, struct err *err)
     for (int v = 0; v < m->n_vms; v++)
         if (needs_action(e, v))
             vms[n++] = v;
-    qsort_r(vms, n, sizeof *vms, by_falling_priority, e->model);
+    bool sheds_load = e->objective.is_emergency && e->objective.stop != NULL;
+    qsort_r(vms, n, sizeof *vms, sheds_load ? by_rising_priority : by_falling_priority, e->model);
     e->allowance.left = INT64_MAX; /* the hourly limit counts only migrations */
     int64_t most = e->objective.max_moves > 0 ? e->objective.max_moves : ACTIONS_MAX;
     int rc = evaluation_propose_nothing(e, "no VM needs to be stopped or started", err);

@@ -10,6 +10,7 @@ local CPU_PACKED <const> = 0.85
 local PACKED_AT_ONCE <const> = 4 -- a plan empties one in this many hosts, and the next plan sees the effect
 local MUCH_COOLER <const>, SAFE_INLET <const> = 10, 27
 local LOOKOUT_HEADROOM <const> = 2
+local LAST_MINUTES <const> = 5 -- enough for a clean shutdown
 local PROBE_AFTER <const> = 15 * 60
 -- A standing order never approves a plan above its hourly limit, which by default is the number of VMs (60 to 1,000).
 local WAVE_LEAST <const>, WAVE_MOST <const> = 50, 500
@@ -27,12 +28,14 @@ local function can_sleep(host)
         and host.tags.standby ~= "never"
 end
 
-local function is_tied(c, vm)
+local function cannot_migrate(vm)
     for _, device in ipairs(vm.devices) do
         if not device.migratable then return true end
     end
-    return #(vm.blockers or {}) > 0 or (vm.hold_until or 0) > (c.now or 0)
+    return #(vm.blockers or {}) > 0
 end
+
+local function is_tied(c, vm) return cannot_migrate(vm) or (vm.hold_until or 0) > (c.now or 0) end
 
 local function describe(hosts)
     local _, worst = hosts:max(inlet)
@@ -90,15 +93,15 @@ local function hosts_to_wake(hosts)
     return wake
 end
 
+local function has_capacity(host, vm)
+    return (vm.mem.max or 0) <= (host.mem.free or 0) and (vm.vcpus or 0) <= (host.cpu.capacity or 0) - (host.cpu.vcpus or 0)
+end
+
 -- Returns true if one of the hosts has the capacity for a VM of the sources.
 local function can_take_any(hosts, sources)
-    local function fits(vm)
-        return is_active(vm) and hosts:any(function(h) return (vm.mem.max or 0) <= (h.mem.free or 0)
-            and (vm.vcpus or 0) <= (h.cpu.capacity or 0) - (h.cpu.vcpus or 0) end)
-    end
     return sources:any(function(source)
         local _, smallest = source.vms:where(is_active):min("mem.max")
-        return smallest ~= nil and fits(smallest)
+        return smallest ~= nil and hosts:any(function(h) return has_capacity(h, smallest) end)
     end)
 end
 
@@ -136,11 +139,29 @@ local function hosts_to_power_down(hosts, failing)
     return sleepers:where(function(h) return h.name ~= lookout.name end)
 end
 
+-- One sensor that its neighbours contradict may be broken. That justifies migrations, but no shutdown.
+local function is_unconfirmed(hosts)
+    local function measures(h) return is_running(h) and h.temp.inlet ~= nil end
+    local witnesses = hosts:where(function(h) return measures(h) and is_hot(h) end)
+    if #witnesses ~= 1 then return false end
+    local host = witnesses[1]
+    if (host.temp.cpu or 0) >= thermal(host).cpu_limit then return false end
+    local others = host.failure_domain and host.neighbours or hosts
+    return others:any(function(h) return measures(h) and not is_hot(h) end)
+end
+
 -- Returns the marked VMs of the lowest priorities: at least a third of them, so that a few plans stop them all.
-local function vms_to_stop(c)
+local function vms_to_stop(c, hosts, refuges)
+    if is_unconfirmed(hosts) then return nil end
+    local _, emptiest = refuges:max("mem.free")
+    -- An obstacle such as a hold or a failed attempt can end in time for a migration.
+    local function may_yet_leave(vm)
+        return emptiest ~= nil and has_capacity(emptiest, vm) and not cannot_migrate(vm)
+            and (thermal(vm.host).minutes_left or math.huge) > LAST_MINUTES
+    end
     local marked = c.vms:where(function(vm)
         return vm.tags.power_policy == c.policy and vm.state == "running" and vm.persistent ~= false
-            and vm.host ~= nil and is_failing(vm.host)
+            and vm.host ~= nil and is_failing(vm.host) and not may_yet_leave(vm)
     end):sort_by("priority")
     if #marked == 0 then return nil end
     local highest = marked[(#marked + 2) // 3].priority
@@ -159,13 +180,13 @@ function M.evacuate(c)
         return not is_hot(h) or not is_failing(h) and (h.temp.inlet or math.huge) <= math.min(hottest - MUCH_COOLER, SAFE_INLET)
     end
     local sources = failing:where(has_vms)
+    local refuges = hosts:where(function(h) return (h.state == "up" or can_wake(h)) and is_refuge(h) end)
     local o = {
-        urgent = c.hosts:where(is_hot), stop = vms_to_stop(c),
+        urgent = c.hosts:where(is_hot), stop = vms_to_stop(c, hosts, refuges),
         max_moves = math.min(math.max(#c.vms // 2, WAVE_LEAST), WAVE_MOST),
         host_cost = { cpu = function(percent) return percent ^ 2 end },
     }
     if c.params.max_moves > 0 then o.max_moves = c.params.max_moves end
-    local refuges = hosts:where(function(h) return (h.state == "up" or can_wake(h)) and is_refuge(h) end)
     local packed, later = {}, {}
     if #sources > 0 and not can_take_any(refuges, sources) then packed, later = hosts_to_pack(c, hosts) end
     if #packed > 0 then
