@@ -20,6 +20,7 @@ struct cluster_host {
     unsigned vms[CLUSTER_VMS_MAX]; /* their numbers, which decide their names, sizes and tags */
     size_t n_vms, n_stopped;       /* the first VMs are shut off */
     int celsius;
+    int max_celsius; /* 0 means 95 */
     bool closed;
 };
 
@@ -103,7 +104,7 @@ static inline void cluster_report(struct cluster *c, size_t index)
     s.cpu_overcommit_milli = 4000;
     s.memory_total_mib = 262144;
     s.cpu_millicelsius = h->celsius * 1000 + (int32_t)(step_random(&c->step) % 100);
-    s.cpu_max_millicelsius = 95000;
+    s.cpu_max_millicelsius = (h->max_celsius > 0 ? h->max_celsius : 95) * 1000;
     s.inlet_millicelsius = 22000;
     for (size_t i = 0; i < h->n_vms; i++) {
         cluster_describe_vm(c, h->vms[i], i >= h->n_stopped, &vms[i]);

@@ -331,7 +331,7 @@ static void shipped_limits_hold_at_every_size(void **state _unused_)
             c->hosts[10].vms[n] = 5000 + n;
         set_vms(c, 10, 36);
         _cleanup_(freep) char *lowered = objection(c, 88);
-        c->hosts[7].celsius = 90; /* within balance's margin below the limit of 95 °C */
+        c->hosts[7].max_celsius = c->hosts[7].celsius + 5; /* balance keeps a margin of 8 °C */
         cluster_report(c, 7);
         _cleanup_(freep) char *warm = objection(c, 1);
         assert_string_equal(within, "");
