@@ -605,6 +605,10 @@ static int check_definitions(const struct drive *v, struct err *err)
 static int check_other_plans(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;
+    /* No plan can move a VM to a drained host, and the host is back after its wake test. */
+    if (m->type == PLAN_STANDBY && strcmp(v->p->body->class, "drill") == 0 &&
+        admin_drains(state_admin(v->state), m->to) && roll_is_over(state_roll(v->state)))
+        return 0;
     if (m->type == PLAN_STANDBY)
         return leader_check_standby_conflict(v->s, v->state, v->p, m->to, err);
     if (m->type == PLAN_WAKE && !plan_item_live(v->i))

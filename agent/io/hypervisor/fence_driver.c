@@ -128,7 +128,14 @@ int fence_driver_wake(const char *directory, const char *host, struct err *err)
                        "the BMC of %s reports that the power is still on; the host has not shut "
                        "down, or the address belongs to another machine",
                        host);
-    return run_agent(bmc, FENCE_OP_ON, &on, err);
+    struct err failure = {0}, ignored;
+    if (run_agent(bmc, FENCE_OP_ON, &on, &failure) == 0)
+        return 0;
+    /* A BMC that shares the host's network port can lose its link while the power comes on. */
+    if (run_agent(bmc, FENCE_OP_STATUS, &on, &ignored) == 0 && on)
+        return 0;
+    *err = failure;
+    return -(int)err->code;
 }
 
 int fence_driver_call(const char *directory, const char *host, const struct fence_call *call,

@@ -34,6 +34,8 @@ check "the cluster is set up" skein setup --yes "${hosts[@]}"
 for n in 4 5; do check "a guest runs on hv$n" machines guest "hv$n" "web$n"; done
 
 read -r site _ <"$SKEIN_MACHINES_ROOT/init"
+# The BMCs' addresses are on the bridge, whose MAC address would otherwise change when a machine boots.
+nsenter -t "$site" -n ip link set lan address 02:00:00:00:00:01
 add_bmc() { # HOST PROTOCOL PORT
     local own=$WORK/$2-$1
     mkdir "$own"
