@@ -25,7 +25,7 @@ check "high availability is enabled" wait_until 20 skein ha enable --yes $(as ad
 check "the VMs are protected" wait_until 30 ha_shows '[.vms[] | select(.protected)] | length == 5'
 # The old log must be longer than the new one will be.
 for i in {1..30}; do skein vm tag vm1 "step=$i" $(as operator) >/dev/null 2>&1; done
-check "high availability is signed again" skein ha enable --yes $(as admin)
+check "high availability is signed again" skein ha enable --yes --fences-per-hour 2 $(as admin)
 check "a backup is made" skein cluster backup "$SIM_FOLDER/backup.json" $(as admin)
 
 sim agent kill "${voters[@]}"
