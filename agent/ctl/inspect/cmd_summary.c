@@ -90,7 +90,7 @@ static void print_summary(const json_t *summary, size_t limit)
     const char *period = text_of(summary, "period");
     msec gap = sat_sub(sat_sub(time_at(summary, "until"), time_at(summary, "from")),
                        sat_mul(number_at(summary, "recorded_seconds"), 1000));
-    print_label(text_is(period, "custom") ? "period" : period, 0);
+    print_label(strcmp(period, "custom") == 0 ? "period" : period, 0);
     measurements_print_period(summary);
     if (gap >= GAP_MIN_MS) {
         print_label("gap", 0);
