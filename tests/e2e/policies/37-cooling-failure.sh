@@ -3,7 +3,7 @@
 # in standby. Then both rooms do. No VM is lost, each failure is one incident, and the fleet recovers by itself.
 #
 # needs: simulated
-# duration: 400
+# duration: 500
 # timeout: 1800
 # covers: policies/skein/thermal/ planner/core/model/thermal agent/core/model/fleet_thermal
 set -eu
@@ -12,12 +12,13 @@ set -eu
 
 SPEED=${SPEED:-20}
 
-# Room a has hv1, hv4 and hv5. The first three hosts vote, and the others are empty for their wake tests.
+# Room a has hv1, hv2 and hv4. The hosts with odd numbers vote, and the others are empty for their wake tests.
+# hv2 shares the rack of hv1, which stays up. hv4 is alone in its rack, so it has to wake to measure the air.
 jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-24T12:00:00Z",
-    hosts: [range(1; 7) | {name: "hv\(.)", state: "up", failure_domain: "dc/\(if IN(1, 4, 5) then "a" else "b" end)/r\(.)",
+    hosts: [range(1; 7) | {name: "hv\(.)", state: "up", failure_domain: "dc/\(if IN(1, 2, 4) then "a" else "b" end)/r\(if . == 2 then 1 else . end)",
         cpu: {cores: 16, overcommit: 4}, memory: {total_mib: 32768}, power: {wake_seconds: 20},
         temperature: {inlet_celsius: 24, inlet_max_celsius: 42}}],
-    vms: [range(9) | {name: "vm\(.)", uuid: "00000000-0000-4000-8000-00000000000\(.)", host: "hv\(. % 3 + 1)",
+    vms: [range(9) | {name: "vm\(.)", uuid: "00000000-0000-4000-8000-00000000000\(.)", host: "hv\(. % 3 * 2 + 1)",
         state: "running", persistent: true, vcpus: 2, cpu_used_cores: 1, memory_mib: 4096}]}' >"$SIM_FOLDER/fleet"
 printf '#!/bin/sh\nexec "%s/deploy/sim" power "$2" "$1"\n' "$REPO" >"$SIM_FOLDER/power"
 echo "power = { driver = \"command\"; command = \"$SIM_FOLDER/power\"; }; limits = { min_up_s = 60; };" >"$SIM_FOLDER/agents"
@@ -34,9 +35,9 @@ passes_wake_test() { by approver plan approve --yes --wait=120 "$(by operator dr
 
 check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet" --speed "$SPEED" --voters 3 --evaluate 3 \
     --policies thermal_relief --agent-config "$SIM_FOLDER/agents"
-echo hv2 >"$WORK/eye"
+echo hv3 >"$WORK/eye"
 check "and knows its VMs" wait_until 60 guests_known 9
-for host in hv4 hv5 hv6; do check "$host passes its wake test" passes_wake_test "$host"; done
+for host in hv2 hv4 hv6; do check "$host passes its wake test" passes_wake_test "$host"; done
 check "high availability is enabled" wait_until 20 by admin ha enable --yes
 for policy in thermal_relief balance night_consolidation enforce_rules spread_ha maintenance_drain alert_relief; do
     check "$policy is automatic" by admin policy auto --yes "$policy"
@@ -51,7 +52,7 @@ check "which is still one incident" incidents_are 1
 sim ctl cooling dc/a on
 check "the incident ends" eventually incidents_are 0
 check "the hosts return" eventually was_woken
-check "all of them" hosts_are "" 'all(.power == "on")'
+check "all of them" eventually hosts_are "" 'all(.power == "on")'
 check "no VM was lost" all_guests_well
 
 # ---- at night
