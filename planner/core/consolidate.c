@@ -140,7 +140,7 @@ static int first_with(const struct packing *p, int64_t need)
 
 /* Of the tightest hosts that can take it, this many are weighed against one another. */
 #define WEIGHED 48
-/* Among so many receivers, the search for a better host ends soon after the first that fits.
+/* With this many receivers, the search for a better host ends soon after the first that fits.
  * Otherwise packing would be quadratic in the size of the fleet. */
 #define MANY_RECEIVERS 1024
 #define FURTHER_HOSTS 128

@@ -43,7 +43,7 @@ void wake_proof_judge_report(const struct view *view, const struct node_conf *co
     Skein__WakeOutcome outcome = outcome_of(report);
     if (view_voters_speak(view, conf, VIEW_SPEAKS_WAKE_OUTCOME))
         CODEC_SET(report, wake, outcome);
-    /* Any other plan only needs the host to be up, whoever has powered it on. */
+    /* Any other plan only needs the host to be up, however it was powered on. */
     bool is_up = report->state == STATE(SUCCEEDED) || report->state == STATE(SKIPPED);
     if (is_up && outcome != OUTCOME(PROVEN) && strcmp(p->body->class, "drill") == 0 &&
         plan_report_allowed(plan_item_state(item), STATE(FAILED)))

@@ -165,7 +165,7 @@ struct awaited_image {
 /* Until the snapshot is stored, libraft keeps its log and installs no other snapshot. libraft 0.22
  * aborts if a snapshot fails, so it is told that every snapshot has succeeded. After a failure, the
  * disk keeps the previous snapshot with all later entries, which is still a complete state. That
- * snapshot is sent to nobody (see on_snapshot_read()). */
+ * snapshot is never sent (see on_snapshot_read()). */
 static void store_image(const struct awaited_image *awaited, const struct err *err,
                         struct buf *image)
 {

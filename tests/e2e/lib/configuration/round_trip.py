@@ -114,7 +114,7 @@ class Generator:
         if key in EXAMPLES:
             return EXAMPLES[key]
         refusal = self.cluster.post("/v1/config/compare", {"values": {key: "?"}}).get("problem", {})
-        suggested = re.findall(r"[\w-]+", refusal.get("message", ""))
+        suggested: list[str] = re.findall(r"[\w-]+", refusal.get("message", ""))
         for value in [*self.random.sample(CANDIDATES, len(CANDIDATES)), current, *suggested]:
             if "settings" in self.cluster.post("/v1/config/compare", {"values": {key: value}}):
                 return value
