@@ -43,8 +43,13 @@ int archive_query_timeline(struct archive *archive, const struct archive_request
     archive_db_visit_events(archive->db, &filter, list_record,
                             &(struct listing){newest, (size_t)wanted.limit});
     for (size_t i = json_array_size(newest); i-- > 0;) {
-        json_object_update_missing(json_array_get(newest, i), null_members);
-        json_array_append(records, json_array_get(newest, i));
+        json_t *record = json_array_get(newest, i);
+        const char *uuid = text_at(record, "uuid");
+        /* A new VM gets its tags before any host reports its name. */
+        if (uuid != NULL && text_at(record, "vm") == NULL)
+            json_object_set_new(record, "vm", archive_db_find_vm_name(archive->db, uuid));
+        json_object_update_missing(record, null_members);
+        json_array_append(records, record);
     }
     *ret = json_pack("{s:o, s:I}", "records", records, "total",
                      (json_int_t)archive_db_count_events(archive->db, &filter));

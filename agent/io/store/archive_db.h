@@ -63,6 +63,8 @@ typedef bool archive_event_visitor(void *arg, const struct archive_event *event)
 void archive_db_visit_events(struct archive_db *db, const struct archive_event_filter *filter,
                              archive_event_visitor *visit, void *arg);
 int64_t archive_db_count_events(struct archive_db *db, const struct archive_event_filter *filter);
+/* Returns the name in the VM's latest event that has one, as a new JSON string, or NULL. */
+json_t *archive_db_find_vm_name(struct archive_db *db, const char *uuid);
 
 /* ---- replication ---- */
 

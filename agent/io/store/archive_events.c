@@ -81,10 +81,22 @@ static char *list_users(const json_t *record)
     return users;
 }
 
+/* Returns the value of the column "vm", or NULL. A rule's events are indexed there as "rule/NAME",
+ * which libvirt does not allow as a VM's name. To be freed. */
+static char *get_subject(const json_t *record)
+{
+    const char *reason = text_of(record, "reason"); /* starts with the rule's name */
+    if (starts_with(text_of(record, "event"), "rule-"))
+        return xasprintf("rule/%.*s", (int)strcspn(reason, " :;,"), reason);
+    return text_at(record, "vm") != NULL ? xstrdup(text_at(record, "vm")) : NULL;
+}
+
 static void write_event(struct archive_db *db, const struct archive_event *event, const void *data,
                         size_t len)
 {
-    static const char *const indexed[] = {"host", "to", "vm", "uuid"};
+    _cleanup_(freep) char *subject = get_subject(event->document);
+    const char *const indexed[] = {text_at(event->document, "host"), text_at(event->document, "to"),
+                                   subject, text_at(event->document, "uuid")};
     _cleanup_(freep) char *users = list_users(event->document);
     int64_t sequence = archive_sql_next_sequence(db);
     sqlite3_stmt *s =
@@ -92,7 +104,7 @@ static void write_event(struct archive_db *db, const struct archive_event *event
                     event->id, event->version, event->kind, event->at, event->world);
     int parameter = 7;
     for (size_t i = 0; i < ARRAY_SIZE(indexed); i++)
-        sqlite3_bind_text(s, parameter++, text_at(event->document, indexed[i]), -1, SQLITE_STATIC);
+        sqlite3_bind_text(s, parameter++, indexed[i], -1, SQLITE_STATIC);
     sqlite3_bind_text(s, parameter++, users, -1, SQLITE_STATIC);
     sqlite3_bind_blob64(s, parameter, data, len, SQLITE_STATIC);
     archive_sql_step(db, s);
@@ -158,7 +170,7 @@ static sqlite3_stmt *select_events(struct archive_db *db, const struct archive_e
 {
     /* A unary plus keeps SQLite from choosing that column's index over a more selective one. */
     const char *time = f->by_world ? "world" : "at";
-    const char *plus = f->host != NULL || f->vm != NULL ? "+" : "";
+    const char *plus = f->host != NULL || f->vm != NULL || f->rule != NULL ? "+" : "";
     _cleanup_(buf_done) struct buf sql = {0};
     buf_addf(&sql, "SELECT %s FROM events WHERE %s%s BETWEEN ?1 AND ?2", columns, plus, time);
     if (f->by_world && f->first_kind == f->last_kind)
@@ -171,9 +183,8 @@ static sqlite3_stmt *select_events(struct archive_db *db, const struct archive_e
         buf_adds(&sql, " AND (vm = ?6 OR uuid = ?6)");
     if (f->user != NULL)
         buf_adds(&sql, " AND instr(users, ' ' || ?7 || ' ')");
-    if (f->rule != NULL) /* the description of a rule's command starts with the rule's name */
-        buf_adds(&sql, " AND CAST(data AS TEXT) GLOB"
-                       " '*\"event\":\"rule-*\"reason\":\"' || ?8 || '[ :;,\"]*'");
+    if (f->rule != NULL)
+        buf_adds(&sql, " AND vm = 'rule/' || ?8");
     if (ordered)
         buf_addf(&sql, " ORDER BY %s%s DESC, sequence DESC", plus, time);
     sqlite3_stmt *s = ARCHIVE_SQL(db, sql.data, f->from, f->until - 1, f->first_kind, f->last_kind);
@@ -207,4 +218,17 @@ void archive_db_visit_events(struct archive_db *db, const struct archive_event_f
 int64_t archive_db_count_events(struct archive_db *db, const struct archive_event_filter *filter)
 {
     return archive_sql_number(db, select_events(db, filter, "count(*)", false));
+}
+
+json_t *archive_db_find_vm_name(struct archive_db *db, const char *uuid)
+{
+    sqlite3_stmt *s = archive_sql_prepare(
+        db, "SELECT vm FROM events WHERE uuid = ? AND +vm NOT NULL ORDER BY sequence DESC LIMIT 1",
+        NULL, 0);
+    sqlite3_bind_text(s, 1, uuid, -1, SQLITE_STATIC);
+    json_t *name = NULL;
+    if (archive_sql_step(db, s))
+        name = json_string((const char *)sqlite3_column_text(s, 0));
+    sqlite3_reset(s);
+    return name;
 }
