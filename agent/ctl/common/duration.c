@@ -109,7 +109,7 @@ int duration_parse_since_option(const char *what, const char *text, msec now, in
         return duration_parse(what, clean, max, ret, err);
     if (rc == 0)
         return err_set(err, ERR_INVALID,
-                       "%s '%.40s' is not a time such as 90m, 22:00, yesterday or 2026-12-24", what,
+                       "%s '%.40s' is not a time like 90m, 22:00, yesterday or 2026-12-24", what,
                        text);
     if (rc < 0)
         return err_wrap(err, "%s", what);

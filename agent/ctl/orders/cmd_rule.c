@@ -450,9 +450,10 @@ static CLI_COMMAND(
     json_t *now = json_find_object_by_string(json_at(doc, "rules"), "name", cli->operands[0]);
     _cleanup_(freep) char *mode = mode_cell(now);
     json_object_set_new(now, "changed", json_boolean(changed));
-    if (!changed)
-        return cli_print_result(cli, now, "Rule %s is unchanged.\n", cli->operands[0]);
-    cli_print_result(cli, now, "Changed rule %s, which is now %s.\n", cli->operands[0], mode);
+    if (changed)
+        cli_print_result(cli, now, "Changed rule %s, which is now %s.\n", cli->operands[0], mode);
+    else
+        cli_print_result(cli, now, "Rule %s is unchanged.\n", cli->operands[0]);
     fflush(stdout);
     warn_of_state(cli, cli->operands[0]);
     return 0;
