@@ -250,6 +250,9 @@ static void add_vm_and_clock_faults(struct sim *s, const struct ha_rates *r)
         lose_site_in_stages(s);
     if (sim_chance(s, r->kill)) /* the first VM keeps crashing */
         ha_kill_vm(s, sim_chance(s, 60000) ? 0 : some_vm(s));
+    unsigned crashes = s->ha->vms[0].crashes;
+    if (crashes >= 2 && crashes <= HA_CRASH_RESTARTS) /* a crash loop, up to the restart limit */
+        ha_kill_vm(s, 0);
     if (sim_chance(s, r->panic))
         ha_panic_vm(s, some_vm(s));
     for (int i = 0; r->clock != 0 && i < s->n_hosts; i++)

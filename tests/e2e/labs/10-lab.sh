@@ -205,7 +205,7 @@ check "back to normal" lab heat hv1 auto
 check "is 45" prints "+45.0" lab exec hv1 sensors
 check "the model" lab heat --model on --inlet 20 --per-guest 15 --tau 2
 check "a host with a guest is warm" wait_until 15 warmer hv3 cpu 55
-check "a weak fan" lab heat hv3 x2.5
+check "a weak fan" lab heat hv3 x2
 check "makes it warmer" wait_until 15 warmer hv3 cpu 75
 migrate_by_virsh "$web" hv3 hv1
 check "when a guest leaves, it cools" wait_until 15 cooler hv3 cpu 75

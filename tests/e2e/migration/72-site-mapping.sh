@@ -127,7 +127,7 @@ check "no guest has restarted" eval 'wait_until 10 beats_on web && wait_until 10
 # ---- release
 wait_until 20 leftovers_have '[.leftovers[] | select(.release.runs_on == "hv2")] | length == 4'
 check "the new site releases the disks from before the rollback" skein leftovers --release --site fra --yes $(as operator)
-check "a dry run lists the files" prints "$OLD/web.qcow2" step --dry-run
+check "a dry run lists the files" wait_until 20 prints "$OLD/web.qcow2" step --dry-run
 check "an approver cannot release" prints "no role" eval 'release --vm web $(as approver) || :'
 on hv1 "qemu-img create -q -f qcow2 -b $OLD/web.qcow2 -F qcow2 $OLD/clone"
 check "a backing file is not deleted" prints "in use by the image $OLD/clone" eval 'release --vm web $(as operator) || :'

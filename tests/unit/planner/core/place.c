@@ -173,7 +173,7 @@ static void test_compatibility_and_temperature(void **state)
     (void)state;
     const char *cluster = "'vms':[],'hosts':[" HOST(
         "a",
-        ",'networks':['br0'],'temperature':{'cpu_celsius':85,'cpu_"
+        ",'networks':['br0'],'temperature':{'cpu_celsius':91,'cpu_"
         "max_celsius':90}") "," HOST("b",
                                      ",'networks':[],'storage':[]") "," HOST("c",
                                                                              ",'networks':['br0'],'"
