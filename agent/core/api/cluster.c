@@ -1,9 +1,9 @@
 /* api/cluster.c - API for state backups, state loss, and cluster shutdown and start. */
+#include "agent/core/state/cluster.h"
 #include "agent/core/api/api_priv.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/model/reservations.h"
 #include "agent/core/state/capacity.h"
-#include "agent/core/state/cluster.h"
 #include "proto/canon.h"
 
 static const char *stage_name(const struct state *state)
