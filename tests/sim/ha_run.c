@@ -250,9 +250,6 @@ static void add_vm_and_clock_faults(struct sim *s, const struct ha_rates *r)
         lose_site_in_stages(s);
     if (sim_chance(s, r->kill)) /* the first VM keeps crashing */
         ha_kill_vm(s, sim_chance(s, 60000) ? 0 : some_vm(s));
-    unsigned crashes = s->ha->vms[0].crashes;
-    if (crashes >= 2 && crashes <= HA_CRASH_RESTARTS) /* a crash loop, up to the restart limit */
-        ha_kill_vm(s, 0);
     if (sim_chance(s, r->panic))
         ha_panic_vm(s, some_vm(s));
     for (int i = 0; r->clock != 0 && i < s->n_hosts; i++)
@@ -464,8 +461,15 @@ static void recover(struct sim *s)
     if (s->ha->clocks_were_wrong)
         recover_with_wrong_clocks(s, dead);
     msec from = s->now, quiet_since = s->now;
+    /* Random crashes rarely reach the restart limit, so a crash loop outlasts the other faults. */
+    unsigned last_crash =
+        s->ha->vms[0].crashes >= 3 ? s->ha->vms[0].crashes + HA_CRASH_RESTARTS : 0;
     while (!s->failed && s->now - quiet_since < EPILOGUE_MS && s->now - from < recovery_ms(s)) {
         tend_hosts(s, dead);
+        if (s->ha->vms[0].crashes < last_crash && ha_running_on(s, 0) >= 0) {
+            ha_kill_vm(s, 0);
+            quiet_since = s->now;
+        }
         if (s->now - from >= OPERATOR_AFTER_MS)
             release_waiting_vms(s);
         sim_wait(s, OPERATOR_EVERY_MS);
