@@ -328,15 +328,15 @@ static void note_trends(struct replay *r, msec passed)
     }
 }
 
-void replay_advance(struct replay *r)
+static msec sample_end(const struct replay *r)
 {
-    msec began = r->now;
     const struct trace *t = r->t;
-    REQUIRE(!replay_ended(r));
-    msec until = r->sample + 1 < t->n_samples ? t->at[r->sample + 1] : t->at[r->sample] + t->last;
-    row_add(r);
-    past_note(r);
-    profile_add(&r->profile, (milli)llround(1000 * r->rows[r->sample].asked), r->now);
+    return r->sample + 1 < t->n_samples ? t->at[r->sample + 1] : t->at[r->sample] + t->last;
+}
+
+static void run_until(struct replay *r, msec until)
+{
+    const struct trace *t = r->t;
     while (r->now < until) {
         msec next = until;
         for (size_t i = 0; i < r->n_acts; i++)
@@ -349,6 +349,26 @@ void replay_advance(struct replay *r)
         r->now = next;
         fleet_end_due(r);
     }
+}
+
+bool replay_wait(struct replay *r, msec duration)
+{
+    REQUIRE(!replay_ended(r) && !r->t->cloudsim);
+    if (r->now + duration >= sample_end(r))
+        return false;
+    run_until(r, r->now + duration);
+    return true;
+}
+
+void replay_advance(struct replay *r)
+{
+    const struct trace *t = r->t;
+    REQUIRE(!replay_ended(r));
+    msec began = t->at[r->sample];
+    row_add(r);
+    past_note(r);
+    profile_add(&r->profile, (milli)llround(1000 * r->rows[r->sample].asked), r->now);
+    run_until(r, sample_end(r));
     if (t->cloudsim && r->sample + 1 < t->n_samples)
         cloudsim_end_idle(r);
     r->sample++;

@@ -39,6 +39,9 @@ int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *e
  * the plan that only optimises gives way. Returns whether the plan has begun. */
 bool replay_begin(struct replay *r, const struct plan_doc *plan);
 
+/* Lets time pass within the sample. Returns false, and does nothing, if the sample would end. */
+bool replay_wait(struct replay *r, msec duration);
+
 /* On to the next sample. */
 void replay_advance(struct replay *r);
 

@@ -152,6 +152,7 @@ struct life {
     size_t policy_len;
     const char *params; /* JSON, or NULL */
     int errors;
+    bool gave_way; /* its last plan contradicted a running plan */
     char last_error[256];
 };
 
@@ -177,7 +178,7 @@ static int decide(struct life *life, struct replay *r, struct err *err)
     _cleanup_(plan_doc_freep) struct plan_doc *plan = NULL;
     rc = plan_doc_from_json(result.body, &plan, err);
     if (rc == 0)
-        replay_begin(r, plan);
+        life->gave_way = !replay_begin(r, plan) && plan->n_actions > 0;
     return rc;
 }
 
@@ -487,6 +488,7 @@ static int night(struct life *life, int nights, bool week, struct err *err)
 #define WEEKS_POLICIES_MAX 16
 #define HOUR ((msec)3600000)
 #define WAKE_MS 180000
+#define EVALUATE_MS 30000 /* the default of policies.evaluate_interval_s */
 #define HOST_SLOTS (HOST_MIB / VM_MIB)
 #define CLOCKS_CHANGE 1806195600000 /* Sunday 2027-03-28T01:00:00Z, in Europe/Berlin */
 #define FAILS_AT (CLOCKS_CHANGE - DAY)
@@ -616,6 +618,16 @@ static int try_start(struct weeks *w, struct err *err)
     return 0;
 }
 
+/* A leader evaluates a policy whose plan gave way again long before the next sample. */
+static int evaluate_again(struct weeks *w, struct life *lives, struct err *err)
+{
+    for (struct life *life = lives; life->file != NULL; life++)
+        while (life->gave_way && replay_wait(w->r, EVALUATE_MS))
+            if (decide(life, w->r, err) < 0)
+                return -(int)err->code;
+    return 0;
+}
+
 static int weeks_step(struct weeks *w, struct life *lives, struct err *err)
 {
     msec now = replay_now(w->r);
@@ -637,6 +649,8 @@ static int weeks_step(struct weeks *w, struct life *lives, struct err *err)
     for (struct life *life = lives; life->file != NULL && rc == 0; life++)
         if (!replay_runs_plan_of(w->r, life->file))
             rc = decide(life, w->r, err);
+    if (rc == 0)
+        rc = evaluate_again(w, lives, err);
     replay_advance(w->r);
     return rc;
 }
