@@ -99,7 +99,8 @@ static json_t *item(const char *path, size_t index)
 
 static void assert_peak(struct archive *archive, int64_t seconds, int level)
 {
-    static const char *const subjects[] = {"vm=" UUID, "host=hv1", "zone=dc/rack1", "zone=dc", ""};
+    static const char *const subjects[] = {("vm=" UUID), "host=hv1", "zone=dc/rack1", "zone=dc",
+                                           ""};
     for (size_t i = 0; i < ARRAY_SIZE(subjects); i++) {
         _cleanup_(freep) char *text = xasprintf("seconds=%lld&%s", (long long)seconds, subjects[i]);
         const char *path = i == 0 ? "series.cpu_percent.max" : "series.cpu_celsius.max";
