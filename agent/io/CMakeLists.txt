@@ -1,6 +1,6 @@
 # The agent's shell: everything that touches disk, network, hypervisor or clock.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
-list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c ${CMAKE_CURRENT_SOURCE_DIR}/hostd/main.c)
+list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
 list(FILTER sources EXCLUDE REGEX "/io/(image|bmc)/")
 set(libvirt_sources ${sources})
 list(FILTER libvirt_sources INCLUDE REGEX "/io/(libvirt|definition)/")
@@ -48,25 +48,18 @@ add_executable(skein-agent main.c)
 target_link_libraries(skein-agent PRIVATE skein_agent_io skein_version)
 add_dependencies(skein-agent skein-libvirt skein-curl)
 
-# Does the agent's work that needs root. It links no library that its own code does not use.
-add_executable(skein-hostd hostd/main.c)
-target_link_libraries(skein-hostd PRIVATE skein_agent_io skein_version)
-if(NOT SKEIN_SANITIZE) # see above
-    target_link_options(skein-hostd PRIVATE LINKER:--as-needed,--gc-sections)
-endif()
-add_dependencies(skein-agent skein-hostd)
-# It needs only the configuration checks of these files. Their other functions would bring in the API, the leader and the solvers.
+# skein-hostd needs only the configuration checks of these files. Their other functions would bring in the API, the leader and the solvers.
 set_source_files_properties(integrations/notifier.c integrations/exporter.c
     PROPERTIES COMPILE_OPTIONS "-ffunction-sections;-fdata-sections")
 
-# Parses disk images for host/image.h, in a confined process.
+# Parses disk images for host/storage/image.h, in a confined process.
 add_executable(skein-image image/main.c image/parse.c ${CMAKE_SOURCE_DIR}/planner/worker/confine.c)
 target_link_libraries(skein-image PRIVATE skein_proto PkgConfig::libseccomp)
 target_link_options(skein-image PRIVATE LINKER:--as-needed)
 set_target_properties(skein-image PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/skein)
 add_dependencies(skein_agent_io skein-image)
 
-# Asks the machine's BMC (host/bmc.h). Without FreeIPMI all is there but that.
+# Asks the machine's BMC (host/sensors/bmc.h). Without FreeIPMI all is there but that.
 pkg_check_modules(ipmi IMPORTED_TARGET libipmimonitoring libfreeipmi)
 if(ipmi_FOUND)
     add_executable(skein-bmc bmc/main.c bmc/redfish.c host/device_files.c)

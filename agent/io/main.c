@@ -6,11 +6,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/io/agent.h"
 #include "agent/io/certificates/revoker.h"
 #include "agent/io/config/check_values.h"
 #include "agent/io/config/devices.h"
 #include "agent/io/consensus/recover.h"
+#include "agent/io/daemon/agent.h"
 #include "agent/io/hostd/client.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/integrations/notifier.h"

@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "agent/io/host/hwmon.h"
 #include "agent/io/host/probe.h"
-#include "agent/io/host/sensors.h"
+#include "agent/io/host/sensors/hwmon.h"
+#include "agent/io/host/sensors/sensors.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"

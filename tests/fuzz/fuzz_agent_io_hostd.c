@@ -6,7 +6,7 @@
 #include "agent/core/orders/roll_turn.h"
 #include "proto/base/log.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/agent/io/hostd/guard_fixture.h"
+#include "tests/unit/agent/hostd/guard_fixture.h"
 
 #define INPUT_MAX 65536 /* fits into the socket's buffer */
 

@@ -12,7 +12,7 @@
 #define SKEIN_AGENT_IO_HYPERVISOR_HYPERVISOR_H
 
 #include "agent/core/base/hv.h"
-#include "agent/io/host/sensors.h"
+#include "agent/io/host/sensors/sensors.h"
 #include "agent/io/hypervisor/firewall.h"
 #include "agent/io/hypervisor/power_driver.h"
 #include "agent/io/integrations/hooks.h"

@@ -5,7 +5,7 @@
 # needs: lab
 # duration: 220
 # covers: agent/core/execution/guest_check.c agent/core/model/connectivity.c agent/core/api/network_health.c
-# covers: agent/io/host/uplink.c agent/io/libvirt/peer.c
+# covers: agent/io/host/network/uplink.c agent/io/libvirt/peer.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

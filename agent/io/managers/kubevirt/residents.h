@@ -4,7 +4,7 @@
 #define SKEIN_AGENT_IO_MANAGERS_KUBEVIRT_RESIDENTS_H
 
 #include "agent/core/base/hv.h"
-#include "agent/io/host/cpu_rate.h"
+#include "agent/io/host/load/cpu_rate.h"
 #include "agent/io/managers/kubevirt/cgroup.h"
 
 struct resident {

@@ -1,0 +1,287 @@
+/* skein-hostd: performs the operations that need root on behalf of one agent. It listens only on a
+ * Unix socket, serves each connection in a thread, and exits when the agent exits (client.h). */
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <getopt.h>
+#include <malloc.h>
+#include <poll.h>
+#include <pwd.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+
+#include "agent/hostd/hostd.h"
+#include "agent/io/base/sd_notify.h"
+#include "agent/io/base/state_file.h"
+#include "agent/io/certificates/revoker.h"
+#include "agent/io/hypervisor/start_gate.h"
+#include "proto/base/clock.h"
+#include "proto/base/fd.h"
+#include "proto/base/log.h"
+#include "proto/base/texts.h"
+#include "proto/base/version.h"
+#include "tls/pki/file.h"
+
+#define STACK_SIZE (2u << 20) /* the same as for the agent's job threads */
+#define LARGE_BLOCK (128 << 10)
+#define TRIM_EVERY_MS 10000
+#define SWEEP_EVERY_MS 86400000
+
+static const char help[] =
+    "skein-hostd - do the work of the Skein agent that needs root\n\n"
+    "usage: skein-hostd [-c FILE] [--prepare]\n\n"
+    "  -c FILE        read this configuration file (default /etc/skein/agent.conf)\n"
+    "  --prepare      give the agent's files to the user " HOSTD_USER ", then exit;\n"
+    "                 run it before each start of the agent\n"
+    "  -V, --version  print the version and exit\n"
+    "  -h, --help     print this help and exit\n\n"
+    "skein-hostd serves one agent on " HOSTD_SOCKET ", and exits when that agent exits.\n"
+    "It verifies the signatures for each job that changes a VM or a host.\n"
+    "skein-agent.service starts it.\n\n"
+    "exit status: 0 success, 1 failure (the cause is printed), 2 usage error\n";
+
+static struct hostd hostd = {.config_path = "/etc/skein/agent.conf"};
+
+/* Creates the listening socket, to which only the agent's user may connect, not its group. */
+static int listen_for(const struct passwd *user, struct err *err)
+{
+    const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = HOSTD_SOCKET};
+    if (file_make_directory(HOSTD_DIRECTORY, 0755, err) < 0)
+        return -(int)err->code;
+    unlink(HOSTD_SOCKET);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || bind(fd, (const struct sockaddr *)&address, sizeof address) < 0 ||
+        chown(HOSTD_SOCKET, user->pw_uid, user->pw_gid) < 0 || listen(fd, SOMAXCONN) < 0)
+        return err_set(err, ERR_IO, HOSTD_SOCKET ": %s", strerror(errno));
+    return fd;
+}
+
+static void tell_changed(void *session)
+{
+    send((int)(intptr_t)session, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+/* Accepts HOSTD_HELLO and only then loads the configuration, so that skein-hostd reads the same
+ * version of the file as the agent that has just started. */
+static int begin_session(int fd, struct err *err)
+{
+    _cleanup_(hostd_message_done) struct hostd_message hello = {0}, reply = {.call = HOSTD_DONE};
+    uint64_t layout;
+    if (!hostd_receive(fd, &hello, NULL) || hello.call != HOSTD_HELLO)
+        return err_set(err, ERR_UNAVAILABLE, "skein-hostd was restarted");
+    if (!hostd_message_get_bytes(&hello, 0, &layout, sizeof layout) ||
+        layout != hostd_hash_struct_sizes())
+        err_set(err, ERR_INCOMPATIBLE, "skein-hostd and the agent have different versions");
+    else if (hostd_init_server(&hostd, err) == 0)
+        hostd_message_set_string(&reply, 0, hostd.config->migration_ports);
+    if (hostd_message_get_string(&reply, 0) == NULL) {
+        hostd_send_error(fd, err);
+        return -(int)err->code;
+    }
+    hostd_send(fd, &reply, -1);
+    hostd.guard.hv->ops->watch(hostd.guard.hv, tell_changed, (void *)(intptr_t)fd);
+    return 0;
+}
+
+static void *serve_connection(void *arg)
+{
+    _cleanup_(closep) int fd = (int)(intptr_t)arg;
+    _cleanup_(hostd_message_done) struct hostd_message request = {0};
+    if (hostd_receive(fd, &request, NULL))
+        hostd_serve_request(&hostd, fd, &request);
+    return NULL;
+}
+
+static void accept_call(int listener)
+{
+    pthread_attr_t attr;
+    pthread_t thread;
+    int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    if (fd < 0)
+        return;
+    pthread_attr_init(&attr);
+    pthread_attr_setstacksize(&attr, STACK_SIZE);
+    pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
+    if (pthread_create(&thread, &attr, serve_connection, (void *)(intptr_t)fd) != 0)
+        close(fd);
+    pthread_attr_destroy(&attr);
+}
+
+/* Serves requests until the agent exits. Periodic cleanup runs only when a request arrives. */
+static void serve(int listener, int session)
+{
+    struct pollfd files[] = {{.fd = session, .events = POLLIN}, {.fd = listener, .events = POLLIN}};
+    msec trim_at = 0, sweep_at = 0;
+    for (char byte; poll(files, ARRAY_SIZE(files), -1) >= 0 || errno == EINTR;) {
+        if (files[0].revents != 0 && read(session, &byte, 1) <= 0)
+            return;
+        if (files[0].revents != 0 && hostd.guard.hv->ops->reset != NULL)
+            hostd.guard.hv->ops->reset(hostd.guard.hv);
+        if (clock_mono() >= sweep_at) {
+            ledger_delete_expired(hostd.guard.ledger);
+            sweep_at = clock_mono() + SWEEP_EVERY_MS;
+        }
+        if (clock_mono() >= trim_at) {
+            malloc_trim(0);
+            trim_at = clock_mono() + TRIM_EVERY_MS;
+        }
+        if (files[1].revents != 0)
+            accept_call(listener);
+    }
+}
+
+/* ---- --prepare: divides the state directory between root and the agent's user ----
+ *
+ * Root owns the state directory, because skein-hostd trusts the files in it. The agent owns one
+ * subdirectory, into which the files of an earlier single-process agent are moved. This runs before
+ * each agent start, so it also fixes the owner of files that `skein recover` wrote. */
+
+#define RECORDED "recorded"
+#define WALK_FILES 8 /* directories that nftw() keeps open */
+
+static const struct passwd *owner; /* global, as nftw() passes no user data */
+
+static int io_error(const char *path, struct err *err)
+{
+    return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
+}
+
+/* Returns true if the file belongs to the agent. Prefixes also match SQLite's auxiliary files. */
+static bool is_agents(const char *name)
+{
+    static const char *const prefixes[] = {"skein.db",      "consensus.db",     "history.db",
+                                           STATE_FILE_WEEK, STATE_FILE_HOSTS,   "users.json",
+                                           "exported.json", "cluster-settings", RECORDED};
+    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+        if (starts_with(name, prefixes[i]))
+            return true;
+    return false;
+}
+
+/* Moves the agent's files to its directory. If interrupted, this continues at the next start. */
+static int move_files(const char *from, const char *to, struct err *err)
+{
+    struct stat st;
+    FOR_EACH_DIR_ENTRY (e, dir, from) {
+        if (!is_agents(e->d_name) || fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+            continue;
+        if (S_ISLNK(st.st_mode) && strcmp(e->d_name, RECORDED) == 0)
+            continue;
+        _cleanup_(freep) char *target = xasprintf("%s/%s", to, e->d_name);
+        if (renameat(dirfd(dir), e->d_name, AT_FDCWD, target) < 0)
+            return io_error(target, err);
+    }
+    return 0;
+}
+
+/* Gives a file to the agent's user. Skips hard links, which could point to root's files. */
+static int give(const char *path, const struct stat *st, int type _unused_,
+                struct FTW *where _unused_)
+{
+    if (st->st_uid == owner->pw_uid || (!S_ISDIR(st->st_mode) && st->st_nlink != 1))
+        return 0;
+    return lchown(path, owner->pw_uid, owner->pw_gid);
+}
+
+static int give_directory(const char *path, struct err *err)
+{
+    if (file_make_directory(path, 0750, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *itself = xasprintf("%s/.", path); /* "/." follows a symlink */
+    return nftw(itself, give, WALK_FILES, FTW_PHYS) == 0 ? 0 : io_error(path, err);
+}
+
+/* Makes a CA file readable by the agent's group, because libcurl opens the file itself. */
+static void share_ca(const char *path)
+{
+    struct stat st;
+    if (stat(path, &st) == 0 && S_ISREG(st.st_mode) && (st.st_mode & S_IROTH) == 0 &&
+        (chown(path, (uid_t)-1, owner->pw_gid) < 0 ||
+         chmod(path, (st.st_mode & 0700) | S_IRGRP) < 0))
+        log_warn("the agent cannot read %s: %m", path);
+}
+
+/* Moves the agent's files into separate directories that the agent's user owns. The agent must not
+ * be running, because it could replace a file while root is changing the file's owner. */
+static int prepare_directories(const struct config *config, const struct passwd *user,
+                               struct err *err)
+{
+    const char *top = config->host_dir;
+    _cleanup_(freep) char *own = xasprintf("%s/" STATE_AGENT_DIRECTORY, top);
+    _cleanup_(freep) char *backups = state_file_get_backup_dir(top);
+    _cleanup_(freep) char *link = xasprintf("%s/" RECORDED, top);
+    owner = user;
+    share_ca(config->manager_ca);
+    share_ca(config->notices.smtp_ca_file);
+    if (file_make_directory(own, 0750, err) < 0 || move_files(top, own, err) < 0)
+        return -(int)err->code;
+    if (chown(top, 0, user->pw_gid) < 0 || chmod(top, 0750) < 0)
+        return io_error(top, err);
+    /* Keep the old path as a symlink, as commands look for the recorded load there by default. */
+    if (symlink(STATE_AGENT_DIRECTORY "/" RECORDED, link) < 0 && errno != EEXIST)
+        return io_error(link, err);
+    return give_directory(own, err) < 0 ? -(int)err->code : give_directory(backups, err);
+}
+
+static int run(bool prepares, struct err *err)
+{
+    const struct passwd *user = getpwnam(HOSTD_USER);
+    if (user == NULL)
+        return err_set(err, ERR_NOT_FOUND,
+                       "the user " HOSTD_USER " does not exist; run: systemd-sysusers");
+    if (prepares) {
+        int rc = config_load(hostd.config_path, &hostd.config, err);
+        return rc < 0 ? rc : prepare_directories(hostd.config, user, err);
+    }
+    mallopt(M_ARENA_MAX, 1); /* one malloc arena saves memory */
+    mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK);
+    signal(SIGPIPE, SIG_IGN);
+    umask(0077);
+    int listener = listen_for(user, err);
+    if (listener < 0)
+        return listener;
+    sd_notify_tell("READY=1");
+    int session = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    if (begin_session(session, err) < 0)
+        return -(int)err->code;
+    serve(listener, session);
+    _exit(0); /* exit() would run library destructors while other threads still use them */
+}
+
+int main(int argc, char **argv)
+{
+    static const struct option options[] = {{"help", no_argument, NULL, 'h'},
+                                            {"version", no_argument, NULL, 'V'},
+                                            {"prepare", no_argument, NULL, 'p'},
+                                            {0}};
+    struct err err = {0};
+    bool prepares = false;
+    revoker_main_if_asked(argc, argv);
+    start_gate_main_if_asked(argc, argv);
+    int c;
+    while ((c = getopt_long(argc, argv, "c:Vh", options, NULL)) == 'c' || c == 'p') {
+        prepares = prepares || c == 'p';
+        if (c == 'c')
+            hostd.config_path = optarg;
+    }
+    if (c == 'V') {
+        printf("skein-hostd %s\n", skein_version);
+        return 0;
+    }
+    if (c == 'h') {
+        fputs(help, stdout);
+        return 0;
+    }
+    if (c != -1 || optind < argc) {
+        fputs("try: skein-hostd --help\n", stderr);
+        return 2;
+    }
+    log_init("skein-hostd", LOG_LEVEL_INFO);
+    if (run(prepares, &err) == 0)
+        return 0;
+    fprintf(stderr, "error: %s: %s\n", err_name(err.code), err.msg);
+    return 1;
+}
