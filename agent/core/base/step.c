@@ -21,6 +21,7 @@ struct hv_job hv_job_take(struct hv_job *job)
     job->sought = NULL;
     job->action = NULL;
     job->command = NULL;
+    job->address_seal = NULL;
     return taken;
 }
 
@@ -39,6 +40,7 @@ void hv_job_done(struct hv_job *job)
     free(TAKE_PTR(job->questions));
     free(TAKE_PTR(job->call));
     free(TAKE_PTR(job->fence));
+    free(TAKE_PTR(job->address_seal));
     skein__manager_facts__free_unpacked(TAKE_PTR(job->facts), NULL);
     skein__sought__free_unpacked(TAKE_PTR(job->sought), NULL);
     skein__start_action__free_unpacked(TAKE_PTR(job->action), NULL);
@@ -50,6 +52,7 @@ void hv_result_done(struct hv_result *result)
     skein__host_detail__free_unpacked(TAKE_PTR(result->detail), NULL);
     skein__vm_detail__free_unpacked(TAKE_PTR(result->vm), NULL);
     free(TAKE_PTR(result->findings));
+    free(TAKE_PTR(result->address_seal));
     skein__fence_report__free_unpacked(TAKE_PTR(result->fence.devices), NULL);
     baseline_done(&result->baseline);
     skein__vm_definition__free_unpacked(TAKE_PTR(result->definition), NULL);

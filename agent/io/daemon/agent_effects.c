@@ -1,4 +1,5 @@
 /* agent_effects.c - effects out: the hands of the performer. */
+#include "agent/core/state/state.h"
 #include "agent/io/base/background.h"
 #include "agent/io/consensus/voter_groups.h"
 #include "agent/io/daemon/agent_priv.h"
@@ -79,13 +80,25 @@ static void do_answer(struct agent *a, struct effect *e)
         http_answer(a->http, e->token, e->status, e->data, e->len);
 }
 
+/* Returns the stored command that skein-hostd may require for the job, or NULL. */
+static const Skein__Vote *find_evidence(const struct agent *a, const struct hv_job *job)
+{
+    if (job->action != NULL && job->move.how.plain) {
+        Skein__Hold *const *exceptions;
+        size_t n = admin_exceptions(state_admin(node_state(a->node)), &exceptions);
+        const Skein__Hold *exception = FIND_POINTER_BY_TEXT(exceptions, n, uuid, job->move.uuid);
+        return exception != NULL ? exception->vote : NULL;
+    }
+    if (job->action != NULL || job->kind == HV_FENCE || job->kind == HV_FORGET)
+        return node_get_ha_enable_command(a->node);
+    return NULL;
+}
+
 static void do_job(struct agent *a, struct effect *e)
 {
-    const Skein__Vote *consent = hostd_is_connected() ? node_get_ha_enable_command(a->node) : NULL;
-    bool may_need_consent =
-        e->job->action != NULL || e->job->kind == HV_FENCE || e->job->kind == HV_FORGET;
-    if (consent != NULL && may_need_consent && e->job->command == NULL)
-        hv_job_attach_signed_command(e->job, &consent->envelope, (msec)consent->at_ms);
+    const Skein__Vote *evidence = hostd_is_connected() ? find_evidence(a, e->job) : NULL;
+    if (evidence != NULL && e->job->command == NULL)
+        hv_job_attach_signed_command(e->job, &evidence->envelope, (msec)evidence->at_ms);
     jobs_submit(a->jobs, e->job);
 }
 

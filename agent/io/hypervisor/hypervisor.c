@@ -115,6 +115,8 @@ int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret,
         power_facts_new(power_driver_get_device_directory(conf->power), (*ret)->is_local_libvirt);
     (*ret)->firewall = firewall;
     snprintf((*ret)->host, sizeof(*ret)->host, "%s", conf->host);
+    snprintf((*ret)->migration_address, sizeof(*ret)->migration_address, "%s",
+             or_empty(conf->migration_address));
     (*ret)->hooks = xstrdup(conf->hooks != NULL ? conf->hooks : HOOKS_DIRECTORY);
     (*ret)->fence_directory =
         xstrdup(conf->fence_directory != NULL ? conf->fence_directory : FENCE_DIRECTORY);
@@ -259,11 +261,22 @@ static int call_examine(struct hypervisor *hv, const struct hv_move *move, struc
     return hv->ops->examine != NULL ? hv->ops->examine(hv, move, ret->findings, &ret->err) : 0;
 }
 
-static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct err *err)
+/* Also seals this host's migration address, which skein-hostd on the source verifies. */
+static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
+    _cleanup_(identity_freep) struct identity *identity = NULL;
+    struct err err;
     if (job->vm == NULL)
-        return err_set(err, ERR_INVALID, "the request does not describe the incoming VM");
-    return hv->ops->admit(hv, &job->move, job->vm, err);
+        return err_set(&ret->err, ERR_INVALID, "the request does not describe the incoming VM");
+    int rc = hv->ops->admit(hv, &job->move, job->vm, &ret->err);
+    if (rc < 0 || job->move.starts || !hv->is_local_libvirt)
+        return rc;
+    if (identity_load(LIBVIRT_CLIENT_CERTIFICATE, LIBVIRT_CLIENT_KEY, NULL, NULL, &identity, &err) <
+            0 ||
+        seal_sign_address(hv->migration_address, identity, clock_wall(), &ret->address_seal, &err) <
+            0)
+        log_debug("cannot seal the migration address: %s", err.msg);
+    return 0;
 }
 
 /* Reads and seals a VM's definition. An HA restart needs the seal if the VM has host access. */
@@ -305,7 +318,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_EXAMINE:
         return call_examine(hv, move, ret);
     case HV_ADMIT:
-        return call_admit(hv, job, err);
+        return call_admit(hv, job, ret);
     case HV_MIGRATE:
         return ops->migrate(hv, move, &ret->stats, err);
     case HV_PROGRESS:

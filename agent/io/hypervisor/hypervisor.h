@@ -33,6 +33,7 @@ struct hypervisor_conf {
     const char *fence_directory; /* of the fence devices; NULL: FENCE_DIRECTORY */
     const char *state_dir;    /* for the records of unfinished transfers; NULL: none can be kept */
     const char *migration_ip; /* this host's address on the migration network; NULL: unknown */
+    const char *migration_address;    /* as configured; NULL or "": libvirt chooses it */
     const struct hypervisor_ops *ops; /* if set, overrides the driver that uri selects */
     const char *firewall_ports; /* to be closed to all but reserved sources; NULL: no firewall */
     struct sensors *sensors;    /* temperatures; taken, also on failure; NULL: none known */
@@ -120,6 +121,7 @@ struct hypervisor {
     struct power_driver *power;      /* owned; hypervisor.c's */
     struct power_facts *power_facts; /* likewise */
     char host[HV_NAME_MAX];
+    char migration_address[HV_NAME_MAX];
     struct manager_driver *manager; /* owned by hypervisor.c; NULL: none */
     struct firewall *firewall;      /* owned by hypervisor.c; NULL: none */
     char *hooks;                    /* likewise: the folder of the gate rules' hooks; never NULL */
