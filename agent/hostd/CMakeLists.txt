@@ -1,8 +1,12 @@
 # The program that runs as root.
 add_library(skein_agent_hostd STATIC
+    grant.c
     guard.c
+    guard_address.c
+    guard_build.c
     guard_plan.c
     ledger.c
+    operations.c
     serve.c)
 
 target_link_libraries(skein_agent_hostd PUBLIC skein_agent_io)

@@ -1,13 +1,17 @@
 /* guard.c - dispatches the authorization check of each job, and checks jobs without a plan. */
 #include <stdio.h>
 
+#include "agent/core/orders/admin.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/leftover_release.h"
 #include "agent/core/orders/roll_turn.h"
 #include "agent/hostd/guard_priv.h"
+#include "agent/io/hostd/job_codec.h"
+#include "agent/io/hypervisor/start_gate.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
+#include "tls/pki/file.h"
 
 void guard_lock_and_reload_roster(struct guard *g)
 {
@@ -69,7 +73,7 @@ int guard_record_ha_enable_command(struct guard *g, const Skein__Vote *vote, mse
 int guard_verify_ha_enable_command(const struct check *c, struct ha_consent *ret, struct err *err)
 {
     struct ha_consent unused;
-    return accept_consent(c->guard, c->job->command, c->wall, ret != NULL ? ret : &unused, err);
+    return accept_consent(c->guard, c->asked->command, c->wall, ret != NULL ? ret : &unused, err);
 }
 
 int guard_count_job_attempt_in_ledger(struct check *c, const char *use, struct err *err)
@@ -80,37 +84,26 @@ int guard_count_job_attempt_in_ledger(struct check *c, const char *use, struct e
     return 0;
 }
 
-int guard_check_vm_exists_on_destination(const struct check *c, bool must_run, struct err *err)
-{
-    _cleanup_(hv_result_done) struct hv_result r;
-    const struct hv_move *move = &c->job->move;
-    struct hv_job look = {.kind = HV_LOOK_REMOTE, .move = *move};
-    look.move.confirms = true;
-    hypervisor_call(c->guard->hv, &look, &r);
-    if (r.err.code != ERR_OK)
-        return err_set(err, ERR_CONFLICT, "cannot confirm that %s has VM %s: %s", move->to,
-                       move->vm, r.err.msg);
-    /* A VM in post-copy does not count as running, because it still needs this host's memory. */
-    bool runs = (r.seen.state == SKEIN__VM_STATE__VM_RUNNING || hv_paused_by_user(&r.seen)) &&
-                !starts_with(r.seen.reason, HV_REASON_POSTCOPY);
-    if (!r.seen.present || (must_run && !runs))
-        return err_set(err, ERR_CONFLICT, "VM %s is not %s on %s", move->vm,
-                       must_run ? "running" : "defined", move->to);
-    return 0;
-}
-
 /* ---- checks of signed commands; the caller holds the guard's lock ---- */
 
 static int open_command(const struct check *c, msec wall, struct trust_command *ret,
                         struct err *err)
 {
     const struct node_conf *conf = &c->guard->conf;
-    const Skein__Vote *vote = c->job->command;
+    const Skein__Vote *vote = c->asked->command;
     if (vote == NULL)
         return err_set(err, ERR_DENIED,
                        "the job has neither an approved plan nor a signed command");
     return command_open(conf->trust, conf->cluster_uuid, vote->envelope.data, vote->envelope.len,
                         wall, ret, err);
+}
+
+/* Returns when the voters applied the command, according to the agent. A command whose effect
+ * outlasts its envelope is verified as of this time. */
+static msec applied_at(const struct check *c)
+{
+    const Skein__Vote *vote = c->asked->command;
+    return vote != NULL ? (msec)MIN(vote->at_ms, (uint64_t)TIME_MAX) : 0;
 }
 
 static int use_once(struct check *c, const struct trust_command *t, const char *subject,
@@ -128,28 +121,54 @@ static int check_cluster_command(struct check *c, struct err *err)
     struct cluster_command command;
     struct hv_job *job = c->job;
     bool starts = job->kind == HV_START;
-    msec at = job->command != NULL ? (msec)MIN(job->command->at_ms, (uint64_t)TIME_MAX) : 0;
+    msec at = applied_at(c);
     if (open_command(c, starts ? at : MAX(c->wall, at), &t, err) < 0 ||
         cluster_command_parse(&t, &command, err) < 0)
         return -(int)err->code;
     if (command.verb != (starts ? CLUSTER_START : CLUSTER_SHUTDOWN) ||
-        (job->kind == HV_STANDBY && !(job->power_off && command.power_off)))
+        (job->kind == HV_STANDBY && !command.power_off))
         return err_set(err, ERR_DENIED, "the signed command requests something else");
     if (job->kind == HV_SHUTDOWN)
         return 0;
     return use_once(c, &t, starts ? job->move.uuid : "power", starts, err);
 }
 
-/* Authorizes a start without a plan: a deferred start, or a cluster start of a defined VM. */
-static int check_start(struct check *c, struct err *err)
+static int check_deferred_start(const struct check *c, struct err *err)
 {
-    struct hv_job *job = c->job;
-    if (job->definition != NULL || job->move.restarts || job->move.autostart)
-        return err_set(err, ERR_DENIED, "the job has no approved plan");
-    if (job->command == NULL &&
-        ledger_test_and_clear_deferred_start(c->guard->ledger, job->move.uuid))
+    if (ledger_test_and_clear_deferred_start(c->guard->ledger, c->job->move.uuid))
         return 0;
-    return check_cluster_command(c, err);
+    return err_set(err, ERR_DENIED, "the job has neither an approved plan nor a signed command");
+}
+
+int guard_verify_tls_exception(const struct check *c, const struct plan_move *move, struct err *err)
+{
+    _cleanup_(trust_command_done) struct trust_command t = {0};
+    _cleanup_(freep) struct admin_command *exception = xmalloc(sizeof *exception);
+    if (open_command(c, applied_at(c), &t, err) < 0 || admin_read(&t, exception, err) < 0 ||
+        exception->verb != ADMIN_EXCEPT || (exception->without & 1u << ADMIN_WITHOUT_TLS) == 0 ||
+        strcmp(exception->uuid, move->uuid) != 0 || exception->until <= c->wall)
+        return err_set(
+            err, ERR_DENIED,
+            "VM %s must migrate over TLS, unless an admin grants an exception (skein except)",
+            move->vm);
+    return 0;
+}
+
+/* An agent also requests the removal at each start without HA, when there is nothing to remove. */
+static int check_gate_removal(const struct check *c, struct err *err)
+{
+    _cleanup_(freep) char *list = start_gate_path(c->guard->state_dir, "", "protected");
+    _cleanup_(trust_command_done) struct trust_command t = {0};
+    _cleanup_(ha_command_done) struct ha_command command = {0};
+    if (!file_exists(list))
+        return 0;
+    if (open_command(c, applied_at(c), &t, err) < 0 || ha_command_read(&t, &command, err) < 0 ||
+        command.verb != HA_DISABLE ||
+        t.issued_at < ledger_read_ha_enable_record(c->guard->ledger).issued_at)
+        return err_set(err, ERR_DENIED,
+                       "removing the start gate requires the current signature of skein ha "
+                       "disable; see skein-hostd(8)");
+    return 0;
 }
 
 static int check_release(const struct check *c, struct err *err)
@@ -192,110 +211,71 @@ static int check_power_off(struct check *c, struct err *err)
     return 0;
 }
 
-static int check_command(struct check *c, struct err *err)
+static int check_evidence(struct check *c, struct err *err)
 {
-    const struct hv_job *job = c->job;
-    int rc;
-    guard_lock_and_reload_roster(c->guard);
-    if (job->kind == HV_FENCE && job->fence->op == FENCE_OP_OFF)
-        rc = check_power_off(c, err);
-    else if (job->kind == HV_FENCE || job->kind == HV_FORGET)
-        rc = guard_verify_ha_enable_command(c, NULL, err);
-    else if (job->kind == HV_DISK_TIDY)
-        rc = check_release(c, err);
-    else if (job->kind == HV_START)
-        rc = check_start(c, err);
-    else
-        rc = check_cluster_command(c, err);
-    guard_unlock(c->guard);
-    return rc;
-}
-
-/* ---- dispatch by job kind ---- */
-
-/* Authorizes the removal of a VM. A stale copy is removed only if another host has the VM. */
-static int check_forget(struct check *c, struct err *err)
-{
-    enum hv_forget what = c->job->move.forget;
-    if (what == HV_FORGET_NOTHING || c->job->definition != NULL)
-        return err_set(err, ERR_INVALID, "the job is malformed");
-    if (what != HV_FORGET_DEFINITION && check_command(c, err) < 0)
-        return -(int)err->code;
-    if (what == HV_FORGET_DEFINITION || what == HV_FORGET_COPY)
-        return guard_check_vm_exists_on_destination(c, what == HV_FORGET_COPY, err);
-    return 0;
-}
-
-static int check_job(struct check *c, struct err *err)
-{
-    const struct hv_job *job = c->job;
-    switch (job->kind) {
-    case HV_OBSERVE:
-    case HV_LOOK:
-    case HV_LOOK_REMOTE:
-    case HV_PRECHECK:
-    case HV_EXAMINE:
-    case HV_BASELINE:
-    case HV_PROGRESS:
-    case HV_DESCRIBE:
-    case HV_DISK_LOOK:
-    case HV_DEFINITION:
-    case HV_TELL:
-    case HV_GATE: /* start gate and firewall jobs only add restrictions */
-    case HV_OPEN:
-    case HV_CLOSE:
-        return 0;
-    case HV_ADMIT: /* admitting a migration can create files */
-        return job->move.starts ? 0 : guard_authorize_plan_job(c, err);
-    case HV_FENCE:
-        if (job->fence->op == FENCE_OP_OFF || job->fence->op == FENCE_OP_LEASE)
-            return check_command(c, err);
-        return 0;
-    case HV_FORGET:
-        return check_forget(c, err);
-    case HV_START:
-    case HV_SHUTDOWN:
-    case HV_STANDBY:
-        return job->action != NULL ? guard_authorize_plan_job(c, err) : check_command(c, err);
-    case HV_DISK_TIDY:
-        return job->move.released != 0 ? check_command(c, err) : guard_authorize_plan_job(c, err);
-    case HV_MIGRATE:
-    case HV_TUNE:
-    case HV_POSTCOPY:
-    case HV_ABORT:
-    case HV_TIDY:
-    case HV_RESUME:
-    case HV_DISCARD:
-    case HV_HANDOVER:
-    case HV_AUTOSTART:
-    case HV_TRANSFER:
-    case HV_SUSPEND:
-    case HV_DISK_COPY:
-    case HV_DISK_PIVOT:
-    case HV_DISK_ABORT:
-    case HV_WAKE:
-        return guard_authorize_plan_job(c, err);
-    case HV_ASK:
-    case HV_MANAGER:
-    case HV_REACH:
-    case HV_KINDS:
+    switch (c->operation->evidence) {
+    case EVIDENCE_CLUSTER_COMMAND:
+        return check_cluster_command(c, err);
+    case EVIDENCE_RELEASE:
+        return check_release(c, err);
+    case EVIDENCE_HA_ENABLED:
+        return guard_verify_ha_enable_command(c, NULL, err);
+    case EVIDENCE_HA_DISABLED:
+        return check_gate_removal(c, err);
+    case EVIDENCE_FENCING:
+        return check_power_off(c, err);
+    case EVIDENCE_DEFERRED_START:
+        return check_deferred_start(c, err);
+    case EVIDENCE_UNLISTED:
+    case EVIDENCE_NONE:
+    case EVIDENCE_UNUSED_ACTION:
+    case EVIDENCE_ACTION:
+    case EVIDENCE_GRANT:
+    case EVIDENCE_SIGNED_CONTENT:
+    case EVIDENCE_CONFIGURATION:
         break;
     }
-    return err_set(err, ERR_DENIED, "this kind of job does not need root");
+    return err_set(err, ERR_INTERNAL, "the operation has no check");
 }
 
-void guard_authorize_and_run_job(struct guard *g, struct hv_job *job, msec wall,
+/* ---- running a job ---- */
+
+static int authorize(struct check *c, struct err *err)
+{
+    const struct operation *operation = c->operation;
+    if (operation->actions != 0)
+        return guard_authorize_plan_job(c, err);
+    c->job = c->asked;
+    c->job->move.forget = operation->forget;
+    if (c->job->fence != NULL)
+        c->job->fence->op = operation->fence;
+    if (operation->evidence != EVIDENCE_NONE) {
+        guard_lock_and_reload_roster(c->guard);
+        int rc = check_evidence(c, err);
+        guard_unlock(c->guard);
+        if (rc < 0)
+            return rc;
+    }
+    return operation->build != NULL ? operation->build(c, err) : 0;
+}
+
+void guard_authorize_and_run_job(struct guard *g, Skein__Hostd__Request *request, msec wall,
                                  struct hv_result *ret)
 {
-    struct check c = {.guard = g, .job = job, .wall = wall};
-    *ret = (struct hv_result){.job = job->id, .kind = job->kind};
-    if (check_job(&c, &ret->err) < 0) {
+    const struct operation *operation = operation_find(request->operation_case);
+    REQUIRE(operation != NULL && operation->serve == NULL);
+    _cleanup_(hv_job_done) struct hv_job asked = {0}, job = {.kind = operation->kind};
+    struct check c = {
+        .guard = g, .operation = operation, .asked = &asked, .job = &job, .wall = wall};
+    *ret = (struct hv_result){.kind = operation->kind};
+    if (hostd_decode_job(request, operation->kind, &asked, &ret->err) < 0 ||
+        authorize(&c, &ret->err) < 0) {
         err_wrap(&ret->err, "skein-hostd on %s refuses the job", g->conf.host);
         if (ret->err.code != ERR_CONFLICT) /* conflicts are retried, so do not log them */
             log_warn("%s", ret->err.msg);
         return;
     }
-    hypervisor_call(g->hv, job, ret);
+    hypervisor_call(g->hv, c.job, ret);
     pthread_mutex_lock(&g->lock);
     if (ret->err.code != ERR_OK && c.attempt[0] != '\0')
         ledger_cancel_attempt(g->ledger, c.attempt);

@@ -6,49 +6,11 @@
 #include "agent/core/orders/admin.h"
 #include "agent/core/permits/verify.h"
 #include "agent/hostd/guard_priv.h"
-#include "planner/core/model/rekey.h"
 #include "planner/core/model/shipped.h"
 #include "proto/base/clock.h"
 #include "proto/base/texts.h"
 
-#define TYPE(name) (1u << PLAN_##name)
 #define COPY_DIGITS 12 /* hex digits in the name of a disk copy (execution/disk.c) */
-
-enum side { SOURCE, DESTINATION, EITHER };
-
-enum stage {
-    FOLLOWS, /* the job finishes or undoes an action, and needs only a grant (ledger.h) */
-    REPEATS, /* the job may be repeated, and needs valid signatures each time */
-    BEGINS   /* the job begins an action, and needs valid signatures that are still unused */
-};
-
-static const struct rule {
-    unsigned types; /* bit mask of the action types that may use this job */
-    enum side side;
-    enum stage stage;
-    bool completes; /* once this job succeeds, the action's signatures are used up */
-} rules[HV_KINDS] = {
-    [HV_ADMIT] = {TYPE(MIGRATE), DESTINATION, REPEATS, false},
-    [HV_MIGRATE] = {TYPE(MIGRATE), SOURCE, BEGINS, true},
-    [HV_TUNE] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
-    [HV_POSTCOPY] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
-    [HV_ABORT] = {TYPE(MIGRATE) | TYPE(SUSPEND), SOURCE, FOLLOWS, false},
-    [HV_RESUME] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
-    [HV_DISCARD] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
-    [HV_TRANSFER] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
-    [HV_HANDOVER] = {TYPE(MIGRATE), EITHER, FOLLOWS, false},
-    [HV_AUTOSTART] = {TYPE(MIGRATE), EITHER, FOLLOWS, false},
-    [HV_TIDY] = {TYPE(MIGRATE) | TYPE(START), EITHER, FOLLOWS, false},
-    [HV_START] = {TYPE(START), SOURCE, BEGINS, true},
-    [HV_SHUTDOWN] = {TYPE(SHUTDOWN), SOURCE, BEGINS, true},
-    [HV_SUSPEND] = {TYPE(SUSPEND), SOURCE, BEGINS, true},
-    [HV_DISK_COPY] = {TYPE(COPY_STORAGE), SOURCE, BEGINS, false},
-    [HV_DISK_PIVOT] = {TYPE(COPY_STORAGE), SOURCE, FOLLOWS, true},
-    [HV_DISK_ABORT] = {TYPE(COPY_STORAGE), SOURCE, FOLLOWS, false},
-    [HV_DISK_TIDY] = {TYPE(COPY_STORAGE) | TYPE(MIGRATE), EITHER, FOLLOWS, false},
-    [HV_STANDBY] = {TYPE(STANDBY), SOURCE, BEGINS, true},
-    [HV_WAKE] = {TYPE(WAKE), SOURCE, REPEATS, false},
-};
 
 /* ---- signatures ---- */
 
@@ -65,7 +27,7 @@ static void permit_digest(const Skein__Permit *p, char ret[HASH_HEX_SIZE])
 static bool needs_tags(const struct check *c)
 {
     const struct hv_job *job = c->job;
-    bool needed = job->kind == HV_SHUTDOWN || (job->kind == HV_START && job->definition == NULL);
+    bool needed = job->kind == HV_SHUTDOWN || c->operation == operation_find(HOSTD_OP(START));
     guard_lock_and_reload_roster(c->guard);
     const struct gate_rules *gates = trust_gates(c->guard->conf.trust);
     for (size_t i = 0; gates != NULL && i < gates->n; i++)
@@ -76,42 +38,37 @@ static bool needs_tags(const struct check *c)
 
 /* Takes the VM definition for an HA restart, which no user has signed. If the definition gives
  * access to the host, it needs a seal as proof that it came from libvirt and not from an agent. */
-static int take_restart(const struct check *c, const struct plan_move *move, struct err *err)
+static int take_restart(struct check *c, const struct plan_move *move, struct err *err)
 {
     const struct guard *g = c->guard;
     struct hv_job *job = c->job;
     _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
     struct err unsealed;
-    if (host_signed_open(g->conf.trust, job->action->definition, &skein__vm_definition__descriptor,
-                         c->wall, &m, err) < 0)
+    if (host_signed_open(g->conf.trust, c->asked->action->definition,
+                         &skein__vm_definition__descriptor, c->wall, &m, err) < 0)
         return -(int)err->code;
     const Skein__VmDefinition *d = (const Skein__VmDefinition *)m;
     if (d->xml.len == 0 || d->vm == NULL || d->vm->uuid == NULL ||
         strcmp(d->vm->uuid, move->uuid) != 0)
         return err_set(err, ERR_DENIED, "the signed definition is not that of VM %s", move->vm);
-    if (job->definition != NULL) { /* a restart in place keeps the local definition */
-        free(job->definition);
-        job->definition = xasprintf("%.*s", (int)d->xml.len, d->xml.data);
-    }
-    job->move.restarts = true;
-    job->move.autostart = d->vm->autostart;
-    job->move.console_password = d->console_password;
-    job->move.privileged = g->store != NULL && trust_verify_vm_definition_signature(
-                                                   g->store, d, c->wall, &unsealed) == 0;
+    job->definition = xasprintf("%.*s", (int)d->xml.len, d->xml.data);
+    c->grant.move.restarts = true;
+    c->grant.move.autostart = d->vm->autostart;
+    c->grant.move.console_password = d->console_password;
+    c->grant.move.privileged = g->store != NULL && trust_verify_vm_definition_signature(
+                                                       g->store, d, c->wall, &unsealed) == 0;
     return 0;
 }
 
-static int take_start(const struct check *c, const struct plan_body *body,
-                      const struct plan_move *move, const struct gate_verdict *verdict,
-                      struct err *err)
+static int take_start(struct check *c, const struct plan_body *body, const struct plan_move *move,
+                      const struct gate_verdict *verdict, struct err *err)
 {
     struct hv_job *job = c->job;
     if (plan_class_is_ha(body->class))
         return take_restart(c, move, err);
-    replace_copy(&job->definition, move->definition);
-    job->move.restarts = job->move.console_password = false;
-    job->move.autostart = move->autostart;
-    job->move.privileged = verdict->has_threshold && plan_class_is_asked_for(body->class);
+    job->definition = copy_or_null(move->definition);
+    c->grant.move.autostart = move->autostart;
+    c->grant.move.privileged = verdict->has_threshold && plan_class_is_asked_for(body->class);
     return 0;
 }
 
@@ -138,12 +95,13 @@ static int check_standing(const struct check *c, const struct plan_body *body,
     return 0;
 }
 
-/* Verifies the approvals and the permit, and fills *ret. Needs the guard's lock. vm may be NULL. */
-static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct grant *ret,
-                             struct err *err)
+/* Verifies the approvals and the permit, and fills c->grant. Needs the guard's lock. vm may be
+ * NULL. */
+static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct err *err)
 {
+    struct grant *grant = &c->grant;
     const struct node_conf *conf = &c->guard->conf;
-    const Skein__StartAction *a = c->job->action;
+    const Skein__StartAction *a = c->asked->action;
     const struct step step = {
         .now = {.mono = clock_mono(), .wall = c->wall}, .conf = conf, .plans = &c->guard->plans};
     plan_cache_expire(step.plans, step.now.mono);
@@ -155,23 +113,28 @@ static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct 
                       &body, &move, err) < 0 ||
         check_standing(c, body, move, &verdict, err) < 0)
         return -(int)err->code;
-    *ret = (struct grant){.type = move->type,
-                          .is_source = strcmp(a->permit->source, conf->host) == 0,
-                          .move.how = move->how};
-    if (strcmp(move->uuid, c->job->move.uuid) != 0 ||
-        (!ret->is_source && strcmp(move->to, conf->host) != 0))
+    *grant = (struct grant){.type = move->type,
+                            .is_source = strcmp(a->permit->source, conf->host) == 0,
+                            .granted_at = c->wall,
+                            .move.how = move->how};
+    if (strcmp(move->uuid, c->asked->move.uuid) != 0 ||
+        (!grant->is_source && strcmp(move->to, conf->host) != 0))
         return err_set(err, ERR_DENIED, "action %s of plan %s is for another VM or host", move->id,
                        body->id);
+    if (grant->is_source && move->how.plain && guard_verify_tls_exception(c, move, err) < 0)
+        return -(int)err->code;
     c->order = budget_order_of(&verdict);
-    permit_digest(a->permit, ret->permit);
-    if (ret->is_source && !plan_class_is_ha(body->class))
-        ledger_make_entry_name(body->digest, move->id, false, ret->use);
+    permit_digest(a->permit, grant->permit);
+    if (grant->is_source && !plan_class_is_ha(body->class))
+        ledger_make_entry_name(body->digest, move->id, false, grant->use);
     if (move->map != NULL)
-        ret->move.map = *move->map;
-    snprintf(ret->move.uuid, sizeof ret->move.uuid, "%s", move->uuid);
-    snprintf(ret->move.vm, sizeof ret->move.vm, "%s", move->vm);
-    snprintf(ret->move.to, sizeof ret->move.to, "%s", ret->is_source ? move->to : move->from);
-    return c->job->kind == HV_START ? take_start(c, body, move, &verdict, err) : 0;
+        grant->move.map = *move->map;
+    snprintf(grant->move.uuid, sizeof grant->move.uuid, "%s", move->uuid);
+    snprintf(grant->move.vm, sizeof grant->move.vm, "%s", move->vm);
+    snprintf(grant->move.to, sizeof grant->move.to, "%s", grant->is_source ? move->to : move->from);
+    if (c->job->kind != HV_START)
+        return 0;
+    return take_start(c, body, move, &verdict, err);
 }
 
 /* ---- grants ---- */
@@ -188,7 +151,7 @@ static int note_leftovers(const struct check *c, struct grant *grant, struct err
             r.seen.state != SKEIN__VM_STATE__VM_STOPPED)
             return err_set(err, ERR_EXISTS, "VM %s is already active", grant->move.vm);
     } else if (grant->type == PLAN_COPY_STORAGE) {
-        const char *copy = c->job->move.copy, *digits = strrchr(copy, '-');
+        const char *copy = c->asked->move.copy, *digits = strrchr(copy, '-');
         if (digits == NULL || !is_hex(digits + 1, COPY_DIGITS))
             return err_set(err, ERR_DENIED, "\"%s\" is not the name of a disk copy", copy);
         memcpy(grant->move.copy, copy, sizeof grant->move.copy);
@@ -200,19 +163,19 @@ static int note_leftovers(const struct check *c, struct grant *grant, struct err
     return -(int)err->code;
 }
 
-static int grant_new(struct check *c, struct grant *ret, struct err *err)
+static int grant_new(struct check *c, struct err *err)
 {
     _cleanup_(hv_result_done) struct hv_result observed = {0};
-    const Skein__VmDetail *vm = c->job->kind == HV_ADMIT ? c->job->vm : NULL;
+    const Skein__VmDetail *vm = c->job->kind == HV_ADMIT ? c->asked->vm : NULL;
     if (needs_tags(c))
         hypervisor_call(c->guard->hv, &(struct hv_job){.kind = HV_OBSERVE}, &observed);
     if (observed.detail != NULL)
         vm = FIND_POINTER_BY_TEXT(observed.detail->vms, observed.detail->n_vms, uuid,
-                                  c->job->move.uuid);
+                                  c->asked->move.uuid);
     pthread_mutex_lock(&c->guard->lock);
-    int rc = verify_signatures(c, vm, ret, err);
+    int rc = verify_signatures(c, vm, err);
     guard_unlock(c->guard);
-    return rc < 0 ? rc : note_leftovers(c, ret, err);
+    return rc < 0 ? rc : note_leftovers(c, &c->grant, err);
 }
 
 /* Stores the VM's new grant and marks its previous action completed. The caller holds the lock. */
@@ -223,47 +186,23 @@ static int replace_grant(const struct check *c, const struct grant *grant, struc
     if (!uuid_is_valid(grant->move.uuid)) /* the action concerns a host, not a VM */
         return 0;
     bool has_old = ledger_read_last_authorized_vm_action(ledger, grant->move.uuid, &old);
-    if (has_old && strcmp(old.permit, grant->permit) == 0)
+    if (has_old && strcmp(old.permit, grant->permit) == 0 &&
+        strcmp(old.move.migration_address, grant->move.migration_address) == 0)
         return 0;
     if (has_old && old.use[0] != '\0' && strcmp(old.use, grant->use) != 0)
         ledger_mark_succeeded(ledger, old.use);
     return ledger_write_last_authorized_vm_action(ledger, grant, err);
 }
 
-/* Overwrites the job's parameters with the approved ones from the grant. */
-static int apply_grant(const struct check *c, const struct grant *grant, struct err *err)
+static int build_job(struct check *c, struct err *err)
 {
-    struct hv_job *job = c->job;
-    struct hv_move *move = &job->move;
-    const struct rule *rule = &rules[job->kind];
-    if ((rule->types & 1u << grant->type) == 0 ||
-        (rule->side != EITHER && grant->is_source != (rule->side == SOURCE)))
+    const struct operation *operation = c->operation;
+    enum side side = c->grant.is_source ? SIDE_SOURCE : SIDE_DESTINATION;
+    if ((operation->actions & 1u << c->grant.type) == 0 ||
+        (operation->side != SIDE_EITHER && operation->side != side))
         return err_set(err, ERR_DENIED, "the approved action does not include this job");
-    if (job->kind != HV_ADMIT)
-        memcpy(move->to, grant->move.to, sizeof move->to);
-    memcpy(move->vm, grant->move.vm, sizeof move->vm);
-    memcpy(move->copy, grant->move.copy, sizeof move->copy);
-    bool lacks_zstd = move->how.zstd_level == 0; /* the agent may turn zstd off */
-    uint32_t connections = MIN(move->how.parallel, (uint32_t)MIGRATION_CONNECTIONS_MAX);
-    move->how = grant->move.how;
-    /* The agent may also replace a single TLS connection by parallel ones. */
-    if (connections > 1 && rekey_assess(&move->how, &(struct rekey_vm){0}) != REKEY_NONE)
-        rekey_use_connections(&move->how, connections);
-    if (lacks_zstd)
-        move->how.zstd_level = 0;
-    move->map = grant->move.map;
-    job->power_off = false;
-    if (job->kind == HV_HANDOVER)
-        move->arrived = !grant->is_source;
-    if (move->left[0] != '\0' && strcmp(move->left, grant->move.left) != 0)
-        return err_set(err, ERR_DENIED, "%s is not the disk that was copied", move->left);
-    if (job->kind == HV_MIGRATE && move->recover && !migrate_is_postcopy(move->how.mode))
-        return err_set(err, ERR_DENIED, "the approved migration does not use post-copy");
-    if (job->kind == HV_TIDY && grant->type == PLAN_START && !grant->defines)
-        return err_set(err, ERR_DENIED, "VM %s was defined before its start", move->vm);
-    if ((job->kind == HV_TIDY && grant->type == PLAN_MIGRATE) || job->kind == HV_DISCARD)
-        return guard_check_vm_exists_on_destination(c, job->kind == HV_DISCARD, err);
-    return 0;
+    c->job->move = c->grant.move;
+    return operation->build != NULL ? operation->build(c, err) : 0;
 }
 
 /* Locked. */
@@ -279,30 +218,31 @@ static int begin_action(struct check *c, const char *use, struct err *err)
 
 int guard_authorize_plan_job(struct check *c, struct err *err)
 {
-    const struct hv_job *job = c->job;
-    const struct rule *rule = &rules[job->kind];
-    enum stage stage = job->kind == HV_MIGRATE && job->move.recover ? FOLLOWS : rule->stage;
+    const struct hv_job *asked = c->asked;
+    const struct grant *grant = &c->grant;
+    enum evidence evidence = c->operation->evidence;
     char permit[HASH_HEX_SIZE] = "";
-    struct grant grant;
-    if (job->action != NULL)
-        permit_digest(job->action->permit, permit);
+    if (asked->action != NULL)
+        permit_digest(asked->action->permit, permit);
     /* If the action has no grant, for example after an upgrade, verify its signatures instead. */
     bool is_granted =
-        stage == FOLLOWS &&
-        ledger_read_last_authorized_vm_action(c->guard->ledger, job->move.uuid, &grant) &&
-        (job->action == NULL || strcmp(permit, grant.permit) == 0);
-    if (!is_granted && job->action == NULL)
+        evidence == EVIDENCE_GRANT &&
+        ledger_read_last_authorized_vm_action(c->guard->ledger, asked->move.uuid, &c->grant) &&
+        (asked->action == NULL || strcmp(permit, grant->permit) == 0);
+    if (!is_granted && asked->action == NULL)
         return err_set(err, ERR_DENIED, "the job has no approved plan");
-    if ((!is_granted && grant_new(c, &grant, err) < 0) || apply_grant(c, &grant, err) < 0)
+    if ((!is_granted && grant_new(c, err) < 0) || build_job(c, err) < 0)
         return -(int)err->code;
-    if (rule->completes)
-        memcpy(c->completes, grant.use, sizeof c->completes);
+    if (c->operation->completes)
+        memcpy(c->completes, grant->use, sizeof c->completes);
     if (is_granted)
         return 0;
+    int rc = 0;
     pthread_mutex_lock(&c->guard->lock);
-    int rc = stage == BEGINS && grant.use[0] != '\0' ? begin_action(c, grant.use, err) : 0;
+    if (evidence == EVIDENCE_UNUSED_ACTION && grant->use[0] != '\0')
+        rc = begin_action(c, grant->use, err);
     if (rc == 0)
-        rc = replace_grant(c, &grant, err);
+        rc = replace_grant(c, grant, err);
     guard_unlock(c->guard);
     return rc;
 }

@@ -20,8 +20,25 @@ struct hostd {
 
 /* Reads the configuration, the roster and the settings, and opens the hypervisor. */
 int hostd_init_server(struct hostd *h, struct err *err);
-/* Answers one request on the connection. Thread-safe. */
-void hostd_serve_request(struct hostd *h, int fd, const struct hostd_message *request);
+/* Reads and answers one request on the connection. Thread-safe. */
+void hostd_serve_request(struct hostd *h, int fd);
 void hostd_send_error(int fd, const struct err *err); /* replies with the error */
+
+/* The functions `serve` of operations.c. */
+int hostd_serve_hello(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_open(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_mark_member(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_roots(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_settings(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_consent(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_revoke(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_renew(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_sign(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_certificates(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_roll(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_gate_files(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_doctor(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_checks(struct hostd *h, struct call *c, struct err *err);
+int hostd_serve_hung_mount(struct hostd *h, struct call *c, struct err *err);
 
 #endif

@@ -4,11 +4,11 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "agent/io/hostd/wire.h"
 #include "proto/base/fd.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 #include "tls/pki/file.h"
+#include "tls/pki/names.h"
 
 #define KEEP_S (62 * 86400) /* 62 days: twice the maximum lifetime of a signature */
 #define SUCCEEDED 1000      /* the attempt count that marks an entry as succeeded */
@@ -18,6 +18,7 @@
 /* An hourly limit covers only 55 minutes, as the agent counts actions earlier than skein-hostd. */
 #define HOURLY_WINDOW_MS (55 * 60000)
 #define HOURLY_FILE_MAX (1 << 20)
+#define GRANT_FILE_MAX (1 << 16)
 
 static int put(const char *directory, const char *name, const void *data, size_t len,
                struct err *err)
@@ -132,13 +133,14 @@ int ledger_write_ha_enable_record(const char *directory, const struct ledger_con
 
 /* ---- grants ---- */
 
-/* A grant is stored as a raw struct, so a file of any other size is ignored. */
 bool ledger_read_last_authorized_vm_action(const char *directory, const char *uuid,
                                            struct grant *ret)
 {
-    _cleanup_(freep) char *name = xasprintf(TEMPORARY "grant-%s", uuid);
-    return uuid_is_valid(uuid) && get(directory, name, ret, sizeof *ret) &&
-           hostd_sanitize_migration_params(&ret->move);
+    _cleanup_(freep) char *path = xasprintf("%s/" TEMPORARY "grant-%s", directory, uuid);
+    _cleanup_(freep) char *bytes = NULL;
+    size_t len;
+    return uuid_is_valid(uuid) && file_read(path, GRANT_FILE_MAX, &bytes, &len, NULL) == 0 &&
+           grant_decode((const uint8_t *)bytes, len, ret) && strcmp(ret->move.uuid, uuid) == 0;
 }
 
 int ledger_write_last_authorized_vm_action(const char *directory, const struct grant *grant,
@@ -146,7 +148,30 @@ int ledger_write_last_authorized_vm_action(const char *directory, const struct g
 {
     _cleanup_(freep) char *name = xasprintf(TEMPORARY "grant-%s", grant->move.uuid);
     REQUIRE(uuid_is_valid(grant->move.uuid));
-    return put(directory, name, grant, sizeof *grant, err);
+    size_t len;
+    _cleanup_(freep) uint8_t *bytes = grant_encode(grant, &len);
+    return put(directory, name, bytes, len, err);
+}
+
+/* ---- sealed addresses ---- */
+
+char *ledger_read_sealed_address(const char *directory, const char *host)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" PERMANENT "address-%s", directory, host);
+    char *address = NULL;
+    struct err err;
+    if (name_check("host", host, &err) == 0)
+        file_read(path, HV_NAME_MAX, &address, NULL, &err);
+    return address;
+}
+
+void ledger_write_sealed_address(const char *directory, const char *host, const char *address)
+{
+    _cleanup_(freep) char *name = xasprintf(PERMANENT "address-%s", host);
+    struct err err;
+    if (name_check("host", host, &err) < 0 ||
+        put(directory, name, address, strlen(address), &err) < 0)
+        log_err(&err, "cannot record the migration address of %s", host);
 }
 
 /* ---- deferred starts ---- */

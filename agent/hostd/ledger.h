@@ -3,14 +3,12 @@
 #ifndef SKEIN_AGENT_HOSTD_LEDGER_H
 #define SKEIN_AGENT_HOSTD_LEDGER_H
 
-#include "agent/core/base/hv.h"
-#include "agent/core/plan/plan.h"
+#include "agent/hostd/grant.h"
 
 /* ---- replay protection: how often each signed operation has been attempted ---- */
 
 /* The maximum attempts per operation, for retries after a crash. The leader has the same limit. */
 #define LEDGER_ATTEMPTS 4
-#define LEDGER_NAME_SIZE 80
 
 /* Builds the name of the entry for a signed digest and a subject, such as an action or a VM. Unless
  * `permanent` is set, the entry is deleted some time after the signature has expired. */
@@ -42,21 +40,16 @@ int ledger_write_ha_enable_record(const char *directory, const struct ledger_con
 
 /* ---- grants: the most recent authorized action of each VM ---- */
 
-/* Records that an action was authorized. The jobs that finish or undo the action rely on this
- * record, because the action's signatures may have expired by then. */
-struct grant {
-    enum plan_action_type type;
-    bool is_source;
-    bool defines;               /* the start action defined the VM on this host */
-    char permit[HASH_HEX_SIZE]; /* a digest of the plan, the action and the permit's ID */
-    char use[LEDGER_NAME_SIZE]; /* the action's ledger entry; "" if none is needed */
-    struct hv_move move;        /* uuid, vm, how, map, copy and left are set; `to` is the peer */
-};
-
 bool ledger_read_last_authorized_vm_action(const char *directory, const char *uuid,
                                            struct grant *ret);
 int ledger_write_last_authorized_vm_action(const char *directory, const struct grant *grant,
                                            struct err *err);
+
+/* ---- the migration address that each other host has sealed last ---- */
+
+char *ledger_read_sealed_address(const char *directory,
+                                 const char *host); /* to be freed, or NULL */
+void ledger_write_sealed_address(const char *directory, const char *host, const char *address);
 
 /* ---- VM starts that the start gate deferred while the host was booting ---- */
 

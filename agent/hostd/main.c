@@ -64,24 +64,23 @@ static void tell_changed(void *session)
     send((int)(intptr_t)session, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-/* Accepts HOSTD_HELLO and only then loads the configuration, so that skein-hostd reads the same
+/* Accepts Hello and only then loads the configuration, so that skein-hostd reads the same
  * version of the file as the agent that has just started. */
 static int begin_session(int fd, struct err *err)
 {
-    _cleanup_(hostd_message_done) struct hostd_message hello = {0}, reply = {.call = HOSTD_DONE};
-    uint64_t layout;
-    if (!hostd_receive(fd, &hello, NULL) || hello.call != HOSTD_HELLO)
+    _cleanup_(hostd_request_freep) Skein__Hostd__Request *request = NULL;
+    Skein__Hostd__Reply reply = SKEIN__HOSTD__REPLY__INIT;
+    if (hostd_receive_request(fd, &request, err) < 0 || request->operation_case != HOSTD_OP(HELLO))
         return err_set(err, ERR_UNAVAILABLE, "skein-hostd was restarted");
-    if (!hostd_message_get_bytes(&hello, 0, &layout, sizeof layout) ||
-        layout != hostd_hash_struct_sizes())
+    if (strcmp(request->hello->protocol, HOSTD_PROTOCOL) != 0)
         err_set(err, ERR_INCOMPATIBLE, "skein-hostd and the agent have different versions");
     else if (hostd_init_server(&hostd, err) == 0)
-        hostd_message_set_string(&reply, 0, hostd.config->migration_ports);
-    if (hostd_message_get_string(&reply, 0) == NULL) {
+        reply.migration_ports = hostd.config->migration_ports;
+    if (reply.migration_ports == NULL) {
         hostd_send_error(fd, err);
         return -(int)err->code;
     }
-    hostd_send(fd, &reply, -1);
+    hostd_send(fd, &reply.base, -1);
     hostd.guard.hv->ops->watch(hostd.guard.hv, tell_changed, (void *)(intptr_t)fd);
     return 0;
 }
@@ -89,9 +88,7 @@ static int begin_session(int fd, struct err *err)
 static void *serve_connection(void *arg)
 {
     _cleanup_(closep) int fd = (int)(intptr_t)arg;
-    _cleanup_(hostd_message_done) struct hostd_message request = {0};
-    if (hostd_receive(fd, &request, NULL))
-        hostd_serve_request(&hostd, fd, &request);
+    hostd_serve_request(&hostd, fd);
     return NULL;
 }
 

@@ -15,6 +15,7 @@
 #include "agent/io/effects/roll_program.h"
 #include "agent/io/host/storage/mounts.h"
 #include "agent/io/host/unapplied_edits.h"
+#include "agent/io/hostd/job_codec.h"
 #include "agent/io/http/doctor.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "proto/base/clock.h"
@@ -30,9 +31,9 @@
 
 /* A request from the agent, and the reply that is being built. */
 struct call {
-    const struct hostd_message *in;
-    struct hostd_message out;
-    int file; /* file descriptor to send with the reply; -1: none */
+    Skein__Hostd__Request *in;
+    Skein__Hostd__Reply *out; /* owns its members */
+    int file;                 /* file descriptor to send with the reply; -1: none */
 };
 
 static int malformed(struct err *err)
@@ -40,47 +41,53 @@ static int malformed(struct err *err)
     return err_set(err, ERR_INVALID, "the request to skein-hostd is malformed");
 }
 
+/* Returns a NUL-terminated copy, which the caller frees. */
+static char *copy_text(ProtobufCBinaryData bytes)
+{
+    char *text = xcalloc(1, bytes.len + 1);
+    if (bytes.len > 0)
+        memcpy(text, bytes.data, bytes.len);
+    return text;
+}
+
 static void put_json(struct call *c, const json_t *doc)
 {
-    _cleanup_(freep) char *text = doc != NULL ? json_dumps(doc, JSON_COMPACT) : NULL;
-    hostd_message_set_string(&c->out, 0, text);
+    c->out->json = doc != NULL ? json_dumps(doc, JSON_COMPACT) : NULL;
 }
 
 /* ---- jobs and scripts ---- */
 
-static int serve_job(struct hostd *h, struct call *c, struct err *err)
+static void run_job(struct hostd *h, struct call *c)
 {
-    _cleanup_(hv_job_done) struct hv_job job = {0};
     _cleanup_(hv_result_done) struct hv_result result = {0};
-    if (hostd_message_unpack_job(c->in, &job, err) < 0)
-        return -(int)err->code;
-    guard_authorize_and_run_job(&h->guard, &job, clock_wall(), &result);
-    hostd_message_pack_job_result(&c->out, &result);
-    return 0;
+    guard_authorize_and_run_job(&h->guard, c->in, clock_wall(), &result);
+    c->out->result = hostd_encode_result(&result);
 }
 
-static int serve_roll(struct hostd *h, struct call *c, struct err *err)
+int hostd_serve_roll(struct hostd *h, struct call *c, struct err *err)
 {
     const struct roll_program_conf conf = roll_program_conf_from_agent_config(h->config);
     _cleanup_(decoded_freep) ProtobufCMessage *ask = NULL;
     struct hv_findings findings;
     struct roll_task task;
     struct err words;
-    if (hostd_request_unpack_protobuf(c->in, 0, &skein__roll_ask__descriptor, &ask, err) < 0 ||
-        ask == NULL || !hostd_message_unpack_findings(c->in, 1, &findings))
+    const Skein__Hostd__Roll *roll = c->in->roll;
+    _cleanup_(freep) char *reason_to_wait = copy_text(roll->reason_to_wait);
+    if (codec_unpack(&skein__roll_ask__descriptor, "rolling update", roll->ask.data, roll->ask.len,
+                     &ask, err) < 0 ||
+        hostd_decode_findings(roll->findings, &findings, err) < 0)
         return malformed(err);
     if (guard_verify_rolling_update(&h->guard, (const Skein__RollAsk *)ask, clock_wall(), &task,
                                     err) < 0)
         return err_wrap(err, "skein-hostd refuses the rolling update");
-    if (hostd_message_get_string(c->in, 2) != NULL)
-        err_set(&task.not_now, ERR_UNAVAILABLE, "%s", hostd_message_get_string(c->in, 2));
-    Skein__RollAnswer answer = roll_program_look(&conf, &task, &findings, &words);
-    hostd_message_set_bytes(&c->out, 0, &answer, sizeof answer);
-    hostd_message_set_bytes(&c->out, 1, &words, sizeof words);
+    if (roll->has_reason_to_wait)
+        err_set(&task.not_now, ERR_UNAVAILABLE, "%s", reason_to_wait);
+    CODEC_SET(c->out, roll_answer, roll_program_look(&conf, &task, &findings, &words));
+    c->out->roll_message = hostd_encode_error(&words);
     return 0;
 }
 
-static int serve_gate_files(struct hostd *h, struct call *c, struct err *err _unused_)
+int hostd_serve_gate_files(struct hostd *h, struct call *c, struct err *err _unused_)
 {
     _cleanup_json_ json_t *files = start_gate_take_events(h->config->host_dir);
     JSON_EACH (uuid, json_object_get(files, "deferred"))
@@ -117,19 +124,18 @@ static int allowed_flags(const struct hostd *h, const char *path)
     return -1;
 }
 
-static int serve_open(struct hostd *h, struct call *c, struct err *err)
+int hostd_serve_open(struct hostd *h, struct call *c, struct err *err)
 {
-    const char *path = hostd_message_get_string(c->in, 0);
-    int flags = path != NULL ? allowed_flags(h, path) : -1;
+    const char *path = c->in->open_file->path;
+    int flags = allowed_flags(h, path);
     if (flags < 0)
         return err_set(err, ERR_DENIED, "the agent may not open this file");
     c->file = open(path, flags | O_CLOEXEC | O_NOCTTY, FILE_KEY_MODE);
-    int error = c->file < 0 ? errno : 0;
-    hostd_message_set_bytes(&c->out, 0, &error, sizeof error);
+    CODEC_SET(c->out, open_errno, c->file < 0 ? errno : 0);
     return 0;
 }
 
-static int serve_mark_member(struct hostd *h, struct call *c _unused_, struct err *err)
+int hostd_serve_mark_member(struct hostd *h, struct call *c _unused_, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" MEMBER_FILE, h->config->tls_directory);
     const char *uuid = h->guard.conf.cluster_uuid;
@@ -138,15 +144,15 @@ static int serve_mark_member(struct hostd *h, struct call *c _unused_, struct er
 
 /* ---- the roster and the settings ---- */
 
-static int serve_roots(struct hostd *h, struct call *c, struct err *err)
+int hostd_serve_roots(struct hostd *h, struct call *c, struct err *err)
 {
-    const struct trust_roots told = {.machines = hostd_message_get_string(c->in, 0),
-                                     .people = hostd_message_get_string(c->in, 1),
-                                     .crl = hostd_message_get_string(c->in, 2),
-                                     .roster = hostd_message_get_string(c->in, 3)};
+    _cleanup_(freep) char *machines = copy_text(c->in->save_roots->machines);
+    _cleanup_(freep) char *people = copy_text(c->in->save_roots->people);
+    _cleanup_(freep) char *crl = copy_text(c->in->save_roots->crl);
+    _cleanup_(freep) char *roster = copy_text(c->in->save_roots->roster);
+    const struct trust_roots told = {
+        .machines = machines, .people = people, .crl = crl, .roster = roster};
     bool changed;
-    if (told.machines == NULL || told.people == NULL || told.crl == NULL || told.roster == NULL)
-        return malformed(err);
     guard_lock_and_reload_roster(&h->guard);
     int rc = trust_adopt(h->guard.store, &told, clock_wall(), &changed, err);
     guard_unlock(&h->guard);
@@ -154,16 +160,12 @@ static int serve_roots(struct hostd *h, struct call *c, struct err *err)
 }
 
 /* Verifies the cluster settings and updates skein-hostd's copy, which keeps all revocations. */
-static int serve_settings(struct hostd *h, struct call *c, struct err *err)
+int hostd_serve_settings(struct hostd *h, struct call *c, struct err *err)
 {
     const struct node_conf *conf = &h->guard.conf;
-    _cleanup_(decoded_freep) ProtobufCMessage *offered = NULL;
     _cleanup_(freep) char *path = xasprintf("%s/" SETTINGS_FILE, h->guard.ledger);
-    if (hostd_request_unpack_protobuf(c->in, 0, &skein__settings__descriptor, &offered, err) < 0 ||
-        offered == NULL)
-        return malformed(err);
     guard_lock_and_reload_roster(&h->guard);
-    int rc = settings_learn(h->settings, (const Skein__Settings *)offered, conf->trust,
+    int rc = settings_learn(h->settings, c->in->save_settings->settings, conf->trust,
                             conf->cluster_uuid, clock_wall(), err);
     if (rc != -ERR_STALE && settings_file_save(path, h->settings, &h->settings_base, err) < 0)
         rc = -(int)err->code;
@@ -171,12 +173,10 @@ static int serve_settings(struct hostd *h, struct call *c, struct err *err)
     return rc;
 }
 
-static int serve_consent(struct hostd *h, struct call *c, struct err *err)
+int hostd_serve_consent(struct hostd *h, struct call *c, struct err *err)
 {
-    _cleanup_(decoded_freep) ProtobufCMessage *vote = NULL;
-    if (hostd_request_unpack_protobuf(c->in, 0, &skein__vote__descriptor, &vote, err) < 0)
-        return malformed(err);
-    return guard_record_ha_enable_command(&h->guard, (const Skein__Vote *)vote, clock_wall(), err);
+    return guard_record_ha_enable_command(&h->guard, c->in->record_consent->command, clock_wall(),
+                                          err);
 }
 
 static int load_settings(struct hostd *h, struct err *err)
@@ -189,7 +189,7 @@ static int load_settings(struct hostd *h, struct err *err)
 
 /* ---- certificates ---- */
 
-static int serve_revoke(struct hostd *h, struct call *c, struct err *err)
+int hostd_serve_revoke(struct hostd *h, struct call *c, struct err *err)
 {
     const struct trust *trust = h->guard.conf.trust;
     const struct revoker_conf conf = {.state_dir = h->config->host_dir,
@@ -206,31 +206,36 @@ static int serve_revoke(struct hostd *h, struct call *c, struct err *err)
     int rc = revoker_apply_crls_to_libvirt(&conf, roots, crl, &revoked, &ended, err);
     if (rc < 0 || revoked.list == NULL)
         return rc;
-    hostd_message_set_bytes(&c->out, 0, &ended, sizeof ended);
-    hostd_message_set_string(&c->out, 1, revoked.list);
-    hostd_message_set_bytes(&c->out, 2, &revoked.unmarked, sizeof revoked.unmarked);
-    hostd_message_set_bytes(&c->out, 3, revoked.serials, revoked.n * SERIAL_BYTES);
+    Skein__Hostd__Revocations *found = codec_new_message(&skein__hostd__revocations__descriptor);
+    found->ended_sessions = ended;
+    found->list = TAKE_PTR(revoked.list);
+    found->unmarked = revoked.unmarked;
+    found->serials.len = revoked.n * SERIAL_BYTES;
+    found->serials.data = (void *)TAKE_PTR(revoked.serials);
+    c->out->revocations = found;
     return 0;
 }
 
-static int serve_renew(struct hostd *h, struct call *c, struct err *err)
+int hostd_serve_renew(struct hostd *h, struct call *c, struct err *err)
 {
-    const char *from = hostd_message_get_string(c->in, 0);
-    return from != NULL ? renewer_renew_certs(h->config, from, err) : malformed(err);
+    _cleanup_(freep) char *from = copy_text(c->in->renew->issuer);
+    return renewer_renew_certs(h->config, from, err);
 }
 
-static int serve_sign(struct hostd *h, struct call *c, struct err *err)
+int hostd_serve_sign(struct hostd *h, struct call *c, struct err *err)
 {
     const struct issuer_conf conf = {.config = h->config, .trust = h->guard.store};
-    const char *text = hostd_message_get_string(c->in, 2);
+    const Skein__Hostd__Sign *sign = c->in->sign;
+    _cleanup_(freep) char *request = sign->has_request ? copy_text(sign->request) : NULL;
+    _cleanup_(freep) char *peer = sign->has_peer ? copy_text(sign->peer) : NULL;
     _cleanup_json_ json_t *result = NULL, *spent = NULL;
-    if (text != NULL)
-        spent = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
-    const struct issuer_order order = {.reloads = hostd_message_get_string(c->in, 0) != NULL,
-                                       .request = hostd_message_get_string(c->in, 1),
-                                       .len = c->in->parts[1].len,
+    if (sign->has_spent)
+        spent = json_loadb((char *)sign->spent.data, sign->spent.len, JSON_REJECT_DUPLICATES, NULL);
+    const struct issuer_order order = {.reloads = sign->reloads,
+                                       .request = request,
+                                       .len = sign->request.len,
                                        .spent = spent,
-                                       .peer = hostd_message_get_string(c->in, 3)};
+                                       .peer = peer};
     if (h->config->issuer_listen[0] == '\0')
         return err_set(err, ERR_DENIED, "this host is not a certificate issuer");
     guard_lock_and_reload_roster(&h->guard);
@@ -242,95 +247,86 @@ static int serve_sign(struct hostd *h, struct call *c, struct err *err)
     return rc;
 }
 
-static int serve_certificates(struct hostd *h, struct call *c, struct err *err _unused_)
+int hostd_serve_certificates(struct hostd *h, struct call *c, struct err *err _unused_)
 {
     const struct trust *trust = h->guard.conf.trust;
-    struct hostd_certificates found;
-    memset(&found, 0, sizeof found);
-    const char *whose = ending_find(h->config, clock_wall(), &found.ends_at);
-    snprintf(found.ending, sizeof found.ending, "%s", whose != NULL ? whose : "");
+    Skein__Hostd__Certificates *found = codec_new_message(&skein__hostd__certificates__descriptor);
+    const char *whose = ending_find(h->config, clock_wall(), &found->ends_at);
+    found->ending = xstrdup(or_empty(whose));
     guard_lock_and_reload_roster(&h->guard);
-    found.superseded =
+    found->superseded =
         cert_has_outdated_root_ca(h->config, trust->roots(trust)->machines, clock_wall());
     guard_unlock(&h->guard);
-    hostd_message_set_bytes(&c->out, 0, &found, sizeof found);
+    c->out->certificates = found;
     return 0;
 }
 
 /* ---- health checks of the host ---- */
 
-static int serve_doctor(struct hostd *h, struct call *c, struct err *err)
+int hostd_serve_doctor(struct hostd *h, struct call *c, struct err *err _unused_)
 {
     struct doctor_conf conf = doctor_conf_from_agent_config(h->config);
     struct hv_findings findings;
-    if (!hostd_message_get_bytes(c->in, 0, &conf.inflow, sizeof conf.inflow) ||
-        !hostd_message_get_bytes(c->in, 1, &conf.files_limit, sizeof conf.files_limit))
-        return malformed(err);
+    conf.inflow = c->in->doctor->inflow;
+    conf.files_limit = c->in->doctor->files_limit;
     doctor_host(&conf, clock_wall(), &findings);
-    hostd_message_set_bytes(&c->out, 0, &findings, sizeof findings);
+    c->out->findings = hostd_encode_findings(&findings);
     return 0;
 }
 
-static int serve_checks(struct hostd *h, struct call *c, struct err *err _unused_)
+int hostd_serve_checks(struct hostd *h, struct call *c, struct err *err _unused_)
 {
     Skein__HostChecks *checks = codec_new_message(&skein__host_checks__descriptor);
     unapplied_edits_add_findings(h->config->host_dir, checks);
-    hostd_message_pack_protobuf(&c->out, 0, checks);
-    skein__host_checks__free_unpacked(checks, NULL);
+    c->out->checks = checks;
     return 0;
 }
 
-static int serve_hung_mount(struct hostd *h _unused_, struct call *c, struct err *err)
+int hostd_serve_hung_mount(struct hostd *h _unused_, struct call *c, struct err *err _unused_)
 {
     char path[HV_NAME_MAX];
-    size_t index;
-    if (!hostd_message_get_bytes(c->in, 0, &index, sizeof index))
-        return malformed(err);
-    if (mounts_hung(index, path, sizeof path))
-        hostd_message_set_string(&c->out, 0, path);
+    if (mounts_hung(c->in->get_hung_mount->index, path, sizeof path))
+        c->out->hung_mount = xstrdup(path);
     return 0;
 }
 
 /* ---- request dispatch ---- */
 
-void hostd_send_error(int fd, const struct err *err)
+/* main.c has answered the first Hello. */
+int hostd_serve_hello(struct hostd *h _unused_, struct call *c _unused_, struct err *err)
 {
-    _cleanup_(hostd_message_done) struct hostd_message reply = {.call = HOSTD_FAILED};
-    hostd_message_set_bytes(&reply, 0, err, sizeof *err);
-    hostd_send(fd, &reply, -1);
+    return err_set(err, ERR_CONFLICT, "another agent is already using skein-hostd");
 }
 
-void hostd_serve_request(struct hostd *h, int fd, const struct hostd_message *request)
+void hostd_send_error(int fd, const struct err *err)
 {
-    static int (*const handlers[HOSTD_CALLS])(struct hostd *, struct call *, struct err *) = {
-        [HOSTD_JOB] = serve_job,
-        [HOSTD_OPEN] = serve_open,
-        [HOSTD_MARK_MEMBER] = serve_mark_member,
-        [HOSTD_ROOTS] = serve_roots,
-        [HOSTD_SETTINGS] = serve_settings,
-        [HOSTD_REVOKE] = serve_revoke,
-        [HOSTD_RENEW] = serve_renew,
-        [HOSTD_SIGN] = serve_sign,
-        [HOSTD_CERTIFICATES] = serve_certificates,
-        [HOSTD_ROLL] = serve_roll,
-        [HOSTD_GATE_FILES] = serve_gate_files,
-        [HOSTD_DOCTOR] = serve_doctor,
-        [HOSTD_CHECKS] = serve_checks,
-        [HOSTD_HUNG_MOUNT] = serve_hung_mount,
-        [HOSTD_CONSENT] = serve_consent,
-    };
-    struct call c = {.in = request, .out.call = HOSTD_DONE, .file = -1};
+    Skein__Hostd__Reply reply = SKEIN__HOSTD__REPLY__INIT;
+    reply.error = hostd_encode_error(err);
+    hostd_send(fd, &reply.base, -1);
+    skein__hostd__error__free_unpacked(reply.error, NULL);
+}
+
+static int dispatch(struct hostd *h, struct call *c, struct err *err)
+{
+    const struct operation *operation = operation_find(c->in->operation_case);
+    if (operation == NULL)
+        return malformed(err);
+    if (operation->serve != NULL)
+        return operation->serve(h, c, err);
+    run_job(h, c);
+    return 0;
+}
+
+void hostd_serve_request(struct hostd *h, int fd)
+{
+    struct call c = {.out = codec_new_message(&skein__hostd__reply__descriptor), .file = -1};
     struct err err = {0};
-    int rc;
-    if (request->call == HOSTD_HELLO)
-        rc = err_set(&err, ERR_CONFLICT, "another agent is already using skein-hostd");
-    else
-        rc = request->call < HOSTD_CALLS ? handlers[request->call](h, &c, &err) : malformed(&err);
-    if (rc < 0)
+    if (hostd_receive_request(fd, &c.in, &err) < 0 || dispatch(h, &c, &err) < 0)
         hostd_send_error(fd, &err);
     else
-        hostd_send(fd, &c.out, c.file);
-    hostd_message_done(&c.out);
+        hostd_send(fd, &c.out->base, c.file);
+    hostd_request_free(c.in);
+    hostd_reply_free(c.out);
     closep(&c.file);
 }
 
@@ -356,6 +352,8 @@ int hostd_init_server(struct hostd *h, struct err *err)
     log_init("skein-hostd", config_log_level(h->config));
     pthread_mutex_init(&g->lock, NULL);
     g->ledger = xasprintf("%s/" HOSTD_LEDGER, h->config->host_dir);
+    g->state_dir = h->config->host_dir;
+    g->proofs = &guard_address_proofs;
     g->conf = (struct node_conf){.host = h->config->host,
                                  .cluster_uuid = trust_cluster(g->store)->uuid,
                                  .own = own_detail(h->config),

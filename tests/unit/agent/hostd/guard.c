@@ -71,6 +71,8 @@ static Skein__StartAction *plan(const char *class, const char *action, const cha
                   "digest", TEST_POLICY_DIGEST, "class", class, "reason", "test", "snapshot_digest",
                   TEST_POLICY_DIGEST, "seed", 1, "steps", "actions", json_loads(action, 0, NULL));
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    if (policy[0] == '\0')
+        json_object_set_new(doc, "policy", json_object());
     a->has_body = 1;
     assert_ok(canon_dump(doc, (char **)&a->body.data, &a->body.len, &err), &err);
     assert_ok(plan_body_parse(a->body.data, a->body.len, &body, &err), &err);
@@ -98,7 +100,7 @@ static Skein__StartAction *approved(const char *action)
 /* Takes what the job owns. command is JSON, or NULL. */
 static int run(struct hv_job job, const char *command)
 {
-    _cleanup_(hostd_message_done) struct hostd_message sent = {0}, received = {0};
+    _cleanup_(hostd_request_freep) Skein__Hostd__Request *sent = NULL, *received = NULL;
     _cleanup_(hv_result_done) struct hv_result result = {0};
     int pair[2];
     snprintf(job.move.uuid, sizeof job.move.uuid, VM1);
@@ -107,18 +109,17 @@ static int run(struct hv_job job, const char *command)
         hv_job_attach_signed_command(&job, &envelope, NOW);
         free(envelope.data);
     }
-    hostd_message_pack_job(&sent, &job);
+    sent = hostd_encode_job(&job);
     hv_job_done(&job);
+    if (sent == NULL)
+        return err_set(&err, ERR_INVALID, "no operation");
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
-    assert_true(hostd_send(pair[0], &sent, -1) && hostd_receive(pair[1], &received, NULL));
+    assert_true(hostd_send(pair[0], &sent->base, -1));
+    assert_ok(hostd_receive_request(pair[1], &received, &err), &err);
     close(pair[0]);
     close(pair[1]);
-    err = (struct err){0};
-    if (hostd_message_unpack_job(&received, &job, &err) == 0) {
-        guard_authorize_and_run_job(&host.guard, &job, wall, &result);
-        err = result.err;
-    }
-    hv_job_done(&job);
+    guard_authorize_and_run_job(&host.guard, received, wall, &result);
+    err = result.err;
     return -(int)err.code;
 }
 
@@ -140,8 +141,8 @@ static struct fence_call *fence(enum fence_op op)
 static void only_these_jobs_need_no_signature(void **state _unused_)
 {
     static const enum hv_kind free_kinds[] = {
-        HV_OBSERVE,  HV_LOOK, HV_LOOK_REMOTE, HV_PRECHECK, HV_EXAMINE,    HV_BASELINE, HV_PROGRESS,
-        HV_DESCRIBE, HV_GATE, HV_DISK_LOOK,   HV_OPEN,     HV_DEFINITION, HV_CLOSE};
+        HV_OBSERVE,  HV_LOOK,     HV_LOOK_REMOTE, HV_PRECHECK,   HV_EXAMINE, HV_BASELINE,
+        HV_PROGRESS, HV_DESCRIBE, HV_DISK_LOOK,   HV_DEFINITION, HV_CLOSE};
 
     for (enum hv_kind kind = 0; kind < HV_KINDS; kind++) {
         bool runs = RUN(.kind = kind, .fence = fence(FENCE_OP_OFF), .move.to = "hv2",
@@ -221,6 +222,9 @@ static void a_disk_move_deletes_only_its_own_files(void **state _unused_)
     refused(RUN(.kind = HV_DISK_TIDY, .move.left = "/pool/other"), ERR_DENIED, "not the disk");
     assert_ok(RUN(.kind = HV_DISK_TIDY, .move.left = OLD_DISK, .move.copy = "database"), &err);
     assert_string_equal(host.move.copy, COPY);
+    assert_string_equal(host.move.left, OLD_DISK);
+    assert_ok(RUN(.kind = HV_DISK_TIDY), &err);
+    assert_string_equal(host.move.left, "");
     refused(RUN(.kind = HV_DISK_COPY, .action = approved(COPIES), .move.copy = COPY), ERR_DENIED,
             "already been used");
 }
@@ -381,13 +385,166 @@ static void commands_allow_only_what_they_name(void **state _unused_)
 
 static void malformed_jobs_are_refused(void **state _unused_)
 {
-    struct fence_call *probe = fence(FENCE_OP_PROBE);
-    probe->n_guests = FENCE_GUESTS_MAX + 1;
-    refused(RUN(.kind = HV_KINDS), ERR_INVALID, "malformed");
+    refused(RUN(.kind = HV_KINDS), ERR_INVALID, "no operation");
+    refused(RUN(.kind = HV_FENCE), ERR_INVALID, "no operation");
     refused(RUN(.kind = HV_PRECHECK, .move.how.mode = MIGRATE_MODE_COUNT), ERR_INVALID,
             "malformed");
-    refused(RUN(.kind = HV_FENCE), ERR_INVALID, "malformed");
-    refused(RUN(.kind = HV_FENCE, .fence = probe), ERR_INVALID, "malformed");
+}
+
+#define LEAVES_WITH(parameters)                                                                    \
+    ACTION("migrate", "\"from\":\"hv1\",\"to\":\"hv2\",\"parameters\":{" parameters "}")
+#define PLAIN LEAVES_WITH("\"tls\":false,\"mode\":\"precopy\"")
+#define EXCEPTION(uuid, without)                                                                   \
+    "{\"type\":\"except\",\"uuid\":\"" uuid "\",\"without\":[\"" without                           \
+    "\"],\"seconds\":600,\"reason\":\"test\"}"
+
+static void plain_text_needs_an_exception_for_the_vm(void **state _unused_)
+{
+    const char *const useless[] = {NULL, CONSENT, EXCEPTION(VM1, "disk-lock"),
+                                   EXCEPTION("00000000-0000-4000-8000-000000000002", "tls")};
+    for (size_t i = 0; i < ARRAY_SIZE(useless); i++)
+        refused(RUN_SIGNED(useless[i], .kind = HV_MIGRATE, .action = plan("balance", PLAIN, ORDER)),
+                ERR_DENIED, "over TLS");
+    refused(RUN(.kind = HV_TUNE, .action = approved(PLAIN)), ERR_DENIED, "over TLS");
+    wall = NOW + 10 * MINUTE;
+    refused(RUN_SIGNED(EXCEPTION(VM1, "tls"), .kind = HV_MIGRATE, .action = approved(PLAIN)),
+            ERR_DENIED, "over TLS");
+    wall--;
+    assert_ok(RUN_SIGNED(EXCEPTION(VM1, "tls"), .kind = HV_MIGRATE, .action = approved(PLAIN)),
+              &err);
+    assert_true(host.move.how.plain);
+}
+
+/* The hypervisor fails, so that the approval stays unused. */
+static bool may_send(const char *action, const char *address, const char *seal)
+{
+    struct hv_job job = {
+        .kind = HV_MIGRATE, .action = approved(action), .address_seal = copy_or_null(seal)};
+    snprintf(job.move.migration_address, sizeof job.move.migration_address, "%s", address);
+    host.fails_with = ERR_UNAVAILABLE;
+    if (run(job, EXCEPTION(VM1, "tls")) == -ERR_UNAVAILABLE)
+        return strcmp(host.move.migration_address, address) == 0;
+    assert_non_null(strstr(err.msg, "migration address"));
+    return false;
+}
+
+static void plain_text_goes_only_to_a_proven_address(void **state _unused_)
+{
+    assert_false(may_send(PLAIN, "192.0.2.2", NULL));
+    assert_false(may_send(PLAIN, "192.0.2.2", "forged"));
+    assert_true(may_send(PLAIN, "", NULL));
+    assert_true(may_send(PLAIN, RESOLVED_ADDRESS, NULL));
+    assert_true(may_send(PLAIN, "192.0.2.2", "sealed 192.0.2.2"));
+    assert_false(may_send(PLAIN, "192.0.2.9", "sealed 192.0.2.2"));
+}
+
+static void a_host_that_has_sealed_its_address_cannot_pose_as_an_old_one(void **state _unused_)
+{
+    assert_true(may_send(LEAVES, "192.0.2.9", NULL));
+    assert_true(may_send(LEAVES, "192.0.2.2", "sealed 192.0.2.2"));
+    assert_false(may_send(LEAVES, "192.0.2.9", NULL));
+    assert_true(may_send(LEAVES, "192.0.2.2", NULL));
+    assert_true(may_send(LEAVES, "", "sealed "));
+    assert_false(may_send(LEAVES, "192.0.2.2", NULL));
+}
+
+static void the_agent_tunes_a_migration_within_its_plan(void **state _unused_)
+{
+    static const char action[] = LEAVES_WITH(
+        "\"tls\":true,\"mode\":\"postcopy\",\"bandwidth_mib_s\":50,\"downtime_ms\":300");
+    const struct hv_move *m = &host.move;
+    host.here.persistent = true;
+    assert_ok(RUN(.kind = HV_MIGRATE, .action = approved(action),
+                  .move = {.migration_address = "192.0.2.2",
+                           .migration_ports = "1-2",
+                           .handover = true,
+                           .synchronous_writes = true,
+                           .first_downtime_ms = 100,
+                           .timeout_ms = 7}),
+              &err);
+    assert_true(m->persistent && m->handover && m->synchronous_writes && !m->recover);
+    assert_true(m->bandwidth_mib_s == 50 && m->first_downtime_ms == 100 && m->timeout_ms == 7);
+    assert_ok(RUN(.kind = HV_TUNE, .move = {.bandwidth_mib_s = 20, .first_downtime_ms = 900}),
+              &err);
+    assert_true(m->bandwidth_mib_s == 20 && m->first_downtime_ms == 300);
+    assert_ok(RUN(.kind = HV_MIGRATE, .move = {.recover = true, .migration_address = "192.0.2.9"}),
+              &err);
+    assert_true(m->recover && m->persistent);
+    assert_string_equal(m->migration_address, "192.0.2.2");
+    assert_string_equal(m->migration_ports, "1-2");
+    assert_ok(RUN(.kind = HV_TRANSFER, .move.arrived = true), &err);
+    assert_true(m->arrived);
+    assert_ok(
+        RUN(.kind = HV_HANDOVER, .move = {.arrived = true, .discards = true, .persistent = true}),
+        &err);
+    assert_true(!m->arrived && m->discards && m->persistent);
+    assert_ok(RUN(.kind = HV_MIGRATE, .action = approved(LEAVES), .move.how.parallel = 2), &err);
+    assert_int_equal(m->how.parallel, 2);
+}
+
+static void the_firewall_opens_only_for_an_arriving_vm(void **state _unused_)
+{
+    const struct hv_job job = {
+        .kind = HV_OPEN, .move = {.sources = "192.0.2.2 198.51.100.2", .timeout_ms = UINT32_MAX}};
+    refused(run(job, NULL), ERR_DENIED, "no approved plan");
+    assert_ok(RUN(.kind = HV_MIGRATE, .action = approved(LEAVES)), &err);
+    refused(run(job, NULL), ERR_DENIED, "does not include");
+    assert_ok(RUN(.kind = HV_ADMIT, .action = approved(ARRIVES),
+                  .vm = codec_new_message(&skein__vm_detail__descriptor)),
+              &err);
+    assert_true(host.has_vm && !host.move.starts);
+    assert_string_equal(host.move.to, "hv1");
+    refused(RUN(.kind = HV_OPEN, .move.sources = "::1 ::2 ::3"), ERR_DENIED, "two addresses");
+    assert_ok(run(job, NULL), &err);
+    assert_string_equal(host.move.sources, job.move.sources);
+    assert_int_equal(host.move.timeout_ms, 5 * MINUTE);
+    wall = NOW + HOUR;
+    refused(run(job, NULL), ERR_CONFLICT, "no longer arriving");
+    host.here = (struct hv_seen){.present = true, .state = SKEIN__VM_STATE__VM_INCOMING};
+    assert_ok(run(job, NULL), &err);
+}
+
+static void only_an_admin_removes_the_start_gate(void **state _unused_)
+{
+    static const char disable[] = "{\"type\":\"ha-disable\"}";
+    Skein__Hostd__StoreGate without_list = SKEIN__HOSTD__STORE_GATE__INIT;
+    Skein__Hostd__Request request = hostd_request_wrap(&without_list.base);
+    struct hv_result result;
+    guard_authorize_and_run_job(&host.guard, &request, wall, &result);
+    assert_int_equal(result.err.code, ERR_INVALID);
+    assert_ok(RUN(.kind = HV_GATE, .definition = xstrdup(VM1 "\n")), &err);
+    assert_ok(note_consent(), &err);
+    refused(RUN_SIGNED(CONSENT, .kind = HV_GATE), ERR_DENIED, "ha disable");
+    assert_ok(guard_record_ha_enable_command(&host.guard, NULL, wall, &err), &err);
+    refused(RUN(.kind = HV_GATE), ERR_DENIED, "ha disable");
+    signed_at = NOW - MINUTE;
+    refused(RUN_SIGNED(disable, .kind = HV_GATE), ERR_DENIED, "ha disable");
+    signed_at = NOW;
+    wall = NOW + 48 * HOUR; /* the host was down */
+    assert_ok(RUN_SIGNED(disable, .kind = HV_GATE), &err);
+    host.guard.state_dir = "/nonexistent";
+    assert_ok(RUN(.kind = HV_GATE), &err);
+}
+
+static void only_a_wake_up_needs_no_approval(void **state _unused_)
+{
+#define POWER(type, name) "{\"id\":\"s1-1\",\"type\":\"" type "\",\"host\":\"" name "\"}"
+    static const char off[] =
+        "{\"type\":\"cluster-shutdown\",\"timeout_seconds\":60,\"power_off\":true}";
+    refused(RUN(.kind = HV_STANDBY, .action = plan("balance", POWER("standby", "hv1"), NULL)),
+            ERR_DENIED, "0 of 1");
+    assert_ok(RUN(.kind = HV_STANDBY, .action = approved(POWER("standby", "hv1"))), &err);
+    assert_false(host.power_off);
+    assert_ok(RUN_SIGNED(off, .kind = HV_STANDBY, .power_off = true), &err);
+    assert_true(host.power_off);
+    policy = "";
+    Skein__StartAction *wake = plan("wake", POWER("wake", "hv2"), NULL);
+    replace_copy(&wake->permit->source, "hv1");
+    refused(RUN(.kind = HV_STANDBY, .action = CODEC_COPY(wake)), ERR_DENIED, "does not include");
+    assert_ok(RUN(.kind = HV_WAKE, .action = wake, .mac = "52:54:00:12:34:56"), &err);
+    assert_int_equal(host.kind, HV_WAKE);
+    assert_string_equal(host.move.to, "hv2");
+    assert_string_equal(host.mac, "52:54:00:12:34:56");
 }
 
 int main(void)
@@ -411,6 +568,13 @@ int main(void)
         TEST(a_host_is_powered_off_for_a_drill_or_by_a_fencer),
         TEST(commands_allow_only_what_they_name),
         TEST(malformed_jobs_are_refused),
+        TEST(plain_text_needs_an_exception_for_the_vm),
+        TEST(plain_text_goes_only_to_a_proven_address),
+        TEST(a_host_that_has_sealed_its_address_cannot_pose_as_an_old_one),
+        TEST(the_agent_tunes_a_migration_within_its_plan),
+        TEST(the_firewall_opens_only_for_an_arriving_vm),
+        TEST(only_an_admin_removes_the_start_gate),
+        TEST(only_a_wake_up_needs_no_approval),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,11 +7,12 @@
 
 #include "agent/core/orders/settings.h"
 #include "agent/hostd/guard.h"
-#include "agent/io/hostd/wire.h"
+#include "agent/io/hostd/job_codec.h"
 #include "proto/base/fd.h"
 #include "proto/json_read.h"
 #include "tests/lib/plans.h"
 
+#define RESOLVED_ADDRESS "198.51.100.2"
 #define OLD_DISK "/pool/vm1.qcow2"
 
 static struct {
@@ -26,6 +27,9 @@ static struct {
     /* The last job that changed something. */
     unsigned changes;
     struct hv_move move;
+    enum hv_kind kind;
+    bool power_off, has_vm;
+    char mac[HV_MAC_SIZE];
     char definition[64];
 } host;
 
@@ -38,6 +42,10 @@ static void record_job(const struct hv_job *job, struct hv_result *ret)
     } else if (job->kind != HV_OBSERVE) {
         host.changes++;
         host.move = job->move;
+        host.kind = job->kind;
+        host.power_off = job->power_off;
+        host.has_vm = job->vm != NULL;
+        memcpy(host.mac, job->mac, sizeof host.mac);
         snprintf(host.definition, sizeof host.definition, "%s", or_empty(job->definition));
         if (host.fails_with != ERR_OK)
             err_set(&ret->err, host.fails_with, "the hypervisor fails");
@@ -81,16 +89,38 @@ static const struct trust host_trust = {.verify = verify_envelope,
                                         .sign_as_host = sign_as_host,
                                         .verify_host = verify_host};
 
+/* A valid seal is "sealed ADDRESS". */
+static int open_seal(const struct trust_store *store _unused_, const char *seal,
+                     const char *name _unused_, msec wall _unused_, char **ret, struct err *err)
+{
+    if (!starts_with(seal, "sealed "))
+        return err_set(err, ERR_UNAUTHENTICATED, "the seal is forged");
+    *ret = xstrdup(seal + strlen("sealed "));
+    return 0;
+}
+
+static bool resolves_to(const char *name _unused_, const char *address)
+{
+    return strcmp(address, RESOLVED_ADDRESS) == 0;
+}
+
 static inline void host_init(void)
 {
     static const struct hypervisor_ops ops = {.scheme = "test", .forward = record_job};
+    static const struct address_proofs proofs = {open_seal, resolves_to};
     memset(&host, 0, sizeof host);
     snprintf(host.ledger, sizeof host.ledger, "/dev/shm/skein-ledger-XXXXXX");
     REQUIRE(mkdtemp(host.ledger) != NULL);
+    /* The start gate is installed. The link keeps its list in the same directory. */
+    _cleanup_(closep) int directory = open(host.ledger, O_DIRECTORY);
+    REQUIRE(symlinkat(".", directory, "start-gate") == 0);
+    close(openat(directory, "protected", O_CREAT | O_WRONLY, 0600));
     skein__host_detail__init(&host.own);
     host.hv.ops = &ops;
     host.settings = settings_new();
     host.guard = (struct guard){.hv = &host.hv,
+                                .proofs = &proofs,
+                                .state_dir = host.ledger,
                                 .lock = PTHREAD_MUTEX_INITIALIZER,
                                 .conf = {.host = "hv1",
                                          .cluster_uuid = "dc1",
