@@ -6,7 +6,8 @@
 #include "agent/core/ha/protection.h"
 #include "proto/json_read.h"
 
-#define NAMED_VMS 10 /* in one finding */
+#define FIRST_REPORT_MS 20000 /* from the start of an agent until the inventory has its VMs */
+#define NAMED_VMS 10          /* in one finding */
 
 /* The first names of a set of VMs, for one line. */
 struct names {
@@ -59,6 +60,43 @@ static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
                                          names_text(&names)));
         json_object_set_new(finding, "vms", json_integer((json_int_t)names.n));
     }
+}
+
+/* Without high availability, no loss is recorded. A reboot then shows as a new agent on an empty
+ * host, whose VMs the inventory still lists as running. */
+static bool seems_rebooted(const struct api_context *c, const struct view_host *host)
+{
+    const Skein__HostSummary *summary = host->summary;
+    if (c->duty == NULL || !leader_leads(c->duty) || summary == NULL || !summary->has_vms ||
+        summary->vms > 0 ||
+        sat_sub(c->step->now.wall, (msec)summary->incarnation) > FIRST_REPORT_MS)
+        return false;
+    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, state_ha(c->state), host->name) {
+        const struct view_host *seen_on = NULL;
+        if (vm->state == HA_RECORD(RUNNING) && strcmp(vm->host, host->name) == 0 &&
+            view_vm(c->view, vm->uuid, &seen_on) != NULL && seen_on == host)
+            return true;
+    }
+    return false;
+}
+
+/* A lost host may have rebooted. Its finding therefore lasts until it has reported its VMs, or else
+ * the health would be OK while they are down. */
+static void check_returned_host(const struct api_context *c, const Skein__HostRecord *h,
+                                json_t *health)
+{
+    const char *host = h->host;
+    const struct view_host *seen = view_find(c->view, host);
+    if (seen == NULL || remembered_host(seen, c->step->conf))
+        return;
+    if (ha_is_lost(h) ? ha_is_proven_lost(h) : !seems_rebooted(c, seen))
+        return;
+    JSON_EACH (finding, health)
+        if (json_path_equals(finding, "code", health_check(CHECK_HOST_SILENT)->code) &&
+            json_path_equals(finding, "about", host))
+            return;
+    api_add_finding(health, CHECK_HOST_SILENT, host,
+                    json_sprintf("%s: reachable again, but has not reported its VMs yet", host));
 }
 
 /* Returns the number of protected VMs that wait for a proof. */
@@ -218,10 +256,12 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
     _cleanup_(names_done) struct names unprotected = {0};
     Skein__VmRecord *const *vms;
     size_t unproven = 0;
-    name_vms_of_silent_hosts(ha, health);
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha)
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha) {
         if (ha_is_lost(host) && !ha_is_proven_lost(host))
             unproven += check_loss(c, host, health);
+        check_returned_host(c, host, health);
+    }
+    name_vms_of_silent_hosts(ha, health);
     check_by_host(c, ha_down_vms, check_down_on_host, health);
     check_by_host(c, ha_list_faulty_vms, check_faults_on_host, health);
     size_t protected_vms = count_coverage(ha, &unprotected);
