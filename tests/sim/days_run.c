@@ -253,6 +253,9 @@ void days_run(struct sim *s)
         play_evening(s);
         play_incident(s);
     }
+    for (int vm = 0; vm < s->n_vms; vm++)
+        SIM_TRACE(s, "%s on hv%d needs %lld millicores", s->vm_names[vm], ha_running_on(s, vm) + 1,
+                  (long long)s->days->demand[vm]);
     FOR_EACH_PLAN (p, s->witness) {
         s->counts->wakes_by_leader += plan_class_is_wake(p->body->class);
         s->counts->reliefs += p->body->urgent && p->state == SKEIN__PLAN_STATE__PLAN_SUCCEEDED;

@@ -250,7 +250,13 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
     relief_interrupt_plans(d, s, state, body);
     if (own != NULL && !relief_is_in_plan(d, body)) {
         text = xasprintf("plan %s is running", own->body->id);
+    } else if (e->q.without_wakes && !relief_is_in_plan(d, body)) {
+        text = xstrdup("the relief is waiting for a host to wake");
     } else if (busy != NULL) {
+        if (!e->q.without_wakes && relief_waits_for_boot(d, s, state, body, busy)) {
+            e->q.without_wakes = true;
+            e->q.next = 0;
+        }
         text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
     } else if ((text = leader_explain_drain_policy_conflict(d, state, body)) != NULL ||
                (text = leader_gives_way(d, state, body, NULL)) != NULL) {
@@ -468,6 +474,7 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
                         const struct state *state, struct evaluator *e, const struct err *failure,
                         const char *nothing, const struct evaluated *answer, const json_t *body)
 {
+    bool was_without_wakes = e->q.without_wakes;
     remember_answer(e, failure != NULL ? NULL : answer, body);
     track_guard_errors(d, s, e);
     track_blocked(e, s, nothing != NULL && !e->in_shadow ? body : NULL);
@@ -484,6 +491,8 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
     } else {
         hear_body(d, s, view, state, e, answer);
     }
+    if (was_without_wakes)
+        e->q.without_wakes = false;
     e->proven = e->proven || e->q.failures == 0;
     struct evaluator *shadow = e->in_shadow ? e : leader_find_evaluator(d, e->policy, true);
     if (shadow != NULL)

@@ -128,6 +128,9 @@ struct fleet_model *leader_build_fleet(const struct leader *d, const struct step
     reservations_put(d->reservations, view, s->now.mono, fleet->terms);
     leader_add_reservations_to_snapshot(view, state, purpose, fleet->terms);
     leader_add_host_power_info(d, s, state, fleet);
+    FOR_EACH_FLEET_HOST (h, fleet)
+        if (purpose->without_wakes && h->state == HOST_STANDBY)
+            h->can_wake = TRI_NO;
     departure_mark_fleet(s, view, state, fleet);
     if (purpose->policy != NULL)
         leader_forbid_failed_standbys(s, state, fleet);
@@ -227,8 +230,10 @@ struct evaluation *leader_question_make(const struct leader *d, struct question 
                                         const struct view *view, const struct state *state,
                                         const char *policy, bool asked)
 {
-    const struct purpose purpose = {
-        .policy = policy, .drains = leader_is_drain_policy(d, policy), .asked = asked};
+    const struct purpose purpose = {.policy = policy,
+                                    .drains = leader_is_drain_policy(d, policy),
+                                    .asked = asked,
+                                    .without_wakes = q->without_wakes};
     struct err err;
     struct evaluation *question = new_evaluation(d, s, view, state, &purpose, NULL, &err);
     if (question == NULL) {
@@ -336,7 +341,7 @@ static struct evaluation *copy_question(struct question *q, const struct step *s
 static void ask(const struct leader *d, struct evaluator *e, struct step *s,
                 const struct view *view, const struct state *state, struct question **shared)
 {
-    bool shares = !leader_is_drain_policy(d, e->policy) &&
+    bool shares = !e->q.without_wakes && !leader_is_drain_policy(d, e->policy) &&
                   !sees_alerts(state, e->policy, s->now.wall) &&
                   !leader_policy_plan_reserves_capacity(state, e->policy);
     struct evaluation *question =

@@ -124,6 +124,7 @@ struct question {
     char *outcome;           /* owned */
     char *health;            /* owned; JSON or NULL */
     json_t *refused;         /* owned; of the last outcome, or NULL */
+    bool without_wakes;      /* for one evaluation; see relief_waits_for_boot() */
 };
 
 /* A test run of a policy version in the worker, which shows whether the policy can plan drains. */
@@ -326,6 +327,7 @@ struct purpose {
     const struct plan_request *request; /* NULL when making or validating a policy's plan */
     bool drains;                        /* the snapshot is for the drain policy */
     bool asked;                         /* a user requested the migration of a specific VM */
+    bool without_wakes;                 /* no host in standby can be used */
 };
 
 /* ---- leader/rule_watch.c ---- */

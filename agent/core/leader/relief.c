@@ -84,6 +84,17 @@ static bool is_source(const struct plan_body *body, const char *host)
     return false;
 }
 
+bool relief_waits_for_boot(const struct leader *d, const struct step *s, const struct state *state,
+                           const struct plan_body *body, const struct plan *busy)
+{
+    if (!plan_class_is_wake(busy->body->class) || !only_optimises(body))
+        return false;
+    for (size_t i = 0; i < d->saturation.n_hosts; i++)
+        if (is_source(body, d->saturation.hosts[i].name))
+            return is_automatic(s, state, body->policy);
+    return false;
+}
+
 int relief_check_pending_action(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;

@@ -18,6 +18,12 @@ bool relief_may_interrupt(const struct leader *d, const struct step *s, const st
 void relief_interrupt_plans(struct leader *d, struct step *s, const struct state *state,
                             const struct plan_body *body);
 
+/* Returns true if `body` is an automatic relief of a saturated host, and cannot start because the
+ * running plan `busy` is waking one of its hosts. A boot takes minutes, so the policy should use
+ * the running hosts in the meantime. */
+bool relief_waits_for_boot(const struct leader *d, const struct step *s, const struct state *state,
+                           const struct plan_body *body, const struct plan *busy);
+
 /* Returns an error if a pending action must be cancelled because of the present load. */
 int relief_check_pending_action(const struct drive *v, struct err *err);
 
