@@ -6,6 +6,7 @@
 
 #include "planner/worker/api/zone.h"
 #include "proto/base/quantity.h"
+#include "proto/base/texts.h"
 #include "proto/base/time_of_day.h"
 #include "proto/base/util.h"
 
@@ -103,6 +104,13 @@ int duration_parse_since_option(const char *what, const char *text, msec now, in
     msec start = 0;
     if (ago != NULL && ago[strlen(" ago")] == '\0')
         *ago = '\0';
+    char *unit = NULL;
+    long years = strtol(clean, &unit, 10);
+    unit += strspn(unit, " ");
+    if (years > 0 && (text_is(unit, "y") || text_is(unit, "year") || text_is(unit, "years"))) {
+        *ret = MIN(sat_mul(years, (int64_t)365 * 86400), max);
+        return 0;
+    }
     int rc = read_point(clean, now, -1, &start, err);
     bool is_decimal = strchr(clean, '.') != NULL && clean[strspn(clean, ".0123456789")] == '\0';
     if (rc == 0 && !is_decimal && strspn(clean, "+.0123456789") > 0) /* "22.00" is a time of day */

@@ -22,6 +22,8 @@ static void times_are_local(void **state _unused_)
 {
     const char *morning = "2027-01-01T07:00:00Z";
     assert_since(morning, "90m", "2027-01-01T05:30:00Z");
+    assert_since(morning, "1y", "2026-01-01T07:00:00Z");
+    assert_since(morning, "1 year ago", "2026-01-01T07:00:00Z");
     assert_since(morning, "22:00", "2026-12-31T21:00:00Z");
     assert_since(morning, "7:30", "2027-01-01T06:30:00Z");
     assert_since(morning, "22:00 UTC", "2026-12-31T22:00:00Z");
