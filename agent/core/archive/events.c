@@ -52,6 +52,8 @@ static int64_t record_id(const Skein__TimelineRecord *r)
 
 static enum archive_event_kind record_kind(const Skein__TimelineRecord *r)
 {
+    if (text_is(r->event, "standby") && text_is(r->state, "SUCCEEDED"))
+        return ARCHIVED_STANDBY;
     if (r->to == NULL)
         return ARCHIVED_RECORD;
     if (text_is(r->state, "SUCCEEDED"))

@@ -5,6 +5,7 @@
 #include "agent/core/notices/wanted.h"
 #include "agent/core/orders/settings.h"
 #include "agent/io/archive/alarms.h"
+#include "agent/io/archive/restore.h"
 #include "planner/core/standby_bound.h"
 #include "proto/base/log.h"
 #include "proto/canon.h"
@@ -150,6 +151,7 @@ static void store_recording(struct archive *archive, void *data)
     if (job->alarms != NULL)
         archive_update_alarms(archive, job->alarms, job->has_all_alarms, job->wall, job->world);
     archive_import_continue(archive, &job->owner->import, job->sample.standby_watts, IMPORT_MS);
+    archive_restore_continue(archive, job->owner->state_dir, job->wall, IMPORT_MS);
     job->commits |= archive_db_check(archive->db, &job->failure) < 0;
     if (job->commits)
         archive_maintain(archive, now, job->wall, &job->failure);
@@ -181,11 +183,13 @@ static void take_sample(struct agent *a, struct moment now, struct recording *jo
         .standby_watts = agent_archive_get_settings(a)->standby_watts,
         .standby_bound = now.mono < r->bound_expires ? r->standby_bound : QUANTITY_UNKNOWN,
         .has_all_reports = has_led_for(r, now.mono, TAKEOVER_MS),
+        .origins = r->origins,
     };
     archive_sample_add_view(&job->sample, node_view(a->node), node_state(a->node), &step,
                             r->leader_since != 0);
     r->energy.saving_watts = (double)job->sample.saved_watts / 1000;
-    r->energy.saved_joules += MAX(r->energy.saving_watts, 0) * (double)job->seconds;
+    r->net_saved_joules += r->energy.saving_watts * (double)job->seconds;
+    r->energy.saved_joules = MAX(r->energy.saved_joules, r->net_saved_joules);
 }
 
 /* Without a leader, one host records that fact, but its other findings are not reliable. */
@@ -242,18 +246,21 @@ static void refresh_night_summary(struct agent *a, struct moment now)
     }
 }
 
-static void refresh_policy_day(struct agent *a, struct moment now)
+static void refresh_day_and_origins(struct agent *a, struct moment now)
 {
     struct agent_archive *r = a->archive;
     if (r->leader_since == 0) {
         json_decref(TAKE_PTR(a->node_conf->day_history));
+        json_decref(TAKE_PTR(r->origins));
         r->day_due = 0;
         return;
     }
     /* A new leader refreshes more often, because its copy may still be filling. */
     msec interval = MIN(real_duration(&now.clock, DAY_REFRESH_MS), now.mono - r->leader_since);
-    if (is_due(&r->day_due, now.mono, MAX(interval, SAMPLE_MS)))
-        agent_archive_refresh(a, archive_query_policy_day, "", &a->node_conf->day_history);
+    if (!is_due(&r->day_due, now.mono, MAX(interval, SAMPLE_MS)))
+        return;
+    agent_archive_refresh(a, archive_query_policy_day, "", &a->node_conf->day_history);
+    agent_archive_refresh(a, archive_query_origins, "", &r->origins);
 }
 
 /* ---- the timer ---- */
@@ -282,7 +289,7 @@ static void on_timer(uv_timer_t *timer)
             agent_archive_pull(a);
     }
     refresh_night_summary(a, now);
-    refresh_policy_day(a, now);
+    refresh_day_and_origins(a, now);
 }
 
 void agent_archive_report(const struct agent *a, Skein__HostChecks *checks)
@@ -302,6 +309,7 @@ void agent_archive_open(struct agent *a)
     struct agent_archive *r = a->archive = xcalloc(1, sizeof *r);
     struct moment now = agent_now();
     r->queue = archive_queue_new(&a->loop, a->config->state_dir);
+    r->state_dir = xstrdup(a->config->state_dir);
     r->import = (struct archive_import){.directory = xasprintf("%s/recorded", a->config->state_dir),
                                         .started_at = now.wall,
                                         .interval = (msec)a->config->record_every_s * 1000};
@@ -326,6 +334,8 @@ void agent_archive_free(struct agent *a)
     archive_queue_free(r->queue);
     archive_import_done(&r->import);
     archive_collector_reset(&r->collector);
+    free(r->state_dir);
+    json_decref(r->origins);
     json_decref(r->night_summary);
     json_decref(TAKE_PTR(a->node_conf->day_history));
 }

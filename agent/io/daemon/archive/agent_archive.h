@@ -16,6 +16,7 @@
 struct agent_archive {
     struct archive_queue *queue;
     uv_timer_t timer;
+    char *state_dir;              /* owned, because jobs read it */
     struct archive_import import; /* only jobs use it */
     struct archive_collector collector;
     struct summary_settings settings;
@@ -28,6 +29,8 @@ struct agent_archive {
 
     milli standby_bound;
     msec bound_expires;
+    json_t *origins;         /* see archive_sample; only the leader has them */
+    double net_saved_joules; /* unlike the counter in `energy`, this can fall */
     struct energy_metrics energy;
     json_t *night_summary; /* that the receivers should get now, or NULL */
 };
