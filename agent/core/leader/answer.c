@@ -241,6 +241,7 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
 {
     const char *vm = NULL;
     const struct plan *busy = leader_vms_busy(state, body, NULL, &vm);
+    const struct plan *rival = relief_find_rival(d, s, state, body);
     const struct plan *own = find_approved_plan(state, body->policy);
     const struct plan *waiting = leader_find_waiting(state, body->policy);
     _cleanup_(freep) char *text = NULL;
@@ -258,6 +259,8 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
             e->q.next = 0;
         }
         text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
+    } else if (rival != NULL) {
+        text = xasprintf("plan %s is moving VMs to the same hosts", rival->body->id);
     } else if ((text = leader_explain_drain_policy_conflict(d, state, body)) != NULL ||
                (text = leader_gives_way(d, state, body, NULL)) != NULL) {
         e->disagreed = 0; /* what waits of it gives way as well, or not */

@@ -90,9 +90,11 @@ static bool has_failed(const struct plan_item *item)
     if (state == SKEIN__ACTION_STATE__ACTION_CANCELLED) /* no running host could send the command */
         return item->move->type == PLAN_WAKE &&
                text_is(item->report->code, err_name(ERR_UNAVAILABLE));
-    /* The loss of the host that sent the command says nothing about the host in standby. */
+    /* The loss of the host that sent the command says nothing about the host in standby, unless two
+     * attempts have failed before. */
+    bool has_failed_twice = item->permit != NULL && item->permit->attempt > 2;
     return state == SKEIN__ACTION_STATE__ACTION_FAILED &&
-           !text_is(item->report->cause, CAUSE_HOST_AWAY);
+           (has_failed_twice || !text_is(item->report->cause, CAUSE_HOST_AWAY));
 }
 
 static bool was_stopped_by_user(const struct plan *p)

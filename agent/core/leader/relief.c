@@ -2,6 +2,8 @@
 
 #include "agent/core/state/automation.h"
 
+#define RIVAL_MS 30000 /* one relief delays another for at most this long */
+
 static bool only_optimises(const struct plan_body *body)
 {
     return strcmp(body->class, "optimise") == 0;
@@ -93,6 +95,28 @@ bool relief_waits_for_boot(const struct leader *d, const struct step *s, const s
         if (is_source(body, d->saturation.hosts[i].name))
             return is_automatic(s, state, body->policy);
     return false;
+}
+
+static bool share_destination(const struct plan_body *a, const struct plan_body *b)
+{
+    for (const struct plan_move *x = a->moves; x < a->moves + a->n_moves; x++)
+        for (const struct plan_move *y = b->moves; y < b->moves + b->n_moves; y++)
+            if (x->type == PLAN_MIGRATE && y->type == PLAN_MIGRATE && strcmp(x->to, y->to) == 0)
+                return true;
+    return false;
+}
+
+const struct plan *relief_find_rival(const struct leader *d, const struct step *s,
+                                     const struct state *state, const struct plan_body *body)
+{
+    if (!only_optimises(body) || !relief_is_in_plan(d, body))
+        return NULL;
+    FOR_EACH_PLAN (p, state)
+        if (!plan_state_ended(p->state) && sat_sub(s->now.wall, p->made_at) < RIVAL_MS &&
+            strcmp(p->body->policy, body->policy) != 0 && relief_is_in_plan(d, p->body) &&
+            share_destination(p->body, body) && is_automatic(s, state, p->body->policy))
+            return p;
+    return NULL;
 }
 
 int relief_check_pending_action(const struct drive *v, struct err *err)

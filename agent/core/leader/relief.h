@@ -24,6 +24,11 @@ void relief_interrupt_plans(struct leader *d, struct step *s, const struct state
 bool relief_waits_for_boot(const struct leader *d, const struct step *s, const struct state *state,
                            const struct plan_body *body, const struct plan *busy);
 
+/* Returns a new automatic relief of another policy that has a destination of the relief `body`, or
+ * NULL. Both plans count on the same idle cores, so together they would saturate that host. */
+const struct plan *relief_find_rival(const struct leader *d, const struct step *s,
+                                     const struct state *state, const struct plan_body *body);
+
 /* Returns an error if a pending action must be cancelled because of the present load. */
 int relief_check_pending_action(const struct drive *v, struct err *err);
 

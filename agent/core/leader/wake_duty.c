@@ -6,6 +6,7 @@
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/power_log.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/state/capacity.h"
 #include "proto/json_read.h"
 
 #define PROPOSAL_KEY "wake"
@@ -73,7 +74,9 @@ const char *wake_duty_find_obstacle(const struct step *s, const struct view *vie
 {
     if (admin_freeze(state_admin(state), s->now.wall) != NULL)
         return "the freeze keeps hosts in standby";
-    if (!view_voters_speak(view, s->conf, VIEW_SPEAKS_WAKE_PLANS))
+    /* A new leader may not know a failed voter's version. Large tables prove the upgrade too. */
+    _Static_assert(VIEW_SPEAKS_LARGE_TABLES >= VIEW_SPEAKS_WAKE_PLANS, "both came with 0.5.0");
+    if (!state_has_large_tables(state) && !view_voters_speak(view, s->conf, VIEW_SPEAKS_WAKE_PLANS))
         return "only policies wake hosts until all voters run version 0.5.0 or later";
     return NULL;
 }
