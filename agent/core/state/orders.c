@@ -60,6 +60,8 @@ static const Skein__Vote *replaced_by(const struct state *st, const struct order
 {
     struct order o;
     struct err err;
+    if (next->start_at != 0)
+        return state_find_waiting_drain(st, next, st->last.at);
     for (size_t i = 0; next->until_revoked && i < st->n_orders; i++)
         if (state_read_order(st->orders[i], &o, &err) == 0 && o.until_revoked &&
             strcmp(o.policy, next->policy) == 0)

@@ -34,6 +34,26 @@ bool state_scheduled_drain_waits(const struct state *st, const Skein__Vote *orde
            !drains_a_host(st, order->key);
 }
 
+static bool has_same_hosts(const struct order *a, const struct order *b)
+{
+    _cleanup_(freep) char *names = xstrdup(a->rolled);
+    for (char *rest = names, *host; (host = strsep(&rest, " ")) != NULL;)
+        if (host[0] != '\0' && !roll_names(b->rolled, host))
+            return false;
+    return strlen(a->rolled) == strlen(b->rolled); /* neither repeats a host */
+}
+
+const Skein__Vote *state_find_waiting_drain(const struct state *st, const struct order *schedule,
+                                            msec wall)
+{
+    struct order o;
+    for (size_t i = 0; i < st->n_orders; i++)
+        if (state_scheduled_drain_waits(st, st->orders[i], wall, &o) &&
+            has_same_hosts(&o, schedule))
+            return st->orders[i];
+    return NULL;
+}
+
 bool state_scheduled_drain_is_due(const struct state *st, const Skein__Vote *order, msec wall)
 {
     struct order o;

@@ -58,6 +58,10 @@ static int read_point(const char *typed, msec now, int direction, msec *ret, str
     static const char *const days[] = {"yesterday", "today", "tomorrow"};
     _cleanup_(freep) char *text = time_of_day_to_24h(typed);
     struct tm today, named;
+    if (strcasecmp(text, "now") == 0) {
+        *ret = now;
+        return 1;
+    }
     tzset();
     localtime_r(&(time_t){now / 1000}, &today);
     for (int i = 0; i < (int)ARRAY_SIZE(days); i++)
@@ -81,6 +85,16 @@ static int read_point(const char *typed, msec now, int direction, msec *ret, str
 
 int duration_parse_next_time(const char *text, msec now, msec *ret, struct err *err)
 {
+    if (text[0] == '+' || strncasecmp(text, "in ", strlen("in ")) == 0) {
+        int64_t seconds = 0;
+        const char *delay = text + (text[0] == '+' ? 1 : strlen("in "));
+        if (delay[strspn(delay, " .0123456789")] == '\0') /* shutdown(8) would take minutes */
+            return err_set(err, ERR_INVALID, "'%.40s' needs a unit, as in +30m or +2h", text);
+        if (duration_parse("the delay", delay, INT32_MAX, &seconds, err) < 0)
+            return -(int)err->code;
+        *ret = now + seconds * 1000;
+        return 0;
+    }
     int rc = read_point(text, now, 1, ret, err);
     if (rc == 0)
         return err_set(err, ERR_INVALID,
