@@ -63,6 +63,15 @@ static json_t *record_json(const struct api_context *c, const Skein__PolicyRecor
     return o;
 }
 
+/* The leader of a new cluster stores its policy files shortly after the election. */
+static bool is_loading(const struct api_context *c)
+{
+    for (size_t i = 0; i < c->step->conf->n_sources; i++)
+        if (library_find(state_library(c->state), c->step->conf->sources[i].name) == NULL)
+            return true;
+    return false;
+}
+
 json_t *api_show_policies(const struct api_context *c)
 {
     _cleanup_json_ json_t *duty = leader_status(c->duty);
@@ -73,7 +82,8 @@ json_t *api_show_policies(const struct api_context *c)
     for (size_t i = 0; shipped_name(i) != NULL; i++)
         if (library_find(state_library(c->state), shipped_name(i)) == NULL)
             json_array_append_new(available, json_string(shipped_name(i)));
-    return json_pack("{s:o, s:o, s:o}", "policies", list, "available", available, "paused",
+    return json_pack("{s:o, s:o, s:o*, s:o}", "policies", list, "available", available, "loading",
+                     is_loading(c) ? json_true() : NULL, "paused",
                      signer_json(library_get_policy_pause_command(state_library(c->state))));
 }
 

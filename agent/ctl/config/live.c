@@ -1,6 +1,10 @@
 /* live.c - reads the configuration of the running cluster. Any role can make these requests. */
 #include "agent/ctl/config/configuration.h"
+#include "agent/ctl/plan/plan_view.h"
+#include "proto/base/clock.h"
 #include "proto/json_write.h"
+
+#define LOADING_WAIT_MS 10000
 
 static int fetch_settings(const struct cli *cli, struct live_cluster *live, struct err *err)
 {
@@ -46,11 +50,23 @@ static int fetch_rules(const struct cli *cli, struct live_cluster *live, struct 
     return 0;
 }
 
+/* Waits for a new cluster's first policies, which would otherwise appear as drift later. */
+static int fetch_policy_list(const struct cli *cli, json_t **ret, struct err *err)
+{
+    for (msec give_up_at = clock_mono() + LOADING_WAIT_MS;; follow_pause()) {
+        _cleanup_json_ json_t *response = NULL;
+        int rc = cli_http_get_json(cli, &response, err, "/v1/policies");
+        if (rc < 0 || !json_path_is_true(response, "loading") || clock_mono() >= give_up_at) {
+            *ret = json_incref(json_at(response, "policies"));
+            return rc;
+        }
+    }
+}
+
 static int fetch_policies(const struct cli *cli, struct live_cluster *live, struct err *err)
 {
     _cleanup_json_ json_t *list = NULL;
-    if (fetch_list(cli, "orders", &live->orders, err) < 0 ||
-        fetch_list(cli, "policies", &list, err) < 0)
+    if (fetch_list(cli, "orders", &live->orders, err) < 0 || fetch_policy_list(cli, &list, err) < 0)
         return -(int)err->code;
     JSON_EACH (policy, list) {
         _cleanup_json_ json_t *record = NULL;
