@@ -1,7 +1,6 @@
 /* command_members.c - the typed members of each row of command_types.h.
  * After a change, update docs/openapi.json: build/tests/test_agent_core_openapi --write */
 #include "agent/core/base/hv.h"
-#include "agent/core/ha/command.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/command_schema.h"
 #include "agent/core/orders/gate.h"
@@ -243,9 +242,8 @@ MEMBERS(except_members,
 
 /* ---- policies ---- */
 
-#define POLICY TEXT("policy", "The policy's name.", REQUIRED, .max = LIBRARY_NAME_SIZE - 1, .format = &policy_name)
 #define POLICY_VERSION \
-    POLICY, \
+    TEXT("policy", "The policy's name.", REQUIRED, .max = LIBRARY_NAME_SIZE - 1, .format = &policy_name), \
     TEXT("digest", "The hexadecimal SHA-256 of the text skein.policy/1, a NUL byte and the source.", \
          REQUIRED, .max = DIGEST_BYTES, .format = &digest)
 
@@ -262,7 +260,7 @@ MEMBERS(policy_revert_members,
     FLAG("shadow", "Remove the shadow version instead of the active one."));
 
 MEMBERS(policy_switch_members,
-    POLICY,
+    TEXT("policy", "The name of a stored policy.", REQUIRED, .max = LIBRARY_NAME_SIZE - 1),
     TEXT("to", "The new state. An operator cannot switch a policy on.", REQUIRED, .choices = "on off shadow"));
 
 /* ---- placement rules ---- */
@@ -339,14 +337,14 @@ MEMBERS(roll_start_members,
 MEMBERS(roll_members, ROLL);
 MEMBERS(roll_resume_members, ROLL, FLAG("skip", "Skip the host that failed."));
 
-/* ---- high availability ---- */
+/* ---- high availability, with the limits of ha/command.h ---- */
 
 MEMBERS(ha_enable_members,
     FLAG("until_revoked", "Must be true, and expires_at must be 9999-12-31T23:59:59Z.", REQUIRED,
          .reader_checks = "'enum': [true]"),
     TEXTS("tags", "Protect the VMs with one of these tags, each KEY or KEY=VALUE (default: all).",
-          .max = HA_TAGS_MAX, .item_max = HA_NAME_SIZE - 1),
-    TEXTS("fencers", "The hosts that may fence.", .max = HA_FENCERS_MAX, .item_max = HA_NAME_SIZE - 1),
+          .max = 16, .item_max = NAME_BYTES),
+    TEXTS("fencers", "The hosts that may fence.", .max = 16, .item_max = NAME_BYTES),
     COUNT("fence_timeout_s", 3600, "How long a running host must be unreachable before it is fenced."),
     COUNT("fences_per_hour", 100, "The hourly limit of fenced hosts (default: 1)."),
     FLAG("power_on", "Switch a fenced host on again."));
@@ -355,7 +353,7 @@ MEMBERS(ha_confirm_members,
     HOST,
     COUNT("loss", CANON_NUMBER_MAX, "The number of the loss, from GET /v1/ha.", REQUIRED, .min = 1));
 
-#define HA_VMS .max = HA_COMMAND_VMS_MAX, .item_max = UUID_SIZE - 1
+#define HA_VMS .max = 200, .item_max = UUID_SIZE - 1
 
 MEMBERS(ha_restart_members, TEXTS("uuids", "The VMs' UUIDs.", REQUIRED, HA_VMS, .min = 1));
 
