@@ -19,6 +19,7 @@ struct add_args {
     struct bmc_place place;
     const char *file, *user, *password_file, *on;
     bool fence, new_certificate, dry_run, yes;
+    bool to_fencers; /* the fencers get the records, even without `fence` */
 };
 
 struct entry {
@@ -147,7 +148,7 @@ static json_t *list_wakers(const struct addition *a)
         return host_list_parse(a->args->on);
     _cleanup_json_ json_t *status = fetch_optional(a->session.cli, "/v1/status");
     _cleanup_json_ json_t *fencing =
-        a->args->fence ? fetch_optional(a->session.cli, "/v1/fence") : NULL;
+        a->args->fence || a->args->to_fencers ? fetch_optional(a->session.cli, "/v1/fence") : NULL;
     json_t *names = json_array();
     JSON_EACH (voter, json_at(status, "voters"))
         json_array_append(names, json_at(voter, "host"));
@@ -417,6 +418,47 @@ static int print_outcome(const struct addition *a)
     return n_usable == a->n ? 0 : 1;
 }
 
+static void pin_certificates(struct addition *a)
+{
+    run_everywhere(a, "certificate", needs_certificate);
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        if (needs_certificate(e))
+            pin_certificate(a, e);
+    }
+}
+
+static int add_without_questions(struct addition *a, struct err *err)
+{
+    if (complete_options(a->args, a->bmcs, err) < 0 || make_entries(a, err) < 0)
+        return -(int)err->code;
+    pin_certificates(a);
+    if (a->args->dry_run)
+        print_changes(a);
+    else
+        check_and_store(a);
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        if (!is_usable(e))
+            return err_set(err, e->error.code, "the BMC of %s: %s", e->host, e->error.msg);
+        JSON_EACH_MEMBER (holder, error, e->failures)
+            fprintf(stderr, "warning: the BMC of %s is not stored on %s: %s\n", e->host, holder,
+                    json_string_value(error));
+    }
+    return 0;
+}
+
+int bmc_add_list(const struct bmc_session *s, json_t *bmcs, bool dry_run, struct err *err)
+{
+    struct add_args args = {.place = s->place, .dry_run = dry_run};
+    JSON_EACH_MEMBER (host, bmc, bmcs)
+        args.to_fencers =
+            args.to_fencers || fence_value_is_true(text_of(bmc, "options." FENCE_OPTION_FENCING));
+    _cleanup_(addition_done) struct addition a = {
+        .args = &args, .session = *s, .bmcs = json_incref(bmcs), .progress = stderr};
+    int rc = add_without_questions(&a, err);
+    a.session = (struct bmc_session){0}; /* the caller closes it */
+    return rc;
+}
+
 CLI_COMMAND(
     cmd_bmc_add, struct add_args, args,
     (.name = "bmc add", .formats = CLI_JSON, .max = INVENTORY_HOSTS_MAX),
@@ -461,11 +503,7 @@ CLI_COMMAND(
     if (read_list(cli, args.file, a.bmcs, err) < 0 || complete_options(&args, a.bmcs, err) < 0 ||
         bmc_session_open(&a.session, err) < 0 || make_entries(&a, err) < 0)
         return cli_failed(err);
-    run_everywhere(&a, "certificate", needs_certificate);
-    for (struct entry *e = a.entries; e < a.entries + a.n; e++) {
-        if (needs_certificate(e))
-            pin_certificate(&a, e);
-    }
+    pin_certificates(&a);
     if (!print_changes(&a) || args.dry_run)
         return print_outcome(&a);
     if (!args.yes &&
