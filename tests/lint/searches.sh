@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 
 # The kinds of planning_handle_request(), and the evaluation of a policy, which only the worker's tasks start.
 function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/evaluate/vm_power.c planner/worker/evaluate/trial.c
-    planner/worker/evaluate/wake.c planner/worker/shared/search.c'
+    planner/worker/evaluate/wake.c planner/worker/shared/search.c planner/worker/evaluate/restart_verdicts.c'
 # The searches themselves.
 searches='planner/core/planner.c planner/core/wake.c planner/core/place.c planner/core/site_waves.c planner/core/recovery.c'
 # Exception 1: a restart after a host failure must not depend on the worker.

@@ -34,6 +34,7 @@ static void forget_term(struct leader *d)
     leader_runs_clear(d);
     d->epoch++;
     d->recovery.is_planning = false;
+    leader_forget_restart_advice(d);
     d->n_inquiries = 0;
     leader_validations_forget(d, NULL);
     leader_told_clear(d); /* a new planner does not know what another one told */
@@ -53,9 +54,6 @@ void leader_free(struct leader *d)
     json_decref(d->next_losses);
     json_decref(d->recovery.waiting);
     reservations_free(d->reservations);
-    json_decref(d->recovery.vetoes);
-    json_decref(d->recovery.hooks.verdicts);
-    json_decref(d->recovery.hooks.asked);
     json_decref(d->recovery.waking);
     json_decref(d->recovery.short_of_room);
     start_order_free(d->start_order);

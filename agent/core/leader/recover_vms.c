@@ -87,7 +87,6 @@ void recovery_add_vms_to_restart(struct recovery_round *r)
             continue;
         vm->excluded = recovery_list_hosts_to_avoid(r, down);
         vm->unwanted = json_object_get(r->vetoes, down->uuid);
-        vm->verdict = json_object_get(r->verdicts, down->uuid);
         if (can_stay(r, vm))
             vm->host = xstrdup(down->host);
         vm->must_fit = must_fit(r, filled, down);
@@ -164,16 +163,48 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, int
     }
 }
 
-void recovery_add_vms_that_may_restart(struct recovery_round *r)
+json_t *recovery_list_vms_at_risk(const struct leader *d, const struct view *view,
+                                  const struct state *state)
 {
-    FOR_EACH_OF (Skein__VmRecord, down, ha_down_vms, state_ha(r->state)) {
-        struct restart_vm *vm = recovery_vm_needs_restart(r, down) ? add_vm(r, down) : NULL;
+    json_t *uuids = json_object();
+    FOR_EACH_OF (Skein__VmRecord, down, ha_down_vms, state_ha(state))
+        if (down->definition != NULL)
+            json_object_set_new(uuids, down->uuid, json_true());
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(state)) {
+        const struct view_host *h = view_find(view, host->host);
+        if (strcmp(host->host, d->conf->host) == 0 || (h != NULL && view_reachable(h)))
+            continue;
+        FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, state_ha(state), host->host)
+            if (vm->protect && vm->state == HA_RECORD(RUNNING) && ha_holder(vm, host->host) != NULL)
+                json_object_set_new(uuids, vm->uuid, json_true());
+    }
+    return uuids;
+}
+
+void recovery_add_vms_at_risk(struct recovery_round *r, const json_t *uuids)
+{
+    _cleanup_json_ json_t *missing = json_deep_copy(uuids);
+    for (size_t i = 0; i < r->n_vms; i++)
+        json_object_del(missing, r->vms[i].record->uuid);
+    JSON_EACH_MEMBER (uuid, unused, missing) {
+        struct restart_vm *vm = add_vm(r, ha_vm(state_ha(r->state), uuid));
         if (vm != NULL)
             vm->expected = true;
     }
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(r->state))
-        if (remembered_host(view_find(r->view, host->host), r->d->conf))
-            add_expected_of_host(r, host->host, -1);
+}
+
+static int by_priority(const void *a, const void *b)
+{
+    const struct restart_vm *x = a, *y = b;
+    if (recovery_get_vm_priority(x) != recovery_get_vm_priority(y))
+        return recovery_get_vm_priority(x) > recovery_get_vm_priority(y) ? -1 : 1;
+    return strcmp(x->record->uuid, y->record->uuid);
+}
+
+void recovery_sort_vms_by_priority(struct recovery_round *r)
+{
+    if (r->n_vms > 1)
+        qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
 }
 
 void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r)

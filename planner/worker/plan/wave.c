@@ -201,13 +201,6 @@ static int forecast(const struct planning *p, struct model *m, struct site_waves
     return 0;
 }
 
-static int search_with_policies(void *shared, const struct planner_problem *problem,
-                                struct planner_result **ret, struct err *err)
-{
-    return shared_search(shared, problem, (struct shared_terms){.authority = SHARED_LAST_RESORT},
-                         ret, err);
-}
-
 int planning_handle_site_drain_wave_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
@@ -215,7 +208,7 @@ int planning_handle_site_drain_wave_request(const struct planning *p, json_t **r
     _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
     msec retry_at;
     _cleanup_(shared_freep) struct shared *shared = evaluation_new_shared(p->task, m, WHY_DRAIN);
-    site_waves_set_search(waves, search_with_policies, shared);
+    site_waves_set_search(waves, shared_search_urgently, shared);
     if (p->request->preview)
         return forecast(p, m, waves, ret, err);
     if (site_waves_next(waves, planning_get_time(p), &wave, &retry_at, err) < 0)

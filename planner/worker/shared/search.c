@@ -402,3 +402,10 @@ int shared_search(struct shared *s, const struct planner_problem *p, struct shar
     *ret = TAKE_PTR(r);
     return 0;
 }
+
+int shared_search_urgently(void *shared, const struct planner_problem *problem,
+                           struct planner_result **ret, struct err *err)
+{
+    return shared_search(shared, problem, (struct shared_terms){.authority = SHARED_LAST_RESORT},
+                         ret, err);
+}

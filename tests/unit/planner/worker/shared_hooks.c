@@ -299,6 +299,27 @@ static void restart(struct trial *t)
     assert_evacuated(t);
 }
 
+static void set_vm(struct trial *t, size_t vm, const char *key, json_t *value)
+{
+    json_object_set_new(json_array_get(json_at(t->snapshot, "vms"), vm), key, value);
+}
+
+/* v0 needs a host of its own. Only the migrations are checked, which come first. */
+static void make_room(struct trial *t)
+{
+    set_host(t, 0, "state", "maintenance");
+    set_vm(t, 0, "vcpus", json_integer(40));
+    _cleanup_json_ json_t *answer = ask(
+        t, WORKER_VALIDATE, "", json_pack("{s:[s, s, s, s]}", "restarts", "v0", "v1", "v2", "v3"));
+    JSON_EACH (verdict, json_at(answer, "pairs")) {
+        const char *host = text_at(verdict, "wanted");
+        int vm = number_in(text_of(verdict, "uuid"));
+        if (vm >= 4 && host != NULL)
+            check_move(t, vm, number_in(host),
+                       json_object_get(json_at(verdict, "unwanted"), host) != NULL);
+    }
+}
+
 struct kind {
     void (*run)(struct trial *t);
     bool may_override;
@@ -331,7 +352,7 @@ int main(void)
         KIND(own_plan, false),    KIND(balance, false),       KIND(consolidation, false),
         KIND(restore, false),     KIND(placement, false),     KIND(emergency, true),
         KIND(drain, true),        KIND(rolling_update, true), KIND(site_drain, true),
-        KIND(user_request, true), KIND(restart, true),
+        KIND(user_request, true), KIND(restart, true),        KIND(make_room, false),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
