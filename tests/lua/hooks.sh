@@ -28,6 +28,13 @@ write 'function P.allow(c, vm, host) return c.why == "drain" and host.name == "h
 drain
 is drain "$moves | .[:6]" "vm1>h3"
 is drain '.body.cautions[] | .vms + [.text] | join(": ")' "vm2: this plan overrides policy p (no licence)"
+# So do the what-if plans, whether the policy is in the snapshot or on the command line.
+says "overrides policy p (no licence)" plan make --snapshot "$tmp/drain.snapshot" --drain h1
+write 'function P.allow(c, vm, host) return host.name == c.params.to end' '2, params = { to = { type = "string", default = "h2" } }'
+for event in --drain --fail; do
+    "$skein" plan make --snapshot "$tmp/fleet.json" --policy "$tmp/p.lua" --param to=h3 "$event" h1 -o json >"$tmp/whatif.json"
+    is whatif "$moves" "vm1>h3 vm2>h3"
+done
 for broken in 'function P.allow() while true do end end' 'function P.limits() return { max = {} } end' 'function P.allow('; do
     write "$broken"
     drain

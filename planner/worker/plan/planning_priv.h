@@ -85,6 +85,6 @@ json_t *planning_list_shut_off_vms(const struct model *m, const json_t *hosts);
 /* Chooses a host for each VM of that list, and sets "to", or "message" if no host can take the VM.
  * `destinations` lists host names (NULL: all). If e is not NULL, its policy's filter applies. */
 void planning_place_shut_off_vms(const struct model *m, const json_t *destinations,
-                                 struct evaluation *e, json_t *list);
+                                 struct shared *s, struct evaluation *e, json_t *list);
 
 #endif
