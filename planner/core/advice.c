@@ -4,7 +4,7 @@
 
 #include "planner/core/constraints/side_effects.h"
 #include "planner/core/constraints/survive.h"
-#include "planner/core/cooling_forecast.h"
+#include "planner/core/model/thermal_model.h"
 #include "planner/core/plan/predict.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -282,15 +282,51 @@ static int assess_hosts(struct model *m, const struct advice_hooks *hooks, json_
     return rc;
 }
 
-/* Each zone costs a plan, so a large fleet gets fewer. skein cooling plans them all. */
-static int add_cooling(const struct model *m, json_t *advice, struct err *err)
+/* ---- cooling zones ---- */
+
+/* Lists the distinct prefixes with `depth` components. *ret_is_cut is true if a path has more. */
+static json_t *zones_at_depth(const struct model *m, int depth, bool *ret_is_cut)
 {
-    _cleanup_json_ json_t *zones = cooling_list_zones(m);
+    json_t *zones = json_array();
+    *ret_is_cut = false;
+    for (int h = 0; h < m->n_hosts; h++) {
+        const char *path = host_cooling_zone(&m->hosts[h]);
+        if (path == NULL || path[0] == '\0')
+            continue;
+        size_t len = strcspn(path, "/");
+        for (int level = 1; level < depth && path[len] == '/'; level++)
+            len += 1 + strcspn(path + len + 1, "/");
+        *ret_is_cut = *ret_is_cut || path[len] != '\0';
+        _cleanup_(freep) char *zone = xasprintf("%.*s", (int)len, path);
+        if (!json_list_contains(zones, zone))
+            json_array_append_new(zones, json_string(zone));
+    }
+    return zones;
+}
+
+json_t *advice_list_cooling_zones(const struct model *m)
+{
+    for (int depth = 1;; depth++) {
+        bool is_cut;
+        json_t *zones = zones_at_depth(m, depth, &is_cut);
+        if (json_array_size(zones) > 1 || !is_cut)
+            return zones;
+        json_decref(zones);
+    }
+}
+
+/* Each zone costs a plan, so a large fleet gets fewer. skein cooling plans them all. */
+static int add_cooling(const struct model *m, const struct advice_hooks *hooks, json_t *advice,
+                       struct err *err)
+{
+    _cleanup_json_ json_t *zones = advice_list_cooling_zones(m);
     json_t *forecasts = json_put_array(advice, "cooling");
     size_t n = json_array_size(zones), most = (size_t)(COOLING_WORK / MAX(m->n_vms, 1));
     for (size_t i = 0; n > 1 && i < MIN(n, most); i++) {
         json_t *forecast = NULL;
-        int rc = cooling_forecast(m, json_string_value(json_array_get(zones, i)), &forecast, err);
+        const struct plan_request request = {.kind = PLAN_KIND_COOLING,
+                                             .zone = json_string_value(json_array_get(zones, i))};
+        int rc = hooks->plan(m, &request, &forecast, err);
         if (rc < 0 && rc != -ERR_NOT_FOUND)
             return rc;
         json_array_append_new(forecasts, forecast);
@@ -304,7 +340,7 @@ int advice_make(struct model *m, const struct advice_hooks *hooks, json_t **ret,
     for (int h = 0; h < m->n_hosts; h++)
         json_array_append_new(json_object_get(o, "hosts"), figures_of(m, h));
     int rc = assess_hosts(m, hooks, o, err);
-    if (rc < 0 || (rc = add_cooling(m, o, err)) < 0)
+    if (rc < 0 || (rc = add_cooling(m, hooks, o, err)) < 0)
         return rc;
     add_differences(m, o);
     json_object_set_new(o, "local_networks", side_effects_list_local_networks(m));

@@ -32,6 +32,12 @@ planning_kind planning_handle_site_drain_wave_request;
 /* The outcome is {"sufficient", "hosts", "hosts_checked", "shortfalls": [{"host", "vm", "uuid",
  * "code", "reason", "remedy"}]}. */
 planning_kind planning_handle_ha_simulation_request;
+/* Returns ERR_NOT_FOUND for an unknown zone. The outcome is
+ *   {"zone", "hosts", "state", "inlet_celsius",   the worst state and the warmest air of its hosts
+ *    "vms", "fits", "seconds", "wakes",           the time includes the wake-ups
+ *    "has_quorum",                                most voters are in this zone
+ *    "stays": [{"vm", "code", "message"}]} */
+planning_kind planning_handle_cooling_request;
 
 /* ---- planning.c ---- */
 

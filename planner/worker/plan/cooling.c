@@ -1,42 +1,10 @@
-#include "planner/core/cooling_forecast.h"
-
+/* cooling.c - forecasts the evacuation of a rack or a room that loses its cooling. */
 #include "planner/core/model/thermal_model.h"
 #include "planner/core/planner.h"
+#include "planner/worker/plan/planning_priv.h"
 #include "proto/base/failure_domain.h"
 #include "proto/canon.h"
-#include "proto/json_read.h"
 #include "proto/json_write.h"
-
-/* Lists the distinct prefixes with `depth` components. *ret_is_cut is true if a path has more. */
-static json_t *zones_at_depth(const struct model *m, int depth, bool *ret_is_cut)
-{
-    json_t *zones = json_array();
-    *ret_is_cut = false;
-    for (int h = 0; h < m->n_hosts; h++) {
-        const char *path = host_cooling_zone(&m->hosts[h]);
-        if (path == NULL || path[0] == '\0')
-            continue;
-        size_t len = strcspn(path, "/");
-        for (int level = 1; level < depth && path[len] == '/'; level++)
-            len += 1 + strcspn(path + len + 1, "/");
-        *ret_is_cut = *ret_is_cut || path[len] != '\0';
-        _cleanup_(freep) char *zone = xasprintf("%.*s", (int)len, path);
-        if (!json_list_contains(zones, zone))
-            json_array_append_new(zones, json_string(zone));
-    }
-    return zones;
-}
-
-json_t *cooling_list_zones(const struct model *m)
-{
-    for (int depth = 1;; depth++) {
-        bool is_cut;
-        json_t *zones = zones_at_depth(m, depth, &is_cut);
-        if (json_array_size(zones) > 1 || !is_cut)
-            return zones;
-        json_decref(zones);
-    }
-}
 
 static json_t *describe_zone(const struct model *m, const char *zone, const bool *inside)
 {
@@ -96,8 +64,11 @@ static void put_outcome(json_t *o, const struct model *m, const bool *inside,
     json_put_flag(o, "fits", json_array_size(stays) == 0);
 }
 
-int cooling_forecast(const struct model *m, const char *zone, json_t **ret, struct err *err)
+int planning_handle_cooling_request(const struct planning *p, json_t **ret, struct err *err)
 {
+    _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
+    evaluation_drop_holds_after_moves(m);
+    const char *zone = p->request->zone;
     size_t size = (size_t)m->n_hosts + 1;
     _cleanup_(freep) bool *inside = xcalloc(size, sizeof *inside);
     _cleanup_(freep) bool *is_cool = xcalloc(size, sizeof *is_cool);
@@ -119,7 +90,7 @@ int cooling_forecast(const struct model *m, const char *zone, json_t **ret, stru
     /* The terms of an evacuation by thermal_relief: holds apply, but cooldowns and N+1 do not. */
     const struct planner_problem problem = {.model = m,
                                             .mode = PLANNER_DRAIN,
-                                            .now = m->taken_at,
+                                            .now = planning_get_time(p),
                                             .job_class = "thermal",
                                             .power = true,
                                             .sources = sources,
@@ -128,11 +99,12 @@ int cooling_forecast(const struct model *m, const char *zone, json_t **ret, stru
                                             .destination = is_cool,
                                             .urgent = inside,
                                             .n_plus = 0,
-                                            .seed = 1};
+                                            .seed = PLAN_REQUEST_SEED};
     _cleanup_(planner_result_freep) struct planner_result *result = NULL;
     if (planner_run(&problem, &result, err) < 0)
         return -(int)err->code;
-    *ret = describe_zone(m, zone, inside);
-    put_outcome(*ret, m, inside, result);
+    json_t *outcome = describe_zone(m, zone, inside);
+    put_outcome(outcome, m, inside, result);
+    *ret = planning_make_result_from_outcome(outcome);
     return 0;
 }
