@@ -97,12 +97,17 @@ void leader_outcome(struct question *q, const struct step *s, const char *text)
     q->at = s->now.wall;
 }
 
-/* Adds the size limits of a plan, and a drain's own limit on concurrent migrations. */
-static void limit_drain(json_t *doc, const struct state *state)
+static void limit_plan_size(json_t *doc)
 {
     json_t *limits = json_object_get(doc, "limits");
     json_object_set_new(limits, "plan_actions", json_integer(PLAN_MOVES_MAX));
     json_object_set_new(limits, "plan_bytes", json_integer(PLAN_BODY_MAX));
+}
+
+/* Adds a drain's own limit on concurrent migrations. */
+static void limit_drain(json_t *doc, const struct state *state)
+{
+    json_t *limits = json_object_get(doc, "limits");
     FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(state))
         if (host->has_concurrency && admin_drains(state_admin(state), host->host) &&
             host->concurrency < json_integer_value(json_object_get(limits, "total")))
@@ -140,6 +145,8 @@ struct fleet_model *leader_build_fleet(const struct leader *d, const struct step
         leader_drop_back_off(fleet->terms);
     if (purpose->policy != NULL)
         fleet_add_alerts(fleet, state, purpose->policy, &s->now);
+    if (purpose->policy != NULL || purpose->drains)
+        limit_plan_size(fleet->terms);
     if (purpose->drains) {
         limit_drain(fleet->terms, state);
         leader_roll_prefer(state, fleet);
