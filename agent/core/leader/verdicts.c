@@ -1,6 +1,7 @@
 #include "agent/core/leader/verdicts.h"
 
 #include "agent/core/base/task.h"
+#include "agent/core/fleet/view_thermal.h"
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/fleet_check.h"
@@ -41,6 +42,7 @@ struct validation {
     msec checked_at;              /* mono: the verdicts describe the fleet at this time */
     uint64_t constraints_version; /* the leader's, at that time */
     size_t checked_ends;          /* drive_pass_count_ends() at that time */
+    uint64_t checked_hosts;       /* hash_host_states() at that time */
     msec reuse_until;             /* mono */
     unsigned n_outdated; /* consecutive results that a change of constraints made useless */
     bool is_filtered;    /* the verdicts include a current answer of the policy */
@@ -336,6 +338,19 @@ static bool is_any_plan_being_checked(const struct leader *d)
     return false;
 }
 
+/* N+1 depends on which hosts are up, and the policies' filters on the hosts' thermal states. */
+static uint64_t hash_host_states(const struct view *view)
+{
+    uint64_t hash = 0;
+    FOR_EACH_VIEW_HOST (host, view) {
+        const struct view_thermal *thermal = view_thermal_of(host, false);
+        hash = hash * 31 + view_reachable(host);
+        hash = hash * 31 + (host->summary != NULL && host->summary->hypervisor_ok);
+        hash = hash * 31 + (uint64_t)(thermal != NULL ? thermal->verdict.state : THERMAL_OK);
+    }
+    return hash;
+}
+
 static void request_verdicts(const struct drive *v, struct validation *x, bool is_filtered)
 {
     struct leader *d = v->d;
@@ -356,6 +371,7 @@ static void request_verdicts(const struct drive *v, struct validation *x, bool i
     x->checked_at = v->s->now.mono;
     x->constraints_version = d->constraints_version;
     x->checked_ends = v->pass->n_ended;
+    x->checked_hosts = hash_host_states(v->view);
     x->is_filtered = is_filtered;
     task_run(v->s, n_vms, make_verdicts, (void *)v, &(struct task){take_verdicts, free, task});
 }
@@ -390,8 +406,12 @@ static bool are_verdicts_current(const struct drive *v, const struct validation 
         return false;
     if (x->tick == v->d->ticks)
         return true;
+    /* Only the destination's VMs are watched, and a standby can use up the whole reserve. */
+    if (v->i->move->type != PLAN_MIGRATE || x->verdicts[v->i - v->p->items].depends_on_other_hosts)
+        return false;
     return v->s->now.mono < x->reuse_until && x->checked_ends == v->pass->n_ended &&
-           x->constraints_version == v->d->constraints_version && !is_any_plan_being_checked(v->d);
+           x->constraints_version == v->d->constraints_version &&
+           !is_any_plan_being_checked(v->d) && x->checked_hosts == hash_host_states(v->view);
 }
 
 /* The verdicts of a step hold for all of its migrations together, so a permit outdates only the
