@@ -109,14 +109,16 @@ static bool has_turn(const struct drive *v)
 {
     if (v->pass->n_proposals >= PROPOSALS_MAX)
         return false;
+    bool is_in_rotation = (uint64_t)(v->i - v->p->items) % ROTATION == v->d->ticks % ROTATION;
+    /* The starts of a large recovery have many hosts, but all wait for the voters. */
+    if (v->i->move->type == PLAN_START && v->pass->n_unconfirmed_starts >= UNCONFIRMED_STARTS_MAX)
+        return is_in_rotation;
     if (json_integer_value(json_object_get(v->pass->waiting, v->i->move->from)) < QUEUE_HEAD)
         return true;
     /* The answer to a validation expires sooner than the rotation returns to the action. */
     const struct plan_runs *runs = leader_find_plan_runs(v->d, v->p->body->id);
     const struct run *run = runs != NULL ? runs->of_action[v->i - v->p->items] : NULL;
-    if (run != NULL && run->is_ready)
-        return true;
-    return (uint64_t)(v->i - v->p->items) % ROTATION == v->d->ticks % ROTATION;
+    return is_in_rotation || (run != NULL && run->is_ready);
 }
 
 void drive_pass_examine_pending(struct drive *v)

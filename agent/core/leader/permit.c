@@ -18,9 +18,6 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
-/* The voters confirm and record each start. If thousands had a permit at once, the permits would
- * expire in the voters' queues. */
-#define UNCONFIRMED_STARTS_MAX 48
 /* With more migrations on one link, flushing a socket can take longer than the downtime limit. */
 #define LINK_SHARING_MAX 5
 /* After a failed attempt, the manager has this time to finish with the VM or correct its records.

@@ -6,6 +6,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/sites.h"
 #include "proto/canon.h"
+#include "proto/plan_classes.h"
 
 /* Between requests. A request applies the changes since the last tick itself. */
 #define TICK_EVERY_MS 2000
@@ -17,7 +18,10 @@
  * grown by at least this size. */
 #define GARBAGE_MIN ((size_t)1 << 20)
 /* A tick adds about this many VMs to a new model, so that it does not delay Raft's heartbeats. */
-#define VMS_PER_TICK 2000
+#define VMS_PER_TICK 1000
+/* Comparing a reported VM with the model costs less than adding it. */
+#define SCANNED_VMS_PER_TICK 2000
+#define LARGE_RECOVERY_STARTS 100
 
 struct placement_model {
     struct model_base *base;  /* NULL: there is no model */
@@ -29,6 +33,7 @@ struct placement_model {
     json_t *sites; /* the sites, their links and their drains */
     size_t size;   /* model_base_size() when the model was built */
     msec tick_at, rebuild_at;
+    msec in_use_until; /* a while after the last request */
 };
 
 struct placement_model *placement_model_new(void)
@@ -43,7 +48,8 @@ static void clear(struct placement_model *pm)
     free(pm->hosts);
     model_base_free(pm->base);
     json_decref(pm->sites);
-    *pm = (struct placement_model){.tick_at = pm->tick_at, .rebuild_at = pm->rebuild_at};
+    *pm = (struct placement_model){
+        .tick_at = pm->tick_at, .rebuild_at = pm->rebuild_at, .in_use_until = pm->in_use_until};
 }
 
 void placement_model_free(struct placement_model *pm)
@@ -315,6 +321,7 @@ static int refresh(struct placement_model *pm, const struct placement_source *fr
 int placement_model_get(struct placement_model *pm, const struct placement_source *from,
                         struct model_base **ret, struct err *err)
 {
+    pm->in_use_until = from->step->now.mono + REBUILD_EVERY_MS;
     bool is_gradual = task_is_necessary(from->step, view_count_vms(from->view));
     int rc = refresh(pm, from, is_gradual ? VMS_PER_TICK : SIZE_MAX, err);
     if (rc < 0)
@@ -328,13 +335,42 @@ int placement_model_get(struct placement_model *pm, const struct placement_sourc
     return 0;
 }
 
+/* Spreads a burst of reports over several ticks. Returns true if this tick's share is used up. */
+static bool scan_some_reports(struct placement_model *pm, const struct placement_source *from)
+{
+    size_t n_vms = 0;
+    for (size_t i = 0; i < pm->n_watched && n_vms < SCANNED_VMS_PER_TICK; i++) {
+        const struct view_host *host = view_at(from->view, i);
+        if (host->detail_mono == pm->hosts[i].detail_mono)
+            continue;
+        host_watch_scan(&pm->hosts[i], from, host, false, model_base_model(pm->base));
+        n_vms += host->n_vms;
+    }
+    return n_vms >= SCANNED_VMS_PER_TICK;
+}
+
+/* A lost host and the new hosts of its VMs can only be updated together. In a large recovery, that
+ * is too much for one tick, so an unused model is built again afterwards. */
+static bool is_large_recovery_running(const struct placement_source *from)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, from->state)
+        if (plan_state_running(p->state) && plan_class_is_recovery(p->body->class) &&
+            p->body->n_moves >= LARGE_RECOVERY_STARTS)
+            return task_is_necessary(from->step, view_count_vms(from->view));
+    return false;
+}
+
 void placement_model_tick(struct placement_model *pm, const struct placement_source *from)
 {
     msec now = from->step->now.mono;
     struct err ignored; /* the next request reports the error */
-    if (now < pm->tick_at)
+    if (now < pm->tick_at || (has_same_hosts(pm, from->view) && scan_some_reports(pm, from)))
         return;
     pm->tick_at = now + TICK_EVERY_MS;
+    if (now >= pm->in_use_until && is_large_recovery_running(from)) {
+        clear(pm);
+        return;
+    }
     if (pm->size > 0 && model_base_size(pm->base) > pm->size + MAX(pm->size, GARBAGE_MIN) &&
         now >= pm->rebuild_at)
         clear(pm);

@@ -37,6 +37,7 @@ void leader_free_ha_restart_forecast(struct leader *d)
         return;
     json_decref(p->last.outcome);
     json_decref(p->last.vms);
+    json_decref(p->last.checked);
     json_decref(p->last.orders);
     json_decref(p->asked);
     free(p);
@@ -260,14 +261,14 @@ static void take_outcome(struct leader_protection *p, const struct step *s, json
 {
     const json_t *shortfalls = json_object_get(outcome, "shortfalls");
     json_t *vms = json_object();
-    JSON_EACH (item, p->asked)
-        json_object_set_new(vms, json_string_value(item), json_null());
     JSON_EACH (shortfall, shortfalls)
         json_object_set(vms, text_of(shortfall, "uuid"), shortfall);
     json_decref(p->last.outcome);
     json_decref(p->last.vms);
     p->last.outcome = json_incref(outcome);
     p->last.vms = vms;
+    json_decref(p->last.checked);
+    p->last.checked = TAKE_PTR(p->asked);
     p->last.at = s->now.wall;
     p->last.failure = (struct err){0};
     p->failures = 0;

@@ -4,6 +4,7 @@
  * replicated state are the only memory of earlier attempts, so a new leader continues where the old
  * one stopped. A failed start is not retried within its plan: the next plan avoids that host for a
  * while. A VM without a suitable host waits, and is planned again until a host can take it. */
+#include "agent/core/base/task.h"
 #include "agent/core/leader/recover_priv.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/cluster.h"
@@ -139,6 +140,8 @@ bool leader_is_recovering(struct leader *d, const struct step *s, const struct s
     if (!d->leads || ha_consent(state_ha(state)) == NULL ||
         ha_down_vms(state_ha(state), &down) == 0)
         return false;
+    if (task_is_necessary(s, ha_count_vms(state_ha(state))))
+        return false; /* one turn of the loop would contain several long ticks */
     if (s->now.mono >= d->recovery.hurried_at + REPLAN_MS) {
         d->recovery.hurried_at = s->now.mono;
         d->recovery.hurried = 0;

@@ -142,8 +142,23 @@ static bool may_be_down(const struct recovery_round *r, const Skein__VmRecord *v
     return !h->left && (is_new_leader || (silence >= 0 && silence < EXPECTED_MS));
 }
 
+/* Recognises a healthy host without looking up each of its VMs. */
+static bool runs_all_its_vms(const struct recovery_round *r, const char *host)
+{
+    const struct view_host *h = view_find(r->view, host);
+    Skein__VmRecord *const *records;
+    if (remembered_host(h, r->d->conf) || h->n_vms < ha_vms_of(state_ha(r->state), host, &records))
+        return false;
+    for (size_t i = 0; i < h->n_vms; i++)
+        if (h->runs_since[i] == 0)
+            return false;
+    return true;
+}
+
 static void add_expected_of_host(struct recovery_round *r, const char *host, int64_t above)
 {
+    if (runs_all_its_vms(r, host))
+        return;
     FOR_EACH_OF (Skein__VmRecord, record, ha_vms_of, state_ha(r->state), host) {
         if (!record->protect || record->state != HA_RECORD(RUNNING) || record->n_holders != 1 ||
             strcmp(record->host, host) != 0 || !may_be_down(r, record))
