@@ -1,10 +1,10 @@
 /* archive - the size, the writes and the query cost of a full archive of measurements and events.
  *
- * usage: archive DIRECTORY HOSTS VMS [MINUTES]
+ * usage: archive DIRECTORY HOSTS VMS [MINUTES [DAYS]]
  *
- * Fills every tier to its retention with blocks of random load, and adds a year of 1,000 migrations
- * a day in plans of five. Then records MINUTES (default: 120) as an agent does, and extrapolates
- * the writes to a day. DIRECTORY must be empty, and on a disk. */
+ * Fills every tier to its retention with blocks of random load, and adds DAYS (default: 365) of
+ * 1,000 migrations a day in plans of five. Then records MINUTES (default: 120) as an agent does,
+ * and extrapolates the writes to a day. DIRECTORY must be empty, and on a disk. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -241,11 +241,12 @@ int main(int argc, char **argv)
     static const char *const subjects[] = {"zone=", "host=hv0",
                                            "vm=00000000-0000-4000-8000-000000000000"};
     struct bench b = {.now = 20819 * DAY, .seed = 1};
-    int64_t minutes = 120;
+    int64_t minutes = 120, days = 365;
     if (argc < 4 || !quantity_parse_count(argv[2], 1, 10000, &b.hosts) ||
         !quantity_parse_count(argv[3], 1, 200000, &b.vms) ||
-        (argc > 4 && !quantity_parse_count(argv[4], 1, 100000, &minutes))) {
-        fputs("usage: archive DIRECTORY HOSTS VMS [MINUTES]\n", stderr);
+        (argc > 4 && !quantity_parse_count(argv[4], 1, 100000, &minutes)) ||
+        (argc > 5 && !quantity_parse_count(argv[5], 1, ARCHIVE_DAYS, &days))) {
+        fputs("usage: archive DIRECTORY HOSTS VMS [MINUTES [DAYS]]\n", stderr);
         return 2;
     }
     struct archive_sample samples[2];
@@ -254,7 +255,7 @@ int main(int argc, char **argv)
     b.archive = archive_new(argv[1]);
     for (unsigned tier = 0; tier < ARCHIVE_TIERS; tier++)
         fill_tier(&b, tier, samples);
-    for (int64_t age = 365 * DAY; age > 0; age -= DAY * PLAN_SIZE / MIGRATIONS_PER_DAY)
+    for (int64_t age = days * DAY; age > 0; age -= DAY * PLAN_SIZE / MIGRATIONS_PER_DAY)
         add_plan(&b, b.now - age);
     maintain(&b);
     _cleanup_(freep) char *path = xasprintf("%s/" ARCHIVE_FILE, argv[1]);
