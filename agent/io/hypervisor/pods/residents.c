@@ -1,4 +1,4 @@
-#include "agent/io/managers/kubevirt/residents.h"
+#include "agent/io/hypervisor/pods/residents.h"
 
 #include <stdio.h>
 

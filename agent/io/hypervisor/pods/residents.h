@@ -1,11 +1,11 @@
 /* residents.h - which VMs are on this node: those whose QEMU runs here, under the names that the
  * API gave their pods. Pure. The API cannot put a VM here, nor take one away, by saying so. */
-#ifndef SKEIN_AGENT_IO_MANAGERS_KUBEVIRT_RESIDENTS_H
-#define SKEIN_AGENT_IO_MANAGERS_KUBEVIRT_RESIDENTS_H
+#ifndef SKEIN_AGENT_IO_HYPERVISOR_PODS_RESIDENTS_H
+#define SKEIN_AGENT_IO_HYPERVISOR_PODS_RESIDENTS_H
 
 #include "agent/core/base/hv.h"
 #include "agent/io/host/load/cpu_rate.h"
-#include "agent/io/managers/kubevirt/cgroup.h"
+#include "agent/io/hypervisor/pods/cgroup.h"
 
 struct resident {
     struct cgroup_pod pod;

@@ -1,4 +1,4 @@
-#include "agent/io/managers/kubevirt/cgroup.h"
+#include "agent/io/hypervisor/pods/cgroup.h"
 
 #include <ctype.h>
 #include <errno.h>

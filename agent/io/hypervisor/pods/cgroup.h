@@ -1,7 +1,7 @@
 /* cgroup.h - a node's pods, as the kernel has them: cgroup v2 or v1, laid out by the kubelet's
  * systemd or cgroupfs driver. What cannot be read is QUANTITY_UNKNOWN. */
-#ifndef SKEIN_AGENT_IO_MANAGERS_KUBEVIRT_CGROUP_H
-#define SKEIN_AGENT_IO_MANAGERS_KUBEVIRT_CGROUP_H
+#ifndef SKEIN_AGENT_IO_HYPERVISOR_PODS_CGROUP_H
+#define SKEIN_AGENT_IO_HYPERVISOR_PODS_CGROUP_H
 
 #include <stddef.h>
 

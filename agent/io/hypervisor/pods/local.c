@@ -2,8 +2,8 @@
  * needs no token. Nothing here waits for another process, so one lock guards it all. */
 #include <pthread.h>
 
-#include "agent/io/managers/kubevirt/kubevirt.h"
-#include "agent/io/managers/kubevirt/residents.h"
+#include "agent/io/hypervisor/pods/local.h"
+#include "agent/io/hypervisor/pods/residents.h"
 #include "proto/base/clock.h"
 #include "proto/codec.h"
 
