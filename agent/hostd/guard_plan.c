@@ -109,8 +109,8 @@ static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct 
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     const struct plan_move *move;
     struct gate_verdict verdict;
-    if (verify_action(&step, &a->body, a->approvals, a->n_approvals, a->permit, &known, &verdict,
-                      &body, &move, err) < 0 ||
+    if (verify_signed_action(&step, &a->body, a->approvals, a->n_approvals, a->permit, &known,
+                             &verdict, &body, &move, err) < 0 ||
         check_standing(c, body, move, &verdict, err) < 0)
         return -(int)err->code;
     *grant = (struct grant){.type = move->type,

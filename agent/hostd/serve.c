@@ -360,5 +360,5 @@ int hostd_init_server(struct hostd *h, struct err *err)
                                  .trust = trust_of(g->store)};
     if (file_make_directory(g->ledger, 0700, err) < 0 || load_settings(h, err) < 0)
         return -(int)err->code;
-    return config_open_hypervisor(h->config, NULL, &g->hv, err);
+    return config_open_hypervisor(h->config, &hypervisor_in_agent, NULL, &g->hv, err);
 }

@@ -63,8 +63,8 @@ struct sensors_conf sensors_conf_of(const struct config *c)
                                          .host = c->host}};
 }
 
-int config_open_hypervisor(const struct config *config, struct manager_driver *manager,
-                           struct hypervisor **ret, struct err *err)
+int config_open_hypervisor(const struct config *config, const struct hypervisor_program *program,
+                           struct manager_driver *manager, struct hypervisor **ret, struct err *err)
 {
     _cleanup_(freep) char *names = xasprintf("%s/bmc", config->host_dir);
     _cleanup_(freep) char *migration_address = config_migration_address(config);
@@ -97,5 +97,5 @@ int config_open_hypervisor(const struct config *config, struct manager_driver *m
         return -(int)err->code;
     }
     conf.power = power_driver_new(&power_conf);
-    return hypervisor_open(&conf, ret, err);
+    return hypervisor_open_in(program, &conf, ret, err);
 }

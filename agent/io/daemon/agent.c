@@ -300,10 +300,11 @@ static int open_jobs(struct agent *a, struct err *err)
     struct hypervisor *hv = NULL;
     struct manager_driver *manager = NULL;
     int rc = config_open_manager(config, &manager, err);
-    if (rc == 0 && hostd_is_connected())
+    /* A simulated host needs no privileges, and skein-hostd has no driver for it. */
+    if (rc == 0 && hostd_is_connected() && !starts_with(config->hypervisor, "sim:"))
         rc = hostd_open_hypervisor(config, manager, &hv, err);
     else if (rc == 0)
-        rc = config_open_hypervisor(config, manager, &hv, err);
+        rc = config_open_hypervisor(config, &hypervisor_in_agent, manager, &hv, err);
     return rc < 0 ? rc : jobs_open(&a->loop, hv, &jobs_conf, &a->jobs, err);
 }
 

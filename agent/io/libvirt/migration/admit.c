@@ -49,8 +49,8 @@ static void look_for_files(const Skein__VmDetail *vm, Skein__HostCapability *cap
 }
 
 /* By the planner's own judge. What the host that it leaves has it says when it asks. */
-static int admit_needs(Skein__HostCapability *cap, const Skein__VmDetail *vm,
-                       const struct hv_move *move, struct err *err)
+static int admit_needs(const struct libvirt *lv, Skein__HostCapability *cap,
+                       const Skein__VmDetail *vm, const struct hv_move *move, struct err *err)
 {
     struct err first = {0};
     look_for_files(vm, cap);
@@ -62,7 +62,7 @@ static int admit_needs(Skein__HostCapability *cap, const Skein__VmDetail *vm,
                                     .accepted = move->how.accepted,
                                     .offline = move->how.mode == MIGRATE_OFFLINE,
                                     .map = &move->map};
-    if (judge_pair(&pair, first_found, &first, err) < 0)
+    if (lv->base.program->judge(&pair, first_found, &first, err) < 0)
         return -(int)err->code;
     if (first.code != ERR_OK)
         *err = first;
@@ -150,7 +150,7 @@ static int admit(struct libvirt *lv, virConnectPtr conn, Skein__HostCapability *
     host_add_devices(&devices, cap);
     host_devices_done(&devices);
     if (admit_identity(conn, move, vm->name != NULL ? vm->name : move->vm, err) < 0 ||
-        admit_needs(cap, vm, move, err) < 0 || host_admit_devices(conn, vm, err) < 0 ||
+        admit_needs(lv, cap, vm, move, err) < 0 || host_admit_devices(conn, vm, err) < 0 ||
         admit_copies(cap, vm, move, err) < 0 ||
         (move->how.mode != MIGRATE_OFFLINE && admit_memory(lv, conn, cap, vm, err) < 0) ||
         libvirt_check_transport(move, cap, "server", err) < 0)

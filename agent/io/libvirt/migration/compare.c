@@ -127,7 +127,7 @@ static void found_at_start(void *arg, const char *code, const char *message, con
 
 /* Of a VM that is shut off, judged as one that runs. Whether this host could start it does not
  * matter. */
-static int find_at_start(const struct subject *s, const char *to,
+static int find_at_start(const struct libvirt *lv, const struct subject *s, const char *to,
                          const Skein__HostCapability *there, struct hv_findings *f, struct err *err)
 {
     Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
@@ -145,7 +145,7 @@ static int find_at_start(const struct subject *s, const char *to,
     vm.needs = s->start;
     vm.n_needs = s->n_start;
     const struct judge_pair pair = {.vm = &vm, .to = there, .to_name = to};
-    return judge_pair(&pair, found_at_start, f, err);
+    return lv->base.program->judge(&pair, found_at_start, f, err);
 }
 
 static int find_there(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
@@ -178,9 +178,9 @@ static int find_there(struct libvirt *lv, virDomainPtr dom, const struct subject
                                     .copy_storage = true,
                                     .accepted = move->how.accepted,
                                     .offline = !s->d.active};
-    rc = judge_pair(&pair, found, f, err);
+    rc = lv->base.program->judge(&pair, found, f, err);
     if (rc == 0 && !s->d.active && move->map.networks[0] == '\0')
-        rc = find_at_start(s, move->to, there, f, err);
+        rc = find_at_start(lv, s, move->to, there, f, err);
     state_find_stale_definition(dom, move->to, peer.conn, f);
     contents_compare_secrets(virDomainGetConnect(dom), s->d.vm, move->to, peer.conn, f);
     needs_advise(s->host, move->to, there, f);
