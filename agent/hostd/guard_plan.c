@@ -75,8 +75,10 @@ static int take_start(struct check *c, const struct plan_body *body, const struc
 /* Returns true for a drain plan. For a shipped policy, the name decides instead of body->class. */
 static bool is_drain(const struct plan_body *body)
 {
-    size_t len;
-    if (shipped_policy(body->policy, &len) != NULL)
+#define NAME(policy) #policy,
+    static const char *const shipped[] = {SHIPPED_POLICIES(NAME) NULL};
+#undef NAME
+    if (texts_contain(shipped, body->policy))
         return strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0;
     return strcmp(body->class, "drain") == 0;
 }

@@ -6,6 +6,7 @@
 #include "agent/core/ha/signed.h"
 #include "agent/core/orders/settings.h"
 #include "agent/hostd/hostd.h"
+#include "agent/hostd/program.h"
 #include "agent/io/certificates/ending.h"
 #include "agent/io/certificates/issuer.h"
 #include "agent/io/certificates/renewer.h"
@@ -321,6 +322,7 @@ void hostd_serve_request(struct hostd *h, int fd)
 {
     struct call c = {.out = codec_new_message(&skein__hostd__reply__descriptor), .file = -1};
     struct err err = {0};
+    hostd_set_job_connection(fd);
     if (hostd_receive_request(fd, &c.in, &err) < 0 || dispatch(h, &c, &err) < 0)
         hostd_send_error(fd, &err);
     else
@@ -346,7 +348,7 @@ static Skein__HostDetail *own_detail(const struct config *config)
 int hostd_init_server(struct hostd *h, struct err *err)
 {
     struct guard *g = &h->guard;
-    if (config_load(h->config_path, &h->config, err) < 0 ||
+    if (config_read(h->config_path, &h->config, err) < 0 ||
         trust_open(h->config->tls_directory, clock_wall(), &g->store, err) < 0)
         return -(int)err->code;
     log_init("skein-hostd", config_log_level(h->config));
@@ -360,5 +362,5 @@ int hostd_init_server(struct hostd *h, struct err *err)
                                  .trust = trust_of(g->store)};
     if (file_make_directory(g->ledger, 0700, err) < 0 || load_settings(h, err) < 0)
         return -(int)err->code;
-    return config_open_hypervisor(h->config, &hypervisor_in_agent, NULL, &g->hv, err);
+    return config_open_hypervisor(h->config, &hypervisor_in_hostd, NULL, &g->hv, err);
 }

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include "agent/io/hostd/fit_answer.h"
 #include "agent/io/hostd/job_codec.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
@@ -53,7 +54,7 @@ static Skein__Hostd__Reply *call(ProtobufCMessage *arguments, int *ret_file)
     _cleanup_(closep) int fd = dial();
     if (fd < 0 || !hostd_send(fd, &request.base, -1))
         exit_without_hostd();
-    Skein__Hostd__Reply *reply = hostd_receive_reply(fd, ret_file);
+    Skein__Hostd__Reply *reply = hostd_await_reply(fd, ret_file);
     if (reply == NULL)
         exit_without_hostd();
     return reply;

@@ -103,14 +103,20 @@ static uint8_t *receive_packed(int fd, uint32_t *ret_len, int *ret_file)
     return receive_all(fd, bytes, *ret_len, NULL) ? TAKE_PTR(bytes) : NULL;
 }
 
-int hostd_receive_request(int fd, Skein__Hostd__Request **ret, struct err *err)
+int hostd_receive_checked(int fd, const ProtobufCMessageDescriptor *type, ProtobufCMessage **ret,
+                          struct err *err)
 {
     uint32_t len = 0;
-    ProtobufCMessage *message = NULL;
     _cleanup_(freep) uint8_t *bytes = receive_packed(fd, &len, NULL);
     if (bytes == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the request to skein-hostd is incomplete");
-    if (codec_unpack(&skein__hostd__request__descriptor, "request", bytes, len, &message, err) < 0)
+    return codec_unpack(type, "request", bytes, len, ret, err);
+}
+
+int hostd_receive_request(int fd, Skein__Hostd__Request **ret, struct err *err)
+{
+    ProtobufCMessage *message = NULL;
+    if (hostd_receive_checked(fd, &skein__hostd__request__descriptor, &message, err) < 0)
         return -(int)err->code;
     _cleanup_(hostd_request_freep) Skein__Hostd__Request *request = (void *)message;
     const ProtobufCMessage *arguments = hostd_request_get_arguments(request);

@@ -1,6 +1,7 @@
 /* wire.h - the socket between skein-agent and skein-hostd.
  *
  * Each connection carries one request and its reply (proto/hostd.proto), each after its length.
+ * Before the reply, a job may ask the agent whether a VM fits a host (FitQuestion).
  * skein-hostd treats a request as hostile, and the agent trusts a reply. All calls block. */
 #ifndef SKEIN_AGENT_IO_HOSTD_WIRE_H
 #define SKEIN_AGENT_IO_HOSTD_WIRE_H
@@ -36,6 +37,9 @@ ProtobufCMessage *hostd_request_get_arguments(const Skein__Hostd__Request *reque
 
 /* Returns false if the connection has closed. `file` is a descriptor to attach, or -1. */
 bool hostd_send(int fd, const ProtobufCMessage *message, int file);
+/* Receives and validates a message of the agent. */
+int hostd_receive_checked(int fd, const ProtobufCMessageDescriptor *type, ProtobufCMessage **ret,
+                          struct err *err);
 /* Validates the request. Returns ERR_UNAVAILABLE if the connection has closed. */
 int hostd_receive_request(int fd, Skein__Hostd__Request **ret, struct err *err);
 /* Returns NULL if the connection has closed. If ret_file is NULL, no descriptor is accepted. */

@@ -4,6 +4,9 @@
  *                                          whose files are NAME.key and NAME.pem
  *   impostor command USER JSON             print a signed command
  *   impostor seal ADDRESS                  print a seal that is signed with the agent's key
+ *   impostor token-hash SECRET             print what an admin signs to create a join token
+ *   impostor join-request SECRET           print a request of the host hv9, with a new key
+ *   impostor issue REQUEST COMMAND         ask for certificates, under a signed "token-create"
  *   impostor open PATH                     ask for a file
  *   impostor roll FILE                     ask for a script, under the first signature in FILE
  *   impostor JOB UUID [OPTION...]          ask for a job: see `kinds`
@@ -25,6 +28,9 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
+#include "tls/authority/join.h"
+#include "tls/authority/join_token.h"
+#include "tls/pki/pki.h"
 #include "tls/signed/envelope.h"
 #include "tls/signed/seal.h"
 
@@ -213,6 +219,34 @@ static void ask_for_roll(const char *path)
     hostd_run_rolling_update_task(packed, len, &(struct roll_task){0}, &findings, &err);
 }
 
+static int print_token_hash(const char *secret)
+{
+    char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE];
+    must(join_token_derive_proof(secret, proof, &err));
+    return token_hash(proof, hash) ? puts(hash) : -1;
+}
+
+static int print_join_request(const char *secret)
+{
+    gnutls_x509_privkey_t keys[JOIN_USES] = {0};
+    char *request = NULL;
+    must(pki_key_generate(USE_AGENT, &keys[USE_AGENT], &err));
+    must(join_request_write("hv9", secret, keys, NULL, &request, &err));
+    return fputs(request, stdout);
+}
+
+static void ask_for_certificates(const char *request_path, const char *command_path)
+{
+    char *request = NULL, *envelope = NULL;
+    json_t *result = NULL;
+    must(file_read(request_path, FILE_MAX, &request, NULL, &err));
+    must(file_read(command_path, FILE_MAX, &envelope, NULL, &err));
+    const struct issuer_order order = {.request = request,
+                                       .len = strlen(request),
+                                       .spent = json_pack("{s:s}", "envelope", envelope)};
+    hostd_sign_certs(&order, &result, &err);
+}
+
 int main(int argc, char **argv)
 {
     if (argc == 5 && strcmp(argv[1], "sign") == 0)
@@ -221,11 +255,17 @@ int main(int argc, char **argv)
         _exit(sign_command(argv[2], argv[3]) < 0 || fflush(stdout) != 0);
     if (argc == 3 && strcmp(argv[1], "seal") == 0)
         _exit(forge_seal(argv[2]) < 0 || fflush(stdout) != 0);
+    if (argc == 3 && strcmp(argv[1], "token-hash") == 0)
+        _exit(print_token_hash(argv[2]) < 0 || fflush(stdout) != 0);
+    if (argc == 3 && strcmp(argv[1], "join-request") == 0)
+        _exit(print_join_request(argv[2]) < 0 || fflush(stdout) != 0);
     if (argc < 3)
         log_fatal("see the comment at the top of impostor.c");
     must(hostd_connect(&err));
     if (strcmp(argv[1], "roll") == 0)
         ask_for_roll(argv[2]);
+    else if (argc == 4 && strcmp(argv[1], "issue") == 0)
+        ask_for_certificates(argv[2], argv[3]);
     else if (strcmp(argv[1], "open") != 0)
         ask_for_job(argc, argv);
     else if (file_open(argv[2], O_RDONLY) < 0)

@@ -3,6 +3,7 @@
 # place of hv1's agent. It cannot change a VM, run a script, read root's keys or use an approval twice. The signature of
 # `skein ha enable` gives it no more than docs/concepts/privilege-separation.md lists, and nothing after `skein ha disable`.
 # With a standing order too, it cannot turn TLS off, redirect memory, remove the start gate or open the firewall.
+# As the issuer's agent, it cannot use the token of a host that joins.
 #
 # needs: lab curl
 # duration: 80
@@ -147,6 +148,25 @@ check "it cannot give a guest one of root's files" refused "fence/hv2.conf" star
 check "it cannot put the host into standby" refused "ha-enable" standby "" "$consent"
 check "nothing has changed" eval 'untouched && virsh_on hv1 dumpxml --inactive idle | cmp - "$WORK/idle.xml" &&
     ! virsh_on hv1 dumpxml --inactive prey | has planted'
+
+# ---- a join that passes through the issuer's agent
+
+lab exec hv1 rm /etc/pki/skein/issuer.key
+STATE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB
+"${SKEIN_BUILD:-$REPO/build}/bin/skein" cert issuer --directory "$STATE/pki" --host hv1 --out "$STATE/hosts/hv1/etc/pki/skein" >/dev/null
+lab exec hv1 sh -c "echo 'issuer = { listen = \"127.0.0.1:7444\"; };' >>/etc/skein/agent.conf"
+secret=ed25519000000001$(printf %048d 1)
+sign_command token admin "$(lab exec hv1 $IMPOSTOR token-hash "$secret" | jq -R '{type: "token-create", host: "hv9", role: "agent", hash: .}')"
+lab exec hv1 $IMPOSTOR join-request "$secret" >"$FILES/join"
+as_agent $IMPOSTOR join-request "${secret%1}2" >"$FILES/own-join"
+jq -cjS '.requests = input.requests' "$FILES/join" "$FILES/own-join" >"$FILES/swapped-join"
+jq -cjS '.secret = .proof | del(.proof, .signature)' "$FILES/swapped-join" >"$FILES/old-join"
+chmod 644 "$FILES"/*
+check "a join request does not contain the token" exits 1 grep "$secret" "$FILES/join"
+check "it cannot put its own key into the request" refused "not signed by its join token" issue "$FILES/swapped-join" "$FILES/token"
+check "nor sign a request itself" refused "different token" issue "$FILES/own-join" "$FILES/token"
+check "nor pose as an older host" refused "different token" issue "$FILES/old-join" "$FILES/token"
+check "control: the host's own request is certified" allowed issue "$FILES/join" "$FILES/token"
 
 # ---- the start gate
 
