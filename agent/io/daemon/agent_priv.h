@@ -192,4 +192,8 @@ bool agent_admits_roots(void *arg, void *session, const char *method, const char
 void agent_use_changed_files(struct agent *a);
 bool agent_roots_call(struct agent *a, uint64_t token, const Skein__ApiCall *call);
 
+/* agent_sites.c */
+void agent_report_round_trips(const struct agent *a, const Skein__HostChecks *previous,
+                              Skein__HostChecks *checks);
+
 #endif
