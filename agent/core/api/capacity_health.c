@@ -113,7 +113,10 @@ void api_add_capacity_findings(const struct api_context *c, json_t *health)
         check_standby(c, &log.entries[i], health);
     _cleanup_(departures_done) struct departures departures =
         departures_open(c->step, c->view, c->state);
-    FOR_EACH_OF (Skein__HostPower, power, state_powers, c->state) {
+    Skein__HostPower *const *powers = NULL;
+    size_t n_powers = state_powers(c->state, &powers);
+    for (size_t k = 0; k < n_powers; k++) {
+        Skein__HostPower *power = powers[k];
         if (admin_host_state(state_admin(c->state), power->host) ==
             SKEIN__HOST_STATE__HOST_MAINTENANCE)
             continue;

@@ -77,10 +77,12 @@ static bool repeats(const Skein__Vote *vote, const struct trust_command *t)
 
 static bool repeats_order(const struct api_context *c, const struct trust_command *t)
 {
-    FOR_EACH_OF (Skein__Vote, order, state_orders, c->state)
-        if (json_path_is_true(t->command, "until_revoked") && repeats(order, t))
-            return automation_check_signer(c->state, order, c->step->now.wall, &(struct err){0}) ==
-                   0;
+    Skein__Vote *const *orders = NULL;
+    size_t n_orders = state_orders(c->state, &orders);
+    for (size_t i = 0; i < n_orders; i++)
+        if (json_path_is_true(t->command, "until_revoked") && repeats(orders[i], t))
+            return automation_check_signer(c->state, orders[i], c->step->now.wall,
+                                           &(struct err){0}) == 0;
     return false;
 }
 

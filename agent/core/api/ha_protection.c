@@ -54,8 +54,9 @@ static bool is_pending(const struct api_context *c, const struct protection *p)
 {
     if (p->is_slow || p->failure.code != ERR_OK)
         return false;
-    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_vms, state_ha(c->state))
-        if (protection_covers(vm) && verdict_of(p, vm) == NULL)
+    Skein__VmRecord *const *vms = NULL;
+    for (size_t i = ha_vms(state_ha(c->state), &vms); i-- > 0;)
+        if (protection_covers(vms[i]) && verdict_of(p, vms[i]) == NULL)
             return true;
     return false;
 }

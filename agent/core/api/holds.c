@@ -12,7 +12,10 @@
 json_t *api_show_freezes(const struct api_context *c)
 {
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__Freeze, freeze, admin_freezes, state_admin(c->state)) {
+    Skein__Freeze *const *freezes = NULL;
+    size_t n_freezes = admin_freezes(state_admin(c->state), &freezes);
+    for (size_t i = 0; i < n_freezes; i++) {
+        Skein__Freeze *freeze = freezes[i];
         if ((msec)freeze->until_ms <= c->step->now.wall)
             continue;
         json_t *o = api_order_json(freeze->vote, freeze->since_ms);

@@ -116,8 +116,8 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
 static size_t count_moving(const struct api_context *c, const char *host)
 {
     size_t n = 0;
-    FOR_EACH_RUNNING_ITEM (p, item, c->state)
-        n += plan_item_live(item) && strcmp(item->move->from, host) == 0;
+    for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);)
+        n += plan_item_live(at.item) && strcmp(at.item->move->from, host) == 0;
     return n;
 }
 
@@ -159,7 +159,9 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
 json_t *api_show_maintenance(const struct api_context *c)
 {
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__HostAdmin, host, admin_hosts, state_admin(c->state))
-        json_array_append_new(list, host_json(c, host));
+    Skein__HostAdmin *const *hosts = NULL;
+    size_t n_hosts = admin_hosts(state_admin(c->state), &hosts);
+    for (size_t i = 0; i < n_hosts; i++)
+        json_array_append_new(list, host_json(c, hosts[i]));
     return json_pack("{s:o, s:s}", "hosts", list, "policy", leader_get_drain_policy(c->duty));
 }

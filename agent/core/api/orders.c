@@ -42,9 +42,11 @@ static json_t *standing_json(const struct state *state, const Skein__Vote *v)
 json_t *api_show_orders(const struct api_context *c)
 {
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__Vote, order, state_orders, c->state)
-        if ((msec)order->expires_at_ms > c->step->now.wall)
-            json_array_append_new(list, standing_json(c->state, order));
+    Skein__Vote *const *orders = NULL;
+    size_t n_orders = state_orders(c->state, &orders);
+    for (size_t i = 0; i < n_orders; i++)
+        if ((msec)orders[i]->expires_at_ms > c->step->now.wall)
+            json_array_append_new(list, standing_json(c->state, orders[i]));
     api_mark_orders(c, list);
     return json_pack("{s:o}", "orders", list);
 }

@@ -34,7 +34,10 @@ static void put_rule_state(const struct api_context *c, const Skein__Rule *r, js
 json_t *api_show_rules(const struct api_context *c)
 {
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__Rule, record, rulebook_rules, state_rulebook(c->state)) {
+    Skein__Rule *const *rules = NULL;
+    size_t n_rules = rulebook_rules(state_rulebook(c->state), &rules);
+    for (size_t i = 0; i < n_rules; i++) {
+        Skein__Rule *record = rules[i];
         json_t *rule = json_loadb((const char *)record->rule.data, record->rule.len, 0, NULL);
         json_t *o = api_order_json(record->vote, record->vote->at_ms);
         json_object_set_new(o, "vms", names_of(c, json_object_get(rule, "vms")));

@@ -460,8 +460,9 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
                    f->vote->reason);
     }
     check_failures(c, health);
-    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(c->state))
-        check_drain(c, host, health);
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(state_admin(c->state), &hosts); i-- > 0;)
+        check_drain(c, hosts[i], health);
 }
 
 static void put_roll(const struct api_context *c, json_t *o, json_t *health)

@@ -65,7 +65,9 @@ void api_check_guards(const struct api_context *c, json_t *health)
                             api_text(err.msg));
     if (!api_leads(c))
         return;
-    FOR_EACH_OF (Skein__Rule, rule, rulebook_rules, state_rulebook(c->state))
-        check_rule(c, rule, complete, health);
+    Skein__Rule *const *rules = NULL;
+    size_t n_rules = rulebook_rules(state_rulebook(c->state), &rules);
+    for (size_t k = 0; k < n_rules; k++)
+        check_rule(c, rules[k], complete, health);
     check_metadata(c, health);
 }

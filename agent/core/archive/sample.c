@@ -261,9 +261,11 @@ void archive_sample_add_view(struct archive_sample *sample, const struct view *v
         ARRAY_APPEND(hosts, n, cap, host);
     }
     /* A host can have entered standby before this agent joined the cluster. */
-    FOR_EACH_OF (Skein__HostPower, power, state_powers, state) {
-        const struct view_host unseen = {.name = power->host};
-        if (power->asleep && view_find(view, power->host) == NULL)
+    Skein__HostPower *const *powers = NULL;
+    size_t n_powers = state_powers(state, &powers);
+    for (size_t k = 0; k < n_powers; k++) {
+        const struct view_host unseen = {.name = powers[k]->host};
+        if (powers[k]->asleep && view_find(view, powers[k]->host) == NULL)
             ARRAY_APPEND(hosts, n, cap, describe_host(&unseen, state, s, false));
     }
     archive_sample_add_hosts(sample, hosts, n);

@@ -157,8 +157,9 @@ static bool ordered_otherwise(const struct leader *d, const struct state *state,
     const struct admin *admin = state_admin(state);
     if (!leader_is_drain_policy(d, waiting->body->policy))
         return false;
-    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, admin)
-        if ((msec)host->since_ms > waiting->made_at)
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(admin, &hosts); i-- > 0;)
+        if ((msec)hosts[i]->since_ms > waiting->made_at)
             return true;
     for (size_t i = 0; i < waiting->body->n_moves; i++) {
         const struct plan_move *m = &waiting->body->moves[i];

@@ -31,15 +31,16 @@ static bool is_frozen(const struct drive *v)
 static void collect_live_actions(const struct drive *v)
 {
     struct drive_pass *pass = v->pass;
-    FOR_EACH_RUNNING_ITEM (p, item, v->state) {
-        if (!plan_item_live(item))
+    for (struct running_cursor at = {0}; state_next_running_item(v->state, &at);) {
+        if (!plan_item_live(at.item))
             continue;
-        ARRAY_APPEND(pass->live, pass->n_live, pass->cap_live, (struct live_action){p, item});
-        if (item->move->type != PLAN_START)
+        ARRAY_APPEND(pass->live, pass->n_live, pass->cap_live,
+                     (struct live_action){at.plan, at.item});
+        if (at.item->move->type != PLAN_START)
             continue;
-        increment(pass->starting, item->move->to);
+        increment(pass->starting, at.item->move->to);
         pass->n_unconfirmed_starts +=
-            plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_PERMITTED;
+            plan_item_state(at.item) == SKEIN__ACTION_STATE__ACTION_PERMITTED;
     }
 }
 

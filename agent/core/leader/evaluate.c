@@ -108,10 +108,13 @@ static void limit_plan_size(json_t *doc)
 static void limit_drain(json_t *doc, const struct state *state)
 {
     json_t *limits = json_object_get(doc, "limits");
-    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(state))
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(state_admin(state), &hosts); i-- > 0;) {
+        Skein__HostAdmin *host = hosts[i];
         if (host->has_concurrency && admin_drains(state_admin(state), host->host) &&
             host->concurrency < json_integer_value(json_object_get(limits, "total")))
             json_object_set_new(limits, "total", json_integer(host->concurrency));
+    }
 }
 
 /* Who asks for a move by name knows that the last one failed. */
@@ -321,9 +324,10 @@ void leader_question_ask(struct question *q, struct step *s, struct evaluation *
 
 static bool sees_alerts(const struct state *state, const char *policy, msec wall)
 {
-    FOR_EACH_OF_REVERSED (Skein__Alert, alert, state_alerts, state)
-        if (state_alert_fires(alert, wall) &&
-            state_admits_alerts(state, alert->person, alert->host, policy, wall))
+    Skein__Alert *const *alerts = NULL;
+    for (size_t i = state_alerts(state, &alerts); i-- > 0;)
+        if (state_alert_fires(alerts[i], wall) &&
+            state_admits_alerts(state, alerts[i]->person, alerts[i]->host, policy, wall))
             return true;
     return false;
 }
@@ -371,8 +375,9 @@ static msec settle_time(const struct leader *d, const char *policy)
 
 static bool anything_drains(const struct state *state)
 {
-    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(state))
-        if (admin_drains(state_admin(state), host->host))
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(state_admin(state), &hosts); i-- > 0;)
+        if (admin_drains(state_admin(state), hosts[i]->host))
             return true;
     return false;
 }

@@ -444,7 +444,10 @@ static void follow_shutdowns(struct leader *d, struct step *s, const struct view
 /* The use of a standing order without a plan starts the order's drain. */
 static void start_scheduled_drains(struct leader *d, struct step *s, const struct state *state)
 {
-    FOR_EACH_OF (Skein__Vote, order, state_orders, state) {
+    Skein__Vote *const *orders = NULL;
+    size_t n_orders = state_orders(state, &orders);
+    for (size_t i = 0; i < n_orders; i++) {
+        Skein__Vote *order = orders[i];
         if (!state_scheduled_drain_is_due(state, order, s->now.wall) ||
             leader_busy(d, order->key) ||
             automation_check_signer(state, order, s->now.wall, &(struct err){0}) < 0)

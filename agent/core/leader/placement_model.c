@@ -85,8 +85,9 @@ static uint64_t shared_hash(const struct placement_model *pm, const struct place
                             bool *wanted)
 {
     uint64_t hash = PLACEMENT_HASH_START;
-    FOR_EACH_OF_REVERSED (Skein__Rule, rule, rulebook_rules, state_rulebook(from->state))
-        placement_hash_rule(&hash, rule, from->step->now.wall);
+    Skein__Rule *const *rules = NULL;
+    for (size_t i = rulebook_rules(state_rulebook(from->state), &rules); i-- > 0;)
+        placement_hash_rule(&hash, rules[i], from->step->now.wall);
     FOR_EACH_PLAN_NEWEST_FIRST (p, from->state) {
         bool running = plan_state_running(p->state);
         if (!running && sat_sub(from->step->now.wall, p->changed_at) > MOVED_MS)

@@ -81,7 +81,10 @@ static void add_vms(const struct state *state, json_t *request, struct start_ord
 {
     json_t *uuids = json_array(), *host_cpu = json_array(), *obstacles = json_object();
     json_t *definitions = json_array();
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, state_ha(state)) {
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms(state_ha(state), &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *vm = vms[i];
         _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
         struct err err;
         if (!vm->protect ||

@@ -76,9 +76,10 @@ void recovery_end_round(struct recovery_round *r, const struct err *failure)
 /* True if a VM is due that the last round has not found waiting. */
 static bool has_news(const struct recovery_round *r)
 {
-    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_down_vms, state_ha(r->state))
-        if (json_object_get(r->d->recovery.waiting, vm->uuid) == NULL &&
-            recovery_vm_needs_restart(r, vm))
+    Skein__VmRecord *const *vms = NULL;
+    for (size_t i = ha_down_vms(state_ha(r->state), &vms); i-- > 0;)
+        if (json_object_get(r->d->recovery.waiting, vms[i]->uuid) == NULL &&
+            recovery_vm_needs_restart(r, vms[i]))
             return true;
     return false;
 }

@@ -49,10 +49,14 @@ void leader_forget_restart_advice(struct leader *d)
 /* Returns an active policy that may have the hooks allow, prefer or limits, or NULL. */
 static const Skein__PolicyRecord *find_policy_with_hooks(const struct state *state)
 {
-    FOR_EACH_OF (Skein__PolicyRecord, r, library_records, state_library(state))
+    Skein__PolicyRecord *const *records = NULL;
+    size_t n_records = library_records(state_library(state), &records);
+    for (size_t i = 0; i < n_records; i++) {
+        Skein__PolicyRecord *r = records[i];
         if (r->active != NULL && r->switched_to == NULL &&
             policy_text_has_api_2((const char *)r->active->source.data, r->active->source.len))
             return r;
+    }
     return NULL;
 }
 

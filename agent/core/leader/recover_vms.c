@@ -81,7 +81,10 @@ void recovery_add_vms_to_restart(struct recovery_round *r)
         r->d->recovery.returning_since != 0 ? r->d->recovery.returning_since : r->s->now.mono;
     _cleanup_json_ json_t *filled = list_filled_hosts(r);
     r->d->recovery.returning_since = 0;
-    FOR_EACH_OF (Skein__VmRecord, down, ha_down_vms, state_ha(r->state)) {
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_down_vms(state_ha(r->state), &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *down = vms[i];
         struct restart_vm *vm = recovery_vm_needs_restart(r, down) ? add_vm(r, down) : NULL;
         if (vm == NULL)
             continue;
@@ -159,7 +162,10 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, int
 {
     if (runs_all_its_vms(r, host))
         return;
-    FOR_EACH_OF (Skein__VmRecord, record, ha_vms_of, state_ha(r->state), host) {
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(state_ha(r->state), host, &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *record = vms[i];
         if (!record->protect || record->state != HA_RECORD(RUNNING) || record->n_holders != 1 ||
             strcmp(record->host, host) != 0 || !may_be_down(r, record))
             continue;
@@ -182,16 +188,25 @@ json_t *recovery_list_vms_at_risk(const struct leader *d, const struct view *vie
                                   const struct state *state)
 {
     json_t *uuids = json_object();
-    FOR_EACH_OF (Skein__VmRecord, down, ha_down_vms, state_ha(state))
-        if (down->definition != NULL)
-            json_object_set_new(uuids, down->uuid, json_true());
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(state)) {
+    Skein__VmRecord *const *all_vms = NULL;
+    size_t n_all_vms = ha_down_vms(state_ha(state), &all_vms);
+    for (size_t i = 0; i < n_all_vms; i++)
+        if (all_vms[i]->definition != NULL)
+            json_object_set_new(uuids, all_vms[i]->uuid, json_true());
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(state), &hosts);
+    for (size_t k = 0; k < n_hosts; k++) {
+        Skein__HostRecord *host = hosts[k];
         const struct view_host *h = view_find(view, host->host);
         if (strcmp(host->host, d->conf->host) == 0 || (h != NULL && view_reachable(h)))
             continue;
-        FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, state_ha(state), host->host)
+        Skein__VmRecord *const *vms = NULL;
+        size_t n_vms = ha_vms_of(state_ha(state), host->host, &vms);
+        for (size_t i = 0; i < n_vms; i++) {
+            Skein__VmRecord *vm = vms[i];
             if (vm->protect && vm->state == HA_RECORD(RUNNING) && ha_holder(vm, host->host) != NULL)
                 json_object_set_new(uuids, vm->uuid, json_true());
+        }
     }
     return uuids;
 }
@@ -228,6 +243,8 @@ void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r)
     for (size_t i = 0; i < r->n_vms; i++)
         if (!r->vms[i].planned && !r->vms[i].expected)
             lowest = MIN(lowest, recovery_get_vm_priority(&r->vms[i]));
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(r->state))
-        add_expected_of_host(r, host->host, lowest);
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(r->state), &hosts);
+    for (size_t k = 0; k < n_hosts; k++)
+        add_expected_of_host(r, hosts[k]->host, lowest);
 }

@@ -107,7 +107,10 @@ static void list_hosts(struct round *r)
 {
     power_log_init(&r->log, r->s, r->state);
     r->expected = json_array();
-    FOR_EACH_OF (Skein__HostPower, power, state_powers, r->state) {
+    Skein__HostPower *const *powers = NULL;
+    size_t n_powers = state_powers(r->state, &powers);
+    for (size_t i = 0; i < n_powers; i++) {
+        Skein__HostPower *power = powers[i];
         const struct candidate c = {power, power_log_get(&r->log, power->host)};
         if (!power->asleep)
             continue;

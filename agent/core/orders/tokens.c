@@ -160,7 +160,7 @@ static int create(struct tokens *t, const struct tokens_command *c, const Skein_
 static int approve(Skein__Token *token, const struct tokens_command *c, const Skein__Vote *vote,
                    struct err *err)
 {
-    size_t i = INDEX_BY_TEXT(token->approvals, token->n_approvals, ->person, c->person);
+    size_t i = FIND_POINTER_INDEX_BY_TEXT(token->approvals, token->n_approvals, person, c->person);
     if (strcmp(token->vote->person, c->person) == 0)
         return err_set(err, ERR_DENIED, "%s created the token, so another admin must approve it",
                        c->person);

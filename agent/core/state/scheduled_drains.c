@@ -16,8 +16,10 @@ static bool drains_a_host(const struct state *st, const char *digest)
 {
     char id[ADMIN_ID_SIZE];
     set_text(id, sizeof id, digest);
-    FOR_EACH_OF (Skein__HostAdmin, host, admin_hosts, st->admin)
-        if (text_is(host->drain, id))
+    Skein__HostAdmin *const *hosts = NULL;
+    size_t n_hosts = admin_hosts(st->admin, &hosts);
+    for (size_t i = 0; i < n_hosts; i++)
+        if (text_is(hosts[i]->drain, id))
             return true;
     return false;
 }
@@ -109,9 +111,11 @@ json_t *state_list_started_drains(const struct state *st)
 {
     json_t *started = json_array();
     struct order terms;
-    FOR_EACH_OF (Skein__Vote, order, state_orders, st)
-        if (read_schedule(order, &terms) && drains_a_host(st, order->key))
-            json_array_append_new(started, json_string(order->key));
+    Skein__Vote *const *orders = NULL;
+    size_t n_orders = state_orders(st, &orders);
+    for (size_t i = 0; i < n_orders; i++)
+        if (read_schedule(orders[i], &terms) && drains_a_host(st, orders[i]->key))
+            json_array_append_new(started, json_string(orders[i]->key));
     return started;
 }
 

@@ -259,8 +259,11 @@ static void verify(struct api_audit *a, uint64_t token, const char *query)
 static json_t *heads_json(const struct api_audit *a)
 {
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__AuditHead, head, state_heads, a->conf.state) {
-        json_t *doc = json_loadb((const char *)head->document.data, head->document.len, 0, NULL);
+    Skein__AuditHead *const *heads = NULL;
+    size_t n_heads = state_heads(a->conf.state, &heads);
+    for (size_t i = 0; i < n_heads; i++) {
+        json_t *doc =
+            json_loadb((const char *)heads[i]->document.data, heads[i]->document.len, 0, NULL);
         if (doc != NULL)
             json_array_append_new(list, doc);
     }

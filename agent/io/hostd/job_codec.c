@@ -396,7 +396,7 @@ static const char *intern(const char *text)
     static char **known;
     static size_t n, cap;
     pthread_mutex_lock(&lock);
-    size_t i = INDEX_BY_TEXT(known, n, , text);
+    size_t i = texts_index_n(known, n, text);
     const char *same = i < n ? known[i] : *ARRAY_APPEND(known, n, cap, xstrdup(text));
     pthread_mutex_unlock(&lock);
     return same;

@@ -147,7 +147,7 @@ static bool parse_record(const json_t *o, struct file_record *r)
                               .since = json_integer_value(json_object_get(o, "since_ms"))};
     if (!copy_text(o, "kind", kind, sizeof kind))
         return false;
-    size_t k = INDEX_BY_TEXT(kind_names, ARRAY_SIZE(kind_names), , kind);
+    size_t k = texts_index_n(kind_names, ARRAY_SIZE(kind_names), kind);
     r->kind = (enum file_kind)k;
     if (!copy_text(o, "copy", r->copy, sizeof r->copy))
         r->copy[0] = '\0';
