@@ -273,7 +273,7 @@ struct hv_job {
     Skein__ManagerFacts *facts; /* TELL; likewise */
     Skein__Sought *sought;      /* OBSERVE: files to look for, or NULL; likewise */
     /* The signed authorization of the job, which skein-hostd verifies again
-     * (agent/io/hostd/guard.h). The job owns these members, and each may be NULL. */
+     * (agent/hostd/guard.h). The job owns these members, and each may be NULL. */
     Skein__StartAction *action; /* the plan, its approvals and the permit */
     Skein__Vote *command;       /* a signed command, or the command that enabled HA */
     char *address_seal;         /* MIGRATE: the destination's signature on move.migration_address */
