@@ -7,15 +7,11 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent/core/base/step.h"
 #include "agent/io/base/state_file.h"
-#include "agent/io/host/sensors/hwmon.h"
-#include "planner/core/constraints/problem.h"
 #include "proto/base/fd.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 #include "tls/pki/file.h"
-#include "tls/signed/roster.h"
 
 #define RECORDED "recorded"
 #define WALK_FILES 8 /* directories that nftw() keeps open */

@@ -1,5 +1,6 @@
 #include "agent/hostd/program.h"
 
+#include "agent/core/ha/signed.h"
 #include "agent/io/hostd/job_codec.h"
 #include "agent/io/hypervisor/none.h"
 #include "agent/io/hypervisor/pods/local.h"

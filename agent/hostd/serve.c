@@ -348,7 +348,7 @@ static Skein__HostDetail *own_detail(const struct config *config)
 int hostd_init_server(struct hostd *h, struct err *err)
 {
     struct guard *g = &h->guard;
-    if (config_read(h->config_path, &h->config, err) < 0 ||
+    if (config_parse(h->config_path, &h->config, err) < 0 ||
         trust_open(h->config->tls_directory, clock_wall(), &g->store, err) < 0)
         return -(int)err->code;
     log_init("skein-hostd", config_log_level(h->config));

@@ -1,18 +1,12 @@
 #include "agent/io/show_sensors.h"
 
-#include <getopt.h>
-#include <pwd.h>
 #include <stdio.h>
-#include <sys/auxv.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "agent/core/base/step.h"
 #include "agent/io/config/devices.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
-#include "tls/signed/roster.h"
 
 /* People and firmware name sensors in any encoding. */
 static json_t *name_json(const char *name)

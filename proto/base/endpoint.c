@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/names.h"
+#include "proto/base/tidy.h"
 #include "proto/base/util.h"
 
 static bool read_port(const char *text, in_port_t *ret)

@@ -2,7 +2,6 @@
 
 #include "tls/pki/handles.h"
 #include "tls/signed/checkpoint.h"
-#include "tls/signed/roster.h"
 
 #define CERTIFICATE_MAX 16384
 

@@ -1,7 +1,7 @@
 /* hv.c - ownership of hypervisor jobs and their results. */
 #include <stdarg.h>
 
-#include "agent/core/base/step.h"
+#include "agent/core/base/hv.h"
 #include "proto/codec.h"
 #include "proto/fence.pb-c.h"
 

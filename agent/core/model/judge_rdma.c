@@ -1,6 +1,5 @@
 /* judge_rdma.c - checks whether a host can migrate over RDMA. */
 #include "agent/core/model/judge.h"
-#include "agent/core/model/reported.h"
 #include "planner/core/model/qemu_defects.h"
 #include "proto/base/texts.h"
 

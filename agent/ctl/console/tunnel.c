@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/cli.h"
 #include "proto/base/process.h"
+#include "proto/base/util.h"
 
 #define LOOK_EVERY_US 20000
 #define PAUSE_MAX_S 30u /* between two tries */

@@ -4,10 +4,7 @@
 #include <strings.h>
 #include <sys/un.h>
 
-#include "agent/core/base/health.h"
-#include "agent/core/base/step.h"
 #include "agent/core/orders/admin.h"
-#include "agent/io/host/sensors/hwmon.h"
 #include "agent/io/hypervisor/power_driver.h"
 #include "proto/base/endpoint.h"
 #include "proto/base/quantity.h"

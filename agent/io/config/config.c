@@ -5,7 +5,6 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "agent/core/base/hv.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/config/check_values.h"
 #include "agent/io/config/keys.h"
@@ -449,7 +448,7 @@ static void lower_keywords(struct config *c)
             *p = (char)tolower((unsigned char)*p);
 }
 
-int config_read(const char *path, struct config **ret, struct err *err)
+int config_parse(const char *path, struct config **ret, struct err *err)
 {
     config_t file;
     config_init(&file);

@@ -97,7 +97,7 @@ struct config {
 int config_load(const char *path, struct config **ret, struct err *err);
 /* Like config_load(), but does not check the values that only the agent's own drivers understand:
  * the hypervisor's scheme, the manager, notifications, exports and audit anchors. */
-int config_read(const char *path, struct config **ret, struct err *err);
+int config_parse(const char *path, struct config **ret, struct err *err);
 void config_free(struct config *config);
 
 /* Does Skein itself migrate by this host's libvirt? Then its settings and certificates are Skein's

@@ -54,7 +54,7 @@ static int check_integrations(const struct config *c, struct err *err)
 int config_load(const char *path, struct config **ret, struct err *err)
 {
     struct config *c = NULL;
-    int rc = config_read(path, &c, err);
+    int rc = config_parse(path, &c, err);
     if (rc < 0)
         return rc;
     if (check_integrations(c, err) < 0) {

@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "agent/core/base/hv.h"
 #include "proto/base/texts.h"
 
 #define WORD DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-"

@@ -1,4 +1,5 @@
 /* tag_check.c - validates a tag's key and value. */
+#include <string.h>
 
 #include "planner/core/model/tag_key.h"
 #include "planner/core/model/thermal_assess.h"

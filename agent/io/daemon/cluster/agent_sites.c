@@ -1,7 +1,4 @@
 /* agent_sites.c - measures the round-trip times to the other sites. */
-#include "agent/core/archive/layout.h"
-#include "agent/core/base/health.h"
-#include "agent/core/orders/admin.h"
 #include "agent/core/sites/sites.h"
 #include "agent/io/daemon/agent_priv.h"
 #include "agent/io/daemon/cluster/mesh.h"

@@ -90,9 +90,6 @@ static void add_vm(Skein__ManagerFacts *facts, const json_t *server, const json_
         entry->to = facts_text("%s", to);
 }
 
-/* values: a host's, of one key; NULL: it has none. */
-typedef bool fits_fn(const json_t *values, const char *wanted);
-
 Skein__ManagerFacts *nova_books_facts(const struct nova_books *books)
 {
     Skein__ManagerFacts *facts = facts_new();

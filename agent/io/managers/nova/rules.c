@@ -137,6 +137,9 @@ static void note_aggregate(struct places *p, const json_t *aggregate)
                 note_values(p, json_string_value(host), key, json_string_value(value));
 }
 
+/* values: a host's, of one key; NULL: it has none. */
+typedef bool fits_fn(const json_t *values, const char *wanted);
+
 static bool has_value(const json_t *values, const char *wanted)
 {
     return json_object_get(values, wanted) != NULL;

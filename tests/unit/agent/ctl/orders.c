@@ -470,8 +470,8 @@ static void test_tokens(void **unused _unused_)
     assert_string_equal(json_string_value(json_array_get(json_object_get(command, "addresses"), 0)),
                         "10.0.0.9");
     answer_with("GET", "/v1/tokens", 200, "{\"tokens\":[]}"); /* as version 0.4.0 answers */
-    expect("token create --key @olga.key --root @root.pem --host hv9", 0,
-           "skein1:", "will see this token");
+    assert_int_equal(skein("token create --key @olga.key --root @root.pem --host hv9"), 0);
+    assert_non_null(strstr(complained, "will see this token"));
     assert_ok(token_parse(printed, &token, &err), &err);
     assert_false(join_token_is_protected(token.secret));
     assert_int_equal(skein("token create --key @olga.key --root @root.pem --host hv9 --protected"),
