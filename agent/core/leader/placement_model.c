@@ -5,6 +5,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/sites.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
 #include "proto/plan_classes.h"
 
@@ -110,6 +111,13 @@ static uint64_t shared_hash(const struct placement_model *pm, const struct place
     return hash;
 }
 
+/* Unlike model_find_vm(), this does not compare the names of all VMs. */
+static int find_vm_by_uuid(const struct model *m, const char *uuid)
+{
+    int at = LOWER_BOUND(i, m->n_vms, strcmp(m->vms[i].id, uuid) < 0);
+    return at < m->n_vms && strcmp(m->vms[at].id, uuid) == 0 ? at : MODEL_NONE;
+}
+
 /* Marks the hosts whose own tags or whose VMs' tags have changed, or all if that is unknown. */
 static void mark_tagged(struct placement_model *pm, const struct settings *settings)
 {
@@ -121,7 +129,7 @@ static void mark_tagged(struct placement_model *pm, const struct settings *setti
         struct tag_key tag;
         if (!tag_setting_parse(key, &tag))
             continue;
-        int vm = tag.kind == TAG_VM ? model_find_vm(m, tag.id) : MODEL_NONE;
+        int vm = tag.kind == TAG_VM ? find_vm_by_uuid(m, tag.id) : MODEL_NONE;
         struct host_watch *w = find(pm, vm != MODEL_NONE ? m->hosts[m->vms[vm].host].name : tag.id);
         if (w != NULL)
             w->changed = true;
