@@ -12,7 +12,13 @@
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
+/* The leader is connected to every host, and records several events for each action. Beyond this
+ * many frames in a second, it sends its events only to the voters. */
+#define EVENT_FRAMES_PER_SECOND 2000
+
 struct agent_audit {
+    msec event_second;   /* mono, in seconds */
+    size_t event_frames; /* sent in that second */
     struct agent *agent;
     struct notary *notary;
     struct api_audit *api;
@@ -93,6 +99,19 @@ void agent_audit_tell_all(struct agent_audit *a, const Skein__Frame *frame)
         send_frame(a, a->peers[i], frame);
 }
 
+static void send_event(struct agent_audit *a, const Skein__Frame *frame)
+{
+    msec second = agent_now().mono / 1000;
+    if (second != a->event_second)
+        a->event_frames = 0;
+    a->event_second = second;
+    bool is_for_all = a->event_frames < EVENT_FRAMES_PER_SECOND;
+    for (size_t i = 0; i < a->n_peers; i++)
+        if (is_for_all || step_votes(a->agent->node_conf, a->peers[i]))
+            send_frame(a, a->peers[i], frame);
+    a->event_frames += a->n_peers;
+}
+
 /* ---- in ---- */
 
 void agent_audit_recorded(struct agent_audit *a, const json_t *record)
@@ -106,7 +125,7 @@ void agent_audit_recorded(struct agent_audit *a, const json_t *record)
     frame.kind_case = SKEIN__FRAME__KIND_EVENT;
     frame.event = &event;
     if (len <= EVENTS_RECORD_MAX)
-        agent_audit_tell_all(a, &frame);
+        send_event(a, &frame);
     events_add(a->events, a->agent->config->host, a->seq, text, len);
 }
 
