@@ -1,8 +1,7 @@
 #include "agent/core/api/listing.h"
 
-#include "proto/canon.h"
-
 #include "agent/core/api/parts.h"
+#include "proto/canon.h"
 
 struct listing_input {
     const struct api_context *context;
