@@ -174,6 +174,7 @@ static void pass_calm_week(struct sim *s)
     s->skipped += 7 * HA_DAY;
     sim_wait(s, EVALUATED_MS);
     for (int i = 0; i < s->n_hosts; i++) {
+        s->days->hosts[i].due_finding = NULL; /* a failed standby is reported for a day */
         s->counts->weekly_wakes += due[i] > 0;
         if (s->days->hosts[i].n_boots < due[i])
             sim_fail(s, "invariant D4 is broken: %s has slept for a week", s->hosts[i].name);

@@ -254,6 +254,10 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
         text = xasprintf("plan %s is running", own->body->id);
     } else if (e->q.without_wakes && !relief_is_in_plan(d, body)) {
         text = xstrdup("the relief is waiting for a host to wake");
+    } else if (!e->q.without_wakes && relief_leaves_host_idle(d, s, view, state, body)) {
+        e->q.without_wakes = true;
+        e->q.next = 0;
+        text = xstrdup("the relief is planned again, to use the running hosts first");
     } else if (busy != NULL) {
         if (!e->q.without_wakes && relief_waits_for_boot(d, s, state, body, busy)) {
             e->q.without_wakes = true;

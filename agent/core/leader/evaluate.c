@@ -514,7 +514,7 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
         e->q.failures = 0;
         return;
     }
-    /* Otherwise, a relief would move VMs to hosts that have not reported the same surge yet. */
+    /* A host reports a surge before its VMs do. With their old loads, a relief moves too many. */
     msec reports_due = saturation_get_reports_due(&d->saturation, s);
     if (s->now.mono < reports_due && !leader_is_drain_policy(d, e->policy)) {
         e->q.next = reports_due;

@@ -1,5 +1,6 @@
 #include "agent/core/leader/relief.h"
 
+#include "agent/core/leader/needed.h"
 #include "agent/core/state/automation.h"
 
 #define RIVAL_MS 30000 /* one relief delays another for at most this long */
@@ -94,6 +95,23 @@ bool relief_waits_for_boot(const struct leader *d, const struct step *s, const s
     for (size_t i = 0; i < d->saturation.n_hosts; i++)
         if (is_source(body, d->saturation.hosts[i].name))
             return is_automatic(s, state, body->policy);
+    return false;
+}
+
+bool relief_leaves_host_idle(const struct leader *d, const struct step *s, const struct view *view,
+                             const struct state *state, const struct plan_body *body)
+{
+    if (!only_optimises(body) || body->n_moves == 0 || body->moves[0].type != PLAN_WAKE)
+        return false;
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
+        if (m->type != PLAN_MIGRATE ||
+            !saturation_is_confirmed(saturation_find(&d->saturation, m->from), s))
+            continue;
+        const struct view_host *to = view_find(view, m->to);
+        if (to != NULL && view_active_vm(to) == NULL &&
+            !leader_host_is_in_standby(s, view, state, m->to))
+            return is_automatic(s, state, body->policy);
+    }
     return false;
 }
 

@@ -24,6 +24,11 @@ void relief_interrupt_plans(struct leader *d, struct step *s, const struct state
 bool relief_waits_for_boot(const struct leader *d, const struct step *s, const struct state *state,
                            const struct plan_body *body, const struct plan *busy);
 
+/* Returns true if `body` is an automatic relief that would wait for a boot before it uses a running
+ * host that is empty, such as one that the leader has just woken. */
+bool relief_leaves_host_idle(const struct leader *d, const struct step *s, const struct view *view,
+                             const struct state *state, const struct plan_body *body);
+
 /* Returns a new automatic relief of another policy that has a destination of the relief `body`, or
  * NULL. Both plans count on the same idle cores, so together they would saturate that host. */
 const struct plan *relief_find_rival(const struct leader *d, const struct step *s,
