@@ -34,7 +34,8 @@ bool shipped_is_outdated_night_consolidation(const char *name, const char *sourc
 /* The names alone, for a program that must not link the sources. */
 #define SHIPPED_POLICIES(X)                                                                        \
     X(alert_relief)                                                                                \
-    X(balance) X(consolidation) X(enforce_rules) X(maintenance_drain) X(night_consolidation)       \
-        X(spread_ha) X(thermal_relief)
+    X(balance)                                                                                     \
+    X(consolidation) X(enforce_rules) X(maintenance_drain) X(night_consolidation) X(spread_ha)     \
+        X(thermal_relief)
 
 #endif
