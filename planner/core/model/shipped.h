@@ -32,10 +32,16 @@ bool shipped_differs(const char *name, const char *source, size_t len);
 bool shipped_is_outdated_night_consolidation(const char *name, const char *source, size_t len);
 
 /* The names alone, for a program that must not link the sources. */
-#define SHIPPED_POLICIES(X)                                                                        \
-    X(alert_relief)                                                                                \
-    X(balance)                                                                                     \
-    X(consolidation) X(enforce_rules) X(maintenance_drain) X(night_consolidation) X(spread_ha)     \
-        X(thermal_relief)
+/* clang-format off */
+#define SHIPPED_POLICIES(X) \
+    X(alert_relief) \
+    X(balance) \
+    X(consolidation) \
+    X(enforce_rules) \
+    X(maintenance_drain) \
+    X(night_consolidation) \
+    X(spread_ha) \
+    X(thermal_relief)
+/* clang-format on */
 
 #endif
