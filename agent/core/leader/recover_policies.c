@@ -20,6 +20,7 @@
 struct advice_basis {
     uint64_t policy_generation;
     size_t n_evaluators, n_hosts;
+    bool knows_fleet; /* a new leader asks before that, because restarts begin at that moment */
 };
 
 /* The JSON members are owned, or NULL. An answer stays in use until a later one replaces it. */
@@ -177,7 +178,8 @@ static bool is_outdated(const struct restart_advice *a, const json_t *vms,
         if (json_object_get(a->vms, uuid) == NULL)
             return true;
     return now >= a->refresh_at || basis.policy_generation != a->basis.policy_generation ||
-           basis.n_evaluators != a->basis.n_evaluators || basis.n_hosts != a->basis.n_hosts;
+           basis.n_evaluators != a->basis.n_evaluators || basis.n_hosts != a->basis.n_hosts ||
+           basis.knows_fleet != a->basis.knows_fleet;
 }
 
 void recovery_ask_policies_ahead(struct leader *d, struct step *s, const struct view *view,
@@ -198,11 +200,11 @@ void recovery_ask_policies_ahead(struct leader *d, struct step *s, const struct 
         a->refresh_at = MAX(a->refresh_at, now + REFRESH_FACTOR * (now - a->asked_at));
         return;
     }
-    struct advice_basis basis = {library_generation(state_library(state)), d->n_evaluators, 0};
+    struct advice_basis basis = {library_generation(state_library(state)), d->n_evaluators, 0,
+                                 leader_knows_fleet(d, s, view)};
     FOR_EACH_VIEW_HOST (host, view)
         basis.n_hosts += is_candidate(host);
-    if (d->recovery.is_planning || !is_outdated(a, vms, basis, now) ||
-        !leader_knows_fleet(d, s, view))
+    if (d->recovery.is_planning || !is_outdated(a, vms, basis, now) || !leader_time_known(d, s))
         return;
     json_decref(a->vms);
     a->vms = TAKE_PTR(vms);
