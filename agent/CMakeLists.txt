@@ -1,4 +1,4 @@
-foreach(room console core setup io survey ctl sim)
+foreach(room console core setup io hostd survey ctl sim)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${room}/CMakeLists.txt)
         add_subdirectory(${room})
     endif()

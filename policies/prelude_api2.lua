@@ -49,7 +49,7 @@ local function amount(value, field, owner)
     if not value then return nil end
     local number = value == true and 1 or tonumber(value)
     if not number or number ~= number then
-        fail("%s of %s is '%s', which is not a number", field, owner.name, native.tostring(value))
+        return fail("%s of %s is '%s', which is not a number", field, owner.name, native.tostring(value))
     end
     return math.max(math.min(number, AMOUNT_MAX), 0)
 end
@@ -64,7 +64,7 @@ end
 local function reader(spec, field, default)
     local value = spec[field]
     if value == nil then value = default end
-    if value == nil or math.type(value) then return function() return value end end
+    if value == nil or math.type(value) then return function(_) return value end end
     if type(value) == "function" or (type(value) == "string" and value:match("^%a")) then return getter(value, 0) end
     fail("%s must be a number, a field such as \"mem.max\", or a function", field)
 end
@@ -90,11 +90,11 @@ end
 local function compile_limit(spec)
     check_limit(spec)
     local per, by_key = spec.per or "host", type(spec.max) == "table" and spec.max
-    local group_of = function() return "the cluster" end
+    local group_of = function(_) return "the cluster" end
     if per ~= "cluster" then group_of = per == "host" and native.tostring or reader(spec, "per") end
-    local max_of = by_key and function() end or reader(spec, "max")
+    local max_of = by_key and function(_) end or reader(spec, "max")
     local used_of, load_of = reader(spec, "used"), reader(spec, "load", 1)
-    local key_of = spec.each == nil and function() return "" end or reader(spec, "each")
+    local key_of = spec.each == nil and function(_) return "" end or reader(spec, "each")
 
     local function of_host(host)
         local group = label(group_of(host), "per")

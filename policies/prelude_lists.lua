@@ -55,7 +55,7 @@ local function equals_leniently(have, want)
         return false
     end
     if type(want) == "boolean" then return want == (have ~= nil and have ~= false and have ~= "false") end
-    if native.kind(have) == "version" then return have == version(want) end
+    if version and native.kind(have) == "version" then return have == version(want) end
     if is_object(have) then return have.name == want end
     return type(have) ~= type(want) and have ~= nil and tonumber(want) ~= nil and tonumber(have) == tonumber(want)
 end

@@ -35,7 +35,7 @@ enum fit_code fit_code_from_name(const char *name)
     for (size_t i = 0; i < sizeof former / sizeof *former; i++)
         if (strcmp(former[i].name, name) == 0)
             return former[i].now;
-    return (enum fit_code)INDEX_BY_TEXT(table, FIT_COUNT, .name, name);
+    return (enum fit_code)FIND_INDEX_BY_TEXT(table, FIT_COUNT, name, name);
 }
 
 const char *refusal_former(enum fit_code code)

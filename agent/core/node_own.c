@@ -318,8 +318,10 @@ static void update_day_history(struct node *node)
     if (day == view_get_day(node->view) && node->day_generation == library_generation(library))
         return;
     node->day_generation = library_generation(library);
-    FOR_EACH_OF (Skein__PolicyRecord, policy, library_records, library)
-        is_read |= day != NULL && (reads_day(policy->active) || reads_day(policy->shadow));
+    Skein__PolicyRecord *const *records = NULL;
+    size_t n_records = library_records(library, &records);
+    for (size_t i = 0; i < n_records; i++)
+        is_read |= day != NULL && (reads_day(records[i]->active) || reads_day(records[i]->shadow));
     view_set_day(node->view, day, is_read);
 }
 

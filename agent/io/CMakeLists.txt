@@ -1,13 +1,13 @@
 # The agent's shell: everything that touches disk, network, hypervisor or clock.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
-list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c ${CMAKE_CURRENT_SOURCE_DIR}/hostd/main.c)
+list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
 list(FILTER sources EXCLUDE REGEX "/io/(image|bmc)/")
 set(libvirt_sources ${sources})
 list(FILTER libvirt_sources INCLUDE REGEX "/io/(libvirt|definition)/")
 set(curl_sources ${sources})
 list(FILTER curl_sources INCLUDE REGEX "_curl\\.c$")
 list(REMOVE_ITEM sources ${libvirt_sources} ${curl_sources})
-pkg_check_modules(libxml2 REQUIRED IMPORTED_TARGET libxml-2.0)
+pkg_check_modules(libxml2 REQUIRED IMPORTED_TARGET GLOBAL libxml-2.0)
 add_library(skein_agent_io STATIC ${sources})
 target_link_libraries(skein_agent_io PUBLIC
     skein_proto
@@ -26,47 +26,34 @@ endforeach()
 # (module.h). What the module needs of ours it has itself, but for the program's log, and the messages: their descriptors are
 # known by their addresses, and take 75 kB of relocations.
 # The checksums, mount probes and file records of host/ are shared too, because their state must exist only once.
-target_link_options(skein_agent_io INTERFACE $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:
+add_library(skein_module_host INTERFACE)
+target_link_libraries(skein_agent_io INTERFACE skein_module_host)
+target_link_options(skein_module_host INTERFACE $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:
     LINKER:--export-dynamic-symbol=log_*,--export-dynamic-symbol=skein__*,--export-dynamic-symbol=digest_file,--export-dynamic-symbol=mounts_*,--export-dynamic-symbol=file_record*>)
 if(SKEIN_SANITIZE) # looks for the functions that it wraps (libvirt's XDR) when the program starts, and not again
-    target_link_libraries(skein_agent_io INTERFACE PkgConfig::libvirt)
+    target_link_libraries(skein_module_host INTERFACE PkgConfig::libvirt)
 endif()
-add_library(skein_libvirt OBJECT ${libvirt_sources})
+add_library(skein_libvirt OBJECT ${libvirt_sources}) # agent/hostd links the module
 target_link_libraries(skein_libvirt PUBLIC
-    skein_agent_io PkgConfig::libvirt PkgConfig::libvirt_admin
-    PkgConfig::libvirt_qemu PkgConfig::libxml2)
-add_library(skein-libvirt MODULE $<TARGET_OBJECTS:skein_libvirt>)
-target_link_libraries(skein-libvirt PRIVATE
     skein_agent_io PkgConfig::libvirt PkgConfig::libvirt_admin
     PkgConfig::libvirt_qemu PkgConfig::libxml2)
 add_library(skein-curl MODULE ${curl_sources})
 target_link_libraries(skein-curl PRIVATE skein_proto PkgConfig::libcurl Threads::Threads)
-set_target_properties(skein-libvirt skein-curl PROPERTIES
+set_target_properties(skein-curl PROPERTIES
     PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/skein)
 
 add_executable(skein-agent main.c)
 target_link_libraries(skein-agent PRIVATE skein_agent_io skein_version)
 add_dependencies(skein-agent skein-libvirt skein-curl)
 
-# Does the agent's work that needs root. It links no library that its own code does not use.
-add_executable(skein-hostd hostd/main.c)
-target_link_libraries(skein-hostd PRIVATE skein_agent_io skein_version)
-if(NOT SKEIN_SANITIZE) # see above
-    target_link_options(skein-hostd PRIVATE LINKER:--as-needed,--gc-sections)
-endif()
-add_dependencies(skein-agent skein-hostd)
-# It needs only the configuration checks of these files. Their other functions would bring in the API, the leader and the solvers.
-set_source_files_properties(integrations/notifier.c integrations/exporter.c
-    PROPERTIES COMPILE_OPTIONS "-ffunction-sections;-fdata-sections")
-
-# Parses disk images for host/image.h, in a confined process.
+# Parses disk images for host/storage/image.h, in a confined process.
 add_executable(skein-image image/main.c image/parse.c ${CMAKE_SOURCE_DIR}/planner/worker/confine.c)
 target_link_libraries(skein-image PRIVATE skein_proto PkgConfig::libseccomp)
 target_link_options(skein-image PRIVATE LINKER:--as-needed)
 set_target_properties(skein-image PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/skein)
 add_dependencies(skein_agent_io skein-image)
 
-# Asks the machine's BMC (host/bmc.h). Without FreeIPMI all is there but that.
+# Asks the machine's BMC (host/sensors/bmc.h). Without FreeIPMI all is there but that.
 pkg_check_modules(ipmi IMPORTED_TARGET libipmimonitoring libfreeipmi)
 if(ipmi_FOUND)
     add_executable(skein-bmc bmc/main.c bmc/redfish.c host/device_files.c)

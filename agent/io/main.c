@@ -6,21 +6,19 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/io/agent.h"
 #include "agent/io/certificates/revoker.h"
 #include "agent/io/config/check_values.h"
-#include "agent/io/config/devices.h"
 #include "agent/io/consensus/recover.h"
+#include "agent/io/daemon/agent.h"
 #include "agent/io/hostd/client.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/integrations/notifier.h"
+#include "agent/io/show_sensors.h"
 #include "planner/worker/worker.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/base/version.h"
-#include "proto/canon.h"
-#include "proto/json_write.h"
 
 static const char help[] =
     "skein-agent - run the Skein agent on this host\n\n"
@@ -60,60 +58,6 @@ enum {
     OPT_NOTICES,
     OPT_OVERRIDE
 };
-
-/* People and firmware name sensors in any encoding. */
-static json_t *name_json(const char *name)
-{
-    struct err line; /* makes it one line of UTF-8 */
-    err_set(&line, ERR_UNKNOWN, "%s", name);
-    return json_string(line.msg);
-}
-
-static json_t *sensor_json(const struct sensor *s)
-{
-    static const char *const units[] = {
-        [SENSOR_CELSIUS] = "celsius", [SENSOR_WATTS] = "watts", [SENSOR_PART] = "percent"};
-    const char *place = sensor_place_name(s->place);
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:b, s:s}", "chip", name_json(s->chip), "label",
-                     name_json(s->label), units[s->kind], json_milli(s->value), "max",
-                     json_milli(s->max), "of", place != NULL ? json_string(place) : json_null(),
-                     "counts", (int)s->counts, "why", s->why);
-}
-
-/* Prints this host's sensors as one JSON document, for `skein sensors`. config may be NULL. */
-static int show_sensors(const struct config *config, struct err *err)
-{
-    struct sensors_conf conf = {.source = "hwmon", .bmc = {.bmc = "auto"}};
-    struct sensors *sensors = NULL;
-    struct sensor_list list = {0};
-    struct sensors_reading r;
-    _cleanup_(freep) char *names = config != NULL ? xasprintf("%s/bmc", config->host_dir) : NULL;
-    if (config != NULL)
-        conf = sensors_conf_of(config);
-    if (names != NULL && access(names, W_OK) == 0)
-        conf.bmc.cache = names;
-    int rc = sensors_open(&conf, &sensors, err);
-    if (rc < 0)
-        return rc;
-    sensors_list(sensors, &list, &r);
-    json_t *all = json_array();
-    for (size_t i = 0; i < list.n; i++)
-        json_array_append_new(all, sensor_json(&list.items[i]));
-    _cleanup_json_ json_t *doc =
-        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "cpu_celsius", json_milli(r.cpu),
-                  "cpu_max_celsius", json_milli(r.cpu_max), "inlet_celsius", json_milli(r.inlet),
-                  "inlet_max_celsius", json_milli(r.inlet_max), "outlet_celsius",
-                  json_milli(r.outlet), "watts", json_milli(r.watts), "sensors", all);
-    json_object_set_new(doc, "cpu_throttle_celsius", json_milli(r.cpu_throttle));
-    json_object_set_new(doc, "fan_percent", json_milli(r.fan_percent));
-    json_object_set_new(doc, "failed_parts",
-                        r.failed_parts[0] != '\0' ? json_string(r.failed_parts) : json_null());
-    sensor_list_done(&list);
-    sensors_close(sensors);
-    if (doc == NULL || json_dumpf(doc, stdout, JSON_COMPACT) < 0 || putchar('\n') < 0)
-        return err_set(err, ERR_INTERNAL, "cannot write the sensor report");
-    return 0;
-}
 
 /* Before there is a configuration, and for people who may not read it, too: path NULL is the usual
  * one. */

@@ -114,7 +114,7 @@ static int check_new_section(const struct fence_devices *devices, const char *na
 int fence_devices_put(struct fence_devices *devices, const char *name, struct fence_device **ret,
                       struct err *err)
 {
-    size_t i = INDEX_BY_TEXT(devices->items, devices->n, .name, name);
+    size_t i = FIND_INDEX_BY_TEXT(devices->items, devices->n, name, name);
     if (!fence_section_name_is_valid(name))
         return err_set(err, ERR_INVALID, FENCE_NAME_RULE);
     if (i == devices->n && check_new_section(devices, name, err) < 0)

@@ -39,7 +39,7 @@ static int read_heading(struct reader *r, char *line)
         return fail(r, "invalid group heading:", line);
     *end = '\0';
     char *colon = strchr(line, ':');
-    size_t part = colon != NULL ? INDEX_BY_TEXT(parts, ARRAY_SIZE(parts), , colon + 1) : 0;
+    size_t part = colon != NULL ? texts_index_n(parts, ARRAY_SIZE(parts), colon + 1) : 0;
     if (part == ARRAY_SIZE(parts))
         return fail(r, "a group section must be hosts, children or vars, not", colon + 1);
     r->part = parts[part];

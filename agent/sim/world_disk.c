@@ -44,7 +44,7 @@ static double copied_mib(const struct world *w, const struct api_client *g)
     return MIN(mib, g->copy.mib);
 }
 
-bool disk_is_copied(const struct world *w, const struct domain *d)
+bool world_disk_is_copied(const struct world *w, const struct domain *d)
 {
     const struct api_client *g = d->guest;
     return g->copy.name[0] != '\0' && g->copy.host == d->host &&
@@ -65,7 +65,7 @@ static void look(const struct world *w, const struct domain *d, size_t disk,
                  const struct hv_move *move, struct hv_disk *ret)
 {
     const struct api_client *g = d->guest;
-    bool copied = disk_is_copied(w, d), ours = strcmp(g->copy.name, move->copy) == 0;
+    bool copied = world_disk_is_copied(w, d), ours = strcmp(g->copy.name, move->copy) == 0;
     *ret = (struct hv_disk){.running = d->state == SKEIN__VM_STATE__VM_RUNNING};
     file_of(g, disk, ret->path, sizeof ret->path);
     const char *name = strrchr(ret->path, '/') + 1;
@@ -87,7 +87,7 @@ static int begin(struct world *w, struct domain *d, size_t disk, const struct hv
     struct api_client *g = d->guest;
     const Skein__Pool *pool = find_pool(d->host, move->how.pool);
     double mib = disk_mib(d->host, g, disk);
-    if (d->state != SKEIN__VM_STATE__VM_RUNNING || d->job != NULL || disk_is_copied(w, d))
+    if (d->state != SKEIN__VM_STATE__VM_RUNNING || d->job != NULL || world_disk_is_copied(w, d))
         return err_set(err, ERR_CONFLICT, "VM \"%s\" is not running, or has another job running",
                        g->detail->name);
     if (pool == NULL)

@@ -152,7 +152,7 @@ static int check_leaving(const struct world *w, const struct domain *d, const st
 {
     const Skein__VmDetail *vm = d->guest->detail;
     bool runs = d->state == SKEIN__VM_STATE__VM_RUNNING;
-    if (d->job != NULL || disk_is_copied(w, d))
+    if (d->job != NULL || world_disk_is_copied(w, d))
         return err_set(err, ERR_CONFLICT, "VM \"%s\" has another job running", vm->name);
     if (!runs && !(d->state == SKEIN__VM_STATE__VM_STOPPED && d->persistent))
         return err_set(err, ERR_CONFLICT, "VM \"%s\" is not running (%s)", vm->name, d->reason);

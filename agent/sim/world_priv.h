@@ -184,7 +184,7 @@ double celsius_shown(double now, double held);
 
 /* ---- world_disk.c ---- */
 
-bool disk_is_copied(const struct world *w, const struct domain *d);
+bool world_disk_is_copied(const struct world *w, const struct domain *d);
 
 /* ---- world_move.c ---- */
 

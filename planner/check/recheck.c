@@ -86,6 +86,13 @@ static bool holds_per_step(const struct w_rule *r)
     return rule_is(r, "affinity") || rule_is(r, "depends-on") || world_moves_as_one(r);
 }
 
+static bool reads_other_hosts(const struct w_rule *r)
+{
+    if (rule_is(r, "keep") || rule_is(r, "run-on") || rule_is(r, "not-on"))
+        return false;
+    return !holds_on_both_ends(r) || strcmp(r->scope, "host") != 0;
+}
+
 static bool worsens_in_transit(struct recheck *c, const struct w_rule *r, const struct item *it)
 {
     int64_t before = world_violations(&c->w, r, c->to);
@@ -153,6 +160,7 @@ static void check_rules_alone(struct recheck *c, struct item *it)
     for (const struct w_rule *r = c->w.rules; r < c->w.rules + c->w.n_rules; r++) {
         if (!concerns(r, it->vm))
             continue;
+        it->a->depends_on_other_hosts |= reads_other_hosts(r);
         if (breaks_alone(c, r, it)) {
             refuse_by_rule(it, r);
             return;
@@ -338,6 +346,7 @@ static void take_action(struct recheck *c, struct item *it, struct recheck_actio
     *it = (struct item){.a = a, .vm = -1, .to = world_host(&c->w, a->to)};
     a->verdict = RECHECK_ALLOWED;
     a->message[0] = '\0';
+    a->depends_on_other_hosts = false;
     it->from = world_host(&c->w, a->from);
     if (a->type == RECHECK_MIGRATE && it->from >= 0 && it->to >= 0)
         it->vm = world_vm(&c->w, NULL, a->uuid);

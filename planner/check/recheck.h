@@ -42,6 +42,8 @@ struct recheck_action {
 
     enum recheck_verdict verdict; /* the result, with a sentence unless it is allowed */
     char message[512];
+    /* A must rule makes the verdict depend on the VMs of other hosts than the destination. */
+    bool depends_on_other_hosts;
 };
 
 struct recheck_options {

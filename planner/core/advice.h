@@ -10,7 +10,7 @@
 #include "planner/core/plan_request.h"
 
 struct advice_hooks {
-    /* Runs a "drain" or "restart" planning request, and returns its result in *ret. */
+    /* Runs a drain, restart or cooling request, and returns its result in *ret. */
     int (*plan)(const struct model *m, const struct plan_request *request, json_t **ret,
                 struct err *err);
     void (*progress)(size_t done, size_t of); /* NULL: none */
@@ -24,9 +24,13 @@ struct advice_hooks {
  *               "works": {"moves", "ms", "stays": [NAME...]},   what draining the host takes
  *               "estimated": true}],                            "loss" and "works" are estimates
  *    "stuck": [{"vm", "host", "code", "message", "relax"}],     VMs that no other host accepts
- *    "cooling": [see cooling_forecast()],                       for a few zones, if there are
- * several "local_networks": see side_effects_list_local_networks(), "differences": [{"what", "on":
- * [HOST...], "not_on": [HOST...]}]} */
+ *    "cooling": [the outcome of a cooling request],             for a few zones, if several exist
+ *    "local_networks": see side_effects_list_local_networks(),
+ *    "differences": [{"what", "on": [HOST...], "not_on": [HOST...]}]} */
 int advice_make(struct model *m, const struct advice_hooks *hooks, json_t **ret, struct err *err);
+
+/* Lists the largest zones that do not contain all hosts, which are usually the rooms, or else the
+ * only zone. Returns a new reference. */
+json_t *advice_list_cooling_zones(const struct model *m);
 
 #endif

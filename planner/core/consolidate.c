@@ -210,12 +210,43 @@ static void pack(struct packing *p)
     }
 }
 
+/* Returns true if a host in use could take the VM, were it not for its capacity. */
+static bool has_receiver(const struct packing *p, int vm)
+{
+    bool found = false;
+    p->x->l->verdicts->deferred = true;
+    for (int h = 0; h < p->in->n_hosts && !found; h++)
+        found = h != p->s->at[vm] && !p->in->closed[h] && donors_host_may_receive_vms(p->x, h) &&
+                (p->in->joined[vm] || state_broken_rule(p->s, vm, h) < 0) &&
+                p->in->allowed(p->in->allowed_ctx, vm, h);
+    p->x->l->verdicts->deferred = false;
+    return found;
+}
+
+static bool has_tied_vm(const struct packing *p, const struct model_host *h)
+{
+    for (int i = 0; i < h->n_vms; i++)
+        if (p->in->initial[h->vms[i]] >= 0 && !has_receiver(p, h->vms[i]))
+            return true;
+    return false;
+}
+
+static int64_t count_chosen_vms(const struct donors *d, const bool *chosen)
+{
+    int64_t n = 0;
+    for (const struct donor *donor = d->by_moves; donor < d->by_moves + d->n; donor++)
+        if (chosen[donor->host])
+            n += donor->n_vms;
+    return n;
+}
+
 /* Of the chosen hosts, those that the allowed moves can empty: a partly emptied host saves nothing.
  * If `reserve` is set, the others receive no VMs, because a later plan will empty them. */
 static void prepare(struct packing *p, const bool *chosen, bool reserve)
 {
     const struct donors *d = p->donors;
     int64_t moves = solve_moves_left(p->x);
+    bool moves_are_scarce = count_chosen_vms(d, chosen) > moves;
     p->n_vms = p->n_receivers = 0;
     memset(p->emptied, 0, (size_t)p->in->n_hosts * sizeof *p->emptied);
     memset(p->takes, 0, (size_t)p->in->n_hosts * sizeof *p->takes);
@@ -223,6 +254,9 @@ static void prepare(struct packing *p, const bool *chosen, bool reserve)
         const struct model_host *h = &p->x->l->m->hosts[donor->host];
         p->x->limited = p->x->limited || (chosen[donor->host] && donor->n_vms > moves);
         if (!chosen[donor->host] || donor->n_vms > moves)
+            continue;
+        /* Otherwise the same few hosts would use up the moves of every plan, and stay in use. */
+        if (moves_are_scarce && has_tied_vm(p, h))
             continue;
         moves -= donor->n_vms;
         p->emptied[donor->host] = true;

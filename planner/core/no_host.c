@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/conflict.h"
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/solve.h"
 #include "proto/base/util.h"
 
@@ -54,6 +55,13 @@ static bool frees_room(const struct model *m, int host, enum fit_code code)
     return false;
 }
 
+/* A shortcut that formats no message, for a VM that most of a large fleet refuses. */
+static bool is_incompatible_for_good(const struct solve *x, int vm, int host)
+{
+    enum fit_code c = copy_rule_check_host_compatibility(x->l->p, vm, host, NULL);
+    return c != FIT_OK && refusal_get(c)->lasts == FINAL && !frees_room(x->l->m, host, c);
+}
+
 /* A host is out of the question where one of the block is refused there for good, or where they
  * have no room together. */
 static bool host_may_do(struct solve *x, const int *vms, int n, int host)
@@ -81,7 +89,7 @@ static bool some_host_may_do(struct solve *x, int vm)
         return false;
     bool may = solve_out_of_effort(x); /* one may not have been tried */
     for (int h = 0; h < x->l->m->n_hosts && !may; h++)
-        may = h != x->s->at[vm] && host_may_do(x, vms, n, h);
+        may = h != x->s->at[vm] && !is_incompatible_for_good(x, vm, h) && host_may_do(x, vms, n, h);
     return may;
 }
 

@@ -120,7 +120,7 @@ int place_request_check(const json_t *request, struct err *err)
     if (!json_is_object(request))
         return err_set(err, ERR_INVALID, "the placement request must be a JSON object");
     JSON_EACH_MEMBER (key, value, request) {
-        size_t i = INDEX_BY_TEXT(request_fields, ARRAY_SIZE(request_fields), .name, key);
+        size_t i = FIND_INDEX_BY_TEXT(request_fields, ARRAY_SIZE(request_fields), name, key);
         int rc = i == ARRAY_SIZE(request_fields) ? refuse_field(key, err)
                                                  : check_field(&request_fields[i], value, err);
         if (rc < 0)

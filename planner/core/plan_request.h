@@ -47,6 +47,8 @@ enum plan_kind {
 #undef X
     /* A plan for a built-in goal, without a policy. Offline only, so it has no JSON form. */
     PLAN_KIND_GOAL,
+    /* The evacuation of a zone that loses its cooling. Also offline only. */
+    PLAN_KIND_COOLING,
 };
 
 /* Each field is the JSON member of the same name, and is NULL, 0 or false if that is absent.
@@ -93,6 +95,7 @@ struct plan_request {
     bool copy_storage;        /* local disks may be copied, whatever the parameters say */
 
     const struct plan_goal *goal; /* PLAN_KIND_GOAL: how to empty `hosts` (planning.h) */
+    const char *zone;             /* PLAN_KIND_COOLING */
 
     const char *class, *reason; /* copied into the plan */
 };

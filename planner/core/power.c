@@ -14,22 +14,29 @@
 #define GAPS_BUDGET 500000
 /* Above this many hosts, freeing one more host is not worth the search. */
 #define GAPS_HOSTS_MAX 100
+/* The share of a plan's actions that may be standbys. The other hosts follow in the next plan. */
+#define STANDBY_DIVISOR 4
 
-static bool is_awaited(const struct model *m, int host)
+/* Marks the hosts that a migration or a reservation is bound for. The caller frees the array. */
+static bool *find_awaited_hosts(const struct model *m)
 {
+    bool *awaited = xcalloc((size_t)m->n_hosts + 1, sizeof *awaited);
     for (int v = 0; v < m->n_vms; v++)
-        if (m->vms[v].in_flight && m->vms[v].in_flight_to == host)
-            return true;
-    return FIND_BY_VALUE(m->reservations, m->n_reservations, host, host) != NULL;
+        if (m->vms[v].in_flight && m->vms[v].in_flight_to != MODEL_NONE)
+            awaited[m->vms[v].in_flight_to] = true;
+    for (int i = 0; i < m->n_reservations; i++)
+        if (m->reservations[i].host != MODEL_NONE)
+            awaited[m->reservations[i].host] = true;
+    return awaited;
 }
 
 /* Only what is known to wake again, and whose owner lets it sleep; a voter never. */
-static bool may_sleep(const struct solve *x, int host)
+static bool may_sleep(const struct solve *x, const bool *awaited, int host)
 {
     const struct model_host *h = &x->l->m->hosts[host];
     return h->state == HOST_UP && (x->p->awake == NULL || !x->p->awake[host]) &&
            h->implausible == NULL && x->s->n_on[host] == 0 && h->standby_allowed == TRI_YES &&
-           h->can_wake == TRI_YES && h->voter != TRI_YES && !is_awaited(x->l->m, host) &&
+           h->can_wake == TRI_YES && h->voter != TRI_YES && !awaited[host] &&
            !wake_host_must_stay_up(x->l->m, host, x->p->now);
 }
 
@@ -40,7 +47,10 @@ static int spare_hosts(const struct model *m, int64_t n_plus)
     int up = 0;
     for (int h = 0; h < m->n_hosts; h++)
         up += m->hosts[h].state == HOST_UP;
-    return up - 1 - (int)MAX(n_plus, (int64_t)0);
+    int64_t spare = up - 1 - MAX(n_plus, (int64_t)0);
+    if (m->limits.plan_actions > 0)
+        spare = MIN(spare, m->limits.plan_actions / STANDBY_DIVISOR + 1);
+    return (int)spare;
 }
 
 struct sleeper {
@@ -66,9 +76,10 @@ static struct sleeper *find_sleepers(const struct solve *x, const struct planner
 {
     const struct model *m = x->l->m;
     struct sleeper *list = xcalloc((size_t)m->n_hosts + 1, sizeof *list);
+    _cleanup_(freep) bool *awaited = find_awaited_hosts(m);
     *ret_n = 0;
     for (int h = 0; h < m->n_hosts; h++)
-        if (may_sleep(x, h))
+        if (may_sleep(x, awaited, h))
             list[(*ret_n)++] =
                 (struct sleeper){h, host_watts_at(&m->hosts[h], 0), r->before[h].vms};
     ARRAY_SORT(list, *ret_n, by_watts);
@@ -79,13 +90,14 @@ void power_add_emergency_standby(const struct model *m, const bool *wanted,
                                  struct planner_result *r)
 {
     int step = r->n_steps, spare = spare_hosts(m, 0);
+    _cleanup_(freep) bool *awaited = find_awaited_hosts(m);
     for (int i = 0; i < m->n_hosts && spare > 0; i++) {
         const struct model_host *h = &m->hosts[i];
         bool can_return = h->standby_allowed == TRI_YES && h->can_wake == TRI_YES;
         bool must_stay_up = h->voter == TRI_YES || h->needed_for != NULL ||
                             text_is(model_tag(&h->tags, "standby"), "never");
         if (!wanted[i] || h->state != HOST_UP || r->after[i].vms > 0 || !can_return ||
-            must_stay_up || is_awaited(m, i))
+            must_stay_up || awaited[i])
             continue;
         spare--;
         r->actions = xrealloc(r->actions, (size_t)r->n_actions + 1, sizeof *r->actions);
@@ -164,13 +176,14 @@ bool *power_in_vain(const struct solve *x, const struct planner_result *r)
 {
     const struct model *m = x->l->m;
     bool any = false;
+    _cleanup_(freep) bool *awaited = find_awaited_hosts(m);
     _cleanup_(freep) bool *sleeps = xcalloc((size_t)m->n_hosts + 1, sizeof *sleeps);
     _cleanup_(freep) bool *awake = xcalloc((size_t)m->n_hosts + 1, sizeof *awake);
     for (int i = 0; i < r->n_actions; i++)
         if (r->actions[i].type == PLAN_STANDBY)
             sleeps[r->actions[i].to] = true;
     for (int h = 0; h < m->n_hosts; h++) {
-        bool used = r->before[h].vms > 0, in_vain = used && !sleeps[h] && may_sleep(x, h);
+        bool used = r->before[h].vms > 0, in_vain = used && !sleeps[h] && may_sleep(x, awaited, h);
         awake[h] = (used && !sleeps[h]) || (x->p->awake && x->p->awake[h]);
         any = any || in_vain;
     }

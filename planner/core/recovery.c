@@ -147,8 +147,10 @@ static int run(const struct search *x, const struct planner_problem *problem, st
                struct err *err)
 {
     struct planner_result *result = NULL;
-    if (planner_run(problem, &result, err) < 0)
-        return -(int)err->code;
+    int rc = x->p->search != NULL ? x->p->search(x->p->search_ctx, problem, &result, err)
+                                  : planner_run(problem, &result, err);
+    if (rc < 0)
+        return rc;
     read_result(x, result, ret);
     return 0;
 }

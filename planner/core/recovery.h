@@ -19,6 +19,10 @@ struct recovery_problem {
     void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret);
     void *judge_ctx;
     bool ranks;
+    /* Replaces planner_run() unless it is NULL. */
+    int (*search)(void *ctx, const struct planner_problem *problem, struct planner_result **ret,
+                  struct err *err);
+    void *search_ctx;
 };
 
 /* The event that must happen before a VM can restart. */

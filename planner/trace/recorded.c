@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "planner/core/model/model.h"
+#include "planner/trace/heat.h"
 #include "planner/trace/measured.h"
 #include "planner/trace/trace.h"
 #include "proto/canon.h"
@@ -61,12 +62,15 @@ static int take_sample(struct trace *t, const struct model *m)
     return m->n_vms - found;
 }
 
-static double celsius_per_watt(const struct model_host *h)
+static double celsius_per_watt(const struct model_host *h, const json_t *first)
 {
-    if (h->cpu_celsius == QUANTITY_UNKNOWN || h->inlet_celsius == QUANTITY_UNKNOWN ||
-        h->watts == QUANTITY_UNKNOWN || h->watts <= 0 || h->cpu_celsius <= h->inlet_celsius)
-        return NAN;
-    return (double)(h->cpu_celsius - h->inlet_celsius) / (double)h->watts;
+    double inlet = heat_first_inlet(first), power = (double)h->watts;
+    if (h->inlet_celsius != QUANTITY_UNKNOWN)
+        inlet = (double)h->inlet_celsius / 1000;
+    if (!heat_follows_watts(first))
+        power = heat_relative_power((double)h->used_cores, (double)h->cores);
+    double rise = (double)h->cpu_celsius / 1000 - inlet;
+    return h->cpu_celsius != QUANTITY_UNKNOWN && rise > 0 && power > 0 ? rise / power : NAN;
 }
 
 static bool is_ordered(enum host_state s)
@@ -91,8 +95,8 @@ static void take_hosts(struct trace *t, const struct model *m)
         const struct model_host *host = &m->hosts[at];
         t->ordered[row + h] = (uint8_t)(is_ordered(host->state) ? host->state : HOST_UP);
         if (row == 0)
-            t->first_celsius_per_watt[h] = celsius_per_watt(host);
-        double factor = celsius_per_watt(host) / t->first_celsius_per_watt[h];
+            t->first_celsius_per_watt[h] = celsius_per_watt(host, doc);
+        double factor = celsius_per_watt(host, doc) / t->first_celsius_per_watt[h];
         if (!isnan(factor) && host->state != HOST_STANDBY)
             t->warming[row + h] =
                 fabs(factor - 1) > COOLING_TOLERANCE ? llround(1000 * factor) : 1000;

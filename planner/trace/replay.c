@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "planner/trace/heat.h"
 #include "planner/trace/measured.h"
 #include "planner/trace/planetlab_model.h"
 #include "planner/trace/replay_parts.h"
@@ -13,7 +14,8 @@
 #define STANDBY_WATTS 4.0 /* memory is kept alive */
 #define WAKE_SECONDS 180  /* where the host does not say */
 #define USUAL_THROTTLE_CELSIUS 95.0
-#define HEAT_SECONDS 180.0 /* a processor with its heat sink and fan follows the power drawn */
+#define THROTTLE_MARGIN 1.0 /* throttling holds a CPU at its limit, and not above it */
+#define HEAT_SECONDS 180.0  /* a processor with its heat sink and fan follows the power drawn */
 
 static double number_in(const json_t *o, const char *part, const char *key, double otherwise)
 {
@@ -32,7 +34,7 @@ static void host_init(struct fleet_host *h, json_t *doc)
     h->wake_ms = (msec)(1000 * number_in(doc, "power", "wake_seconds", WAKE_SECONDS));
     h->power = json_path_equals(doc, "state", "standby") ? FLEET_STANDBY : FLEET_ON;
     h->celsius = number_in(doc, "temperature", "cpu_celsius", NAN);
-    h->inlet = number_in(doc, "temperature", "inlet_celsius", NAN);
+    h->inlet = heat_first_inlet(doc);
     h->limit = number_in(doc, "temperature", "cpu_max_celsius", NAN);
     h->throttle_celsius = number_in(doc, "temperature", "cpu_throttle_celsius",
                                     fmax(h->limit, USUAL_THROTTLE_CELSIUS));
@@ -42,6 +44,9 @@ static void host_init(struct fleet_host *h, json_t *doc)
         (number_in(doc, "memory", "total_mib", 0) - number_in(doc, "memory", "reserved_mib", 0)) *
         number_in(doc, "memory", "overcommit", 1);
     double watts = number_in(doc, "power", "watts", NAN);
+    h->follows_watts = heat_follows_watts(doc);
+    if (!h->follows_watts)
+        watts = heat_relative_power(number_in(doc, "cpu", "used_cores", -1), h->cores);
     h->celsius_per_watt = watts > 0 ? (h->celsius - h->inlet) / watts : NAN;
 }
 
@@ -249,12 +254,15 @@ static void heat(struct replay *r, int host, double seconds)
     struct fleet_host *h = &r->hosts[host];
     if (isnan(h->celsius_per_watt) || isnan(h->celsius))
         return;
-    double before = h->celsius, target = h->inlet + fleet_celsius_per_watt(r, host) * h->watts;
+    double power = h->watts;
+    if (!h->follows_watts)
+        power = h->power == FLEET_STANDBY ? 0 : heat_relative_power(h->asked, h->cores);
+    double before = h->celsius, target = h->inlet + fleet_celsius_per_watt(r, host) * power;
     h->celsius += (target - before) * (1 - exp(-seconds / HEAT_SECONDS));
     r->totals.excursions += before <= h->limit && h->celsius > h->limit;
     r->totals.overheated_s += seconds_above(h->limit, before, h->celsius, target, seconds);
-    r->totals.throttled_vm_s +=
-        h->n_vms * seconds_above(h->throttle_celsius, before, h->celsius, target, seconds);
+    r->totals.throttled_vm_s += h->n_vms * seconds_above(h->throttle_celsius - THROTTLE_MARGIN,
+                                                         before, h->celsius, target, seconds);
 }
 
 /* Nothing changes meanwhile. */

@@ -27,6 +27,7 @@ struct fleet_host {
     int power_changes; /* number of power state changes on that day */
     double celsius, inlet, limit, celsius_per_watt; /* NAN: not known */
     double throttle_celsius;
+    bool follows_watts;           /* if false, celsius_per_watt refers to heat_relative_power() */
     double celsius_before, trend; /* at the sample before; degrees a minute since, NAN: not known */
     /* As last counted. */
     double asked, watts; /* cores */

@@ -21,11 +21,21 @@
 #define LOOK_MAX_MS 50
 /* What one worker_read() takes at most, so that a flood does not hold up the caller's loop. */
 #define READ_BUDGET 64
+/* What one call copies of the snapshot, for the same reason. A MiB takes about a millisecond. */
+#define SNAPSHOT_PART ((size_t)8 << 20)
+
+struct text {
+    const char *data;
+    size_t len;
+};
 
 struct worker {
     struct fork_server *stem, *own_stem; /* whose run it is; the one that nobody gave */
     int fd;
-    struct sandbox_clock *clock; /* shared with the worker; believed for Lua's time only */
+    int their_fd, request_fd, clock_fd; /* for the process; -1 once it has them */
+    struct text unwritten;              /* the end of the snapshot, which the request still lacks */
+    struct err start_failure;           /* of a start that worker_tick() has continued */
+    struct sandbox_clock *clock;        /* shared with the worker; believed for Lua's time only */
     struct worker_limits limits;
     enum worker_task task;
     msec run_until; /* CLOCK_MONOTONIC */
@@ -78,23 +88,32 @@ static const char *display_name(const char *name)
     return len <= NAME_MAX_SHOWN ? name : name + len - NAME_MAX_SHOWN;
 }
 
-struct text {
-    const char *data;
-    size_t len;
-};
-
 static struct text text_from_string(const char *s)
 {
     return (struct text){s, s != NULL ? strlen(s) : 0};
 }
 
+/* Leaves a gap for the snapshot, and the file's position at the start of that gap. */
 static int write_texts(int fd, const struct text *texts)
 {
-    for (int i = 0; i < N_TEXTS; i++)
-        if (texts[i].data != NULL &&
-            (write_all(fd, texts[i].data, texts[i].len) < 0 || write_all(fd, "", 1) < 0))
+    off_t gap = 0;
+    for (int i = 0; i < N_TEXTS; i++) {
+        if (texts[i].data == NULL)
+            continue;
+        if (i == TEXT_SNAPSHOT)
+            gap = lseek(fd, (off_t)texts[i].len, SEEK_CUR) - (off_t)texts[i].len;
+        else if (write_all(fd, texts[i].data, texts[i].len) < 0)
             return -1;
-    return 0;
+        if (write_all(fd, "", 1) < 0)
+            return -1;
+    }
+    return lseek(fd, gap, SEEK_SET) < 0 ? -1 : 0;
+}
+
+static int request_failed(struct err *err)
+{
+    return err_set(err, ERR_IO, "cannot create the request for the policy worker: %s",
+                   strerror(errno));
 }
 
 /* Writes the request to a memory file. The caller closes *ret_fd, even after a failure. */
@@ -123,10 +142,8 @@ static int write_request(const struct worker_request *req, const struct worker_l
     for (int i = 0; i < N_TEXTS; i++)
         h.len[i] = texts[i].data != NULL ? texts[i].len : TEXT_ABSENT;
     int fd = *ret_fd = memory_file("skein-policy-request");
-    if (fd < 0 || write_all(fd, &h, sizeof h) < 0 || write_texts(fd, texts) < 0 ||
-        fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
-        return err_set(err, ERR_IO, "cannot create the request for the policy worker: %s",
-                       strerror(errno));
+    if (fd < 0 || write_all(fd, &h, sizeof h) < 0 || write_texts(fd, texts) < 0)
+        return request_failed(err);
     return 0;
 }
 
@@ -146,8 +163,44 @@ static int make_clock(struct sandbox_clock **ret, int *ret_fd, struct err *err)
     return 0;
 }
 
+static void close_files_of_process(struct worker *w)
+{
+    closep(&w->their_fd);
+    closep(&w->request_fd);
+    closep(&w->clock_fd);
+    w->their_fd = w->request_fd = w->clock_fd = -1;
+}
+
+static bool has_process(const struct worker *w)
+{
+    return w->request_fd < 0;
+}
+
+/* Writes the next part of the snapshot, and starts the process after the last one. */
+static int continue_start(struct worker *w, struct err *err)
+{
+    size_t len = MIN(w->unwritten.len, SNAPSHOT_PART);
+    if (len > 0 && write_all(w->request_fd, w->unwritten.data, len) < 0)
+        return request_failed(err);
+    w->unwritten.len -= len;
+    if (w->unwritten.len > 0) {
+        w->unwritten.data += len;
+        return 0;
+    }
+    if (fcntl(w->request_fd, F_ADD_SEALS,
+              F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
+        return request_failed(err);
+    w->run_until = clock_mono() + w->limits.run_ms;
+    const int files[FORK_SERVER_FILES] = {w->their_fd, w->request_fd, w->clock_fd};
+    int rc = fork_server_begin(w->stem, files, err);
+    if (rc >= 0)
+        close_files_of_process(w);
+    return rc;
+}
+
 static void worker_free(struct worker *w)
 {
+    close_files_of_process(w);
     fork_server_free(w->own_stem);
     if (w->fd >= 0)
         close(w->fd);
@@ -164,7 +217,7 @@ int worker_start(const struct worker_request *req, struct worker **ret, struct e
     if (req->policy_len > SANDBOX_SOURCE_MAX)
         return err_set(err, ERR_POLICY, "%s: larger than 1 MiB", display_name(req->policy_name));
     _cleanup_(worker_freep) struct worker *w = xcalloc(1, sizeof *w);
-    w->fd = -1;
+    w->fd = w->their_fd = w->request_fd = w->clock_fd = -1;
     w->task = req->task;
     snprintf(w->name, sizeof w->name, "%s", display_name(req->policy_name));
     w->limits = req->limits;
@@ -174,22 +227,22 @@ int worker_start(const struct worker_request *req, struct worker **ret, struct e
     worker_limits_scale(&w->limits, scales ? req->snapshot_len : 0);
     if (req->task == WORKER_PLACE) /* all active policies share this time */
         w->limits.lua_ms *= 8;
-    _cleanup_(closep) int request = -1, clock = -1, theirs = -1;
-    int rc = write_request(req, &w->limits, &request, err);
+    int rc = write_request(req, &w->limits, &w->request_fd, err);
     if (rc == 0)
-        rc = make_clock(&w->clock, &clock, err);
+        rc = make_clock(&w->clock, &w->clock_fd, err);
     if (rc < 0)
         return rc;
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
         return err_set(err, ERR_IO, "socket pair: %s", strerror(errno));
     w->fd = pair[0];
-    theirs = pair[1];
+    w->their_fd = pair[1];
     if (fcntl(w->fd, F_SETFL, O_NONBLOCK) < 0)
         return err_set(err, ERR_IO, "socket pair: %s", strerror(errno));
-    w->run_until = clock_mono() + w->limits.run_ms;
+    if (req->snapshot != NULL)
+        w->unwritten = (struct text){req->snapshot, req->snapshot_len};
     w->stem = req->stem != NULL ? req->stem : (w->own_stem = fork_server_new());
-    rc = fork_server_begin(w->stem, (const int[FORK_SERVER_FILES]){theirs, request, clock}, err);
+    rc = continue_start(w, err);
     if (rc < 0)
         return rc;
     *ret = TAKE_PTR(w);
@@ -253,6 +306,8 @@ static msec lua_left(const struct worker *w)
  * over. */
 msec worker_deadline(const struct worker *w)
 {
+    if (!has_process(w))
+        return clock_mono();
     return MIN(w->run_until, sat_add(clock_mono(), MAX(lua_left(w), (msec)LOOK_MS)));
 }
 
@@ -274,7 +329,9 @@ enum worker_progress worker_tick(struct worker *w, msec now)
     char why[sizeof w->killed];
     if (w->ended)
         return WORKER_ENDED;
-    if (now >= w->run_until) {
+    if (!has_process(w)) {
+        w->ended = continue_start(w, &w->start_failure) < 0;
+    } else if (now >= w->run_until) {
         snprintf(why, sizeof why, "it ran longer than %lld ms", (long long)w->limits.run_ms);
         worker_kill(w, why);
     } else if (w->clock->stuck || (w->clock->in_lua && lua_left(w) <= 0)) {
@@ -308,12 +365,14 @@ static int blame(const struct worker *w, int status, struct err *err)
 int worker_finish(struct worker *worker, struct worker_result *ret, struct err *err)
 {
     _cleanup_(worker_freep) struct worker *w = worker;
+    if (w->start_failure.code != ERR_OK)
+        return err_set(err, w->start_failure.code, "%s", w->start_failure.msg);
     bool whole = reply_is_whole(w);
     if (!w->ended)
         worker_kill(w, "it was ended");
     else if (!whole && w->killed[0] == '\0' && w->clock->stuck)
         end_stuck(w); /* it ended by itself */
-    int status = fork_server_end(w->stem);
+    int status = has_process(w) ? fork_server_end(w->stem) : -1;
     if (!whole || w->killed[0] != '\0')
         return blame(w, status, err);
     return reply_parse(w->reply.data + sizeof(uint64_t), w->reply.len - sizeof(uint64_t), w->task,

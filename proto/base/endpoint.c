@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/names.h"
+#include "proto/base/tidy.h"
 #include "proto/base/util.h"
 
 static bool read_port(const char *text, in_port_t *ret)
@@ -79,4 +81,22 @@ bool port_range_is_valid(const char *text)
         return false;
     _cleanup_(freep) char *left = xasprintf("%.*s", (int)(dash - text), text);
     return read_port(left, &first) && read_port(dash + 1, &last) && ntohs(first) <= ntohs(last);
+}
+
+char *address_extract_host(const char *text)
+{
+    _cleanup_(freep) char *copy = text_trim(xstrdup(text));
+    char *host = strstr(copy, "://");
+    if (host != NULL) {
+        host += strlen("://");
+        host[strcspn(host, "/?#")] = '\0';
+    } else {
+        host = copy;
+    }
+    if (host[0] == '[')
+        return xasprintf("%.*s", (int)strcspn(host + 1, "]"), host + 1);
+    char *colon = strchr(host, ':');
+    if (colon != NULL && strchr(colon + 1, ':') == NULL) /* IPv6 addresses have several colons */
+        *colon = '\0';
+    return xstrdup(host);
 }

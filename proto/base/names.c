@@ -194,21 +194,3 @@ int host_patterns_check(const char *text, struct err *err)
     }
     return 0;
 }
-
-char *address_extract_host(const char *text)
-{
-    _cleanup_(freep) char *copy = text_trim(xstrdup(text));
-    char *host = strstr(copy, "://");
-    if (host != NULL) {
-        host += strlen("://");
-        host[strcspn(host, "/?#")] = '\0';
-    } else {
-        host = copy;
-    }
-    if (host[0] == '[')
-        return xasprintf("%.*s", (int)strcspn(host + 1, "]"), host + 1);
-    char *colon = strchr(host, ':');
-    if (colon != NULL && strchr(colon + 1, ':') == NULL) /* IPv6 addresses have several colons */
-        *colon = '\0';
-    return xstrdup(host);
-}

@@ -93,29 +93,46 @@ static inline void replace_copy(char **field, const char *text)
 /* Returns a pointer to the first of the n structs whose string `member` equals text, or NULL. */
 #define FIND_BY_TEXT(array, n, member, text)                                                       \
     ({                                                                                             \
-        size_t index_ = INDEX_BY_TEXT(array, n, .member, text);                                    \
+        size_t index_ = FIND_INDEX_BY_TEXT(array, n, member, text);                                \
         index_ < (size_t)(n) ? &(array)[index_] : NULL;                                            \
     })
 
 /* Like FIND_BY_TEXT(), but for an array of pointers to structs. */
 #define FIND_POINTER_BY_TEXT(array, n, member, text)                                               \
     ({                                                                                             \
-        size_t index_ = INDEX_BY_TEXT(array, n, ->member, text);                                   \
+        size_t index_ = FIND_POINTER_INDEX_BY_TEXT(array, n, member, text);                        \
         index_ < (size_t)(n) ? (array)[index_] : NULL;                                             \
     })
 
-/* Returns the index of the first item whose string equals text, or n. `access` selects the string
- * in an item: .member, ->member, or nothing if the item is the string. */
-#define INDEX_BY_TEXT(array, n, access, text)                                                      \
+/* Returns the index of text among n strings, or n. The items may be pointers or char arrays. */
+#define texts_index_n(list, n, text)                                                               \
     ({                                                                                             \
         size_t next_ = 0;                                                                          \
-        while (next_ < (size_t)(n) && strcmp((array)[next_] access, text) != 0)                    \
+        while (next_ < (size_t)(n) && strcmp((list)[next_], text) != 0)                            \
+            next_++;                                                                               \
+        next_;                                                                                     \
+    })
+
+/* Like FIND_BY_TEXT(), but returns the index, or n. */
+#define FIND_INDEX_BY_TEXT(array, n, member, text)                                                 \
+    ({                                                                                             \
+        size_t next_ = 0;                                                                          \
+        while (next_ < (size_t)(n) && strcmp((array)[next_].member, text) != 0)                    \
+            next_++;                                                                               \
+        next_;                                                                                     \
+    })
+
+/* Like FIND_POINTER_BY_TEXT(), but returns the index, or n. */
+#define FIND_POINTER_INDEX_BY_TEXT(array, n, member, text)                                         \
+    ({                                                                                             \
+        size_t next_ = 0;                                                                          \
+        while (next_ < (size_t)(n) && strcmp((array)[next_]->member, text) != 0)                   \
             next_++;                                                                               \
         next_;                                                                                     \
     })
 
 /* Returns true if one of the n strings equals text. The items may be pointers or char arrays. */
-#define texts_contain_n(list, n, text) (INDEX_BY_TEXT(list, n, , text) < (size_t)(n))
+#define texts_contain_n(list, n, text) (texts_index_n(list, n, text) < (size_t)(n))
 
 /* Frees the n texts and the list. */
 static inline void texts_free(char **list, size_t n)

@@ -100,30 +100,6 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
 #define ARRAY_SORT(array, n, order)                                                                \
     ((n) > 1 ? qsort(array, (size_t)(n), sizeof *(array), order) : (void)0)
 
-/* Loops over the result of a function like `size_t list(ARGUMENTS, type *const **ret)`, which is
- * called once. The loop declares `type *item`. The body must not change the list. For example:
- *
- *   FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host)
- *       count += vm->is_protected;
- */
-#define FOR_EACH_OF(type, item, list, ...)                                                         \
-    for (type *const *item##_next_,                                                                \
-         *item _unused_,                                                                           \
-             *const *item##_end_ = LIST_END(item##_next_, list(__VA_ARGS__, &item##_next_));       \
-         item##_next_ != item##_end_ && (item = *item##_next_++, true);)
-#define FOR_EACH_OF_REVERSED(type, item, list, ...)                                                \
-    for (type *const *item##_first_,                                                               \
-         *item _unused_,                                                                           \
-             *const *item##_end_ = LIST_END(item##_first_, list(__VA_ARGS__, &item##_first_));     \
-         item##_end_ != item##_first_ && (item = *--item##_end_, true);)
-/* Returns first + count. Evaluates `count` before reading `first`, because `count` sets it. */
-#define LIST_END(first, count)                                                                     \
-    ({                                                                                             \
-        first = NULL;                                                                              \
-        size_t count_ = (count);                                                                   \
-        count_ > 0 ? first + count_ : first;                                                       \
-    })
-
 /* A growing byte string, always NUL-terminated once something was added. Init with {0}. */
 struct buf {
     char *data; /* owned; NULL while empty */

@@ -1,12 +1,14 @@
 /* archive - the size, the writes and the query cost of a full archive of measurements and events.
  *
- * usage: archive DIRECTORY HOSTS VMS [MINUTES]
+ * usage: archive DIRECTORY HOSTS VMS [MINUTES [DAYS]]
  *
- * Fills every tier to its retention with blocks of random load, and adds a year of 1,000 migrations
- * a day in plans of five. Then records MINUTES (default: 120) as an agent does, and extrapolates
- * the writes to a day. DIRECTORY must be empty, and on a disk. */
+ * Fills every tier to its retention with blocks of random load, and adds DAYS (default: 365) of
+ * 1,000 migrations a day in plans of five. Then records MINUTES (default: 120) as an agent does,
+ * and extrapolates the writes to a day. DIRECTORY must be empty, and on a disk. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "agent/io/archive/queries.h"
 #include "proto/base/clock.h"
@@ -53,8 +55,10 @@ static void sample_hosts(struct bench *b, struct archive_sample *sample)
         CODEC_SET(s, outlet_millicelsius, (int32_t)draw(b, 50000));
         CODEC_SET(s, power_milliwatts, draw(b, 600000));
         CODEC_SET(s, vms, draw(b, 100));
-        hosts[i] = (struct archive_host){xasprintf("hv%d", i), xasprintf("dc1/rack%d", i / 10),
-                                         PRESENCE_RUNNING, s, NULL};
+        hosts[i] = (struct archive_host){.name = xasprintf("hv%d", i),
+                                         .failure_domain = xasprintf("dc1/rack%d", i / 10),
+                                         .presence = PRESENCE_RUNNING,
+                                         .summary = s};
     }
     archive_sample_add_hosts(sample, hosts, (size_t)b->hosts);
     for (int i = 0; i < b->hosts; i++) {
@@ -142,6 +146,11 @@ static void add_plan(struct bench *b, int64_t at)
             "downtime_ms", 60, "parameters", "mode", "precopy", "parallel", 4, "downtime_ms", 300);
         put_event(b, ARCHIVED_MIGRATION, at, record);
     }
+    if (draw(b, 10) == 0) {
+        _cleanup_json_ json_t *standby = json_pack("{s:s, s:s, s:s}", "event", "standby", "cause",
+                                                   "policy", "policy", "night_consolidation");
+        put_event(b, ARCHIVED_STANDBY, at, standby);
+    }
 }
 
 static double read_io_counter(const char *key)
@@ -157,6 +166,32 @@ static double read_io_counter(const char *key)
     return bytes;
 }
 
+/* As after a reboot. Pages that are read back can cost more writes than pages that stay cached. */
+static void drop_from_page_cache(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    REQUIRE(fd >= 0);
+    posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    close(fd);
+}
+
+/* Two other voters have measured the hosts at other moments, so their blocks replace ours. */
+static void receive_from_voters(struct bench *b)
+{
+    for (int voter = 0; voter < 2; voter++) {
+        _cleanup_(archive_sample_done) struct archive_sample sample = {0};
+        sample_hosts(b, &sample);
+        for (unsigned shard = SHARD_ZONES; shard <= SHARD_HOSTS; shard++) {
+            _cleanup_(buf_done) struct buf block = {0};
+            archive_block_sort(&sample.shards[shard]);
+            archive_block_add(&block, &sample.shards[shard], 60);
+            archive_store_block(
+                b->archive, (struct archive_address){TIER_MINUTE, shard, b->now / 60 - 2}, &block);
+        }
+    }
+    archive_db_set_number(b->archive->db, "peer", b->now);
+}
+
 static void measure_writes(struct bench *b, struct archive_sample samples[2], int64_t minutes)
 {
     double written = read_io_counter("wchar:"), dirtied = read_io_counter("write_bytes:");
@@ -167,6 +202,7 @@ static void measure_writes(struct bench *b, struct archive_sample samples[2], in
         if (minute % (1440 * PLAN_SIZE / MIGRATIONS_PER_DAY) == 0)
             add_plan(b, b->now);
         maintain(b);
+        receive_from_voters(b);
     }
     printf("writes: %.0f MB a day; the kernel counts %.0f MB of dirty page cache\n",
            (read_io_counter("wchar:") - written) * to_mb_per_day,
@@ -190,16 +226,27 @@ static double chart_cost(struct bench *b, const char *subject, int64_t seconds)
     return (double)(clock_read(CLOCK_PROCESS_CPUTIME_ID) - start) / REPETITIONS;
 }
 
+static void measure_baseline(struct bench *b)
+{
+    const struct archive_request request = {.query = "", .now = b->now, .wall = b->now * 1000};
+    _cleanup_json_ json_t *origins = NULL;
+    msec start = clock_read(CLOCK_PROCESS_CPUTIME_ID);
+    archive_query_origins(b->archive, &request, &origins, &(struct err){0});
+    printf("baseline of the saving: %zu VMs in %lld ms\n", json_object_size(origins),
+           (long long)(clock_read(CLOCK_PROCESS_CPUTIME_ID) - start));
+}
+
 int main(int argc, char **argv)
 {
     static const char *const subjects[] = {"zone=", "host=hv0",
                                            "vm=00000000-0000-4000-8000-000000000000"};
     struct bench b = {.now = 20819 * DAY, .seed = 1};
-    int64_t minutes = 120;
+    int64_t minutes = 120, days = 365;
     if (argc < 4 || !quantity_parse_count(argv[2], 1, 10000, &b.hosts) ||
         !quantity_parse_count(argv[3], 1, 200000, &b.vms) ||
-        (argc > 4 && !quantity_parse_count(argv[4], 1, 100000, &minutes))) {
-        fputs("usage: archive DIRECTORY HOSTS VMS [MINUTES]\n", stderr);
+        (argc > 4 && !quantity_parse_count(argv[4], 1, 100000, &minutes)) ||
+        (argc > 5 && !quantity_parse_count(argv[5], 1, ARCHIVE_DAYS, &days))) {
+        fputs("usage: archive DIRECTORY HOSTS VMS [MINUTES [DAYS]]\n", stderr);
         return 2;
     }
     struct archive_sample samples[2];
@@ -208,9 +255,11 @@ int main(int argc, char **argv)
     b.archive = archive_new(argv[1]);
     for (unsigned tier = 0; tier < ARCHIVE_TIERS; tier++)
         fill_tier(&b, tier, samples);
-    for (int64_t age = 365 * DAY; age > 0; age -= DAY * PLAN_SIZE / MIGRATIONS_PER_DAY)
+    for (int64_t age = days * DAY; age > 0; age -= DAY * PLAN_SIZE / MIGRATIONS_PER_DAY)
         add_plan(&b, b.now - age);
     maintain(&b);
+    _cleanup_(freep) char *path = xasprintf("%s/" ARCHIVE_FILE, argv[1]);
+    drop_from_page_cache(path);
     measure_writes(&b, samples, minutes);
     for (size_t i = 0; i < ARRAY_SIZE(subjects); i++) {
         double day = chart_cost(&b, subjects[i], DAY),
@@ -218,10 +267,10 @@ int main(int argc, char **argv)
         printf("chart of %.4s: day %.1f ms, year %.1f ms, ratio %.2f\n", subjects[i], day, year,
                year / day);
     }
+    measure_baseline(&b);
     archive_free(b.archive);
     for (size_t i = 0; i < ARRAY_SIZE(samples); i++)
         archive_sample_done(&samples[i]);
-    _cleanup_(freep) char *path = xasprintf("%s/" ARCHIVE_FILE, argv[1]);
     struct stat file;
     if (stat(path, &file) < 0)
         return 1;

@@ -28,6 +28,7 @@ SCENARIOS = {
     "rules": "a tenth of the anti-affinity rules are violated",
     "mixed": "hot, alert, drain, replicas and rules at once, with six rule types and dissimilar hosts and VMs",
     "mixed-busy": "mixed, and 3 % of the hosts are above 90 % CPU",
+    "mixed-room": "mixed, and a fifth of the hosts have lost their cooling",
     "mixed-night": "mixed at 01:30 UTC with low load, and without the drain, which would suspend standby",
 }
 
@@ -130,6 +131,9 @@ def mixed_rule(own: list[Json], hosts: list[Json], vms: list[Json], rng: random.
 def mixed_fleet(n_hosts: int, scenario: str, rng: random.Random) -> Json:
     made = [mixed_host(number, scenario, rng) for number in range(n_hosts)]
     hosts, vms = [host for host, _ in made], [vm for _, own in made for vm in own]
+    if scenario == "mixed-room":
+        for host in hosts[:n_hosts // 5]:
+            host["temperature"]["inlet_celsius"] = 42
     rules = [mixed_rule(own, hosts, vms, rng) | {"name": f"rule{number}"}
              for number, (_, own) in enumerate(made) if len(own) == 1 or (own and number % 5 == 0)]
     return {"hosts": hosts, "vms": vms, "rules": rules}

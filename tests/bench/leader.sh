@@ -6,19 +6,20 @@ shopt -s inherit_errexit
 help() {
     cat <<'END'
 usage: tests/bench/leader.sh [--hosts N] [--vms N] [--drain N] [--lose N] [--no-tags] [--timeout SECONDS] [--keep]
-                             [--election-timeout MS]
+                             [--election-timeout MS] [--voter-nice N]
 
 Runs three real voters and --hosts (1000) scripted hosts with --vms (50000) dissimilar simulated VMs.
 Tags and protects all VMs. Then drains a host with --drain (50) of the VMs under one approval, and at the
 same time powers off hosts with --lose (2000) of them, 100 on each. Finally lists the VMs, places one and
 makes a backup. Each phase may take --timeout (900) seconds. --keep leaves the cluster up until Ctrl-C.
-On a machine that cannot give each voter a core, raise --election-timeout (500) accordingly.
+On a machine that cannot give each voter a core, give the voters priority with a negative --voter-nice,
+which needs root, or raise --election-timeout (500).
 Prints one JSON document, and exits with status 1 if the work did not finish or an election took place.
 Set SKEIN_BUILD to choose the build, which must include the target bench_scripted_hosts.
 END
 }
 
-hosts=1000 vms=50000 drain=50 lose=2000 tags=yes timeout=900 keep=no election_ms=500
+hosts=1000 vms=50000 drain=50 lose=2000 tags=yes timeout=900 keep=no election_ms=500 voter_nice=0
 while [ $# -gt 0 ]; do
     case $1 in
     --hosts) hosts=$2 && shift 2 ;;
@@ -27,6 +28,7 @@ while [ $# -gt 0 ]; do
     --lose) lose=$2 && shift 2 ;;
     --no-tags) tags=no && shift ;;
     --election-timeout) election_ms=$2 && shift 2 ;;
+    --voter-nice) voter_nice=$2 && shift 2 ;;
     --keep) keep=yes && shift ;;
     --timeout) timeout=$2 && shift 2 ;;
     -h | --help) help && exit 0 ;;
@@ -52,7 +54,7 @@ trap '[ -z "$scripted" ] || kill "$scripted" || true; sim down >/dev/null 2>&1; 
 trap 'exit 1' INT TERM
 
 host_name() { printf 'hv%04d\n' "$1"; }
-as() { SKEIN_KEY=$cluster/people/$1.key "$SKEIN_BUILD/bin/skein" --socket "$cluster/hosts/hv0001/agent.sock" "${@:2}" </dev/null; }
+as() { SKEIN_KEY=$cluster/people/$1.key "$SKEIN_BUILD/bin/skein" --socket "$cluster/hosts/${via:-hv0001}/agent.sock" "${@:2}" </dev/null; }
 shows() { as admin "${@:2}" | grep -E "$1"; }
 metric() { curl -sf --unix-socket "$cluster/hosts/$1/agent.sock" http://localhost/metrics | awk -v name="$2" '$1 == name { print $2 }'; }
 running_on_survivors() { sim ctl status -o json | jq "[.hosts | sort_by(.name)[:$survivors][].running] | add"; }
@@ -107,6 +109,18 @@ peak_memory_mib() {
     done | sort -n | tail -n 1
 }
 
+# Linux keeps a nice value for each thread and, if it schedules by session, one for each session.
+# A real-time policy does not work, because libuv's loop can spin while it waits for another thread.
+prioritise_voters() {
+    local record pid
+    for record in "$cluster"/hosts/hv000[123]/agent; do
+        read -r pid _ <"$record"
+        chrt --reset-on-fork --other --pid 0 "$pid" # tasks and workers must not delay the loop
+        (cd "/proc/$pid/task" && renice --priority "$voter_nice" -p [0-9]* >/dev/null)
+        [ ! -e "/proc/$pid/autogroup" ] || echo "$voter_nice" >"/proc/$pid/autogroup"
+    done
+}
+
 has_restarted() { as admin status -o json | jq -e '.ha.down + .ha.on_lost_hosts == 0'; }
 has_drained() { as admin status -o json | jq -e '.running == []' && (($(running_on_survivors) == vms)); }
 
@@ -117,6 +131,7 @@ if ((election_ms != 500)); then
     sed -i "s/election_timeout_ms = 500/election_timeout_ms = $election_ms/" "$cluster"/hosts/hv000[123]/agent.conf
     sim agent start hv0001 hv0002 hv0003
 fi
+((voter_nice == 0)) || prioritise_voters
 ulimit -n "$(ulimit -Hn)" # each scripted host needs about 15 descriptors
 setsid "$SKEIN_BUILD/bench/scripted-hosts" "$lost_hosts" "$cluster"/hosts/*/agent.conf 2>"$cluster/log/scripted" &
 scripted=$!
@@ -131,7 +146,7 @@ say "draining $drain VMs, and losing $lose"
 if ((drain > 0)); then
     await as operator drain --yes "$(host_name $((survivors + 1)))"
     await shows 'PENDING_APPROVAL.*drain' plan list
-    as approver plan approve --yes "$(awk '{ print $1; exit }' "$work/output")" >/dev/null
+    await as approver plan approve --yes "$(awk '{ print $1; exit }' "$work/output")" >/dev/null
 fi
 first_snapshot=$(metric hv0001 skein_raft_snapshot_index)
 began=$SECONDS
@@ -153,7 +168,7 @@ failed=0
 as admin vm list >/dev/null || failed=$((failed + 1))
 as admin ha status >/dev/null || failed=$((failed + 1))
 as admin place --vcpus 2 --memory 4G >/dev/null || failed=$((failed + 1))
-as admin cluster backup "$work/backup.json" >/dev/null || failed=$((failed + 1))
+via=$(as admin status -o json | jq -r .planner.host) as admin cluster backup "$work/backup.json" >/dev/null || failed=$((failed + 1))
 sample_voters
 
 unfinished=$((vms - $(running_on_survivors)))

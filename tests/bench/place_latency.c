@@ -34,6 +34,11 @@
     "guards = true }\nfunction P.trigger(c) return #c.hosts == 0 end\n"                            \
     "function P.filter(c, vm, host) return " filter " end\nreturn P"
 
+#define HOOKS(allow, prefer)                                                                       \
+    "local P = policy { name = 'extra', api = 2 }\n"                                               \
+    "function P.allow(c, vm, host) return " allow " end\n"                                         \
+    "function P.prefer(c, vm, host) return " prefer " end\nreturn P"
+
 enum request { NEW_VM, NEW_TAGS, LIKE, DEFINITION, GROUP, SHUT_OFF_VM, RUNNING_VM };
 
 static const struct scenario {
@@ -62,6 +67,16 @@ static const struct scenario {
      .percent = 10},
     {.name = "guard reads the rack", .policy = GUARD("#host.neighbours > 0"), .percent = 10},
     {.name = "guard reads all hosts", .policy = GUARD("#c.hosts > 1"), .percent = 2},
+    {.name = "hooks: none"},
+    {.name = "hooks: tags", .policy = HOOKS("host.tags.disk", "host.tags.disk == 'nvme'")},
+    {.name = "hooks: allow reads the load",
+     .policy = HOOKS("#host.vms < 40", "host.tags.disk == 'nvme'")},
+    {.name = "hooks: prefer reads the rack",
+     .policy = HOOKS("host.tags.disk", "host.failure_domain == 'rack7'"),
+     .percent = 20},
+    {.name = "hooks: prefer reads the load",
+     .policy = HOOKS("host.tags.disk", "host.mem.util"),
+     .percent = 2},
 };
 
 /* A must rule for every service, a should rule across racks, and 100 rules about hosts. */

@@ -102,7 +102,7 @@ JOBS: dict[str, tuple[str, Callable[[Json, Json], Outcome]]] = {
 def acted(_: Json, plan: Json) -> Outcome:
     """A mixed fleet has VMs that cannot move, so the job is to act without running out of time."""
     standby, stopped_by = len(actions(plan, "standby")), plan["body"]["stopped_by"]
-    done = stopped_by != "clock" and len(actions(plan)) + standby > 0
+    done = stopped_by != "clock" and len(actions(plan)) > 0
     return done, f"search ended ({stopped_by}), {standby} hosts put in standby"
 
 
@@ -121,6 +121,7 @@ MIXED_JOBS: dict[str, list[Job]] = {
     "mixed": [("thermal_relief", acted), ("alert_relief", acted), ("maintenance_drain", acted), ("spread_ha", acted),
               ("enforce_rules", acted), ("survey", surveyed)],
     "mixed-busy": [("balance", acted), ("consolidation", concluded)],
+    "mixed-room": [("thermal_relief", acted)],
     "mixed-night": [("consolidation", acted), ("night_consolidation", acted)],
 }
 

@@ -4,6 +4,7 @@
 #
 # usage: tests/bench/saving.sh [DAYS [SPEED [COMMAND...]]]   (default: 7 days, 1,000 times as fast as real time)
 # COMMAND runs at the end, while the cluster is still up. The exit status is 1 if the error exceeds 5 %.
+# FLEET has options of `sim up`, PARAMS has options of `skein policy auto`, and HOURS lists the hours at which the policy acts.
 set -euo pipefail
 repo=$(readlink -f "$(dirname "$0")/../..")
 days=${1:-7} speed=${2:-1000}
@@ -14,15 +15,26 @@ skein() { sim skein hv1 "$@"; }
 trap 'sim down; sim --name baseline down; rm -rf "$SKEIN_SIM_ROOT"' EXIT
 
 retry() {
-    for _ in $(seq 120); do
+    local deadline=$((SECONDS + 150))
+    while ((SECONDS < deadline)); do
         "$@" >/dev/null 2>&1 && return
         sleep 1
     done
+    echo "saving: timed out waiting for: $*" >&2
+    skein plan list >&2
     "$@"
 }
-approve() { skein plan approve --yes --wait=300 --key "$SKEIN_SIM_ROOT/dc1/people/approver.key" "$1"; }
-waiting_plan() { skein plan list -o json | jq -er 'first(.plans[] | select(.state == "PENDING_APPROVAL")).id'; }
-approve_waiting() { retry waiting_plan && approve "$(waiting_plan)" >/dev/null; }
+# Approves the waiting plans, and then runs the command.
+approve_and() {
+    local plan
+    for plan in $(skein plan list -o json | jq -r '.plans[] | select(.state == "PENDING_APPROVAL").id'); do
+        skein plan approve --yes --wait=120 --key "$SKEIN_SIM_ROOT/dc1/people/approver.key" "$plan"
+    done
+    "$@"
+}
+is_tested() { skein history "$1" -o json | jq -e 'any(.records[]; .event == "wake" and .state == "SUCCEEDED")'; }
+placement() { sim --name "$1" ctl status -o json | jq -r '.guests[] | "\(.name) \(.host)"'; }
+placements_match() { diff <(placement dc1) <(placement baseline); }
 set_speed() { sim ctl speed "$1" & sim --name baseline ctl speed "$1" && wait $!; } >/dev/null
 counter() { sim --name "$1" ctl status -o json | jq -c '{kwh, at: (.at[:19] + "Z" | fromdate)}'; }
 
@@ -46,7 +58,9 @@ let_policy_act() {
 printf '#!/bin/sh\nexec "%s/deploy/sim" power "$2" "$1"\n' "$repo" >"$SKEIN_SIM_ROOT/power"
 chmod 755 "$SKEIN_SIM_ROOT/power"
 echo "power = { driver = \"command\"; command = \"$SKEIN_SIM_ROOT/power\"; };" >"$SKEIN_SIM_ROOT/agents"
-fleet=(--hosts 6 --guests 36 --speed 60 --at "$(date -ud "-$days days" +%FT08:00:00Z)")
+read -ra fleet <<<"${FLEET:---hosts 6 --guests 36}"
+read -ra params <<<"${PARAMS-}"
+fleet+=(--speed 60 --at "$(date -ud "-$days days" +%FT08:00:00Z)")
 sim --name baseline up "${fleet[@]}" --no-agents >/dev/null
 sim up "${fleet[@]}" --voters 3 --agent-config "$SKEIN_SIM_ROOT/agents" >/dev/null
 
@@ -54,19 +68,20 @@ sim up "${fleet[@]}" --voters 3 --agent-config "$SKEIN_SIM_ROOT/agents" >/dev/nu
 retry skein config set energy.price "0.30 EUR"
 mapfile -t spare < <(skein hosts -o json | jq -r '.hosts[] | select(.voter | not).name')
 retry skein drain --yes "${spare[@]}"
-approve_waiting
 for host in "${spare[@]}"; do
-    retry skein host drill "$host"
-    approve_waiting
+    retry approve_and skein host drill "$host"
+    retry approve_and is_tested "$host"
 done
 retry skein restore --yes "${spare[@]}"
-for _ in "${spare[@]}"; do approve_waiting; done
+retry approve_and placements_match
 
 start=$(counter dc1) baseline_start=$(counter baseline)
-skein policy auto --yes night_consolidation >/dev/null
+skein policy auto --yes night_consolidation "${params[@]}" >/dev/null
 for _ in $(seq "$days"); do
-    skip_to 22
-    let_policy_act
+    for hour in ${HOURS:-22}; do
+        skip_to "$hour"
+        let_policy_act
+    done
 done
 skip_to 8
 set_speed 1

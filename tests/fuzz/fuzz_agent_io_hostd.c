@@ -6,59 +6,44 @@
 #include "agent/core/orders/roll_turn.h"
 #include "proto/base/log.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/agent/io/hostd/guard_fixture.h"
+#include "tests/unit/agent/hostd/guard_fixture.h"
 
 #define INPUT_MAX 65536 /* fits into the socket's buffer */
 
-/* The seeds stay useful when a struct changes its size. */
-static void resize(struct hostd_message *m, size_t part, size_t size)
+static void take_job(Skein__Hostd__Request *request)
 {
-    uint8_t *resized = xcalloc(1, size + 1);
-    if (m->parts[part].data != NULL)
-        memcpy(resized, m->parts[part].data, MIN(m->parts[part].len, size));
-    free(m->parts[part].data);
-    m->parts[part] = (ProtobufCBinaryData){size, resized};
-}
-
-static void take_job(struct hostd_message *m)
-{
-    _cleanup_(hv_job_done) struct hv_job job = {0};
     _cleanup_(hv_result_done) struct hv_result result = {0};
-    _cleanup_(hostd_message_done) struct hostd_message reply = {0};
-    struct err err;
-    resize(m, 0, sizeof job);
-    if (hostd_message_unpack_job(m, &job, &err) < 0)
-        return;
-    guard_authorize_and_run_job(&host.guard, &job, NOW, &result);
-    hostd_message_pack_job_result(&reply, &result);
+    guard_authorize_and_run_job(&host.guard, request, NOW, &result);
+    skein__hostd__job_result__free_unpacked(hostd_encode_result(&result), NULL);
 }
 
-static void take_consent(const struct hostd_message *m)
+static void take_roll(Skein__Hostd__Roll *roll)
 {
-    _cleanup_(decoded_freep) ProtobufCMessage *vote = NULL;
-    struct err err;
-    if (hostd_request_unpack_protobuf(m, 0, &skein__vote__descriptor, &vote, &err) == 0)
-        guard_record_ha_enable_command(&host.guard, (const Skein__Vote *)vote, NOW, &err);
-}
-
-/* The other calls that take a message. Those with certificates have fuzzers of their own. */
-static void take_other(struct hostd_message *m)
-{
-    _cleanup_(decoded_freep) ProtobufCMessage *message = NULL;
+    _cleanup_(decoded_freep) ProtobufCMessage *ask = NULL;
     static struct hv_findings findings;
     struct roll_task task;
     struct err err;
-    bool is_roll = m->call == HOSTD_ROLL;
-    hostd_request_unpack_protobuf(
-        m, 0, is_roll ? &skein__roll_ask__descriptor : &skein__settings__descriptor, &message,
-        &err);
-    if (message != NULL && is_roll)
-        roll_verify_host_update_is_signed(&host_trust, "dc1", "hv1", NOW, (const void *)message,
-                                          &task, &err);
-    else if (message != NULL)
-        settings_learn(host.settings, (const void *)message, &host_trust, "dc1", NOW, &err);
-    resize(m, 1, sizeof findings);
-    hostd_message_unpack_findings(m, 1, &findings);
+    hostd_decode_findings(roll->findings, &findings, &err);
+    if (codec_unpack(&skein__roll_ask__descriptor, "roll", roll->ask.data, roll->ask.len, &ask,
+                     &err) == 0)
+        roll_verify_host_update_is_signed(&host_trust, "dc1", "hv1", NOW, (const void *)ask, &task,
+                                          &err);
+}
+
+/* The remaining operations would use this machine, and are only decoded. Certificates have fuzzers
+ * of their own. */
+static void take(Skein__Hostd__Request *request)
+{
+    struct err err;
+    if (operation_find(request->operation_case)->serve == NULL)
+        take_job(request);
+    else if (request->operation_case == HOSTD_OP(RECORD_CONSENT))
+        guard_record_ha_enable_command(&host.guard, request->record_consent->command, NOW, &err);
+    else if (request->operation_case == HOSTD_OP(SAVE_SETTINGS))
+        settings_learn(host.settings, request->save_settings->settings, &host_trust, "dc1", NOW,
+                       &err);
+    else if (request->operation_case == HOSTD_OP(ROLL))
+        take_roll(request->roll);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
@@ -70,16 +55,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     close(pair[0]);
     host_init();
     host.there = (struct hv_seen){.present = true, .state = SKEIN__VM_STATE__VM_RUNNING};
-    for (;;) {
-        _cleanup_(hostd_message_done) struct hostd_message m = {0};
-        if (!hostd_receive(pair[1], &m, NULL))
-            break;
-        if (m.call == HOSTD_JOB)
-            take_job(&m);
-        else if (m.call == HOSTD_CONSENT)
-            take_consent(&m);
-        else
-            take_other(&m);
+    for (struct err err = {0}; err.code != ERR_UNAVAILABLE;) {
+        _cleanup_(hostd_request_freep) Skein__Hostd__Request *request = NULL;
+        if (hostd_receive_request(pair[1], &request, &err) == 0)
+            take(request);
     }
     close(pair[1]);
     host_done();

@@ -1,6 +1,6 @@
 /* Whatever the API server or a cgroup's file says: it is read without harm, and the facts that are
  * made of it may go on the wire. */
-#include "agent/io/managers/kubevirt/cgroup.h"
+#include "agent/io/hypervisor/pods/cgroup.h"
 #include "agent/io/managers/kubevirt/cluster.h"
 #include "agent/io/managers/kubevirt/vmim.h"
 #include "proto/codec.h"

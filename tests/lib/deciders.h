@@ -122,8 +122,8 @@ static char *worker_wants(struct world *w, const struct evaluation *e, size_t *r
         *ret_nothing = "no host is hot";
         return NULL;
     }
-    return test_body(e->policy, "safety", w->wanted_seed + e->seed, e->snapshot_digest, w->wanted,
-                     w->n_wanted, ret_len);
+    return test_body(e->policy, w->wanted_class != NULL ? w->wanted_class : "safety",
+                     w->wanted_seed + e->seed, e->snapshot_digest, w->wanted, w->n_wanted, ret_len);
 }
 
 static void world_open(struct world *w, uint64_t seed)

@@ -93,6 +93,7 @@ struct world {
     struct test_move wanted[VMS]; /* of worker_wants() */
     size_t n_wanted;
     unsigned wanted_seed;
+    const char *wanted_class;    /* NULL means "safety" */
     enum err_code start_refusal; /* every start is answered with this; ERR_OK: none */
     const char *held_up;         /* sources begin nothing, and say this of it; NULL: they do */
     bool views_frozen;           /* hosts tell the voters nothing */

@@ -118,6 +118,11 @@ static inline void cluster_report(struct cluster *c, size_t index)
     pool.has_shared = pool.shared = pool.has_free_mib = 1;
     pool.free_mib = 100000000 - c->sequence;
     Skein__HostCapability capability = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__Tag disk = SKEIN__TAG__INIT, *tags[] = {&disk};
+    disk.key = (char *)"disk";
+    disk.value = (char *)(index % 7 == 3 ? "nvme" : "sata");
+    capability.tags = tags;
+    capability.n_tags = index % 10 != 0;
     capability.host = name;
     capability.failure_domain = rack;
     capability.arch = (char *)"x86_64";

@@ -9,7 +9,7 @@ bad=0
 asked=$(grep -ohE '\b(skein|process)_[a-z_]+[a-z]' "${files[@]}" | sed -E 's/_(bucket|count|sum)$//' | sort -u)
 [ "$(wc -l <<<"$asked")" -gt 10 ] || { echo "hardly any figure is found in ${files[*]}" && bad=1; }
 for name in $asked; do
-    grep -qF "\"$name\"" agent/core/api/metrics.c agent/io/api_metrics.c planner/core/model/metrics.h || { echo "no agent has the figure $name" && bad=1; }
+    grep -qF "\"$name\"" agent/core/api/metrics.c agent/io/daemon/api/api_metrics.c planner/core/model/metrics.h || { echo "no agent has the figure $name" && bad=1; }
 done
 for event in $(grep -ohE 'event=\\*"[a-z.]+' deploy/prometheus/skein.rules.yml | sed 's/.*"//'); do
     grep -rqF "\"$event\"" agent/core || { echo "no agent audits $event" && bad=1; }

@@ -58,8 +58,8 @@ fi
 
 # Of hosts: what finding_add and finding_advise get, how an error of the pre-check begins, and blockers.
 of_hosts() {
-    cat agent/io/*/*.c | tr -d '\n' | grep -oE '(finding_(add|advise)|xml_add_blocker)\( *(&?[a-z]+(->(vm|f))?), *[^,]+,' | sed 's/^[^,]*,//' | grep -oE '"[A-Z_]+"' | tr -d '"'
-    grep -ohE '"[A-Z]+(_[A-Z]+)*: |err_wrap\(err, "[A-Z_]+"' agent/io/libvirt/*.c | grep -oE '"[A-Z_]+' | tr -d '"'
+    cat agent/hostd/*.c agent/io/*/*.c agent/io/{libvirt,host}/*/*.c | tr -d '\n' | grep -oE '(finding_(add|advise)|xml_add_blocker)\( *(&?[a-z]+(->(vm|f))?), *[^,]+,' | sed 's/^[^,]*,//' | grep -oE '"[A-Z_]+"' | tr -d '"'
+    grep -ohE '"[A-Z]+(_[A-Z]+)*: |err_wrap\(err, "[A-Z_]+"' agent/io/libvirt/{,*/}*.c | grep -oE '"[A-Z_]+' | tr -d '"'
     in_code agent/core/storage/disk_check.c
 }
 

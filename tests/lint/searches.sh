@@ -6,19 +6,18 @@ cd "$(dirname "$0")/../.."
 
 # The kinds of planning_handle_request(), and the evaluation of a policy, which only the worker's tasks start.
 function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/evaluate/vm_power.c planner/worker/evaluate/trial.c
-    planner/worker/evaluate/wake.c planner/worker/shared/search.c'
+    planner/worker/evaluate/wake.c planner/worker/evaluate/restart_verdicts.c'
 # The searches themselves.
-searches='planner/core/planner.c planner/core/wake.c planner/core/place.c planner/core/site_waves.c planner/core/recovery.c'
+searches='planner/core/planner.c planner/core/wake.c planner/core/place.c planner/core/site_waves.c planner/core/recovery.c
+    planner/worker/shared/search.c'
 # Exception 1: a restart after a host failure must not depend on the worker.
 restarts='agent/core/restart/restart_plan.c'
 # Exception 2: a placement uses the leader's cached model, which keeps it fast.
 placement='agent/core/api/placements.c agent/core/api/placement_shortlist.c agent/core/leader/start_plan.c
     planner/worker/evaluate/placement.c agent/ctl/plan/placement.c'
-# A forecast for skein cooling and the survey, which never becomes a plan.
-forecast='planner/core/cooling_forecast.c'
 
-callers=$(grep -rlE '\b(planner_run|place_run|recovery_plan_restarts|site_waves_next)\(' --include='*.c' agent planner | sort)
-allowed="$function $searches $restarts $placement $forecast"
+callers=$(grep -rlE '\b(planner_run|shared_search|place_run|recovery_plan_restarts|site_waves_next)\(' --include='*.c' agent planner | sort)
+allowed="$function $searches $restarts $placement"
 bad=0
 for file in $callers; do
     listed=0

@@ -26,6 +26,17 @@ is one .pingpongs 0
 is one '[.day, .hosts] | @text' "[\"hour\",$(jq '.hosts | length' "$snapshots/hot-host.json")]"
 grep -q '</svg>' "$tmp/one.svg" || fail "no picture"
 
+# A host that stays at its throttling temperature slows all of its VMs for the hour, unless the policy relieves it.
+mkdir "$tmp/throttled"
+for i in $(seq 10 21); do
+    jq --argjson i "$i" '.taken_at = (1763773200 + 300 * $i | todate) | del(.policies)
+        | .hosts[0].cpu.used_cores = ([.vms[] | select(.host == "hv1").cpu_used_cores] | add)
+        | .hosts[0].temperature += {cpu_celsius: 97, cpu_throttle_celsius: 97}' "$snapshots/hot-host.json" >"$tmp/throttled/$i.json"
+done
+backtest slow thermal_relief --trace "$tmp/throttled"
+is slow '.no_moves.throttled_vm_minutes | round' "$(jq '[.vms[] | select(.host == "hv1")] | length * 60' "$snapshots/hot-host.json")"
+is slow '.throttled_vm_minutes < .no_moves.throttled_vm_minutes / 4' true
+
 # Each sample has its own external values: the policy acts only while the price is high and hv1 is marked.
 mkdir "$tmp/priced"
 for i in 0 1 2 3; do

@@ -89,4 +89,12 @@ is over "$moves" 2
 # where the search weighs moves, only those are left that are worth it
 bounded few uneven "$balance" ".limits.min_gain = 60"
 is few "$moves" 4
+# The hosts with the fewest VMs cannot be emptied, and must not use up the moves. The fleet is too large for a refinement.
+jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-24T01:30:00Z",
+    hosts: [range(1500) | {name: "h\(.)", state: "up", cpu: {cores: 16, used_cores: 0}, memory: {total_mib: 65536}}],
+    vms: [range(1500), range(1500 + 4; 3000) | {name: "vm\(.)", host: "h\(. % 1500)", state: "running", vcpus: 1,
+                                                memory_mib: 1024, cpu_used_cores: 0}],
+    rules: [range(4) | {name: "alone\(.)", type: "exclusive", vms: ["vm\(.)"]}]}' >"$tmp/tied.snapshot"
+"$skein" plan make --snapshot "$tmp/tied.snapshot" --mode consolidate --max-moves 4 -o json >"$tmp/tied.json"
+is tied '[.body.steps[].actions[].from | values] | unique | length' 2
 exit $failed

@@ -28,6 +28,13 @@ write 'function P.allow(c, vm, host) return c.why == "drain" and host.name == "h
 drain
 is drain "$moves | .[:6]" "vm1>h3"
 is drain '.body.cautions[] | .vms + [.text] | join(": ")' "vm2: this plan overrides policy p (no licence)"
+# So do the what-if plans, whether the policy is in the snapshot or on the command line.
+says "overrides policy p (no licence)" plan make --snapshot "$tmp/drain.snapshot" --drain h1
+write 'function P.allow(c, vm, host) return host.name == c.params.to end' '2, params = { to = { type = "string", default = "h2" } }'
+for event in --drain --fail; do
+    "$skein" plan make --snapshot "$tmp/fleet.json" --policy "$tmp/p.lua" --param to=h3 "$event" h1 -o json >"$tmp/whatif.json"
+    is whatif "$moves" "vm1>h3 vm2>h3"
+done
 for broken in 'function P.allow() while true do end end' 'function P.limits() return { max = {} } end' 'function P.allow('; do
     write "$broken"
     drain
@@ -37,6 +44,12 @@ write 'function P.trigger() end function P.filter() return false end' '1, guards
 drain
 is drain '.body.cautions[0].text' "this plan overrides policy p (p says no)"
 
+# A VM that must be beside another one follows it, and needs no override.
+write 'function P.allow(c, vm, host) return vm.name ~= "vm1" or c:vm("vm2").host == host end'
+drain
+is drain '[.body.steps[].actions[].to] | length == 2 and .[0] == .[1]' true
+is drain '.body.cautions | length' 0
+
 # A policy moves only as many VMs as it must, and later calls of c:move see the earlier ones.
 write 'function P.allow(c, vm, host) return host.name ~= "h1" or #host.vms == 0 end'
 make own "$tmp/p.lua" "$tmp/fleet.json"
@@ -44,6 +57,11 @@ is own "$moves" "vm1>h2"
 write 'function P.plan(c) c:move(c:vm("vm1"), c:vm("vm5").host) c:move(c:vm("vm5"), c:vm("vm1").host) end'
 make own "$tmp/p.lua" "$tmp/fleet.json"
 is own "$moves" "vm1>h3"
+
+# With api = 1, a new VM is listed only by the host ~unplaced.
+write 'function P.trigger() end function P.filter(c, vm) return reject("N", "%d and %d", #c.vms, #vm.host.vms) end' '1, guards = true'
+says "6 and 1" place --snapshot "$tmp/fleet.json" --policy "$tmp/p.lua" --vcpus 1 --memory-mib 64
+says "a quota must add that VM" policy check "$tmp/p.lua"
 
 while IFS='|' read -r api source message; do
     write "$source" "$api"

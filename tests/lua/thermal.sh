@@ -31,10 +31,24 @@ done
 "$skein" place --snapshot "$tmp/rack.snapshot" --like web1 -o json >"$tmp/placed.json"
 is placed .host hv2
 
+# The evacuation of a large room fits the leader's limits for one plan, and still names the VM that cannot leave.
+edit hot-host large '.hosts[2].temperature.inlet_celsius = 38 | .hosts[].cpu.cores = 512 | del(.rules)
+    | .vms = [range(400) | {name: "vm\(.)", host: "hv3", state: "running", vcpus: 1, memory_mib: 16, cpu_used_cores: 0}]
+    | .vms[399].blockers = ["a transient disk"] | .limits += {plan_actions: 1000, plan_bytes: 30000}'
+for moves in 10 400; do
+    make large "$policy" "$tmp/large.snapshot" --param max_moves=$moves
+    is large '.body | [([.steps[].actions[]] | length >= 10), (tojson | length < 30000), .emergency, .operation, .refused[].vm] | @text' \
+        '[true,true,true,null,"vm399"]'
+done
+
 edit hot-host tied '.vms[0].blockers = ["a transient disk"]'
 "$skein" cooling --snapshot "$tmp/tied.snapshot" -o json >"$tmp/zones.json"
 is zones '[.zones[] | .zone, .fits, .stays[].vm] | @text' '["lab/r1",false,"web1","lab/r2",true,"lab/r3",true]'
 is zones '.zones[1].seconds > 0' true
+# As in the evacuation, a user's hold keeps a VM, and the hold after a manual migration does not.
+edit hot-host held '.vms[0, 1].hold_until = "2100-01-01T00:00:00Z" | .vms[1].hold_after_move = true'
+"$skein" cooling --snapshot "$tmp/held.snapshot" -o json >"$tmp/held.json"
+is held '[.zones[].stays[].vm] | @text' '["web1"]'
 "$skein" cooling --snapshot "$tmp/inlet.snapshot" -o json >"$tmp/all-hot.json"
 is all-hot '.zones[0].stays[0].message' "no host in cool air can take the VM"
 fails "$skein" cooling --snapshot "$tmp/tied.snapshot" lab/r9 2>/dev/null || fail "an unknown zone is accepted"

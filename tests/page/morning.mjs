@@ -20,5 +20,14 @@ page.setDefaultTimeout(90_000)
 await page.goto(url)
 await page.waitForSelector('.night dl')
 await page.screenshot({ path: process.argv[2], fullPage: true })
+if (process.env.SHOTS) { // a directory for pictures of the week's charts
+  for (const [name, width, hash] of [['cluster', 1280, 'history/168'], ['host', 1280, 'host/hv5'], ['phone', 390, 'history/168']]) {
+    await page.setViewportSize({ width, height: 800 })
+    await page.evaluate((to) => { location.hash = `#/${to}` }, hash)
+    await page.waitForSelector(name === 'host' ? '.series.mark-standby' : '#charts .night dl')
+    await page.waitForTimeout(2000)
+    await page.screenshot({ path: `${process.env.SHOTS}/${name}.png`, fullPage: true })
+  }
+}
 await browser.close()
 process.exit(0)

@@ -1,9 +1,9 @@
 /* days_checks.c - the invariants, which are judged by the simulated machines and not by reports.
  *
  *   D1  No host stays saturated for more than two wake times while a host that could help is in
- *       standby, unless a user has forbidden the wake-up. The time in which a host boots does not
- *       count. Without an approved relief, a wake-up helps only if no running host has room.
- *   D2  The health is not OK after a VM has been starved, overheated or down for five minutes.
+ *       standby, unless a user has forbidden the wake-up. Detection, boots, migrations and leader
+ *       changes all count. Without an approved relief, a wake-up helps only if no running host has
+ * room. D2  The health is not OK after a VM has been starved, overheated or down for five minutes.
  *   D3  A failed wake-up or standby is a finding about that host.
  *   D4  No host stays in standby for more than a week (days_run.c). */
 #include "proto/canon.h"
@@ -20,20 +20,12 @@ static bool is_saturated(const struct sim *s, int host)
 
 /* ---- D1 ---- */
 
-static bool is_any_booting(const struct sim *s)
-{
-    for (int i = 0; i < s->n_hosts; i++)
-        if (s->days->hosts[i].is_booting && !s->days->hosts[i].is_small)
-            return true;
-    return false;
-}
-
 static int find_helper(const struct sim *s)
 {
     for (int i = 0; i < s->n_hosts && !s->frozen; i++) {
         const struct days_host *host = &s->days->hosts[i];
         if (s->hosts[i].asleep && !s->hosts[i].closed && !host->is_booting && !host->is_small &&
-            host->bmc == DAYS_BMC_WORKS && !host->has_failed_today)
+            host->bmc == DAYS_BMC_WORKS)
             return i;
     }
     return -1;
@@ -63,9 +55,8 @@ static void check_neglect(struct sim *s, int host, msec elapsed)
         days->hosts[host].neglected_ms = 0;
         return;
     }
-    s->counts->needed_wakes += days->hosts[host].neglected_ms == 0 && !is_any_booting(s);
-    if (!is_any_booting(s))
-        days->hosts[host].neglected_ms += elapsed;
+    s->counts->needed_wakes += days->hosts[host].neglected_ms == 0;
+    days->hosts[host].neglected_ms += elapsed;
     if (days->hosts[host].neglected_ms > 2 * days->wake_ms)
         sim_fail(s, "invariant D1 is broken: %s has been saturated for %lld s while %s sleeps",
                  s->hosts[host].name, (long long)days->hosts[host].neglected_ms / 1000,

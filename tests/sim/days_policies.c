@@ -107,6 +107,7 @@ void days_evaluate(struct sim *s, const struct evaluation *e, struct evaluated *
     }
     if (json_object_get(answer, "body") == NULL) {
         ret->nothing = xstrdup(text_or(answer, "notes.nothing", "nothing to do"));
+        SIM_TRACE(s, "no plan for %s: %s", or_empty(e->policy), ret->nothing);
         canon_dump(json_object_get(answer, "notes"), &ret->outcome, NULL, err);
         return;
     }

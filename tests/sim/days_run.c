@@ -174,6 +174,7 @@ static void pass_calm_week(struct sim *s)
     s->skipped += 7 * HA_DAY;
     sim_wait(s, EVALUATED_MS);
     for (int i = 0; i < s->n_hosts; i++) {
+        s->days->hosts[i].due_finding = NULL; /* a failed standby is reported for a day */
         s->counts->weekly_wakes += due[i] > 0;
         if (s->days->hosts[i].n_boots < due[i])
             sim_fail(s, "invariant D4 is broken: %s has slept for a week", s->hosts[i].name);
@@ -253,6 +254,9 @@ void days_run(struct sim *s)
         play_evening(s);
         play_incident(s);
     }
+    for (int vm = 0; vm < s->n_vms; vm++)
+        SIM_TRACE(s, "%s on hv%d needs %lld millicores", s->vm_names[vm], ha_running_on(s, vm) + 1,
+                  (long long)s->days->demand[vm]);
     FOR_EACH_PLAN (p, s->witness) {
         s->counts->wakes_by_leader += plan_class_is_wake(p->body->class);
         s->counts->reliefs += p->body->urgent && p->state == SKEIN__PLAN_STATE__PLAN_SUCCEEDED;

@@ -103,7 +103,8 @@ bool days_run_power_job(struct sim *s, struct sim_host *h, const struct hv_job *
         err_set(&result.err, ERR_HYPERVISOR, "the BMC refuses the command");
     ha_answer(s, h->index, h->life, &result, 200);
     if (host->bmc != DAYS_BMC_WORKS) {
-        if (!host->has_failed_today) {
+        if (!host->has_failed_today && !host->is_booting &&
+            (job->kind == HV_STANDBY || s->hosts[target].asleep)) {
             host->due_finding = job->kind == HV_WAKE ? "SKEIN_WAKE_FAILED" : "SKEIN_STANDBY_FAILED";
             host->finding_due_at = s->now + 2 * s->days->wake_ms + FINDING_MARGIN_MS;
         }

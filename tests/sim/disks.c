@@ -1,5 +1,5 @@
 /* disks.c - the disks of VMs that stay: copied to another file while the VM runs, and what is left
- * of it. Files are on storage that all hosts share. As agent/io/libvirt/disk.c. */
+ * of it. Files are on storage that all hosts share. As agent/io/libvirt/storage/disk.c. */
 #include "tests/sim/sim.h"
 
 #define STUCK 5000      /* in 100000 copies: it does not get on */

@@ -136,8 +136,10 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
 
 static bool have_all_reported(const struct sim *s)
 {
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(s->witness))
-        if (ha_awaits_host_report(host))
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(s->witness), &hosts);
+    for (size_t i = 0; i < n_hosts; i++)
+        if (ha_awaits_host_report(hosts[i]))
             return false;
     return !ha_is_state_lost(s);
 }

@@ -174,6 +174,8 @@ static void cluster_tick(struct sim *s, struct later *l)
 static void make(struct sim *s)
 {
     s->rng.state = s->seed * 0x9e3779b97f4a7c15u + 1;
+    if (s->conf.days) /* otherwise, the next seed draws the same numbers, shifted by one */
+        s->rng.state = rng_next(&s->rng);
     s->now = SIM_START;
     s->agreement.leader = -1;
     s->links_changed = 1;

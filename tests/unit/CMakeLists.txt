@@ -15,6 +15,9 @@ foreach(file ${tests})
     set(name test_${library}_${what})
     add_executable(${name} ${file})
     target_link_libraries(${name} PRIVATE skein_${library} PkgConfig::cmocka)
+    if(library STREQUAL "agent_hostd") # these tests also play the agent
+        target_link_libraries(${name} PRIVATE skein_agent_io)
+    endif()
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
     target_compile_definitions(${name} PRIVATE SKEIN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
     # Most tests take longer to optimise than to run. The libraries under test keep the flags of the build.

@@ -2,7 +2,9 @@
 
 #include <stdio.h>
 
+#include "proto/base/texts.h"
 #include "proto/canon.h"
+#include "tls/authority/join_token.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/identity.h"
@@ -48,6 +50,23 @@ static json_t *present_json(char *const present[JOIN_USES])
     return o;
 }
 
+/* Replaces the request's secret with the token's proof and a signature over all other members. */
+static int sign_request(json_t *doc, const char *secret, struct err *err)
+{
+    char proof[HASH_HEX_SIZE], signature[JOIN_SIGNATURE_SIZE];
+    _cleanup_(freep) char *text = NULL;
+    int rc = join_token_derive_proof(secret, proof, err);
+    if (rc < 0)
+        return rc;
+    json_object_del(doc, "secret");
+    json_object_set_new(doc, "proof", json_string(proof));
+    if ((rc = canon_dump(doc, &text, NULL, err)) < 0 ||
+        (rc = join_token_sign(secret, text, signature, err)) < 0)
+        return rc;
+    json_object_set_new(doc, "signature", json_string(signature));
+    return 0;
+}
+
 int join_request_write(const char *host, const char *secret,
                        const gnutls_x509_privkey_t keys[JOIN_USES], char *const present[JOIN_USES],
                        char **ret, struct err *err)
@@ -66,6 +85,8 @@ int join_request_write(const char *host, const char *secret,
                   secret, "requests", requests, "present", present_json(present));
     if (doc == NULL)
         return err_set(err, ERR_INVALID, "the host name is not valid UTF-8");
+    if (secret != NULL && join_token_is_protected(secret) && sign_request(doc, secret, err) < 0)
+        return -(int)err->code;
     return canon_dump(doc, ret, NULL, err);
 }
 
@@ -159,11 +180,29 @@ static int read_present(const json_t *present, struct join_request *r, struct er
     return 0;
 }
 
+/* Sets r->proof if the sender has shown that it has a token, by its secret or by a signature. */
+static int read_proof(json_t *doc, const char *secret, const char *proof, const char *signature,
+                      struct join_request *r, struct err *err)
+{
+    if (proof == NULL && signature == NULL)
+        return secret != NULL ? join_token_derive_proof(secret, r->proof, err) : 0;
+    if (secret != NULL || proof == NULL || signature == NULL)
+        return err_set(err, ERR_INVALID, "expected either a secret, or a proof and a signature");
+    _cleanup_json_ json_t *signed_part = json_copy(doc);
+    _cleanup_(freep) char *text = NULL;
+    json_object_del(signed_part, "signature");
+    int rc = canon_dump(signed_part, &text, NULL, err);
+    if (rc < 0 || (rc = join_token_verify(proof, text, signature, err)) < 0)
+        return rc;
+    snprintf(r->proof, sizeof r->proof, "%s", proof);
+    return 0;
+}
+
 int join_request_read(const char *bytes, size_t len, struct join_request *ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(join_request_done) struct join_request r = {.secret = ""};
-    const char *schema, *host, *secret = NULL;
+    const char *schema, *host, *secret = NULL, *proof = NULL, *signature = NULL;
     json_t *requests, *present = NULL;
     if (len > JOIN_REQUEST_MAX)
         return err_set(err, ERR_LIMIT, "the join request is larger than %u bytes",
@@ -171,17 +210,19 @@ int join_request_read(const char *bytes, size_t len, struct join_request *ret, s
     int rc = canon_parse(bytes, len, "request", &doc, err);
     if (rc < 0)
         return rc;
-    if (json_unpack(doc, "{s:s, s:s, s?s, s:o, s?o !}", "schema", &schema, "host", &host, "secret",
-                    &secret, "requests", &requests, "present", &present) < 0 ||
+    if (json_unpack(doc, "{s:s, s:s, s?s, s:o, s?o, s?s, s?s !}", "schema", &schema, "host", &host,
+                    "secret", &secret, "requests", &requests, "present", &present, "proof", &proof,
+                    "signature", &signature) < 0 ||
         strcmp(schema, REQUEST_SCHEMA) != 0)
         return err_set(err, ERR_INVALID,
                        "expected schema " REQUEST_SCHEMA
-                       " and only the fields host, secret, requests and present");
+                       " and only the fields host, secret, proof, signature, requests and present");
     if ((rc = name_check("host", host, err)) < 0)
         return rc;
     if (secret != NULL && !is_hex(secret, HASH_HEX_SIZE - 1))
         return err_set(err, ERR_INVALID, "the token's secret must be 64 hexadecimal digits");
-    if ((rc = read_requests(requests, &r, err)) < 0 || (rc = read_present(present, &r, err)) < 0)
+    if ((rc = read_proof(doc, secret, proof, signature, &r, err)) < 0 ||
+        (rc = read_requests(requests, &r, err)) < 0 || (rc = read_present(present, &r, err)) < 0)
         return rc;
     snprintf(r.host, sizeof r.host, "%s", host);
     snprintf(r.secret, sizeof r.secret, "%s", secret != NULL ? secret : "");

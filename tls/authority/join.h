@@ -5,6 +5,7 @@
  *   {"schema": "skein.joined/1", "cluster": {"name", "uuid"}, "certificates": {"agent": PEM, ...},
  *    "issuer": PEM, "machines": PEM, "people": PEM, "crl": PEM, "roster": TEXT, "peers": [ADDRESS],
  *    "voters": [NAME]}
+ * With a protected token (join_token.h), "proof" and "signature" replace "secret".
  * Of a request its public key alone counts, once its signature proves that the other half is there:
  * names and uses are the issuer's to say. Pure. */
 #ifndef SKEIN_TLS_AUTHORITY_JOIN_H
@@ -24,7 +25,8 @@
 
 struct join_request {
     char host[NAME_SIZE];
-    char secret[HASH_HEX_SIZE];      /* "": it renews */
+    char secret[HASH_HEX_SIZE];      /* "": it renews, or it has signed with its token */
+    char proof[HASH_HEX_SIZE];       /* of the token that the sender has; "": it renews */
     gnutls_pubkey_t keys[JOIN_USES]; /* owned; NULL: not asked for */
     char *present[JOIN_USES];        /* owned; NULL: not said */
     char digest[HASH_HEX_SIZE];      /* of all its bytes */

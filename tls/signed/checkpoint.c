@@ -4,10 +4,7 @@
 
 #include "proto/canon.h"
 #include "proto/json_read.h"
-#include "tls/pki/handles.h"
 #include "tls/signed/envelope.h"
-
-#define CERTIFICATE_MAX 16384
 
 static json_t *body_json(const struct checkpoint *c, const struct cluster *cluster)
 {
@@ -15,17 +12,6 @@ static json_t *body_json(const struct checkpoint *c, const struct cluster *clust
     hash_hex(c->root, root);
     return json_pack("{s:s, s:s, s:I, s:s, s:s}", "cluster", cluster->uuid, "host", c->host, "size",
                      (json_int_t)c->size, "root", root, "at", TIME_TEXT(c->at));
-}
-
-int host_signature_make(json_t *body, const char *schema, const struct identity *identity,
-                        json_t **ret, struct err *err)
-{
-    _cleanup_(freep) char *signature = NULL;
-    int rc = signature_make(identity, schema, body, &signature, err);
-    if (rc == 0)
-        *ret = json_pack("{s:O, s:s, s:s}", "body", body, "certificate",
-                         identity_certificate(identity), "signature", signature);
-    return rc;
 }
 
 int checkpoint_sign(const struct checkpoint *c, const struct cluster *cluster,
@@ -38,27 +24,6 @@ int checkpoint_sign(const struct checkpoint *c, const struct cluster *cluster,
     json_object_set_new(doc, "schema", json_string(CHECKPOINT_SCHEMA));
     json_object_set_new(doc, "cosignatures", json_array());
     return canon_dump(doc, ret, NULL, err);
-}
-
-int host_signature_check(const json_t *doc, const char *schema, enum identity_use use,
-                         const struct anchor *machines, const struct cluster *cluster, msec at,
-                         struct subject *ret, struct err *err)
-{
-    _cleanup_(chain_done) struct chain chain = {0};
-    _cleanup_(freep) char *as_made = NULL;
-    const char *pem = json_string_value(json_object_get(doc, "certificate"));
-    const char *signature = json_string_value(json_object_get(doc, "signature"));
-    const json_t *body = json_object_get(doc, "body");
-    if (pem == NULL || signature == NULL || !json_is_object(body) || strlen(pem) > CERTIFICATE_MAX)
-        return err_set(err, ERR_INVALID, "expected the fields body, certificate and signature");
-    int rc;
-    if ((rc = chain_read(pem, &chain, err)) < 0 || (rc = chain_pem(&chain, &as_made, err)) < 0)
-        return rc;
-    if (strcmp(pem, as_made) != 0)
-        return err_set(err, ERR_INVALID, "the text of the signer's certificate was altered");
-    if ((rc = anchor_verify(machines, chain.crts, chain.n, cluster->name, use, at, ret, err)) < 0)
-        return rc;
-    return signature_check(chain.crts[0], schema, body, signature, err);
 }
 
 static int parse_body(json_t *body, const struct cluster *cluster, msec now, struct checkpoint *ret,

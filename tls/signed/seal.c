@@ -1,9 +1,12 @@
 #include "tls/signed/seal.h"
 
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/signed/checkpoint.h"
 
 #define SEAL_SCHEMA "skein.seal/1"
+#define ADDRESS_SCHEMA "skein.migration-address/1"
+#define ADDRESS_LIFETIME_MS 3600000 /* a former address may belong to another machine by now */
 
 static json_t *body_new(const Skein__VmDefinition *d, const char *at)
 {
@@ -49,4 +52,39 @@ int seal_verify_definition(const Skein__VmDefinition *definition, const struct a
         return err_set(err, ERR_UNAUTHENTICATED, "the seal belongs to another definition");
     return host_signature_check(doc, SEAL_SCHEMA, USE_LIBVIRT, machines, cluster, MIN(when, now),
                                 &subject, err);
+}
+
+int seal_sign_address(const char *address, const struct identity *identity, msec now, char **ret,
+                      struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    _cleanup_json_ json_t *body = json_pack("{s:s, s:s}", "address", address, "at", TIME_TEXT(now));
+    if (body == NULL)
+        return err_set(err, ERR_INVALID, "the migration address is not valid UTF-8");
+    if (host_signature_make(body, ADDRESS_SCHEMA, identity, &doc, err) < 0)
+        return -(int)err->code;
+    return canon_dump(doc, ret, NULL, err);
+}
+
+int seal_open_address(const char *seal, const char *host, const struct anchor *machines,
+                      const struct cluster *cluster, msec now, char **ret, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    struct subject subject;
+    msec when;
+    if (canon_parse(seal, strlen(seal), "seal", &doc, err) < 0)
+        return -(int)err->code;
+    const json_t *body = json_object_get(doc, "body");
+    const char *address = text_at(body, "address"), *at = text_at(body, "at");
+    if (address == NULL || at == NULL || time_parse(at, &when, err) < 0)
+        return err_set(err, ERR_INVALID, "the seal is malformed");
+    if (host_signature_check(doc, ADDRESS_SCHEMA, USE_LIBVIRT, machines, cluster, now, &subject,
+                             err) < 0)
+        return -(int)err->code;
+    if (strcmp(subject.name, host) != 0)
+        return err_set(err, ERR_UNAUTHENTICATED, "the seal was signed by %s", subject.name);
+    if (llabs(now - when) > ADDRESS_LIFETIME_MS)
+        return err_set(err, ERR_EXPIRED, "the seal has expired");
+    *ret = xstrdup(address);
+    return 0;
 }

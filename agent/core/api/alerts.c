@@ -193,7 +193,10 @@ int api_alerts(struct api *api, struct api_context *c, const struct caller *call
 json_t *api_show_alerts(const struct api_context *c)
 {
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__Alert, alert, state_alerts, c->state) {
+    Skein__Alert *const *alerts = NULL;
+    size_t n_alerts = state_alerts(c->state, &alerts);
+    for (size_t i = 0; i < n_alerts; i++) {
+        Skein__Alert *alert = alerts[i];
         if (!state_alert_fires(alert, c->step->now.wall))
             continue;
         json_t *o = snapshot_alert(alert, &c->step->now);

@@ -240,4 +240,10 @@ void api_add_cluster_state_findings(const struct api_context *c, json_t *health)
 /* Adds the part of the leader's status that reads every VM. See vm_findings.h. */
 void api_check_all_vms(const struct api_context *c, json_t *status, json_t *health);
 
+/* Describes who signed an order, when and why. */
+json_t *api_order_json(const Skein__Vote *v, uint64_t since);
+
+/* status_guards.c */
+void api_check_guards(const struct api_context *c, json_t *health);
+
 #endif

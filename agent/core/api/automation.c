@@ -69,7 +69,10 @@ static void check_night_policy(const struct library *library, json_t *health)
 
 static void check_scheduled_drains(const struct api_context *c, json_t *health)
 {
-    FOR_EACH_OF (Skein__Vote, vote, state_orders, c->state) {
+    Skein__Vote *const *orders = NULL;
+    size_t n_orders = state_orders(c->state, &orders);
+    for (size_t i = 0; i < n_orders; i++) {
+        Skein__Vote *vote = orders[i];
         struct order o;
         struct err why;
         if (!state_scheduled_drain_waits(c->state, vote, c->step->now.wall, &o))

@@ -1,5 +1,6 @@
 #include "agent/core/api/capacity_health.h"
 
+#include "agent/core/leader/departure.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/power_log.h"
 #include "agent/core/leader/saturation.h"
@@ -110,13 +111,22 @@ void api_add_capacity_findings(const struct api_context *c, json_t *health)
     power_log_init(&log, c->step, c->state);
     for (size_t i = 0; i < log.n_entries; i++)
         check_standby(c, &log.entries[i], health);
-    FOR_EACH_OF (Skein__HostPower, power, state_powers, c->state) {
+    _cleanup_(departures_done) struct departures departures =
+        departures_open(c->step, c->view, c->state);
+    Skein__HostPower *const *powers = NULL;
+    size_t n_powers = state_powers(c->state, &powers);
+    for (size_t k = 0; k < n_powers; k++) {
+        Skein__HostPower *power = powers[k];
         if (admin_host_state(state_admin(c->state), power->host) ==
             SKEIN__HOST_STATE__HOST_MAINTENANCE)
             continue;
         bool is_in_standby = leader_host_is_in_standby(c->step, c->view, c->state, power->host);
         check_wake(c, power, power_log_get(&log, power->host), is_in_standby, health);
-        if (is_in_standby && power->asleep)
-            check_standby_duration(c, power, health);
+        if (!is_in_standby || !power->asleep)
+            continue;
+        check_standby_duration(c, power, health);
+        struct err why;
+        if (departure_check_wakers(&departures, power->host, &why) < 0)
+            api_add_finding(health, CHECK_WAKER_MISSING, power->host, api_text(why.msg));
     }
 }

@@ -74,8 +74,10 @@ static void check_tables(const struct api_context *c, json_t *health)
 {
     struct table_usage reserved = {"reservations",   "placement reservations", TABLE_ENTRIES, 0,
                                    RESERVATIONS_MAX, "release the unused ones"};
-    FOR_EACH_OF (Skein__Reservation, r, state_reservations, c->state)
-        reserved.used += (msec)r->expires_at_ms > c->step->now.wall;
+    Skein__Reservation *const *reservations = NULL;
+    size_t n_reservations = state_reservations(c->state, &reservations);
+    for (size_t i = 0; i < n_reservations; i++)
+        reserved.used += (msec)reservations[i]->expires_at_ms > c->step->now.wall;
     check_table(health, &reserved);
     state_visit_tables(c->state, c->step->now.wall, check_table, health);
 }
@@ -93,11 +95,15 @@ void api_add_cluster_state_findings(const struct api_context *c, json_t *health)
                                      "policies and standing orders",
                                      TIME_TEXT(state_get_state_loss_time(c->state) / 1000 * 1000)));
     }
-    FOR_EACH_OF (Skein__HostRecord, h, ha_hosts, state_ha(c->state))
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(c->state), &hosts);
+    for (size_t i = 0; i < n_hosts; i++) {
+        Skein__HostRecord *h = hosts[i];
         if (ha_awaits_host_report(h) && ha_is_lost(h))
             api_add_finding(health, CHECK_RESTORE_WAITS, h->host,
                             json_sprintf("%s has not reported its VMs since the "
                                          "restore, so protected VMs that run on no "
                                          "other host cannot start",
                                          h->host));
+    }
 }

@@ -6,6 +6,7 @@
 #include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/automation.h"
+#include "agent/core/state/scheduled_drains.h"
 #include "proto/canon.h"
 
 enum command_effect {
@@ -63,11 +64,10 @@ static json_t *terms_of(const json_t *command)
     return terms;
 }
 
-/* A lasting command ends when its signer leaves, so another admin's signature is a change. */
+/* A stored command ends when its signer leaves, so another admin's signature is a change. */
 static bool repeats(const Skein__Vote *vote, const struct trust_command *t)
 {
-    if (vote == NULL || strcmp(vote->person, t->person) != 0 ||
-        !json_path_is_true(t->command, "until_revoked"))
+    if (vote == NULL || strcmp(vote->person, t->person) != 0)
         return false;
     _cleanup_json_ json_t *stored =
         json_loadb((const char *)vote->command.data, vote->command.len, 0, NULL);
@@ -77,11 +77,24 @@ static bool repeats(const Skein__Vote *vote, const struct trust_command *t)
 
 static bool repeats_order(const struct api_context *c, const struct trust_command *t)
 {
-    FOR_EACH_OF (Skein__Vote, order, state_orders, c->state)
-        if (repeats(order, t))
-            return automation_check_signer(c->state, order, c->step->now.wall, &(struct err){0}) ==
-                   0;
+    Skein__Vote *const *orders = NULL;
+    size_t n_orders = state_orders(c->state, &orders);
+    for (size_t i = 0; i < n_orders; i++)
+        if (json_path_is_true(t->command, "until_revoked") && repeats(orders[i], t))
+            return automation_check_signer(c->state, orders[i], c->step->now.wall,
+                                           &(struct err){0}) == 0;
     return false;
+}
+
+static bool repeats_schedule(const struct api_context *c, const struct trust_command *t)
+{
+    msec now = c->step->now.wall;
+    struct order schedule;
+    struct err err;
+    if (order_read(t->command, &schedule, &err) < 0)
+        return false;
+    const Skein__Vote *waiting = state_find_waiting_drain(c->state, &schedule, now);
+    return repeats(waiting, t) && automation_check_signer(c->state, waiting, now, &err) == 0;
 }
 
 static bool repeats_consent(const struct api_context *c, const struct trust_command *t)
@@ -126,6 +139,7 @@ static enum command_effect effect_of(const struct api_context *c, const struct t
         const char *type;
         bool (*is_repeated)(const struct api_context *c, const struct trust_command *t);
     } types[] = {{"order", repeats_order},
+                 {"drain-schedule", repeats_schedule},
                  {"ha-enable", repeats_consent},
                  {"rule-set", repeats_rule},
                  {"policy-switch", repeats_switch}};

@@ -234,9 +234,11 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
     _cleanup_(freep) char *only = api_query_text(r->query, "host");
     Skein__VmRecord *const *vms;
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha)
-        if (only == NULL || strcmp(only, host->host) == 0)
-            json_array_append_new(list, host_json(c, host));
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(ha, &hosts);
+    for (size_t i = 0; i < n_hosts; i++)
+        if (only == NULL || strcmp(only, hosts[i]->host) == 0)
+            json_array_append_new(list, host_json(c, hosts[i]));
     json_t *inventory = json_pack(
         "{s:I, s:i, s:I, s:I}", "vms", (json_int_t)ha_vms(ha, &vms), "vms_max", HA_VMS_MAX,
         "definition_bytes", (json_int_t)ha_definition_bytes(ha), "definition_bytes_max",

@@ -6,7 +6,8 @@
 #include "agent/core/ha/protection.h"
 #include "proto/json_read.h"
 
-#define NAMED_VMS 10 /* in one finding */
+#define FIRST_REPORT_MS 20000 /* from the start of an agent until the inventory has its VMs */
+#define NAMED_VMS 10          /* in one finding */
 
 /* The first names of a set of VMs, for one line. */
 struct names {
@@ -48,9 +49,11 @@ static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
         _cleanup_(names_done) struct names names = {0};
         if (strcmp(text_at(finding, "code"), health_check(CHECK_HOST_SILENT)->code) != 0)
             continue;
-        FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host)
-            if (vm->state == HA_RECORD(RUNNING) && strcmp(vm->host, host) == 0)
-                names_add(&names, vm);
+        Skein__VmRecord *const *vms = NULL;
+        size_t n_vms = ha_vms_of(ha, host, &vms);
+        for (size_t i = 0; i < n_vms; i++)
+            if (vms[i]->state == HA_RECORD(RUNNING) && strcmp(vms[i]->host, host) == 0)
+                names_add(&names, vms[i]);
         if (names.n == 0)
             continue;
         json_object_set_new(finding, "message",
@@ -61,6 +64,45 @@ static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
     }
 }
 
+/* Without high availability, no loss is recorded. A reboot then shows as a new agent on an empty
+ * host, whose VMs the inventory still lists as running. */
+static bool seems_rebooted(const struct api_context *c, const struct view_host *host)
+{
+    const Skein__HostSummary *summary = host->summary;
+    if (c->duty == NULL || !leader_leads(c->duty) || summary == NULL || !summary->has_vms ||
+        summary->vms > 0 ||
+        sat_sub(c->step->now.wall, (msec)summary->incarnation) > FIRST_REPORT_MS)
+        return false;
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(state_ha(c->state), host->name, &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        const struct view_host *seen_on = NULL;
+        if (vms[i]->state == HA_RECORD(RUNNING) && strcmp(vms[i]->host, host->name) == 0 &&
+            view_vm(c->view, vms[i]->uuid, &seen_on) != NULL && seen_on == host)
+            return true;
+    }
+    return false;
+}
+
+/* A lost host may have rebooted. Its finding therefore lasts until it has reported its VMs, or else
+ * the health would be OK while they are down. */
+static void check_returned_host(const struct api_context *c, const Skein__HostRecord *h,
+                                json_t *health)
+{
+    const char *host = h->host;
+    const struct view_host *seen = view_find(c->view, host);
+    if (seen == NULL || remembered_host(seen, c->step->conf))
+        return;
+    if (ha_is_lost(h) ? ha_is_proven_lost(h) : !seems_rebooted(c, seen))
+        return;
+    JSON_EACH (finding, health)
+        if (json_path_equals(finding, "code", health_check(CHECK_HOST_SILENT)->code) &&
+            json_path_equals(finding, "about", host))
+            return;
+    api_add_finding(health, CHECK_HOST_SILENT, host,
+                    json_sprintf("%s: reachable again, but has not reported its VMs yet", host));
+}
+
 /* Returns the number of protected VMs that wait for a proof. */
 static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h, json_t *health)
 {
@@ -68,9 +110,11 @@ static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h
     const struct view_host *seen = view_find(c->view, h->host);
     if (!remembered_host(seen, c->step->conf)) /* the host is reachable again */
         return 0;
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, state_ha(c->state), h->host)
-        if (vm->protect && ha_holder(vm, h->host) != NULL)
-            names_add(&names, vm);
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(state_ha(c->state), h->host, &vms);
+    for (size_t i = 0; i < n_vms; i++)
+        if (vms[i]->protect && ha_holder(vms[i], h->host) != NULL)
+            names_add(&names, vms[i]);
     if (names.n == 0)
         return 0;
     json_t *message = json_sprintf(
@@ -183,7 +227,10 @@ static size_t count_coverage(const struct ha *ha, struct names *unprotected)
     size_t n = 0;
     if (ha_consent(ha) == NULL)
         return 0;
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms(ha, &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *vm = vms[i];
         if (vm->protect)
             n++;
         else if (vm->state == HA_RECORD(RUNNING) && vm->obstacle != NULL &&
@@ -218,10 +265,15 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
     _cleanup_(names_done) struct names unprotected = {0};
     Skein__VmRecord *const *vms;
     size_t unproven = 0;
-    name_vms_of_silent_hosts(ha, health);
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha)
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(ha, &hosts);
+    for (size_t i = 0; i < n_hosts; i++) {
+        Skein__HostRecord *host = hosts[i];
         if (ha_is_lost(host) && !ha_is_proven_lost(host))
             unproven += check_loss(c, host, health);
+        check_returned_host(c, host, health);
+    }
+    name_vms_of_silent_hosts(ha, health);
     check_by_host(c, ha_down_vms, check_down_on_host, health);
     check_by_host(c, ha_list_faulty_vms, check_faults_on_host, health);
     size_t protected_vms = count_coverage(ha, &unprotected);
@@ -249,8 +301,10 @@ void api_ha_metrics(const struct api_context *c, struct buf *b)
     if (!step_votes(c->step->conf, c->step->conf->host))
         return;
     size_t protected_vms = count_coverage(ha, &unprotected);
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha)
-        unproven += ha_is_lost(host) && !ha_is_proven_lost(host);
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(ha, &hosts);
+    for (size_t i = 0; i < n_hosts; i++)
+        unproven += ha_is_lost(hosts[i]) && !ha_is_proven_lost(hosts[i]);
 
     const struct {
         const char *name, *help;

@@ -2,6 +2,7 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/api/metrics.h"
 #include "agent/core/leader/protection.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -11,7 +12,15 @@
 /* Returns why the VM could not restart, JSON null if it could, or NULL if it was not checked. */
 static json_t *verdict_of(const struct protection *p, const Skein__VmRecord *vm)
 {
-    return p != NULL && protection_covers(vm) ? json_object_get(p->vms, vm->uuid) : NULL;
+    if (p == NULL || !protection_covers(vm))
+        return NULL;
+    json_t *shortfall = json_object_get(p->vms, vm->uuid);
+    if (shortfall != NULL)
+        return shortfall;
+    size_t at = LOWER_BOUND(i, json_array_size(p->checked),
+                            strcmp(json_string_value(json_array_get(p->checked, i)), vm->uuid) < 0);
+    return text_is(json_string_value(json_array_get(p->checked, at)), vm->uuid) ? json_null()
+                                                                                : NULL;
 }
 
 /* Returns a new list of the predicted restart failures, limited to running, protected VMs. */
@@ -45,8 +54,9 @@ static bool is_pending(const struct api_context *c, const struct protection *p)
 {
     if (p->is_slow || p->failure.code != ERR_OK)
         return false;
-    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_vms, state_ha(c->state))
-        if (protection_covers(vm) && verdict_of(p, vm) == NULL)
+    Skein__VmRecord *const *vms = NULL;
+    for (size_t i = ha_vms(state_ha(c->state), &vms); i-- > 0;)
+        if (protection_covers(vms[i]) && verdict_of(p, vms[i]) == NULL)
             return true;
     return false;
 }

@@ -1,5 +1,6 @@
 #include "agent/core/api/listing.h"
 
+#include "agent/core/api/parts.h"
 #include "proto/canon.h"
 
 struct listing_input {
@@ -7,6 +8,7 @@ struct listing_input {
     const struct api_request *request;
     api_get *get;
     api_show *show;
+    const struct caller *caller;
 };
 
 struct listing {
@@ -24,6 +26,8 @@ static int write_response(void *input, struct buf *result, struct err *err)
         return -(int)err->code;
     _cleanup_(freep) char *text = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
     REQUIRE(text != NULL);
+    if (in->caller->remote)
+        return api_pack_response(in->context->step, in->caller, text, strlen(text), result, err);
     buf_adds(result, text);
     return 0;
 }
@@ -37,7 +41,7 @@ static void send_response(void *context, struct step *s, const struct err *err, 
     if (err->code != ERR_OK)
         api_answer_err(&(struct api_context){.step = s}, to, err);
     else if (to->remote)
-        api_send_text(s, to, 200, result->data, len);
+        api_send_packed(s, to, 200, result);
     else
         effect_answer_text(s, to->token, 200, buf_take(result), len);
 }
@@ -50,7 +54,7 @@ size_t api_listing_size(const struct api_context *c)
 void api_start_listing(struct api *api, struct api_context *c, const struct caller *caller,
                        const struct api_request *r, api_get *get, api_show *show)
 {
-    struct listing_input input = {c, r, get, show};
+    struct listing_input input = {c, r, get, show, caller};
     struct listing *listing = xmemdup(&(struct listing){api, *caller}, sizeof *listing);
     api->n_listings++;
     task_run(c->step, api_listing_size(c), write_response, &input,

@@ -27,27 +27,62 @@ static bool is_used(const struct view *view, const char *network, json_t **users
     return json_object_get(*users, network) != NULL;
 }
 
+static bool has_user(const struct view_host *host, const char *network)
+{
+    for (size_t v = 0; v < host->n_vms; v++) {
+        const Skein__VmDetail *vm = host->vms[v];
+        if (vm->state == SKEIN__VM_STATE__VM_RUNNING &&
+            texts_contain_n(vm->networks, vm->n_networks, network))
+            return true;
+    }
+    return false;
+}
+
+/* A bridge without an uplink is a fault only if another host has one. *connected caches the names.
+ */
+static bool is_connected_elsewhere(const struct view *view, const char *name, json_t **connected)
+{
+    if (*connected == NULL) {
+        *connected = json_object();
+        FOR_EACH_VIEW_HOST (host, view)
+            for (size_t i = 0; host->capability != NULL && i < host->capability->n_connectivity;
+                 i++) {
+                const Skein__HostNetwork *network = host->capability->connectivity[i];
+                if (network->name != NULL && network_parse_uplink(network->uplink) == UPLINK_UP)
+                    json_count_up(*connected, network->name);
+            }
+    }
+    return json_object_get(*connected, name) != NULL;
+}
+
 static void check_uplinks(const struct api_context *c, const struct view_host *host, json_t **users,
-                          json_t *health)
+                          json_t **connected, json_t *health)
 {
     const Skein__HostNetwork *first = NULL;
     size_t n = 0;
     for (size_t i = 0; i < host->capability->n_connectivity; i++) {
         const Skein__HostNetwork *network = host->capability->connectivity[i];
-        if (network->name == NULL || network_parse_uplink(network->uplink) != UPLINK_DOWN ||
-            !is_used(c->view, network->name, users))
+        if (network->name == NULL)
             continue;
-        if (n++ == 0)
+        bool is_down = network_parse_uplink(network->uplink) == UPLINK_DOWN &&
+                       is_used(c->view, network->name, users);
+        bool is_missing = network_parse_uplink(network->uplink) == UPLINK_NONE &&
+                          network_parse_forward(network->forward) == FORWARD_BRIDGE &&
+                          is_connected_elsewhere(c->view, network->name, connected) &&
+                          has_user(host, network->name);
+        if ((is_down || is_missing) && n++ == 0)
             first = network;
     }
     if (first == NULL)
         return;
     _cleanup_(freep) char *more = n > 1 ? xasprintf(" and %zu more", n - 1) : xstrdup("");
+    const char *cause = first->port != NULL ? first->port : "no carrier";
+    if (network_parse_uplink(first->uplink) == UPLINK_NONE)
+        cause = "the bridge has no physical port";
     api_add_finding(
         health, CHECK_UPLINK_DOWN, host->name,
         json_sprintf("%s: the uplink of network %s%s is down (%s), which cuts off any guests there",
-                     host->name, first->name, more,
-                     first->port != NULL ? first->port : "no carrier"));
+                     host->name, first->name, more, cause));
 }
 
 static void check_silent_guests(const struct api_context *c, const struct view_host *source,
@@ -62,17 +97,6 @@ static void check_silent_guests(const struct api_context *c, const struct view_h
                                          "%s; no other VM on its networks migrates there",
                                          vm->name, source->name, guest->host));
     }
-}
-
-static bool has_user(const struct view_host *host, const char *network)
-{
-    for (size_t v = 0; v < host->n_vms; v++) {
-        const Skein__VmDetail *vm = host->vms[v];
-        if (vm->state == SKEIN__VM_STATE__VM_RUNNING &&
-            texts_contain_n(vm->networks, vm->n_networks, network))
-            return true;
-    }
-    return false;
 }
 
 static void check_local_networks(const struct view_host *host, json_t *reported, json_t *health)
@@ -94,7 +118,7 @@ static void check_local_networks(const struct view_host *host, json_t *reported,
 
 void api_check_networks(const struct api_context *c, json_t *health)
 {
-    _cleanup_json_ json_t *users = NULL, *reported = json_object();
+    _cleanup_json_ json_t *users = NULL, *connected = NULL, *reported = json_object();
     bool is_decided = settings_get(state_settings(c->state), NETWORK_MOVABLE_KEY) != NULL;
     FOR_EACH_VIEW_HOST (host, c->view) {
         if (host->capability == NULL)
@@ -104,7 +128,7 @@ void api_check_networks(const struct api_context *c, json_t *health)
             admin_host_state(state_admin(c->state), host->name) ==
                 SKEIN__HOST_STATE__HOST_MAINTENANCE)
             continue;
-        check_uplinks(c, host, &users, health);
+        check_uplinks(c, host, &users, &connected, health);
         if (!is_decided)
             check_local_networks(host, reported, health);
     }

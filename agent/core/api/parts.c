@@ -2,7 +2,7 @@
  * of a large fleet are, goes packed and in parts, which follow each other on the link. */
 #include <stdio.h>
 
-#include "agent/core/api/api_priv.h"
+#include "agent/core/api/parts.h"
 #include "proto/codec.h"
 
 #define TEXT_MAX ((size_t)64 << 20) /* of an answer that is unpacked */
@@ -23,31 +23,45 @@ static void send_part(struct step *s, const struct caller *to, unsigned status, 
     effect_reply(s, to->host, to->id, &reply, NULL);
 }
 
-/* False: it is too large even so, and nothing was sent. */
-static bool send_packed(struct step *s, const struct caller *to, unsigned status, const char *text,
-                        size_t len)
+/* The last byte of a packed response is its number of parts, or 0 if it is plain text. */
+int api_pack_response(const struct step *s, const struct caller *to, const char *text, size_t len,
+                      struct buf *ret, struct err *err)
 {
-    _cleanup_(buf_done) struct buf packed = {0};
-    size_t parts = parts_compress(text, len, &packed);
+    uint8_t parts = 0;
+    if (len <= PART_MAX)
+        buf_add(ret, text, len);
+    else if (to->takes_parts && len <= TEXT_MAX)
+        parts = (uint8_t)parts_compress(text, len, ret);
+    if (len > PART_MAX && parts == 0)
+        return err_set(err, ERR_LIMIT,
+                       "a response of %zu KiB is too large to forward; run the command on host %s",
+                       len >> 10, s->conf->host);
+    buf_add(ret, &parts, sizeof parts);
+    return 0;
+}
+
+void api_send_packed(struct step *s, const struct caller *to, unsigned status,
+                     const struct buf *packed)
+{
+    const struct buf body = {.data = packed->data, .len = packed->len - 1};
+    size_t parts = (uint8_t)packed->data[body.len];
+    if (parts == 0)
+        send_part(s, to, status, body.data, body.len, 0, 0);
     for (size_t i = 0; i < parts; i++) {
-        ProtobufCBinaryData part = parts_get(&packed, i);
+        ProtobufCBinaryData part = parts_get(&body, i);
         send_part(s, to, status, (char *)part.data, part.len, i, parts);
     }
-    return parts > 0;
 }
 
 void api_send_text(struct step *s, const struct caller *to, unsigned status, const char *text,
                    size_t len)
 {
+    _cleanup_(buf_done) struct buf packed = {0};
     struct err err;
-    if (len <= PART_MAX) {
-        send_part(s, to, status, (char *)text, len, 0, 0);
-    } else if (!to->takes_parts || len > TEXT_MAX || !send_packed(s, to, status, text, len)) {
-        err_set(&err, ERR_LIMIT,
-                "a response of %zu KiB is too large to forward; run the command on host %s",
-                len >> 10, s->conf->host);
+    if (api_pack_response(s, to, text, len, &packed, &err) < 0)
         effect_reply(s, to->host, to->id, NULL, &err);
-    }
+    else
+        api_send_packed(s, to, status, &packed);
 }
 
 void api_send_answer(struct step *s, const struct caller *to, unsigned status, json_t *body)

@@ -92,15 +92,18 @@ static void clear_cache(struct api_placements *p)
 static uint64_t fingerprint(const struct api_context *c)
 {
     uint64_t hash = c->term + library_generation(state_library(c->state));
-    FOR_EACH_OF_REVERSED (Skein__Rule, rule, rulebook_rules, state_rulebook(c->state))
-        placement_hash_rule(&hash, rule, c->step->now.wall);
-    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(c->state)) {
+    Skein__Rule *const *rules = NULL;
+    for (size_t i = rulebook_rules(state_rulebook(c->state), &rules); i-- > 0;)
+        placement_hash_rule(&hash, rules[i], c->step->now.wall);
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(state_admin(c->state), &hosts); i-- > 0;) {
+        Skein__HostAdmin *host = hosts[i];
         placement_hash(&hash, host->host, strlen(host->host));
         placement_hash(&hash, &host->state, sizeof host->state);
     }
-    FOR_EACH_RUNNING_ITEM (p, item, c->state)
-        if (plan_item_live(item))
-            placement_hash(&hash, item->move->uuid, strlen(item->move->uuid));
+    for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);)
+        if (plan_item_live(at.item))
+            placement_hash(&hash, at.item->move->uuid, strlen(at.item->move->uuid));
     FOR_EACH_VIEW_HOST (host, c->view)
         placement_hash(&hash, &(bool){view_reachable(host)}, sizeof(bool));
     return hash;

@@ -76,8 +76,10 @@ json_t *api_show_policies(const struct api_context *c)
 {
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__PolicyRecord, record, library_records, state_library(c->state))
-        json_array_append_new(list, record_json(c, record, duty, false));
+    Skein__PolicyRecord *const *records = NULL;
+    size_t n_records = library_records(state_library(c->state), &records);
+    for (size_t i = 0; i < n_records; i++)
+        json_array_append_new(list, record_json(c, records[i], duty, false));
     json_t *available = json_array();
     for (size_t i = 0; shipped_name(i) != NULL; i++)
         if (library_find(state_library(c->state), shipped_name(i)) == NULL)

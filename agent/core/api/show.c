@@ -215,9 +215,9 @@ static json_t *flight_json(const struct api_context *c, const struct plan *plan,
 json_t *api_in_flight(const struct api_context *c)
 {
     json_t *list = json_array();
-    FOR_EACH_RUNNING_ITEM (p, item, c->state)
-        if (plan_item_live(item))
-            json_array_append_new(list, flight_json(c, p, item));
+    for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);)
+        if (plan_item_live(at.item))
+            json_array_append_new(list, flight_json(c, at.plan, at.item));
     return list;
 }
 

@@ -7,8 +7,8 @@
 /* Returns true if a plan is migrating the VM, which is then briefly defined on two hosts. */
 static bool is_in_running_plan(const struct api_context *c, const char *uuid)
 {
-    FOR_EACH_RUNNING_ITEM (p, item, c->state)
-        if (plan_item_live(item) && strcmp(item->move->uuid, uuid) == 0)
+    for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);)
+        if (plan_item_live(at.item) && strcmp(at.item->move->uuid, uuid) == 0)
             return true;
     return false;
 }

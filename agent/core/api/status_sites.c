@@ -116,9 +116,10 @@ static int check_signature(const struct api_context *c, const json_t *drain, str
     if (json_integer_at_path(drain, "expires_at_ms") <= wall)
         return err_set(err, ERR_EXPIRED, "the signature of %s has expired",
                        text_of(drain, "person"));
-    FOR_EACH_OF_REVERSED (Skein__Vote, order, state_orders, c->state)
-        if (strcmp(order->key, text_of(drain, "digest")) == 0)
-            return automation_check_signer(c->state, order, wall, err);
+    Skein__Vote *const *orders = NULL;
+    for (size_t i = state_orders(c->state, &orders); i-- > 0;)
+        if (strcmp(orders[i]->key, text_of(drain, "digest")) == 0)
+            return automation_check_signer(c->state, orders[i], wall, err);
     return 0;
 }
 

@@ -166,8 +166,10 @@ int api_show_timeline(const struct api_context *c, const struct api_request *r, 
     struct matches found = {0};
     if (timeline_filter_read(r->query, c->step->now.wall, &filter, err) < 0)
         return -(int)err->code;
-    FOR_EACH_OF (Skein__TimelineRecord, record, timeline_records, state_timeline(c->state))
-        collect(&found, &filter, record, NULL);
+    Skein__TimelineRecord *const *records = NULL;
+    size_t n_records = timeline_records(state_timeline(c->state), &records);
+    for (size_t i = 0; i < n_records; i++)
+        collect(&found, &filter, records[i], NULL);
     FOR_EACH_PLAN (p, c->state)
         for (size_t k = 0; k < p->body->n_moves; k++)
             collect(&found, &filter, timeline_record_of(p, &p->items[k]), &p->items[k]);

@@ -61,12 +61,19 @@ static json_t *token_json(const struct api_context *c, const Skein__Token *token
     return o;
 }
 
+#define VIEW_SPEAKS_PROTECTED_TOKENS 15 /* join requests that a token has signed */
+
 json_t *api_show_tokens(const struct api_context *c)
 {
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__Token, token, tokens_all, state_tokens(c->state))
-        json_array_append_new(list, token_json(c, token));
-    return json_pack("{s:o}", "tokens", list);
+    Skein__Token *const *tokens = NULL;
+    size_t n_tokens = tokens_all(state_tokens(c->state), &tokens);
+    for (size_t i = 0; i < n_tokens; i++)
+        json_array_append_new(list, token_json(c, tokens[i]));
+    struct err ignored;
+    int rc = view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_PROTECTED_TOKENS,
+                                             "protected tokens", "", &ignored);
+    return json_pack("{s:o, s:b}", "tokens", list, "supports_protected", rc == 0);
 }
 
 /* ---- spending one ---- */

@@ -13,6 +13,7 @@ struct state;
 enum archive_event_kind {
     ARCHIVED_REPORT, /* of a finished plan; all other kinds are records of GET /v1/timeline */
     ARCHIVED_RECORD,
+    ARCHIVED_STANDBY,   /* that has succeeded */
     ARCHIVED_MIGRATION, /* that has succeeded */
     ARCHIVED_FAILED_MIGRATION,
     ARCHIVED_ALARM,

@@ -9,6 +9,7 @@
 
 /* Hosts report their VMs every 15 s, and less often in a cluster of more than 300 hosts. */
 #define DETAIL_MAX_AGE_MS 180000
+#define RECENT_WAKE_MS 86400000
 #define ZONE_LEVELS_MAX 8
 
 void archive_sample_done(struct archive_sample *sample)
@@ -149,7 +150,8 @@ void archive_sample_add_hosts(struct archive_sample *sample, const struct archiv
     struct zones zones = {.indexes = json_object()};
     /* Only the leader receives the power curves of all hosts. */
     _cleanup_(freep) struct host_saving *savings =
-        sample->has_all_reports ? saving_compute(hosts, n, sample->standby_watts) : NULL;
+        sample->has_all_reports ? saving_compute(hosts, n, sample->origins, sample->standby_watts)
+                                : NULL;
     for (size_t i = 0; i < n; i++) {
         milli values[ARCHIVE_N_HOST_METRICS];
         read_host(&hosts[i], savings != NULL ? &savings[i] : NULL, values);
@@ -219,10 +221,12 @@ static struct archive_host describe_host(const struct view_host *seen, const str
         .summary = seen->summary,
         .capability = seen->capability,
     };
+    const Skein__HostPower *power = state_power(state, seen->name);
     if (snapshot_sleeps(seen, state, s)) {
-        const Skein__HostPower *power = state_power(state, seen->name);
+        const struct plan *wake = state_find_wake_plan(state, seen->name);
         const Skein__HostDetail *last = power != NULL ? power->detail : NULL;
         host.presence = PRESENCE_STANDBY;
+        host.is_booting = wake != NULL && plan_state_running(wake->state);
         if (last != NULL && host.summary == NULL)
             host.summary = last->summary;
         if (last != NULL && host.capability == NULL)
@@ -230,6 +234,8 @@ static struct archive_host describe_host(const struct view_host *seen, const str
     } else if (seen->summary != NULL && view_fresh(seen, s->now, s->conf->stale_after) &&
                (!seen->gone || view_linked(seen))) {
         host.presence = PRESENCE_RUNNING;
+        host.woke_recently =
+            power != NULL && sat_signed(power->since_ms) > s->now.wall - RECENT_WAKE_MS;
     }
     if (host.failure_domain == NULL && host.capability != NULL)
         host.failure_domain = host.capability->failure_domain;
@@ -245,17 +251,21 @@ void archive_sample_add_view(struct archive_sample *sample, const struct view *v
         if (seen->summary != NULL && seen->summary->witness)
             continue;
         struct archive_host host = describe_host(seen, state, s, sample->has_all_reports);
-        ARRAY_APPEND(hosts, n, cap, host);
         bool has_current_vms = is_leader && host.presence == PRESENCE_RUNNING &&
                                seen->summary != NULL && seen->summary->hypervisor_ok &&
                                s->now.mono - seen->detail_mono <= DETAIL_MAX_AGE_MS;
-        for (size_t i = 0; has_current_vms && i < seen->n_vms; i++)
-            archive_sample_add_vm(sample, seen->vms[i]);
+        host.vms = seen->vms;
+        host.n_vms = has_current_vms ? seen->n_vms : 0;
+        for (size_t i = 0; i < host.n_vms; i++)
+            archive_sample_add_vm(sample, host.vms[i]);
+        ARRAY_APPEND(hosts, n, cap, host);
     }
     /* A host can have entered standby before this agent joined the cluster. */
-    FOR_EACH_OF (Skein__HostPower, power, state_powers, state) {
-        const struct view_host unseen = {.name = power->host};
-        if (power->asleep && view_find(view, power->host) == NULL)
+    Skein__HostPower *const *powers = NULL;
+    size_t n_powers = state_powers(state, &powers);
+    for (size_t k = 0; k < n_powers; k++) {
+        const struct view_host unseen = {.name = powers[k]->host};
+        if (powers[k]->asleep && view_find(view, powers[k]->host) == NULL)
             ARRAY_APPEND(hosts, n, cap, describe_host(&unseen, state, s, false));
     }
     archive_sample_add_hosts(sample, hosts, n);

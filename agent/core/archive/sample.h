@@ -21,13 +21,18 @@ struct archive_host {
     enum archive_presence presence;
     const Skein__HostSummary *summary;       /* may be NULL unless the host is running */
     const Skein__HostCapability *capability; /* may be NULL */
+    Skein__VmDetail *const *vms;             /* only if they are current */
+    size_t n_vms;
+    bool is_booting;    /* it counts as in standby, but already uses power */
+    bool woke_recently; /* within a day */
 };
 
 struct archive_sample {
-    /* Set these three before adding hosts, and everything else to zero. */
-    milli standby_watts;  /* the power of one host in standby */
-    milli standby_bound;  /* see planner/core/standby_bound.h; may be QUANTITY_UNKNOWN */
-    bool has_all_reports; /* this agent is the leader, and has had time to hear from all hosts */
+    /* Set these four before adding hosts, and everything else to zero. */
+    milli standby_watts;   /* the power of one host in standby */
+    milli standby_bound;   /* see planner/core/standby_bound.h; may be QUANTITY_UNKNOWN */
+    bool has_all_reports;  /* this agent is the leader, and has had time to hear from all hosts */
+    const json_t *origins; /* {UUID: HOST} in the saving's baseline; borrowed, and may be NULL */
 
     milli saved_watts;
     struct buf shards[ARCHIVE_SHARDS]; /* unsorted blocks for one second */

@@ -1,6 +1,7 @@
 #include "agent/core/archive/saving.h"
 
 #include "agent/core/sensors/curve.h"
+#include "proto/json_write.h"
 
 static bool has_curve(const struct archive_host *host)
 {
@@ -12,7 +13,7 @@ static bool has_curve(const struct archive_host *host)
 static double power_at(const struct archive_host *host, double utilisation)
 {
     const uint32_t *curve = host->capability->curve_milliwatts;
-    double position = MIN(utilisation, 1.0) * (CURVE_LOADS - 1);
+    double position = MIN(MAX(utilisation, 0.0), 1.0) * (CURVE_LOADS - 1);
     size_t below = MIN((size_t)position, (size_t)CURVE_LOADS - 2);
     double fraction = position - (double)below;
     return curve[below] * (1 - fraction) + curve[below + 1] * fraction;
@@ -28,23 +29,86 @@ static bool shares_load(const struct archive_host *host)
             host->summary->state == SKEIN__HOST_STATE__HOST_UP);
 }
 
-/* Returns how many more milliwatts the load takes in the baseline, without the idle power. */
-static double power_of_spreading(const struct archive_host *hosts, size_t n)
+struct load {
+    double cores, memory_mib;
+};
+
+static struct load actual_load(const struct archive_host *host)
 {
-    double cores = 0, used_cores = 0, difference = 0;
+    if (host->presence != PRESENCE_RUNNING)
+        return (struct load){0};
+    return (struct load){host->summary->used_millicores / 1000.0,
+                         (double)host->summary->memory_used_mib};
+}
+
+static void return_vms_to_origins(const struct archive_host *hosts, size_t n, const json_t *origins,
+                                  struct load *loads)
+{
+    json_t *indexes = json_object();
+    for (size_t i = 0; i < n; i++)
+        if (shares_load(&hosts[i]))
+            json_put_integer(indexes, hosts[i].name, i);
+    for (size_t i = 0; i < n; i++) {
+        for (size_t k = 0; shares_load(&hosts[i]) && k < hosts[i].n_vms; k++) {
+            const Skein__VmDetail *vm = hosts[i].vms[k];
+            const char *name = json_string_value(json_object_get(origins, or_empty(vm->uuid)));
+            const json_t *index = json_object_get(indexes, or_empty(name));
+            if (index == NULL || vm->state != SKEIN__VM_STATE__VM_RUNNING)
+                continue;
+            struct load *origin = &loads[json_integer_value(index)];
+            loads[i].cores -= vm->cpu_used_millicores / 1000.0;
+            origin->cores += vm->cpu_used_millicores / 1000.0;
+            loads[i].memory_mib -= (double)vm->memory_used_mib;
+            origin->memory_mib += (double)vm->memory_used_mib;
+        }
+    }
+    json_decref(indexes);
+}
+
+/* If new VMs always start on the same host, it becomes the origin of more VMs than its memory can
+ * hold. Those would run on other hosts in the baseline too. */
+static void spread_overflow(const struct archive_host *hosts, size_t n, struct load *loads)
+{
+    double overflow = 0, cores = 0;
     for (size_t i = 0; i < n; i++) {
         if (!shares_load(&hosts[i]))
             continue;
-        const Skein__HostSummary *s = hosts[i].summary;
-        double used = hosts[i].presence == PRESENCE_RUNNING ? s->used_millicores / 1000.0 : 0;
-        cores += s->cores;
-        used_cores += used;
-        difference -= power_at(&hosts[i], used / s->cores);
+        double capacity = (double)hosts[i].summary->memory_total_mib;
+        cores += hosts[i].summary->cores;
+        if (capacity > 0 && loads[i].memory_mib > capacity) {
+            double excess = loads[i].cores * (1 - capacity / loads[i].memory_mib);
+            loads[i].cores -= excess;
+            overflow += excess;
+        }
     }
     for (size_t i = 0; i < n; i++)
         if (shares_load(&hosts[i]))
-            difference += power_at(&hosts[i], used_cores / cores);
+            loads[i].cores += overflow * hosts[i].summary->cores / cores;
+}
+
+/* Returns how many more milliwatts the load takes in the baseline, without the idle power. */
+static double power_of_placement(const struct archive_host *hosts, size_t n, const json_t *origins)
+{
+    _cleanup_(freep) struct load *baseline = xcalloc(n + 1, sizeof *baseline);
+    double difference = 0;
+    for (size_t i = 0; i < n; i++)
+        baseline[i] = actual_load(&hosts[i]);
+    return_vms_to_origins(hosts, n, origins, baseline);
+    spread_overflow(hosts, n, baseline);
+    for (size_t i = 0; i < n; i++) {
+        if (!shares_load(&hosts[i]))
+            continue;
+        double cores = hosts[i].summary->cores;
+        difference += power_at(&hosts[i], baseline[i].cores / cores) -
+                      power_at(&hosts[i], actual_load(&hosts[i]).cores / cores);
+    }
     return difference;
+}
+
+/* The VMs do not return when a host wakes, so their placement also counts between two nights. */
+static bool is_credited_for_placement(const struct archive_host *host)
+{
+    return has_curve(host) && (host->presence == PRESENCE_STANDBY || host->woke_recently);
 }
 
 static struct host_saving find_idle_power(const struct archive_host *host)
@@ -60,21 +124,21 @@ static struct host_saving find_idle_power(const struct archive_host *host)
     return saving;
 }
 
-struct host_saving *saving_compute(const struct archive_host *hosts, size_t n, milli standby_watts)
+struct host_saving *saving_compute(const struct archive_host *hosts, size_t n,
+                                   const json_t *origins, milli standby_watts)
 {
     struct host_saving *savings = xcalloc(n + 1, sizeof *savings);
-    double standby_cores = 0;
+    double cores = 0;
+    for (size_t i = 0; i < n; i++)
+        if (is_credited_for_placement(&hosts[i]))
+            cores += hosts[i].summary->cores;
+    double per_core = cores > 0 ? power_of_placement(hosts, n, origins) / cores : 0;
     for (size_t i = 0; i < n; i++) {
         savings[i] = find_idle_power(&hosts[i]);
-        if (hosts[i].presence == PRESENCE_STANDBY && has_curve(&hosts[i]))
-            standby_cores += hosts[i].summary->cores;
-    }
-    double per_core = standby_cores > 0 ? power_of_spreading(hosts, n) / standby_cores : 0;
-    for (size_t i = 0; i < n; i++) {
-        if (hosts[i].presence != PRESENCE_STANDBY || savings[i].source == SAVING_UNKNOWN)
-            continue;
-        savings[i].watts = savings[i].idle_watts - standby_watts;
-        if (has_curve(&hosts[i]))
+        if (hosts[i].presence == PRESENCE_STANDBY && !hosts[i].is_booting &&
+            savings[i].source != SAVING_UNKNOWN)
+            savings[i].watts = savings[i].idle_watts - standby_watts;
+        if (is_credited_for_placement(&hosts[i]))
             savings[i].watts += (milli)(per_core * hosts[i].summary->cores);
     }
     return savings;

@@ -1,15 +1,18 @@
 /* saving.h - the power that hosts in standby save at one moment. Pure.
  *
- * In the baseline, those hosts run too, and all hosts have the same CPU utilisation. Both the
- * baseline and the actual power come from the hosts' power curves, so that the error of a curve
- * largely cancels out. The saving therefore includes the extra power of the hosts that took over
- * the load. A host without a curve counts with its last reading, at which it was already empty. */
+ * In the baseline, those hosts run too, and each VM runs on its origin: the host that it would be
+ * on if policies had not moved it since power saving began. An even spread would be wrong, because
+ * power curves are not linear and differ between hosts.
+ *
+ * Both the baseline and the actual power come from the hosts' power curves, so that the error of a
+ * curve largely cancels out. The saving therefore includes the extra power of the hosts that took
+ * over the load. A host without a curve counts with its last reading, when it was already empty. */
 #ifndef SKEIN_AGENT_CORE_ARCHIVE_SAVING_H
 #define SKEIN_AGENT_CORE_ARCHIVE_SAVING_H
 
 #include "agent/core/archive/sample.h"
 
-#define SAVING_BASELINE "the same load spread evenly, with no host in standby"
+#define SAVING_BASELINE "no host in standby, and each VM where it ran before power saving"
 
 enum saving_source {
     SAVING_UNKNOWN,   /* the host has neither a power sensor nor a curve, and is not counted */
@@ -20,10 +23,12 @@ enum saving_source {
 struct host_saving {
     enum saving_source source;
     milli idle_watts; /* may be QUANTITY_UNKNOWN */
-    milli watts;      /* its share of the saving; 0 unless it is in standby */
+    milli watts;      /* its share of the saving */
 };
 
-/* Returns one entry for each host. The caller frees the array. */
-struct host_saving *saving_compute(const struct archive_host *hosts, size_t n, milli standby_watts);
+/* Returns one entry for each host. The caller frees the array. For `origins`, see archive_sample.
+ */
+struct host_saving *saving_compute(const struct archive_host *hosts, size_t n,
+                                   const json_t *origins, milli standby_watts);
 
 #endif

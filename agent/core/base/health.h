@@ -121,6 +121,8 @@
       "approve a waiting plan (skein plan list), or find out why no VM moves: skein why @")        \
     X(WAKE_FAILED, "warning", "a host did not wake from standby",                                  \
       "check the host and its BMC or wake command, then repeat the wake test: skein host drill @") \
+    X(WAKER_MISSING, "warning", "too few running hosts can wake a host in standby",                \
+      "start a host that can wake @, or give its BMC to the present voters: skein bmc add --help") \
     X(STANDBY_FAILED, "warning", "a host did not enter standby",                                   \
       "read the agent's log on @, then repeat the wake test: skein host drill @")                  \
     X(STANDBY_TOO_LONG, "warning", "a host in standby has missed its regular wake-up",             \

@@ -1,6 +1,6 @@
 /* hv.h - the jobs that the pure cores submit to a hypervisor, and their results, as plain structs.
  * Worker threads run the jobs through the blocking calls of agent/io/hypervisor/hypervisor.h. Each
- * new string, flag or enum in a job must be added to agent/io/hostd/wire.c. */
+ * member reaches skein-hostd or returns from it only if proto/hostd.proto lists it. */
 #ifndef SKEIN_AGENT_CORE_BASE_HV_H
 #define SKEIN_AGENT_CORE_BASE_HV_H
 
@@ -273,9 +273,10 @@ struct hv_job {
     Skein__ManagerFacts *facts; /* TELL; likewise */
     Skein__Sought *sought;      /* OBSERVE: files to look for, or NULL; likewise */
     /* The signed authorization of the job, which skein-hostd verifies again
-     * (agent/io/hostd/guard.h). The job owns both members, and either may be NULL. */
+     * (agent/hostd/guard.h). The job owns these members, and each may be NULL. */
     Skein__StartAction *action; /* the plan, its approvals and the permit */
     Skein__Vote *command;       /* a signed command, or the command that enabled HA */
+    char *address_seal;         /* MIGRATE: the destination's signature on move.migration_address */
 };
 
 struct hv_result {
@@ -297,6 +298,7 @@ struct hv_result {
     struct manager_progress carried; /* MANAGER */
     Skein__VmDefinition *definition; /* DEFINITION: xml and console_password; owned */
     const char *obstacle;            /* DEFINITION: static (ha/protection.h); NULL: none */
+    char *address_seal;              /* ADMIT: see tls/signed/seal.h; owned; NULL: none */
 };
 
 /* A copy that owns what job owned. */

@@ -177,6 +177,8 @@ uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind)
         job.begin_by_mono = s->now.mono + EXEC_ORDER_SOON;
     if ((kind == HV_DESCRIBE || kind == HV_START) && a->definition != NULL)
         job.definition = xstrdup(a->definition);
+    if (kind == HV_MIGRATE)
+        job.address_seal = copy_or_null(a->address_seal);
     if (!is_query(kind))
         job.action = action_get_plan_and_permit(a);
     return effect_job(s, OWNER_EXEC, &job);
@@ -200,6 +202,7 @@ void action_free(struct action *a)
     confirm_free(a->confirm);
     free(a->asker);
     free(a->definition);
+    free(a->address_seal);
     skein__host_signed__free_unpacked(a->restart.definition, NULL);
     free(a);
 }

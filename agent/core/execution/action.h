@@ -131,6 +131,7 @@ struct action {
     bool is_plan_stored;       /* the journal has the body in a separate record (stored_plans.h) */
     bool destination_has_plan; /* assumed until the destination asks for it (plan/cache.h) */
     struct hv_move move;       /* without the address */
+    char *address_seal;        /* owned; from the destination's reservation; NULL: none */
     msec estimate_ms;
     bool ejects;
 

@@ -349,6 +349,10 @@ bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply 
     if (!whole) /* a late answer, or a defect: ask again */
         return false;
     replace_copy(&a->record->reservation, reply->reserved->id);
+    const ProtobufCBinaryData *seal = &reply->reserved->address_seal;
+    free(TAKE_PTR(a->address_seal));
+    if (seal->len > 0)
+        a->address_seal = xasprintf("%.*s", (int)seal->len, seal->data);
     CODEC_SET(a->record, reserved_until_ms, reply->reserved->expires_at_ms);
     action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_RESERVED);
     return true;

@@ -36,6 +36,7 @@ static void hold_free(struct hold *h)
     skein__start_action__free_unpacked(h->action, NULL);
     confirm_free(h->confirm);
     free(h->asker);
+    free(h->address_seal);
     free(h);
 }
 
@@ -211,6 +212,9 @@ static void answer_held(struct step *s, const struct hold *h, const char *from, 
     CODEC_SET(&reserved, expires_at_ms, h->record->reserved_until_ms);
     reserved.migration_address = (char *)s->conf->migration_address;
     reserved.migration_ports = (char *)s->conf->migration_ports;
+    if (h->address_seal != NULL)
+        CODEC_SET(&reserved, address_seal,
+                  (ProtobufCBinaryData){strlen(h->address_seal), (uint8_t *)h->address_seal});
     Skein__Reply reply = SKEIN__REPLY__INIT;
     reply.kind_case = SKEIN__REPLY__KIND_RESERVED;
     reply.reserved = &reserved;
@@ -519,6 +523,8 @@ void reserve_hv(struct reserve *r, struct step *s, const struct hv_result *resul
         return;
     }
     h->job = 0;
+    if (h->state == HOLD_ADMIT)
+        replace_copy(&h->address_seal, result->address_seal);
     if (h->state == HOLD_EXPIRED) {
         expired_seen(r, s, h, result);
     } else if (result->err.code != ERR_OK) {

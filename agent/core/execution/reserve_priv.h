@@ -30,6 +30,7 @@ struct hold {
     Skein__JournalRecord *record; /* plan, action, uuid, vm, from, to, permit, vcpus ...; owned */
     Skein__VmDetail *vm;          /* as its host described it; owned; NULL when from the journal */
     Skein__StartAction *action;   /* owned; authorizes HV_ADMIT; NULL after an agent restart */
+    char *address_seal;           /* owned; the result of HV_ADMIT; NULL: none */
     struct migration_choice how;
     struct site_map map;
     bool returns;              /* a restart on the host that ran the VM before it rebooted */

@@ -23,6 +23,14 @@ struct request {
     msec deadline_mono;
 };
 
+/* skein-hostd removes the gate only for a signed "ha-disable". That command can be missing, for
+ * example under a leader of version 0.4.0. The gate then stays, but must not list any VM. */
+enum removal {
+    REMOVAL_NOT_REFUSED,
+    REMOVAL_REFUSED, /* the next job empties the list */
+    REMOVAL_DEFERRED /* the list is empty, and the removal is retried now and then */
+};
+
 struct start_gate {
     msec others_mono; /* until then, only a change of this host's own VMs renews the list */
     const struct view *view;
@@ -40,6 +48,7 @@ struct start_gate {
     msec store_mono;    /* when the job is repeated although nothing has changed */
     msec list_mono;     /* when the lists are next compared */
     struct err failure; /* of the last job */
+    enum removal removal;
 };
 
 struct start_gate *start_gate_new(const struct view *view, const struct state *state,
@@ -179,10 +188,16 @@ static void keep_list_stored(struct start_gate *g, struct step *s)
         list = complete_list(g, own);
         g->list_mono = s->now.mono + LIST_EVERY;
         g->others_mono = s->now.mono + (msec)(strlen(list) / LIST_BYTES_PER_MS);
+        g->removal = REMOVAL_NOT_REFUSED;
+    } else if (g->removal == REMOVAL_REFUSED) {
+        list = xstrdup("\n");
     }
     if (texts_equal(own, g->own) && texts_equal(list, g->stored) && s->now.mono < g->store_mono)
         return;
     struct hv_job job = {.kind = HV_GATE, .definition = list != NULL ? xstrdup(list) : NULL};
+    const Skein__Vote *disable = reporter_get_ha_disable_command(g->reporter);
+    if (list == NULL && disable != NULL)
+        hv_job_attach_signed_command(&job, &disable->envelope, (msec)disable->at_ms);
     g->job = effect_job(s, OWNER_GATE, &job);
     free(g->own);
     free(g->stored);
@@ -196,8 +211,12 @@ static void list_stored(struct start_gate *g, struct step *s, const struct err *
     if (err->code == ERR_OK) {
         reporter_gate_stored(g->reporter, g->own);
         g->store_mono = g->stored != NULL ? s->now.mono + STORE_CHECK : INT64_MAX;
+        if (g->removal == REMOVAL_REFUSED)
+            g->removal = REMOVAL_DEFERRED;
+    } else if (err->code == ERR_DENIED && g->stored == NULL && g->removal == REMOVAL_NOT_REFUSED) {
+        g->removal = REMOVAL_REFUSED;
     } else {
-        g->store_mono = s->now.mono + STORE_RETRY;
+        g->store_mono = s->now.mono + (g->removal == REMOVAL_DEFERRED ? STORE_CHECK : STORE_RETRY);
         if (strcmp(err->msg, g->failure.msg) != 0)
             effect_notice(s, "cannot update the start gate: %s", err->msg);
     }

@@ -1,6 +1,7 @@
 /* execution/transfer.c - a migration does not end while the source still holds state of the VM
- * that belongs with the VM, such as checkpoints or snapshot metadata (agent/io/libvirt/transfer.c).
- * The hypervisor keeps that fact durably and reports it with every look, so it needs no journal. */
+ * that belongs with the VM, such as checkpoints or snapshot metadata
+ * (agent/io/libvirt/migration/transfer.c). The hypervisor keeps that fact durably and reports it
+ * with every look, so it needs no journal. */
 #include "agent/core/execution/action.h"
 
 void transfer_give_up(struct action *a, struct step *s)

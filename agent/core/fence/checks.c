@@ -26,9 +26,11 @@ size_t fence_report_devices(const Skein__FenceReport *report, const char *host,
 const Skein__FenceDevice *fence_report_find(const Skein__FenceReport *report, const char *host,
                                             const char *id)
 {
-    FOR_EACH_OF (Skein__FenceDevice, device, fence_report_devices, report, host)
-        if (text_is(device->id, id))
-            return device;
+    Skein__FenceDevice *const *devices = NULL;
+    size_t n_devices = fence_report_devices(report, host, &devices);
+    for (size_t i = 0; i < n_devices; i++)
+        if (text_is(devices[i]->id, id))
+            return devices[i];
     return NULL;
 }
 

@@ -174,9 +174,11 @@ static bool is_available(const struct fence_context *c, const char *fencer, cons
 static bool is_ready(const struct fence_dispatch *d, const struct fence_context *c,
                      const char *fencer, const char *host)
 {
-    FOR_EACH_OF (Skein__FenceDevice, device, fence_report_devices,
-                 fence_dispatch_report_of(d, fencer), host)
-        if (device->message == NULL && state_fence_device(c->state, host, device->id) != NULL)
+    Skein__FenceDevice *const *devices = NULL;
+    size_t n_devices = fence_report_devices(fence_dispatch_report_of(d, fencer), host, &devices);
+    for (size_t i = 0; i < n_devices; i++)
+        if (devices[i]->message == NULL &&
+            state_fence_device(c->state, host, devices[i]->id) != NULL)
             return true;
     return false;
 }
@@ -276,10 +278,14 @@ void fence_dispatch_tick(struct fence_dispatch *d, const struct fence_context *c
         return;
     d->order_at = now.mono + ORDER_EVERY_MS;
     expire_news(d, now.mono);
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(c->state))
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(c->state), &hosts);
+    for (size_t i = 0; i < n_hosts; i++) {
+        Skein__HostRecord *host = hosts[i];
         if (ha_is_lost(host) && !ha_is_proven_lost(host) &&
             (state_fence_verified(c->state, host->host) || has_leases(d, c, host)))
             order_loss(d, c, host);
+    }
     if (fence_drill_is_open(drill, now.wall))
         order_drill(d, c, drill);
 }

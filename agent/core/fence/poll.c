@@ -45,7 +45,7 @@ void fence_poll_answer(struct fence_poll *p, const struct step *s, const char *f
 {
     if (!has_vote(p, s, from) || answer->asked_at > (uint64_t)s->now.mono)
         return;
-    size_t i = INDEX_BY_TEXT(p->votes, p->n, .voter, from);
+    size_t i = FIND_INDEX_BY_TEXT(p->votes, p->n, voter, from);
     if (i == p->n) {
         ARRAY_APPEND(p->votes, p->n, p->cap, (struct fence_vote){0});
         snprintf(p->votes[i].voter, sizeof p->votes[i].voter, "%s", from);

@@ -72,13 +72,15 @@ json_t *fence_show(const struct fence *f, const struct fence_context *c)
         for (size_t k = 0; report != NULL && k < report->n_devices; k++)
             json_array_append_new(devices, device_json(c, fencer, report->devices[k]));
     }
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(c->state)) {
-        const struct fence_news *news = news_of(&f->dispatch, host);
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(c->state), &hosts);
+    for (size_t j = 0; j < n_hosts; j++) {
+        const struct fence_news *news = news_of(&f->dispatch, hosts[j]);
         if (news != NULL)
             json_array_append_new(losses,
-                                  json_pack("{s:s, s:s, s:s, s:b}", "host", host->host, "fencer",
-                                            news->fencer, "message", news->note->message, "blocked",
-                                            news->note->blocked));
+                                  json_pack("{s:s, s:s, s:s, s:b}", "host", hosts[j]->host,
+                                            "fencer", news->fencer, "message", news->note->message,
+                                            "blocked", news->note->blocked));
     }
     return json_pack("{s:o, s:o, s:o, s:o}", "fencers", fencers, "devices", devices, "losses",
                      losses, "drill", drill_json(&f->dispatch, c));
@@ -172,6 +174,8 @@ void fence_health(const struct fence *f, const struct fence_context *c, json_t *
             if (fence_is_reachable(c, fencer))
                 check_device(c, fencer, report->devices[k], health);
     }
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(c->state))
-        check_host(&f->dispatch, c, host, health);
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(c->state), &hosts);
+    for (size_t j = 0; j < n_hosts; j++)
+        check_host(&f->dispatch, c, hosts[j], health);
 }

@@ -20,8 +20,10 @@ int64_t remembered_count(const struct ha *ha, const struct view_host *host,
     int64_t count = 0;
     if (ha == NULL || !remembered_host(host, conf) || ha_host(ha, host->name) == NULL)
         return -1;
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host->name)
-        count += vm->state == HA_RECORD(RUNNING) && strcmp(vm->host, host->name) == 0;
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(ha, host->name, &vms);
+    for (size_t i = 0; i < n_vms; i++)
+        count += vms[i]->state == HA_RECORD(RUNNING) && strcmp(vms[i]->host, host->name) == 0;
     return count;
 }
 

@@ -1,8 +1,7 @@
 #include "agent/core/fleet/view.h"
 
-#include <stdio.h>
-
 #include "agent/core/fleet/history.h"
+#include "agent/core/fleet/trend.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/fleet/vm_index.h"
 #include "planner/core/model/profile.h"
@@ -21,15 +20,6 @@
  * a host whose clock was set back and that was then restarted must not be ignored for ever. Links
  * do not hold messages back this long. */
 #define VIEW_FORGET 30000
-
-/* The trend is over the last minutes: long enough to see past a fan's or a job's jitter, and over
- * more where the world's time passes so fast that they hold too few samples. One sample in 3 s, so
- * that the ring holds the whole time however often summaries come. */
-#define TREND_WINDOW 180000
-#define TREND_SPACING 3000
-#define TREND_SAMPLES (TREND_WINDOW / TREND_SPACING)
-#define TREND_SPAN_MIN 30000
-#define TREND_SAMPLES_MIN 5
 
 /* The fleet's load is looked at once a minute of the world's time, over what was heard of hosts
  * this lately; not in the first minutes of a life, in which some were not heard of yet. */
@@ -50,13 +40,6 @@
 #define THERMAL_EVERY 1000
 #define THERMAL_EVERY_PER_HOST 3
 
-struct sample {
-    msec
-        world; /* as much of the hypervisors' time as passed since some moment: no clock is asked */
-    uint32_t mono; /* the low bits; see sample_age() */
-    int32_t millicelsius;
-};
-
 /* Which of two messages of a host is newer. */
 struct stamp {
     uint64_t incarnation, sequence;
@@ -74,10 +57,8 @@ struct entry {
     struct vm_copy *copies;            /* its entries in the index */
     unsigned known_speaks;             /* its protocol version, if it has sent no capability */
     struct stamp summary_stamp, detail_stamp;
-    struct sample samples[TREND_SAMPLES]; /* ring, newest at n_samples - 1 (mod) */
-    size_t n_samples;
+    struct trend trend;
     struct view_thermal *thermal; /* owned; NULL: ok */
-    msec sampled_mono;            /* of the newest sample */
 };
 
 struct view {
@@ -214,71 +195,6 @@ static void summary_sanitize(Skein__HostSummary *s)
         s->has_trend_millicelsius_per_min = 0;
 }
 
-static struct sample *newest_sample(struct entry *e)
-{
-    return &e->samples[(e->n_samples - 1) % TREND_SAMPLES];
-}
-
-static msec world_now(struct entry *e, struct moment now)
-{
-    return newest_sample(e)->world + hv_clock_span(&now.clock, now.mono - e->sampled_mono);
-}
-
-/* The ring spans a few hours at most, so 32 bits hold the distance to the newest sample. */
-static msec sample_age(const struct entry *e, const struct sample *s, struct moment now)
-{
-    return now.mono - e->sampled_mono + (uint32_t)((uint32_t)e->sampled_mono - s->mono);
-}
-
-static void trend_add(struct entry *e, const Skein__HostSummary *s, struct moment now)
-{
-    /* Use the CPU temperature, which follows the load, or else the inlet temperature. */
-    int32_t millicelsius = s->has_cpu_millicelsius ? s->cpu_millicelsius : s->inlet_millicelsius;
-    if (!s->has_cpu_millicelsius && !s->has_inlet_millicelsius) {
-        e->n_samples = 0; /* a sensor that comes back may be another one */
-        return;
-    }
-    msec world = 0;
-    if (e->n_samples > 0) {
-        msec since = now.mono - e->sampled_mono;
-        if (since < TREND_SPACING)
-            return;
-        world = world_now(e, now);
-        if (since > TREND_WINDOW)
-            e->n_samples = 0;
-    }
-    e->samples[e->n_samples++ % TREND_SAMPLES] =
-        (struct sample){world, (uint32_t)now.mono, millicelsius};
-    e->sampled_mono = now.mono;
-}
-
-/* Slope of the least-squares line through the samples of the window, in thousandths of a degree a
- * minute. Integers: times in ms from the newest. */
-static bool trend_slope(struct entry *e, struct moment now, int64_t *ret_millicelsius_per_min)
-{
-    int64_t n = 0, span = 0;
-    __int128 sum_t = 0, sum_c = 0, sum_tt = 0, sum_tc = 0;
-    size_t have = MIN(e->n_samples, (size_t)TREND_SAMPLES);
-    msec world = have > 0 ? world_now(e, now) : 0;
-    for (size_t i = 0; i < have; i++) {
-        const struct sample *x = &e->samples[(e->n_samples - 1 - i) % TREND_SAMPLES];
-        int64_t t = x->world - world;
-        if (t < -TREND_WINDOW && (n >= TREND_SAMPLES_MIN || sample_age(e, x, now) > TREND_WINDOW))
-            break;
-        n++;
-        sum_t += t;
-        sum_c += x->millicelsius;
-        sum_tt += (__int128)t * t;
-        sum_tc += (__int128)t * x->millicelsius;
-        span = -t;
-    }
-    __int128 below = n * sum_tt - sum_t * sum_t;
-    if (n < TREND_SAMPLES_MIN || span < TREND_SPAN_MIN || below <= 0)
-        return false;
-    *ret_millicelsius_per_min = (int64_t)((n * sum_tc - sum_t * sum_c) * 60000 / below);
-    return true;
-}
-
 /* What all hosts together use, in millicores; unknown where one of them does not say. Hosts that
  * nothing was heard of lately are taken for off. */
 static milli fleet_load(const struct view *view, struct moment now)
@@ -340,10 +256,10 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
     summary_sanitize(copy);
     if (view->n <= THERMAL_EAGER_HOSTS)
         view->thermal_due = 0;
-    trend_add(e, copy, now);
+    trend_add(&e->trend, copy, now);
     history_host(view->history, copy, moment_world(&now));
     int64_t slope;
-    if (!copy->has_trend_millicelsius_per_min && trend_slope(e, now, &slope) &&
+    if (!copy->has_trend_millicelsius_per_min && trend_slope(&e->trend, now, &slope) &&
         slope >= -TREND_LIMIT && slope <= TREND_LIMIT)
         CODEC_SET(copy, trend_millicelsius_per_min, (int32_t)slope);
     skein__host_summary__free_unpacked(e->summary, NULL);
@@ -617,30 +533,6 @@ void view_forget(struct view *view, const char *host)
     memmove(&view->entries[at], &view->entries[at + 1], (view->n - at) * sizeof *view->entries);
 }
 
-bool view_linked(const struct view_host *host)
-{
-    return host->linked && !host->mute;
-}
-
-bool view_reachable(const struct view_host *host)
-{
-    return view_linked(host) || (host->member && !host->gone && !host->suspected);
-}
-
-uint64_t view_store(const struct view_host *host)
-{
-    const Skein__HostCapability *c = host != NULL ? host->capability : NULL;
-    return c != NULL && c->has_store ? c->store : 0;
-}
-
-bool view_lost_store(const struct view_host *host, const struct group_voter *voter)
-{
-    uint64_t store = view_store(host);
-    bool heard = host != NULL && host->summary != NULL && host->summary->has_voters;
-    return heard && view_reachable(host) && store != 0 && voter->store != 0 &&
-           store != voter->store;
-}
-
 size_t view_count(const struct view *view)
 {
     return view->n;
@@ -724,15 +616,6 @@ const Skein__VmDetail *view_vm_on(const struct view *view, const char *host, con
     return NULL;
 }
 
-const Skein__VmDetail *view_active_vm(const struct view_host *host)
-{
-    for (size_t i = 0; i < host->n_vms; i++)
-        if (host->vms[i]->state != SKEIN__VM_STATE__VM_STOPPED &&
-            host->vms[i]->state != SKEIN__VM_STATE__VM_CRASHED)
-            return host->vms[i];
-    return NULL;
-}
-
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version)
 {
     for (size_t i = 0; i < conf->n_voters; i++)
@@ -756,31 +639,4 @@ int view_check_min_protocol_version(const struct view *view, const struct node_c
             "not all voters are known to support %s; start or upgrade their agents, or %s", feature,
             alternative);
     return 0;
-}
-
-msec view_silence(const struct view_host *host, struct moment now)
-{
-    msec newest = MAX(host->summary_mono, host->detail_mono);
-    if (newest == 0 && host->heard_wall == 0)
-        return -1;
-    return MAX(newest != 0 ? now.mono - newest : now.wall - host->heard_wall, (msec)0);
-}
-
-void view_set_way(struct hv_move *move, const char *address, const char *ports)
-{
-    snprintf(move->migration_address, sizeof move->migration_address, "%s", or_empty(address));
-    snprintf(move->migration_ports, sizeof move->migration_ports, "%s", or_empty(ports));
-}
-
-void view_find_way(const struct view *view, struct hv_move *move)
-{
-    const struct view_host *to = view_find(view, move->to);
-    if (to != NULL && to->capability != NULL)
-        view_set_way(move, to->capability->migration_address, to->capability->migration_ports);
-}
-
-bool view_fresh(const struct view_host *host, struct moment now, msec max_age)
-{
-    msec newest = MAX(host->summary_mono, host->detail_mono);
-    return newest != 0 && now.mono - newest <= max_age;
 }

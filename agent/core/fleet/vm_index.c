@@ -1,20 +1,31 @@
 #include "agent/core/fleet/vm_index.h"
 
-#include <search.h>
+#define uthash_malloc(size) xmalloc(size)
+#include <uthash.h>
 
-static int compare_uuids(const void *a, const void *b)
+struct vm_index_entry {
+    UT_hash_handle hh;
+    struct vm_copy *first; /* never NULL */
+    char uuid[];
+};
+
+static struct vm_index_entry *find_entry(const struct vm_index *index, const char *uuid)
 {
-    const struct vm_copy *x = a, *y = b;
-    return strcmp(x->vm->uuid, y->vm->uuid);
+    struct vm_index_entry *entry;
+    HASH_FIND_STR(index->entries, uuid, entry);
+    return entry;
 }
 
-/* A tree node begins with the pointer to its key, which also serves as the head of the list. */
 static void add_copy(struct vm_index *index, struct vm_copy *copy)
 {
-    struct vm_copy **link = tsearch(copy, &index->root, compare_uuids);
-    REQUIRE(link != NULL);
-    if (*link == copy)
-        return;
+    struct vm_index_entry *entry = find_entry(index, copy->vm->uuid);
+    if (entry == NULL) {
+        size_t size = strlen(copy->vm->uuid) + 1;
+        entry = xcalloc(1, sizeof *entry + size);
+        memcpy(entry->uuid, copy->vm->uuid, size);
+        HASH_ADD_STR(index->entries, uuid, entry);
+    }
+    struct vm_copy **link = &entry->first;
     while (*link != NULL && strcmp((*link)->host->name, copy->host->name) <= 0)
         link = &(*link)->next;
     copy->next = *link;
@@ -23,15 +34,16 @@ static void add_copy(struct vm_index *index, struct vm_copy *copy)
 
 static void remove_copy(struct vm_index *index, struct vm_copy *copy)
 {
-    struct vm_copy **link = tfind(copy, &index->root, compare_uuids);
-    REQUIRE(link != NULL);
-    if (*link == copy && copy->next == NULL) {
-        tdelete(copy, &index->root, compare_uuids);
-        return;
-    }
+    struct vm_index_entry *entry = find_entry(index, copy->vm->uuid);
+    REQUIRE(entry != NULL && index->entries != NULL);
+    struct vm_copy **link = &entry->first;
     while (*link != copy)
         link = &(*link)->next;
     *link = copy->next;
+    if (entry->first == NULL) {
+        HASH_DEL(index->entries, entry);
+        free(entry);
+    }
 }
 
 struct vm_copy *vm_index_add_host(struct vm_index *index, const struct view_host *host)
@@ -57,7 +69,6 @@ const struct vm_copy *vm_index_find(const struct vm_index *index, const char *uu
 {
     if (uuid == NULL)
         return NULL;
-    const Skein__VmDetail vm = {.uuid = (char *)uuid};
-    struct vm_copy *const *first = tfind(&(struct vm_copy){.vm = &vm}, &index->root, compare_uuids);
-    return first != NULL ? *first : NULL;
+    const struct vm_index_entry *entry = find_entry(index, uuid);
+    return entry != NULL ? entry->first : NULL;
 }

@@ -13,7 +13,7 @@ struct vm_copy {
 };
 
 struct vm_index {
-    void *root; /* a tsearch(3) tree of the first copy of each UUID; NULL while empty */
+    struct vm_index_entry *entries; /* a hash table by UUID; NULL while empty */
 };
 
 /* Adds the VMs of a host, and returns their entries. host->vms must not change until the entries

@@ -234,7 +234,7 @@ void voter_discovery_reply(struct voter_discovery *e, struct step *s, const char
     const struct node_conf *conf = s->conf;
     const Skein__VotersSaid *m = reply->voters;
     struct err err;
-    size_t i = INDEX_BY_TEXT(conf->group.voters, conf->group.n, .host, from);
+    size_t i = FIND_INDEX_BY_TEXT(conf->group.voters, conf->group.n, host, from);
     bool votes = i < conf->group.n && e->said[i].token == reply->id;
     if (!votes && (e->teller_token != reply->id || strcmp(from, e->teller) != 0))
         return;

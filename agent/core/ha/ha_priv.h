@@ -44,6 +44,7 @@ struct ha {
     bool was_used; /* a VM record was read or changed since the last ha_tidy() */
     size_t record_bytes, definition_bytes, unprotected_bytes; /* the last two with dictionaries */
     Skein__Vote *consent_vote;                                /* owned; NULL: disabled */
+    Skein__Vote *disable_vote; /* owned; the last "ha-disable"; NULL: none */
     struct ha_consent consent;
     uint64_t consent_revision, protected_revision;
     uint64_t outage; /* log index of the last recovery from a quorum loss */

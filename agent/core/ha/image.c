@@ -150,6 +150,8 @@ Skein__InventoryImage *ha_image(const struct ha *ha)
         m->hosts[i] = CODEC_COPY(ha->hosts[i]);
     if (ha->consent_vote != NULL)
         m->consent = CODEC_COPY(ha->consent_vote);
+    else if (ha->disable_vote != NULL)
+        m->disable_command = CODEC_COPY(ha->disable_vote);
     HA_SET(m, consent_revision, ha->consent_revision);
     HA_SET(m, protected_revision, ha->protected_revision);
     HA_SET(m, outage, ha->outage);
@@ -183,5 +185,7 @@ int ha_restore(struct ha *ha, const Skein__InventoryImage *image, struct err *er
     ha->consent_revision = image->consent_revision;
     ha->protected_revision = image->protected_revision;
     ha->outage = image->outage;
+    if (image->disable_command != NULL)
+        ha->disable_vote = CODEC_COPY(image->disable_command);
     return image->consent != NULL ? restore_consent(ha, image->consent, err) : 0;
 }

@@ -204,11 +204,15 @@ static int enable(struct ha *ha, const struct ha_command *c, const ProtobufCBina
     return 0;
 }
 
-static int disable(struct ha *ha, struct ha_time now, struct err *err)
+static int disable(struct ha *ha, const struct ha_command *c, const ProtobufCBinaryData *envelope,
+                   struct ha_time now, struct err *err)
 {
     if (ha->consent_vote == NULL)
         return err_set(err, ERR_CONFLICT, "high availability is already disabled");
     skein__vote__free_unpacked(TAKE_PTR(ha->consent_vote), NULL);
+    Skein__Vote vote = command_vote(ha_verb_name(c->verb), COMMAND_BY(c), envelope, now.at);
+    skein__vote__free_unpacked(ha->disable_vote, NULL);
+    ha->disable_vote = CODEC_COPY(&vote);
     ha->consent_revision = now.index;
     ha_use_vms(ha);
     for (size_t i = 0; i < ha->vms.n; i++) {
@@ -315,7 +319,7 @@ int ha_apply_command(struct ha *ha, const struct ha_command *c, const ProtobufCB
     if (c->verb == HA_ENABLE)
         return enable(ha, c, envelope, now, err);
     if (c->verb == HA_DISABLE)
-        return disable(ha, now, err);
+        return disable(ha, c, envelope, now, err);
     if (c->verb == HA_CONFIRM)
         return confirm(ha, c, now, err);
     if (c->host[0] != '\0')

@@ -310,8 +310,9 @@ int ha_check_statement(const struct ha *ha, const char *host, const Skein__HostS
 
 static bool holds_vms_of_other_boot(const struct ha *ha, const char *host, uint64_t boot)
 {
-    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_vms_of, ha, host) {
-        const Skein__VmHolder *holder = ha_holder(vm, host);
+    Skein__VmRecord *const *vms = NULL;
+    for (size_t i = ha_vms_of(ha, host, &vms); i-- > 0;) {
+        const Skein__VmHolder *holder = ha_holder(vms[i], host);
         if (holder != NULL && holder->boot != boot)
             return true;
     }

@@ -115,6 +115,7 @@ void ha_free(struct ha *ha)
     for (size_t i = 0; i < ha->n_hosts; i++)
         skein__host_record__free_unpacked(ha->hosts[i], NULL);
     skein__vote__free_unpacked(ha->consent_vote, NULL);
+    skein__vote__free_unpacked(ha->disable_vote, NULL);
     free(ha->packed.image.data);
     free(ha->packed.protected_uuids);
     free(ha->hosts);
@@ -411,6 +412,8 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
     m->host = CODEC_COPY(&h->record);
     if (ha->consent_vote != NULL)
         m->consent = CODEC_COPY(ha->consent_vote);
+    else if (ha->disable_vote != NULL)
+        m->disable_command = CODEC_COPY(ha->disable_vote);
     HA_SET(m, revision, ha_revision(ha, host));
     HA_SET(m, protected_revision, shared_list_revision(ha));
     if (m->has_protected_revision && sync->has_protected_revision &&

@@ -97,7 +97,10 @@ static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct
 
 void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now)
 {
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms(ha, &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *vm = vms[i];
         if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* the VM's manager shuts it down */
             continue;
         /* Keep the state STOP while the VM may be shutting down, so that a later start waits. */

@@ -55,6 +55,11 @@ const Skein__Vote *reporter_get_ha_enable_command(const struct reporter *r)
     return r->consent != NULL ? r->synced->consent : NULL;
 }
 
+const Skein__Vote *reporter_get_ha_disable_command(const struct reporter *r)
+{
+    return r->synced != NULL ? r->synced->disable_command : NULL;
+}
+
 const char *reporter_consent_problem(const struct reporter *r)
 {
     bool refused = r->synced != NULL && r->synced->consent != NULL && r->consent == NULL;

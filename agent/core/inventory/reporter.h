@@ -24,6 +24,8 @@ bool reporter_is_current(const struct reporter *r);
 /* The consent, verified against this host's roster. NULL: disabled, or not synced yet. */
 const struct ha_consent *reporter_consent(const struct reporter *r);
 const Skein__Vote *reporter_get_ha_enable_command(const struct reporter *r); /* with signature */
+/* Returns the command that disabled HA, unverified, or NULL if the leader has not sent one. */
+const Skein__Vote *reporter_get_ha_disable_command(const struct reporter *r);
 /* Why this host does not accept the consent that the voters have; NULL if it does. */
 const char *reporter_consent_problem(const struct reporter *r);
 /* Returns the cluster shutdown or start in progress, or NULL. Its signature is not verified. */

@@ -157,8 +157,9 @@ static bool ordered_otherwise(const struct leader *d, const struct state *state,
     const struct admin *admin = state_admin(state);
     if (!leader_is_drain_policy(d, waiting->body->policy))
         return false;
-    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, admin)
-        if ((msec)host->since_ms > waiting->made_at)
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(admin, &hosts); i-- > 0;)
+        if ((msec)hosts[i]->since_ms > waiting->made_at)
             return true;
     for (size_t i = 0; i < waiting->body->n_moves; i++) {
         const struct plan_move *m = &waiting->body->moves[i];
@@ -241,6 +242,7 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
 {
     const char *vm = NULL;
     const struct plan *busy = leader_vms_busy(state, body, NULL, &vm);
+    const struct plan *rival = relief_find_rival(d, s, state, body);
     const struct plan *own = find_approved_plan(state, body->policy);
     const struct plan *waiting = leader_find_waiting(state, body->policy);
     _cleanup_(freep) char *text = NULL;
@@ -250,8 +252,20 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
     relief_interrupt_plans(d, s, state, body);
     if (own != NULL && !relief_is_in_plan(d, body)) {
         text = xasprintf("plan %s is running", own->body->id);
+    } else if (e->q.without_wakes && !relief_is_in_plan(d, body)) {
+        text = xstrdup("the relief is waiting for a host to wake");
+    } else if (!e->q.without_wakes && relief_leaves_host_idle(d, s, view, state, body)) {
+        e->q.without_wakes = true;
+        e->q.next = 0;
+        text = xstrdup("the relief is planned again, to use the running hosts first");
     } else if (busy != NULL) {
+        if (!e->q.without_wakes && relief_waits_for_boot(d, s, state, body, busy)) {
+            e->q.without_wakes = true;
+            e->q.next = 0;
+        }
         text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
+    } else if (rival != NULL) {
+        text = xasprintf("plan %s is moving VMs to the same hosts", rival->body->id);
     } else if ((text = leader_explain_drain_policy_conflict(d, state, body)) != NULL ||
                (text = leader_gives_way(d, state, body, NULL)) != NULL) {
         e->disagreed = 0; /* what waits of it gives way as well, or not */
@@ -468,6 +482,7 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
                         const struct state *state, struct evaluator *e, const struct err *failure,
                         const char *nothing, const struct evaluated *answer, const json_t *body)
 {
+    bool was_without_wakes = e->q.without_wakes;
     remember_answer(e, failure != NULL ? NULL : answer, body);
     track_guard_errors(d, s, e);
     track_blocked(e, s, nothing != NULL && !e->in_shadow ? body : NULL);
@@ -484,6 +499,8 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
     } else {
         hear_body(d, s, view, state, e, answer);
     }
+    if (was_without_wakes)
+        e->q.without_wakes = false;
     e->proven = e->proven || e->q.failures == 0;
     struct evaluator *shadow = e->in_shadow ? e : leader_find_evaluator(d, e->policy, true);
     if (shadow != NULL)

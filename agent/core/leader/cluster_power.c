@@ -111,7 +111,10 @@ static void plan_start(struct round *r)
 {
     msec idle = r->s->now.mono - r->d->cluster_power.progress_at;
     r->step.ends = true;
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, state_ha(r->state)) {
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms(state_ha(r->state), &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *vm = vms[i];
         if (vm->parking == HA_PARKING(NONE))
             continue;
         r->step.ends = false;

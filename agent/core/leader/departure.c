@@ -224,6 +224,28 @@ static int check_sleepers_keep_waker(const struct departures *d, const struct vi
     return 0;
 }
 
+int departure_check_wakers(const struct departures *d, const char *host, struct err *err)
+{
+    const struct node_conf *conf = d->step->conf;
+    const Skein__HostCapability *sleeper = departure_find_capability(d->view, d->state, host);
+    const char *waker = find_waker(d, host, NULL);
+    if (sleeper == NULL || (waker != NULL && find_waker(d, host, waker) != NULL))
+        return 0;
+    FOR_EACH_VIEW_HOST (h, d->view)
+        if (remains(d, h, host) && h->capability == NULL)
+            return 0; /* it has not reported to a new leader yet */
+    if (waker == NULL)
+        return err_set(err, ERR_CONFLICT, "no running host can wake %s", host);
+    for (size_t i = 0; text_is(sleeper->power, "bmc") && i < conf->n_voters; i++) {
+        const struct view_host *voter = view_find(d->view, conf->voters[i]);
+        if (remains(d, voter, host) && !departure_can_wake(voter->capability, host, sleeper))
+            return err_set(err, ERR_CONFLICT,
+                           "only %s can wake %s, because voter %s does not store its BMC", waker,
+                           host, voter->name);
+    }
+    return 0;
+}
+
 /* ---- the checks ---- */
 
 static int find_obstacle(const struct departures *d, const struct view_host *h,

@@ -52,6 +52,10 @@ json_t *departure_list_standby_obstacles(const struct departures *d);
 void departure_mark_fleet(const struct step *s, const struct view *view, const struct state *state,
                           struct fleet_model *fleet);
 
+/* Fails if no running host can wake this host in standby, or if only one can because a voter lacks
+ * its BMC. */
+int departure_check_wakers(const struct departures *d, const char *host, struct err *err);
+
 /* Returns true if the waker has the means to wake the host. Either capability may be NULL. */
 bool departure_can_wake(const Skein__HostCapability *waker, const char *host,
                         const Skein__HostCapability *sleeper);

@@ -31,15 +31,16 @@ static bool is_frozen(const struct drive *v)
 static void collect_live_actions(const struct drive *v)
 {
     struct drive_pass *pass = v->pass;
-    FOR_EACH_RUNNING_ITEM (p, item, v->state) {
-        if (!plan_item_live(item))
+    for (struct running_cursor at = {0}; state_next_running_item(v->state, &at);) {
+        if (!plan_item_live(at.item))
             continue;
-        ARRAY_APPEND(pass->live, pass->n_live, pass->cap_live, (struct live_action){p, item});
-        if (item->move->type != PLAN_START)
+        ARRAY_APPEND(pass->live, pass->n_live, pass->cap_live,
+                     (struct live_action){at.plan, at.item});
+        if (at.item->move->type != PLAN_START)
             continue;
-        increment(pass->starting, item->move->to);
+        increment(pass->starting, at.item->move->to);
         pass->n_unconfirmed_starts +=
-            plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_PERMITTED;
+            plan_item_state(at.item) == SKEIN__ACTION_STATE__ACTION_PERMITTED;
     }
 }
 
@@ -109,14 +110,16 @@ static bool has_turn(const struct drive *v)
 {
     if (v->pass->n_proposals >= PROPOSALS_MAX)
         return false;
+    bool is_in_rotation = (uint64_t)(v->i - v->p->items) % ROTATION == v->d->ticks % ROTATION;
+    /* The starts of a large recovery have many hosts, but all wait for the voters. */
+    if (v->i->move->type == PLAN_START && v->pass->n_unconfirmed_starts >= UNCONFIRMED_STARTS_MAX)
+        return is_in_rotation;
     if (json_integer_value(json_object_get(v->pass->waiting, v->i->move->from)) < QUEUE_HEAD)
         return true;
     /* The answer to a validation expires sooner than the rotation returns to the action. */
     const struct plan_runs *runs = leader_find_plan_runs(v->d, v->p->body->id);
     const struct run *run = runs != NULL ? runs->of_action[v->i - v->p->items] : NULL;
-    if (run != NULL && run->is_ready)
-        return true;
-    return (uint64_t)(v->i - v->p->items) % ROTATION == v->d->ticks % ROTATION;
+    return is_in_rotation || (run != NULL && run->is_ready);
 }
 
 void drive_pass_examine_pending(struct drive *v)

@@ -8,6 +8,10 @@
 
 #include "agent/core/leader/leader_priv.h"
 
+/* The voters confirm and record each start. If thousands had a permit at once, the permits would
+ * expire in the voters' queues. */
+#define UNCONFIRMED_STARTS_MAX 48
+
 struct live_action {
     const struct plan *plan;
     const struct plan_item *item;

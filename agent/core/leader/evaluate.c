@@ -97,16 +97,24 @@ void leader_outcome(struct question *q, const struct step *s, const char *text)
     q->at = s->now.wall;
 }
 
-/* Adds the size limits of a plan, and a drain's own limit on concurrent migrations. */
-static void limit_drain(json_t *doc, const struct state *state)
+static void limit_plan_size(json_t *doc)
 {
     json_t *limits = json_object_get(doc, "limits");
     json_object_set_new(limits, "plan_actions", json_integer(PLAN_MOVES_MAX));
     json_object_set_new(limits, "plan_bytes", json_integer(PLAN_BODY_MAX));
-    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(state))
+}
+
+/* Adds a drain's own limit on concurrent migrations. */
+static void limit_drain(json_t *doc, const struct state *state)
+{
+    json_t *limits = json_object_get(doc, "limits");
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(state_admin(state), &hosts); i-- > 0;) {
+        Skein__HostAdmin *host = hosts[i];
         if (host->has_concurrency && admin_drains(state_admin(state), host->host) &&
             host->concurrency < json_integer_value(json_object_get(limits, "total")))
             json_object_set_new(limits, "total", json_integer(host->concurrency));
+    }
 }
 
 /* Who asks for a move by name knows that the last one failed. */
@@ -128,6 +136,9 @@ struct fleet_model *leader_build_fleet(const struct leader *d, const struct step
     reservations_put(d->reservations, view, s->now.mono, fleet->terms);
     leader_add_reservations_to_snapshot(view, state, purpose, fleet->terms);
     leader_add_host_power_info(d, s, state, fleet);
+    FOR_EACH_FLEET_HOST (h, fleet)
+        if (purpose->without_wakes && h->state == HOST_STANDBY)
+            h->can_wake = TRI_NO;
     departure_mark_fleet(s, view, state, fleet);
     if (purpose->policy != NULL)
         leader_forbid_failed_standbys(s, state, fleet);
@@ -137,6 +148,8 @@ struct fleet_model *leader_build_fleet(const struct leader *d, const struct step
         leader_drop_back_off(fleet->terms);
     if (purpose->policy != NULL)
         fleet_add_alerts(fleet, state, purpose->policy, &s->now);
+    if (purpose->policy != NULL || purpose->drains)
+        limit_plan_size(fleet->terms);
     if (purpose->drains) {
         limit_drain(fleet->terms, state);
         leader_roll_prefer(state, fleet);
@@ -227,8 +240,10 @@ struct evaluation *leader_question_make(const struct leader *d, struct question 
                                         const struct view *view, const struct state *state,
                                         const char *policy, bool asked)
 {
-    const struct purpose purpose = {
-        .policy = policy, .drains = leader_is_drain_policy(d, policy), .asked = asked};
+    const struct purpose purpose = {.policy = policy,
+                                    .drains = leader_is_drain_policy(d, policy),
+                                    .asked = asked,
+                                    .without_wakes = q->without_wakes};
     struct err err;
     struct evaluation *question = new_evaluation(d, s, view, state, &purpose, NULL, &err);
     if (question == NULL) {
@@ -309,9 +324,10 @@ void leader_question_ask(struct question *q, struct step *s, struct evaluation *
 
 static bool sees_alerts(const struct state *state, const char *policy, msec wall)
 {
-    FOR_EACH_OF_REVERSED (Skein__Alert, alert, state_alerts, state)
-        if (state_alert_fires(alert, wall) &&
-            state_admits_alerts(state, alert->person, alert->host, policy, wall))
+    Skein__Alert *const *alerts = NULL;
+    for (size_t i = state_alerts(state, &alerts); i-- > 0;)
+        if (state_alert_fires(alerts[i], wall) &&
+            state_admits_alerts(state, alerts[i]->person, alerts[i]->host, policy, wall))
             return true;
     return false;
 }
@@ -336,7 +352,7 @@ static struct evaluation *copy_question(struct question *q, const struct step *s
 static void ask(const struct leader *d, struct evaluator *e, struct step *s,
                 const struct view *view, const struct state *state, struct question **shared)
 {
-    bool shares = !leader_is_drain_policy(d, e->policy) &&
+    bool shares = !e->q.without_wakes && !leader_is_drain_policy(d, e->policy) &&
                   !sees_alerts(state, e->policy, s->now.wall) &&
                   !leader_policy_plan_reserves_capacity(state, e->policy);
     struct evaluation *question =
@@ -359,8 +375,9 @@ static msec settle_time(const struct leader *d, const char *policy)
 
 static bool anything_drains(const struct state *state)
 {
-    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(state))
-        if (admin_drains(state_admin(state), host->host))
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(state_admin(state), &hosts); i-- > 0;)
+        if (admin_drains(state_admin(state), hosts[i]->host))
             return true;
     return false;
 }
@@ -497,7 +514,7 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
         e->q.failures = 0;
         return;
     }
-    /* Otherwise, a relief would move VMs to hosts that have not reported the same surge yet. */
+    /* A host reports a surge before its VMs do. With their old loads, a relief moves too many. */
     msec reports_due = saturation_get_reports_due(&d->saturation, s);
     if (s->now.mono < reports_due && !leader_is_drain_policy(d, e->policy)) {
         e->q.next = reports_due;

@@ -156,7 +156,7 @@ int leader_held_back(const struct leader *d, const struct step *s, const struct 
 
 void leader_hv(struct leader *d, struct step *s, const struct hv_result *result)
 {
-    if (start_order_on_probe_result(d->start_order, s, result) && d->recovery.vetoes == NULL)
+    if (start_order_on_probe_result(d->start_order, s, result))
         d->recovery.next = 0;
     for (size_t i = 0; i < d->n_inquiries; i++) {
         struct inquiry *q = &d->inquiries[i];

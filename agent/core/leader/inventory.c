@@ -128,8 +128,10 @@ void leader_inventory_committed(struct step *s, const struct state *state, const
 
 static bool holds_vms(const struct ha *ha, const char *host)
 {
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host)
-        if (ha_holder(vm, host) != NULL)
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(ha, host, &vms);
+    for (size_t i = 0; i < n_vms; i++)
+        if (ha_holder(vms[i], host) != NULL)
             return true;
     return false;
 }
@@ -177,9 +179,11 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
 /* Returns the ID of the host loss that the latest log entry recorded, or 0. */
 static uint64_t newest_loss(const struct state *state)
 {
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(state))
-        if (host->revision == state_index(state))
-            return host->loss;
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(state), &hosts);
+    for (size_t i = 0; i < n_hosts; i++)
+        if (hosts[i]->revision == state_index(state))
+            return hosts[i]->loss;
     return 0;
 }
 

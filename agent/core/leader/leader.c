@@ -34,6 +34,7 @@ static void forget_term(struct leader *d)
     leader_runs_clear(d);
     d->epoch++;
     d->recovery.is_planning = false;
+    leader_forget_restart_advice(d);
     d->n_inquiries = 0;
     leader_validations_forget(d, NULL);
     leader_told_clear(d); /* a new planner does not know what another one told */
@@ -53,9 +54,6 @@ void leader_free(struct leader *d)
     json_decref(d->next_losses);
     json_decref(d->recovery.waiting);
     reservations_free(d->reservations);
-    json_decref(d->recovery.vetoes);
-    json_decref(d->recovery.hooks.verdicts);
-    json_decref(d->recovery.hooks.asked);
     json_decref(d->recovery.waking);
     json_decref(d->recovery.short_of_room);
     start_order_free(d->start_order);
@@ -446,7 +444,10 @@ static void follow_shutdowns(struct leader *d, struct step *s, const struct view
 /* The use of a standing order without a plan starts the order's drain. */
 static void start_scheduled_drains(struct leader *d, struct step *s, const struct state *state)
 {
-    FOR_EACH_OF (Skein__Vote, order, state_orders, state) {
+    Skein__Vote *const *orders = NULL;
+    size_t n_orders = state_orders(state, &orders);
+    for (size_t i = 0; i < n_orders; i++) {
+        Skein__Vote *order = orders[i];
         if (!state_scheduled_drain_is_due(state, order, s->now.wall) ||
             leader_busy(d, order->key) ||
             automation_check_signer(state, order, s->now.wall, &(struct err){0}) < 0)

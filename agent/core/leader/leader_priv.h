@@ -124,6 +124,7 @@ struct question {
     char *outcome;           /* owned */
     char *health;            /* owned; JSON or NULL */
     json_t *refused;         /* owned; of the last outcome, or NULL */
+    bool without_wakes;      /* for one evaluation; see relief_waits_for_boot() */
 };
 
 /* A test run of a policy version in the worker, which shows whether the policy can plan drains. */
@@ -230,27 +231,15 @@ struct leader_roll {
 };
 
 /* Of the VMs that are to be restarted. */
-/* See recover_hooks.c. The JSON members are owned, or NULL. */
-struct restart_hooks {
-    json_t *verdicts; /* {UUID: {"wanted": host, "unwanted": {host: objection}}} */
-    json_t *asked;    /* {UUID: true}: the VMs that were expected to restart at the last look */
-    uint64_t token;   /* of the open question, or 0 */
-    msec next_look, next_refresh; /* mono */
-};
-
 struct leader_recovery {
-    struct restart_hooks hooks;
-    msec returning_since; /* mono: VMs have waited for their own hosts since then; 0: none does */
-    uint64_t asked[16];   /* tokens of the policies that have not answered yet */
-    size_t n_asked;
-    size_t n_hosts;   /* about which they were asked */
-    json_t *vetoes;   /* {UUID: {host: reason}}; owned; NULL: the policies have not been asked */
-    msec next;        /* mono: when the waiting VMs are planned again */
-    uint64_t index;   /* of the state, at the last look */
-    msec hurried_at;  /* mono: since then, the leader has made ... */
-    unsigned hurried; /* ... this many extra ticks */
-    json_t *waiting;  /* {UUID: why no host can take the VM}; owned, or NULL */
-    json_t *waking;   /* {host: monotonic start time of its wake-up}; owned, or NULL */
+    struct restart_advice *advice; /* see recover_policies.c; NULL: no VM is at risk */
+    msec returning_since;  /* mono: VMs have waited for their own hosts since then; 0: none does */
+    msec next;             /* mono: when the waiting VMs are planned again */
+    uint64_t index;        /* of the state, at the last look */
+    msec hurried_at;       /* mono: since then, the leader has made ... */
+    unsigned hurried;      /* ... this many extra ticks */
+    json_t *waiting;       /* {UUID: why no host can take the VM}; owned, or NULL */
+    json_t *waking;        /* {host: monotonic start time of its wake-up}; owned, or NULL */
     json_t *short_of_room; /* {UUID: true}: VMs that wait for the make-room plan; owned, or NULL */
     msec no_room_until;    /* no make-room plan is proposed before this monotonic time */
     bool is_planning;      /* a round is waiting for a task */
@@ -326,6 +315,7 @@ struct purpose {
     const struct plan_request *request; /* NULL when making or validating a policy's plan */
     bool drains;                        /* the snapshot is for the drain policy */
     bool asked;                         /* a user requested the migration of a specific VM */
+    bool without_wakes;                 /* no host in standby can be used */
 };
 
 /* ---- leader/rule_watch.c ---- */
@@ -596,12 +586,8 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
 
 /* ---- leader/recover_policies.c ---- */
 
-struct restart_vm;
-/* True if it has asked a policy. The answers are in d->recovery.vetoes at d->recovery.next. */
-bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *view,
-                         const struct state *state, struct question *q,
-                         const struct restart_vm *vms, size_t n);
-/* True if the evaluation with this token was such a question. */
+void leader_forget_restart_advice(struct leader *d);
+/* Returns true if the evaluation with this token was a question about restarts. */
 bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evaluated *answer);
 
 /* ---- leader/protection.c ---- */

@@ -18,9 +18,6 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
-/* The voters confirm and record each start. If thousands had a permit at once, the permits would
- * expire in the voters' queues. */
-#define UNCONFIRMED_STARTS_MAX 48
 /* With more migrations on one link, flushing a socket can take longer than the downtime limit. */
 #define LINK_SHARING_MAX 5
 /* After a failed attempt, the manager has this time to finish with the VM or correct its records.
@@ -447,6 +444,20 @@ static bool long_gone(const struct drive *v, const char *host)
     return !reachable(v, host) && h != NULL && view_silence(h, v->s->now) >= LEADER_HELD_UP_MS;
 }
 
+/* A policy makes no new plan while this one runs, although other hosts may need its relief. */
+static bool delays_relief(const struct drive *v)
+{
+    const struct saturation *saturation = &v->d->saturation;
+    if (v->p->body->policy[0] == '\0')
+        return false;
+    if (strcmp(v->p->body->class, "thermal") == 0)
+        return true;
+    for (size_t i = 0; i < saturation->n_hosts; i++)
+        if (reachable(v, saturation->hosts[i].name))
+            return true;
+    return false;
+}
+
 bool leader_holds_up_others(const struct drive *v)
 {
     const struct plan *p = v->p;
@@ -459,7 +470,7 @@ bool leader_holds_up_others(const struct drive *v)
             reachable(v, later->from) && reachable(v, later->to) && !may_rest_on(v, later, m))
             return true;
     }
-    return p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING;
+    return p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING || delays_relief(v);
 }
 
 /* By the gate rules: within a window, and after the canary has rested. A canary that failed ends

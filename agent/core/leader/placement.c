@@ -20,7 +20,9 @@ static void hold_reservations(struct reservations *r, const struct state *state,
         if (plan_state_ended(p->state) && plan_count(p, SKEIN__ACTION_STATE__ACTION_SUCCEEDED) == 0)
             reservations_release_for_plan(r, p->body->id);
     reservations_unhold(r);
-    FOR_EACH_OF_REVERSED (Skein__RequestRecord, q, state_requests, state) {
+    Skein__RequestRecord *const *requests = NULL;
+    for (size_t i = state_requests(state, &requests); i-- > 0;) {
+        Skein__RequestRecord *q = requests[i];
         if (state_request_open(q) && q->uuid != NULL && q->to != NULL)
             reservations_hold(r, q->uuid, q->to, "", now + RESERVATION_HOLD_MS);
     }

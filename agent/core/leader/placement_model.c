@@ -5,7 +5,9 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/sites.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
+#include "proto/plan_classes.h"
 
 /* Between requests. A request applies the changes since the last tick itself. */
 #define TICK_EVERY_MS 2000
@@ -17,7 +19,10 @@
  * grown by at least this size. */
 #define GARBAGE_MIN ((size_t)1 << 20)
 /* A tick adds about this many VMs to a new model, so that it does not delay Raft's heartbeats. */
-#define VMS_PER_TICK 2000
+#define VMS_PER_TICK 1000
+/* Comparing a reported VM with the model costs less than adding it. */
+#define SCANNED_VMS_PER_TICK 2000
+#define LARGE_RECOVERY_STARTS 100
 
 struct placement_model {
     struct model_base *base;  /* NULL: there is no model */
@@ -29,6 +34,7 @@ struct placement_model {
     json_t *sites; /* the sites, their links and their drains */
     size_t size;   /* model_base_size() when the model was built */
     msec tick_at, rebuild_at;
+    msec in_use_until; /* a while after the last request */
 };
 
 struct placement_model *placement_model_new(void)
@@ -43,7 +49,8 @@ static void clear(struct placement_model *pm)
     free(pm->hosts);
     model_base_free(pm->base);
     json_decref(pm->sites);
-    *pm = (struct placement_model){.tick_at = pm->tick_at, .rebuild_at = pm->rebuild_at};
+    *pm = (struct placement_model){
+        .tick_at = pm->tick_at, .rebuild_at = pm->rebuild_at, .in_use_until = pm->in_use_until};
 }
 
 void placement_model_free(struct placement_model *pm)
@@ -79,8 +86,9 @@ static uint64_t shared_hash(const struct placement_model *pm, const struct place
                             bool *wanted)
 {
     uint64_t hash = PLACEMENT_HASH_START;
-    FOR_EACH_OF_REVERSED (Skein__Rule, rule, rulebook_rules, state_rulebook(from->state))
-        placement_hash_rule(&hash, rule, from->step->now.wall);
+    Skein__Rule *const *rules = NULL;
+    for (size_t i = rulebook_rules(state_rulebook(from->state), &rules); i-- > 0;)
+        placement_hash_rule(&hash, rules[i], from->step->now.wall);
     FOR_EACH_PLAN_NEWEST_FIRST (p, from->state) {
         bool running = plan_state_running(p->state);
         if (!running && sat_sub(from->step->now.wall, p->changed_at) > MOVED_MS)
@@ -103,6 +111,13 @@ static uint64_t shared_hash(const struct placement_model *pm, const struct place
     return hash;
 }
 
+/* Unlike model_find_vm(), this does not compare the names of all VMs. */
+static int find_vm_by_uuid(const struct model *m, const char *uuid)
+{
+    int at = LOWER_BOUND(i, m->n_vms, strcmp(m->vms[i].id, uuid) < 0);
+    return at < m->n_vms && strcmp(m->vms[at].id, uuid) == 0 ? at : MODEL_NONE;
+}
+
 /* Marks the hosts whose own tags or whose VMs' tags have changed, or all if that is unknown. */
 static void mark_tagged(struct placement_model *pm, const struct settings *settings)
 {
@@ -114,7 +129,7 @@ static void mark_tagged(struct placement_model *pm, const struct settings *setti
         struct tag_key tag;
         if (!tag_setting_parse(key, &tag))
             continue;
-        int vm = tag.kind == TAG_VM ? model_find_vm(m, tag.id) : MODEL_NONE;
+        int vm = tag.kind == TAG_VM ? find_vm_by_uuid(m, tag.id) : MODEL_NONE;
         struct host_watch *w = find(pm, vm != MODEL_NONE ? m->hosts[m->vms[vm].host].name : tag.id);
         if (w != NULL)
             w->changed = true;
@@ -315,6 +330,7 @@ static int refresh(struct placement_model *pm, const struct placement_source *fr
 int placement_model_get(struct placement_model *pm, const struct placement_source *from,
                         struct model_base **ret, struct err *err)
 {
+    pm->in_use_until = from->step->now.mono + REBUILD_EVERY_MS;
     bool is_gradual = task_is_necessary(from->step, view_count_vms(from->view));
     int rc = refresh(pm, from, is_gradual ? VMS_PER_TICK : SIZE_MAX, err);
     if (rc < 0)
@@ -328,13 +344,42 @@ int placement_model_get(struct placement_model *pm, const struct placement_sourc
     return 0;
 }
 
+/* Spreads a burst of reports over several ticks. Returns true if this tick's share is used up. */
+static bool scan_some_reports(struct placement_model *pm, const struct placement_source *from)
+{
+    size_t n_vms = 0;
+    for (size_t i = 0; i < pm->n_watched && n_vms < SCANNED_VMS_PER_TICK; i++) {
+        const struct view_host *host = view_at(from->view, i);
+        if (host->detail_mono == pm->hosts[i].detail_mono)
+            continue;
+        host_watch_scan(&pm->hosts[i], from, host, false, model_base_model(pm->base));
+        n_vms += host->n_vms;
+    }
+    return n_vms >= SCANNED_VMS_PER_TICK;
+}
+
+/* A lost host and the new hosts of its VMs can only be updated together. In a large recovery, that
+ * is too much for one tick, so an unused model is built again afterwards. */
+static bool is_large_recovery_running(const struct placement_source *from)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, from->state)
+        if (plan_state_running(p->state) && plan_class_is_recovery(p->body->class) &&
+            p->body->n_moves >= LARGE_RECOVERY_STARTS)
+            return task_is_necessary(from->step, view_count_vms(from->view));
+    return false;
+}
+
 void placement_model_tick(struct placement_model *pm, const struct placement_source *from)
 {
     msec now = from->step->now.mono;
     struct err ignored; /* the next request reports the error */
-    if (now < pm->tick_at)
+    if (now < pm->tick_at || (has_same_hosts(pm, from->view) && scan_some_reports(pm, from)))
         return;
     pm->tick_at = now + TICK_EVERY_MS;
+    if (now >= pm->in_use_until && is_large_recovery_running(from)) {
+        clear(pm);
+        return;
+    }
     if (pm->size > 0 && model_base_size(pm->base) > pm->size + MAX(pm->size, GARBAGE_MIN) &&
         now >= pm->rebuild_at)
         clear(pm);

@@ -166,13 +166,27 @@ static void add_key(struct host_watch *w, const char *text)
     w->keys[w->n_keys++] = text_hash(text) | 1; /* 0 marks an empty slot of a key_set */
 }
 
+/* A lost host's last report still lists the VMs that have restarted elsewhere. The model ignores
+ * those copies, so they must not tie the host to all the new hosts of its VMs. */
+static bool has_left_lost_host(const struct placement_source *from, const struct view_host *host,
+                               const char *uuid)
+{
+    if (uuid == NULL || !remembered_is_away(host))
+        return false;
+    const Skein__VmRecord *record = ha_vm(state_ha(from->state), uuid);
+    return record != NULL && strcmp(record->host, host->name) != 0;
+}
+
 static void add_keys(struct host_watch *w, const struct placement_source *from,
                      const struct view_host *host)
 {
     Skein__VmRecord *const *records = NULL;
     for (size_t i = remembered_vms(from, host, &records); i-- > 0;)
-        add_key(w, records[i]->uuid);
+        if (strcmp(records[i]->host, host->name) == 0)
+            add_key(w, records[i]->uuid);
     for (size_t i = 0; i < host->n_vms; i++) {
+        if (has_left_lost_host(from, host, host->vms[i]->uuid))
+            continue;
         add_key(w, host->vms[i]->uuid);
         add_key(w, host->vms[i]->nvram_path);
     }

@@ -108,7 +108,10 @@ static void follow(struct leader *d, const struct library *l)
     d->n_evaluators = kept;
     for (size_t i = 0; i < kept; i++)
         forget_broken(&d->evaluators[i], l);
-    FOR_EACH_OF (Skein__PolicyRecord, entry, library_records, l) {
+    Skein__PolicyRecord *const *records = NULL;
+    size_t n_records = library_records(l, &records);
+    for (size_t k = 0; k < n_records; k++) {
+        Skein__PolicyRecord *entry = records[k];
         if (proposes(entry))
             add(d, entry->name, false, is_drain(entry->name));
         if (runs_in_shadow(entry))

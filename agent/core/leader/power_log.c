@@ -25,7 +25,7 @@
 
 /* ---- a wake-up in progress ---- */
 
-static msec get_wake_time(const struct state *state, const char *host)
+msec power_log_get_wake_time(const struct state *state, const char *host)
 {
     const Skein__HostPower *power = state_power(state, host);
     return power != NULL && power->has_wake_ms ? (msec)power->wake_ms : UNMEASURED_WAKE_MS;
@@ -33,7 +33,8 @@ static msec get_wake_time(const struct state *state, const char *host)
 
 msec power_log_get_wake_timeout(const struct state *state, const char *host)
 {
-    return MAX(OVERDUE_FACTOR * get_wake_time(state, host) + OVERDUE_MARGIN_MS, OVERDUE_LEAST_MS);
+    return MAX(OVERDUE_FACTOR * power_log_get_wake_time(state, host) + OVERDUE_MARGIN_MS,
+               OVERDUE_LEAST_MS);
 }
 
 enum wake_progress power_log_get_progress(const struct step *s, const struct state *state,
@@ -52,7 +53,8 @@ enum wake_progress power_log_get_progress(const struct step *s, const struct sta
     bool has_failed_twice = plan_item_returned(wake) && wake->permit->attempt > 1;
     if (has_failed_twice || (wake->permit != NULL && wake->permit->attempt > 2))
         return WAKE_LATE;
-    if (elapsed >= get_wake_time(state, wake->move->to) * LATE_PERCENT / 100 + LATE_MARGIN_MS)
+    if (elapsed >=
+        power_log_get_wake_time(state, wake->move->to) * LATE_PERCENT / 100 + LATE_MARGIN_MS)
         return WAKE_LATE;
     return WAKE_EXPECTED;
 }
@@ -88,9 +90,11 @@ static bool has_failed(const struct plan_item *item)
     if (state == SKEIN__ACTION_STATE__ACTION_CANCELLED) /* no running host could send the command */
         return item->move->type == PLAN_WAKE &&
                text_is(item->report->code, err_name(ERR_UNAVAILABLE));
-    /* The loss of the host that sent the command says nothing about the host in standby. */
+    /* The loss of the host that sent the command says nothing about the host in standby, unless two
+     * attempts have failed before. */
+    bool has_failed_twice = item->permit != NULL && item->permit->attempt > 2;
     return state == SKEIN__ACTION_STATE__ACTION_FAILED &&
-           !text_is(item->report->cause, CAUSE_HOST_AWAY);
+           (has_failed_twice || !text_is(item->report->cause, CAUSE_HOST_AWAY));
 }
 
 static bool was_stopped_by_user(const struct plan *p)

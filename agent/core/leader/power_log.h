@@ -43,6 +43,8 @@ bool power_log_avoids_wake(const struct power_log_entry *entry, const struct ste
 /* Returns true while policies must not repeat a failed standby. */
 bool power_log_avoids_standby(const struct power_log_entry *entry, const struct step *s);
 
+/* Returns the measured duration of the host's wake-up, or a default. */
+msec power_log_get_wake_time(const struct state *state, const char *host);
 /* Returns the time after which a wake-up of the host is overdue. */
 msec power_log_get_wake_timeout(const struct state *state, const char *host);
 enum wake_progress power_log_get_progress(const struct step *s, const struct state *state,

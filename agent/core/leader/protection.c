@@ -37,6 +37,7 @@ void leader_free_ha_restart_forecast(struct leader *d)
         return;
     json_decref(p->last.outcome);
     json_decref(p->last.vms);
+    json_decref(p->last.checked);
     json_decref(p->last.orders);
     json_decref(p->asked);
     free(p);
@@ -80,7 +81,10 @@ static void add_vms(const struct state *state, json_t *request, struct start_ord
 {
     json_t *uuids = json_array(), *host_cpu = json_array(), *obstacles = json_object();
     json_t *definitions = json_array();
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, state_ha(state)) {
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms(state_ha(state), &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *vm = vms[i];
         _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
         struct err err;
         if (!vm->protect ||
@@ -260,14 +264,14 @@ static void take_outcome(struct leader_protection *p, const struct step *s, json
 {
     const json_t *shortfalls = json_object_get(outcome, "shortfalls");
     json_t *vms = json_object();
-    JSON_EACH (item, p->asked)
-        json_object_set_new(vms, json_string_value(item), json_null());
     JSON_EACH (shortfall, shortfalls)
         json_object_set(vms, text_of(shortfall, "uuid"), shortfall);
     json_decref(p->last.outcome);
     json_decref(p->last.vms);
     p->last.outcome = json_incref(outcome);
     p->last.vms = vms;
+    json_decref(p->last.checked);
+    p->last.checked = TAKE_PTR(p->asked);
     p->last.at = s->now.wall;
     p->last.failure = (struct err){0};
     p->failures = 0;

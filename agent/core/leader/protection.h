@@ -10,7 +10,8 @@
 /* The result of the last check. The leader owns all members, which are NULL before any check. */
 struct protection {
     json_t *outcome;    /* the result of planning_handle_ha_simulation_request() */
-    json_t *vms;        /* {UUID: why the VM could not restart, or null} for each checked VM */
+    json_t *checked;    /* [UUID] of the checked VMs, sorted */
+    json_t *vms;        /* {UUID: why the VM could not restart} */
     json_t *orders;     /* {UUID: start_order_describe()} of the VMs that have a start order */
     msec at;            /* wall */
     bool is_slow;       /* checks are too slow for a caller to wait for the next one */

@@ -4,6 +4,7 @@
  * replicated state are the only memory of earlier attempts, so a new leader continues where the old
  * one stopped. A failed start is not retried within its plan: the next plan avoids that host for a
  * while. A VM without a suitable host waits, and is planned again until a host can take it. */
+#include "agent/core/base/task.h"
 #include "agent/core/leader/recover_priv.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/cluster.h"
@@ -20,7 +21,6 @@ struct recovery_round *recovery_new_round(struct leader *d, struct step *s, cons
                                  .s = s,
                                  .view = view,
                                  .state = state,
-                                 .verdicts = json_incref(d->recovery.hooks.verdicts),
                                  .n_owners = 1,
                                  .epoch = d->epoch,
                                  .question.asked = s->now.mono};
@@ -68,8 +68,7 @@ void recovery_end_round(struct recovery_round *r, const struct err *failure)
 {
     struct leader_recovery *recovery = &r->d->recovery;
     msec now = r->s->now.mono;
-    if (recovery->vetoes == NULL) /* otherwise `next` is the deadline of the policies */
-        recovery->next = MAX(recovery->next, now + REPLAN_FACTOR * (now - r->question.asked));
+    recovery->next = MAX(recovery->next, now + REPLAN_FACTOR * (now - r->question.asked));
     recovery->is_planning = false;
     note_waiting(r, failure);
 }
@@ -77,9 +76,10 @@ void recovery_end_round(struct recovery_round *r, const struct err *failure)
 /* True if a VM is due that the last round has not found waiting. */
 static bool has_news(const struct recovery_round *r)
 {
-    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_down_vms, state_ha(r->state))
-        if (json_object_get(r->d->recovery.waiting, vm->uuid) == NULL &&
-            recovery_vm_needs_restart(r, vm))
+    Skein__VmRecord *const *vms = NULL;
+    for (size_t i = ha_down_vms(state_ha(r->state), &vms); i-- > 0;)
+        if (json_object_get(r->d->recovery.waiting, vms[i]->uuid) == NULL &&
+            recovery_vm_needs_restart(r, vms[i]))
             return true;
     return false;
 }
@@ -92,11 +92,10 @@ static void start_round_if_due(struct leader *d, struct step *s, const struct vi
     bool is_time = s->now.mono >= d->recovery.next;
     if (ha_consent(state_ha(state)) == NULL || ha_down_vms(state_ha(state), &down) == 0) {
         json_decref(TAKE_PTR(d->recovery.waiting));
-        json_decref(TAKE_PTR(d->recovery.vetoes));
         d->recovery.returning_since = 0;
         return;
     }
-    if (d->recovery.is_planning || (!is_time && d->recovery.vetoes != NULL))
+    if (d->recovery.is_planning)
         return;
     if ((!is_time && d->recovery.index == state_index(state)) || leader_busy(d, RECOVERY_KEY) ||
         !leader_knows_fleet(d, s, view) || leader_find_unreported_migration(s, view, state) != NULL)
@@ -108,7 +107,7 @@ static void start_round_if_due(struct leader *d, struct step *s, const struct vi
     if (!is_time && !has_news(r))
         return;
     d->recovery.next = s->now.mono + REPLAN_MS;
-    r->vetoes = TAKE_PTR(d->recovery.vetoes);
+    recovery_take_advice(r);
     recovery_add_vms_to_restart(r);
     if (r->n_vms > 0 && state_cluster_is_shut_down(state)) {
         err_set(&err, ERR_DENIED,
@@ -131,7 +130,7 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
                     const struct state *state)
 {
     start_round_if_due(d, s, view, state);
-    recovery_ask_hooks_ahead(d, s, view, state);
+    recovery_ask_policies_ahead(d, s, view, state);
 }
 
 /* The entries that lead from a proof to the first permits follow each other at once. After that,
@@ -142,6 +141,8 @@ bool leader_is_recovering(struct leader *d, const struct step *s, const struct s
     if (!d->leads || ha_consent(state_ha(state)) == NULL ||
         ha_down_vms(state_ha(state), &down) == 0)
         return false;
+    if (task_is_necessary(s, ha_count_vms(state_ha(state))))
+        return false; /* one turn of the loop would contain several long ticks */
     if (s->now.mono >= d->recovery.hurried_at + REPLAN_MS) {
         d->recovery.hurried_at = s->now.mono;
         d->recovery.hurried = 0;

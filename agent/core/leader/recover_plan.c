@@ -6,18 +6,13 @@
 
 #define STARTS_MAX 500 /* in one plan */
 
-static int by_priority(const void *a, const void *b)
-{
-    const struct restart_vm *x = a, *y = b;
-    if (recovery_get_vm_priority(x) != recovery_get_vm_priority(y))
-        return recovery_get_vm_priority(x) > recovery_get_vm_priority(y) ? -1 : 1;
-    return strcmp(x->record->uuid, y->record->uuid);
-}
-
 static json_t *start_reason(const struct recovery_round *r, const struct restart_vm *vm)
 {
     _cleanup_json_ json_t *reason = recovery_format_restart_reason(r, vm->record);
-    const char *objection = restart_vm_get_objection(vm, vm->host);
+    const json_t *verdict = json_object_get(r->verdicts, vm->record->uuid);
+    const char *objection = restart_verdict_get_objection(verdict, vm->host);
+    if (r->verdicts != NULL && verdict == NULL && vm->chosen)
+        return json_sprintf("%s; " RESTART_UNJUDGED, json_string_value(reason));
     if (objection[0] == '\0')
         return TAKE_PTR(reason);
     struct err line; /* limits the length of the policy's text, and keeps it printable */
@@ -87,7 +82,8 @@ static void close_old_hosts(const struct recovery_round *r, struct fleet_model *
         if (h == NULL || !view_fresh(h, r->s->now, r->d->conf->stale_after) ||
             snapshot_sleeps(h, r->state, r->s))
             continue;
-        if (h->gone || ha_is_lost(ha_host(state_ha(r->state), h->name)))
+        bool is_at_risk = r->is_ahead && !h->own && !view_reachable(h);
+        if (h->gone || is_at_risk || ha_is_lost(ha_host(state_ha(r->state), h->name)))
             host->state = HOST_OFFLINE;
         else if (h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_HA)
             host->state = HOST_CORDONED;
@@ -182,11 +178,7 @@ static void on_hosts_chosen(struct recovery_round *r, const struct err *failure)
         return;
     }
     apply_start_order(r);
-    if (r->vetoes == NULL &&
-        leader_recovery_ask(r->d, r->s, r->view, r->state, &r->question, r->vms, r->n_vms))
-        recovery_end_round(r, failure); /* the next round uses the answers */
-    else
-        recovery_run_task(r, check_hosts, NULL, on_hosts_checked);
+    recovery_run_task(r, check_hosts, NULL, on_hosts_checked);
 }
 
 void recovery_propose_restart_plan(struct recovery_round *r)
@@ -202,11 +194,12 @@ void recovery_propose_restart_plan(struct recovery_round *r)
     }
     recovery_postpone_vms_awaiting_capacity(r);
     recovery_add_vms_of_just_failed_hosts(r);
-    qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
+    recovery_sort_vms_by_priority(r);
     _cleanup_json_ json_t *unwakeable = recovery_list_unwakeable_hosts(r);
     _cleanup_json_ json_t *immobile = recovery_list_unmovable_vms(r);
     const struct restart_terms terms = {.tag_rules = json_object_get(r->vetoes, RESTART_TAG_RULES),
                                         .unwakeable = unwakeable,
-                                        .immobile = immobile};
+                                        .immobile = immobile,
+                                        .verdicts = r->verdicts};
     recovery_run_task(r, choose_hosts, &terms, on_hosts_chosen);
 }

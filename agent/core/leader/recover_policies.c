@@ -1,40 +1,90 @@
-/* leader/recover_policies.c - asks the active policies which hosts they refuse for the VMs that are
- * about to restart, and which rules they derive from tags. A policy that fails or is late has no
- * say. */
+/* leader/recover_policies.c - asks the active policies in advance where VMs should restart.
+ *
+ * The leader asks as soon as a host is suspected, so the answers are ready before the host is
+ * proven to be off. A restart uses the answers that have arrived, and never waits for one. */
 #include "agent/core/leader/recover_priv.h"
+#include "agent/core/state/cluster.h"
 #include "planner/core/model/policy_text.h"
 
-#define ANSWER_MS 500  /* the longest delay that policies can add to a restart */
 #define PAIRS_MAX 5000 /* the VMs with the highest priority come first */
 #define TAG_RULES_MAX 2000
+#define QUESTIONS_MAX 17 /* one about the hooks of all policies, and one for each other policy */
+#define HOOKS_QUESTION 0
+#define REFRESH_MS 15000 /* answers of this age are renewed */
+/* The pause as a multiple of the time that the answers took, because urgent plans use the same
+ * worker. */
+#define REFRESH_FACTOR 10
+#define GIVE_UP_MS 120000 /* for answers that never arrive */
+
+/* A change of these values outdates the answers. */
+struct advice_basis {
+    uint64_t policy_generation;
+    size_t n_evaluators, n_hosts;
+    bool knows_fleet; /* a new leader asks before that, because restarts begin at that moment */
+};
+
+/* The JSON members are owned, or NULL. An answer stays in use until a later one replaces it. */
+struct restart_advice {
+    json_t *vms; /* {UUID: true}: the subjects of the last questions */
+    struct advice_basis basis;
+    bool is_taking_snapshot;
+    msec asked_at, refresh_at;      /* mono */
+    uint64_t tokens[QUESTIONS_MAX]; /* 0: no answer is due */
+    json_t *answers[QUESTIONS_MAX]; /* as recovery_round.verdicts for HOOKS_QUESTION, else as its
+                                       vetoes */
+};
+
+void leader_forget_restart_advice(struct leader *d)
+{
+    struct restart_advice *a = TAKE_PTR(d->recovery.advice);
+    if (a == NULL)
+        return;
+    for (size_t i = 0; i < QUESTIONS_MAX; i++)
+        json_decref(a->answers[i]);
+    json_decref(a->vms);
+    free(a);
+}
+
+/* ---- questions ---- */
+
+/* Returns an active policy that may have the hooks allow, prefer or limits, or NULL. */
+static const Skein__PolicyRecord *find_policy_with_hooks(const struct state *state)
+{
+    Skein__PolicyRecord *const *records = NULL;
+    size_t n_records = library_records(state_library(state), &records);
+    for (size_t i = 0; i < n_records; i++) {
+        Skein__PolicyRecord *r = records[i];
+        if (r->active != NULL && r->switched_to == NULL &&
+            policy_text_has_api_2((const char *)r->active->source.data, r->active->source.len))
+            return r;
+    }
+    return NULL;
+}
 
 static bool is_candidate(const struct view_host *h)
 {
-    return !h->gone && h->summary != NULL && h->summary->state == SKEIN__HOST_STATE__HOST_UP;
+    return (h->own || view_reachable(h)) && h->summary != NULL &&
+           h->summary->state == SKEIN__HOST_STATE__HOST_UP;
 }
 
-/* Returns the (VM, host) pairs for the policies to judge (planner/worker/evaluate/handlers.h), or
- * NULL if there is no choice to make. Each action's ID is "UUID HOST". */
-static char *pairs_text(const struct view *view, const struct restart_vm *vms, size_t n,
-                        size_t *ret_hosts)
+/* Returns the (VM, host) pairs for the policies to judge (planner/worker/evaluate/handlers.h).
+ * Each action's ID is "UUID HOST". */
+static char *pairs_text(const struct recovery_round *r)
 {
     _cleanup_json_ json_t *list = json_pack("[{s:b}]", "tag_rules", true);
-    *ret_hosts = 0;
-    FOR_EACH_VIEW_HOST (host, view)
-        *ret_hosts += is_candidate(host);
-    for (size_t i = 0; i<n && * ret_hosts> 1 && json_array_size(list) < PAIRS_MAX; i++)
-        for (size_t k = 0; vms[i].chosen && k < view_count(view); k++) {
-            const char *uuid = vms[i].record->uuid, *host = view_at(view, k)->name;
-            if (is_candidate(view_at(view, k)))
+    for (size_t i = 0; i < r->n_vms && json_array_size(list) < PAIRS_MAX; i++) {
+        const char *uuid = r->vms[i].record->uuid;
+        FOR_EACH_VIEW_HOST (host, r->view)
+            if (is_candidate(host))
                 json_array_append_new(
-                    list, json_pack("{s:s, s:s, s:o, s:b}", "vm", uuid, "to", host, "action",
-                                    json_sprintf("%s %s", uuid, host), "alone", true));
-        }
-    return json_array_size(list) > 1 ? json_dumps(list, JSON_COMPACT) : NULL;
+                    list, json_pack("{s:s, s:s, s:o, s:b}", "vm", uuid, "to", host->name, "action",
+                                    json_sprintf("%s %s", uuid, host->name), "alone", true));
+    }
+    return json_dumps(list, JSON_COMPACT);
 }
 
-uint64_t recovery_ask_policy(struct step *s, struct question *q, const char *policy,
-                             const char *source, size_t len, const char *request)
+static uint64_t ask_policy(struct step *s, struct question *q, const char *policy,
+                           const char *source, size_t len, const char *request)
 {
     struct evaluation *e = xcalloc(1, sizeof *e);
     *e = (struct evaluation){.snapshot = q->snapshot,
@@ -57,44 +107,123 @@ static bool has_only_shared_hooks(const char *source, size_t len)
            memmem(source, len, "trigger", strlen("trigger")) == NULL;
 }
 
-/* Returns true if the hooks were not asked in advance about a VM, as after a change of leader. */
-static bool has_unforeseen_vm(const struct leader_recovery *r, const struct restart_vm *vms,
-                              size_t n)
+static void ask_hooks(struct recovery_round *r, struct restart_advice *a)
 {
-    for (size_t i = 0; i < n; i++)
-        if (vms[i].chosen && json_object_get(r->hooks.asked, vms[i].record->uuid) == NULL)
-            return true;
-    return false;
+    const Skein__PolicyRecord *policy = find_policy_with_hooks(r->state);
+    if (policy == NULL)
+        return;
+    json_t *uuids = json_array();
+    _cleanup_json_ json_t *request = json_pack("{s:o}", "restarts", uuids);
+    for (size_t i = 0; i < r->n_vms; i++)
+        json_array_append_new(uuids, json_string(r->vms[i].record->uuid));
+    /* A request must name one policy, but the worker asks all policies in the snapshot. */
+    _cleanup_(freep) char *text = json_dumps(request, JSON_COMPACT);
+    const ProtobufCBinaryData *source = &policy->active->source;
+    a->tokens[HOOKS_QUESTION] =
+        ask_policy(r->s, &r->question, policy->name, (const char *)source->data, source->len, text);
 }
 
-bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *view,
-                         const struct state *state, struct question *q,
-                         const struct restart_vm *vms, size_t n)
+static void ask_filters(struct recovery_round *r, struct restart_advice *a)
 {
-    struct leader_recovery *r = &d->recovery;
-    _cleanup_(freep) char *pairs = pairs_text(view, vms, n, &r->n_hosts);
-    r->n_asked = 0;
-    if (pairs != NULL && has_unforeseen_vm(r, vms, n)) {
-        r->asked[0] = recovery_ask_hooks(d, s, state, q, vms, n);
-        r->n_asked = r->asked[0] != 0;
-    }
-    for (size_t i = 0; pairs != NULL && i < d->n_evaluators && r->n_asked < ARRAY_SIZE(r->asked);
-         i++) {
-        const struct evaluator *policy = &d->evaluators[i];
+    _cleanup_(freep) char *pairs = pairs_text(r);
+    size_t n = HOOKS_QUESTION + 1;
+    for (size_t i = 0; a->basis.n_hosts > 1 && i < r->d->n_evaluators && n < QUESTIONS_MAX; i++) {
+        const struct evaluator *policy = &r->d->evaluators[i];
         char digest[HASH_HEX_SIZE];
-        size_t len;
-        const char *source = leader_source(d, policy, state, &len, digest);
-        if (source == NULL || policy->in_shadow || policy->implicit || policy->q.failures > 0)
+        size_t len = 0;
+        const char *source = leader_source(r->d, policy, r->state, &len, digest);
+        if (source == NULL || policy->in_shadow || policy->implicit || policy->q.failures > 0 ||
+            has_only_shared_hooks(source, len))
             continue;
-        if (!has_only_shared_hooks(source, len))
-            r->asked[r->n_asked++] = recovery_ask_policy(s, q, policy->policy, source, len, pairs);
+        a->tokens[n++] = ask_policy(r->s, &r->question, policy->policy, source, len, pairs);
     }
-    if (r->n_asked == 0)
-        return false;
-    r->vetoes = json_pack("{s:[]}", RESTART_TAG_RULES);
-    r->next = s->now.mono + ANSWER_MS;
-    return true;
+    for (; n < QUESTIONS_MAX; n++)
+        json_decref(TAKE_PTR(a->answers[n]));
 }
+
+static int take_snapshot(struct recovery_round *r, const void *input _unused_, struct err *err)
+{
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = recovery_take_snapshot(r, err);
+    return fleet != NULL ? 0 : -(int)err->code;
+}
+
+/* A freeze fails the round, but the answers are needed as soon as the freeze ends. */
+static void on_snapshot_taken(struct recovery_round *r, const struct err *failure _unused_)
+{
+    struct restart_advice *a = r->d->recovery.advice;
+    if (a == NULL)
+        return;
+    a->is_taking_snapshot = false;
+    memset(a->tokens, 0, sizeof a->tokens);
+    if (r->question.snapshot == NULL)
+        return;
+    ask_hooks(r, a);
+    ask_filters(r, a);
+}
+
+/* ---- when to ask ---- */
+
+static bool awaits_answers(const struct restart_advice *a, msec now)
+{
+    bool awaits = a->is_taking_snapshot;
+    for (size_t i = 0; i < QUESTIONS_MAX; i++)
+        awaits = awaits || a->tokens[i] != 0;
+    return awaits && now - a->asked_at < GIVE_UP_MS;
+}
+
+static bool is_outdated(const struct restart_advice *a, const json_t *vms,
+                        struct advice_basis basis, msec now)
+{
+    JSON_EACH_MEMBER (uuid, unused, vms)
+        if (json_object_get(a->vms, uuid) == NULL)
+            return true;
+    return now >= a->refresh_at || basis.policy_generation != a->basis.policy_generation ||
+           basis.n_evaluators != a->basis.n_evaluators || basis.n_hosts != a->basis.n_hosts ||
+           basis.knows_fleet != a->basis.knows_fleet;
+}
+
+void recovery_ask_policies_ahead(struct leader *d, struct step *s, const struct view *view,
+                                 const struct state *state)
+{
+    _cleanup_json_ json_t *vms = NULL;
+    if (ha_consent(state_ha(state)) != NULL && !state_cluster_is_shut_down(state))
+        vms = recovery_list_vms_at_risk(d, view, state);
+    if (json_object_size(vms) == 0) {
+        leader_forget_restart_advice(d);
+        return;
+    }
+    if (d->recovery.advice == NULL)
+        d->recovery.advice = xcalloc(1, sizeof *d->recovery.advice);
+    struct restart_advice *a = d->recovery.advice;
+    msec now = s->now.mono;
+    if (awaits_answers(a, now)) {
+        a->refresh_at = MAX(a->refresh_at, now + REFRESH_FACTOR * (now - a->asked_at));
+        return;
+    }
+    struct advice_basis basis = {library_generation(state_library(state)), d->n_evaluators, 0,
+                                 leader_knows_fleet(d, s, view)};
+    FOR_EACH_VIEW_HOST (host, view)
+        basis.n_hosts += is_candidate(host);
+    if (d->recovery.is_planning || !is_outdated(a, vms, basis, now) || !leader_time_known(d, s))
+        return;
+    json_decref(a->vms);
+    a->vms = TAKE_PTR(vms);
+    a->basis = basis;
+    a->asked_at = now;
+    a->refresh_at = now + REFRESH_MS;
+    a->is_taking_snapshot = true;
+
+    _cleanup_(recovery_release_roundp) struct recovery_round *r =
+        recovery_new_round(d, s, view, state);
+    r->is_ahead = true;
+    recovery_collect_restart_attempts(r);
+    recovery_account_for_starting_vms(r); /* they are judged too, because a start can fail */
+    recovery_add_vms_at_risk(r, a->vms);
+    recovery_sort_vms_by_priority(r);
+    recovery_run_task(r, take_snapshot, NULL, on_snapshot_taken);
+}
+
+/* ---- answers ---- */
 
 static void add_veto(json_t *vetoes, const json_t *refusal)
 {
@@ -119,35 +248,64 @@ static void add_tag_rule(json_t *rules, json_t *item)
     json_array_append(rules, item);
 }
 
+static json_t *read_vetoes(const json_t *refusals, size_t n_hosts)
+{
+    _cleanup_json_ json_t *all = json_object();
+    json_t *rules = json_array(), *vetoes = json_pack("{s:o}", RESTART_TAG_RULES, rules);
+    JSON_EACH (refusal, refusals) {
+        add_veto(all, refusal);
+        add_tag_rule(rules, refusal);
+    }
+    /* A policy that refuses every host must not outweigh the other policies. */
+    JSON_EACH_MEMBER (uuid, hosts, all)
+        if (json_object_size(hosts) < n_hosts)
+            json_object_set(vetoes, uuid, hosts);
+    return vetoes;
+}
+
+static json_t *read_verdicts(const json_t *list)
+{
+    json_t *verdicts = json_object();
+    JSON_EACH (verdict, list)
+        json_object_set(verdicts, text_of(verdict, "uuid"), verdict);
+    return verdicts;
+}
+
 bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evaluated *answer)
 {
-    struct leader_recovery *r = &d->recovery;
-    bool is_from_hooks = token != 0 && token == r->hooks.token;
-    if (is_from_hooks)
-        recovery_store_verdicts(d, answer);
-    size_t i = 0;
-    while (i < r->n_asked && r->asked[i] != token)
-        i++;
-    if (i == r->n_asked || r->vetoes == NULL)
-        return is_from_hooks;
-    r->asked[i] = r->asked[--r->n_asked];
-    if (r->n_asked == 0)
-        r->next = 0;
-    _cleanup_json_ json_t *refusals =
-        answer != NULL && answer->refusals != NULL ? json_loads(answer->refusals, 0, NULL) : NULL;
-    _cleanup_json_ json_t *vetoes = json_object();
-    JSON_EACH (refusal, refusals) {
-        add_veto(vetoes, refusal);
-        add_tag_rule(json_object_get(r->vetoes, RESTART_TAG_RULES), refusal);
+    struct restart_advice *a = d->recovery.advice;
+    for (size_t i = 0; a != NULL && token != 0 && i < QUESTIONS_MAX; i++) {
+        if (a->tokens[i] != token)
+            continue;
+        a->tokens[i] = 0;
+        if (answer == NULL || answer->refusals == NULL)
+            return true;
+        _cleanup_json_ json_t *list = json_loads(answer->refusals, 0, NULL);
+        json_decref(a->answers[i]);
+        a->answers[i] =
+            i == HOOKS_QUESTION ? read_verdicts(list) : read_vetoes(list, a->basis.n_hosts);
+        return true;
     }
-    const char *uuid;
-    json_t *hosts;
-    void *next;
-    json_object_foreach_safe(vetoes, next, uuid, hosts)
-    {
-        if (json_object_size(hosts) >= r->n_hosts) /* it must not outweigh the other policies */
-            json_object_del(vetoes, uuid);
+    return false;
+}
+
+void recovery_take_advice(struct recovery_round *r)
+{
+    const struct restart_advice *a = r->d->recovery.advice;
+    json_t *rules = json_array();
+    r->vetoes = json_object();
+    for (size_t i = HOOKS_QUESTION + 1; a != NULL && i < QUESTIONS_MAX; i++) {
+        _cleanup_json_ json_t *copy = json_deep_copy(a->answers[i]);
+        JSON_EACH (rule, json_object_get(copy, RESTART_TAG_RULES))
+            add_tag_rule(rules, rule);
+        json_object_update_recursive(r->vetoes, copy);
     }
-    json_object_update_recursive(r->vetoes, vetoes);
-    return true;
+    json_object_set_new(r->vetoes, RESTART_TAG_RULES, rules);
+
+    if (find_policy_with_hooks(r->state) == NULL)
+        return;
+    if (a == NULL || a->answers[HOOKS_QUESTION] == NULL)
+        r->verdicts = json_object();
+    else if (json_object_size(a->answers[HOOKS_QUESTION]) > 0) /* otherwise no hook applies */
+        r->verdicts = json_incref(a->answers[HOOKS_QUESTION]);
 }

@@ -21,8 +21,9 @@ struct recovery_round {
     struct step *s; /* of the current event */
     const struct view *view;
     const struct state *state;
-    json_t *vetoes;                    /* of the policies; owned; NULL: they have not been asked */
-    json_t *verdicts;                  /* a reference to those of struct restart_hooks, or NULL */
+    bool is_ahead;    /* the round only asks the policies, and proposes no plan */
+    json_t *vetoes;   /* of filters: {UUID: {host: reason}, RESTART_TAG_RULES: [rule]}; owned */
+    json_t *verdicts; /* see struct restart_terms; owned */
     struct recovery_attempt *attempts; /* sorted by UUID; wake actions come first */
     size_t n_attempts, cap_attempts;
     struct restart_vm *vms;
@@ -82,8 +83,12 @@ void recovery_account_for_starting_vms(struct recovery_round *r);
 
 /* Adds the higher-priority VMs of hosts that have just failed or rebooted. Call this last. */
 void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r);
-/* Adds, as expected, all VMs that need a restart or may soon need one. */
-void recovery_add_vms_that_may_restart(struct recovery_round *r);
+/* Returns {UUID: true} for the VMs that are down, and the protected VMs of unreachable hosts. */
+json_t *recovery_list_vms_at_risk(const struct leader *d, const struct view *view,
+                                  const struct state *state);
+/* Adds the VMs of that list as expected, unless the round has them already. */
+void recovery_add_vms_at_risk(struct recovery_round *r, const json_t *uuids);
+void recovery_sort_vms_by_priority(struct recovery_round *r);
 uint32_t recovery_get_vm_priority(const struct restart_vm *vm);
 
 /* ---- recover_room.c ---- */
@@ -102,19 +107,10 @@ void recovery_propose_plan_to_free_capacity(struct recovery_round *r, const stru
 
 /* ---- recover_policies.c ---- */
 
-/* Sends a validation request with the snapshot of q to a worker. Returns its token. */
-uint64_t recovery_ask_policy(struct step *s, struct question *q, const char *policy,
-                             const char *source, size_t len, const char *request);
-
-/* ---- recover_hooks.c ---- */
-
-void recovery_ask_hooks_ahead(struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state);
-/* Asks about the expected and the chosen VMs. Returns the token, or 0 if no policy has hooks. */
-uint64_t recovery_ask_hooks(struct leader *d, struct step *s, const struct state *state,
-                            struct question *q, const struct restart_vm *vms, size_t n);
-/* answer: NULL if the worker has failed. */
-void recovery_store_verdicts(struct leader *d, const struct evaluated *answer);
+void recovery_ask_policies_ahead(struct leader *d, struct step *s, const struct view *view,
+                                 const struct state *state);
+/* Sets r->vetoes and r->verdicts from the answers that have arrived so far. */
+void recovery_take_advice(struct recovery_round *r);
 
 /* ---- recover_plan.c ---- */
 

@@ -142,9 +142,7 @@ void recovery_run_task(struct recovery_round *r, recovery_work *work, const void
         if (work(r, input, &failure) == 0)
             failure.code = ERR_OK;
         next(r, &failure);
-        /* A round that has asked the policies proposes nothing, so its successor must not fail. */
-        if (r->d->recovery.vetoes == NULL)
-            r->d->recovery.has_task_failed = false;
+        r->d->recovery.has_task_failed = false;
         return;
     }
     if (r->records == NULL)

@@ -81,13 +81,15 @@ void recovery_add_vms_to_restart(struct recovery_round *r)
         r->d->recovery.returning_since != 0 ? r->d->recovery.returning_since : r->s->now.mono;
     _cleanup_json_ json_t *filled = list_filled_hosts(r);
     r->d->recovery.returning_since = 0;
-    FOR_EACH_OF (Skein__VmRecord, down, ha_down_vms, state_ha(r->state)) {
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_down_vms(state_ha(r->state), &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *down = vms[i];
         struct restart_vm *vm = recovery_vm_needs_restart(r, down) ? add_vm(r, down) : NULL;
         if (vm == NULL)
             continue;
         vm->excluded = recovery_list_hosts_to_avoid(r, down);
         vm->unwanted = json_object_get(r->vetoes, down->uuid);
-        vm->verdict = json_object_get(r->verdicts, down->uuid);
         if (can_stay(r, vm))
             vm->host = xstrdup(down->host);
         vm->must_fit = must_fit(r, filled, down);
@@ -143,9 +145,27 @@ static bool may_be_down(const struct recovery_round *r, const Skein__VmRecord *v
     return !h->left && (is_new_leader || (silence >= 0 && silence < EXPECTED_MS));
 }
 
+/* Recognises a healthy host without looking up each of its VMs. */
+static bool runs_all_its_vms(const struct recovery_round *r, const char *host)
+{
+    const struct view_host *h = view_find(r->view, host);
+    Skein__VmRecord *const *records;
+    if (remembered_host(h, r->d->conf) || h->n_vms < ha_vms_of(state_ha(r->state), host, &records))
+        return false;
+    for (size_t i = 0; i < h->n_vms; i++)
+        if (h->runs_since[i] == 0)
+            return false;
+    return true;
+}
+
 static void add_expected_of_host(struct recovery_round *r, const char *host, int64_t above)
 {
-    FOR_EACH_OF (Skein__VmRecord, record, ha_vms_of, state_ha(r->state), host) {
+    if (runs_all_its_vms(r, host))
+        return;
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(state_ha(r->state), host, &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *record = vms[i];
         if (!record->protect || record->state != HA_RECORD(RUNNING) || record->n_holders != 1 ||
             strcmp(record->host, host) != 0 || !may_be_down(r, record))
             continue;
@@ -164,16 +184,57 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, int
     }
 }
 
-void recovery_add_vms_that_may_restart(struct recovery_round *r)
+json_t *recovery_list_vms_at_risk(const struct leader *d, const struct view *view,
+                                  const struct state *state)
 {
-    FOR_EACH_OF (Skein__VmRecord, down, ha_down_vms, state_ha(r->state)) {
-        struct restart_vm *vm = recovery_vm_needs_restart(r, down) ? add_vm(r, down) : NULL;
+    json_t *uuids = json_object();
+    Skein__VmRecord *const *all_vms = NULL;
+    size_t n_all_vms = ha_down_vms(state_ha(state), &all_vms);
+    for (size_t i = 0; i < n_all_vms; i++)
+        if (all_vms[i]->definition != NULL)
+            json_object_set_new(uuids, all_vms[i]->uuid, json_true());
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(state), &hosts);
+    for (size_t k = 0; k < n_hosts; k++) {
+        Skein__HostRecord *host = hosts[k];
+        const struct view_host *h = view_find(view, host->host);
+        if (strcmp(host->host, d->conf->host) == 0 || (h != NULL && view_reachable(h)))
+            continue;
+        Skein__VmRecord *const *vms = NULL;
+        size_t n_vms = ha_vms_of(state_ha(state), host->host, &vms);
+        for (size_t i = 0; i < n_vms; i++) {
+            Skein__VmRecord *vm = vms[i];
+            if (vm->protect && vm->state == HA_RECORD(RUNNING) && ha_holder(vm, host->host) != NULL)
+                json_object_set_new(uuids, vm->uuid, json_true());
+        }
+    }
+    return uuids;
+}
+
+void recovery_add_vms_at_risk(struct recovery_round *r, const json_t *uuids)
+{
+    _cleanup_json_ json_t *missing = json_deep_copy(uuids);
+    for (size_t i = 0; i < r->n_vms; i++)
+        json_object_del(missing, r->vms[i].record->uuid);
+    JSON_EACH_MEMBER (uuid, unused, missing) {
+        struct restart_vm *vm = add_vm(r, ha_vm(state_ha(r->state), uuid));
         if (vm != NULL)
             vm->expected = true;
     }
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(r->state))
-        if (remembered_host(view_find(r->view, host->host), r->d->conf))
-            add_expected_of_host(r, host->host, -1);
+}
+
+static int by_priority(const void *a, const void *b)
+{
+    const struct restart_vm *x = a, *y = b;
+    if (recovery_get_vm_priority(x) != recovery_get_vm_priority(y))
+        return recovery_get_vm_priority(x) > recovery_get_vm_priority(y) ? -1 : 1;
+    return strcmp(x->record->uuid, y->record->uuid);
+}
+
+void recovery_sort_vms_by_priority(struct recovery_round *r)
+{
+    if (r->n_vms > 1)
+        qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
 }
 
 void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r)
@@ -182,6 +243,8 @@ void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r)
     for (size_t i = 0; i < r->n_vms; i++)
         if (!r->vms[i].planned && !r->vms[i].expected)
             lowest = MIN(lowest, recovery_get_vm_priority(&r->vms[i]));
-    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(r->state))
-        add_expected_of_host(r, host->host, lowest);
+    Skein__HostRecord *const *hosts = NULL;
+    size_t n_hosts = ha_hosts(state_ha(r->state), &hosts);
+    for (size_t k = 0; k < n_hosts; k++)
+        add_expected_of_host(r, hosts[k]->host, lowest);
 }

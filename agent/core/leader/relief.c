@@ -1,6 +1,9 @@
 #include "agent/core/leader/relief.h"
 
+#include "agent/core/leader/needed.h"
 #include "agent/core/state/automation.h"
+
+#define RIVAL_MS 30000 /* one relief delays another for at most this long */
 
 static bool only_optimises(const struct plan_body *body)
 {
@@ -82,6 +85,56 @@ static bool is_source(const struct plan_body *body, const char *host)
         if (m->type == PLAN_MIGRATE && strcmp(m->from, host) == 0)
             return true;
     return false;
+}
+
+bool relief_waits_for_boot(const struct leader *d, const struct step *s, const struct state *state,
+                           const struct plan_body *body, const struct plan *busy)
+{
+    if (!plan_class_is_wake(busy->body->class) || !only_optimises(body))
+        return false;
+    for (size_t i = 0; i < d->saturation.n_hosts; i++)
+        if (is_source(body, d->saturation.hosts[i].name))
+            return is_automatic(s, state, body->policy);
+    return false;
+}
+
+bool relief_leaves_host_idle(const struct leader *d, const struct step *s, const struct view *view,
+                             const struct state *state, const struct plan_body *body)
+{
+    if (!only_optimises(body) || body->n_moves == 0 || body->moves[0].type != PLAN_WAKE)
+        return false;
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
+        if (m->type != PLAN_MIGRATE ||
+            !saturation_is_confirmed(saturation_find(&d->saturation, m->from), s))
+            continue;
+        const struct view_host *to = view_find(view, m->to);
+        if (to != NULL && view_active_vm(to) == NULL &&
+            !leader_host_is_in_standby(s, view, state, m->to))
+            return is_automatic(s, state, body->policy);
+    }
+    return false;
+}
+
+static bool share_destination(const struct plan_body *a, const struct plan_body *b)
+{
+    for (const struct plan_move *x = a->moves; x < a->moves + a->n_moves; x++)
+        for (const struct plan_move *y = b->moves; y < b->moves + b->n_moves; y++)
+            if (x->type == PLAN_MIGRATE && y->type == PLAN_MIGRATE && strcmp(x->to, y->to) == 0)
+                return true;
+    return false;
+}
+
+const struct plan *relief_find_rival(const struct leader *d, const struct step *s,
+                                     const struct state *state, const struct plan_body *body)
+{
+    if (!only_optimises(body) || !relief_is_in_plan(d, body))
+        return NULL;
+    FOR_EACH_PLAN (p, state)
+        if (!plan_state_ended(p->state) && sat_sub(s->now.wall, p->made_at) < RIVAL_MS &&
+            strcmp(p->body->policy, body->policy) != 0 && relief_is_in_plan(d, p->body) &&
+            share_destination(p->body, body) && is_automatic(s, state, p->body->policy))
+            return p;
+    return NULL;
 }
 
 int relief_check_pending_action(const struct drive *v, struct err *err)

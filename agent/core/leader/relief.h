@@ -18,6 +18,22 @@ bool relief_may_interrupt(const struct leader *d, const struct step *s, const st
 void relief_interrupt_plans(struct leader *d, struct step *s, const struct state *state,
                             const struct plan_body *body);
 
+/* Returns true if `body` is an automatic relief of a saturated host, and cannot start because the
+ * running plan `busy` is waking one of its hosts. A boot takes minutes, so the policy should use
+ * the running hosts in the meantime. */
+bool relief_waits_for_boot(const struct leader *d, const struct step *s, const struct state *state,
+                           const struct plan_body *body, const struct plan *busy);
+
+/* Returns true if `body` is an automatic relief that would wait for a boot before it uses a running
+ * host that is empty, such as one that the leader has just woken. */
+bool relief_leaves_host_idle(const struct leader *d, const struct step *s, const struct view *view,
+                             const struct state *state, const struct plan_body *body);
+
+/* Returns a new automatic relief of another policy that has a destination of the relief `body`, or
+ * NULL. Both plans count on the same idle cores, so together they would saturate that host. */
+const struct plan *relief_find_rival(const struct leader *d, const struct step *s,
+                                     const struct state *state, const struct plan_body *body);
+
 /* Returns an error if a pending action must be cancelled because of the present load. */
 int relief_check_pending_action(const struct drive *v, struct err *err);
 

@@ -36,7 +36,10 @@ static const Skein__RequestRecord *next_request(struct leader *d, struct step *s
                                                 const struct state *state)
 {
     const Skein__RequestRecord *next = NULL;
-    FOR_EACH_OF (Skein__RequestRecord, r, state_requests, state) {
+    Skein__RequestRecord *const *requests = NULL;
+    size_t n_requests = state_requests(state, &requests);
+    for (size_t i = 0; i < n_requests; i++) {
+        Skein__RequestRecord *r = requests[i];
         char key[LEADER_KEY_SIZE];
         if (!state_request_open(r)) /* most: asked ten times a second */
             continue;

@@ -16,6 +16,7 @@
 #define CONFIRMED_REAL_MS 10000 /* also in a fast simulation, reports and plans take real time */
 /* Policies wait for reports after a surge. This bounds the waiting in a large, busy cluster. */
 #define SURGE_EVERY_MS 60000
+#define REPORTED_MS 20000 /* by then, both hosts of a migration have reported their new load */
 
 static enum saturation_kind classify(const Skein__HostSummary *summary, bool was_saturated)
 {
@@ -48,27 +49,30 @@ static bool may_have_missed_start(const struct saturation *saturation, const str
     return false;
 }
 
-/* A VM that migrates from one saturated host to another has had no relief. */
-static msec get_duration_of_arrivals(const struct saturation *saturation, const struct state *state,
-                                     const char *host)
+/* A VM that migrates from one saturated host to another has had no relief. The destination can
+ * report its load after the plan has ended, and after the source has recovered. */
+static msec get_duration_of_arrivals(const struct saturation *saturation, const struct step *s,
+                                     const struct state *state, const char *host)
 {
     msec longest = 0;
-    FOR_EACH_RUNNING_ITEM (p, item, state) {
-        if (item->permit == NULL || strcmp(item->move->to, host) != 0)
+    FOR_EACH_PLAN (p, state) {
+        if (!plan_state_running(p->state) && sat_sub(s->now.wall, p->changed_at) > REPORTED_MS)
             continue;
-        const struct saturated_host *source = saturation_find(saturation, item->move->from);
-        if (source != NULL)
-            longest = MAX(longest, source->duration);
+        for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
+            if (item->permit == NULL || item->move->type != PLAN_MIGRATE ||
+                strcmp(item->move->to, host) != 0)
+                continue;
+            const struct saturated_host *source = saturation_find(saturation, item->move->from);
+            longest = MAX(longest, source != NULL ? source->duration : saturation->ended_duration);
+        }
     }
     return longest;
 }
 
 static struct saturated_host begin_saturation(struct saturation *saturation, const struct step *s,
-                                              const struct view *view, const struct state *state,
-                                              const char *name)
+                                              const struct view *view, const char *name)
 {
-    struct saturated_host host = {.began = s->now.mono,
-                                  .duration = get_duration_of_arrivals(saturation, state, name)};
+    struct saturated_host host = {.began = s->now.mono};
     snprintf(host.name, sizeof host.name, "%s", name);
     if (may_have_missed_start(saturation, s, view))
         host.duration = SATURATION_LASTING_MS;
@@ -86,6 +90,8 @@ void saturation_update(struct saturation *saturation, const struct step *s, cons
     if (saturation->last_update == 0)
         saturation->first_update = s->now.mono;
     saturation->last_update = s->now.mono;
+    if (s->now.mono - saturation->ended_at > REPORTED_MS)
+        saturation->ended_duration = 0;
 
     struct saturated_host *hosts = NULL;
     size_t n_hosts = 0, capacity = 0;
@@ -100,6 +106,10 @@ void saturation_update(struct saturation *saturation, const struct step *s, cons
         enum saturation_kind kind = classify(host->summary, known != NULL);
         if (!is_measured && known != NULL)
             kind = known->kind;
+        if (kind == SATURATION_NONE && known != NULL) {
+            saturation->ended_duration = MAX(saturation->ended_duration, known->duration);
+            saturation->ended_at = s->now.mono;
+        }
         if (kind == SATURATION_NONE)
             continue;
         struct saturated_host entry;
@@ -107,7 +117,11 @@ void saturation_update(struct saturation *saturation, const struct step *s, cons
             entry = *known;
             entry.duration = sat_add(entry.duration, hv_clock_span(&s->now.clock, elapsed));
         } else {
-            entry = begin_saturation(saturation, s, view, state, host->name);
+            entry = begin_saturation(saturation, s, view, host->name);
+        }
+        if (entry.duration < SATURATION_LASTING_MS) {
+            msec inherited = get_duration_of_arrivals(saturation, s, state, host->name);
+            entry.duration = MAX(entry.duration, inherited);
         }
         entry.kind = kind;
         ARRAY_APPEND(hosts, n_hosts, capacity, entry);

@@ -23,7 +23,9 @@ struct saturation {
     struct saturated_host *hosts; /* owned; sorted by name */
     size_t n_hosts;
     msec first_update, last_update; /* mono */
-    msec surge_began; /* mono: the first of several hosts that saturate together; 0: never */
+    msec surge_began;    /* mono: the first of several hosts that saturate together; 0: never */
+    msec ended_at;       /* mono: the last recovery of a host */
+    msec ended_duration; /* the longest of the saturations that have just ended, or 0 */
 };
 
 /* Call this at every tick. It reads the hosts once a second. */

@@ -68,10 +68,10 @@ static bool may_overlap(const struct drive *v, const struct crossing *c, const s
 static bool link_is_busy(const struct drive *v, const struct crossing *c)
 {
     unsigned running = 0;
-    FOR_EACH_RUNNING_ITEM (p, o, v->state) {
-        if (o != v->i && plan_item_live(o) && o->move->type == PLAN_MIGRATE &&
-            uses_link(v, c, o->move->from, o->move->to) &&
-            (++running > 1 || !may_overlap(v, c, p, o)))
+    for (struct running_cursor at = {0}; state_next_running_item(v->state, &at);) {
+        if (at.item != v->i && plan_item_live(at.item) && at.item->move->type == PLAN_MIGRATE &&
+            uses_link(v, c, at.item->move->from, at.item->move->to) &&
+            (++running > 1 || !may_overlap(v, c, at.plan, at.item)))
             return true;
     }
     for (size_t i = 0; i < v->d->n_proposals; i++) {

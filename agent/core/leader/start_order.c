@@ -75,8 +75,9 @@ static void index_names(struct start_order *o, const struct state *state)
     json_decref(o->names);
     o->names = json_object();
     o->names_index = state_index(state);
-    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_vms, state_ha(state))
-        json_array_append_new(json_put_array(o->names, vm->name), json_string(vm->uuid));
+    Skein__VmRecord *const *vms = NULL;
+    for (size_t i = ha_vms(state_ha(state), &vms); i-- > 0;)
+        json_array_append_new(json_put_array(o->names, vms[i]->name), json_string(vms[i]->uuid));
 }
 
 /* Returns a new list of the UUIDs of the VMs that this VM's ha.after tag names. A name matches
@@ -179,7 +180,7 @@ static void forget_unused(struct start_order *o, msec now)
 static struct entry *entry_of(const struct start_order_context *c, const Skein__VmRecord *record)
 {
     struct start_order *o = c->order;
-    size_t i = INDEX_BY_TEXT(o->entries, o->n, ->uuid, record->uuid);
+    size_t i = FIND_POINTER_INDEX_BY_TEXT(o->entries, o->n, uuid, record->uuid);
     if (i == o->n)
         ARRAY_APPEND(o->entries, o->n, o->cap, xcalloc(1, sizeof(struct entry)));
     struct entry *e = o->entries[i];

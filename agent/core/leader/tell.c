@@ -14,6 +14,7 @@
 /* Bytes of settings that one turn sends to all hosts together, so that the turn stays short. */
 #define SETTINGS_TURN_BYTES (512u << 10)
 #define BULLETINS_PER_TURN 100
+#define SHARED_MS 5000 /* longer than a round over a large fleet */
 #define ALL_SETTINGS (-1)
 
 static struct leader_told *told_of(struct leader *d, const char *host)
@@ -107,13 +108,15 @@ static struct settings_transfer *start_transfer(const struct leader *d, const st
     return changes != NULL ? settings_transfer_new(changes) : start_full_transfer(d, settings);
 }
 
-/* A finished transfer is kept for a moment, so that the next hosts can share its message. */
-static void continue_transfer(struct step *s, struct leader_told *t, size_t *sent)
+/* A finished transfer is kept while it is current, so that the next hosts can share its message. */
+static void continue_transfer(struct step *s, const struct state *state, struct leader_told *t,
+                              size_t *sent)
 {
     if (t->transfer == NULL)
         return;
     if (settings_transfer_is_finished(t->transfer)) {
-        if (s->now.mono - t->settings_at >= TELL_LOOK_MS / 2)
+        if (s->now.mono - t->settings_at >= SHARED_MS ||
+            t->settings_sent != settings_changed_at(state_settings(state)))
             settings_transfer_free(TAKE_PTR(t->transfer));
     } else if (*sent < SETTINGS_TURN_BYTES &&
                settings_transfer_continue(t->transfer, s, t->host, sent)) {
@@ -134,7 +137,7 @@ static void tell_host(struct leader *d, struct step *s, const struct state *stat
     if (*sent >= SETTINGS_TURN_BYTES || t->transfer != NULL)
         return;
     t->transfer = start_transfer(d, s, state_settings(state), h, t);
-    continue_transfer(s, t, sent);
+    continue_transfer(s, state, t, sent);
 }
 
 /* A round over a large fleet takes several ticks. Transfers that are under way come first, so that
@@ -144,7 +147,7 @@ void leader_tell_others(struct leader *d, struct step *s, const struct view *vie
 {
     size_t sent = 0;
     for (size_t i = 0; i < d->n_told; i++)
-        continue_transfer(s, &d->told[i], &sent);
+        continue_transfer(s, state, &d->told[i], &sent);
     if (d->bulletin_next == 0) {
         if (s->now.mono < d->bulletin_at)
             return;

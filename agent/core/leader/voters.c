@@ -73,6 +73,25 @@ static struct voters_host describe(struct leader *d, const struct step *s,
     return v;
 }
 
+/* Only hosts that have been in standby count, so BMCs that serve only fencing move no vote. */
+static void mark_missing_bmcs(const struct view *view, const struct state *state,
+                              struct voters_host *hosts, size_t n)
+{
+    Skein__HostPower *const *powers;
+    for (size_t i = 0, n_powers = state_powers(state, &powers); i < n_powers; i++) {
+        const Skein__HostPower *power = powers[i];
+        const Skein__HostCapability *sleeper = departure_find_capability(view, state, power->host);
+        if (sleeper == NULL || !text_is(sleeper->power, "bmc"))
+            continue;
+        for (struct voters_host *h = hosts; h < hosts + n; h++) {
+            if (h->lacks_bmcs)
+                continue;
+            const Skein__HostCapability *waker = departure_find_capability(view, state, h->name);
+            h->lacks_bmcs = waker != NULL && !departure_can_wake(waker, power->host, sleeper);
+        }
+    }
+}
+
 static void propose_group(struct leader *d, struct step *s, const struct voter_group *next)
 {
     Skein__VoterGroup *group = group_message(next);
@@ -168,6 +187,7 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
     for (size_t i = 0; i < g->n; i++)
         if (view_find(view, g->voters[i].host) == NULL)
             hosts[n++] = describe(d, s, state, NULL, g->voters[i].host);
+    mark_missing_bmcs(view, state, hosts, n);
     _cleanup_json_ json_t *drains = sites_drains(state, s->now.wall);
     for (size_t i = 0; i < n; i++) /* the voters follow the last VM of a drained site */
         hosts[i].leaves =

@@ -6,6 +6,7 @@
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/power_log.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/state/capacity.h"
 #include "proto/json_read.h"
 
 #define PROPOSAL_KEY "wake"
@@ -17,6 +18,7 @@
 #define CANCELLED_MS (60 * (msec)60000)       /* a user's cancellation holds for this long */
 #define VOTER_LEAD_MS (15 * (msec)60000)      /* a slow server is up when the voter is replaced */
 #define ROUTINE_WAKES_MAX 4                   /* at a time, which limits the inrush current */
+#define ROUND_PERCENT 150 /* of the wake time: from a saturation to its relief */
 
 struct wake_duty {
     struct question question;
@@ -72,7 +74,9 @@ const char *wake_duty_find_obstacle(const struct step *s, const struct view *vie
 {
     if (admin_freeze(state_admin(state), s->now.wall) != NULL)
         return "the freeze keeps hosts in standby";
-    if (!view_voters_speak(view, s->conf, VIEW_SPEAKS_WAKE_PLANS))
+    /* A new leader may not know a failed voter's version. Large tables prove the upgrade too. */
+    _Static_assert(VIEW_SPEAKS_LARGE_TABLES >= VIEW_SPEAKS_WAKE_PLANS, "both came with 0.5.0");
+    if (!state_has_large_tables(state) && !view_voters_speak(view, s->conf, VIEW_SPEAKS_WAKE_PLANS))
         return "only policies wake hosts until all voters run version 0.5.0 or later";
     return NULL;
 }
@@ -103,7 +107,10 @@ static void list_hosts(struct round *r)
 {
     power_log_init(&r->log, r->s, r->state);
     r->expected = json_array();
-    FOR_EACH_OF (Skein__HostPower, power, state_powers, r->state) {
+    Skein__HostPower *const *powers = NULL;
+    size_t n_powers = state_powers(r->state, &powers);
+    for (size_t i = 0; i < n_powers; i++) {
+        Skein__HostPower *power = powers[i];
         const struct candidate c = {power, power_log_get(&r->log, power->host)};
         if (!power->asleep)
             continue;
@@ -119,16 +126,35 @@ static void list_hosts(struct round *r)
 
 /* ---- the reasons: each function returns a new planning request, or NULL ---- */
 
+/* Lists the booting hosts whose capacity a relief can count on. If the saturation has outlasted one
+ * round of wake-ups, a host has failed or the saturation has hidden some of the demand. One host is
+ * then left out, so that a spare wakes now instead of in a third round. */
+static json_t *list_counted_hosts(const struct round *r, msec saturated_for)
+{
+    json_t *hosts = json_copy(r->expected);
+    JSON_EACH_AT (i, name, r->expected) {
+        msec wake_time = power_log_get_wake_time(r->state, json_string_value(name));
+        msec round = MAX(wake_time * ROUND_PERCENT / 100, (msec)SATURATION_LASTING_MS);
+        if (saturated_for >= hv_clock_span(&r->s->now.clock, round)) {
+            json_array_remove(hosts, i);
+            break;
+        }
+    }
+    return hosts;
+}
+
 static json_t *request_for_load(const struct round *r)
 {
     const struct saturation *saturation = &r->d->saturation;
     _cleanup_json_ json_t *saturated = json_array(), *hosts = json_array();
     _cleanup_json_ json_t *unreliable = json_array();
     bool is_confirmed = false;
+    msec longest = 0;
     for (size_t i = 0; i < saturation->n_hosts; i++) {
         if (saturation->hosts[i].kind != SATURATION_CPU)
             continue;
         json_array_append_new(saturated, json_string(saturation->hosts[i].name));
+        longest = MAX(longest, saturation->hosts[i].duration);
         is_confirmed = is_confirmed || saturation_is_confirmed(&saturation->hosts[i], r->s);
     }
     for (size_t i = 0; is_confirmed && i < r->n_candidates; i++) {
@@ -144,8 +170,9 @@ static json_t *request_for_load(const struct round *r)
     size_t n_others = json_array_size(saturated) - 1;
     json_t *reason = n_others == 0 ? json_sprintf("%s is saturated", first)
                                    : json_sprintf("%s and %zu more are saturated", first, n_others);
-    return json_pack("{s:s, s:O, s:O, s:O, s:O, s:o}", "kind", "wake", "hosts", hosts, "unreliable",
-                     unreliable, "booting", r->expected, "saturated", saturated, "reason", reason);
+    return json_pack("{s:s, s:O, s:O, s:o, s:O, s:o}", "kind", "wake", "hosts", hosts, "unreliable",
+                     unreliable, "booting", list_counted_hosts(r, longest), "saturated", saturated,
+                     "reason", reason);
 }
 
 /* Takes ownership of reason. */
@@ -188,6 +215,21 @@ static bool shares_domain_with_voter(const struct round *r, const struct candida
     return false;
 }
 
+static size_t count_bmcs(const struct candidate *c)
+{
+    const Skein__HostCapability *capability = get_capability(c->power);
+    return capability != NULL ? capability->n_bmcs : 0;
+}
+
+static bool is_better_voter(const struct round *r, const struct candidate *a,
+                            const struct candidate *b)
+{
+    bool is_crowded = shares_domain_with_voter(r, a);
+    if (is_crowded != shares_domain_with_voter(r, b))
+        return !is_crowded;
+    return count_bmcs(a) > count_bmcs(b);
+}
+
 static json_t *request_for_voter(const struct round *r)
 {
     const struct node_conf *conf = r->d->conf;
@@ -206,7 +248,7 @@ static json_t *request_for_voter(const struct round *r)
     const struct candidate *best = NULL;
     for (size_t i = 0; i < r->n_candidates; i++)
         if (r->candidates[i].log->wakes.count == 0 &&
-            (best == NULL || shares_domain_with_voter(r, best)))
+            (best == NULL || is_better_voter(r, &r->candidates[i], best)))
             best = &r->candidates[i];
     if (best == NULL)
         return NULL;

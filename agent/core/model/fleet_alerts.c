@@ -29,7 +29,10 @@ json_t *snapshot_alert(const Skein__Alert *alert, const struct moment *now)
 void fleet_add_alerts(struct fleet_model *fleet, const struct state *state, const char *policy,
                       const struct moment *now)
 {
-    FOR_EACH_OF (Skein__Alert, alert, state_alerts, state) {
+    Skein__Alert *const *alerts = NULL;
+    size_t n_alerts = state_alerts(state, &alerts);
+    for (size_t i = 0; i < n_alerts; i++) {
+        Skein__Alert *alert = alerts[i];
         if (!state_alert_fires(alert, now->wall) ||
             !state_admits_alerts(state, alert->person, alert->host, policy, now->wall))
             continue;

@@ -188,9 +188,10 @@ void fleet_add_hosts(struct fleet_model *fleet, const struct view *view, const s
             fleet_add_host(fleet, host, state, s);
     /* A host may have entered standby before this agent started. */
     if (state != NULL) {
-        FOR_EACH_OF_REVERSED (Skein__HostPower, power, state_powers, state)
-            if (power->asleep && view_find(view, power->host) == NULL)
-                fleet_add_host(fleet, &(struct view_host){.name = power->host}, state, s);
+        Skein__HostPower *const *powers = NULL;
+        for (size_t i = state_powers(state, &powers); i-- > 0;)
+            if (powers[i]->asleep && view_find(view, powers[i]->host) == NULL)
+                fleet_add_host(fleet, &(struct view_host){.name = powers[i]->host}, state, s);
         fleet_apply_host_settings(fleet, state_settings(state), state, s->now.wall);
     }
     fleet_add_thermal(fleet, view, state, s);

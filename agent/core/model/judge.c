@@ -4,8 +4,6 @@
 #include "agent/core/model/reported.h"
 #include "planner/core/constraints/fit.h"
 #include "planner/core/constraints/processor.h"
-#include "planner/core/model/qemu_defects.h"
-#include "proto/base/texts.h"
 
 #define SOURCE "(source)"
 
@@ -71,20 +69,4 @@ int judge_pair(const struct judge_pair *pair, judge_found found, void *arg, stru
         if (!inventory_lifts(pair->accepted, c))
             found(arg, fit_code_name(c), why.message, why.relax);
     return 0;
-}
-
-int judge_rdma(const char *name, const Skein__HostCapability *host, const char *address,
-               struct err *err)
-{
-    const char *lack;
-    if (!is_nonempty(host->qemu) || qemu_has_defect(host->qemu, QEMU_RDMA_RETURN_PATH))
-        lack = "QEMU 8.0 or later";
-    else if (!texts_contain_n(host->offers, host->n_offers, JUDGE_RDMA_OFFER))
-        lack = "the kernel module rdma_ucm (modprobe rdma_ucm)";
-    else if (text_is(address, ""))
-        lack = "the RDMA interface's address in migration.address";
-    else
-        return 0;
-    return err_set_cause(err, ERR_INCOMPATIBLE, "NO_RDMA", "NO_RDMA: RDMA requires %s on %s", lack,
-                         name);
 }

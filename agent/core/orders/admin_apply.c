@@ -251,7 +251,7 @@ int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCB
 
 static size_t find_departure(const Skein__HostAdmin *r, const char *uuid)
 {
-    return INDEX_BY_TEXT(r->departures, r->n_departures, ->uuid, uuid);
+    return FIND_POINTER_INDEX_BY_TEXT(r->departures, r->n_departures, uuid, uuid);
 }
 
 static void forget_departure(struct admin *a, Skein__HostAdmin *home, size_t i)

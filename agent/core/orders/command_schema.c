@@ -1,6 +1,9 @@
 #include "agent/core/orders/command_schema.h"
 
+#include <regex.h>
+
 #include "proto/base/texts.h"
+#include "proto/codec.h"
 #include "proto/json_read.h"
 
 #define MEMBERS_MAX 64 /* of one object, for suggestions */
@@ -20,15 +23,42 @@ const struct command_member *command_schema_find(const struct command_member *me
     return NULL;
 }
 
+/* value is a text or a list of texts. Compiling costs much more than matching, so it is done once.
+ */
+static int check_pattern(const struct text_format *format, const json_t *value, const char *path,
+                         struct err *err)
+{
+    regex_t regex;
+    int rc = 0;
+    if (format == NULL || format->pattern == NULL)
+        return 0;
+    REQUIRE(regcomp(&regex, format->pattern, REG_EXTENDED | REG_NOSUB) == 0);
+    if (json_is_string(value) && regexec(&regex, json_string_value(value), 0, NULL, 0) != 0)
+        rc = malformed(err, ERR_INVALID, "\"%s\" is not %s", path, format->noun);
+    JSON_EACH_AT (i, item, value)
+        if (rc == 0 && regexec(&regex, json_string_value(item), 0, NULL, 0) != 0)
+            rc = malformed(err, ERR_INVALID, "\"%s[%zu]\" is not %s", path, i, format->noun);
+    regfree(&regex);
+    return rc;
+}
+
 static int check_text(const struct command_member *m, const json_t *value, const char *path,
                       struct err *err)
 {
     const char *text = json_string_value(value);
+    int64_t max = m->type == MEMBER_TEXT ? m->max : m->item_max;
+    struct err why;
     if (text == NULL)
         return malformed(err, ERR_INVALID, "\"%s\" is not a string", path);
-    if (m->type == MEMBER_TEXT && m->max > 0 && strlen(text) > (size_t)m->max)
-        return malformed(err, ERR_LIMIT, "\"%s\" is longer than %lld bytes", path,
-                         (long long)m->max);
+    if (max > 0 && strlen(text) > (size_t)max)
+        return malformed(err, ERR_LIMIT, "\"%s\" is longer than %lld bytes", path, (long long)max);
+    if (m->format == NULL && text[0] == '\0')
+        return malformed(err, ERR_INVALID, "\"%s\" is empty", path);
+    if (m->format == NULL && !codec_text_ok(text, SIZE_MAX))
+        return malformed(err, ERR_INVALID, "\"%s\" contains a control character, such as a newline",
+                         path);
+    if (m->format != NULL && m->format->parse != NULL && m->format->parse(text, &why) < 0)
+        return malformed(err, why.code, "\"%s\": %s", path, why.msg);
     if (m->choices != NULL && (strchr(text, ' ') != NULL || !list_has_word(m->choices, ' ', text)))
         return malformed(err, ERR_INVALID, "\"%s\" is \"%.40s\", but must be one of: %s", path,
                          text, m->choices);
@@ -51,6 +81,9 @@ static int check_list(const struct command_member *m, const json_t *list, const 
 {
     if (!json_is_array(list))
         return malformed(err, ERR_INVALID, "\"%s\" is not a list", path);
+    if (json_array_size(list) < (size_t)m->min)
+        return malformed(err, ERR_INVALID, "\"%s\" must list %lld or more items", path,
+                         (long long)m->min);
     if (m->max > 0 && json_array_size(list) > (size_t)m->max)
         return malformed(err, ERR_LIMIT, "\"%s\" has %zu items, but the limit is %lld", path,
                          json_array_size(list), (long long)m->max);
@@ -75,10 +108,10 @@ static int check_value(const struct command_member *m, const json_t *value, cons
             return malformed(err, ERR_INVALID, "\"%s\" must be true or false", path);
         break;
     case MEMBER_COUNT:
-        if (!json_is_integer(value) || json_integer_value(value) < 0 ||
+        if (!json_is_integer(value) || json_integer_value(value) < m->min ||
             json_integer_value(value) > m->max)
-            return malformed(err, ERR_INVALID, "\"%s\" is not a whole number from 0 to %lld", path,
-                             (long long)m->max);
+            return malformed(err, ERR_INVALID, "\"%s\" is not a whole number from %lld to %lld",
+                             path, (long long)m->min, (long long)m->max);
         break;
     case MEMBER_NUMBER:
         if (!json_is_number(value))
@@ -105,7 +138,8 @@ static int check_values(const json_t *object, const char *prefix,
                          (m->type == MEMBER_TEXT && text_is(json_string_value(value), ""));
         if (is_absent && m->required)
             return malformed(err, ERR_INVALID, "\"%s\" is missing", path);
-        if (!is_absent && check_value(m, value, path, err) < 0)
+        if (!is_absent && (check_value(m, value, path, err) < 0 ||
+                           check_pattern(m->format, value, path, err) < 0))
             return -(int)err->code;
     }
     return 0;

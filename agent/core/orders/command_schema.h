@@ -13,12 +13,20 @@
 enum member_type {
     MEMBER_TEXT,
     MEMBER_FLAG,
-    MEMBER_COUNT, /* a whole number from 0 to max */
+    MEMBER_COUNT, /* a whole number from min to max */
     MEMBER_NUMBER,
     MEMBER_OBJECT,
     MEMBER_TEXTS,   /* a list of strings */
     MEMBER_OBJECTS, /* a list of objects */
     MEMBER_ANY,
+};
+
+/* The form of a text. A member without a format takes one line, without control characters. */
+struct text_format {
+    const char *noun;    /* completes "is not" in a message */
+    const char *pattern; /* has the same meaning in POSIX and ECMAScript; can be NULL */
+    const char *name;    /* the "format" in OpenAPI of a text that `parse` checks; can be NULL */
+    int (*parse)(const char *text, struct err *err);
 };
 
 /* A list of members ends with a row whose name is NULL. Null and "" count as absent values. */
@@ -27,9 +35,15 @@ struct command_member {
     enum member_type type;
     const char *description;
     bool required;
-    int64_t max;         /* the bytes of a text, the items of a list, or a count; 0: no limit */
-    const char *choices; /* the permitted texts, separated by spaces; NULL: any */
+    int64_t max;      /* the bytes of a text, the items of a list, or a count; 0: no limit */
+    int64_t min;      /* the items of a list, or a count */
+    int64_t item_max; /* the bytes of each text in a list; 0: no limit */
+    const struct text_format *format;
+    const char *choices;                  /* the permitted texts, separated by spaces; NULL: any */
     const struct command_member *members; /* of an object; NULL: any */
+    /* JSON Schema keywords, with ' for ", for the checks that are left to the command's reader
+     * because it gives better advice. */
+    const char *reader_checks;
 };
 
 /* The members that every command may have. */

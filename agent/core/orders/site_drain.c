@@ -69,15 +69,3 @@ int site_drain_covers(const struct order *o, const struct plan_body *body, struc
     }
     return 0;
 }
-
-bool site_drain_repeats(const struct order *o, const struct plan *p)
-{
-    for (size_t i = 0; o->to_hosts[0] != '\0' && i < p->body->n_moves; i++) {
-        const struct plan_move *m = &p->body->moves[i];
-        if (m->type == PLAN_MIGRATE && roll_names(o->rolled, m->from) &&
-            !roll_names(o->rolled, m->to) &&
-            plan_item_state(&p->items[i]) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
-            return true;
-    }
-    return false;
-}

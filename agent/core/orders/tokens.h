@@ -38,6 +38,8 @@ struct tokens_command {
     bool replace;
 };
 
+bool tokens_host_is_valid(const char *name);
+bool tokens_role_is_valid(const char *role);
 int tokens_read(const struct trust_command *c, struct tokens_command *ret, struct err *err);
 /* The names that a token-create gives its host: key is "dns" or "addresses"; borrowed from command.
  * ERR_INVALID: not a list of at most TOKENS_NAMES_MAX names, or addresses, as certificates have

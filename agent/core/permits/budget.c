@@ -48,14 +48,6 @@ static bool is_recent(const Skein__Spent *s, msec wall)
     return (msec)s->at_ms > wall - HOUR;
 }
 
-struct budget_order budget_order_of(const struct gate_verdict *verdict)
-{
-    struct budget_order o = {.moves_per_hour = verdict->order_moves_per_hour};
-    memcpy(o.order, verdict->order, sizeof o.order);
-    memcpy(o.name, verdict->order_name, sizeof o.name);
-    return o;
-}
-
 int budget_check(const struct budget *b, const struct budget_order *o, unsigned pending,
                  const char *plan, const char *action, msec wall, struct err *err)
 {

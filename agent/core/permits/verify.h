@@ -21,8 +21,9 @@ struct verify_facts {
     const struct view *view; /* ... here; others' word about it does not count */
     const struct admin *orders;
     const Skein__HostCapability *host; /* whose tags gate rules go by; NULL: this host's */
-    /* Skips the checks that need the cluster state: the permit's age, holds and storage rules.
-     * skein-hostd sets this, because it has no cluster state. */
+    /* Finds the VM in `view`. verify_action() sets it. */
+    const Skein__VmDetail *(*find_vm)(const struct view *view, const char *host, const char *uuid);
+    /* Skips the check of the permit's age. skein-hostd sets this, because permits are unsigned. */
     bool signatures_only;
 };
 
@@ -36,6 +37,14 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
                   const Skein__Permit *permit, const struct verify_facts *known,
                   struct gate_verdict *ret_verdict, struct plan_body **ret_body,
                   const struct plan_move **ret_move, struct err *err);
+
+/* The part of verify_action() that needs no cluster state, which omits holds and storage rules.
+ * skein-hostd repeats it. */
+int verify_signed_action(const struct step *s, const ProtobufCBinaryData *body,
+                         const ProtobufCBinaryData *approvals, size_t n_approvals,
+                         const Skein__Permit *permit, const struct verify_facts *known,
+                         struct gate_verdict *ret_verdict, struct plan_body **ret_body,
+                         const struct plan_move **ret_move, struct err *err);
 
 /* Returns true if a request to this host may omit the plan's body (plan/cache.h). */
 bool verify_can_omit_body(const struct view *view, const char *host,

@@ -17,6 +17,13 @@
 
 /* ---- the search ---- */
 
+/* The migrations that may make room while the search follows the policies, the strictest first. */
+enum room_choice {
+    ROOM_WANTED,    /* those that the hooks have judged together */
+    ROOM_UNOPPOSED, /* those to which no hook objects if nothing else moves */
+    ROOM_ANY,
+};
+
 struct search {
     struct model *m;        /* VMs to be placed are marked as running on a placeholder host */
     struct restart_vm **of; /* [n_vms] NULL: the VM is not interrupted */
@@ -26,7 +33,9 @@ struct search {
     bool *may_wake;         /* [n_hosts] */
     int *sources;           /* the stand-ins */
     int n_sources;
+    const json_t *verdicts;
     bool asks_policies;
+    enum room_choice room;
 };
 
 static void search_done(struct search *x)
@@ -72,6 +81,7 @@ static int search_init(struct search *x, const struct fleet_model *fleet, struct
     x->has_tag_rule = xcalloc(n_vms, sizeof *x->has_tag_rule);
     x->sources = xcalloc(n_hosts, sizeof *x->sources);
     x->may_wake = xcalloc(n_hosts, sizeof *x->may_wake);
+    x->verdicts = terms->verdicts;
     add_vms(x, vms, n);
     for (int h = 0; h < x->m->n_hosts; h++)
         x->may_wake[h] = json_object_get(terms->unwakeable, x->m->hosts[h].name) == NULL;
@@ -120,9 +130,23 @@ static void add_tag_rules(struct search *x, const json_t *list)
     }
 }
 
-const char *restart_vm_get_objection(const struct restart_vm *vm, const char *host)
+const char *restart_verdict_get_objection(const json_t *verdict, const char *host)
 {
-    return json_string_by_key(json_object_get(vm->verdict, "unwanted"), host);
+    return json_string_by_key(json_object_get(verdict, "unwanted"), host);
+}
+
+static const json_t *verdict_of(const struct search *x, int vm)
+{
+    return json_object_get(x->verdicts, x->m->vms[vm].id);
+}
+
+static bool may_make_room_on(const struct search *x, int vm, const char *host)
+{
+    if (!x->asks_policies || x->room == ROOM_ANY)
+        return true;
+    if (x->room == ROOM_WANTED)
+        return json_path_equals(verdict_of(x, vm), "wanted", host);
+    return restart_verdict_get_objection(verdict_of(x, vm), host)[0] == '\0';
 }
 
 /* Returns the host that this attempt prefers for the VM on behalf of the hooks, or NULL. */
@@ -130,7 +154,7 @@ static const char *wanted_host(const struct search *x, int vm)
 {
     if (!x->asks_policies || x->of[vm] == NULL || x->has_tag_rule[vm])
         return NULL;
-    return text_at(x->of[vm]->verdict, "wanted");
+    return text_at(verdict_of(x, vm), "wanted");
 }
 
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
@@ -139,8 +163,11 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
     const struct restart_vm *r = x->of[vm];
     const char *name = x->m->hosts[host].name;
     *ret = (struct planner_verdict){0};
-    if (r == NULL)
+    if (r == NULL) {
+        if (!may_make_room_on(x, vm, name))
+            *ret = (struct planner_verdict){.reject = true, .code = "POLICY"};
         return;
+    }
     if (r->host != NULL && strcmp(r->host, name) == 0)
         ret->score = HOME_SCORE;
     else if (text_is(wanted_host(x, vm), name))
@@ -149,7 +176,7 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
     if (why[0] == '\0' && x->asks_policies && !x->overruled[vm])
         why = json_string_by_key(r->unwanted, name);
     if (why[0] == '\0' && x->asks_policies && !x->overruled[vm])
-        why = restart_vm_get_objection(r, name);
+        why = restart_verdict_get_objection(verdict_of(x, vm), name);
     if (why[0] == '\0')
         return;
     ret->reject = true;
@@ -342,37 +369,52 @@ static int yield_to_rivals(struct search *x, struct attempt *best, struct err *e
     return find_best(x, best, err);
 }
 
-/* Marks the VMs that plain starts and other does not. Returns true if there are any. */
+/* Marks the VMs that `other` delays or leaves down, unlike `plain`. Returns true if there are any.
+ */
 static bool overrule_for_missing(struct search *x, const struct attempt *plain,
                                  const struct attempt *other)
 {
     bool any = false;
     for (int v = 0; v < x->m->n_vms; v++)
-        if (starts_at_once(plain, v) && !starts_at_once(other, v))
+        if ((starts_at_once(plain, v) && !starts_at_once(other, v)) ||
+            (plain->r.to[v] != MODEL_NONE && other->r.to[v] == MODEL_NONE))
             x->overruled[v] = any = true;
     return any;
 }
 
-/* Replaces *best with a placement that follows the policies, if the two placements start the same
- * VMs. Policies are ignored while any VM waits for a host to wake or for migrations. */
-static void follow_policies(struct search *x, struct attempt *best)
+/* Returns true if it has replaced *best. The second try overrules the policies for the VMs that
+ * lost by the first one. */
+static bool try_with_policies(struct search *x, enum reach_of_attempt reach, enum room_choice room,
+                              struct attempt *best)
 {
-    struct err err;
-    bool has_wishes = false;
-    for (int v = 0; v < x->m->n_vms; v++) {
-        if (best->r.delay[v] != RECOVERY_AT_ONCE)
-            return;
-        const struct restart_vm *vm = x->of[v];
-        has_wishes = has_wishes || (vm != NULL && (vm->unwanted != NULL || vm->verdict != NULL));
-    }
-    x->asks_policies = true;
-    for (int i = 0; i < 2 && has_wishes; i++) {
+    x->room = room;
+    memset(x->overruled, 0, (size_t)x->m->n_vms * sizeof *x->overruled);
+    for (int i = 0; i < 2; i++) {
         _cleanup_(attempt_done) struct attempt other = {0};
-        if (attempt_run(x, ONLY_STARTS, &other, &err) < 0 || overrule_for_missing(x, best, &other))
+        struct err err;
+        if (attempt_run(x, reach, &other, &err) < 0 || overrule_for_missing(x, best, &other))
             continue;
         attempt_replace(best, &other);
-        break;
+        return true;
     }
+    return false;
+}
+
+/* Replaces *best with a placement that follows the policies, unless a VM would start later. */
+static void follow_policies(struct search *x, struct attempt *best)
+{
+    bool has_verdicts = json_object_size(x->verdicts) > 0, has_vetoes = false, has_delays = false;
+    for (int v = 0; v < x->m->n_vms; v++) {
+        has_delays = has_delays || best->r.delay[v] != RECOVERY_AT_ONCE;
+        has_vetoes = has_vetoes || (x->of[v] != NULL && x->of[v]->unwanted != NULL);
+    }
+    x->asks_policies = true;
+    if (!has_delays && (has_verdicts || has_vetoes))
+        try_with_policies(x, ONLY_STARTS, ROOM_ANY, best);
+    for (enum room_choice room = ROOM_WANTED; has_delays && has_verdicts && room <= ROOM_ANY;
+         room++)
+        if (try_with_policies(x, KEEP_HOMES, room, best))
+            break;
     x->asks_policies = false;
 }
 
@@ -404,6 +446,22 @@ static void take_host(const struct search *x, const struct attempt *best, int v)
     }
 }
 
+static void name_overrides(const struct search *x, struct planner_result *room)
+{
+    for (int i = 0; x->verdicts != NULL && i < room->n_actions; i++) {
+        struct planner_action *a = &room->actions[i];
+        const json_t *verdict = verdict_of(x, a->vm);
+        const char *host = x->m->hosts[a->to].name;
+        const char *objection = restart_verdict_get_objection(verdict, host);
+        size_t len = strlen(a->reason);
+        /* Cutting a longer text could split a character. Only a faulty worker sends one. */
+        if (objection[0] != '\0' && strlen(objection) < sizeof a->overrides)
+            memcpy(a->overrides, objection, strlen(objection) + 1);
+        else if (!json_path_equals(verdict, "wanted", host))
+            snprintf(a->reason + len, sizeof a->reason - len, "; " RESTART_UNJUDGED);
+    }
+}
+
 /* Builds the make-room plan. Its reason names the highest-priority VM that needs the room. */
 static int describe_room(const struct search *x, const struct attempt *best, json_t **ret,
                          struct err *err)
@@ -418,6 +476,7 @@ static int describe_room(const struct search *x, const struct attempt *best, jso
     _cleanup_(freep) char *reason = xasprintf("make room for the restart of %s", vm_label(first));
     const struct plan_origin origin = {
         .class = PLAN_CLASS_MAKE_ROOM, .reason = reason, .seed = x->m->seed};
+    name_overrides(x, best->r.room);
     return plan_body_new(best->m, best->r.room, &origin, ret, err);
 }
 

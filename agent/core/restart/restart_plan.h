@@ -29,13 +29,15 @@ struct restart_vm {
     bool awaits_room; /* the VM can start once other VMs have been migrated */
     bool chosen;      /* the search has chosen host */
     const json_t *unwanted; /* {host: reason}, by the policies; or NULL */
-    const json_t *verdict;  /* of their hooks (worker/evaluate/restart_verdicts.h); or NULL */
     json_t *excluded;       /* {host: reason}; owned, or NULL */
     struct err why;         /* set if no host can take it */
 };
 
-/* Returns which policies' hooks object to this host for the VM and why, or "". */
-const char *restart_vm_get_objection(const struct restart_vm *vm, const char *host);
+/* Ends the reason of an action that the hooks might have refused. */
+#define RESTART_UNJUDGED "the policies had not judged this host"
+
+/* Returns which policies' hooks object to this host and why, or "". verdict may be NULL. */
+const char *restart_verdict_get_objection(const json_t *verdict, const char *host);
 
 /* Returns the VM as it would restart, in the snapshot's format but without a host or a state. */
 json_t *restart_describe_vm(const Skein__VmRecord *record, const Skein__VmDefinition *definition);
@@ -48,6 +50,9 @@ struct restart_terms {
     const json_t *tag_rules;  /* should rules from tags (worker/evaluate/restart_tag_rules.h) */
     const json_t *unwakeable; /* {host: true}: standby hosts that cannot be woken */
     const json_t *immobile;   /* {UUID: true}: VMs not to migrate; NULL: migrate no VM at all */
+    /* {UUID: verdict} of the hooks (worker/evaluate/restart_verdicts.h); NULL: no policy has any.
+     */
+    const json_t *verdicts;
 };
 
 /* The preparations that the remaining VMs need before they can start. Both members are owned. */

@@ -90,16 +90,26 @@ static void visit_expiring(const struct state *st, msec wall, table_visitor *vis
     size_t plans = 0, requests = 0, orders = 0, tokens = 0, alerts = 0, freezes = 0;
     FOR_EACH_PLAN (p, st)
         plans += !plan_state_ended(p->state);
-    FOR_EACH_OF (Skein__RequestRecord, request, state_requests, st)
-        requests += state_request_open(request);
-    FOR_EACH_OF (Skein__Vote, order, state_orders, st)
-        orders += (msec)order->expires_at_ms > wall;
-    FOR_EACH_OF (Skein__Token, token, tokens_all, st->tokens)
-        tokens += (msec)token->vote->expires_at_ms > wall;
-    FOR_EACH_OF (Skein__Alert, alert, state_alerts, st)
-        alerts += state_alert_fires(alert, wall);
-    FOR_EACH_OF (Skein__Freeze, freeze, admin_freezes, st->admin)
-        freezes += (msec)freeze->until_ms > wall;
+    Skein__RequestRecord *const *all_requests = NULL;
+    size_t n_all_requests = state_requests(st, &all_requests);
+    for (size_t i = 0; i < n_all_requests; i++)
+        requests += state_request_open(all_requests[i]);
+    Skein__Vote *const *all_orders = NULL;
+    size_t n_all_orders = state_orders(st, &all_orders);
+    for (size_t i = 0; i < n_all_orders; i++)
+        orders += (msec)all_orders[i]->expires_at_ms > wall;
+    Skein__Token *const *all_tokens = NULL;
+    size_t n_all_tokens = tokens_all(st->tokens, &all_tokens);
+    for (size_t i = 0; i < n_all_tokens; i++)
+        tokens += (msec)all_tokens[i]->vote->expires_at_ms > wall;
+    Skein__Alert *const *all_alerts = NULL;
+    size_t n_all_alerts = state_alerts(st, &all_alerts);
+    for (size_t i = 0; i < n_all_alerts; i++)
+        alerts += state_alert_fires(all_alerts[i], wall);
+    Skein__Freeze *const *all_freezes = NULL;
+    size_t n_all_freezes = admin_freezes(st->admin, &all_freezes);
+    for (size_t i = 0; i < n_all_freezes; i++)
+        freezes += (msec)all_freezes[i]->until_ms > wall;
     const struct table_usage tables[] = {
         {"holds", "holds", TABLE_ENTRIES, count_active_holds(holds, n_holds, wall), ADMIN_HOLDS_MAX,
          "release some VMs: skein vm release"},

@@ -117,8 +117,10 @@ bool state_fence_granted(const struct state *st, const char *host, uint64_t loss
 
 static bool holds_protected_vm(const struct ha *ha, const char *host)
 {
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host)
-        if (vm->protect && ha_holder(vm, host) != NULL)
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(ha, host, &vms);
+    for (size_t i = 0; i < n_vms; i++)
+        if (vms[i]->protect && ha_holder(vms[i], host) != NULL)
             return true;
     return false;
 }
@@ -184,8 +186,10 @@ char *fence_lease_of(const Skein__VmRecord *vm, const char *host)
 
 bool state_fence_has_leases(const struct state *st, const char *host)
 {
-    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, st->ha, host) {
-        _cleanup_(freep) char *lease = fence_lease_of(vm, host);
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(st->ha, host, &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        _cleanup_(freep) char *lease = fence_lease_of(vms[i], host);
         if (lease != NULL)
             return true;
     }

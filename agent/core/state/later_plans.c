@@ -95,7 +95,10 @@ json_t *state_describe_return(const struct state *st, const struct plan *p)
         return NULL;
     _cleanup_json_ json_t *hosts = json_array();
     size_t n_vms = 0;
-    FOR_EACH_OF (Skein__HostAdmin, host, admin_hosts, st->admin) {
+    Skein__HostAdmin *const *all_hosts = NULL;
+    size_t n_all_hosts = admin_hosts(st->admin, &all_hosts);
+    for (size_t i = 0; i < n_all_hosts; i++) {
+        Skein__HostAdmin *host = all_hosts[i];
         if (host->n_departures == 0 || host->vote == NULL ||
             !codec_equal(&host->vote->base, &home->vote->base))
             continue;

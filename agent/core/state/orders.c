@@ -60,6 +60,8 @@ static const Skein__Vote *replaced_by(const struct state *st, const struct order
 {
     struct order o;
     struct err err;
+    if (next->start_at != 0)
+        return state_find_waiting_drain(st, next, st->last.at);
     for (size_t i = 0; next->until_revoked && i < st->n_orders; i++)
         if (state_read_order(st->orders[i], &o, &err) == 0 && o.until_revoked &&
             strcmp(o.policy, next->policy) == 0)
@@ -96,7 +98,7 @@ static void hand_over_plans(struct state *st, const char *replaced, const Skein_
 {
     for (size_t i = 0; i < st->n_plans; i++) {
         struct plan *p = st->plans[i];
-        size_t k = INDEX_BY_TEXT(p->votes, p->n_votes, ->key, replaced);
+        size_t k = FIND_POINTER_INDEX_BY_TEXT(p->votes, p->n_votes, key, replaced);
         if (k == p->n_votes || plan_state_ended(p->state) ||
             order_covers(terms, p->body, st->last.at, &(struct err){0}) < 0 ||
             spent(st, successor->key, st->last.at) + p->body->n_moves > terms->moves_per_hour)

@@ -173,8 +173,9 @@ static int attach_request(struct state *st, struct plan *p, struct err *err)
 static bool has_interrupted_vm(const struct state *st)
 {
     struct err err;
-    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_down_vms, st->ha)
-        if (ha_check_restart(st->ha, vm, &err) == 0)
+    Skein__VmRecord *const *vms = NULL;
+    for (size_t i = ha_down_vms(st->ha, &vms); i-- > 0;)
+        if (ha_check_restart(st->ha, vms[i], &err) == 0)
             return true;
     return false;
 }

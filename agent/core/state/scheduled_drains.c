@@ -16,8 +16,10 @@ static bool drains_a_host(const struct state *st, const char *digest)
 {
     char id[ADMIN_ID_SIZE];
     set_text(id, sizeof id, digest);
-    FOR_EACH_OF (Skein__HostAdmin, host, admin_hosts, st->admin)
-        if (text_is(host->drain, id))
+    Skein__HostAdmin *const *hosts = NULL;
+    size_t n_hosts = admin_hosts(st->admin, &hosts);
+    for (size_t i = 0; i < n_hosts; i++)
+        if (text_is(hosts[i]->drain, id))
             return true;
     return false;
 }
@@ -32,6 +34,26 @@ bool state_scheduled_drain_waits(const struct state *st, const Skein__Vote *orde
 {
     return wall < (msec)order->expires_at_ms && read_schedule(order, ret) &&
            !drains_a_host(st, order->key);
+}
+
+static bool has_same_hosts(const struct order *a, const struct order *b)
+{
+    _cleanup_(freep) char *names = xstrdup(a->rolled);
+    for (char *rest = names, *host; (host = strsep(&rest, " ")) != NULL;)
+        if (host[0] != '\0' && !roll_names(b->rolled, host))
+            return false;
+    return strlen(a->rolled) == strlen(b->rolled); /* neither repeats a host */
+}
+
+const Skein__Vote *state_find_waiting_drain(const struct state *st, const struct order *schedule,
+                                            msec wall)
+{
+    struct order o;
+    for (size_t i = 0; i < st->n_orders; i++)
+        if (state_scheduled_drain_waits(st, st->orders[i], wall, &o) &&
+            has_same_hosts(&o, schedule))
+            return st->orders[i];
+    return NULL;
 }
 
 bool state_scheduled_drain_is_due(const struct state *st, const Skein__Vote *order, msec wall)
@@ -89,9 +111,11 @@ json_t *state_list_started_drains(const struct state *st)
 {
     json_t *started = json_array();
     struct order terms;
-    FOR_EACH_OF (Skein__Vote, order, state_orders, st)
-        if (read_schedule(order, &terms) && drains_a_host(st, order->key))
-            json_array_append_new(started, json_string(order->key));
+    Skein__Vote *const *orders = NULL;
+    size_t n_orders = state_orders(st, &orders);
+    for (size_t i = 0; i < n_orders; i++)
+        if (read_schedule(orders[i], &terms) && drains_a_host(st, orders[i]->key))
+            json_array_append_new(started, json_string(orders[i]->key));
     return started;
 }
 

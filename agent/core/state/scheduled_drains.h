@@ -18,4 +18,8 @@ int state_start_scheduled_drain(struct state *st, const Skein__Vote *order, stru
 json_t *state_list_started_drains(const struct state *st);
 void state_drop_ended_drains(struct state *st, const json_t *started);
 
+/* Returns the schedule of the same hosts that has not started yet, or NULL. */
+const Skein__Vote *state_find_waiting_drain(const struct state *st, const struct order *schedule,
+                                            msec wall);
+
 #endif

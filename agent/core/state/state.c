@@ -84,6 +84,29 @@ size_t state_plans(const struct state *st, struct plan *const **ret)
     return st != NULL ? st->n_plans : 0;
 }
 
+struct plan *const *state_plans_begin(const struct state *st)
+{
+    static struct plan *const none[1];
+    return st != NULL && st->plans != NULL ? st->plans : none;
+}
+
+struct plan *const *state_plans_end(const struct state *st)
+{
+    return state_plans_begin(st) + (st != NULL ? st->n_plans : 0);
+}
+
+bool state_next_running_item(const struct state *st, struct running_cursor *at)
+{
+    for (; st != NULL && at->plan_index < st->n_plans; at->plan_index++, at->next_item = 0) {
+        at->plan = st->plans[at->plan_index];
+        if (plan_state_running(at->plan->state) && at->next_item < at->plan->body->n_moves) {
+            at->item = &at->plan->items[at->next_item++];
+            return true;
+        }
+    }
+    return false;
+}
+
 size_t state_requests(const struct state *st, Skein__RequestRecord *const **ret)
 {
     *ret = st->requests;

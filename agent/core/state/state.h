@@ -113,14 +113,26 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
 struct plan *state_plan(const struct state *st, const char *id_or_unique_prefix);
 /* Returns the plans, oldest first. If st is NULL, there are no plans. */
 size_t state_plans(const struct state *st, struct plan *const **ret);
-#define FOR_EACH_PLAN(item, st) FOR_EACH_OF (struct plan, item, state_plans, st)
-#define FOR_EACH_PLAN_NEWEST_FIRST(item, st)                                                       \
-    FOR_EACH_OF_REVERSED (struct plan, item, state_plans, st)
-/* Visits the actions of all running plans. A break skips only the rest of one plan. */
-#define FOR_EACH_RUNNING_ITEM(p, item, st)                                                         \
-    FOR_EACH_PLAN (p, st)                                                                          \
-        for (const struct plan_item *(item) = (p)->items;                                          \
-             plan_state_running((p)->state) && (item) < (p)->items + (p)->body->n_moves; (item)++)
+/* The bounds of the same list. Neither is NULL. */
+struct plan *const *state_plans_begin(const struct state *st);
+struct plan *const *state_plans_end(const struct state *st);
+/* These loops declare `struct plan *p`. The body must not add or remove plans. */
+#define FOR_EACH_PLAN(p, st)                                                                       \
+    for (struct plan * p, *const *p##_at_ = state_plans_begin(st);                                 \
+         p##_at_ != state_plans_end(st) && (p = *p##_at_++) != NULL;)
+#define FOR_EACH_PLAN_NEWEST_FIRST(p, st)                                                          \
+    for (struct plan * p, *const *p##_at_ = state_plans_end(st);                                   \
+         p##_at_ != state_plans_begin(st) && (p = *--p##_at_) != NULL;)
+
+/* A position among the actions of all running plans. Start with {0}. */
+struct running_cursor {
+    const struct plan *plan;
+    const struct plan_item *item;
+    size_t plan_index, next_item;
+};
+
+/* Advances to the next action. Returns false after the last one. */
+bool state_next_running_item(const struct state *st, struct running_cursor *at);
 /* A permit that is the newest of its action, or NULL; and the term it was committed in. */
 const Skein__Permit *state_permit(const struct state *st, const char *permit_id,
                                   uint64_t *ret_term_committed);

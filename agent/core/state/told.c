@@ -16,7 +16,7 @@ int state_apply_told(struct state *st, const Skein__Told *told, struct err *err)
             err, ERR_INVALID,
             "notification record: the receiver is missing, or there are more than %d notifications",
             STATE_TOLD_KEYS_MAX);
-    size_t i = INDEX_BY_TEXT(st->told, st->n_told, ->receiver, told->receiver);
+    size_t i = FIND_POINTER_INDEX_BY_TEXT(st->told, st->n_told, receiver, told->receiver);
     if (i < st->n_told && st->told[i]->number >= told->number)
         return err_set(err, ERR_STALE, "notification record: message %llu was already recorded",
                        (unsigned long long)told->number);

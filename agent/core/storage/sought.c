@@ -37,10 +37,12 @@ static void take(Skein__Sought *sought, const Skein__VmDetail *vm, bool optional
 static void take_down_vms(Skein__Sought *sought, const struct ha *ha)
 {
     size_t n_read = 0;
-    FOR_EACH_OF (Skein__VmRecord, record, ha_down_vms, ha) {
-        if (!record->protect || n_read++ >= DOWN_VMS_MAX)
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_down_vms(ha, &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        if (!vms[i]->protect || n_read++ >= DOWN_VMS_MAX)
             continue;
-        Skein__VmDetail *vm = remembered_detail(record);
+        Skein__VmDetail *vm = remembered_detail(vms[i]);
         take(sought, vm, true);
         skein__vm_detail__free_unpacked(vm, NULL);
     }

@@ -1,6 +1,6 @@
 /* sought.h - files that VMs use outside the folders that hosts list by themselves. Pure.
  * The planner gathers their paths and tells all hosts. Each looks, and says in its offers what it
- * found (agent/io/host/files.h), so that a move is judged before anybody approves it. */
+ * found (agent/io/host/storage/files.h), so that a move is judged before anybody approves it. */
 #ifndef SKEIN_AGENT_CORE_STORAGE_SOUGHT_H
 #define SKEIN_AGENT_CORE_STORAGE_SOUGHT_H
 

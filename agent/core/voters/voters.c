@@ -92,9 +92,12 @@ static size_t crowding(const struct choice *c, const struct voters_host *add,
 
 /* ---- who comes, who goes ---- */
 
-/* A host that stays awake anyway costs no power as a voter. Otherwise the older host is better. */
+/* The voters wake the other hosts, so they need their BMCs. A host that stays awake anyway costs no
+ * power as a voter. Otherwise the older host is better. */
 static bool is_better_voter(const struct voters_host *a, const struct voters_host *b)
 {
+    if (a->lacks_bmcs != b->lacks_bmcs)
+        return b->lacks_bmcs;
     if (a->may_sleep != b->may_sleep)
         return b->may_sleep;
     return a->settled != b->settled ? a->settled > b->settled : strcmp(a->name, b->name) < 0;
@@ -215,14 +218,21 @@ static bool shrink(const struct choice *c, struct voters_change *ret)
                   c->voters);
 }
 
+static bool are_all_voters_well(const struct choice *c)
+{
+    for (size_t i = 0; i < c->n; i++)
+        if (c->hosts[i].votes && !is_well(&c->hosts[i]))
+            return false;
+    return true;
+}
+
 /* Only among hosts that are well, and known for long: it is not urgent. */
 static bool spread(const struct choice *c, struct voters_change *ret)
 {
     size_t best = crowding(c, NULL, NULL);
     const struct voters_host *add = NULL, *remove = NULL;
-    for (size_t i = 0; i < c->n; i++)
-        if (c->hosts[i].votes && !is_well(&c->hosts[i]))
-            return false;
+    if (!are_all_voters_well(c))
+        return false;
     for (size_t i = 0; i < c->n && best > 0; i++) {
         const struct voters_host *old = &c->hosts[i];
         const struct voters_host *h = old->votes && !old->self ? find_new(c, old) : NULL;
@@ -255,6 +265,23 @@ static bool seat_witness(const struct choice *c, struct voters_change *ret)
                   spare->name);
 }
 
+/* Credentials never travel through the cluster, so a vote that has gone to a host without the BMCs
+ * returns to a host that stores them. A witness keeps its vote, as seat_witness() requires. */
+static bool seat_bmc_holder(const struct choice *c, struct voters_change *ret)
+{
+    if (!are_all_voters_well(c))
+        return false;
+    for (const struct voters_host *old = c->hosts; old < c->hosts + c->n; old++) {
+        if (!old->votes || !old->lacks_bmcs || old->self || old->witness)
+            continue;
+        const struct voters_host *h = find_new(c, old);
+        if (h != NULL && !h->lacks_bmcs && h->settled >= c->conf->patience &&
+            crowding(c, h, old) <= crowding(c, NULL, NULL))
+            return change(ret, h, old, "%.60s stores the BMCs that wake the other hosts", h->name);
+    }
+    return false;
+}
+
 bool voters_choose(const struct voters_conf *conf, const struct voters_host *hosts, size_t n,
                    struct voters_change *ret)
 {
@@ -266,5 +293,5 @@ bool voters_choose(const struct voters_conf *conf, const struct voters_host *hos
     if (leader != NULL && leader->leaves && c.voters <= 2)
         return replace_going(&c, ret) || grow(&c, ret) || add_successor(&c, leader, ret);
     return replace_going(&c, ret) || grow(&c, ret) || shrink(&c, ret) || spread(&c, ret) ||
-           seat_witness(&c, ret);
+           seat_witness(&c, ret) || seat_bmc_holder(&c, ret);
 }

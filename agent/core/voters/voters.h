@@ -3,8 +3,9 @@
  * the one before it stopped.
  *
  * Voters change rarely. One is replaced when it has been away for a while, or is being emptied, or
- * when all hosts are well and another set stands in more failure domains; one at a time; and only
- * where a majority of the voters before and of those after it is there to agree. */
+ * when all hosts are well and another set stands in more failure domains or stores more BMCs; one
+ * at a time; and only where a majority of the voters before and of those after it is there to
+ * agree. */
 #ifndef SKEIN_AGENT_CORE_VOTERS_VOTERS_H
 #define SKEIN_AGENT_CORE_VOTERS_VOTERS_H
 
@@ -21,14 +22,15 @@ struct voters_host {
     const char *name;
     const char *domain; /* of failure; NULL: not known, which is one of its own */
     bool votes;
-    bool self;      /* the planner: never replaced before it has handed over */
-    bool there;     /* it is heard of now */
-    msec away;      /* for so long it is not; 0 where it is there */
-    bool leaves;    /* people empty it, or it goes to sleep */
-    bool fit;       /* may become a voter: takes guests, is not suspected, can follow a change */
-    bool witness;   /* it runs no VMs */
-    bool may_sleep; /* it could enter standby if it were not a voter */
-    msec settled;   /* for so long the mesh knows it, in its present life */
+    bool self;       /* the planner: never replaced before it has handed over */
+    bool there;      /* it is heard of now */
+    msec away;       /* for so long it is not; 0 where it is there */
+    bool leaves;     /* people empty it, or it goes to sleep */
+    bool fit;        /* may become a voter: takes guests, is not suspected, can follow a change */
+    bool witness;    /* it runs no VMs */
+    bool may_sleep;  /* it could enter standby if it were not a voter */
+    bool lacks_bmcs; /* it cannot wake some host, because it has no record of that BMC */
+    msec settled;    /* for so long the mesh knows it, in its present life */
 };
 
 struct voters_conf {

@@ -11,6 +11,7 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/token.h"
+#include "tls/authority/join_token.h"
 #include "tls/pki/file.h"
 #include "tls/pki/roots.h"
 
@@ -75,7 +76,7 @@ static void note_missing_approval(const struct cli *cli, const char *id)
 struct create_args {
     struct sign_args sign;
     const char *host, *role, *dns, *ip, *root;
-    bool replace, dry_run;
+    bool replace, protect, dry_run;
 };
 
 static int oldest(const char *path, char ret[HASH_HEX_SIZE], struct err *err)
@@ -111,10 +112,25 @@ static int token_new(const struct create_args *a, struct token *ret, struct err 
     return 0;
 }
 
-static json_t *command_of(const struct create_args *a, const struct token *token)
+/* An issuer of version 0.4.0 needs the secret itself, and any host may be an issuer. */
+static void protect_if_supported(const struct cli *cli, struct token *token)
 {
-    char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE];
-    if (!token_proof(token->secret, proof) || !token_hash(proof, hash))
+    _cleanup_json_ json_t *doc = NULL;
+    struct err ignored;
+    /* A request that fails is no reason to weaken the token. */
+    if (cli_call(cli, "/v1/tokens", NULL, &doc, &ignored) < 0 ||
+        json_is_true(json_object_get(doc, "supports_protected")))
+        join_token_protect(token->secret);
+    else
+        fputs("warning: not all agents report version 0.5.0 or later, so the issuer's agent will "
+              "see this token; if the issuer is upgraded, use --protected\n",
+              stderr);
+}
+
+static json_t *command_of(const struct create_args *a, const char *proof)
+{
+    char hash[HASH_HEX_SIZE];
+    if (!token_hash(proof, hash))
         return NULL;
     json_t *command =
         json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "type", "token-create", "host", a->host, "role",
@@ -148,7 +164,14 @@ static int create(const struct cli *cli, const struct create_args *a, struct err
     int rc = token_new(a, &token, err);
     if (rc < 0 || (!a->dry_run && (rc = sign_open(cli, &a->sign, &signer, err)) < 0))
         return rc;
-    json_t *command = command_of(a, &token);
+    if (a->protect || a->dry_run)
+        join_token_protect(token.secret);
+    else
+        protect_if_supported(cli, &token);
+    char proof[HASH_HEX_SIZE];
+    if ((rc = join_token_derive_proof(token.secret, proof, err)) < 0)
+        return rc;
+    json_t *command = command_of(a, proof);
     if (command == NULL)
         return err_set(err, ERR_INVALID, "--host, --role, --dns or --ip is not UTF-8");
     if (a->dry_run) {
@@ -180,6 +203,9 @@ static CLI_COMMAND(
               "certificates\n"),
     OPTION("--replace", args.replace,
            "allow the new host to replace an existing host of that name"),
+    OPTION("--protected", args.protect,
+           "hide the token from the issuer even if some agents are older than\n"
+           "0.5.0; an older issuer refuses such a token"),
     OPTION("--root FILE", args.root,
            "the host root CA that the new host will trust; people.pem must be\n"
            "in the same directory (default: " ROOT_FILE ")"),

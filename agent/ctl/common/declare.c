@@ -180,7 +180,7 @@ static void add_option(struct parser *p, const struct cli_row *row)
 
 static const char *value_of(const struct parser *p, const char *name)
 {
-    size_t i = INDEX_BY_TEXT(p->names, p->n, , name);
+    size_t i = texts_index_n(p->names, p->n, name);
     return i < p->n ? p->values[i] : NULL;
 }
 

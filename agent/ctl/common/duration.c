@@ -6,6 +6,7 @@
 
 #include "planner/worker/api/zone.h"
 #include "proto/base/quantity.h"
+#include "proto/base/texts.h"
 #include "proto/base/time_of_day.h"
 #include "proto/base/util.h"
 
@@ -57,6 +58,10 @@ static int read_point(const char *typed, msec now, int direction, msec *ret, str
     static const char *const days[] = {"yesterday", "today", "tomorrow"};
     _cleanup_(freep) char *text = time_of_day_to_24h(typed);
     struct tm today, named;
+    if (strcasecmp(text, "now") == 0) {
+        *ret = now;
+        return 1;
+    }
     tzset();
     localtime_r(&(time_t){now / 1000}, &today);
     for (int i = 0; i < (int)ARRAY_SIZE(days); i++)
@@ -80,6 +85,16 @@ static int read_point(const char *typed, msec now, int direction, msec *ret, str
 
 int duration_parse_next_time(const char *text, msec now, msec *ret, struct err *err)
 {
+    if (text[0] == '+' || strncasecmp(text, "in ", strlen("in ")) == 0) {
+        int64_t seconds = 0;
+        const char *delay = text + (text[0] == '+' ? 1 : strlen("in "));
+        if (delay[strspn(delay, " .0123456789")] == '\0') /* shutdown(8) would take minutes */
+            return err_set(err, ERR_INVALID, "'%.40s' needs a unit, as in +30m or +2h", text);
+        if (duration_parse("the delay", delay, INT32_MAX, &seconds, err) < 0)
+            return -(int)err->code;
+        *ret = now + seconds * 1000;
+        return 0;
+    }
     int rc = read_point(text, now, 1, ret, err);
     if (rc == 0)
         return err_set(err, ERR_INVALID,
@@ -103,6 +118,13 @@ int duration_parse_since_option(const char *what, const char *text, msec now, in
     msec start = 0;
     if (ago != NULL && ago[strlen(" ago")] == '\0')
         *ago = '\0';
+    char *unit = NULL;
+    long years = strtol(clean, &unit, 10);
+    unit += strspn(unit, " ");
+    if (years > 0 && (text_is(unit, "y") || text_is(unit, "year") || text_is(unit, "years"))) {
+        *ret = MIN(sat_mul(years, (int64_t)365 * 86400), max);
+        return 0;
+    }
     int rc = read_point(clean, now, -1, &start, err);
     bool is_decimal = strchr(clean, '.') != NULL && clean[strspn(clean, ".0123456789")] == '\0';
     if (rc == 0 && !is_decimal && strspn(clean, "+.0123456789") > 0) /* "22.00" is a time of day */

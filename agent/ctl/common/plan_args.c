@@ -108,6 +108,13 @@ void plan_args_take_policy(struct plan_args *a)
 int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t len,
                          struct worker_result *ret, struct err *err)
 {
+    return plan_args_run_request(a, NULL, snapshot, len, ret, err);
+}
+
+int plan_args_run_request(const struct plan_args *a, const char *planning_request,
+                          const char *snapshot, size_t len, struct worker_result *ret,
+                          struct err *err)
+{
     _cleanup_(freep) char *policy = NULL, *params = NULL;
     struct worker_request request = {.task = WORKER_PLAN,
                                      .power = true,
@@ -123,6 +130,9 @@ int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t
     if (a->expressions != NULL) {
         request.task = WORKER_CHECK;
         request.moves = a->expressions;
+    } else if (planning_request != NULL) {
+        request.task = WORKER_REQUEST;
+        request.moves = planning_request;
     }
     if (a->policy != NULL) {
         rc = policy_source_read(a->policy, &policy, &request.policy_len, err);

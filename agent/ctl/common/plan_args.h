@@ -56,6 +56,10 @@ void plan_args_take_policy(struct plan_args *a);
 /* Runs the policy that the options name on the snapshot, in a worker. */
 int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t len,
                          struct worker_result *ret, struct err *err);
+/* Likewise, but the worker answers this planning request (JSON) unless it is NULL. */
+int plan_args_run_request(const struct plan_args *a, const char *planning_request,
+                          const char *snapshot, size_t len, struct worker_result *ret,
+                          struct err *err);
 
 /* Prints the document as one line of canonical JSON. */
 int print_canonical_json(const json_t *doc, struct err *err);

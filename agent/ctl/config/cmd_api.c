@@ -76,5 +76,9 @@ CLI_COMMAND(
         return 2;
     else if (sign_body(cli, &sign, request, &body, err) < 0)
         return cli_failed(err);
-    return exchange(cli, path, body, err);
+    int status = exchange(cli, path, body, err);
+    if (status != 0 && starts_with(err->msg, "envelope:") && json_at(request, "type") == NULL &&
+        json_at(request, "payload") == NULL)
+        fputs("note: the body was not signed, because it has no \"type\"\n", stderr);
+    return status;
 }

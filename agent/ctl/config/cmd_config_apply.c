@@ -1,6 +1,7 @@
 /* skein config diff and apply: compare the cluster with a file, and make the cluster match it. */
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
+#include "agent/ctl/config/bmcs.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/config/difference.h"
 #include "proto/json_write.h"
@@ -23,12 +24,14 @@ struct comparison {
     struct live_cluster live;
     struct configuration wanted;
     struct difference difference;
+    struct bmc_session bmcs; /* open only if the file has that section */
     json_t *steps;
 };
 
 static void comparison_done(struct comparison *c)
 {
     json_decref(c->steps);
+    bmc_session_close(&c->bmcs);
     difference_done(&c->difference);
     configuration_done(&c->wanted);
     live_cluster_done(&c->live);
@@ -48,6 +51,21 @@ static int check_count(const json_t *stored, const json_t *wanted, size_t max, c
     return 0;
 }
 
+static int compare_bmcs(const struct cli *cli, struct comparison *c, struct err *err)
+{
+    if (!json_list_contains(c->wanted.sections, "bmcs"))
+        return 0;
+    int rc = config_bmcs_fetch(cli, &c->bmcs, &c->live.config, err);
+    if (rc == 0)
+        return config_bmcs_compare(&c->bmcs, &c->live.config, &c->wanted, err);
+    if (rc != -ERR_UNAVAILABLE || c->difference.secrets != SECRETS_SKIP)
+        return err_wrap(err, "%s: bmcs", c->wanted.path);
+    /* A viewer can still compare everything else. */
+    fputs("warning: the BMCs were not compared, because SSH reaches no host\n", stderr);
+    json_object_clear(c->wanted.items[CONFIG_BMC]);
+    return 0;
+}
+
 static int compare(const struct cli *cli, const struct apply_args *a, enum secret_handling secrets,
                    struct comparison *c, struct err *err)
 {
@@ -60,7 +78,7 @@ static int compare(const struct cli *cli, const struct apply_args *a, enum secre
                     "rules", err) < 0 ||
         check_count(c->live.policies, c->wanted.items[CONFIG_POLICY], POLICIES_MAX, "policies",
                     err) < 0 ||
-        difference_compute(cli, &c->difference, err) < 0)
+        compare_bmcs(cli, c, err) < 0 || difference_compute(cli, &c->difference, err) < 0)
         return -(int)err->code;
     c->steps = difference_list_steps(&c->difference);
     return 0;
@@ -183,7 +201,7 @@ CLI_COMMAND(
     size_t n = c.difference.n_changes;
     bool signs = n > 0 && !a.dry_run;
     if ((signs && sign_open(cli, &a.sign, &signer, err) < 0) ||
-        check_steps(cli, &c, signer, err) < 0)
+        check_steps(cli, &c, signer, err) < 0 || config_bmcs_check(&c.bmcs, &c.difference, err) < 0)
         return cli_failed(err);
 
     FILE *to = stdout;
@@ -198,7 +216,7 @@ CLI_COMMAND(
         xasprintf("Apply these changes to cluster %s?", sign_cluster(signer));
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, question)) != 0)
         return rc;
-    if (send_steps(cli, &c, signer, err) < 0)
+    if (config_bmcs_apply(&c.bmcs, &c.difference, err) < 0 || send_steps(cli, &c, signer, err) < 0)
         return cli_failed(err);
     return cli_print_result(cli, result, "Applied %zu change%s.\n", n, n == 1 ? "" : "s");
 }

@@ -52,7 +52,8 @@ const struct config_field config_ha_fields[] = {
 
 void configuration_init(struct configuration *c)
 {
-    *c = (struct configuration){.versions = json_object(), .unavailable = json_object()};
+    *c = (struct configuration){
+        .versions = json_object(), .unavailable = json_object(), .bmcs = json_object()};
     for (int kind = 0; kind < CONFIG_KINDS; kind++) {
         c->items[kind] = json_object();
         c->lines[kind] = json_object();
@@ -69,12 +70,13 @@ void configuration_done(struct configuration *c)
     }
     json_decref(c->versions);
     json_decref(c->sections);
+    json_decref(c->bmcs);
     json_decref(c->unavailable);
 }
 
 const char *configuration_section(enum config_kind kind, const char *name)
 {
-    static const char *const sections[] = {"settings", "tags", "rules", "policies", "ha"};
+    static const char *const sections[] = {"bmcs", "settings", "tags", "rules", "policies", "ha"};
     if (kind == CONFIG_SETTING && starts_with(name, "sites."))
         return "sites";
     if (kind == CONFIG_SETTING && starts_with(name, "links."))

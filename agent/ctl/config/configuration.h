@@ -12,6 +12,7 @@
 /* In the order in which changes are applied: rules and high availability select by tags, and an
  * automatic policy must find the rules in place. */
 enum config_kind {
+    CONFIG_BMC,     /* host: "address" and the fence agent's options, with the secrets hidden */
     CONFIG_SETTING, /* key: the text, or null for a secret that is not available */
     CONFIG_TAG,     /* the name of the tag's setting: the value */
     CONFIG_RULE,    /* name: the rule without its name, with UUIDs, and possibly "suspend" */
@@ -30,6 +31,7 @@ struct configuration {
     json_t *lines[CONFIG_KINDS];       /* item: its line */
     json_t *field_lines[CONFIG_KINDS]; /* item: {field: its line} */
     json_t *unavailable;               /* setting: why its secret cannot be read */
+    json_t *bmcs; /* as in agent/setup/bmc_list.h, with the secrets or {"unavailable": why} */
 };
 
 /* The running cluster, with the API's records from which commands are derived. */

@@ -119,7 +119,7 @@ static json_t *display_name(const struct difference *d, enum config_kind kind, c
 
 static json_t *list_changes(const struct difference *d)
 {
-    static const char *const nouns[] = {"setting", "tag", "rule", "policy", "cluster"};
+    static const char *const nouns[] = {"bmc", "setting", "tag", "rule", "policy", "cluster"};
     json_t *list = json_array();
     for (enum config_kind kind = 0; kind < CONFIG_KINDS; kind++) {
         JSON_EACH_MEMBER (name, after, d->changes[kind]) {

@@ -3,6 +3,7 @@
 
 #include "agent/ctl/common/setting_values.h"
 #include "agent/ctl/config/reader.h"
+#include "agent/setup/bmc_list.h"
 #include "agent/setup/yaml_json.h"
 #include "planner/core/model/tag_values.h"
 #include "proto/base/file_read.h"
@@ -141,6 +142,56 @@ static int read_tags(struct config_reader *r, const json_t *section)
     return 0;
 }
 
+/* ---- BMCs ---- */
+
+static int read_bmc_option(struct config_reader *r, const char *key, const json_t *value,
+                           json_t *bmc)
+{
+    _cleanup_(fence_devices_done) struct fence_devices checked = {0};
+    _cleanup_(freep) char *text = NULL;
+    struct err why;
+    if (is_reference(value) && read_secret(r, value, &text, &why) < 0)
+        return json_put_string(bmc, "unavailable", why.msg);
+    if (text == NULL && reader_join(r, value, key, &text) < 0)
+        return -(int)r->err->code;
+    if (strcmp(key, FENCE_OPTION_FENCING) == 0 && !fence_value_is_true(text) &&
+        !list_has_word("no No NO false False off 0", ' ', text))
+        return err_set(r->err, ERR_INVALID, "%s must be yes or no", key);
+    if (json_put_string(json_at(bmc, "options"), strcmp(key, "user") == 0 ? "username" : key,
+                        text) < 0)
+        return err_set(r->err, ERR_INVALID, "the value of %s is not valid UTF-8", key);
+    return bmc_list_put_device(bmc, "bmc", &checked, r->err);
+}
+
+static int read_bmc(struct config_reader *r, const char *host, const json_t *mapping)
+{
+    const char *address = "";
+    /* A removed host can still have a record, and its export must stay valid. */
+    if (!fence_name_is_valid(host))
+        return err_set(r->err, ERR_INVALID, "\"%.64s\" is not a valid host name", host);
+    if (reader_begin_item(r, CONFIG_BMC, host) < 0 ||
+        reader_check_mapping(r, mapping, host, NULL) < 0 ||
+        reader_get_text(r, mapping, "address", &address) < 0)
+        return -(int)r->err->code;
+    if (strpbrk(address, " \t,;") != NULL)
+        return err_set(r->err, ERR_INVALID,
+                       "the address must be one word; give each option its own key");
+    _cleanup_(freep) char *line = xasprintf("%s %s", host, address);
+    if (bmc_list_parse_line(line, r->config->bmcs, r->err) < 0)
+        return -(int)r->err->code;
+    json_t *bmc = json_object_get(r->config->bmcs, host),
+           *item = json_put_object(r->config->items[CONFIG_BMC], host);
+    JSON_EACH_MEMBER (key, value, mapping) {
+        if (strcmp(key, "address") != 0 &&
+            read_bmc_option(r, key, reader_enter(r, mapping, key), bmc) < 0)
+            return -(int)r->err->code;
+        json_object_set_new(item, key,
+                            fence_option_is_secret(key) ? json_string(CONFIG_HIDDEN)
+                                                        : json_incref(value));
+    }
+    return 0;
+}
+
 /* ---- the other sections ---- */
 
 static int read_rule(struct config_reader *r, const char *name, const json_t *mapping)
@@ -189,6 +240,8 @@ static int read_section(struct config_reader *r, const char *name, const json_t 
         return read_tags(r, section);
     if (reader_check_mapping(r, section, name, NULL) < 0)
         return -(int)r->err->code;
+    if (strcmp(name, "bmcs") == 0)
+        return read_each(r, section, read_bmc);
     if (strcmp(name, "rules") == 0)
         return read_each(r, section, read_rule);
     if (strcmp(name, "policies") == 0)
@@ -199,8 +252,8 @@ static int read_section(struct config_reader *r, const char *name, const json_t 
 int configuration_read(const char *path, const struct live_cluster *live, struct configuration *ret,
                        struct err *err)
 {
-    static const char *const sections[] = {"settings", "sites", "links",  "tags", "rules",
-                                           "policies", "ha",    "schema", NULL};
+    static const char *const sections[] = {"settings", "sites", "links", "tags",   "rules",
+                                           "policies", "ha",    "bmcs",  "schema", NULL};
     _cleanup_(freep) char *text = NULL;
     _cleanup_json_ json_t *document = NULL, *lines = json_object();
     size_t len;

@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "agent/ctl/config/configuration.h"
+#include "planner/core/model/bundle.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/model/tag_key.h"
 #include "proto/base/sorted.h"
@@ -58,9 +59,62 @@ static void export_tag(const struct live_cluster *live, json_t *section, const c
     json_object_set(json_put_object(group, name), tag.key, value);
 }
 
+static void export_bmcs(json_t *document, const json_t *stored)
+{
+    json_t *bmcs = json_deep_copy(stored);
+    JSON_EACH_MEMBER (host, options, stored) {
+        JSON_EACH_MEMBER (key, value, options) {
+            _cleanup_(freep) char *name = xasprintf("bmc.%s.%s", host, key);
+            if (text_is(json_string_value(value), CONFIG_HIDDEN))
+                json_object_set_new(json_object_get(bmcs, host), key, secret_reference(name));
+        }
+    }
+    sort_keys(bmcs);
+    json_object_set_new(document, "bmcs", bmcs);
+}
+
+/* Finds a module as it would be found beside the exported policy. */
+static int read_exported_module(const void *files, const char *name, char **ret, struct err *err)
+{
+    char path[BUNDLE_PATH_SIZE];
+    bundle_module_path(name, path);
+    const json_t *file = json_object_get(files, path);
+    size_t len = json_string_length(file);
+    const char *text = file != NULL ? json_string_value(file) : shipped_module(name, &len);
+    if (text == NULL)
+        return err_set(err, ERR_NOT_FOUND, "%s is not exported", path);
+    *ret = xasprintf("%.*s", (int)len, text);
+    return 0;
+}
+
+/* Adds a policy and its modules as the files that their author wrote. The policy stays one bundle
+ * if those would give another version, for example because two policies differ in a module. */
+static void export_files(const json_t *policies, const char *file, const char *code, json_t *files)
+{
+    _cleanup_json_ json_t *separate = json_copy(files);
+    _cleanup_(freep) char *again = NULL;
+    struct bundle b;
+    size_t len;
+    bundle_split(code, strlen(code), &b);
+    json_object_set_new(separate, file, json_stringn(b.policy.text, b.policy.len));
+    for (const struct bundle_file *m = b.modules; m < b.modules + b.n_modules; m++) {
+        char path[BUNDLE_PATH_SIZE];
+        bundle_module_path(m->name, path);
+        if (json_object_get(separate, path) == NULL && json_object_get(policies, m->name) == NULL &&
+            shipped_module(m->name, &len) == NULL)
+            json_object_set_new(separate, path, json_stringn(m->text, m->len));
+    }
+    if (bundle_make(b.policy.text, b.policy.len, file, read_exported_module, separate, &again, &len,
+                    &(struct err){0}) == 0 &&
+        strcmp(again, code) == 0)
+        json_object_update(files, separate);
+    else
+        json_put_string(files, file, code);
+}
+
 /* Replaces "code" with the Lua source or its file. A shipped policy needs neither. */
-static void export_code(json_t *item, const char *name, const char *suffix, const json_t *version,
-                        json_t *files)
+static void export_code(const struct configuration *c, json_t *item, const char *name,
+                        const char *suffix, const json_t *version, json_t *files)
 {
     const char *code = configuration_get_code(version);
     size_t len;
@@ -73,7 +127,7 @@ static void export_code(json_t *item, const char *name, const char *suffix, cons
     }
     _cleanup_(freep) char *file = xasprintf("%s%s", name, suffix);
     json_put_string(item, "file", file);
-    json_put_string(files, file, code);
+    export_files(c->items[CONFIG_POLICY], file, code, files);
 }
 
 json_t *configuration_export(const struct live_cluster *live, json_t *files)
@@ -96,12 +150,14 @@ json_t *configuration_export(const struct live_cluster *live, json_t *files)
     JSON_EACH_MEMBER (name, policy, c->items[CONFIG_POLICY]) {
         const json_t *versions = json_object_get(c->versions, name);
         json_t *item = json_deep_copy(policy);
-        export_code(item, name, ".lua", json_at(versions, "main"), files);
+        export_code(c, item, name, ".lua", json_at(versions, "main"), files);
         if (json_at(item, "shadow") != NULL)
-            export_code(json_at(item, "shadow"), name, ".shadow.lua", json_at(versions, "shadow"),
-                        files);
+            export_code(c, json_at(item, "shadow"), name, ".shadow.lua",
+                        json_at(versions, "shadow"), files);
         json_object_set_new(policies, name, item);
     }
     json_object_update(document, c->items[CONFIG_HA]);
+    if (json_object_size(c->items[CONFIG_BMC]) > 0)
+        export_bmcs(document, c->items[CONFIG_BMC]);
     return document;
 }

@@ -67,7 +67,9 @@ void why_add_findings(struct why *w, const char *about)
     JSON_EACH (finding, json_at(w->status, "health")) {
         if (!json_path_equals(finding, "about", about) || n++ >= DETAILS_MAX)
             continue;
-        why_add_line(w, "%s: %s", text_of(finding, "severity"), text_of(finding, "message"));
+        const char *first = or_empty(json_string_value(json_array_get(w->lines, 0)));
+        if (!starts_with(first, text_of(finding, "message")))
+            why_add_line(w, "%s: %s", text_of(finding, "severity"), text_of(finding, "message"));
         suggest_from(w, text_of(finding, "remedy"));
     }
 }

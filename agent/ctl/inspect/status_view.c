@@ -152,9 +152,10 @@ static void print_health(FILE *to, const json_t *status)
         if (i < HEALTH_LINES)
             fprintf(to, "  %-7s  %s: %s\n", text_or(check, "severity", "?"),
                     text_or(check, "code", "?"), text_or(check, "message", "?"));
-        if (i < HEALTH_LINES && text_at(check, "remedy") != NULL &&
-            json_path_equals(check, "severity", "error"))
-            fprintf(to, "           to fix it: %s\n", text_at(check, "remedy"));
+        const char *remedy = text_at(check, "remedy");
+        if (i < HEALTH_LINES && remedy != NULL &&
+            (json_path_equals(check, "severity", "error") || strstr(remedy, "run: ") != NULL))
+            fprintf(to, "           to fix it: %s\n", remedy);
     }
     print_more(to, json_array_size(health), HEALTH_LINES);
 }

@@ -155,6 +155,12 @@ static int find_subjects(const struct cli *cli, const char *kind, struct tag_cat
             return rc;
         json_array_append_new(subjects, json_pack("{s:s, s:s, s:b}", "id", subject.id, "name",
                                                   subject.name, "is_host", subject.is_host));
+        if (rc < 0)
+            continue;
+        /* A new leader's list is incomplete at first, and each missing name costs a whole list. */
+        if (tag_catalog_load(cli, catalog, err) < 0)
+            return -(int)err->code;
+        has_all_tags = false;
     }
     return 0;
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/windows.h"
@@ -59,15 +60,63 @@ static msec lifetime_of_work(const json_t *preview)
     return MAX(lifetime_for_work(0, number_at(preview, "ms"), mib), DAY_MS);
 }
 
+static size_t count_common_hosts(const json_t *a, const json_t *b)
+{
+    size_t n = 0;
+    JSON_EACH (host, json_at(a, "hosts"))
+        n += json_list_contains(json_at(b, "hosts"), json_string_value(host));
+    return n;
+}
+
+/* Returns the waiting schedule of the same hosts, and mentions those that only overlap. */
+static const json_t *find_earlier_schedule(const json_t *orders, const json_t *command)
+{
+    const json_t *same = NULL;
+    JSON_EACH (order, orders) {
+        size_t n = count_common_hosts(order, command);
+        if (n == 0 || !json_is_false(json_at(order, "started")))
+            continue;
+        if (n == json_array_size(json_at(order, "hosts")) &&
+            count_common_hosts(command, order) == json_array_size(json_at(command, "hosts")))
+            same = order;
+        else
+            fprintf(stderr, "note: the order %s also drains some of these hosts, at %s\n",
+                    text_of(order, "id"), text_of(order, "start_at"));
+    }
+    return same;
+}
+
+static void print_result(const struct cli *cli, json_t *command, const char *digest, bool changed)
+{
+    _cleanup_(freep) char *id = xasprintf("%.12s", digest);
+    json_put_string(command, "order", id);
+    json_put_flag(command, "changed", changed);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(command);
+        return;
+    }
+    if (!changed)
+        puts("The schedule is unchanged.");
+    print_schedule(command, id);
+}
+
 int drain_schedule_submit(const struct cli *cli, const struct sign_args *sign, json_t *drain,
                           json_t *schedule, const json_t *preview, struct err *err)
 {
-    _cleanup_json_ json_t *command = drain, *answer = NULL;
+    _cleanup_json_ json_t *command = drain, *answer = NULL, *orders = NULL;
     _cleanup_(sign_closep) struct signer *signer = NULL;
     json_object_update(command, schedule);
     json_put_string(command, "type", "drain-schedule");
-    if (sign_open(cli, sign, &signer, err) < 0)
+    if (sign_open(cli, sign, &signer, err) < 0 || cli_get(cli, "/v1/orders", &orders, err) < 0)
         return -(int)err->code;
+    const json_t *earlier = find_earlier_schedule(json_at(orders, "orders"), command);
+    if (earlier != NULL && sign->lifetime == NULL && command_is_unchanged(cli, signer, command)) {
+        print_result(cli, command, text_of(earlier, "id"), false);
+        return 0;
+    }
+    if (earlier != NULL)
+        fprintf(stderr, "note: this replaces the drain that is scheduled for %s\n",
+                text_of(earlier, "start_at"));
     drain_print_preview(cli->format == CLI_JSON ? stderr : stdout, preview, !sign->yes);
     if (!sign->yes && !isatty(STDIN_FILENO))
         return err_set(err, ERR_CANCELLED,
@@ -78,13 +127,7 @@ int drain_schedule_submit(const struct cli *cli, const struct sign_args *sign, j
     msec needed = time_at(command, "start_at") - args_now() + lifetime_of_work(preview);
     if (sign_post_for(cli, signer, needed, json_incref(command), "/v1/orders", &answer, err) < 0)
         return -(int)err->code;
-    _cleanup_(freep) char *id = xasprintf("%.12s", text_of(answer, "order"));
-    json_put_string(command, "order", id);
-    json_put_flag(command, "changed", true);
-    if (cli->format == CLI_JSON)
-        cli_print_json(command);
-    else
-        print_schedule(command, id);
+    print_result(cli, command, text_of(answer, "order"), true);
     return 0;
 }
 

@@ -144,7 +144,7 @@ static int read_query(struct place_args *a, struct arena *strings, struct err *e
     if (!json_is_object(query))
         return err_set(err, ERR_INVALID, "--terraform: standard input is not a JSON object");
     JSON_EACH_MEMBER (key, value, query) {
-        size_t i = INDEX_BY_TEXT(keys, ARRAY_SIZE(keys), .key, key);
+        size_t i = FIND_INDEX_BY_TEXT(keys, ARRAY_SIZE(keys), key, key);
         if (i == ARRAY_SIZE(keys))
             return err_set(err, ERR_INVALID,
                            "the query has an unknown key \"%.64s\"; use name, vcpus, memory_mib, "

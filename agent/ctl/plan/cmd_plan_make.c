@@ -58,8 +58,6 @@ static void add_field(json_t *doc, const char *name, json_t *value)
         json_object_set(doc, name, value);
 }
 
-/* ---- by a policy */
-
 /* The plan's envelope, with what the run said beside it. */
 static int show_result(const struct worker_result *r, bool json, struct err *err)
 {
@@ -81,14 +79,6 @@ static int show_result(const struct worker_result *r, bool json, struct err *err
     print_lines("warning", r->warnings);
     print_health(r->health);
     return 0;
-}
-
-static int make_by_policy(const struct plan_args *a, const char *snapshot, size_t len,
-                          struct err *err)
-{
-    _cleanup_(worker_result_done) struct worker_result result = {0};
-    int rc = plan_args_run_policy(a, snapshot, len, &result, err);
-    return rc < 0 ? rc : show_result(&result, a->json, err);
 }
 
 /* ---- by the core alone */
@@ -161,6 +151,18 @@ static void write_reason(const struct plan_args *a, const char *lead, char ret[F
         at += (size_t)snprintf(ret + at, FIT_TEXT_MAX - at, " all of %s", a->domains.items[i]);
 }
 
+/* Hooks are untrusted code, so a plan that may call them is made in the sandboxed worker. */
+static int plan_in_worker(const struct plan_args *a, const struct plan_request *request,
+                          const char *snapshot, size_t len, json_t **ret, struct err *err)
+{
+    _cleanup_(worker_result_done) struct worker_result result = {0};
+    _cleanup_(freep) char *text = planning_write_goal_request(request);
+    int rc = plan_args_run_request(a, text, snapshot, len, &result, err);
+    if (rc == 0)
+        *ret = json_pack("{s:O}", "body", result.body);
+    return rc;
+}
+
 static int make_for_goal(const struct plan_args *a, enum planner_mode mode, const char *snapshot,
                          size_t len, struct err *err)
 {
@@ -192,12 +194,31 @@ static int make_for_goal(const struct plan_args *a, enum planner_mode mode, cons
         rc = find_sources(m, &a->fail, &(struct plan_names){0}, sources, err);
     }
     write_reason(a, lead, reason);
-    if (rc < 0 ||
-        planning_handle_request(&(struct planning){&request, &task, m, NULL}, &answer, err) < 0)
-        return -(int)err->code;
+    if (rc == 0 && (a->policy != NULL || m->guards_json != NULL))
+        rc = plan_in_worker(a, &request, snapshot, len, &answer, err);
+    else if (rc == 0)
+        rc = planning_handle_request(&(struct planning){&request, &task, m, NULL}, &answer, err);
+    if (rc < 0)
+        return rc;
     for (int i = 0; i < m->n_warnings; i++)
         json_array_append_new(warnings, json_string(m->warnings[i]));
     const struct worker_result result = {.body = json_at(answer, "body"), .warnings = warnings};
+    return show_result(&result, a->json, err);
+}
+
+/* ---- by a policy */
+
+static int make_by_policy(const struct plan_args *a, enum planner_mode mode, const char *snapshot,
+                          size_t len, struct err *err)
+{
+    _cleanup_(worker_result_done) struct worker_result result = {0};
+    int rc = plan_args_run_policy(a, snapshot, len, &result, err);
+    if (rc < 0)
+        return rc;
+    /* A policy without a trigger plans no drain or restart itself, but its hooks apply to them. */
+    const json_t *hooks = json_object_get(result.manifest, "hooks");
+    if (mode != PLANNER_BALANCE && !json_list_contains(hooks, "trigger"))
+        return make_for_goal(a, mode, snapshot, len, err);
     return show_result(&result, a->json, err);
 }
 
@@ -294,7 +315,7 @@ CLI_COMMAND(
         return rc;
     rc = whatif_snapshot(&a, &snapshot, &len, err);
     if (rc == 0)
-        rc = a.policy != NULL ? make_by_policy(&a, snapshot, len, err)
+        rc = a.policy != NULL ? make_by_policy(&a, mode, snapshot, len, err)
                               : make_for_goal(&a, mode, snapshot, len, err);
     return rc < 0 ? cli_failed(err) : 0;
 }

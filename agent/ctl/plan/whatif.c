@@ -166,7 +166,7 @@ static int keep_member(struct rewrite *x, const char *key, const struct jnode *v
 static int on_piece(void *ctx, const char *key, int index, const struct jnode *v, struct err *err)
 {
     struct rewrite *x = ctx;
-    int list = (int)INDEX_BY_TEXT(list_keys, N_LISTS, , key);
+    int list = (int)texts_index_n(list_keys, N_LISTS, key);
     if (list == N_LISTS)
         return keep_member(x, key, v, err);
     if (index < 0)

@@ -81,7 +81,7 @@ static int give_param(struct backtest *b, const char *key, json_t *value, struct
 static size_t rank_of(const struct backtest_policy *p)
 {
     static const char *const first[] = {"safety", "drain", "thermal", "user"};
-    return INDEX_BY_TEXT(first, ARRAY_SIZE(first), , text_of(p->manifest, "class"));
+    return texts_index_n(first, ARRAY_SIZE(first), text_of(p->manifest, "class"));
 }
 
 /* The order on the command line does not change the result. */

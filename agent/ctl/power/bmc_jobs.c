@@ -69,14 +69,46 @@ static int load_with_bmc(const char *directory, const char *host, const json_t *
 
 /* ---- list ---- */
 
+/* Returns the "address" and all other options by their current names, including the secrets. */
+static json_t *list_options(const struct fence_device *device)
+{
+    static const char *const replaced[] = {
+        "ip", "ipaddr", "ipport", "login", "passwd", FENCE_OPTION_FENCING, NULL};
+    _cleanup_(bmc_record_done) struct bmc_record record = bmc_record_from_device(device);
+    json_t *options =
+        json_pack("{s:s+}", "address", record.protocol == BMC_REDFISH ? "redfish://" : "ipmi://",
+                  record.endpoint);
+    json_put_text(options, "username", null_if_empty(record.user));
+    json_put_text(options, "password", null_if_empty(record.password));
+    json_put_string(options, FENCE_OPTION_FENCING, fence_device_may_fence(device) ? "yes" : "no");
+    for (size_t i = 0; i < device->n_options; i++)
+        if (!texts_contain(replaced, device->options[i].key))
+            json_put_string(options, device->options[i].key, device->options[i].value);
+    return options;
+}
+
+static json_t *list_options_without_secrets(const struct fence_device *device,
+                                            const struct fence_device *stored)
+{
+    _cleanup_json_ json_t *before = list_options(stored);
+    json_t *options = list_options(device);
+    JSON_EACH_MEMBER (key, value, options)
+        if (fence_option_is_secret(key))
+            json_string_set(value, json_equal(value, json_object_get(before, key))
+                                       ? BMC_SECRET_HIDDEN
+                                       : BMC_SECRET_NEW);
+    return options;
+}
+
 static json_t *describe(const struct fence_device *device)
 {
     _cleanup_(bmc_record_done) struct bmc_record record = bmc_record_from_device(device);
     _cleanup_(freep) char *target = fence_device_identify_target(device);
-    return json_pack("{s:s, s:s, s:s, s:b, s:s*}", "protocol",
+    return json_pack("{s:s, s:s, s:s, s:b, s:s*, s:o*}", "protocol",
                      record.protocol == BMC_REDFISH ? "redfish" : "ipmi", "address",
                      record.endpoint, "target", target, "fencing", fence_device_may_fence(device),
-                     "certificate", record.certificate);
+                     "certificate", record.certificate, "options",
+                     list_options_without_secrets(device, device));
 }
 
 static json_t *list_records(const char *directory)
@@ -170,7 +202,7 @@ static json_t *install_all(const json_t *bmcs)
     return results;
 }
 
-/* ---- certificate, store and remove ---- */
+/* ---- certificate, preview, store and remove ---- */
 
 static json_t *fetch_certificate(const struct fence_device *device)
 {
@@ -180,6 +212,22 @@ static json_t *fetch_certificate(const struct fence_device *device)
     if (bmc_certificate_fetch(record.endpoint, &certificate, &err) < 0)
         return failure(&err);
     return json_pack("{s:s*}", "certificate", certificate);
+}
+
+static json_t *preview(const char *directory, const char *host, const struct fence_device *merged)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    struct err err;
+    if (load_with_bmc(directory, host, NULL, &devices, &err) < 0)
+        return failure(&err);
+    const struct fence_device *stored = bmc_find_device(&devices);
+    json_t *options = list_options_without_secrets(merged, stored);
+    /* skein bmc add pins the same certificate again. */
+    if (json_at(options, FENCE_OPTION_CERTIFICATE) == NULL &&
+        fence_device_same_target(stored, merged))
+        json_put_text(options, FENCE_OPTION_CERTIFICATE,
+                      fence_device_get(stored, FENCE_OPTION_CERTIFICATE));
+    return json_pack("{s:o*}", "options", options);
 }
 
 static json_t *run_for_host(const char *directory, const char *operation, const char *host,
@@ -192,6 +240,8 @@ static json_t *run_for_host(const char *directory, const char *operation, const 
         return failure(&err);
     if (strcmp(operation, "certificate") == 0)
         return fetch_certificate(bmc_find_device(&devices));
+    if (strcmp(operation, "preview") == 0)
+        return preview(directory, host, bmc_find_device(&devices));
     if (strcmp(operation, "remove") == 0) {
         _cleanup_(freep) char *name = xstrdup(bmc_find_device(&devices)->name);
         fence_devices_remove(&devices, name);

@@ -9,7 +9,9 @@
  *   query        {"power": "on" or "off"}; an empty BMC means the stored record
  *   store        {}
  *   remove       {}
- *   list         {"protocol", "address", "target", "fencing", "certificate"} of all stored records
+ *   list         {"protocol", "address", "target", "fencing", "certificate", "options"} of all
+ * records preview      the {"options"} that "store" would leave, with BMC_SECRET_NEW for a changed
+ * secret
  *
  * A BMC's "options" are laid over a stored record of the same machine, or else over "defaults". */
 #ifndef SKEIN_AGENT_CTL_POWER_BMC_JOBS_H
@@ -20,6 +22,8 @@
 
 #define BMC_LOCAL_HOLDER "this host"
 #define BMC_INPUT_MAX (32u << 20)
+#define BMC_SECRET_HIDDEN "(hidden)"
+#define BMC_SECRET_NEW "(changed)"
 
 /* Runs a job on this host, and returns a new object. */
 json_t *bmc_job_run_here(const char *directory, const char *operation, const json_t *bmcs);
@@ -48,5 +52,9 @@ void bmc_session_close(struct bmc_session *s);
 
 /* Runs {HOLDER: JOB} in parallel, and returns a new {HOLDER: RESULT} that is safe to print. */
 json_t *bmc_session_run(const struct bmc_session *s, const char *operation, const json_t *jobs);
+
+/* Does the work of skein bmc add --yes, and fails unless every BMC is usable. A dry run adds the
+ * certificates that it shows to `bmcs`, so that the real run accepts only those. */
+int bmc_add_list(const struct bmc_session *s, json_t *bmcs, bool dry_run, struct err *err);
 
 #endif

@@ -13,11 +13,13 @@
 #include "proto/json_write.h"
 
 #define PASSWORD_MAX 4096
+#define WAKERS_WANTED 5 /* three voters and two successors */
 
 struct add_args {
     struct bmc_place place;
     const char *file, *user, *password_file, *on;
     bool fence, new_certificate, dry_run, yes;
+    bool to_fencers; /* the fencers get the records, even without `fence` */
 };
 
 struct entry {
@@ -119,6 +121,24 @@ static int complete_options(const struct add_args *args, json_t *bmcs, struct er
 
 /* ---- who stores what ---- */
 
+static void add_once(json_t *names, const char *host)
+{
+    if (!json_list_contains(names, host))
+        json_array_append_new(names, json_string(host));
+}
+
+/* The leader prefers these hosts when it replaces a voter. Earlier holders come first, so that the
+ * credentials spread no further than necessary. */
+static void add_successors(const struct addition *a, json_t *names)
+{
+    JSON_EACH_MEMBER (host, records, a->session.stored)
+        if (json_array_size(names) < WAKERS_WANTED && json_object_size(records) > 1)
+            add_once(names, host);
+    JSON_EACH_MEMBER (host, records, a->session.stored)
+        if (json_array_size(names) < WAKERS_WANTED)
+            add_once(names, host);
+}
+
 /* Voters never enter standby, so they can always wake a host. Returns a new list. */
 static json_t *list_wakers(const struct addition *a)
 {
@@ -128,17 +148,14 @@ static json_t *list_wakers(const struct addition *a)
         return host_list_parse(a->args->on);
     _cleanup_json_ json_t *status = fetch_optional(a->session.cli, "/v1/status");
     _cleanup_json_ json_t *fencing =
-        a->args->fence ? fetch_optional(a->session.cli, "/v1/fence") : NULL;
+        a->args->fence || a->args->to_fencers ? fetch_optional(a->session.cli, "/v1/fence") : NULL;
     json_t *names = json_array();
     JSON_EACH (voter, json_at(status, "voters"))
         json_array_append(names, json_at(voter, "host"));
     JSON_EACH (fencer, json_at(fencing, "fencers"))
-        json_array_append(names, json_at(fencer, "host"));
-    /* The only voter's own BMC needs another holder. */
-    if (json_array_size(json_at(status, "voters")) == 1)
-        JSON_EACH_MEMBER (host, records, a->session.stored)
-            if (json_array_size(names) < 3 && !json_list_contains(names, host))
-                json_array_append_new(names, json_string(host));
+        add_once(names, text_of(fencer, "host"));
+    if (json_array_size(names) > 0)
+        add_successors(a, names);
     return names;
 }
 
@@ -153,6 +170,11 @@ static int check_host(const struct addition *a, const char *host, struct err *er
 static int choose_holders(const struct addition *a, const json_t *wakers, struct entry *e,
                           struct err *err)
 {
+    JSON_EACH (waker, wakers) { /* in this order, so that a voter makes the first login */
+        const char *holder = json_string_value(waker);
+        if (json_object_get(a->session.stored, holder) != NULL && !text_is(holder, e->host))
+            add_once(e->holders, holder);
+    }
     JSON_EACH_MEMBER (holder, records, a->session.stored) {
         const json_t *old = json_object_get(records, e->host);
         if (json_path_is_true(old, "fencing") &&
@@ -162,8 +184,8 @@ static int choose_holders(const struct addition *a, const json_t *wakers, struct
                            "%s is fenced through %s://%s; give that address, or add --fence to "
                            "replace the fence device",
                            e->host, text_of(old, "protocol"), text_of(old, "address"));
-        if (strcmp(holder, e->host) != 0 && (old != NULL || json_list_contains(wakers, holder)))
-            json_array_append_new(e->holders, json_string(holder));
+        if (strcmp(holder, e->host) != 0 && old != NULL)
+            add_once(e->holders, holder);
     }
     if (json_array_size(e->holders) == 0)
         return err_set(err, ERR_UNAVAILABLE,
@@ -396,6 +418,47 @@ static int print_outcome(const struct addition *a)
     return n_usable == a->n ? 0 : 1;
 }
 
+static void pin_certificates(struct addition *a)
+{
+    run_everywhere(a, "certificate", needs_certificate);
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        if (needs_certificate(e))
+            pin_certificate(a, e);
+    }
+}
+
+static int add_without_questions(struct addition *a, struct err *err)
+{
+    if (complete_options(a->args, a->bmcs, err) < 0 || make_entries(a, err) < 0)
+        return -(int)err->code;
+    pin_certificates(a);
+    if (a->args->dry_run)
+        print_changes(a);
+    else
+        check_and_store(a);
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        if (!is_usable(e))
+            return err_set(err, e->error.code, "the BMC of %s: %s", e->host, e->error.msg);
+        JSON_EACH_MEMBER (holder, error, e->failures)
+            fprintf(stderr, "warning: the BMC of %s is not stored on %s: %s\n", e->host, holder,
+                    json_string_value(error));
+    }
+    return 0;
+}
+
+int bmc_add_list(const struct bmc_session *s, json_t *bmcs, bool dry_run, struct err *err)
+{
+    struct add_args args = {.place = s->place, .dry_run = dry_run};
+    JSON_EACH_MEMBER (host, bmc, bmcs)
+        args.to_fencers =
+            args.to_fencers || fence_value_is_true(text_of(bmc, "options." FENCE_OPTION_FENCING));
+    _cleanup_(addition_done) struct addition a = {
+        .args = &args, .session = *s, .bmcs = json_incref(bmcs), .progress = stderr};
+    int rc = add_without_questions(&a, err);
+    a.session = (struct bmc_session){0}; /* the caller closes it */
+    return rc;
+}
+
 CLI_COMMAND(
     cmd_bmc_add, struct add_args, args,
     (.name = "bmc add", .formats = CLI_JSON, .max = INVENTORY_HOSTS_MAX),
@@ -404,8 +467,8 @@ CLI_COMMAND(
     "Describe the BMCs of hosts, for power saving, sensors and, with --fence, fencing. ADDRESS is\n"
     "ipmi://[USER@]NAME[:PORT] or redfish://[USER@]NAME[:PORT][/redfish/v1/Systems/ID].\n\n"
     "The command logs in to the hosts with SSH, installs the fence agents, and queries each BMC.\n"
-    "It stores each BMC that works on its own host and on the voters, and pins a self-signed\n"
-    "certificate. To change a password or an address, run the command again.\n\n",
+    "It stores each BMC that works on its own host and on those that wake it, and pins a\n"
+    "self-signed certificate. To change a password or an address, run the command again.\n\n",
     OPTION("--file FILE", args.file,
            "read lines of the form HOST ADDRESS [OPTION=VALUE]..., with\n"
            "options of the fence agent, such as username and password"),
@@ -414,7 +477,9 @@ CLI_COMMAND(
            "read the password from FILE, or with - from standard input\n"
            "(default: prompt on a terminal)"),
     OPTION("--fence", args.fence, "also allow fencing through these BMCs, after skein fence drill"),
-    OPTION("--on HOST,...", args.on, "the hosts that wake the others (default: the voters)"),
+    OPTION("--on HOST,...", args.on,
+           "the hosts that wake the others (default: the voters, and their\n"
+           "successors up to five hosts in all)"),
     OPTION("--new-certificate", args.new_certificate,
            "replace a pinned certificate that has changed"),
     BMC_PLACE_OPTIONS(args.place),
@@ -438,11 +503,7 @@ CLI_COMMAND(
     if (read_list(cli, args.file, a.bmcs, err) < 0 || complete_options(&args, a.bmcs, err) < 0 ||
         bmc_session_open(&a.session, err) < 0 || make_entries(&a, err) < 0)
         return cli_failed(err);
-    run_everywhere(&a, "certificate", needs_certificate);
-    for (struct entry *e = a.entries; e < a.entries + a.n; e++) {
-        if (needs_certificate(e))
-            pin_certificate(&a, e);
-    }
+    pin_certificates(&a);
     if (!print_changes(&a) || args.dry_run)
         return print_outcome(&a);
     if (!args.yes &&

@@ -40,8 +40,10 @@ static const struct table_column columns[] = {
 };
 
 /* Returns NULL if a policy may put the host into standby. */
-static const char *describe_obstacle(const struct model_host *h)
+static const char *describe_obstacle(const struct model_host *h, const json_t *in_test)
 {
+    if (json_list_contains(in_test, h->name))
+        return "its wake test has not finished; to resume it, run: skein power enable";
     switch (standby_find_obstacle(h)) {
     case STANDBY_OUT_OF_SERVICE:
         return "it is not in service";
@@ -71,6 +73,7 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
         err_set(err, ERR_UNAVAILABLE, "the leader has sent no snapshot; try: skein status");
         return cli_failed(err);
     }
+    _cleanup_json_ json_t *in_test = wake_tests_list_interrupted(cli);
     bool enabled = false;
     JSON_EACH_MEMBER (name, mode, policies)
         enabled = enabled || text_is(json_string_value(mode), "auto");
@@ -82,7 +85,7 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
             json_pack("{s:s, s:s, s:i, s:o?, s:s?}", "host", h->name, "state",
                       host_state_name(h->state), "vms", h->n_vms, "last_wake_proof",
                       h->last_wake_proof > 0 ? canon_time((uint64_t)h->last_wake_proof) : NULL,
-                      "stays_awake", describe_obstacle(h)));
+                      "stays_awake", describe_obstacle(h, in_test)));
     cli_print_result(cli, doc, "Power saving is %s\n",
                      enabled ? "on." : "off. To switch it on, run: skein power enable");
     if (cli->format == CLI_JSON)
@@ -231,7 +234,7 @@ static CLI_COMMAND(
 {
     _cleanup_json_ json_t *changes = NULL;
     int status = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
-    struct steps s = {cli, a.sign};
+    struct steps s = {.cli = cli, .sign = a.sign};
     if (status != 0)
         return status;
     if (plan_disabling(&s, &a, &changes, err) < 0)

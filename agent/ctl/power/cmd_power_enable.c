@@ -26,7 +26,7 @@ struct enable_args {
     struct sign_args sign;
     struct policy_params typed;
     const char *from, *to, *zone, *voters;
-    bool dry_run;
+    bool dry_run, verbose;
 };
 
 struct enabling {
@@ -137,6 +137,8 @@ static int fetch_cluster(struct enabling *e, struct err *err)
     }
     if (e->model == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the leader has sent no snapshot; try: skein status");
+    e->model->limits.n_plus =
+        MAX(e->model->limits.n_plus, json_integer_at_path(e->params, "n_plus"));
     _cleanup_json_ json_t *interrupted = wake_tests_list_interrupted(cli);
     for (struct model_host *h = e->model->hosts; h < e->model->hosts + e->model->n_hosts; h++)
         if (json_list_contains(interrupted, h->name))
@@ -158,7 +160,12 @@ static void choose_voters(struct enabling *e, const char *option)
     }
 }
 
-static void print_energy(const struct steps *s, double kwh)
+static bool runs_every_night(const json_t *params)
+{
+    return text_is(text_or(params, "days", "mon-sun"), "mon-sun");
+}
+
+static void print_energy(const struct steps *s, double kwh, bool is_every_night)
 {
     _cleanup_json_ json_t *config = fetch_optional(s->cli, "/v1/config");
     char *currency;
@@ -167,7 +174,7 @@ static void print_energy(const struct steps *s, double kwh)
         json_find_object_by_string(json_at(config, "settings"), "key", "energy.price");
     double price = strtod(text_of(setting, "value"), &currency);
     steps_print(s, ", or %.1f kWh each night", kwh);
-    if (price > 0 && currency[0] != ',')
+    if (is_every_night && price > 0 && currency[0] != ',')
         steps_print(s, " (%.0f%s a year)", kwh * 365 * price, currency);
 }
 
@@ -180,7 +187,7 @@ static void print_estimate(const struct enabling *e)
                 f->asleep_idle, e->model->n_hosts, f->asleep_now);
     steps_print(s, "Expected saving: up to %lld W", watts);
     if (!is_nonempty(text_at(e->params, "windows")))
-        print_energy(s, (double)watts * night_hours(e->params) / 1000);
+        print_energy(s, (double)watts * night_hours(e->params) / 1000, runs_every_night(e->params));
     if (f->watts_assumed)
         steps_print(s, ", assuming %d W for a host without a power sensor", FORECAST_ASSUMED_WATTS);
     steps_print(s, ".\n\nChanges:\n");
@@ -195,12 +202,14 @@ static void print_estimate(const struct enabling *e)
                     "power on, restore.\n",
                     f->untested);
     steps_print(s, "  - Make " POWER_POLICY " automatic, ");
+    if (!is_nonempty(text_at(e->params, "windows")) && !runs_every_night(e->params))
+        steps_print(s, "on %s, ", text_of(e->params, "days"));
     if (is_nonempty(text_at(e->params, "windows")))
         steps_print(s, "during %s.\n", text_of(e->params, "windows"));
     else
         steps_print(s, "from %s to %s (%s).\n", text_of(e->params, "from"),
                     text_of(e->params, "to"), text_of(e->params, "zone"));
-    if (f->untested > 0 && !json_path_is_true(e->status, "one_person"))
+    if (f->untested > 0 && s->needs_approver)
         steps_print(s,
                     "Another user must approve the plans of each test, with skein plan approve.\n");
 }
@@ -209,9 +218,11 @@ static int explain_no_saving(const struct enabling *e)
 {
     _cleanup_(freep) char *why = standby_explain_why_no_host_qualifies(e->model);
     if (e->forecast.candidates > 0)
-        fputs("error: no host can enter standby: the VMs and the N+1 reserve need the memory or "
-              "vCPUs of all hosts\n",
-              stderr);
+        fprintf(
+            stderr,
+            "error: no host can enter standby: the VMs and the N+%lld reserve need the memory or "
+            "vCPUs of all hosts\n",
+            (long long)MAX(e->model->limits.n_plus, (int64_t)1));
     else
         fprintf(stderr, "error: %s\n", or_empty(why));
     if (has_host_without_driver(e->model))
@@ -235,7 +246,7 @@ static int set_voters(const struct enabling *e, struct err *err)
 {
     if (e->voters == e->voters_now)
         return 0;
-    steps_print(&e->steps, "\n==> Changing to %d voters\n", e->voters);
+    steps_print(&e->steps, "==> Changing to %d voters\n", e->voters);
     if (!steps_run(&e->steps, cmd_config,
                    json_pack("[s, s, s, o]", "config", "set", "raft.wanted",
                              json_sprintf("%d", e->voters))))
@@ -260,7 +271,7 @@ static int make_policy_automatic(const struct enabling *e, struct err *err)
     JSON_EACH (setting, e->settings)
         json_array_append_new(words, json_sprintf("--param=%s", json_string_value(setting)));
     lasting.sign.lifetime = NULL;
-    steps_print(&lasting, "\n==> Making " POWER_POLICY " automatic\n");
+    steps_print(&lasting, "==> Making " POWER_POLICY " automatic\n");
     return steps_run(&lasting, cmd_policy, words)
                ? 0
                : err_set(err, ERR_UNAVAILABLE, "cannot make the policy automatic");
@@ -268,6 +279,7 @@ static int make_policy_automatic(const struct enabling *e, struct err *err)
 
 static int apply(const struct enabling *e, json_t *result, struct err *err)
 {
+    steps_print(&e->steps, "\n");
     if (set_voters(e, err) < 0 || wake_tests_run(&e->steps, result, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *failed = json_join(json_at(result, "failed"), ", ");
@@ -329,7 +341,7 @@ CLI_COMMAND(
     OPTION("--param NAME=VALUE", a.typed.texts, "set another parameter of the policy (repeatable)"),
     OPTION("--voters N", a.voters, "use 3, 5 or 7 voters (default: 3 if that saves more power)"),
     OPTION("--dry-run", a.dry_run, "show the saving and the changes, without changing anything"),
-    SIGNING_OPTIONS(a.sign),
+    OPTION("--verbose", a.verbose, "show each plan and migration"), SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein power enable --dry-run\n"
              "  skein power enable --from 20:00 --to 06:00 --zone Europe/Berlin\n"))
 {
@@ -338,11 +350,13 @@ CLI_COMMAND(
     int status = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
     if (status != 0)
         return status;
-    _cleanup_(enabling_done) struct enabling e = {.steps = {cli, a.sign}, .settings = json_array()};
+    _cleanup_(enabling_done) struct enabling e = {
+        .steps = {.cli = cli, .sign = a.sign, .verbose = a.verbose}, .settings = json_array()};
     if ((status = prepare_policy(&e, &a, err)) != 0)
         return status;
     if (fetch_cluster(&e, err) < 0)
         return cli_failed(err);
+    e.steps.needs_approver = !json_path_is_true(e.status, "one_person");
     choose_voters(&e, a.voters);
     if (e.voters > e.voters_now)
         return cli_usage(cli,

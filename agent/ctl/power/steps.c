@@ -42,6 +42,15 @@ static void add_common_options(const struct steps *s, struct arguments *a)
     ARRAY_APPEND(a->items, a->n, a->cap, xstrdup("--yes"));
 }
 
+static void print_transcript(FILE *transcript, FILE *to)
+{
+    if (fseek(transcript, 0, SEEK_SET) < 0)
+        return;
+    for (int c; (c = getc(transcript)) != EOF;)
+        putc(c, to);
+    fflush(to);
+}
+
 bool steps_run(const struct steps *s, int (*command)(int argc, char **argv), json_t *words)
 {
     struct arguments a = {0};
@@ -53,13 +62,16 @@ bool steps_run(const struct steps *s, int (*command)(int argc, char **argv), jso
     _cleanup_(freep) char **argv = xcalloc(a.n + 1, sizeof *argv);
     memcpy(argv, a.items, a.n * sizeof *argv);
     fflush(stdout);
-    _cleanup_(closep) int saved = s->cli->format == CLI_JSON ? dup(STDOUT_FILENO) : -1;
+    _cleanup_(fclosep) FILE *transcript = s->verbose ? NULL : tmpfile();
+    _cleanup_(closep) int saved = dup(STDOUT_FILENO);
     if (saved >= 0)
-        dup2(STDERR_FILENO, STDOUT_FILENO);
+        dup2(fileno(transcript != NULL ? transcript : steps_output(s)), STDOUT_FILENO);
     int status = command((int)a.n, argv);
     fflush(stdout);
     if (saved >= 0)
         dup2(saved, STDOUT_FILENO);
+    if (status != 0 && transcript != NULL)
+        print_transcript(transcript, steps_output(s));
     texts_free(a.items, a.n);
     return status == 0;
 }

@@ -10,10 +10,13 @@
 struct steps {
     const struct cli *cli;
     struct sign_args sign; /* after sign_check() */
+    bool verbose;
+    bool needs_approver; /* the user cannot approve their own plans */
 };
 
 /* Runs the command with --yes, and returns true if it succeeds. `words` is a list of strings that
- * starts with the command's own name, and is taken. With -o json, the output goes to stderr. */
+ * starts with the command's own name, and is taken. Unless s->verbose is set, its standard output
+ * appears only if it fails. With -o json, that output goes to stderr. */
 bool steps_run(const struct steps *s, int (*command)(int argc, char **argv), json_t *words);
 
 FILE *steps_output(const struct steps *s);

@@ -81,8 +81,10 @@ static int follow_running_tests(const struct steps *s, struct err *err)
 }
 
 static bool run_on_host(const struct steps *s, int (*command)(int, char **), const char *word,
-                        const char *host)
+                        const char *host, const char *progress)
 {
+    steps_print(s, "    %s%s\n", progress,
+                s->needs_approver ? " (needs an approver; see: skein plan list)" : "");
     return steps_run(s, command, json_pack("[s, s, s]", word, "--wait", host));
 }
 
@@ -104,10 +106,9 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
                     name);
         return 0;
     }
-    if (!passed && (is_off(host) || run_on_host(s, cmd_drain, "drain", name))) {
-        steps_print(s, "\nPowering %s off and on. A server can take 20 minutes to boot.\n", name);
-        passed = run_on_host(s, cmd_drill, "drill", name);
-    }
+    if (!passed && (is_off(host) || run_on_host(s, cmd_drain, "drain", name, "Draining")))
+        passed =
+            run_on_host(s, cmd_drill, "drill", name, "Powering off and on, for up to 20 minutes");
     if (!wait_until_on(s, name))
         return err_set(
             err, ERR_UNAVAILABLE,
@@ -116,8 +117,7 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
     _cleanup_json_ json_t *drained = wake_tests_list_interrupted(s->cli);
     if (!json_list_contains(drained, name))
         return passed;
-    steps_print(s, "\nReturning %s to service.\n", name);
-    if (run_on_host(s, cmd_restore, "restore", name))
+    if (run_on_host(s, cmd_restore, "restore", name, "Restoring"))
         return passed;
     /* A VM that cannot migrate back does not make the host unusable. */
     _cleanup_json_ json_t *restored = fetch_host(s, name);
@@ -142,9 +142,10 @@ int wake_tests_run(const struct steps *s, json_t *result, struct err *err)
     JSON_EACH_AT (i, item, names) {
         const char *name = or_empty(json_string_value(item));
         struct err failure;
-        steps_print(s, "\n==> Wake test %zu of %zu: %s\n", i + 1, json_array_size(names), name);
+        steps_print(s, "==> Wake test %zu of %zu: %s\n", i + 1, json_array_size(names), name);
         int rc = test_host(&marked, name, err);
         json_array_append(json_put_array(result, rc > 0 ? "passed" : "failed"), item);
+        steps_print(s, "    %s\n", rc > 0 ? "Passed" : "Not passed");
         if (rc < 0)
             return rc;
         /* The test's own migrations would otherwise keep the host awake in the first night. */

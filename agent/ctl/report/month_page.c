@@ -250,8 +250,8 @@ static void put_saved(FILE *to, const json_t *doc)
         put_bar(to, milli_at(h, "standby_hours"), most);
         fputs("</tr>\n", to);
     }
-    fputs("</tbody>\n</table></div>\n<p><small>The baseline is the same load spread evenly, with "
-          "no host in standby. Hosts of unknown power are left out.</small></p>\n",
+    fputs("</tbody>\n</table></div>\n<p><small>The baseline is no host in standby, and each VM "
+          "where it ran before power saving. Hosts of unknown power are left out.</small></p>\n",
           to);
 }
 

@@ -6,8 +6,9 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "agent/ctl/survey/survey_policy.h"
 #include "agent/ctl/survey/survey_text.h"
-#include "planner/core/cooling_forecast.h"
+#include "planner/core/advice.h"
 #include "planner/core/model/thermal_model.h"
 #include "proto/base/failure_domain.h"
 #include "proto/canon.h"
@@ -37,7 +38,9 @@ static int forecast_zones(const struct model *m, const json_t *zones, json_t *re
         json_t *forecast = NULL;
         if (shows_progress)
             fprintf(stderr, "Planning evacuation %zu of %zu", i + 1, json_array_size(zones));
-        int rc = cooling_forecast(m, json_string_value(zone), &forecast, err);
+        const struct plan_request request = {.kind = PLAN_KIND_COOLING,
+                                             .zone = json_string_value(zone)};
+        int rc = survey_make_drain_plan(m, &request, &forecast, err);
         if (shows_progress)
             fputs("\r\033[K", stderr);
         if (rc < 0)
@@ -137,7 +140,8 @@ CLI_COMMAND(
     _cleanup_(model_freep) struct model *m = NULL;
     if (load_model(cli, snapshot, &m, err) < 0)
         return cli_failed(err);
-    _cleanup_json_ json_t *zones = cli->n_operands == 0 ? cooling_list_zones(m) : json_array();
+    _cleanup_json_ json_t *zones =
+        cli->n_operands == 0 ? advice_list_cooling_zones(m) : json_array();
     for (int i = 0; i < cli->n_operands; i++)
         if (json_array_append_new(zones, json_string(cli->operands[i])) < 0)
             return cli_usage(cli, "a zone must be valid UTF-8");

@@ -34,7 +34,7 @@ char *survey_format_nightly_power_saving(const json_t *night);
 /* "hv1, hv2 and 3 more"; to be freed. */
 char *survey_names(const json_t *names, size_t most);
 
-/* Describes a result of cooling_forecast(). The caller frees the text. */
+/* Describes the outcome of a cooling request. The caller frees the text. */
 char *survey_describe_evacuation(const json_t *forecast);
 
 #endif

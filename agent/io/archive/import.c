@@ -28,8 +28,11 @@ struct host_messages {
 static struct archive_host convert_host(const struct model_host *from, struct host_messages *m)
 {
     Skein__HostSummary *to = &m->summary;
-    struct archive_host host = {from->name, from->failure_domain, PRESENCE_RUNNING, to,
-                                &m->capability};
+    struct archive_host host = {.name = from->name,
+                                .failure_domain = from->failure_domain,
+                                .presence = PRESENCE_RUNNING,
+                                .summary = to,
+                                .capability = &m->capability};
     skein__host_summary__init(to);
     skein__host_capability__init(&m->capability);
     HOST_METRICS(COPY_METRIC)

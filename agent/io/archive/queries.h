@@ -19,6 +19,7 @@ archive_query archive_query_measurements; /* GET /v1/measurements */
 archive_query archive_query_days;         /* GET /v1/measurements/days */
 archive_query archive_query_points;       /* GET /v1/history */
 archive_query archive_query_policy_day;   /* node_conf.day_history */
+archive_query archive_query_origins;      /* archive_sample.origins */
 archive_query archive_query_marks;        /* GET /v1/marks */
 archive_query archive_query_timeline;     /* GET /v1/timeline */
 archive_query archive_query_reports;      /* GET /v1/reports */

@@ -162,7 +162,7 @@ static const char *power_source(const struct summary *s)
 
 static json_t *saving_json(const struct summary *s, const struct summary_settings *settings)
 {
-    milli saved_wh = cluster_hours(s, ARCHIVE_SAVED_WATTS);
+    milli saved_wh = s->n_hosts > 0 ? cluster_hours(s, ARCHIVE_SAVED_WATTS) : 0;
     milli used_wh = cluster_hours(s, ARCHIVE_WATTS);
     bool is_known = !text_is(power_source(s), "unknown");
     json_t *money = NULL;

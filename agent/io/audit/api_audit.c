@@ -259,8 +259,11 @@ static void verify(struct api_audit *a, uint64_t token, const char *query)
 static json_t *heads_json(const struct api_audit *a)
 {
     json_t *list = json_array();
-    FOR_EACH_OF (Skein__AuditHead, head, state_heads, a->conf.state) {
-        json_t *doc = json_loadb((const char *)head->document.data, head->document.len, 0, NULL);
+    Skein__AuditHead *const *heads = NULL;
+    size_t n_heads = state_heads(a->conf.state, &heads);
+    for (size_t i = 0; i < n_heads; i++) {
+        json_t *doc =
+            json_loadb((const char *)heads[i]->document.data, heads[i]->document.len, 0, NULL);
         if (doc != NULL)
             json_array_append_new(list, doc);
     }
@@ -415,6 +418,17 @@ static void with_proof(struct api_audit *a, struct moment now, uint64_t token, c
     notary_fresh(a->conf.notary, now, proof_fresh, w);
 }
 
+static int check_numbers(const char *query, struct err *err)
+{
+    static const char *const keys[] = {"from", "limit", "after", "seq"};
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        const char *value = query_find(query, keys[i]);
+        if (value != NULL && strspn(value, "0123456789") != strcspn(value, "&"))
+            return err_set(err, ERR_INVALID, "%s must be a whole number", keys[i]);
+    }
+    return 0;
+}
+
 bool api_audit_call(struct api_audit *a, struct moment now, uint64_t token,
                     const Skein__ApiCall *call)
 {
@@ -424,7 +438,10 @@ bool api_audit_call(struct api_audit *a, struct moment now, uint64_t token,
     }
     if (strcmp(call->method, "GET") != 0)
         return false;
-    if (strcmp(call->path, "/v1/audit") == 0)
+    struct err err;
+    if (starts_with(call->path, "/v1/audit") && check_numbers(call->query, &err) < 0)
+        http_json_err(a->conf.http, token, &err, 400);
+    else if (strcmp(call->path, "/v1/audit") == 0)
         list(a, token, call->query);
     else if (strcmp(call->path, "/v1/audit/verify") == 0)
         verify(a, token, call->query);

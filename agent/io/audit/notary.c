@@ -351,7 +351,7 @@ static void answered(struct notary *n, struct moment now, const char *from,
 {
     struct err err = {0};
     char *text = NULL;
-    size_t i = INDEX_BY_TEXT(n->conf.voters, n->conf.n_voters, , from);
+    size_t i = texts_index_n(n->conf.voters, n->conf.n_voters, from);
     if (!n->active || i == n->conf.n_voters || answer->size != n->head.size || n->voters[i].done)
         return;
     if (answer->code != NULL) {

@@ -9,7 +9,7 @@
  * A line has these fields, with tabs between them: C (degrees) or W (watts), the value, the label
  * ("Power Supply 1 Temp"); then, where the BMC's records say them, the sensor's own name ("Temp")
  * and its upper non-critical and critical thresholds. F is a fan with its speed in percent, and X
- * is a failed fan or power supply. agent/io/host/bmc.c reads them.
+ * is a failed fan or power supply. agent/io/host/sensors/bmc.c reads them.
  *
  * Exit status: 0 all was read, 3 a part, 1 nothing. */
 #include <freeipmi/freeipmi.h>

@@ -1,18 +1,20 @@
-/* redfish.c - reads the resources Thermal and Power of the server's chassis (DMTF DSP0268). */
+/* redfish.c - reads the resources Thermal and Power of the server's chassis (DMTF DSP0268).
+ *
+ * A poll takes five or more requests, and a BMC's TLS handshake is slow. They therefore share one
+ * connection, which integrations/rest.h deliberately never does. */
 #include "agent/io/bmc/redfish.h"
 
 #include <curl/curl.h>
-#include <gnutls/abstract.h>
 
 #include "agent/io/bmc/field.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "tls/pki/key_pin.h"
 
 #define REQUEST_SECONDS 20L
 #define RESPONSE_MAX (4 << 20)
 #define CHASSIS_MAX 16 /* backplanes and enclosures are listed as chassis too */
-#define SHA256_BYTES 32
 
 struct session {
     CURL *curl;
@@ -20,27 +22,6 @@ struct session {
 };
 
 /* ---- HTTPS ---- */
-
-/* Returns the certificate's key in the form of CURLOPT_PINNEDPUBLICKEY, or NULL. */
-static char *public_key_pin(const char *certificate)
-{
-    const gnutls_datum_t text = {(unsigned char *)certificate, (unsigned)strlen(certificate)};
-    unsigned char digest[SHA256_BYTES];
-    gnutls_datum_t der = {0}, key_der = {0}, encoded = {0};
-    gnutls_pubkey_t key = NULL;
-    char *pin = NULL;
-    if (gnutls_base64_decode2(&text, &der) == 0 && gnutls_pubkey_init(&key) == 0 &&
-        gnutls_pubkey_import_x509_raw(key, &der, GNUTLS_X509_FMT_DER, 0) == 0 &&
-        gnutls_pubkey_export2(key, GNUTLS_X509_FMT_DER, &key_der) == 0 &&
-        gnutls_fingerprint(GNUTLS_DIG_SHA256, &key_der, digest, &(size_t){sizeof digest}) == 0 &&
-        gnutls_base64_encode2(&(gnutls_datum_t){digest, sizeof digest}, &encoded) == 0)
-        pin = xasprintf("sha256//%.*s", (int)encoded.size, encoded.data);
-    gnutls_pubkey_deinit(key);
-    gnutls_free(der.data);
-    gnutls_free(key_der.data);
-    gnutls_free(encoded.data);
-    return pin;
-}
 
 static size_t collect(char *bytes, size_t size, size_t n, void *response)
 {
@@ -53,7 +34,7 @@ static size_t collect(char *bytes, size_t size, size_t n, void *response)
 static int configure(CURL *curl, const struct bmc_record *bmc, struct err *err)
 {
     if (bmc->certificate != NULL) {
-        _cleanup_(freep) char *pin = public_key_pin(bmc->certificate);
+        _cleanup_(freep) char *pin = key_pin_from_certificate(bmc->certificate);
         if (pin == NULL || curl_easy_setopt(curl, CURLOPT_PINNEDPUBLICKEY, pin) != CURLE_OK)
             return err_set(err, ERR_INVALID, "cannot use the stored certificate of the BMC");
     }

@@ -200,8 +200,8 @@ static struct waiting *place_of(struct issuer *s, uint64_t token)
 
 static int ask_voters(struct issuer *s, struct waiting *w, struct err *err)
 {
-    char proof[HASH_HEX_SIZE];
-    if (!token_proof(w->request.secret, proof))
+    const char *proof = w->request.proof;
+    if (proof[0] == '\0')
         return err_set(err, ERR_UNAUTHENTICATED, "a join token is required");
     _cleanup_json_ json_t *doc =
         json_pack("{s:s, s:s, s:s, s:s}", "proof", proof, "request", w->request.digest, "host",
@@ -270,10 +270,10 @@ static int check_remembered(const struct issuer *s, const struct join_request *r
 static int verify(const struct issuer *s, const struct join_request *r, const json_t *answer,
                   msec wall, struct trust_command *ret, struct err *err)
 {
-    char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE];
+    char hash[HASH_HEX_SIZE];
     const char *envelope = json_string_value(json_object_get(answer, "envelope"));
     struct tokens_command c;
-    if (envelope == NULL || !token_proof(r->secret, proof) || !token_hash(proof, hash))
+    if (envelope == NULL || !token_hash(r->proof, hash))
         return err_set(err, ERR_UNAVAILABLE, "the leader's response is invalid");
     int rc = command_open(trust_of(s->conf.trust), trust_cluster(s->conf.trust)->uuid,
                           (const uint8_t *)envelope, strlen(envelope), wall, ret, err);
@@ -297,8 +297,8 @@ static int verify(const struct issuer *s, const struct join_request *r, const js
 /* No token brings two certificates of this host's, whatever the planner says. */
 static int mark_used(const struct issuer *s, const struct join_request *r, struct err *err)
 {
-    char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE];
-    REQUIRE(token_proof(r->secret, proof) && token_hash(proof, hash));
+    char hash[HASH_HEX_SIZE];
+    REQUIRE(token_hash(r->proof, hash));
     _cleanup_(freep) char *path = xasprintf("%s/%s.token", s->directory, hash);
     if (file_exists(path))
         return err_set(err, ERR_CONFLICT, "the token was already used");
@@ -482,7 +482,7 @@ static int renew_use(const struct issuer *s, const struct join_request *r, enum 
 static int renew_all(const struct issuer *s, const struct join_request *r, const char *peer,
                      msec wall, struct issued *ret, struct err *err)
 {
-    if (r->secret[0] != '\0')
+    if (r->proof[0] != '\0')
         return err_set(err, ERR_INVALID, "a renewal request must not contain a join token");
     for (int pass = 0; pass < 2; pass++)
         for (enum identity_use use = 0; use < JOIN_USES; use++)

@@ -5,11 +5,9 @@
 #include "agent/io/base/background.h"
 #include "agent/io/certificates/ending.h"
 #include "agent/io/certificates/issuer_probe.h"
-#include "agent/io/certificates/revoker.h"
 #include "proto/base/clock.h"
 #include "proto/base/hash.h"
 #include "proto/base/util.h"
-#include "tls/pki/file.h"
 #include "tls/pki/pki.h"
 
 #define LOOK_MAX_MS (3600 * (msec)1000) /* clocks are set, files replaced by hand: look again */
@@ -48,43 +46,18 @@ static void work_drop(void *arg)
 
 /* ---- in the thread ---- */
 
-static int carry_out(struct work *w, struct err *err)
-{
-    struct renewal renewal = {.out = w->out, .from = w->from, .now = w->now};
-    _cleanup_(freep) char *libvirt = xasprintf("%s/libvirt/servercert.pem", w->out);
-    int rc = w->renew(&renewal, err);
-    if (rc < 0 || !file_exists(libvirt))
-        return rc;
-    rc = w->reload(err);
-    return rc < 0 ? err_wrap(err, "libvirtd did not reload its new certificate") : 0;
-}
-
 static void work_run(void *arg)
 {
     struct work *w = arg;
     struct err err = {0};
-    if (carry_out(w, &err) < 0)
+    const struct renewal renewal = {.out = w->out, .from = w->from, .now = w->now};
+    if (renewer_renew_and_reload(&renewal, w->renew, w->reload, &err) < 0)
         w->err = err;
 }
 
 /* ---- on the loop ---- */
 
 static void look(struct renewer *r);
-
-static int reload_libvirt(struct err *err)
-{
-    const struct revoked nobody = {.n = 0};
-    unsigned ended = 0;
-    return revoker_reload_libvirt(&nobody, &ended, err);
-}
-
-int renewer_renew_certs(const struct config *config, const char *from, struct err *err)
-{
-    struct work w = {.now = clock_wall(), .renew = renew, .reload = reload_libvirt};
-    _cleanup_(freep) char *out = w.out = cert_get_pki_directory(config),
-                          *issuer = w.from = xstrdup(from);
-    return carry_out(&w, err);
-}
 
 static bool is_superseded(const struct renewer *r)
 {
@@ -220,7 +193,7 @@ int renewer_open(const struct renewer_conf *conf, struct renewer **ret, struct e
     if (r->conf.renew == NULL)
         r->conf.renew = renew;
     if (r->conf.reload == NULL)
-        r->conf.reload = reload_libvirt;
+        r->conf.reload = renewer_reload_libvirt;
     uv_timer_init(conf->loop, &r->timer);
     r->timer.data = r;
     uv_timer_start(&r->timer, on_timer, LOOK_MIN_MS, 0);

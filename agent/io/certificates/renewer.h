@@ -45,4 +45,10 @@ void renewer_report(struct renewer *r, Skein__HostChecks *checks);
 /* Nothing is called any more; a thread that hangs is left behind. Run the loop afterwards. */
 void renewer_close(struct renewer *r);
 
+/* Obtains new certificates with `ask`, and calls `reload` if libvirt's is among them. Blocks. */
+int renewer_renew_and_reload(const struct renewal *renewal,
+                             int (*ask)(const struct renewal *, struct err *),
+                             int (*reload)(struct err *), struct err *err);
+int renewer_reload_libvirt(struct err *err);
+
 #endif

@@ -354,6 +354,12 @@ void trust_set_save_callback(struct trust_store *store,
     store->keep = keeper;
 }
 
+int trust_open_address_seal(const struct trust_store *store, const char *seal, const char *host,
+                            msec wall, char **ret, struct err *err)
+{
+    return seal_open_address(seal, host, store->own->machines, &store->cluster, wall, ret, err);
+}
+
 int trust_verify_vm_definition_signature(const struct trust_store *store,
                                          const Skein__VmDefinition *definition, msec wall,
                                          struct err *err)

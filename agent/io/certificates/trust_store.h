@@ -33,6 +33,9 @@ void trust_set_save_callback(struct trust_store *store,
 int trust_verify_vm_definition_signature(const struct trust_store *store,
                                          const Skein__VmDefinition *definition, msec wall,
                                          struct err *err);
+/* Calls seal_open_address() with this host's root CAs. */
+int trust_open_address_seal(const struct trust_store *store, const char *seal, const char *host,
+                            msec wall, char **ret, struct err *err);
 /* Identifies the user of a gnutls_session_t. Call it for every request, so that a revocation takes
  * effect at once. Fails with ERR_UNAUTHENTICATED if there is no certificate from the user root CA,
  * with ERR_EXPIRED, or with ERR_DENIED if the key is revoked or not in the roster. */

@@ -4,12 +4,8 @@
 #include <strings.h>
 #include <sys/un.h>
 
-#include "agent/io/hypervisor/hypervisor.h"
+#include "agent/core/orders/admin.h"
 #include "agent/io/hypervisor/power_driver.h"
-#include "agent/io/integrations/exporter.h"
-#include "agent/io/integrations/notifier.h"
-#include "agent/io/integrations/publish.h"
-#include "agent/io/managers/drivers.h"
 #include "proto/base/endpoint.h"
 #include "proto/base/quantity.h"
 #include "proto/codec.h"
@@ -207,7 +203,7 @@ static int check_sent_texts(const struct config *c, struct err *err)
 }
 
 /* Validates a host name, and refuses one that differs from this host's name only in case. */
-static int check_member(const struct config *c, const char *key, const char *name, struct err *err)
+int config_check_member(const struct config *c, const char *key, const char *name, struct err *err)
 {
     if (strcasecmp(name, c->host) == 0 && strcmp(name, c->host) != 0)
         return err_set(err, ERR_INVALID, "%s: \"%s\" differs in case from this host's name \"%s\"",
@@ -227,34 +223,6 @@ static int check_bmc(const struct config *c, struct err *err)
             err, ERR_INVALID,
             "sensors.bmc: a network address requires sensors.bmc_user and "
             "sensors.bmc_password_file; \"auto\" reads the local BMC without credentials");
-    return 0;
-}
-
-static int check_manager(const struct config *c, struct err *err)
-{
-    const struct manager_kind *kind;
-    int rc;
-    if (c->manager_kind[0] == '\0') {
-        bool meant = c->manager_credentials[0] != '\0' || c->n_manager_holders > 0 ||
-                     starts_with(c->hypervisor, "kubevirt:");
-        return meant ? err_set(err, ERR_INVALID, "manager.kind is missing") : 0;
-    }
-    if (manager_kind_find(c->manager_kind, &kind, err) < 0)
-        return err_wrap(err, "manager.kind");
-    if (strcmp(c->firewall, "off") != 0)
-        return err_set(err, ERR_INVALID,
-                       "firewall: must be \"off\", because it would block the migrations of %s",
-                       kind->name);
-    for (size_t i = 0; i < c->n_manager_holders; i++)
-        if ((rc = check_member(c, "manager.holders", c->manager_holders[i], err)) < 0)
-            return rc;
-    for (size_t i = 0; i < c->n_manager_hosts; i++) {
-        const char *pair = c->manager_hosts[i], *sign = strchr(pair, '=');
-        if (sign == NULL || sign == pair || sign[1] == '\0' || strpbrk(pair, " \t") != NULL)
-            return err_set(
-                err, ERR_INVALID,
-                "manager.hosts: \"%s\" must have the form \"hv01=compute-1.example.org\"", pair);
-    }
     return 0;
 }
 
@@ -284,23 +252,14 @@ int config_check_values(const struct config *c, struct err *err)
         (rc = check_servers(c, err)) < 0 || (rc = check_sent_texts(c, err)) < 0 ||
         (rc = check_one_of("sensors.source", c->sensors_source, sources, err)) < 0 ||
         (rc = check_bmc(c, err)) < 0 || (rc = check_params(c, err)) < 0 ||
-        (rc = check_power(c, err)) < 0 || (rc = check_manager(c, err)) < 0)
+        (rc = check_power(c, err)) < 0)
         return rc;
     for (size_t i = 0; i < c->n_raft_voters; i++)
-        if ((rc = check_member(c, "raft.voters", c->raft_voters[i], err)) < 0)
+        if ((rc = config_check_member(c, "raft.voters", c->raft_voters[i], err)) < 0)
             return rc;
     for (size_t i = 0; i < c->n_mesh_seeds; i++)
         if ((rc = check_address("mesh.seeds", c->mesh_seeds[i], err)) < 0)
             return rc;
-    for (size_t i = 0; i < c->n_audit_anchors; i++)
-        if ((rc = publish_check("audit.anchors", c->audit_anchors[i], err)) < 0)
-            return rc;
-    for (size_t i = 0; i < c->n_report_export; i++)
-        if ((rc = exporter_check("report.export", c->report_export[i], err)) < 0)
-            return rc;
-    if ((rc = hypervisor_check_uri(c->hypervisor, err)) < 0 ||
-        (rc = notifier_check(&c->notices, err)) < 0)
-        return rc;
     for (size_t i = 0; i < c->n_raft_voters; i++)
         if (texts_contain_n(c->raft_voters, i, c->raft_voters[i]))
             return err_set(err, ERR_INVALID, "raft.voters: \"%s\" is listed twice",

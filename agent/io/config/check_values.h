@@ -10,4 +10,6 @@ int config_check_issuers(const struct config *c, struct err *err);
 /* Logs the values that are valid, but probably not what the operator meant. */
 void config_log_warnings(const struct config *c);
 
+int config_check_member(const struct config *c, const char *key, const char *name, struct err *err);
+
 #endif

@@ -4,26 +4,21 @@
 #include <libconfig.h>
 #include <math.h>
 #include <stdio.h>
-#include <strings.h>
 
 #include "agent/io/base/state_file.h"
 #include "agent/io/config/check_values.h"
 #include "agent/io/config/keys.h"
 #include "agent/io/config/libvirt_conf.h"
+#include "agent/io/config/syntax.h"
 #include "agent/io/integrations/hooks.h"
-#include "agent/io/managers/drivers.h"
 #include "agent/setup/fence_devices.h"
 #include "proto/base/failure_domain.h"
+#include "proto/base/file_read.h"
 #include "proto/base/installed.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
-#include "tls/pki/file.h"
 
 #define CONFIG_FILE_MAX (1 << 20)
-#define WORD DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
-#define NO_BREAK_SPACE "\xc2\xa0"
-#define DEPTH_MAX 16
-#define KEYS_MAX 10000 /* libconfig compares each key with all earlier keys of its group */
 
 #define AT(field) offsetof(struct config, field)
 #define STRING(group, name, field, needed, text)                                                   \
@@ -400,144 +395,12 @@ static int check_needed(const struct config *c, const char *path, struct err *er
     return 0;
 }
 
-/* libconfig rejects or misreads some forms that users type, so the text is prepared for it first.
- * Line numbers do not change. */
-struct scanner {
-    struct buf out;
-    const char *key; /* the latest name; not terminated */
-    char previous;   /* the first character of the latest token */
-    size_t comma;    /* the position of the latest comma in out */
-    int depth, keys;
-};
-
-/* The length of the blank or comment at p, or 0. */
-static size_t gap_length(const char *p)
-{
-    if (*p == '#' || starts_with(p, "//"))
-        return strcspn(p, "\n");
-    if (!starts_with(p, "/*"))
-        return isspace((unsigned char)*p) ? 1 : 0;
-    const char *end = strstr(p + 2, "*/");
-    return end != NULL ? (size_t)(end + 2 - p) : strlen(p);
-}
-
-static size_t token_length(const char *p)
-{
-    size_t len = strspn(p, WORD);
-    if (*p != '"')
-        return MAX(len, (size_t)1);
-    for (len = 1; p[len] != '\0' && p[len] != '"'; len++)
-        len += p[len] == '\\' && p[len + 1] != '\0';
-    return len + (p[len] == '"');
-}
-
-static void add_number(struct buf *out, const char *p, size_t len)
-{
-    char *end;
-    double value = strtod(p, &end);
-    size_t number = (size_t)(end - p);
-    if (number < len && p[number] != 'L')
-        buf_addf(out, "\"%.*s\"", (int)len, p);
-    else
-        buf_addf(out, "%.*s%s", (int)len, p,
-                 strspn(p, DIGITS) == len && value > INT32_MAX ? "L" : "");
-}
-
-/* Returns true if the token at p is followed by "=" or ":". */
-static bool is_key(const char *p, size_t len)
-{
-    for (p += len; gap_length(p) > 0 || starts_with(p, NO_BREAK_SPACE);)
-        p += starts_with(p, NO_BREAK_SPACE) ? strlen(NO_BREAK_SPACE) : gap_length(p);
-    return *p == '=' || *p == ':';
-}
-
-static bool is_boolean(const char *p, size_t len)
-{
-    return (len == 4 && strncasecmp(p, "true", len) == 0) ||
-           (len == 5 && strncasecmp(p, "false", len) == 0);
-}
-
-/* NULL if the token at p is not a known mistake. */
-static const char *mistake_at(const struct scanner *s, const char *p, size_t len)
-{
-    if (starts_with(p, "\xe2\x80\x9c") || starts_with(p, "\xe2\x80\x9d") ||
-        starts_with(p, "\xe2\x80\x9e") || *p == '\'')
-        return "strings need straight double quotes (\")";
-    if (isdigit((unsigned char)*p) && s->previous == '=' && p[len] == ',' &&
-        isdigit((unsigned char)p[len + 1]))
-        return "write decimals with a point, and no separators";
-    if (*p == '"' && s->previous == '"' &&
-        starts_with(s->key, "voters")) /* libconfig would join them */
-        return "a comma is missing between two voters";
-    bool is_word = isalpha((unsigned char)*p),
-         starts_value = s->previous != '\0' && strchr("=:[(", s->previous) != NULL;
-    if (starts_value && (*p == '/' || (is_word && !is_boolean(p, len))))
-        return "a text value needs double quotes (\")";
-    if (is_word && memchr(p, '.', len) != NULL && is_key(p, len))
-        return "a key cannot contain a dot; write GROUP = { NAME = VALUE; };, or add NAME to the "
-               "group if the file has it";
-    if (s->keys > KEYS_MAX)
-        return "the file has more than 10000 keys";
-    return s->depth > DEPTH_MAX ? "groups and lists are nested too deeply" : NULL;
-}
-
-static void add_token(struct scanner *s, const char *p, size_t len)
-{
-    if ((*p == ']' || *p == ')') && s->previous == ',')
-        s->out.data[s->comma] = ' ';
-    if (*p == ',')
-        s->comma = s->out.len;
-    if (isalpha((unsigned char)*p))
-        s->key = p;
-    s->keys += *p == '=' || *p == ':';
-    s->depth += (strchr("{[(", *p) != NULL) - (strchr("}])", *p) != NULL);
-    if (isdigit((unsigned char)*p) && (s->previous == '=' || s->previous == ':'))
-        add_number(&s->out, p, len);
-    else
-        buf_add(&s->out, p, len);
-    s->previous = *p;
-}
-
-/* Quotes values with a unit (8G), marks integers beyond 32 bits so that they do not wrap, and drops
- * no-break spaces and trailing commas. Names the cause of common mistakes. *ret is to be freed. */
-static int prepare_text(const char *text, const char *path, char **ret, struct err *err)
-{
-    struct scanner s = {.key = ""};
-    size_t len;
-    for (const char *p = text; *p != '\0'; p += len) {
-        if (starts_with(p, NO_BREAK_SPACE)) {
-            len = strlen(NO_BREAK_SPACE);
-            buf_adds(&s.out, " ");
-            continue;
-        }
-        len = gap_length(p);
-        if (len > 0) {
-            buf_add(&s.out, p, len);
-            continue;
-        }
-        len = token_length(p);
-        const char *mistake = mistake_at(&s, p, len);
-        if (mistake != NULL) {
-            unsigned line = 1;
-            for (; text < p; text++)
-                line += *text == '\n';
-            buf_done(&s.out);
-            return err_set(err, ERR_INVALID, "%s:%u: syntax error: %s", path, line, mistake);
-        }
-        add_token(&s, p, len);
-    }
-    if (s.out.len == 0 || s.out.data[s.out.len - 1] != '\n') /* a comment must end with a newline */
-        buf_adds(&s.out, "\n");
-    *ret = buf_take(&s.out);
-    return 0;
-}
-
 static int parse(config_t *file, const char *path, struct err *err)
 {
     _cleanup_(freep) char *typed = NULL, *text = NULL;
     int rc = file_read_text(path, CONFIG_FILE_MAX, &typed, NULL, err);
     if (rc == 0)
-        rc = prepare_text(typed, path, &text, err);
+        rc = config_prepare_text(typed, path, &text, err);
     if (rc < 0 || config_read_string(file, text) != CONFIG_FALSE)
         return rc;
     const char *included = config_error_file(file);
@@ -560,7 +423,7 @@ static void forget_own_seed(struct config *c)
     c->n_mesh_seeds = kept;
 }
 
-static bool holds_credentials(const struct config *c)
+bool config_holds_credentials(const struct config *c)
 {
     return texts_contain_n(c->manager_holders, c->n_manager_holders, c->host);
 }
@@ -568,7 +431,7 @@ static bool holds_credentials(const struct config *c)
 /* A holder that others ask never sleeps. Where none is named, each host is its own. */
 static void settle_holders(struct config *c)
 {
-    if (holds_credentials(c))
+    if (config_holds_credentials(c))
         replace_copy(&c->power_standby, "never");
     if (c->manager_kind[0] == '\0' || c->n_manager_holders > 0)
         return;
@@ -585,7 +448,7 @@ static void lower_keywords(struct config *c)
             *p = (char)tolower((unsigned char)*p);
 }
 
-int config_load(const char *path, struct config **ret, struct err *err)
+int config_parse(const char *path, struct config **ret, struct err *err)
 {
     config_t file;
     config_init(&file);
@@ -642,18 +505,6 @@ void config_free(struct config *c)
 bool config_drives_libvirt(const struct config *c)
 {
     return starts_with(c->hypervisor, "libvirt:") && c->n_manager_holders == 0;
-}
-
-int config_open_manager(const struct config *c, struct manager_driver **ret, struct err *err)
-{
-    const struct manager_conf conf = {c->manager_credentials, c->manager_url, c->manager_ca,
-                                      c->manager_cloud};
-    const struct manager_kind *kind;
-    *ret = NULL;
-    if (!holds_credentials(c))
-        return 0;
-    int rc = manager_kind_find(c->manager_kind, &kind, err);
-    return rc < 0 ? rc : kind->ops->open(&conf, ret, err);
 }
 
 enum log_level config_log_level(const struct config *c)

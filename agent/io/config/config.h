@@ -95,11 +95,15 @@ struct config {
 /* Read and check path. Errors name file and line: "agent.conf:7: mesh.seds: unknown key; did you
  * mean \"seeds\"?". */
 int config_load(const char *path, struct config **ret, struct err *err);
+/* Like config_load(), but does not check the values that only the agent's own drivers understand:
+ * the hypervisor's scheme, the manager, notifications, exports and audit anchors. */
+int config_parse(const char *path, struct config **ret, struct err *err);
 void config_free(struct config *config);
 
 /* Does Skein itself migrate by this host's libvirt? Then its settings and certificates are Skein's
  * matter; under another manager they are that one's. */
 bool config_drives_libvirt(const struct config *config);
+bool config_holds_credentials(const struct config *c); /* of the manager */
 /* The manager's driver where this host is one of the holders, else NULL. */
 int config_open_manager(const struct config *config, struct manager_driver **ret, struct err *err);
 

@@ -63,10 +63,11 @@ struct sensors_conf sensors_conf_of(const struct config *c)
                                          .host = c->host}};
 }
 
-int config_open_hypervisor(const struct config *config, struct manager_driver *manager,
-                           struct hypervisor **ret, struct err *err)
+int config_open_hypervisor(const struct config *config, const struct hypervisor_program *program,
+                           struct manager_driver *manager, struct hypervisor **ret, struct err *err)
 {
     _cleanup_(freep) char *names = xasprintf("%s/bmc", config->host_dir);
+    _cleanup_(freep) char *migration_address = config_migration_address(config);
     _cleanup_(freep) char *addresses = config_source_addresses(config);
     addresses[strcspn(addresses, " ")] = '\0';
     struct sensors_conf sensors_conf = sensors_conf_of(config);
@@ -84,6 +85,7 @@ int config_open_hypervisor(const struct config *config, struct manager_driver *m
         .fence_directory = config->fence_directory,
         .state_dir = config->host_dir,
         .migration_ip = addresses,
+        .migration_address = migration_address,
         .firewall_ports = strcmp(config->firewall, "nft") == 0 ? config->migration_ports : NULL,
         .manager = manager,
     };
@@ -95,5 +97,5 @@ int config_open_hypervisor(const struct config *config, struct manager_driver *m
         return -(int)err->code;
     }
     conf.power = power_driver_new(&power_conf);
-    return hypervisor_open(&conf, ret, err);
+    return hypervisor_open_in(program, &conf, ret, err);
 }

@@ -15,7 +15,8 @@ char *config_migration_address(const struct config *config);
 char *config_source_addresses(const struct config *config);
 
 /* Opens the hypervisor driver. Takes ownership of `manager` (may be NULL), even on failure. */
-int config_open_hypervisor(const struct config *config, struct manager_driver *manager,
-                           struct hypervisor **ret, struct err *err);
+int config_open_hypervisor(const struct config *config, const struct hypervisor_program *program,
+                           struct manager_driver *manager, struct hypervisor **ret,
+                           struct err *err);
 
 #endif

@@ -163,7 +163,7 @@ static int add_receiver(struct effective *e, const struct key *k, const char *ke
     size_t *n = field_at(e, k->count_offset);
     if (check_receiver(key, text, err) < 0)
         return -(int)err->code;
-    size_t at = INDEX_BY_TEXT(*list, *n, , text);
+    size_t at = texts_index_n(*list, *n, text);
     if (at >= NOTIFIER_RECEIVERS_MAX)
         return err_set(err, ERR_LIMIT, "%s: at most %d receivers are allowed", key,
                        NOTIFIER_RECEIVERS_MAX);

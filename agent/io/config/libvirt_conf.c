@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/io/host/device.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/host/storage/device.h"
 #include "proto/base/util.h"
 #include "tls/pki/file.h"
 

@@ -470,7 +470,7 @@ int consensus_propose(struct consensus *c, const void *bytes, size_t len, consen
 
 static raft_id voter_id(const struct consensus *c, const char *host)
 {
-    size_t i = INDEX_BY_TEXT(c->voters, c->conf.n_voters, , host);
+    size_t i = texts_index_n(c->voters, c->conf.n_voters, host);
     return i < c->conf.n_voters ? i + 1 : 0;
 }
 

@@ -471,7 +471,7 @@ static int receive_bytes(struct raft_backend *b, size_t peer, const uint8_t *byt
 int raft_backend_receive(struct raft_backend *b, const char *from_host, const uint8_t *bytes,
                          size_t len, struct err *err)
 {
-    size_t peer = INDEX_BY_TEXT(b->conf.voters, b->conf.n_voters, , from_host);
+    size_t peer = texts_index_n(b->conf.voters, b->conf.n_voters, from_host);
     int rv;
     if (peer == b->conf.n_voters || peer == b->conf.self)
         rv = err_set(err, ERR_DENIED,

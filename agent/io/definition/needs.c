@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "agent/io/definition/xml_priv.h"
-#include "agent/io/host/files.h"
+#include "agent/io/host/storage/files.h"
 #include "agent/io/hypervisor/hypervisor.h"
 #include "planner/core/model/site_map.h"
 #include "proto/codec.h"

@@ -1,7 +1,7 @@
 #include "agent/io/definition/networks.h"
 
 #include "agent/io/definition/xml_priv.h"
-#include "agent/io/host/uplink.h"
+#include "agent/io/host/network/uplink.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"

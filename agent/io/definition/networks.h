@@ -2,7 +2,7 @@
 #ifndef SKEIN_AGENT_IO_DEFINITION_NETWORKS_H
 #define SKEIN_AGENT_IO_DEFINITION_NETWORKS_H
 
-#include "agent/io/host/links.h"
+#include "agent/io/host/network/links.h"
 #include "proto/skein.pb-c.h"
 
 /* Adds the host's bridges and interfaces to cap->connectivity. */

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "agent/core/base/baseline.h"
-#include "agent/io/host/device.h"
+#include "agent/io/host/storage/device.h"
 #include "proto/base/err.h"
 #include "proto/base/util.h"
 #include "proto/skein.pb-c.h"

@@ -2,7 +2,7 @@
  *
  * By what libvirt refuses (qemuMigrationSrcIsAllowed) and what QEMU marks as not migratable or adds
  * a blocker for. Of some only QEMU itself can tell, of the running VM: those are left as not
- * migratable here, and asked for (libvirt/describe.c). */
+ * migratable here, and asked for (libvirt/vm/describe.c). */
 #include <stdio.h>
 
 #include "agent/io/definition/xml_priv.h"

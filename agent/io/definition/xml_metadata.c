@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "agent/io/definition/xml_priv.h"
-#include "agent/io/host/reach.h"
+#include "agent/io/host/network/reach.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/model/way.h"
 #include "proto/base/endpoint.h"

@@ -98,12 +98,18 @@ static void add_audit(struct store_batch *batch, const struct effect *e, msec wa
     store_audit_append(batch, wall, text);
 }
 
+static void move_snapshot(struct store_batch *batch, struct effect *e, msec wall)
+{
+    store_snapshot_put(batch, e->key, wall, NULL, 0);
+    store_batch_take_data(batch, &(struct buf){(char *)TAKE_PTR(e->data), e->len, e->len});
+}
+
 /* The batch of what must be durable, or NULL when there is nothing. */
-static struct store_batch *durable_part(const struct effects *effects, msec wall)
+static struct store_batch *durable_part(struct effects *effects, msec wall)
 {
     struct store_batch *batch = NULL;
     for (size_t i = 0; i < effects->n; i++) {
-        const struct effect *e = &effects->items[i];
+        struct effect *e = &effects->items[i];
         if (e->kind != EFFECT_JOURNAL && e->kind != EFFECT_AUDIT && e->kind != EFFECT_SNAPSHOT)
             continue;
         if (batch == NULL)
@@ -111,7 +117,7 @@ static struct store_batch *durable_part(const struct effects *effects, msec wall
         if (e->kind == EFFECT_AUDIT)
             add_audit(batch, e, wall);
         else if (e->kind == EFFECT_SNAPSHOT)
-            store_snapshot_put(batch, e->key, wall, e->data, e->len);
+            move_snapshot(batch, e, wall);
         else if (e->data != NULL)
             store_journal_put(batch, e->key, e->data, e->len);
         else

@@ -7,15 +7,16 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include "agent/io/hostd/fit_answer.h"
+#include "agent/io/hostd/job_codec.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/file_read.h"
 #include "proto/base/log.h"
+#include "proto/codec.h"
 
 #define CONNECT_MS 15000 /* connect timeout; systemd restarts skein-hostd much sooner */
 #define CONNECT_AGAIN_US 20000
-
-#define MESSAGE _cleanup_(hostd_message_done) struct hostd_message
 
 static struct {
     int fd; /* the long-lived connection to skein-hostd; -1 if skein-hostd is not used */
@@ -46,37 +47,39 @@ static int dial(void)
     return fd;
 }
 
-static int outcome(const struct hostd_message *reply, struct err *err)
+/* Sends the message of one operation, and returns the reply. ret_file may be NULL. */
+static Skein__Hostd__Reply *call(ProtobufCMessage *arguments, int *ret_file)
 {
-    struct err failure;
-    if (reply->call != HOSTD_FAILED)
-        return 0;
-    REQUIRE(hostd_message_get_bytes(reply, 0, &failure, sizeof failure));
-    if (err != NULL)
-        *err = failure;
-    return -(int)failure.code;
+    const Skein__Hostd__Request request = hostd_request_wrap(arguments);
+    _cleanup_(closep) int fd = dial();
+    if (fd < 0 || !hostd_send(fd, &request.base, -1))
+        exit_without_hostd();
+    Skein__Hostd__Reply *reply = hostd_await_reply(fd, ret_file);
+    if (reply == NULL)
+        exit_without_hostd();
+    return reply;
 }
 
-/* Sends the request in *m, and replaces it with the reply. ret_file and err may be NULL. */
-static int call(struct hostd_message *m, int *ret_file, struct err *err)
+static int call_for_status(ProtobufCMessage *arguments, struct err *err)
 {
-    _cleanup_(closep) int fd = dial();
-    if (fd < 0 || !hostd_send(fd, m, -1))
-        exit_without_hostd();
-    hostd_message_done(m);
-    if (!hostd_receive(fd, m, ret_file))
-        exit_without_hostd();
-    return outcome(m, err);
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(arguments, NULL);
+    return hostd_decode_error(reply->error, err);
+}
+
+static ProtobufCBinaryData borrow_text(const char *text)
+{
+    return (ProtobufCBinaryData){strlen(or_empty(text)), (uint8_t *)or_empty(text)};
 }
 
 /* Asks skein-hostd to open the file. `flags` is ignored, as skein-hostd chooses the access mode. */
 static int open_file(const char *path, int flags _unused_)
 {
-    MESSAGE m = {.call = HOSTD_OPEN};
-    int file = -1, error = EACCES;
-    hostd_message_set_string(&m, 0, path);
-    if (call(&m, &file, NULL) == 0)
-        hostd_message_get_bytes(&m, 0, &error, sizeof error);
+    Skein__Hostd__OpenFile request = SKEIN__HOSTD__OPEN_FILE__INIT;
+    int file = -1;
+    request.path = (char *)path;
+    Skein__Hostd__Reply *reply = call(&request.base, &file);
+    int error = reply->error == NULL ? reply->open_errno : EACCES;
+    hostd_reply_free(reply);
     errno = error;
     return file;
 }
@@ -95,34 +98,33 @@ static void *watch_session(void *arg _unused_)
     exit_without_hostd();
 }
 
-/* Sends HOSTD_HELLO. Returns false if skein-hostd has not started yet or is still exiting. */
-static bool greet(struct hostd_message *ret)
+/* Sends Hello. Returns NULL if skein-hostd has not started yet or is still exiting. */
+static Skein__Hostd__Reply *greet(void)
 {
-    MESSAGE hello = {.call = HOSTD_HELLO};
-    uint64_t layout = hostd_hash_struct_sizes();
-    hostd_message_set_bytes(&hello, 0, &layout, sizeof layout);
+    Skein__Hostd__Hello hello = SKEIN__HOSTD__HELLO__INIT;
+    hello.protocol = (char *)HOSTD_PROTOCOL;
+    const Skein__Hostd__Request request = hostd_request_wrap(&hello.base);
+    Skein__Hostd__Reply *reply = NULL;
     session.fd = dial();
-    if (session.fd >= 0 && hostd_send(session.fd, &hello, -1) &&
-        hostd_receive(session.fd, ret, NULL))
-        return true;
-    closep(&session.fd);
-    hostd_message_done(ret);
-    return false;
+    if (session.fd >= 0 && hostd_send(session.fd, &request.base, -1))
+        reply = hostd_receive_reply(session.fd, NULL);
+    if (reply == NULL)
+        closep(&session.fd);
+    return reply;
 }
 
 int hostd_connect(struct err *err)
 {
-    MESSAGE reply = {0};
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = NULL;
     pthread_t thread;
-    for (msec end = clock_mono() + CONNECT_MS; !greet(&reply); usleep(CONNECT_AGAIN_US))
+    for (msec end = clock_mono() + CONNECT_MS; (reply = greet()) == NULL; usleep(CONNECT_AGAIN_US))
         if (clock_mono() >= end)
             return err_set(err, ERR_UNAVAILABLE,
                            "skein-hostd does not respond at " HOSTD_SOCKET
                            "; see: journalctl -u skein-hostd");
-    if (outcome(&reply, err) < 0)
+    if (hostd_decode_error(reply->error, err) < 0)
         return -(int)err->code;
-    snprintf(session.migration_ports, sizeof session.migration_ports, "%s",
-             hostd_message_get_string(&reply, 0));
+    snprintf(session.migration_ports, sizeof session.migration_ports, "%s", reply->migration_ports);
     file_set_open_fallback(open_file);
     int rc = pthread_create(&thread, NULL, watch_session, NULL);
     if (rc != 0)
@@ -171,10 +173,15 @@ static void hv_reset(struct hypervisor *hv _unused_)
 
 static void hv_forward(const struct hv_job *job, struct hv_result *ret)
 {
-    MESSAGE m = {0};
-    hostd_message_pack_job(&m, job);
-    if (call(&m, NULL, &ret->err) == 0)
-        hostd_message_unpack_job_result(&m, ret);
+    _cleanup_(hostd_request_freep) Skein__Hostd__Request *request = hostd_encode_job(job);
+    if (request == NULL) {
+        err_set(&ret->err, ERR_INVALID, "skein-hostd has no operation for this job");
+        return;
+    }
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply =
+        call(hostd_request_get_arguments(request), NULL);
+    if (hostd_decode_error(reply->error, &ret->err) == 0)
+        hostd_decode_result(reply->result, ret);
 }
 
 int hostd_open_hypervisor(const struct config *config, struct manager_driver *manager,
@@ -195,73 +202,80 @@ int hostd_open_hypervisor(const struct config *config, struct manager_driver *ma
 
 int hostd_save_root_cas_and_roster(const struct trust_roots *roots, struct err *err)
 {
-    MESSAGE m = {.call = HOSTD_ROOTS};
-    hostd_message_set_string(&m, 0, roots->machines);
-    hostd_message_set_string(&m, 1, roots->people);
-    hostd_message_set_string(&m, 2, roots->crl);
-    hostd_message_set_string(&m, 3, roots->roster);
-    return call(&m, NULL, err);
+    Skein__Hostd__SaveRoots request = SKEIN__HOSTD__SAVE_ROOTS__INIT;
+    request.machines = borrow_text(roots->machines);
+    request.people = borrow_text(roots->people);
+    request.crl = borrow_text(roots->crl);
+    request.roster = borrow_text(roots->roster);
+    return call_for_status(&request.base, err);
 }
 
 int hostd_apply_crls(struct revoked *ret, unsigned *ret_ended, struct err *err)
 {
-    MESSAGE m = {.call = HOSTD_REVOKE};
-    if (call(&m, NULL, err) < 0)
-        return -(int)err->code;
-    if (!hostd_message_get_bytes(&m, 0, ret_ended, sizeof *ret_ended))
-        return 0;
-    ret->list = xstrdup(hostd_message_get_string(&m, 1));
-    hostd_message_get_bytes(&m, 2, &ret->unmarked, sizeof ret->unmarked);
-    ret->n = ret->cap = m.parts[3].len / SERIAL_BYTES;
-    ret->serials = (void *)TAKE_PTR(m.parts[3].data);
+    Skein__Hostd__ApplyCrls request = SKEIN__HOSTD__APPLY_CRLS__INIT;
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
+    Skein__Hostd__Revocations *found = reply->revocations;
+    if (found == NULL)
+        return hostd_decode_error(reply->error, err);
+    *ret_ended = found->ended_sessions;
+    ret->list = xstrdup(found->list);
+    ret->unmarked = found->unmarked;
+    ret->n = ret->cap = found->serials.len / SERIAL_BYTES;
+    ret->serials = (void *)TAKE_PTR(found->serials.data);
     return 0;
 }
 
 int hostd_renew_certs(const struct renewal *renewal, struct err *err)
 {
-    MESSAGE m = {.call = HOSTD_RENEW};
-    hostd_message_set_string(&m, 0, renewal->from);
-    return call(&m, NULL, err);
+    Skein__Hostd__Renew request = SKEIN__HOSTD__RENEW__INIT;
+    request.issuer = borrow_text(renewal->from);
+    return call_for_status(&request.base, err);
 }
 
 int hostd_sign_certs(const struct issuer_order *order, json_t **ret, struct err *err)
 {
-    MESSAGE m = {.call = HOSTD_SIGN};
+    Skein__Hostd__Sign request = SKEIN__HOSTD__SIGN__INIT;
     _cleanup_(freep) char *spent = order->spent != NULL ? json_dumps(order->spent, 0) : NULL;
-    hostd_message_set_string(&m, 0, order->reloads ? "" : NULL);
-    hostd_message_set_bytes(&m, 1, order->request, order->len);
-    hostd_message_set_string(&m, 2, spent);
-    hostd_message_set_string(&m, 3, order->peer);
-    if (call(&m, NULL, err) < 0)
-        return -(int)err->code;
+    request.reloads = order->reloads;
     if (order->request != NULL)
-        *ret = json_loads(hostd_message_get_string(&m, 0), 0, NULL);
-    return 0;
+        CODEC_SET(&request, request, (ProtobufCBinaryData){order->len, (uint8_t *)order->request});
+    if (spent != NULL)
+        CODEC_SET(&request, spent, borrow_text(spent));
+    if (order->peer != NULL)
+        CODEC_SET(&request, peer, borrow_text(order->peer));
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
+    if (reply->error == NULL && order->request != NULL)
+        *ret = json_loads(reply->json, 0, NULL);
+    return hostd_decode_error(reply->error, err);
 }
 
 struct hostd_certificates hostd_get_certificate_status(void)
 {
-    MESSAGE m = {.call = HOSTD_CERTIFICATES};
+    Skein__Hostd__CheckCertificates request = SKEIN__HOSTD__CHECK_CERTIFICATES__INIT;
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
     struct hostd_certificates found = {0};
-    call(&m, NULL, NULL);
-    hostd_message_get_bytes(&m, 0, &found, sizeof found);
+    if (reply->certificates != NULL) {
+        snprintf(found.ending, sizeof found.ending, "%s", reply->certificates->ending);
+        found.ends_at = reply->certificates->ends_at;
+        found.superseded = reply->certificates->superseded;
+    }
     return found;
 }
 
 int hostd_write_cluster_membership_file(struct err *err)
 {
-    MESSAGE m = {.call = HOSTD_MARK_MEMBER};
-    return call(&m, NULL, err);
+    Skein__Hostd__MarkMember request = SKEIN__HOSTD__MARK_MEMBER__INIT;
+    return call_for_status(&request.base, err);
 }
 
 /* ---- other privileged operations ---- */
 
 int hostd_send_settings(const Skein__Settings *settings)
 {
-    MESSAGE m = {.call = HOSTD_SETTINGS};
-    struct err err;
-    hostd_message_pack_protobuf(&m, 0, settings);
-    int rc = call(&m, NULL, &err);
+    Skein__Hostd__SaveSettings request = SKEIN__HOSTD__SAVE_SETTINGS__INIT;
+    struct err err = {0};
+    request.settings = (Skein__Settings *)settings;
+    int rc = call_for_status(&request.base, &err);
     if (rc < 0 && rc != -ERR_STALE) /* it has missed earlier changes, and needs a full copy */
         log_err(&err, "skein-hostd has not accepted all cluster settings");
     return rc;
@@ -269,9 +283,9 @@ int hostd_send_settings(const Skein__Settings *settings)
 
 int hostd_record_ha_enable_command(const Skein__Vote *vote, struct err *err)
 {
-    MESSAGE m = {.call = HOSTD_CONSENT};
-    hostd_message_pack_protobuf(&m, 0, vote);
-    return call(&m, NULL, err);
+    Skein__Hostd__RecordConsent request = SKEIN__HOSTD__RECORD_CONSENT__INIT;
+    request.command = (Skein__Vote *)vote;
+    return call_for_status(&request.base, err);
 }
 
 Skein__RollAnswer hostd_run_rolling_update_task(const void *ask, size_t len,
@@ -279,47 +293,54 @@ Skein__RollAnswer hostd_run_rolling_update_task(const void *ask, size_t len,
                                                 const struct hv_findings *findings,
                                                 struct err *ret_words)
 {
-    MESSAGE m = {.call = HOSTD_ROLL};
-    Skein__RollAnswer answer = SKEIN__ROLL_ANSWER__ANSWER_FAILED;
-    hostd_message_set_bytes(&m, 0, ask, len);
-    hostd_message_set_bytes(&m, 1, findings, sizeof *findings);
-    hostd_message_set_string(&m, 2, task->not_now.code != ERR_OK ? task->not_now.msg : NULL);
-    if (call(&m, NULL, ret_words) == 0 && hostd_message_get_bytes(&m, 0, &answer, sizeof answer))
-        hostd_message_get_bytes(&m, 1, ret_words, sizeof *ret_words);
-    return answer;
+    Skein__Hostd__Roll request = SKEIN__HOSTD__ROLL__INIT;
+    request.ask = (ProtobufCBinaryData){len, (uint8_t *)ask};
+    request.findings = hostd_encode_findings(findings);
+    if (task->not_now.code != ERR_OK)
+        CODEC_SET(&request, reason_to_wait, borrow_text(task->not_now.msg));
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
+    skein__hostd__findings__free_unpacked(request.findings, NULL);
+    if (hostd_decode_error(reply->error, ret_words) < 0)
+        return SKEIN__ROLL_ANSWER__ANSWER_FAILED;
+    hostd_decode_error(reply->roll_message, ret_words);
+    return reply->roll_answer;
 }
 
 void hostd_run_doctor_checks(const struct doctor_conf *conf, struct hv_findings *ret)
 {
-    MESSAGE m = {.call = HOSTD_DOCTOR};
+    Skein__Hostd__Doctor request = SKEIN__HOSTD__DOCTOR__INIT;
     struct rlimit files = {0};
+    struct err err;
     getrlimit(RLIMIT_NOFILE, &files);
-    uint64_t limit = files.rlim_cur;
-    hostd_message_set_bytes(&m, 0, &conf->inflow, sizeof conf->inflow);
-    hostd_message_set_bytes(&m, 1, &limit, sizeof limit);
-    if (call(&m, NULL, NULL) == 0)
-        hostd_message_unpack_findings(&m, 0, ret);
+    request.inflow = conf->inflow;
+    request.files_limit = files.rlim_cur;
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
+    if (reply->findings != NULL)
+        hostd_decode_findings(reply->findings, ret, &err);
 }
 
 bool hostd_get_hung_mount(size_t index, char *ret, size_t size)
 {
-    MESSAGE m = {.call = HOSTD_HUNG_MOUNT};
-    hostd_message_set_bytes(&m, 0, &index, sizeof index);
-    if (call(&m, NULL, NULL) < 0 || hostd_message_get_string(&m, 0) == NULL)
+    Skein__Hostd__GetHungMount request = SKEIN__HOSTD__GET_HUNG_MOUNT__INIT;
+    request.index = (uint32_t)index;
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
+    if (reply->hung_mount == NULL)
         return false;
-    snprintf(ret, size, "%s", hostd_message_get_string(&m, 0));
+    snprintf(ret, size, "%s", reply->hung_mount);
     return true;
 }
 
 json_t *hostd_take_start_gate_events(void)
 {
-    MESSAGE m = {.call = HOSTD_GATE_FILES};
-    return call(&m, NULL, NULL) == 0 ? json_loads(hostd_message_get_string(&m, 0), 0, NULL) : NULL;
+    Skein__Hostd__TakeGateEvents request = SKEIN__HOSTD__TAKE_GATE_EVENTS__INIT;
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
+    return reply->json != NULL ? json_loads(reply->json, 0, NULL) : NULL;
 }
 
 Skein__HostChecks *hostd_list_unapplied_vm_xml_edits(void)
 {
-    MESSAGE m = {.call = HOSTD_CHECKS};
-    REQUIRE(call(&m, NULL, NULL) == 0);
-    return hostd_reply_unpack_protobuf(&m, 0, &skein__host_checks__descriptor);
+    Skein__Hostd__ListEdits request = SKEIN__HOSTD__LIST_EDITS__INIT;
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
+    REQUIRE(reply->checks != NULL);
+    return TAKE_PTR(reply->checks);
 }

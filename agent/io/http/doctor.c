@@ -4,7 +4,7 @@
 
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
-#include "agent/io/host/mounts.h"
+#include "agent/io/host/storage/mounts.h"
 #include "agent/io/http/doctor_storage.h"
 #include "agent/io/http/json.h"
 #include "agent/io/http/query.h"

@@ -7,7 +7,7 @@
 
 #include "agent/io/config/host_security.h"
 #include "agent/io/config/libvirt_check.h"
-#include "agent/io/host/listener.h"
+#include "agent/io/host/network/listener.h"
 #include "agent/io/http/doctor.h"
 #include "proto/base/fd.h"
 #include "tls/pki/anchor.h"

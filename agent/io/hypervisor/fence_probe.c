@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/io/host/reach.h"
+#include "agent/io/host/network/reach.h"
 #include "proto/base/clock.h"
 #include "proto/base/util.h"
 #include "tls/transport/knock.h"

@@ -4,16 +4,14 @@
 
 #include "agent/io/base/module.h"
 #include "agent/io/host/departure_hook.h"
-#include "agent/io/host/digest.h"
-#include "agent/io/host/files.h"
+#include "agent/io/host/network/reach.h"
 #include "agent/io/host/probe.h"
-#include "agent/io/host/reach.h"
-#include "agent/io/host/sanlock.h"
+#include "agent/io/host/storage/digest.h"
+#include "agent/io/host/storage/files.h"
+#include "agent/io/host/storage/sanlock.h"
 #include "agent/io/hypervisor/fence_driver.h"
 #include "agent/io/hypervisor/none.h"
 #include "agent/io/hypervisor/power_facts.h"
-#include "agent/io/hypervisor/sim.h"
-#include "agent/io/managers/drivers.h"
 #include "agent/setup/fence_devices.h"
 #include "proto/base/clock.h"
 #include "proto/base/hash.h"
@@ -26,77 +24,48 @@
 #define LIBVIRT_CLIENT_KEY "/etc/pki/libvirt/private/clientkey.pem"
 #define REACH_TIMEOUT_MS 1000
 
-extern const struct hypervisor_ops hypervisor_kubevirt_ops;
-
-static const struct {
-    const char *scheme;
-    const struct hypervisor_ops *ops; /* NULL: of LIBVIRT_MODULE */
-} implementations[] = {
-    {"libvirt", NULL}, {"sim", &hypervisor_sim_ops}, {"kubevirt", &hypervisor_kubevirt_ops}};
-
-/* Returns the index of the URI's implementation, or an error. */
-static int find_scheme(const char *uri, struct err *err)
+int hypervisor_load_libvirt(const struct hypervisor_ops **ret, struct err *err)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(implementations); i++) {
-        const char *scheme = implementations[i].scheme;
-        size_t n = strlen(scheme);
-        if (strncmp(uri, scheme, n) != 0 || uri[n] != ':')
-            continue;
-        if (uri[n + 1] == '\0')
-            return err_set(err, ERR_INVALID, "hypervisor \"%s\": nothing follows \"%s:\"", uri,
-                           scheme);
-        return (int)i;
-    }
-    _cleanup_(buf_done) struct buf known = {0};
-    for (size_t i = 0; i < ARRAY_SIZE(implementations); i++)
-        buf_addf(&known, "%s\"%s:...\"", i > 0 ? ", " : "", implementations[i].scheme);
-    return err_set(err, ERR_INVALID,
-                   "hypervisor \"%s\": unknown scheme; known: %s, or \"none\" on a witness", uri,
-                   known.data);
+    void *ops = NULL;
+    int rc = module_symbol(LIBVIRT_MODULE, "hypervisor_libvirt_ops", &ops, err);
+    if (rc == 0)
+        *ret = ops;
+    return rc;
 }
 
-int hypervisor_check_uri(const char *uri, struct err *err)
-{
-    if (strcmp(uri, HYPERVISOR_NONE) == 0 || find_scheme(uri, err) >= 0)
-        return 0;
-    return -ERR_INVALID;
-}
-
-static int open_scheme(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)
+static int open_scheme(const struct hypervisor_program *program, const struct hypervisor_conf *conf,
+                       struct hypervisor **ret, struct err *err)
 {
     if (conf->ops != NULL)
         return conf->ops->open(conf, "", ret, err);
-    if (strcmp(conf->uri, HYPERVISOR_NONE) == 0)
-        return hypervisor_none_ops.open(conf, "", ret, err);
-    int i = find_scheme(conf->uri, err);
-    if (i < 0)
-        return i;
-    const struct hypervisor_ops *ops = implementations[i].ops;
-    if (ops == NULL) {
-        void *module = NULL;
-        int rc = module_symbol(LIBVIRT_MODULE, "hypervisor_libvirt_ops", &module, err);
-        if (rc < 0)
-            return rc;
-        ops = module;
-    }
-    return ops->open(conf, strchr(conf->uri, ':') + 1, ret, err);
+    const struct hypervisor_ops *ops = NULL;
+    int rc = program->find_ops(conf->uri, &ops, err);
+    if (rc < 0)
+        return rc;
+    const char *colon = strchr(conf->uri, ':');
+    return ops->open(conf, colon != NULL ? colon + 1 : "", ret, err);
+}
+
+static bool is_simulated(const struct hypervisor *hv)
+{
+    return text_is(hv->ops->scheme, "sim");
 }
 
 /* A witness or a simulated host must not shut down its machine, which runs other services. */
 static bool owns_machine(const struct hypervisor *hv)
 {
-    return hv->ops != &hypervisor_none_ops && hv->ops != &hypervisor_sim_ops &&
-           hv->ops->told == NULL;
+    return hv->ops != &hypervisor_none_ops && !is_simulated(hv) && hv->ops->told == NULL;
 }
 
-int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)
+int hypervisor_open_in(const struct hypervisor_program *program, const struct hypervisor_conf *conf,
+                       struct hypervisor **ret, struct err *err)
 {
     struct firewall *firewall = NULL;
     int rc = 0;
     if (conf->firewall_ports != NULL)
         rc = firewall_new(conf->firewall_ports, &firewall, err);
     if (rc == 0)
-        rc = open_scheme(conf, ret, err);
+        rc = open_scheme(program, conf, ret, err);
     if (rc < 0) {
         sensors_close(conf->sensors);
         power_driver_free(conf->power);
@@ -105,6 +74,7 @@ int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret,
             conf->manager->ops->close(conf->manager);
         return rc;
     }
+    (*ret)->program = program;
     (*ret)->manager = conf->manager;
     (*ret)->power = conf->power;
     (*ret)->is_local_libvirt =
@@ -115,6 +85,8 @@ int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret,
         power_facts_new(power_driver_get_device_directory(conf->power), (*ret)->is_local_libvirt);
     (*ret)->firewall = firewall;
     snprintf((*ret)->host, sizeof(*ret)->host, "%s", conf->host);
+    snprintf((*ret)->migration_address, sizeof(*ret)->migration_address, "%s",
+             or_empty(conf->migration_address));
     (*ret)->hooks = xstrdup(conf->hooks != NULL ? conf->hooks : HOOKS_DIRECTORY);
     (*ret)->fence_directory =
         xstrdup(conf->fence_directory != NULL ? conf->fence_directory : FENCE_DIRECTORY);
@@ -177,7 +149,7 @@ static int call_fence(struct hypervisor *hv, const struct hv_job *job, struct hv
         return sanlock_try_lease(job->fence->lease, &ret->err);
     if (job->fence->op != FENCE_OP_PROBE)
         return fence_driver_call(hv->fence_directory, move.to, job->fence, &ret->fence, &ret->err);
-    if (hv->ops != &hypervisor_sim_ops)
+    if (!is_simulated(hv))
         return fence_probe(move.to, LIBVIRT_TLS_PORT, job->fence, &ret->fence, &ret->err);
     snprintf(move.uuid, sizeof move.uuid, "00000000-0000-0000-0000-000000000000");
     ret->fence.libvirt = hv->ops->look_remote(hv, &move, &ret->seen, &unanswered) == 0;
@@ -259,11 +231,22 @@ static int call_examine(struct hypervisor *hv, const struct hv_move *move, struc
     return hv->ops->examine != NULL ? hv->ops->examine(hv, move, ret->findings, &ret->err) : 0;
 }
 
-static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct err *err)
+/* Also seals this host's migration address, which skein-hostd on the source verifies. */
+static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
+    _cleanup_(identity_freep) struct identity *identity = NULL;
+    struct err err;
     if (job->vm == NULL)
-        return err_set(err, ERR_INVALID, "the request does not describe the incoming VM");
-    return hv->ops->admit(hv, &job->move, job->vm, err);
+        return err_set(&ret->err, ERR_INVALID, "the request does not describe the incoming VM");
+    int rc = hv->ops->admit(hv, &job->move, job->vm, &ret->err);
+    if (rc < 0 || job->move.starts || !hv->is_local_libvirt)
+        return rc;
+    if (identity_load(LIBVIRT_CLIENT_CERTIFICATE, LIBVIRT_CLIENT_KEY, NULL, NULL, &identity, &err) <
+            0 ||
+        seal_sign_address(hv->migration_address, identity, clock_wall(), &ret->address_seal, &err) <
+            0)
+        log_debug("cannot seal the migration address: %s", err.msg);
+    return 0;
 }
 
 /* Reads and seals a VM's definition. An HA restart needs the seal if the VM has host access. */
@@ -305,7 +288,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_EXAMINE:
         return call_examine(hv, move, ret);
     case HV_ADMIT:
-        return call_admit(hv, job, err);
+        return call_admit(hv, job, ret);
     case HV_MIGRATE:
         return ops->migrate(hv, move, &ret->stats, err);
     case HV_PROGRESS:
@@ -349,18 +332,15 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
         return call_power(hv, job, err);
     case HV_FENCE:
         return call_fence(hv, job, ret);
-    case HV_ASK:
-        return hooks_ask(hv->hooks, job->questions != NULL ? job->questions : "[]", err);
     case HV_REACH:
         return call_reach(job->definition, move->arrived, err);
     case HV_OPEN:
         return firewall_open(hv->firewall, move->sources, (msec)move->timeout_ms, err);
     case HV_CLOSE:
         return firewall_close(hv->firewall, move->sources, err);
+    case HV_ASK:
     case HV_MANAGER:
-        return hv->manager != NULL
-                   ? manager_driver_call(hv->manager, job->call, ret)
-                   : err_set(err, ERR_UNSUPPORTED, "this host has no credentials for the manager");
+        return hv->program->call_outside(hv, job, ret);
     case HV_TELL:
         if (ops->told != NULL)
             ops->told(hv, job->facts);

@@ -1,7 +1,7 @@
 /* hypervisor.h - what carries out agent/core/base/hv.h on this host.
  *
  * One vtable, an implementation a scheme: "libvirt:URI", "sim:SOCKET", "kubevirt:CGROUPS"; they
- * register in hypervisor.c. Every operation blocks and runs in a worker (agent/io/effects/jobs.h),
+ * register in schemes.c. Every operation blocks and runs in a worker (agent/io/effects/jobs.h),
  * several at once, so implementations are thread-safe; only hypervisor_close() must not run beside
  * another call. A call that hangs must not keep the others: no lock is held across a call that
  * leaves the process.
@@ -12,7 +12,8 @@
 #define SKEIN_AGENT_IO_HYPERVISOR_HYPERVISOR_H
 
 #include "agent/core/base/hv.h"
-#include "agent/io/host/sensors.h"
+#include "agent/core/model/judge.h"
+#include "agent/io/host/sensors/sensors.h"
 #include "agent/io/hypervisor/firewall.h"
 #include "agent/io/hypervisor/power_driver.h"
 #include "agent/io/integrations/hooks.h"
@@ -33,6 +34,7 @@ struct hypervisor_conf {
     const char *fence_directory; /* of the fence devices; NULL: FENCE_DIRECTORY */
     const char *state_dir;    /* for the records of unfinished transfers; NULL: none can be kept */
     const char *migration_ip; /* this host's address on the migration network; NULL: unknown */
+    const char *migration_address;    /* as configured; NULL or "": libvirt chooses it */
     const struct hypervisor_ops *ops; /* if set, overrides the driver that uri selects */
     const char *firewall_ports; /* to be closed to all but reserved sources; NULL: no firewall */
     struct sensors *sensors;    /* temperatures; taken, also on failure; NULL: none known */
@@ -115,11 +117,24 @@ struct hypervisor_ops {
     void (*forward)(const struct hv_job *job, struct hv_result *ret);
 };
 
+/* The parts that differ between the agent and skein-hostd, which links neither the simulator, nor
+ * the planner, nor a client of another system. */
+struct hypervisor_program {
+    int (*find_ops)(const char *uri, const struct hypervisor_ops **ret, struct err *err);
+    int (*judge)(const struct judge_pair *pair, judge_found found, void *arg, struct err *err);
+    /* Performs HV_ASK or HV_MANAGER. */
+    int (*call_outside)(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
+};
+
+extern const struct hypervisor_program hypervisor_in_agent; /* also used by the survey */
+
 struct hypervisor {
     const struct hypervisor_ops *ops;
+    const struct hypervisor_program *program;
     struct power_driver *power;      /* owned; hypervisor.c's */
     struct power_facts *power_facts; /* likewise */
     char host[HV_NAME_MAX];
+    char migration_address[HV_NAME_MAX];
     struct manager_driver *manager; /* owned by hypervisor.c; NULL: none */
     struct firewall *firewall;      /* owned by hypervisor.c; NULL: none */
     char *hooks;                    /* likewise: the folder of the gate rules' hooks; never NULL */
@@ -130,6 +145,9 @@ struct hypervisor {
 /* Checks the URI and prepares; a hypervisor that does not answer yet is no error (calls say so).
  * Unknown schemes: ERR_INVALID naming those that exist. */
 int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err);
+int hypervisor_open_in(const struct hypervisor_program *program, const struct hypervisor_conf *conf,
+                       struct hypervisor **ret, struct err *err);
+int hypervisor_load_libvirt(const struct hypervisor_ops **ret, struct err *err);
 int hypervisor_check_uri(const char *uri, struct err *err); /* checks only the URI scheme */
 void hypervisor_close(struct hypervisor *hv);               /* NULL is fine */
 

@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 
 #include "agent/io/host/device_files.h"
-#include "agent/io/host/served_storage.h"
+#include "agent/io/host/storage/served_storage.h"
 #include "proto/base/clock.h"
 #include "proto/base/texts.h"
 

@@ -1,8 +1,9 @@
 /* start_gate.h - the files and the libvirt hook of the start gate. Calls block.
  *
  * libvirt runs the hook before it starts a VM. The hook asks the agent over a socket
- * (agent/io/agent_start_gate.h), and never calls libvirt. If the agent does not answer, the hook
- * refuses the VMs in the stored list and all incoming migrations, and lets other VMs start. */
+ * (agent/io/daemon/host/agent_start_gate.h), and never calls libvirt. If the agent does not answer,
+ * the hook refuses the VMs in the stored list and all incoming migrations, and lets other VMs
+ * start. */
 #ifndef SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 #define SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 

@@ -174,7 +174,7 @@ static int prepare(const struct gate_vm *vm)
               stderr);
     if (answered)
         fprintf(stderr, "To see where the VM runs, run: %s\n",
-                SHELL("skein ha status %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
+                SHELL("skein ha status %s", vm->uuid)); /* this copy may have another name */
     else
         fprintf(stderr, "If you are certain that the VM runs on no other host, run as root: %s\n",
                 SHELL("skein-agent --override-start-gate %s", vm->uuid));

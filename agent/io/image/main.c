@@ -2,7 +2,8 @@
  *
  * usage: skein-image PATH qcow2|raw FLAGS
  *
- * Standard input is the image, and standard output receives a struct image (host/image.h). */
+ * Standard input is the image, and standard output receives a struct image (host/storage/image.h).
+ */
 #include <stdio.h>
 #include <unistd.h>
 

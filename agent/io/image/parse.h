@@ -3,7 +3,7 @@
 #ifndef SKEIN_AGENT_IO_IMAGE_PARSE_H
 #define SKEIN_AGENT_IO_IMAGE_PARSE_H
 
-#include "agent/io/host/image.h"
+#include "agent/io/host/storage/image.h"
 
 /* Parses the header into *ret, except for format, allocated and hidden_holes. The only system calls
  * are pread() and lseek() on fd. `path` is used only to resolve relative file names. */

@@ -71,7 +71,7 @@ static int ask_url(const char *url, const char *rule, msec patience, const char 
         canon_parse(text.data != NULL ? text.data : "", text.len, url, &answer, &why) < 0)
         return verdict(3, rule, why.msg, err);
     _cleanup_(freep) char *reason = xasprintf("%.*s", REASON_MAX - 1, text_of(answer, "reason"));
-    int n = (int)INDEX_BY_TEXT(words, ARRAY_SIZE(words), , text_of(answer, "verdict"));
+    int n = (int)texts_index_n(words, ARRAY_SIZE(words), text_of(answer, "verdict"));
     tidy(reason);
     return verdict(n, rule, n < 3 ? reason : "the response contains no verdict", err);
 }

@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "agent/io/config/libvirt_conf.h"
-#include "agent/io/host/file_records.h"
-#include "agent/io/libvirt/definition.h"
-#include "agent/io/libvirt/handover.h"
+#include "agent/io/host/storage/file_records.h"
+#include "agent/io/libvirt/migration/handover.h"
+#include "agent/io/libvirt/vm/definition.h"
 #include "proto/base/clock.h"
 #include "proto/base/format.h"
 #include "proto/base/log.h"

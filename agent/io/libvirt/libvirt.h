@@ -29,8 +29,8 @@ extern const struct hypervisor_ops hypervisor_libvirt_ops;
 #define LIBVIRT_LOOKS 16 /* connections to other hosts at once */
 #define LIBVIRT_CONNECTION_LOST "the connection to libvirtd was lost while reading the host's state"
 
-struct subject;  /* libvirt/host.h: a VM that would leave */
-struct observer; /* libvirt/observer.h: what is kept from one observation to the next */
+struct subject;  /* host/host.h: a VM that would leave */
+struct observer; /* observe/observer.h: what is kept from one observation to the next */
 
 /* A migration that this process carries out. On the stack of its thread, listed in lv->moves. */
 struct libvirt_move {

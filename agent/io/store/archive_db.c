@@ -1,8 +1,11 @@
 /* archive_db.c - the archive's connection, its blocks, and the list of its changes. */
+#include <fcntl.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "agent/io/store/archive_sql.h"
 #include "proto/base/clock.h"
+#include "proto/base/fd.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
 
@@ -22,8 +25,10 @@ static const char schema[] =
     "  PRIMARY KEY (tier, slot, shard)) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS events (sequence INTEGER PRIMARY KEY, id INT UNIQUE, version INT,"
     "  kind INT, at INT, world INT, host TEXT, destination TEXT, vm TEXT, uuid TEXT, users TEXT,"
-    "  data BLOB);"
+    "  cause TEXT, policy TEXT, data BLOB);"
     "CREATE INDEX IF NOT EXISTS by_time ON events (at, kind);"
+    "CREATE INDEX IF NOT EXISTS actions ON events (at, kind, host, uuid, cause, policy)"
+    "  WHERE cause NOT NULL;"
     "CREATE INDEX IF NOT EXISTS by_kind ON events (kind, world);"
     "CREATE INDEX IF NOT EXISTS by_host ON events (host) WHERE host NOT NULL;"
     "CREATE INDEX IF NOT EXISTS by_destination ON events (destination) WHERE destination NOT NULL;"
@@ -53,6 +58,21 @@ static void execute(struct archive_db *db, const char *sql)
         record_failure(db);
 }
 
+/* Readahead makes Linux cache the file in large folios, and a change to one page then dirties a
+ * whole folio, which tripled the dirty bytes. SQLite has no interface to its file descriptor. */
+static void disable_readahead(const char *path)
+{
+    struct stat wanted, found;
+    if (stat(path, &wanted) < 0)
+        return;
+    FOR_EACH_DIR_ENTRY (entry, dir, "/proc/self/fd") {
+        int fd = (int)strtol(entry->d_name, NULL, 10);
+        if (fstat(fd, &found) == 0 && found.st_dev == wanted.st_dev &&
+            found.st_ino == wanted.st_ino)
+            posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
+    }
+}
+
 static bool ensure_open(struct archive_db *db)
 {
     if (db->sql == NULL && db->failure.code == ERR_OK) {
@@ -61,6 +81,7 @@ static bool ensure_open(struct archive_db *db)
             record_failure(db);
         else /* saves memory */
             sqlite3_db_config(db->sql, SQLITE_DBCONFIG_LOOKASIDE, NULL, 0, 0);
+        disable_readahead(db->path);
         execute(db, schema);
     }
     return db->failure.code == ERR_OK;

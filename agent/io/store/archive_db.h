@@ -49,6 +49,18 @@ void archive_db_put_event(struct archive_db *db, const struct archive_event *eve
 void archive_db_put_received_event(struct archive_db *db, const Skein__ArchiveEvent *event);
 void archive_db_prune_events(struct archive_db *db, msec wall);
 
+/* A successful migration or standby. The strings are borrowed, and are "" if they do not apply. */
+struct archive_action {
+    enum archive_event_kind kind;
+    msec at;
+    const char *host, *uuid, *cause, *policy;
+};
+
+typedef bool archive_action_visitor(void *arg, const struct archive_action *action);
+
+/* Like archive_db_visit_events(), but fast enough for a year, because it decodes no documents. */
+void archive_db_visit_actions(struct archive_db *db, archive_action_visitor *visit, void *arg);
+
 struct archive_event_filter {
     enum archive_event_kind first_kind, last_kind;
     bool by_world;                       /* the times and the order refer to archive_event.world */

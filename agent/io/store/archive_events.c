@@ -100,12 +100,14 @@ static void write_event(struct archive_db *db, const struct archive_event *event
     _cleanup_(freep) char *users = list_users(event->document);
     int64_t sequence = archive_sql_next_sequence(db);
     sqlite3_stmt *s =
-        ARCHIVE_SQL(db, "REPLACE INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", sequence,
-                    event->id, event->version, event->kind, event->at, event->world);
+        ARCHIVE_SQL(db, "REPLACE INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+                    sequence, event->id, event->version, event->kind, event->at, event->world);
     int parameter = 7;
     for (size_t i = 0; i < ARRAY_SIZE(indexed); i++)
         sqlite3_bind_text(s, parameter++, indexed[i], -1, SQLITE_STATIC);
     sqlite3_bind_text(s, parameter++, users, -1, SQLITE_STATIC);
+    sqlite3_bind_text(s, parameter++, text_at(event->document, "cause"), -1, SQLITE_STATIC);
+    sqlite3_bind_text(s, parameter++, text_at(event->document, "policy"), -1, SQLITE_STATIC);
     sqlite3_bind_blob64(s, parameter, data, len, SQLITE_STATIC);
     archive_sql_step(db, s);
 }
@@ -210,6 +212,30 @@ void archive_db_visit_events(struct archive_db *db, const struct archive_event_f
                                             .world = sqlite3_column_int64(s, 4),
                                             .document = document};
         if (document != NULL && !visit(arg, &event))
+            break;
+    }
+    sqlite3_reset(s);
+}
+
+static const char *column_text(sqlite3_stmt *s, int column)
+{
+    return or_empty((const char *)sqlite3_column_text(s, column));
+}
+
+void archive_db_visit_actions(struct archive_db *db, archive_action_visitor *visit, void *arg)
+{
+    static const char sql[] = "SELECT kind, at, host, uuid, cause, policy FROM events"
+                              " WHERE cause NOT NULL AND +kind IN (?, ?) ORDER BY at DESC";
+    sqlite3_stmt *s = ARCHIVE_SQL(db, sql, ARCHIVED_STANDBY, ARCHIVED_MIGRATION);
+    while (archive_sql_step(db, s)) {
+        const struct archive_action action = {.kind =
+                                                  (enum archive_event_kind)sqlite3_column_int(s, 0),
+                                              .at = sqlite3_column_int64(s, 1),
+                                              .host = column_text(s, 2),
+                                              .uuid = column_text(s, 3),
+                                              .cause = column_text(s, 4),
+                                              .policy = column_text(s, 5)};
+        if (!visit(arg, &action))
             break;
     }
     sqlite3_reset(s);

@@ -39,8 +39,13 @@ static struct store_op *add_op(struct store_batch *b, enum store_op_kind kind, c
 
 void store_batch_take_data(struct store_batch *b, struct buf *data)
 {
+    if (b->err.code != ERR_OK || b->snapshot_bytes > STORE_SNAPSHOT_MAX) {
+        buf_done(data); /* the operation may not have been added, and will not be written */
+        return;
+    }
     struct store_op *op = &b->ops[b->n - 1];
-    b->bytes = b->bytes - op->len + data->len;
+    size_t *total = op->kind == STORE_SNAPSHOT ? &b->snapshot_bytes : &b->bytes;
+    *total = *total - op->len + data->len;
     free(op->data);
     op->len = data->len;
     op->data = (void *)buf_take(data);

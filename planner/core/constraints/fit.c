@@ -83,16 +83,6 @@ static bool is_job(const char *blocker)
     return code == FIT_BLOCK_JOB || code == FIT_BACKUP || code == FIT_JOB_RUNS;
 }
 
-enum fit_code fit_blocker_code(const char *blocker)
-{
-    struct blocker b;
-    if (starts_with(blocker, MODEL_BLOCK_JOB))
-        return FIT_BLOCK_JOB;
-    blocker_read(blocker, "", &b);
-    enum fit_code code = fit_code_from_name(b.code);
-    return code == FIT_COUNT ? FIT_BLOCKED : code;
-}
-
 void fit_accept_losses(struct model_vm *vm, inventory_set accepted)
 {
     int kept = 0;

@@ -5,7 +5,7 @@
 
 static const char *find_string(const struct model_strings *list, const char *text)
 {
-    size_t i = INDEX_BY_TEXT(list->items, list->n, , text);
+    size_t i = texts_index_n(list->items, list->n, text);
     return i < (size_t)list->n ? list->items[i] : NULL;
 }
 

@@ -99,16 +99,6 @@ bool needs_storage_hangs(const struct model_host *h, const char *storage)
     return lists(h, "hung:", storage);
 }
 
-enum fit_code needs_compare_digests(const char *here, const char *there)
-{
-    if (there == NULL)
-        return FIT_OK;
-    if (strcmp(here, NEEDS_DIGEST_PENDING) == 0 || strcmp(there, NEEDS_DIGEST_PENDING) == 0)
-        return FIT_CHECKSUM_PENDING;
-    return strcmp(here, there) == 0 && strcmp(here, NEEDS_DIGEST_NONE) != 0 ? FIT_OK
-                                                                            : FIT_FILE_DIFFERS;
-}
-
 static bool is_same_file(const struct model_need *need)
 {
     return strncmp(need->offer, "same:", 5) == 0 && strchr(need->offer, ' ') != NULL;

@@ -2,12 +2,12 @@
  * address, a file, a firmware. Pure.
  *
  * A VM needs "KIND@OF:VALUE", a host offers "KIND:VALUE"; the two lines are made by the same rules
- * where either is looked at (agent/io/libvirt/offers.c). "file/cd" is offered as "file" is. One row
- * below says what is refused, and how to mend it: a new kind is a row there, and who reads it from
- * definition and host. A host that has more of what is an amount ("mtu:br0 9000") has enough. A
- * host that lists nothing of a kind ("KIND:" alone would say: none) is not held to it: it checks by
- * itself when the VM is to arrive. Two kinds are the other way round: "vacant:5901" is met unless
- * the host lists "busy:5901", and "present:PATH" unless it lists "absent:PATH".
+ * where either is looked at (agent/io/libvirt/host/offers.c). "file/cd" is offered as "file" is.
+ * One row below says what is refused, and how to mend it: a new kind is a row there, and who reads
+ * it from definition and host. A host that has more of what is an amount ("mtu:br0 9000") has
+ * enough. A host that lists nothing of a kind ("KIND:" alone would say: none) is not held to it: it
+ * checks by itself when the VM is to arrive. Two kinds are the other way round: "vacant:5901" is
+ * met unless the host lists "busy:5901", and "present:PATH" unless it lists "absent:PATH".
  *
  * "rules:NAME DIGEST", "segment:" and "value:" compare content: they are met unless the host lists
  * NAME with another digest. "stale:HOST" is met on every host but HOST. If OF begins with

@@ -3,8 +3,8 @@
  *
  * The items come from libvirt's domain schema and from the state that its QEMU driver keeps outside
  * the definition (see qemuDomainUndefineFlags and qemuDomainRemoveInactiveCommon).
- * agent/io/libvirt/transfer.c transfers the items that this table assigns to Skein. Requests and
- * plans name items in "accept_loss". tests/lint/inventory.sh --write generates
+ * agent/io/libvirt/migration/transfer.c transfers the items that this table assigns to Skein.
+ * Requests and plans name items in "accept_loss". tests/lint/inventory.sh --write generates
  * docs/reference/vm-inventory.md from the table. Never rename an item: signed plans contain it. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_INVENTORY_H
 #define SKEIN_PLANNER_CORE_MODEL_INVENTORY_H

@@ -14,7 +14,7 @@
  * unit, help   For the reference page. Prometheus uses the help text too.
  *
  * Only for hosts:
- * source       KERNEL: read_MEMBER() in agent/io/host/host_load.c supplies the value.
+ * source       KERNEL: read_MEMBER() in agent/io/host/load/host_load.c supplies the value.
  *              OTHER: the hypervisor or the sensors supply the value.
  * history      KEPT("name") for host:history(), or NOT_KEPT.
  * name, labels, factor

@@ -100,7 +100,7 @@ const char *migrate_storage_name(enum migrate_storage storage)
 
 bool migrate_mode_find(const char *name, enum migrate_mode *ret)
 {
-    size_t i = INDEX_BY_TEXT(modes, ARRAY_SIZE(modes), , name);
+    size_t i = texts_index_n(modes, ARRAY_SIZE(modes), name);
     bool found = i < ARRAY_SIZE(modes);
     if (found)
         *ret = (enum migrate_mode)i;
@@ -109,7 +109,7 @@ bool migrate_mode_find(const char *name, enum migrate_mode *ret)
 
 bool migrate_storage_find(const char *name, enum migrate_storage *ret)
 {
-    size_t i = INDEX_BY_TEXT(storages, ARRAY_SIZE(storages), , name);
+    size_t i = texts_index_n(storages, ARRAY_SIZE(storages), name);
     bool found = i < ARRAY_SIZE(storages);
     if (found)
         *ret = (enum migrate_storage)i;

@@ -23,6 +23,10 @@ int model_find_host(const struct model *m, const char *name)
 
 int model_find_vm(const struct model *m, const char *name_or_uuid)
 {
+    /* The VMs are sorted by ID, except for those that were added to the model later. */
+    int at = LOWER_BOUND(i, m->n_vms, strcmp(m->vms[i].id, name_or_uuid) < 0);
+    if (at < m->n_vms && strcmp(m->vms[at].id, name_or_uuid) == 0)
+        return at;
     int found = MODEL_NONE, named = 0;
     for (int v = 0; v < m->n_vms; v++) {
         prefetch_names(m, v);

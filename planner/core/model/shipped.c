@@ -16,21 +16,13 @@
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
+#define POLICY(name) {#name, name##_lua, sizeof name##_lua},
+
 static const struct shipped_file {
     const char *name;
     const unsigned char *source;
     size_t len;
-} all[] = {
-
-#define POLICY(name)                                                                               \
-    {                                                                                              \
-#name, name##_lua, sizeof name##_lua                                                       \
-    }
-    POLICY(alert_relief),  POLICY(balance),           POLICY(consolidation),
-    POLICY(enforce_rules), POLICY(maintenance_drain), POLICY(night_consolidation),
-    POLICY(spread_ha),     POLICY(thermal_relief),
-#undef POLICY
-};
+} all[] = {SHIPPED_POLICIES(POLICY)};
 
 static const struct shipped_file modules[] = {SHIPPED_MODULES};
 

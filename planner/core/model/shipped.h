@@ -31,4 +31,17 @@ bool shipped_differs(const char *name, const char *source, size_t len);
 /* Returns true for a night_consolidation older than 0.4.0, which wakes all hosts every morning. */
 bool shipped_is_outdated_night_consolidation(const char *name, const char *source, size_t len);
 
+/* The names alone, for a program that must not link the sources. */
+/* clang-format off */
+#define SHIPPED_POLICIES(X) \
+    X(alert_relief) \
+    X(balance) \
+    X(consolidation) \
+    X(enforce_rules) \
+    X(maintenance_drain) \
+    X(night_consolidation) \
+    X(spread_ha) \
+    X(thermal_relief)
+/* clang-format on */
+
 #endif

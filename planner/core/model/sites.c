@@ -2,10 +2,7 @@
 
 #include "planner/core/model/site_map.h"
 #include "proto/base/texts.h"
-#include "proto/base/tidy.h"
 
-#define MINUTE ((msec)60000)
-#define WEEK (MINUTE * 60 * 24 * 7)
 /* Ethernet, IP, TCP, TLS and NBD headers take about 6 % of a link with an MTU of 1500. */
 #define PAYLOAD_PERCENT 93
 /* With an MTU of 1500, a frame of 1514 bytes carries 1448 bytes, of which TLS takes a few. */
@@ -85,51 +82,4 @@ msec site_setup_ms(int64_t round_trip_ms)
 bool site_allows_overlap(msec estimate_ms, int64_t round_trip_ms)
 {
     return estimate_ms - site_setup_ms(round_trip_ms) <= OVERLAP_MAX_COPY_MS;
-}
-
-int site_windows_parse(const char *text, struct site_windows *ret, struct err *err)
-{
-    *ret = (struct site_windows){0};
-    while (text != NULL && *text != '\0') {
-        size_t len = window_list_first_entry_length(text);
-        _cleanup_(freep) char *item = text_trim(strndup(text, len));
-        text += len + (text[len] != '\0');
-        if (item[0] == '\0')
-            continue;
-        if (ret->n == SITE_WINDOWS_MAX)
-            return err_set(err, ERR_LIMIT, "a link can have at most %d time windows",
-                           SITE_WINDOWS_MAX);
-        /* Accept the window as given or normalised, because an API client may not normalise it. */
-        _cleanup_(freep) char *normal = window_normalise(item);
-        if (window_parse(item, &ret->items[ret->n], err) < 0 &&
-            window_parse(normal, &ret->items[ret->n], err) < 0)
-            return -(int)err->code;
-        ret->n++;
-    }
-    return 0;
-}
-
-static msec next_minute(msec at)
-{
-    return at / MINUTE * MINUTE + MINUTE;
-}
-
-msec site_windows_left(const struct site_windows *w, msec now)
-{
-    for (msec at = now; w->n > 0 && at <= now + WEEK; at = next_minute(at))
-        if (!window_open(w->items, w->n, at))
-            return at - now;
-    return INT64_MAX;
-}
-
-msec site_windows_next(const struct site_windows *w, msec now, msec duration)
-{
-    /* The window that is open now returns in full length after a week. */
-    for (msec at = now; at <= now + WEEK + MINUTE;) {
-        msec left = site_windows_left(w, at);
-        if (left > 0 && left >= duration)
-            return at;
-        at = next_minute(at + left);
-    }
-    return QUANTITY_UNKNOWN;
 }

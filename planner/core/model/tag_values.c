@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "planner/core/model/storage_rule.h"
+#include "planner/core/model/thermal_assess.h"
 #include "planner/core/model/way.h"
 #include "proto/base/quantity.h"
 #include "proto/base/texts.h"
@@ -17,6 +18,16 @@ static int check_standby(const char *key, const char *value, struct err *err)
                    "the tag %s=%.40s would have no effect; use standby=never to keep the host "
                    "awake, or standby=keep to leave it in standby",
                    key, value);
+}
+
+static int check_served(const char *key, const char *value, struct err *err)
+{
+    if (strcmp(value, "ignore") == 0)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "the tag %s=%.40s would have no effect; use %s=ignore if nothing depends on the "
+                   "host's storage",
+                   key, value, key);
 }
 
 static int check_flag(const char *key, const char *value, struct err *err)
@@ -55,6 +66,8 @@ static const struct known_tag {
     int (*check)(const char *key, const char *value, struct err *err); /* or NULL */
 } known[] = {
     {"standby", TAG_HOST, check_standby},
+    {"storage.served", TAG_HOST, check_served},
+    {TAG_COOLING_ZONE, TAG_HOST, NULL},
     {STORAGE_LOCAL_KEY, TAG_VM, storage_validate_setting_value},
     {STORAGE_UNLOCKED_KEY, TAG_VM, storage_validate_setting_value},
     {WAY_TAG, TAG_VM, check_migration},

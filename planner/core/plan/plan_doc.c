@@ -16,14 +16,6 @@
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
-static const char *const type_names[] = {"migrate", "start",        "shutdown", "suspend",
-                                         "resume",  "copy-storage", "standby",  "wake"};
-
-const char *plan_action_type_name(enum plan_action_type t)
-{
-    return type_names[t];
-}
-
 /* ---- writing ---- */
 
 /* Texts cut to their buffers, and a policy's own words, may not be whole UTF-8: what is not is left
@@ -170,7 +162,7 @@ static json_t *action_json(const struct model *m, const struct planner_action *a
     snprintf(id, sizeof id, "s%d-%d", a->step + 1, number);
     json_t *o = json_object();
     put(o, "id", json_string(id));
-    put(o, "type", json_string(type_names[a->type]));
+    put(o, "type", json_string(plan_action_type_name(a->type)));
     if (a->vm == MODEL_NONE)
         put(o, "host", json_string(m->hosts[a->to].name));
     else
@@ -424,8 +416,8 @@ static int read_action(struct reading *r, const json_t *o, struct plan_action *a
     int rc = get_text(r, o, "type", true, &type);
     if (rc < 0)
         return rc;
-    size_t index = INDEX_BY_TEXT(type_names, ARRAY_SIZE(type_names), , type);
-    if (index == ARRAY_SIZE(type_names))
+    int index = plan_action_type_find(type);
+    if (index < 0)
         return err_set(r->err, ERR_INVALID, "%s.type: \"%s\" is not known", r->place, type);
     a->type = (enum plan_action_type)index;
     rc = read_names(r, o, a);

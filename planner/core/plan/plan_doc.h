@@ -37,6 +37,7 @@ int plan_doc_new(json_t *body, json_t **ret, struct err *err);
 
 /* Returns the name that plan documents use for this action type. */
 const char *plan_action_type_name(enum plan_action_type t);
+int plan_action_type_find(const char *name); /* -1 if no type has this name */
 
 struct plan_action {
     const char *id; /* "s1-1": unique in the plan */

@@ -16,10 +16,13 @@ void l_make_list(struct api *a)
     l_freeze(a->L, "list", 0);
 }
 
-/* A VM that is being placed or judged is in no list, so that a policy counts it only once. */
-static bool is_listed(const struct api *a, const struct view *v, int vm)
+/* Returns true if the VM is in the list of the host, or in c.vms for MODEL_NONE. A VM that is being
+ * placed or judged is left out, so that a policy counts it only once. With api = 1, the staging
+ * host is visible, and lists the VMs that have no host yet. */
+static bool is_listed(const struct api *a, const struct view *v, int vm, int host)
 {
-    if (vm == a->lifted || (a->staging != MODEL_NONE && v->place[vm] == a->staging))
+    bool is_unplaced = a->staging != MODEL_NONE && v->place[vm] == a->staging;
+    if (vm == a->lifted || (is_unplaced && host == MODEL_NONE))
         return false;
     return a->policy->api < 2 || vm_takes_resources(&a->model->vms[vm]);
 }
@@ -51,14 +54,14 @@ static void l_push_vms(struct api *a, int view, int host)
         for (int i = 0, came = a->first_arrival[host]; i < h->n_vms || came != MODEL_NONE;) {
             int vm = came != MODEL_NONE && (i == h->n_vms || came < h->vms[i]) ? came : h->vms[i++];
             came = vm == came ? a->next_arrival[came] : came;
-            if (v->place[vm] != host || !is_listed(a, v, vm))
+            if (v->place[vm] != host || !is_listed(a, v, vm, host))
                 continue;
             l_push_vm(a, view, vm);
             lua_rawseti(a->L, -2, ++n);
         }
     } else {
         for (int i = 0; i < m->n_vms; i++) {
-            if ((host != MODEL_NONE && v->place[i] != host) || !is_listed(a, v, i))
+            if ((host != MODEL_NONE && v->place[i] != host) || !is_listed(a, v, i, host))
                 continue;
             l_push_vm(a, view, i);
             lua_rawseti(a->L, -2, ++n);

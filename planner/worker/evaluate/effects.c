@@ -38,6 +38,11 @@ void effects_visit_tokens(const struct policy *p, token_visitor *visit, void *ct
 
 /* ---- what a policy affects ---- */
 
+static bool mentions(const struct evaluation *e, const char *text)
+{
+    return memmem(e->req->policy, e->req->policy_len, text, strlen(text)) != NULL;
+}
+
 static void describe_triggered(const struct evaluation *e, json_t *lines)
 {
     const struct policy *p = &e->policy;
@@ -50,6 +55,9 @@ static void describe_triggered(const struct evaluation *e, json_t *lines)
         effects_say(
             lines,
             "filter: binds only its own plans; placements and restarts avoid the refused hosts");
+    if (p->has[HOOK_FILTER] && p->guards && mentions(e, "c.vms"))
+        effects_say(lines,
+                    "c.vms: omits a VM that is being placed, so a quota must add that VM itself");
     if (p->has[HOOK_SCORE])
         effects_say(lines, "score: ranks destinations only in its own plans");
     if (p->has[HOOK_OBJECTIVE])
@@ -86,11 +94,6 @@ void effects_describe(const struct evaluation *e, json_t *lines)
                     p->scope[i].value);
     if (p->has_schedule && repairs)
         effects_say(lines, "schedule: outside its windows, the policy has no effect");
-}
-
-static bool mentions(const struct evaluation *e, const char *text)
-{
-    return memmem(e->req->policy, e->req->policy_len, text, strlen(text)) != NULL;
 }
 
 void effects_find_idle_hooks(const struct evaluation *e, json_t *warnings)

@@ -70,8 +70,7 @@ static int load_settings(struct evaluation *e, struct err *err)
     return 0;
 }
 
-/* A manual migration does not keep a VM on a hot host. The model's VMs may be borrowed. */
-static void drop_holds_after_moves(struct model *m)
+void evaluation_drop_holds_after_moves(struct model *m)
 {
     struct model_vm *vms = NULL;
     for (int v = 0; v < m->n_vms; v++) {
@@ -106,7 +105,7 @@ int evaluation_load(struct evaluation *e, struct err *err)
         rc = policy_load(&e->policy, e->sandbox, req->policy, req->policy_len, req->policy_name,
                          e->settings, err);
     if (rc == 0 && strcmp(e->policy.class, "thermal") == 0)
-        drop_holds_after_moves(e->model);
+        evaluation_drop_holds_after_moves(e->model);
     if (rc == 0)
         site_open_links(e->model, e->policy.name);
     if (rc == 0)

@@ -86,6 +86,9 @@ void evaluation_done(struct evaluation *e);
 /* Its first part alone: snapshot, sandbox, policy and hooks are there, and nothing was asked. */
 int evaluation_load(struct evaluation *e, struct err *err);
 
+/* A manual migration does not keep a VM on a hot host. The model's VMs may be borrowed. */
+void evaluation_drop_holds_after_moves(struct model *m);
+
 /* May the policy make this one move in the snapshot, whatever its trigger says? Checks the
  * objective's limits and exclusions, the filter and the guards. Call it after evaluation_load(). */
 int evaluation_may_move(struct evaluation *e, int vm, int host, struct planner_verdict *ret,

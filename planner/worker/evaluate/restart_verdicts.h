@@ -10,7 +10,8 @@
 
 /* Plans the restart of the VMs with these UUIDs, under the policies of the snapshot. *ret is
  * {"pairs": [{"uuid", "wanted": HOST, "unwanted": {HOST: objections}}]}. Each VM is judged after
- * the VMs before it have started on their wanted hosts. */
+ * the VMs before it have started on their wanted hosts. If capacity is short, running VMs
+ * get verdicts too, and those that should make room have a wanted host. */
 int restart_verdicts_run(const struct worker_request *req, const json_t *uuids, json_t **ret,
                          struct err *err);
 

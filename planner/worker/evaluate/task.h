@@ -37,7 +37,7 @@ enum worker_task {
 
 struct fork_server;
 
-/* Everything but the stem is borrowed for the time of worker_start() only. */
+/* The stem and the snapshot are borrowed until worker_finish(), the rest for worker_start(). */
 struct worker_request {
     struct fork_server
         *stem; /* to be started from, until worker_finish(); NULL: from one of its own */

@@ -49,6 +49,10 @@ static void add_action(struct evaluation *e, enum plan_action_type type, int vm)
     sandbox_text(a->reason, sizeof a->reason, "policy %s %s the VM", e->policy.name,
                  type == PLAN_START ? "starts" : "shuts down");
     r->n_steps = 1;
+    if (type == PLAN_START) { /* the VM has no other host to start on */
+        evaluation_load_shared(e);
+        shared_describe_objections(e->shared, vm, host, a->overrides);
+    }
 }
 
 static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refusal *ret)

@@ -10,9 +10,11 @@ static int answer_request(const struct worker_request *req, struct sandbox_clock
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(model_freep) struct model *model = NULL;
     struct plan_request request = {.kind = PLAN_KIND_POLICY};
+    struct plan_goal goal;
     if (req->task == WORKER_REQUEST &&
         (canon_parse(req->moves, strlen(req->moves), "planning request", &doc, err) < 0 ||
-         plan_request_parse(doc, &request, err) < 0))
+         (!planning_read_goal_request(doc, &goal, &request) &&
+          plan_request_parse(doc, &request, err) < 0)))
         return -(int)err->code;
     if (model_parse(req->snapshot, req->snapshot_len, &model, err) < 0)
         return -(int)err->code;

@@ -201,8 +201,10 @@ int planning_handle_drain_request(const struct planning *p, json_t **ret, struct
     const struct planner_result *r = d.e.result;
     const json_t *hosts = p->request->hosts;
     json_t *shut_off = planning_list_shut_off_vms(m, hosts);
-    if (p->request->shut_off)
-        planning_place_shut_off_vms(m, NULL, &d.e, shut_off);
+    if (p->request->shut_off) {
+        evaluation_load_shared(&d.e);
+        planning_place_shut_off_vms(m, NULL, d.e.shared, &d.e, shut_off);
+    }
     _cleanup_json_ json_t *outcome = json_pack(
         "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:s}", "policy", d.e.policy.name, "hosts",
         hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_list_moves(m, r),

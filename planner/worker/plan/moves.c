@@ -150,6 +150,9 @@ static int move_offline(const struct named_moves *x, json_t **ret, struct err *e
     struct planner_action move = {
         .type = PLAN_MIGRATE, .vm = at.vm, .from = vm->host, .to = at.to, .how = x->how};
     snprintf(move.reason, sizeof move.reason, "requested by a user");
+    _cleanup_(shared_freep) struct shared *shared =
+        evaluation_new_shared(x->p->task, x->model, WHY_REQUEST);
+    shared_describe_objections(shared, at.vm, at.to, move.overrides);
     return fixed_plan(x->p, x->model, &move, 1, ret, err);
 }
 

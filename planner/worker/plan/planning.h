@@ -15,6 +15,13 @@ struct plan_goal {
     int64_t n_plus; /* QUANTITY_UNKNOWN: as in the snapshot */
 };
 
+/* The API accepts no request of the kind PLAN_KIND_GOAL, so such a request has its own form on the
+ * way to a worker. The reader returns false for any other request, and *ret borrows doc and goal.
+ */
+char *planning_write_goal_request(const struct plan_request *request);
+bool planning_read_goal_request(const json_t *doc, struct plan_goal *goal,
+                                struct plan_request *ret);
+
 struct planning {
     const struct plan_request *request;
     /* Provides the policy, the seed, the time and the limits. task->snapshot is not used. */

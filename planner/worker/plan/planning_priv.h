@@ -32,6 +32,12 @@ planning_kind planning_handle_site_drain_wave_request;
 /* The outcome is {"sufficient", "hosts", "hosts_checked", "shortfalls": [{"host", "vm", "uuid",
  * "code", "reason", "remedy"}]}. */
 planning_kind planning_handle_ha_simulation_request;
+/* Returns ERR_NOT_FOUND for an unknown zone. The outcome is
+ *   {"zone", "hosts", "state", "inlet_celsius",   the worst state and the warmest air of its hosts
+ *    "vms", "fits", "seconds", "wakes",           the time includes the wake-ups
+ *    "has_quorum",                                most voters are in this zone
+ *    "stays": [{"vm", "code", "message"}]} */
+planning_kind planning_handle_cooling_request;
 
 /* ---- planning.c ---- */
 
@@ -85,6 +91,6 @@ json_t *planning_list_shut_off_vms(const struct model *m, const json_t *hosts);
 /* Chooses a host for each VM of that list, and sets "to", or "message" if no host can take the VM.
  * `destinations` lists host names (NULL: all). If e is not NULL, its policy's filter applies. */
 void planning_place_shut_off_vms(const struct model *m, const json_t *destinations,
-                                 struct evaluation *e, json_t *list);
+                                 struct shared *s, struct evaluation *e, json_t *list);
 
 #endif

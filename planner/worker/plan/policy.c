@@ -1,5 +1,5 @@
 /* policy.c - handles a planning request that asks for a policy's plan. */
-#include "planner/worker/plan/drain_parts.h"
+#include "planner/worker/plan/parts.h"
 #include "planner/worker/plan/planning_priv.h"
 
 /* Explains the (VM, host) pairs that the task asks about. Leaves *ret unset if there are none. */
@@ -25,7 +25,7 @@ int planning_handle_policy_request(const struct planning *p, json_t **ret, struc
         .req = p->task, .clock = p->clock, .model = (struct model *)(uintptr_t)p->model};
     _cleanup_json_ json_t *body = NULL, *pairs = NULL;
     if (evaluation_run(&e, err) < 0 || evaluation_body(&e, &body, err) < 0 ||
-        drain_reduce_to_first_part(&e, p->model, &body, err) < 0 ||
+        planning_reduce_to_first_part(&e, p->model, &body, err) < 0 ||
         explain_pairs(&e, &pairs, err) < 0)
         return -(int)err->code;
     json_t *answer =

@@ -38,20 +38,22 @@ static bool rules_allow(const struct model *m, int vm, int host, struct fit_refu
 static bool policy_allows(struct evaluation *e, int vm, int host, struct fit_refusal *why)
 {
     struct planner_verdict verdict = {0};
-    struct shared_objections objections;
-    if (e != NULL) {
-        evaluation_load_shared(e);
-        if (shared_objects(e->shared, vm, host, &objections) && objections.refusals > 0) {
-            fit_refuse(why, FIT_POLICY, "%s", objections.first.message);
-            return false;
-        }
-    }
     if (e == NULL || !e->policy.has[HOOK_FILTER])
         return true;
     hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_FILTER, &verdict);
     if (!verdict.reject || strcmp(verdict.code, fit_code_name(FIT_POLICY_ERROR)) == 0)
         return true;
     fit_refuse(why, FIT_POLICY, "%s", verdict.message);
+    return false;
+}
+
+/* Likewise for the hook allow. A shut-off VM counts towards no limit until it starts. */
+static bool hooks_allow(struct shared *s, int vm, int host, struct fit_refusal *why)
+{
+    struct shared_objections objections;
+    if (!shared_objects(s, vm, host, &objections) || objections.refusals == 0)
+        return true;
+    fit_refuse(why, FIT_POLICY, "%s", objections.first.message);
     return false;
 }
 
@@ -67,22 +69,30 @@ static int64_t *free_memory(const struct model *m)
     return mib;
 }
 
-/* The host with the most free memory is the likeliest to be able to start the VM later. */
+/* Of the preferred hosts, that with the most free memory is the likeliest to be able to start the
+ * VM later. */
 void planning_place_shut_off_vms(const struct model *m, const json_t *destinations,
-                                 struct evaluation *e, json_t *list)
+                                 struct shared *s, struct evaluation *e, json_t *list)
 {
     _cleanup_(freep) int64_t *mib = free_memory(m);
     JSON_EACH (o, list) {
         struct fit_refusal why = {0};
         int vm = model_find_vm(m, json_string_value(json_object_get(o, "uuid")));
         int best = MODEL_NONE;
+        milli best_preference = QUANTITY_UNKNOWN;
+        s->n_questions = 0;
         for (int h = 0; vm >= 0 && h < m->n_hosts; h++) {
-            if (m->hosts[h].state != HOST_UP || (best != MODEL_NONE && mib[h] <= mib[best]) ||
+            if (m->hosts[h].state != HOST_UP ||
                 (destinations != NULL && !json_list_contains(destinations, m->hosts[h].name)))
                 continue;
-            if (fit_offline(m, vm, h, &why) == FIT_OK && rules_allow(m, vm, h, &why) &&
-                policy_allows(e, vm, h, &why))
+            milli preference = shared_preference(s, NULL, vm, h);
+            bool is_better = best == MODEL_NONE || preference > best_preference ||
+                             (preference == best_preference && mib[h] > mib[best]);
+            if (is_better && fit_offline(m, vm, h, &why) == FIT_OK && rules_allow(m, vm, h, &why) &&
+                hooks_allow(s, vm, h, &why) && policy_allows(e, vm, h, &why)) {
                 best = h;
+                best_preference = preference;
+            }
         }
         if (best != MODEL_NONE) {
             json_object_set_new(o, "to", json_string(m->hosts[best].name));

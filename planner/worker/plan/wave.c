@@ -149,13 +149,14 @@ static json_t *mappings_json(const struct model *m, const struct model_link *lin
 
 /* Chooses hosts in the new site for the shut-off VMs, and adds them to the forecast. A VM that gets
  * a host is removed from "blocked". */
-static void add_shut_off(struct model *m, const json_t *order, json_t *forecast)
+static void add_shut_off(struct model *m, struct shared *shared, const json_t *order,
+                         json_t *forecast)
 {
     json_t *list = planning_list_shut_off_vms(m, json_object_get(order, "hosts"));
     json_t *blocked = json_object_get(forecast, "blocked");
     for (int v = 0; v < m->n_vms; v++)
         m->vms[v].reach = REACH_ANY_SITE;
-    planning_place_shut_off_vms(m, json_object_get(order, "to_hosts"), NULL, list);
+    planning_place_shut_off_vms(m, json_object_get(order, "to_hosts"), shared, NULL, list);
     JSON_EACH (vm, list) {
         for (size_t k = json_array_size(blocked); json_object_get(vm, "to") != NULL && k-- > 0;) {
             const json_t *other = json_array_get(blocked, k);
@@ -168,7 +169,7 @@ static void add_shut_off(struct model *m, const json_t *order, json_t *forecast)
 }
 
 static int forecast(const struct planning *p, struct model *m, struct site_waves *waves,
-                    json_t **ret, struct err *err)
+                    struct shared *shared, json_t **ret, struct err *err)
 {
     const json_t *order = p->request->order;
     const char *site = find_site(m, order, "site"), *to_site = find_site(m, order, "to_site");
@@ -196,16 +197,9 @@ static int forecast(const struct planning *p, struct model *m, struct site_waves
                             "mappings", mappings_json(m, link, site), "waves", list, "blocked",
                             blocked_json(m, waves, order));
     if (p->request->shut_off)
-        add_shut_off(m, order, doc);
+        add_shut_off(m, shared, order, doc);
     *ret = planning_make_result_from_outcome(doc);
     return 0;
-}
-
-static int search_with_policies(void *shared, const struct planner_problem *problem,
-                                struct planner_result **ret, struct err *err)
-{
-    return shared_search(shared, problem, (struct shared_terms){.authority = SHARED_LAST_RESORT},
-                         ret, err);
 }
 
 int planning_handle_site_drain_wave_request(const struct planning *p, json_t **ret, struct err *err)
@@ -215,9 +209,9 @@ int planning_handle_site_drain_wave_request(const struct planning *p, json_t **r
     _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
     msec retry_at;
     _cleanup_(shared_freep) struct shared *shared = evaluation_new_shared(p->task, m, WHY_DRAIN);
-    site_waves_set_search(waves, search_with_policies, shared);
+    site_waves_set_search(waves, shared_search_urgently, shared);
     if (p->request->preview)
-        return forecast(p, m, waves, ret, err);
+        return forecast(p, m, waves, shared, ret, err);
     if (site_waves_next(waves, planning_get_time(p), &wave, &retry_at, err) < 0)
         return -(int)err->code;
     if (wave != NULL)

@@ -39,9 +39,9 @@ static bool is_small(size_t size)
     return size <= POOL_LINE - POOL_FINE;
 }
 
-static size_t round_up(size_t size, size_t to)
+static size_t round_up(size_t size, size_t power_of_two)
 {
-    return (size + to - 1) / to * to;
+    return (size + power_of_two - 1) & ~(power_of_two - 1);
 }
 
 size_t pool_size(size_t size)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "planner/core/constraints/lower.h"
+#include "planner/core/plan/applied.h"
 #include "planner/core/planner.h"
 #include "planner/core/tiers.h"
 #include "planner/worker/shared/scale.h"
@@ -319,6 +320,87 @@ static void enable_scores(struct search *x)
         x->problem.weights.score = lower_default_weights(x->given->mode).score;
 }
 
+/* Appends the result's migrations to p->moves, which is `moves`, and records them in at and order.
+ */
+static void append_moves(const struct planner_result *r, struct planner_problem *p,
+                         struct planner_move *moves, int *at, int64_t *order)
+{
+    for (int i = 0; i < r->n_actions; i++) {
+        const struct planner_action *a = &r->actions[i];
+        if (a->type != PLAN_MIGRATE || a->parking || at[a->vm] != MODEL_NONE)
+            continue;
+        at[a->vm] = a->to;
+        order[a->vm] = p->n_moves;
+        moves[p->n_moves++] = (struct planner_move){a->vm, a->to};
+    }
+}
+
+/* The planner lists the actions of one step by VM, but they are checked in the listed order. */
+static int by_step_and_order(const void *a, const void *b, void *vm_order)
+{
+    const struct planner_action *x = a, *y = b;
+    const int64_t *order = vm_order;
+    if (x->step != y->step)
+        return x->step - y->step;
+    if (x->vm == MODEL_NONE || y->vm == MODEL_NONE)
+        return x->vm != y->vm ? x->vm - y->vm : x->to - y->to;
+    return (int)(order[x->vm] - order[y->vm]);
+}
+
+static void copy_reasons(struct planner_result *to, const struct planner_result *from)
+{
+    for (int i = 0; i < from->n_actions; i++) {
+        struct planner_action *a =
+            FIND_BY_VALUE(to->actions, to->n_actions, vm, from->actions[i].vm);
+        if (a != NULL && a->type == PLAN_MIGRATE)
+            memcpy(a->reason, from->actions[i].reason, sizeof a->reason);
+    }
+}
+
+/* A VM that is allowed only near another one has no host until that VM has moved. Replaces *best
+ * if the drain is complete once such VMs follow the others. */
+static int try_followers(struct search *x, struct planner_result **best, struct err *err)
+{
+    const struct model *m = x->given->model;
+    _cleanup_(planner_result_freep) struct planner_result *rest = NULL, *whole = NULL;
+    _cleanup_(freep) struct planner_move *moves = xcalloc((size_t)m->n_vms, sizeof *moves);
+    _cleanup_(freep) int64_t *order = xcalloc((size_t)m->n_vms, sizeof *order);
+    _cleanup_(freep) int *at = xcalloc((size_t)m->n_vms, sizeof *at);
+    struct planner_problem later = *x->given, both = *x->given;
+    for (int v = 0; v < m->n_vms; v++)
+        at[v] = MODEL_NONE;
+    both.mode = PLANNER_MOVES;
+    both.moves = moves;
+    both.n_moves = 0;
+    both.vm_order = order;
+    append_moves(*best, &both, moves, at, order);
+
+    _cleanup_(model_freep) struct model *after = applied_new(m, at);
+    later.model = after;
+    if (shared_search(x->shared, &later, (struct shared_terms){.authority = SHARED_OBEY}, &rest,
+                      err) < 0)
+        return -(int)err->code;
+    if (rest->n_actions == 0 || unmet_goal(&later, rest) > 0)
+        return 0;
+    append_moves(rest, &both, moves, at, order);
+    /* The planner would judge each of these moves alone, so the hooks are only asked afterwards. */
+    judge_state(x, NULL);
+    if (planner_run(&both, &whole, err) < 0)
+        return -(int)err->code;
+    if (unmet_goal(x->given, whole) > 0)
+        return 0;
+    qsort_r(whole->actions, (size_t)whole->n_actions, sizeof *whole->actions, by_step_and_order,
+            order);
+    if (!check_result(x, whole, moves, &both.n_moves))
+        return 0;
+    copy_reasons(whole, *best);
+    copy_reasons(whole, rest);
+    whole->proven = whole->cheapest = false;
+    planner_result_free(*best);
+    *best = TAKE_PTR(whole);
+    return 0;
+}
+
 /* Replaces *best if overrides achieve more of the goal. */
 static int try_overrides(struct search *x, struct planner_result **best, struct err *err)
 {
@@ -326,6 +408,11 @@ static int try_overrides(struct search *x, struct planner_result **best, struct 
     bool continues = (*best)->n_actions > 0 && ((*best)->limited || x->shared->is_exhausted);
     if (continues || unmet_goal(x->given, *best) == 0)
         return 0;
+    if (x->given->mode == PLANNER_DRAIN && (*best)->n_actions > 0) {
+        int rc = try_followers(x, best, err);
+        if (rc < 0 || unmet_goal(x->given, *best) == 0)
+            return rc;
+    }
     x->overrides = true;
     enable_scores(x);
     bool has_more = permit_overrides(x, *best);
@@ -401,4 +488,11 @@ int shared_search(struct shared *s, const struct planner_problem *p, struct shar
         r->stopped_by = "pairs";
     *ret = TAKE_PTR(r);
     return 0;
+}
+
+int shared_search_urgently(void *shared, const struct planner_problem *problem,
+                           struct planner_result **ret, struct err *err)
+{
+    return shared_search(shared, problem, (struct shared_terms){.authority = SHARED_LAST_RESORT},
+                         ret, err);
 }

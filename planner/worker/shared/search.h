@@ -23,4 +23,8 @@ struct shared_terms {
 int shared_search(struct shared *s, const struct planner_problem *p, struct shared_terms terms,
                   struct planner_result **ret, struct err *err);
 
+/* shared_search() with SHARED_LAST_RESORT, as a callback for the planner's core. */
+int shared_search_urgently(void *shared, const struct planner_problem *problem,
+                           struct planner_result **ret, struct err *err);
+
 #endif

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # A peak, its alarm and a changed value stay on record during a pause, after a migration and after the loss of the leader.
-# Every agent gives the same monthly report, and a receiver gets the summary of the night once.
+# Every agent gives the same monthly report, and a receiver gets the summary of the night once. A backup restores the archive.
 #
-# needs: simulated curl
-# duration: 50
+# needs: simulated curl sqlite3
+# duration: 65
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; jq has its own variables
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
@@ -72,3 +72,19 @@ check "and the migration" prints "1 succeeded, 0 failed" skein summary --since 1
 check "a voter and another host give the same report" wait_until 10 eval 'diff <(report_at "$hot") <(report_at "$target")'
 check "the metrics have the saving" prints "skein_energy_saved_joules_total 0" get "$target" /metrics
 check "the new leader has not repeated the summary" summaries_sent 1
+
+mapfile -t voters < <(skein hosts -o json | jq -r --arg off "$leader" '.hosts[] | select(.voter and .name != $off).name')
+hosts=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}/hosts
+archive=$hosts/$target/state/history.db
+sim agent stop "$target" >/dev/null # commits the last minute
+sim agent start "$target" >/dev/null
+check "the cluster answers again" wait_until 60 peaks_within 1d
+check "the archive of a running agent is copied" as_user sqlite3 -readonly "$archive" ".timeout 60000" "VACUUM INTO '$SIM_FOLDER/backup.db'"
+sim agent stop "${voters[@]}" >/dev/null
+rm "$hosts"/*/state/history.db*
+sim agent start "${voters[@]}" >/dev/null
+check "all copies are lost" wait_until 60 alarm_records '[]'
+as_user install -m 600 "$SIM_FOLDER/backup.db" "$archive.restore"
+check "a voter merges the backup" wait_until 60 test -e "$archive.restore.done"
+check "the peaks are back" wait_until 30 peaks_within 1d
+check "and so is the alarm" wait_until 30 alarm_records '["alarm", "alarm-end"]'

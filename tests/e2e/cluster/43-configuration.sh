@@ -49,6 +49,7 @@ check "a wrong duration is refused" refused s/4h/soon/ plans.lifetime_s
 check "a repeated key is refused" refused s/plans.lifetime_s/limits.total/ repeated
 check "a wrong range is refused" refused 's/1:4/1..4/' 'hv[1:3]'
 check "a tag without an effect is refused" refused s/never/no/ standby=never
+check "also for storage" refused 's/standby: never/storage.served: no/' storage.served=ignore
 check "an unknown VM is refused" refused 's/db1, db2/db1, db9/' 'no VM "db9"'
 check "a wrong rule type is refused" refused s/anti-affinity/apart/ apart
 check "a misspelt parameter is refused" refused s/from:/form:/ form
@@ -108,12 +109,18 @@ open_pages cluster/43-configuration.sh how-to/configuration-in-git.md how-to/use
 check "the manual's export applies" step 'config export'
 check "skein api signs" step 'skein api'
 check "a wrong member is named" gives 1 '"hosts"? (HTTP status 400)' skein api POST /v1/maintenance '{"type": "drain", "host": "hv3"}'
+check "so is a missing type" gives 1 'no "type"' skein api POST /v1/maintenance '{"hosts": ["hv3"]}'
+check "and a wrong parameter" gives 1 'limit must be a whole number (HTTP status 400)' skein api GET '/v1/audit?limit=x'
 example python use-api.md >drain.py
 check "the manual's client drains a host" timeout 120 /usr/bin/python3 drain.py "$url" "$ca" "$PEOPLE/operator" "$PEOPLE/approver" hv3
 check "its VM has left" test "$(guest_host web1)" != hv3
 
 is_empty() { world | jq -e --arg h "$1" 'all(.guests[]; .host != $h)'; }
-check "a drain is scheduled for a window" skein drain --yes --windows "$(LC_ALL=C date -ud '+3 days' +%a) 06:00-08:00" hv2
+day=$(LC_ALL=C date -ud '+3 days' +%a)
+check "a drain is scheduled for a window" skein drain --yes --windows "$day 06:00-08:00" hv2
+check "a repeated schedule is unchanged" unchanged drain --windows "$day 06:00-08:00" hv2
+check "another time replaces it" gives 0 'this replaces' skein drain --yes --at +2d hv2
+check "so one schedule remains" test "$(skein order list | grep -c drain-schedule)" = 1
 check "the status shows it" prints 'scheduled a drain of hv2' skein why SKEIN_DRAIN_SCHEDULED
 check "the list shows it" prints 'drain of hv2 is scheduled' skein drain --list
 check "a drain is scheduled for a time" skein drain --yes --at "$(date -ud '+5 seconds' +%FT%TZ)" hv4

@@ -5,7 +5,7 @@
 # needs: lab browser curl
 # duration: 120
 # timeout: 2400
-# covers: tls/signed/passkey agent/io/agent_console agent/console/
+# covers: tls/signed/passkey agent/io/daemon/api/agent_console agent/console/
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

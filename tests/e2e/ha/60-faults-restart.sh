@@ -8,7 +8,7 @@
 # needs: lab
 # duration: 400
 # timeout: 1800
-# covers: agent/core/execution/start.c agent/core/execution/restart.c agent/io/hostd/
+# covers: agent/core/execution/start.c agent/core/execution/restart.c agent/hostd/ agent/io/hostd/
 # shellcheck disable=SC2016 # the hosts' shells and eval expand these variables
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

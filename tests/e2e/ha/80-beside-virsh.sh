@@ -152,6 +152,7 @@ run_next_remedy() {
     remedy=$(admin status -o json | jq -er 'first(.health[] | select(.code | startswith("SKEIN_DEFINED_"))).remedy')
     echo "$remedy"
     [[ $remedy != *"save what you need"* ]] || return 0
+    admin status | has 'to fix it: .*run: '
     [[ $remedy =~ $pattern ]]
     lab exec "${BASH_REMATCH[1]}" sh -c "${BASH_REMATCH[2]}"
     return 1

@@ -4,7 +4,7 @@
 #
 # needs: lab
 # duration: 180
-# covers: agent/ctl/inspect/doctor agent/io/libvirt/check.c agent/io/libvirt/examine.c agent/io/config/libvirt_check
+# covers: agent/ctl/inspect/doctor agent/io/libvirt/migration/check.c agent/io/libvirt/host/examine.c agent/io/config/libvirt_check
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -3,7 +3,7 @@
 #
 # needs: lab
 # duration: 120
-# covers: agent/io/libvirt/observe agent/io/libvirt/query agent/io/libvirt/domain_state.c
+# covers: agent/io/libvirt/observe agent/io/libvirt/query agent/io/libvirt/vm/domain_state.c
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

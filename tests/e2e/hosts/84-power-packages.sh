@@ -94,6 +94,6 @@ check "all guests run" wait_until 10 shows '[.vms[] | select(.state == "running"
 
 check "no BMC may fence" shows '.devices == []' fence list
 check "the guide to fencing allows that" step "skein bmc add"
-check "and the fencers use the same record" wait_until 30 shows 'any(.devices[]; .host == "hv5" and .power == "on")' fence list
+check "and the fencers use the same record" wait_until 30 shows 'any(.devices[]; .host == "hv5" and .status == "on")' fence list
 check "the guides have no further steps" all_steps_run
 sed 's/^/# /' "$WORK/terminal"

@@ -22,6 +22,7 @@ for ((round = 1; round <= rounds; round++)); do
     check "round $round: all guests run" eval '[ "$(world | jq "[.guests[] | select(.running == 1)] | length")" = 80 ]'
     check "round $round: a host is in standby" eval 'world | jq -e "any(.hosts[]; .power == \"standby\")"'
 done
+[ "$rounds" = 1 ] || check "the night by itself" prints "woke for the load" quickstart --scenario night
 
 # once more over what still stands, and interrupted while agents start or work
 interrupted() {

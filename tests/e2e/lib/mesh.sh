@@ -6,7 +6,7 @@
 agents_of_own() {
     local n=$1 text=${2-} layout=()
     # LeakSanitizer could not check the libvirt code in skein-hostd, which ends with _exit().
-    if [ "${AGENT_HOSTD-}" = 0 ] || [ -n "${SKEIN_SANITIZED-}" ]; then layout=(--single-process); fi
+    if [ "${AGENT_HOSTD-}" = 0 ] || [[ ${SKEIN_SANITIZED-} == *address* ]]; then layout=(--single-process); fi
     printf '%s\n' "policies = { active = [ \"thermal_relief\" ]; evaluate_interval_s = 1; };" \
         "capacity = { cpu_overcommit = 8.0; };" "$text" >"$WORK/agent.extra"
     lab_of_own "$n" --agents --agent-config "$WORK/agent.extra" ${AGENT_DISK:+--agent-disk "$AGENT_DISK"} "${layout[@]}"
@@ -126,6 +126,6 @@ sanitizer_is_silent() {
     lab agent stop
     for host in $(lab status -o json | jq -r '.hosts[].name'); do
         lab logs "$host" agent >"$WORK/agent.log"
-        ! grep -E 'AddressSanitizer|LeakSanitizer|runtime error' -A 20 "$WORK/agent.log" || return 1
+        ! grep -E '(Address|Leak|Thread)Sanitizer|runtime error' -A 20 "$WORK/agent.log" || return 1
     done
 }

@@ -7,7 +7,7 @@
 # duration: 67
 # timeout: 2400
 # runs: on-change
-# covers: agent/io/managers/kubevirt/ deploy/kubevirt/ deploy/labs/kubevirt-lab tests/e2e/lib/kubevirt.sh
+# covers: agent/io/managers/kubevirt/ agent/io/hypervisor/pods/ deploy/kubevirt/ deploy/labs/kubevirt-lab tests/e2e/lib/kubevirt.sh
 # covers: agent/core/managers/ agent/core/node_manager.c agent/io/managers/driver agent/io/managers/facts
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu

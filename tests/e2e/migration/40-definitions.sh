@@ -5,7 +5,7 @@
 #
 # needs: lab
 # duration: 60
-# covers: agent/io/definition/ agent/io/libvirt/describe.c agent/io/libvirt/offers.c planner/core/constraints/needs
+# covers: agent/io/definition/ agent/io/libvirt/vm/describe.c agent/io/libvirt/host/offers.c planner/core/constraints/needs
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

@@ -4,5 +4,5 @@
 # needs: lab sqlite3
 # duration: 240
 # timeout: 21600
-# covers: planner/core/plan/tuning. agent/io/libvirt/move.c
+# covers: planner/core/plan/tuning. agent/io/libvirt/migration/move.c
 exec "$(dirname "$0")/60-faults.sh" --zstd "$@"

@@ -5,7 +5,7 @@
 #
 # needs: lab
 # duration: 150
-# covers: agent/core/execution/convergence agent/io/libvirt/move.c agent/io/libvirt/way.c
+# covers: agent/core/execution/convergence agent/io/libvirt/migration/move.c agent/io/libvirt/migration/way.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

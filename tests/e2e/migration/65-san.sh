@@ -4,7 +4,7 @@
 #
 # needs: lab loop-device
 # duration: 90
-# covers: agent/io/host/device agent/io/libvirt/device.c agent/io/libvirt/host.c
+# covers: agent/io/host/storage/device agent/io/libvirt/storage/device.c agent/io/libvirt/host/host.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -4,7 +4,7 @@
 #
 # needs: lab
 # duration: 60
-# covers: agent/io/host/reach agent/io/host/probe agent/io/libvirt/baseline.c
+# covers: agent/io/host/network/reach agent/io/host/probe agent/io/libvirt/migration/baseline.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

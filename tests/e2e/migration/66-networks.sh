@@ -5,7 +5,7 @@
 # needs: lab
 # duration: 220
 # covers: agent/core/execution/guest_check.c agent/core/model/connectivity.c agent/core/api/network_health.c
-# covers: agent/io/host/uplink.c agent/io/libvirt/peer.c
+# covers: agent/io/host/network/uplink.c agent/io/libvirt/peer.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -43,6 +43,10 @@ check "a drain names the device" says 'uplink of network lan is down on hv2 \(et
 check "a placement avoids the host" wait_until 10 says NO_UPLINK skein place --vcpus 1 --memory-mib 32 --network lan --dry-run -o json
 lab exec hv2 ip link set eth2 up
 check "the finding ends with the repair" wait_until 30 findings 0 SKEIN_UPLINK_DOWN
+lab exec hv1 ip link set eth2 nomaster
+check "so is a bridge with guests that lacks the other hosts' uplink" wait_until 30 findings 1 SKEIN_UPLINK_DOWN
+lab exec hv1 ip link set eth2 master lan
+check "until it has its port again" wait_until 30 findings 0 SKEIN_UPLINK_DOWN
 
 # The link has a carrier but passes nothing, as if the switch port lacked the VLAN.
 lab exec hv2 tc qdisc add dev eth2 root pfifo limit 0

@@ -4,7 +4,7 @@
 #
 # needs: lab
 # duration: 90
-# covers: agent/io/libvirt/move.c agent/io/libvirt/definition agent/io/libvirt/compare.c
+# covers: agent/io/libvirt/migration/move.c agent/io/libvirt/vm/definition agent/io/libvirt/migration/compare.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -4,5 +4,5 @@
 # needs: lab ceph python3 swtpm
 # duration: 240
 # timeout: 21600
-# covers: planner/core/plan/tuning. agent/io/libvirt/move.c
+# covers: planner/core/plan/tuning. agent/io/libvirt/migration/move.c
 exec "$(dirname "$0")/69-differential.sh" --zstd "$@"

@@ -4,7 +4,7 @@
 #
 # needs: lab swtpm
 # duration: 90
-# covers: agent/io/libvirt/transfer.c agent/io/libvirt/state agent/core/execution/transfer.c
+# covers: agent/io/libvirt/migration/transfer.c agent/io/libvirt/vm/state agent/core/execution/transfer.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

@@ -15,7 +15,7 @@ REPO=$(cd "$(dirname "$0")/../../.." && pwd)
 jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-22T12:00:00Z",
     hosts: [range(1; 5) | {name: "hv\(.)", state: "up", cpu: {cores: 32}, memory: {total_mib: 65536}, migration_mbps: 100000}],
     vms: [{name: "win", host: "hv4", tags: {on: "hv2 hv4"}}, {name: "bound", host: "hv4", tags: {on: "hv4"}},
-            {name: "db", host: "hv4", tags: {likes: "hv3"}},
+            {name: "db", host: "hv4", tags: {likes: "hv3"}}, {name: "old", host: "hv4"},
             {name: "big2", host: "hv2", memory_mib: 16384, vcpus: 8}, {name: "big3", host: "hv3", memory_mib: 16384, vcpus: 8}]
         | to_entries | map({state: "running", uuid: "00000000-0000-4000-8000-00000000000\(.key)", vcpus: 2, memory_mib: 512,
             cpu_used_cores: 1, memory_used_mib: 256, dirty_mib_s: 1} + .value)}' >"$SIM_FOLDER/fleet.json"
@@ -33,6 +33,12 @@ function P.plan(c)
 end
 return P
 END
+cat >"$SIM_FOLDER/filter.lua" <<'END'
+local P = policy { name = "filter", api = 1 }
+function P.trigger(c) return false end
+function P.filter(c, vm, host) return vm.name ~= "old" or host.name == "hv3" end
+return P
+END
 chmod 644 "$SIM_FOLDER"/*.lua
 
 admin() { skein "$@" $(as admin); }
@@ -42,11 +48,11 @@ follows_hooks() { # CLASS
     skein plan show "$(plan_of "$1")" -o json |
         jq -e '[.body.steps[].actions[] | {(.vm): .to}] | add | debug | .win == "hv2" and .db == "hv3" and .bound != null'
 }
-are_protected() { skein ha status -o json | jq -e '[.vms[] | select(.restartable)] | length == 5'; }
+are_protected() { skein ha status -o json | jq -e '[.vms[] | select(.restartable)] | length == 6'; }
 
 check "four hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20 --evaluate 1
 EYE=hv1
-check "know their guests" wait_until 30 guests_known 5
+check "know their guests" wait_until 30 guests_known 6
 check "high availability is enabled" admin ha enable --yes
 check "an expression reads the cluster" prints hv4 skein policy eval -e 'c:vm("win").host.name'
 check "a file is evaluated on the cluster" prints "round 1" eval 'skein policy eval "$SIM_FOLDER/site.lua" 2>&1'
@@ -64,9 +70,11 @@ check "the drain follows the hooks" follows_hooks drain
 check "the drain names the override" prints "overrides policy site" skein plan show "$(plan_of drain)"
 check "the host is restored" admin restore --no-return hv4
 
+check "a policy with a filter is activated" admin policy promote "$SIM_FOLDER/filter.lua"
 check "the VMs are protected" wait_until 30 are_protected
 sim power hv4 off
 check "the host is confirmed to be off" wait_until 60 admin ha confirm --yes hv4
 check "its VMs restart" wait_until 30 eval 'plan_is "$(plan_of recovery)" SUCCEEDED'
 check "the restart follows the hooks" follows_hooks recovery
+check "the restart follows the filter" prints hv3 eval 'skein plan show "$(plan_of recovery)" -o json | jq ".body.steps[].actions[] | select(.vm == \"old\").to"'
 check "the restart names the override" prints "overrides policy site" skein plan show "$(plan_of recovery)"

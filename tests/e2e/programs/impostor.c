@@ -2,15 +2,19 @@
  *
  *   impostor sign BODY REQUESTER APPROVER  print a migration plan with the signatures of two users,
  *                                          whose files are NAME.key and NAME.pem
- *   impostor consent ADMIN                 print a signed command that enables high availability
+ *   impostor command USER JSON             print a signed command
+ *   impostor seal ADDRESS                  print a seal that is signed with the agent's key
+ *   impostor token-hash SECRET             print what an admin signs to create a join token
+ *   impostor join-request SECRET           print a request of the host hv9, with a new key
+ *   impostor issue REQUEST COMMAND         ask for certificates, under a signed "token-create"
  *   impostor open PATH                     ask for a file
  *   impostor roll FILE                     ask for a script, under the first signature in FILE
  *   impostor JOB UUID [OPTION...]          ask for a job: see `kinds`
  *     to=HOST  left=PATH  xml=FILE  forget=definition|copy|panic|migration
- *     plan=FILE (the output of sign)  consent=FILE (the output of consent)
- *   For a start with a consent, the impostor signs the definition with the agent's key.
+ *     plan=FILE (the output of sign)  command=FILE  address=ADDRESS  seal=FILE
+ *   For a start with a command, the impostor signs the definition with the agent's key.
  *
- * Prints "done", or "refused: REASON". */
+ * Prints "done" after any seal of the result, or "refused: REASON". */
 #include <fcntl.h>
 #include <stdio.h>
 
@@ -24,7 +28,11 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
+#include "tls/authority/join.h"
+#include "tls/authority/join_token.h"
+#include "tls/pki/pki.h"
 #include "tls/signed/envelope.h"
+#include "tls/signed/seal.h"
 
 #define FILE_MAX (1 << 20)
 
@@ -33,7 +41,8 @@ static const struct {
     enum hv_kind kind;
 } kinds[] = {{"look", HV_LOOK},         {"migrate", HV_MIGRATE},     {"start", HV_START},
              {"shutdown", HV_SHUTDOWN}, {"suspend", HV_SUSPEND},     {"forget", HV_FORGET},
-             {"tidy", HV_TIDY},         {"disk-tidy", HV_DISK_TIDY}, {"standby", HV_STANDBY}};
+             {"tidy", HV_TIDY},         {"disk-tidy", HV_DISK_TIDY}, {"standby", HV_STANDBY},
+             {"admit", HV_ADMIT},       {"open-firewall", HV_OPEN},  {"gate", HV_GATE}};
 
 static const struct {
     const char *name;
@@ -92,13 +101,23 @@ static int sign(const char *path, const char *requester, const char *approver)
                       stdout, 0);
 }
 
-static int sign_consent(const char *admin)
+static int sign_command(const char *user, const char *command)
 {
-    json_t *command = json_pack("{s:s, s:b}", "type", "ha-enable", "until_revoked", 1);
-    return fputs(json_string_value(signed_by(admin, command)), stdout);
+    return fputs(json_string_value(signed_by(user, json_loads(command, 0, NULL))), stdout);
 }
 
-static void add_consent(struct hv_job *job, const char *path)
+static int forge_seal(const char *address)
+{
+    struct identity *identity;
+    char *seal;
+    must(hostd_connect(&err));
+    must(identity_load("/etc/pki/skein/host.pem", "/etc/pki/skein/host.key", NULL, NULL, &identity,
+                       &err));
+    must(seal_sign_address(address, identity, clock_wall(), &seal, &err));
+    return fputs(seal, stdout);
+}
+
+static void add_command(struct hv_job *job, const char *path)
 {
     ProtobufCBinaryData envelope;
     must(file_read(path, FILE_MAX, (char **)&envelope.data, &envelope.len, &err));
@@ -151,8 +170,13 @@ static void take_option(struct hv_job *job, const char *option)
         must(file_read(value, FILE_MAX, &job->definition, NULL, &err));
     else if (starts_with(option, "forget="))
         job->move.forget = FIND_BY_TEXT(forgets, ARRAY_SIZE(forgets), name, value)->what;
-    else if (starts_with(option, "consent="))
-        add_consent(job, value);
+    else if (starts_with(option, "command="))
+        add_command(job, value);
+    else if (starts_with(option, "address="))
+        snprintf(job->kind == HV_OPEN ? job->move.sources : job->move.migration_address,
+                 HV_NAME_MAX, "%s", value);
+    else if (starts_with(option, "seal="))
+        must(file_read(value, FILE_MAX, &job->address_seal, NULL, &err));
     else
         job->action = action_of(value);
 }
@@ -162,7 +186,13 @@ static void ask_for_job(int argc, char **argv)
     struct hypervisor *hv;
     struct hv_result result = {0};
     struct hv_job job = {.kind = FIND_BY_TEXT(kinds, ARRAY_SIZE(kinds), name, argv[1])->kind,
-                         .move = {.vm = "prey", .persistent = true, .privileged = true}};
+                         .move = {.vm = "prey", .privileged = true, .timeout_ms = 86400000}};
+    job.power_off = job.kind == HV_STANDBY;
+    job.vm = codec_new_message(&skein__vm_detail__descriptor);
+    job.vm->name = job.move.vm;
+    job.vm->uuid = job.move.uuid;
+    CODEC_SET(job.vm, vcpus, 1);
+    CODEC_SET(job.vm, memory_mib, 32);
     snprintf(job.move.uuid, sizeof job.move.uuid, "%s", argv[2]);
     for (int i = 3; i < argc; i++)
         take_option(&job, argv[i]);
@@ -171,6 +201,8 @@ static void ask_for_job(int argc, char **argv)
     must(hostd_open_hypervisor(&(struct config){.host = argv[0]}, NULL, &hv, &err));
     hv->ops->forward(&job, &result);
     err = result.err;
+    if (result.address_seal != NULL)
+        puts(result.address_seal);
 }
 
 static void ask_for_roll(const char *path)
@@ -187,17 +219,53 @@ static void ask_for_roll(const char *path)
     hostd_run_rolling_update_task(packed, len, &(struct roll_task){0}, &findings, &err);
 }
 
+static int print_token_hash(const char *secret)
+{
+    char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE];
+    must(join_token_derive_proof(secret, proof, &err));
+    return token_hash(proof, hash) ? puts(hash) : -1;
+}
+
+static int print_join_request(const char *secret)
+{
+    gnutls_x509_privkey_t keys[JOIN_USES] = {0};
+    char *request = NULL;
+    must(pki_key_generate(USE_AGENT, &keys[USE_AGENT], &err));
+    must(join_request_write("hv9", secret, keys, NULL, &request, &err));
+    return fputs(request, stdout);
+}
+
+static void ask_for_certificates(const char *request_path, const char *command_path)
+{
+    char *request = NULL, *envelope = NULL;
+    json_t *result = NULL;
+    must(file_read(request_path, FILE_MAX, &request, NULL, &err));
+    must(file_read(command_path, FILE_MAX, &envelope, NULL, &err));
+    const struct issuer_order order = {.request = request,
+                                       .len = strlen(request),
+                                       .spent = json_pack("{s:s}", "envelope", envelope)};
+    hostd_sign_certs(&order, &result, &err);
+}
+
 int main(int argc, char **argv)
 {
     if (argc == 5 && strcmp(argv[1], "sign") == 0)
         _exit(sign(argv[2], argv[3], argv[4]) < 0 || fflush(stdout) != 0);
-    if (argc == 3 && strcmp(argv[1], "consent") == 0)
-        _exit(sign_consent(argv[2]) < 0 || fflush(stdout) != 0);
+    if (argc == 4 && strcmp(argv[1], "command") == 0)
+        _exit(sign_command(argv[2], argv[3]) < 0 || fflush(stdout) != 0);
+    if (argc == 3 && strcmp(argv[1], "seal") == 0)
+        _exit(forge_seal(argv[2]) < 0 || fflush(stdout) != 0);
+    if (argc == 3 && strcmp(argv[1], "token-hash") == 0)
+        _exit(print_token_hash(argv[2]) < 0 || fflush(stdout) != 0);
+    if (argc == 3 && strcmp(argv[1], "join-request") == 0)
+        _exit(print_join_request(argv[2]) < 0 || fflush(stdout) != 0);
     if (argc < 3)
         log_fatal("see the comment at the top of impostor.c");
     must(hostd_connect(&err));
     if (strcmp(argv[1], "roll") == 0)
         ask_for_roll(argv[2]);
+    else if (argc == 4 && strcmp(argv[1], "issue") == 0)
+        ask_for_certificates(argv[2], argv[3]);
     else if (strcmp(argv[1], "open") != 0)
         ask_for_job(argc, argv);
     else if (file_open(argv[2], O_RDONLY) < 0)

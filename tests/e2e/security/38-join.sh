@@ -47,6 +47,7 @@ refused() { # CODE TOKEN HOST: with that code, and nothing is written
 # ---- who gets nothing
 token hv4 >"$WORK/token"
 T=$(cat "$WORK/token")
+check "the token is a protected one" grep -q ":ed25519" "$WORK/token"
 check "an operator gives no token" eval 'fails skein token create --host hv4 --root "$ROOT" $(as operator)'
 # shellcheck disable=SC2046
 check "nor an admin one for a host that is there" eval 'exits 1 skein token create --host hv2 --root "$ROOT" $(as admin) >"$WORK/said" 2>&1; grep -q "^error: CONFLICT: .*--replace" "$WORK/said"'

@@ -6,7 +6,7 @@
 # needs: lab
 # duration: 60
 # build: sanitized
-# covers: agent/io/audit/ agent/io/agent_audit tls/signed/checkpoint proto/merkle
+# covers: agent/io/audit/ agent/io/daemon/trust/agent_audit tls/signed/checkpoint proto/merkle
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

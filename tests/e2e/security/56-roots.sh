@@ -5,7 +5,7 @@
 # needs: lab
 # duration: 60
 # build: sanitized
-# covers: agent/io/agent_roots agent/io/certificates/ agent/core/state/roots
+# covers: agent/io/daemon/trust/agent_roots agent/io/certificates/ agent/core/state/roots
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -4,7 +4,7 @@
 #
 # needs: lab openssl python3
 # duration: 90
-# covers: agent/io/agent_trust.c agent/io/certificates/ agent/io/libvirt/admin.c tls/authority/
+# covers: agent/io/daemon/trust/agent_trust.c agent/io/certificates/ agent/io/libvirt/admin.c tls/authority/
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -2,9 +2,11 @@
 # skein-hostd does not trust the agent. A program with the agent's user and files (tests/e2e/programs/impostor.c) takes the
 # place of hv1's agent. It cannot change a VM, run a script, read root's keys or use an approval twice. The signature of
 # `skein ha enable` gives it no more than docs/concepts/privilege-separation.md lists, and nothing after `skein ha disable`.
+# With a standing order too, it cannot turn TLS off, redirect memory, remove the start gate or open the firewall.
+# As the issuer's agent, it cannot use the token of a host that joins.
 #
 # needs: lab curl
-# duration: 60
+# duration: 80
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; the hosts' shells expand their own variables
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -44,7 +46,8 @@ lab exec hv1 sh -c 'umask 077; mkdir -p /etc/skein/fence; echo secret >/etc/skei
     chmod 755 /etc/skein/hooks/roll/patch; touch /var/lib/libvirt/images/spare.raw'
 
 lab agent stop hv1
-as_agent() { lab exec hv1 setpriv --reuid skein --regid skein --clear-groups "$@"; }
+on=hv1 # the host whose agent is replaced
+as_agent() { lab exec "$on" setpriv --reuid skein --regid skein --clear-groups "$@"; }
 impostor() { as_agent $IMPOSTOR "$@" | tee /dev/stderr; }
 allowed() { impostor "$@" | has -x "done"; }
 refused() { impostor "${@:2}" | has "^refused: .*$1"; } # REASON ARGUMENT...
@@ -95,10 +98,17 @@ check "the VM stays" guest_is prey hv1
 # ---- with high availability, whose signature every agent has
 
 lab agent start hv1
-lab exec hv1 $IMPOSTOR consent "$PEOPLE/admin" >"$FILES/consent"
-enable_ha() { lab exec hv1 curl -sS --fail-with-body --unix-socket /run/skein/agent.sock --data-binary @"$FILES/consent" http://agent/v1/ha; }
+sign_command() { lab exec hv1 $IMPOSTOR command "$PEOPLE/$2" "$3" >"$FILES/$1" && chmod 644 "$FILES/$1"; } # NAME USER JSON
+submit() { lab exec hv1 curl -sS --fail-with-body --unix-socket /run/skein/agent.sock --data-binary @"$FILES/$1" "http://agent/v1/$2"; }
+sign_command old-disable admin '{"type": "ha-disable"}'
+sleep 1 # signatures are dated in seconds
+sign_command consent admin '{"type": "ha-enable", "until_revoked": true}'
 has_gate() { lab exec hv1 test -x /etc/libvirt/hooks/qemu.d/50-skein-start-gate; }
-check "an admin enables high availability" eval 'wait_until 20 enable_ha && wait_until 20 has_gate'
+check "an admin enables high availability" eval 'wait_until 20 submit consent ha && wait_until 20 has_gate'
+check "skein-hostd records the signature" wait_until 20 lab exec hv1 grep -Eaq '[0-9a-f]{64}' /var/lib/skein/hostd/kept-consent
+policy=$(skein_on hv1 policy list -o json | jq -c '.policies[] | select(.name == "thermal_relief") | {name, digest: .active.digest}')
+sign_command order admin "$(jq '{type: "order", name: "heat", policy: .name, policy_digest: .digest, moves_per_hour: 9}' <<<"$policy")"
+check "an admin adds a standing order" wait_until 20 submit order orders
 make_up() { # NAME JQ_FILTER: a plan of the class that high availability approves
     jq -c ".class = \"recovery\" | $2" "$FILES/body" >"$FILES/made-up"
     lab exec hv1 $IMPOSTOR sign "$FILES/made-up" "$PEOPLE/viewer" "$PEOPLE/viewer" | jq '.approvals = []' >"$FILES/$1"
@@ -120,7 +130,7 @@ make_up_plans() {
 }
 check "the impostor makes up plans" make_up_plans
 lab agent stop hv1
-consent=consent=$FILES/consent
+consent=command=$FILES/consent
 
 check "it still cannot read libvirt's key" refused "Permission denied" open /etc/pki/libvirt/private/clientkey.pem
 check "it cannot migrate without a plan" refused "no approved plan" migrate "$prey" to=hv2 "$consent"
@@ -139,7 +149,86 @@ check "it cannot put the host into standby" refused "ha-enable" standby "" "$con
 check "nothing has changed" eval 'untouched && virsh_on hv1 dumpxml --inactive idle | cmp - "$WORK/idle.xml" &&
     ! virsh_on hv1 dumpxml --inactive prey | has planted'
 
-lab agent start hv1
+# ---- a join that passes through the issuer's agent
+
+lab exec hv1 rm /etc/pki/skein/issuer.key
+STATE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB
+"${SKEIN_BUILD:-$REPO/build}/bin/skein" cert issuer --directory "$STATE/pki" --host hv1 --out "$STATE/hosts/hv1/etc/pki/skein" >/dev/null
+lab exec hv1 sh -c "echo 'issuer = { listen = \"127.0.0.1:7444\"; };' >>/etc/skein/agent.conf"
+secret=ed25519000000001$(printf %048d 1)
+sign_command token admin "$(lab exec hv1 $IMPOSTOR token-hash "$secret" | jq -R '{type: "token-create", host: "hv9", role: "agent", hash: .}')"
+lab exec hv1 $IMPOSTOR join-request "$secret" >"$FILES/join"
+as_agent $IMPOSTOR join-request "${secret%1}2" >"$FILES/own-join"
+jq -cjS '.requests = input.requests' "$FILES/join" "$FILES/own-join" >"$FILES/swapped-join"
+jq -cjS '.secret = .proof | del(.proof, .signature)' "$FILES/swapped-join" >"$FILES/old-join"
+chmod 644 "$FILES"/*
+check "a join request does not contain the token" exits 1 grep "$secret" "$FILES/join"
+check "it cannot put its own key into the request" refused "not signed by its join token" issue "$FILES/swapped-join" "$FILES/token"
+check "nor sign a request itself" refused "different token" issue "$FILES/own-join" "$FILES/token"
+check "nor pose as an older host" refused "different token" issue "$FILES/old-join" "$FILES/token"
+check "control: the host's own request is certified" allowed issue "$FILES/join" "$FILES/token"
+
+# ---- the start gate
+
+sign_command operators-disable operator '{"type": "ha-disable"}'
+sign_command disable admin '{"type": "ha-disable"}'
+check "it cannot remove the start gate" refused "skein ha disable" gate ""
+for command in consent order old-disable operators-disable; do
+    check "nor with the command $command" refused "skein ha disable" gate "" command="$FILES/$command"
+done
+check "the gate is still there" has_gate
+check "control: an admin's signature removes it" eval 'allowed gate "" command="$FILES/disable" && ! has_gate'
+
+# ---- the firewall, TLS and the address, with plans that the impostor makes up under the standing order
+
+make_up_under_order() { # NAME TLS
+    make_up unordered ".class = \"thermal\" | .policy = $policy | .steps[0].actions[0].parameters.tls = $2"
+    jq --rawfile order "$FILES/order" '.approvals = [$order]' "$FILES/unordered" >"$FILES/$1"
+    chmod 644 "$FILES/$1"
+}
+make_up_under_order encrypted true
+make_up_under_order plain false
+exception() { jq -n --arg uuid "$1" '{type: "except", $uuid, without: ["tls"], seconds: 3600, reason: "test"}'; }
+sign_command exception admin "$(exception "$prey")"
+sign_command other-exception admin "$(exception "$idle")"
+sign_command operators-exception operator "$(exception "$prey")"
+
+on=hv2
+lab agent stop hv2
+firewall=off
+if unshare --net nft add table inet trial 2>/dev/null; then firewall=nft; else note "nftables does not work here"; fi
+lab exec hv2 sh -c "echo 'firewall = \"$firewall\";' >>/etc/skein/agent.conf"
+check "on hv2, it cannot open the firewall without a migration" refused "no approved plan" open-firewall "$idle" address=10.78.0.3
+admit() { impostor admit "$prey" plan="$FILES/encrypted" | jq -Rj 'select(startswith("{"))' >"$FILES/seal" && [ -s "$FILES/seal" ]; }
+check "control: hv2 admits a migration, and seals its address" admit
+check "control: the firewall opens for that migration" allowed open-firewall "$prey" address=10.78.0.1
+if [ $firewall = nft ]; then
+    check "for five minutes instead of a day" prints "elements = { 10.78.0.1 timeout 5m " lab exec hv2 nft list table inet skein
+    check "and only on the configured ports" prints "tcp dport 49152-49215 " lab exec hv2 nft list table inet skein
+fi
+as_agent $IMPOSTOR seal 10.78.0.3 >"$FILES/forged-seal"
+chmod 644 "$FILES"/*
+# Root lets the VM pass hv2's start gate, which no agent answers now.
+lab exec hv2 skein-agent --override-start-gate "$prey"
+
+on=hv1
+plain=(migrate "$prey" plan="$FILES/plain") proven=(address=10.78.0.2 seal="$FILES/seal")
+check "it cannot turn TLS off" refused "must migrate over TLS" "${plain[@]}" "${proven[@]}"
+for command in consent other-exception operators-exception; do
+    check "nor with the command $command" refused "must migrate over TLS" "${plain[@]}" "${proven[@]}" command="$FILES/$command"
+done
+for plan in plain encrypted; do
+    redirect=(migrate "$prey" plan="$FILES/$plan" command="$FILES/exception" address=10.78.0.3)
+    check "it cannot redirect the $plan migration" refused "has not proven" "${redirect[@]}"
+    check "nor with a seal by the key of hv2's agent" refused "has not proven" "${redirect[@]}" seal="$FILES/forged-seal"
+    check "nor with the seal of another address" refused "has signed the migration address" "${redirect[@]}" seal="$FILES/seal"
+done
+check "nothing has changed" untouched
+check "control: with an admin's exception, it migrates to the proven address" allowed "${plain[@]}" "${proven[@]}" command="$FILES/exception"
+check "the VM stays persistent, although the impostor denied that" eval 'guest_is prey hv2 && fails virsh_on hv1 dominfo prey'
+
+lab agent start hv1 hv2
+check "the agent installs the gate again" wait_until 30 has_gate
 check "an admin disables high availability" eval 'wait_until 20 skein_on hv1 ha disable --yes $(as admin) && wait_until 20 fails has_gate'
 check "skein-hostd learns of that" wait_until 10 prints "high availability is disabled, so" lab logs hv1 agent
 lab agent stop hv1

@@ -29,7 +29,7 @@ def configuration(constants: facts.Constants) -> list[str]:
 
 def pages(skein: str) -> dict[str, tuple[str, str, list[str]]]:
     """Return the title, the source and the Markdown blocks of each page."""
-    metric_files = ["agent/core/api/metrics.c", "agent/core/api/ha_protection.c", "agent/io/api_metrics.c"]
+    metric_files = ["agent/core/api/metrics.c", "agent/core/api/ha_protection.c", "agent/io/daemon/api/api_metrics.c"]
     metric_table = "planner/core/model/metrics.h"
     constants = facts.Constants(ROOT)
     return {

@@ -1,4 +1,4 @@
-/* Only libvirt's key seals a definition, and the seal covers the whole definition. */
+/* Only libvirt's key seals a definition or an address, and the seal covers all of it. */
 #include "tests/unit/tls/tls_fixture.h"
 
 #include "tls/signed/seal.h"
@@ -36,6 +36,19 @@ static void a_seal_needs_the_key_of_libvirt(void **state _unused_)
     assert_err(seal_verify_definition(&d, machines, &w.cluster, NOW, &err), &err,
                ERR_UNAUTHENTICATED, "another");
     free(d.seal.data);
+
+    _cleanup_(freep) char *forged = NULL, *seal = NULL, *address = NULL;
+    assert_ok(seal_sign_address("192.0.2.1", agent, NOW, &forged, &err), &err);
+    assert_true(seal_open_address(forged, "hv1", machines, &w.cluster, NOW, &address, &err) < 0);
+    assert_ok(seal_sign_address("192.0.2.2", libvirt, NOW, &seal, &err), &err);
+    assert_err(seal_open_address(seal, "hv1", machines, &w.cluster, NOW, &address, &err), &err,
+               ERR_UNAUTHENTICATED, "signed by hv2");
+    assert_err(seal_open_address(seal, "hv2", machines, &w.cluster, NOW + DAY, &address, &err),
+               &err, ERR_EXPIRED, "expired");
+    assert_ok(seal_open_address(seal, "hv2", machines, &w.cluster, NOW, &address, &err), &err);
+    assert_string_equal(address, "192.0.2.2");
+    strstr(seal, address)[0] = '2';
+    assert_true(seal_open_address(seal, "hv2", machines, &w.cluster, NOW, &address, &err) < 0);
     world_done(&w);
 }
 

@@ -23,4 +23,7 @@ Skein__ManagerFacts *nova_books_facts(const struct nova_books *books);
 
 bool nova_service_is_ours(const json_t *service); /* disabled by Skein */
 
+/* rules.c */
+void nova_books_add_rules(const struct nova_books *books, Skein__ManagerFacts *facts);
+
 #endif

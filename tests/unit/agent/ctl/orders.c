@@ -4,6 +4,7 @@
 #include "agent/ctl/common/duration.h"
 #include "planner/worker/worker.h"
 #include "proto/token.h"
+#include "tls/authority/join_token.h"
 
 #define UUID_WEB "0f5b9a70-1f7c-4c1e-9c8b-3d1b6a2e4f01"
 #define UUID_BIG "0f5b9a70-1f7c-4c1e-9c8b-3d1b6a2e4f02"
@@ -458,7 +459,9 @@ static void test_tokens(void **unused _unused_)
     assert_string_equal(token.machines, root);
     assert_ok(spki_digest(world.people.crt, root, &err), &err);
     assert_string_equal(token.people, root);
-    assert_true(token_proof(token.secret, proof) && token_hash(proof, hash));
+    assert_true(join_token_is_protected(token.secret));
+    assert_ok(join_token_derive_proof(token.secret, proof, &err), &err);
+    assert_true(token_hash(proof, hash));
     assert_string_equal(text_at(command, "hash"), hash);
     assert_string_equal(text_at(command, "host"), "hv9");
     assert_string_equal(text_at(command, "role"), "agent");
@@ -466,6 +469,15 @@ static void test_tokens(void **unused _unused_)
     assert_int_equal(json_array_size(json_object_get(command, "dns")), 2);
     assert_string_equal(json_string_value(json_array_get(json_object_get(command, "addresses"), 0)),
                         "10.0.0.9");
+    answer_with("GET", "/v1/tokens", 200, "{\"tokens\":[]}"); /* as version 0.4.0 answers */
+    assert_int_equal(skein("token create --key @olga.key --root @root.pem --host hv9"), 0);
+    assert_non_null(strstr(complained, "will see this token"));
+    assert_ok(token_parse(printed, &token, &err), &err);
+    assert_false(join_token_is_protected(token.secret));
+    assert_int_equal(skein("token create --key @olga.key --root @root.pem --host hv9 --protected"),
+                     0);
+    assert_ok(token_parse(printed, &token, &err), &err);
+    assert_true(join_token_is_protected(token.secret));
     expect_error("token create --key @olga.key --root @root.pem", 2, "--host is missing");
     expect_error("token create --key @olga.key --root @none.pem --host hv9", 1, "--root");
     expect_error("token create --host hv9 --root @root.pem", 2, "--key (or SKEIN_KEY) is missing");

@@ -21,7 +21,10 @@ static void assert_since(const char *now_text, const char *text, const char *exp
 static void times_are_local(void **state _unused_)
 {
     const char *morning = "2027-01-01T07:00:00Z";
+    assert_since(morning, "now", morning);
     assert_since(morning, "90m", "2027-01-01T05:30:00Z");
+    assert_since(morning, "1y", "2026-01-01T07:00:00Z");
+    assert_since(morning, "1 year ago", "2026-01-01T07:00:00Z");
     assert_since(morning, "22:00", "2026-12-31T21:00:00Z");
     assert_since(morning, "7:30", "2027-01-01T06:30:00Z");
     assert_since(morning, "22:00 UTC", "2026-12-31T22:00:00Z");
@@ -66,11 +69,23 @@ static void an_end_becomes_a_duration(void **state _unused_)
     assert_false(duration_until("yesterday", now, &left));
 }
 
+static void a_start_can_be_a_delay(void **state _unused_)
+{
+    struct err err = {0};
+    msec at = 0;
+    assert_ok(duration_parse_next_time("+2h", 1000, &at, &err), &err);
+    assert_int_equal(at, 7201000);
+    assert_ok(duration_parse_next_time("in 30 minutes", 1000, &at, &err), &err);
+    assert_int_equal(at, 1801000);
+    assert_err(duration_parse_next_time("+30", 1000, &at, &err), &err, ERR_INVALID, "needs a unit");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(times_are_local),
         cmocka_unit_test(other_values_are_refused),
+        cmocka_unit_test(a_start_can_be_a_delay),
         cmocka_unit_test(an_end_becomes_a_duration),
     };
     setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);

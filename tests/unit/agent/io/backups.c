@@ -1,7 +1,7 @@
 /* Which automatic backups a voter keeps. */
 #include "tests/lib/test.h"
 
-#include "agent/io/agent_backups.h"
+#include "agent/io/daemon/cluster/agent_backups.h"
 #include "proto/base/util.h"
 
 #define DAYS 20

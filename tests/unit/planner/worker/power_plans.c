@@ -86,6 +86,24 @@ static void an_unreliable_host_is_the_last_resort(void **state _unused_)
     assert_wakes("'saturated': ['a'], 'hosts': ['b'], 'unreliable': ['d']", "d");
 }
 
+static void a_warm_host_does_not_replace_a_wake_up(void **state _unused_)
+{
+    for (int celsius = 40; celsius <= 80; celsius += 40) {
+        _cleanup_json_ json_t *snapshot = make_snapshot();
+        _cleanup_json_ json_t *request =
+            json_pack("{s:s, s:s, s:[s], s:[s]}", "kind", "wake", "reason", "test", "saturated",
+                      "a", "hosts", "c");
+        json_t *idle = make_host("b", "up", 64, "ceph");
+        json_object_set_new(idle, "temperature",
+                            json_pack("{s:i, s:i}", "cpu_celsius", celsius, "inlet_celsius", 22));
+        add_host(snapshot, make_host("a", "up", 64, "ceph"), 4, 4000);
+        add_host(snapshot, idle, 2, 2000);
+        add_host(snapshot, make_host("c", "standby", 64, "ceph"), 0, 0);
+        _cleanup_json_ json_t *answer = handle(snapshot, request);
+        assert_int_equal(json_array_size(json_at(answer, "body.steps")), celsius == 80);
+    }
+}
+
 static void a_named_host_wakes_without_load(void **state _unused_)
 {
     assert_wakes("'hosts': ['a', 'b']", "b");
@@ -136,6 +154,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_host_wakes_only_if_it_can_take_the_vms),
         cmocka_unit_test(an_unreliable_host_is_the_last_resort),
+        cmocka_unit_test(a_warm_host_does_not_replace_a_wake_up),
         cmocka_unit_test(a_named_host_wakes_without_load),
         cmocka_unit_test(a_dense_host_is_emptied_by_several_concurrent_plans),
     };

@@ -199,6 +199,27 @@ static void workers_run_side_by_side(void **state)
     no_children_are_left();
 }
 
+static void a_large_snapshot_is_written_in_parts(void **state _unused_)
+{
+    struct worker_request req = request(idle);
+    size_t padding = (size_t)17 << 20;
+    _cleanup_(freep) char *text = xmalloc(padding + req.snapshot_len);
+    memset(text, ' ', padding);
+    memcpy(text + padding, req.snapshot, req.snapshot_len);
+    req.snapshot = text;
+    req.snapshot_len += padding;
+    _cleanup_(worker_result_done) struct worker_result r = {0};
+    struct worker *w;
+    struct err err = {0};
+    assert_ok(worker_start(&req, &w, &err), &err);
+    assert_int_equal(worker_tick(w, now_ms()), WORKER_RUNS);
+    no_children_are_left();
+    worker_kill(w, "no longer wanted");
+    assert_err(worker_finish(w, &r, &err), &err, ERR_POLICY, "no longer wanted");
+    assert_ok(worker_run(&req, &r, &err), &err);
+    assert_non_null(r.body);
+}
+
 static void a_killed_worker_is_noticed(void **state)
 {
     (void)state;
@@ -508,6 +529,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_whole_run_is_limited_too),
         cmocka_unit_test(bad_snapshots_and_policies_are_told_apart),
         cmocka_unit_test(workers_run_side_by_side),
+        cmocka_unit_test(a_large_snapshot_is_written_in_parts),
         cmocka_unit_test(a_killed_worker_is_noticed),
         cmocka_unit_test(a_stem_is_used_again_while_it_is_healthy),
         cmocka_unit_test(a_stem_that_somebody_ended_is_replaced),

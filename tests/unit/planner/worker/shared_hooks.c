@@ -1,6 +1,7 @@
 /* With random allow and limits policies, every kind of request obeys them or names the override. */
 #include "tests/lib/test.h"
 
+#include "planner/core/constraints/problem.h"
 #include "planner/core/model/shipped.h"
 #include "planner/worker/evaluate/task.h"
 #include "proto/canon.h"
@@ -240,16 +241,22 @@ static void rolling_update(struct trial *t)
     assert_evacuated(t);
 }
 
-static void site_drain(struct trial *t)
+static json_t *drain_site(struct trial *t, bool previews_shut_off)
 {
     for (size_t h = 0; h < HOSTS; h++)
         set_host(t, h, "site", h == 0 ? "a" : "b");
     json_object_set_new(t->snapshot, "site_links",
                         json_pack("[{s:s, s:s, s:i}]", "a", "a", "b", "b", "mbps", 10000));
-    check_plan(t, ask(t, WORKER_REQUEST, "",
-                      json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s, s, s, s, s]}}", "kind", "wave",
-                                "order", "site", "a", "to_site", "b", "hosts", "h0", "to_hosts",
-                                "h1", "h2", "h3", "h4", "h5")));
+    return ask(t, WORKER_REQUEST, "",
+               json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s, s, s, s, s]}, s:b, s:b}", "kind", "wave",
+                         "order", "site", "a", "to_site", "b", "hosts", "h0", "to_hosts", "h1",
+                         "h2", "h3", "h4", "h5", "preview", previews_shut_off, "shut_off",
+                         previews_shut_off));
+}
+
+static void site_drain(struct trial *t)
+{
+    check_plan(t, drain_site(t, false));
     assert_evacuated(t);
 }
 
@@ -299,6 +306,87 @@ static void restart(struct trial *t)
     assert_evacuated(t);
 }
 
+static void set_vm(struct trial *t, size_t vm, const char *key, json_t *value)
+{
+    json_object_set_new(json_array_get(json_at(t->snapshot, "vms"), vm), key, value);
+}
+
+/* v0 needs a host of its own. Only the migrations are checked, which come first. */
+static void make_room(struct trial *t)
+{
+    set_host(t, 0, "state", "maintenance");
+    set_vm(t, 0, "vcpus", json_integer(40));
+    _cleanup_json_ json_t *answer = ask(
+        t, WORKER_VALIDATE, "", json_pack("{s:[s, s, s, s]}", "restarts", "v0", "v1", "v2", "v3"));
+    JSON_EACH (verdict, json_at(answer, "pairs")) {
+        const char *host = text_at(verdict, "wanted");
+        int vm = number_in(text_of(verdict, "uuid"));
+        if (vm >= 4 && host != NULL)
+            check_move(t, vm, number_in(host),
+                       json_object_get(json_at(verdict, "unwanted"), host) != NULL);
+    }
+}
+
+/* The VMs of h0 then count towards no limit, and are in no list. */
+static void shut_off_h0(struct trial *t)
+{
+    for (size_t v = 0; v < 4; v++) {
+        set_vm(t, v, "state", json_string("stopped"));
+        t->at[v] = -1;
+    }
+    t->has_limit = false;
+}
+
+/* Takes answer. A VM stays only if every host is refused. */
+static void check_shut_off(struct trial *t, json_t *answer)
+{
+    JSON_EACH (item, json_at(answer, "notes.shut_off")) {
+        int vm = number_in(text_of(item, "vm"));
+        if (text_at(item, "to") != NULL)
+            check_move(t, vm, number_in(text_at(item, "to")), false);
+        for (int h = 1; h < HOSTS && t->at[vm] < 0; h++)
+            assert_true(objects(t, vm, h));
+        t->at[vm] = -1;
+    }
+    json_decref(answer);
+}
+
+static void shut_off_drain(struct trial *t)
+{
+    shut_off_h0(t);
+    check_shut_off(
+        t, ask(t, WORKER_REQUEST, NULL,
+               json_pack("{s:s, s:[s], s:b}", "kind", "drain", "hosts", "h0", "shut_off", 1)));
+}
+
+static void shut_off_site(struct trial *t)
+{
+    shut_off_h0(t);
+    check_shut_off(t, drain_site(t, true));
+}
+
+static void offline_request(struct trial *t)
+{
+    shut_off_h0(t);
+    for (int v = 0; v < 2; v++) {
+        check_plan(
+            t,
+            ask(t, WORKER_REQUEST, "",
+                json_pack("{s:s, s:[{s:o, s:s}], s:o}", "kind", "moves", "moves", "vm",
+                          json_sprintf("v%d", v), "to", "h3", "parameters",
+                          migration_request(&(struct migration_choice){.mode = MIGRATE_OFFLINE}))));
+        t->at[v] = -1;
+    }
+}
+
+static void what_if_drain(struct trial *t)
+{
+    set_host(t, 0, "state", "draining");
+    check_plan(t, ask(t, WORKER_REQUEST, "",
+                      json_pack("{s:i, s:[s]}", "goal", PLANNER_DRAIN, "hosts", "h0")));
+    assert_evacuated(t);
+}
+
 struct kind {
     void (*run)(struct trial *t);
     bool may_override;
@@ -328,10 +416,12 @@ static void obeys_or_names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        KIND(own_plan, false),    KIND(balance, false),       KIND(consolidation, false),
-        KIND(restore, false),     KIND(placement, false),     KIND(emergency, true),
-        KIND(drain, true),        KIND(rolling_update, true), KIND(site_drain, true),
-        KIND(user_request, true), KIND(restart, true),
+        KIND(own_plan, false),       KIND(balance, false),       KIND(consolidation, false),
+        KIND(restore, false),        KIND(placement, false),     KIND(emergency, true),
+        KIND(drain, true),           KIND(rolling_update, true), KIND(site_drain, true),
+        KIND(user_request, true),    KIND(restart, true),        KIND(make_room, false),
+        KIND(shut_off_drain, false), KIND(shut_off_site, false), KIND(offline_request, true),
+        KIND(what_if_drain, true),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

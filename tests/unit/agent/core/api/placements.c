@@ -223,7 +223,7 @@ static void policies_see_the_hosts_that_they_need(void **state _unused_)
 
 static void a_large_model_is_built_in_several_turns(void **state _unused_)
 {
-    struct cluster *c = cluster_new(250, 10, 1, NULL);
+    struct cluster *c = cluster_new(250, 5, 1, NULL);
     c->conf.tasks = &(struct task_runner){.min_vms = 1, .start = refuse_task};
     struct placement_model *pm = placement_model_new();
     const struct placement_source from = {c->leader, &c->step, c->view, c->state};
@@ -448,7 +448,7 @@ static void the_model_equals_a_snapshot(void **state _unused_)
 
 static void a_large_model_is_built_over_several_ticks(void **state _unused_)
 {
-    struct cluster *c = cluster_new(HOSTS, 25, 1, NULL);
+    struct cluster *c = cluster_new(HOSTS, 12, 1, NULL);
     struct placement_model *pm = placement_model_new();
     const struct placement_source from = {c->leader, &c->step, c->view, c->state};
     placement_model_tick(pm, &from);

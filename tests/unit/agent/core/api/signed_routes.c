@@ -1,5 +1,6 @@
 /* Every row of the table of signed commands: its route, its roles, its members and its version. */
 #include "agent/core/orders/command_schema.h"
+#include "proto/json_write.h"
 #include "tests/lib/signed_samples.h"
 #include "tests/unit/agent/core/api/api_fixture.h"
 
@@ -122,6 +123,70 @@ static void a_wrong_or_missing_member_is_named(void **state _unused_)
     world_free(w);
 }
 
+/* Returns values at and beyond the usual limits of a member's type. */
+static json_t *list_probes(const struct command_member *m)
+{
+    static const int lengths[] = {12, 32, 64, 65, 129, 254, 256, 600};
+    json_t *probes = json_pack("[s,s,s,s,s,s, b,b, i,i,I, []]", "", "a", "a\nb", "-a", "a b/c",
+                               UUID, true, false, 0, 1, (json_int_t)m->max);
+    for (size_t i = 0; i < ARRAY_SIZE(lengths); i++)
+        json_array_append_new(probes, json_sprintf("a%0*d", lengths[i] - 1, 0));
+    for (size_t i = json_array_size(probes); m->type == MEMBER_TEXTS && i-- > 0;)
+        json_array_append_new(probes, json_pack("[O]", json_array_get(probes, i)));
+    json_t *longest = json_array();
+    for (int i = 0; m->type == MEMBER_TEXTS && i < (m->max > 0 ? m->max : 300); i++)
+        json_array_append_new(longest, json_sprintf("h%d", i));
+    json_array_append_new(probes, longest);
+    return probes;
+}
+
+/* object is the command, or the part of it that has these members. */
+static void probe_members(const struct command_row *row, json_t *command, json_t *object,
+                          const struct command_member *members)
+{
+    /* These depend on another member, as their descriptions say. */
+    static const char dependent[] =
+        "migrate.source migrate.pool migrate.disks migrate.rdma order.moves_per_hour "
+        "site-drain.to_site except.reason policy-shadow.digest policy-shadow.source "
+        "policy-promote.source ha-acknowledge.uuids ha-acknowledge.host cluster-restore.source "
+        "cluster-restore.offset cluster-restore.size";
+    for (const struct command_member *m = members; m->name != NULL; m++) {
+        _cleanup_(freep) char *name = xasprintf("%s.%s", row->type, m->name);
+        if (m->reader_checks != NULL || list_has_word(dependent, ' ', name) ||
+            list_has_word("cluster plan", ' ', m->name))
+            continue;
+        _cleanup_json_ json_t *original = json_copy(object), *probes = list_probes(m);
+        struct world *w = world_new("hv2");
+        JSON_EACH (probe, probes) {
+            bool is_absent = text_is(json_string_value(probe), "");
+            json_object_set(object, m->name, probe);
+            if (is_absent || command_schema_check(command, &(struct err){0}) < 0)
+                continue;
+            post(w, row->route, TRUST_ADMIN, json_incref(command));
+            assert_forwarded(w, row);
+        }
+        world_free(w);
+        json_object_clear(object);
+        json_object_update(object, original);
+        if (m->type == MEMBER_OBJECT && m->members != NULL) {
+            _cleanup_json_ json_t *copy = json_deep_copy(command);
+            probe_members(row, copy, json_put_object(copy, m->name), m->members);
+        }
+    }
+}
+
+static void a_value_that_the_schema_allows_is_accepted(void **state _unused_)
+{
+    const struct command_row *row;
+    for (size_t i = 0; (row = signed_row(i)) != NULL; i++) {
+        if (is_for_shell(row))
+            continue;
+        _cleanup_json_ json_t *command = sample(row);
+        probe_members(row, command, command, command_common_members);
+        probe_members(row, command, command, row->members);
+    }
+}
+
 static void a_new_type_waits_for_all_voters(void **state _unused_)
 {
     static const struct {
@@ -172,6 +237,7 @@ int main(void)
         cmocka_unit_test(only_the_listed_roles_may_sign),
         cmocka_unit_test(an_unknown_member_is_refused),
         cmocka_unit_test(a_wrong_or_missing_member_is_named),
+        cmocka_unit_test(a_value_that_the_schema_allows_is_accepted),
         cmocka_unit_test(a_selector_that_cannot_match_is_refused),
         cmocka_unit_test(a_new_type_waits_for_all_voters),
     };

@@ -82,6 +82,12 @@ static void a_damaged_block_is_rejected_or_merges_into_a_valid_one(void **state 
     assert_in_range(rejected, 500, 1900);
 }
 
+static milli saving_of_hv2(const struct archive_host *hosts, const json_t *origins)
+{
+    _cleanup_(freep) struct host_saving *savings = saving_compute(hosts, 2, origins, 5000);
+    return savings[1].watts;
+}
+
 /* Two hosts with 10 cores: 100 W when idle, plus 20 W for each core on hv1, and 10 W on hv2. */
 static void the_saving_includes_the_extra_power_of_the_other_hosts(void **state _unused_)
 {
@@ -89,10 +95,18 @@ static void the_saving_includes_the_extra_power_of_the_other_hosts(void **state 
     Skein__HostCapability capabilities[2];
     uint32_t curves[2][CURVE_LOADS];
     struct archive_host hosts[] = {
-        {"hv1", "dc/a", PRESENCE_RUNNING, &summaries[0], &capabilities[0]},
-        {"hv2", "dc/b", PRESENCE_STANDBY, &summaries[1], &capabilities[1]},
-        {"hv3", "dc/b", PRESENCE_STANDBY, NULL, NULL},
-        {"hv4", "other", PRESENCE_UNKNOWN, NULL, NULL},
+        {.name = "hv1",
+         .failure_domain = "dc/a",
+         .presence = PRESENCE_RUNNING,
+         .summary = &summaries[0],
+         .capability = &capabilities[0]},
+        {.name = "hv2",
+         .failure_domain = "dc/b",
+         .presence = PRESENCE_STANDBY,
+         .summary = &summaries[1],
+         .capability = &capabilities[1]},
+        {.name = "hv3", .failure_domain = "dc/b", .presence = PRESENCE_STANDBY},
+        {.name = "hv4", .failure_domain = "other", .presence = PRESENCE_UNKNOWN},
     };
     for (uint32_t i = 0; i < 2; i++) {
         skein__host_summary__init(&summaries[i]);
@@ -104,11 +118,19 @@ static void the_saving_includes_the_extra_power_of_the_other_hosts(void **state 
         capabilities[i].n_curve_milliwatts = CURVE_LOADS;
     }
     CODEC_SET(&summaries[0], used_millicores, 5000);
-    _cleanup_(archive_sample_done) struct archive_sample sample = {.standby_watts = 5000,
-                                                                   .has_all_reports = true};
+    Skein__VmDetail vm = {.uuid = (char *)"moved",
+                          .state = SKEIN__VM_STATE__VM_RUNNING,
+                          .cpu_used_millicores = 4000,
+                          .memory_used_mib = 2048};
+    Skein__VmDetail *const vms[] = {&vm};
+    json_t *origins = json_pack("{s:s}", "moved", "hv2");
+    hosts[0].vms = vms;
+    hosts[0].n_vms = 1;
+    _cleanup_(archive_sample_done) struct archive_sample sample = {
+        .standby_watts = 5000, .has_all_reports = true, .origins = origins};
     archive_sample_add_hosts(&sample, hosts, ARRAY_SIZE(hosts));
-    /* The baseline is 150 W + 125 W, and the hosts use 200 W + 5 W. */
-    assert_int_equal(sample.saved_watts, 70000);
+    /* The baseline is 120 W + 140 W, and the hosts use 200 W + 5 W. */
+    assert_int_equal(sample.saved_watts, 55000);
     const struct buf *zones = &sample.shards[SHARD_ZONES];
     assert_int_equal(find_cell(zones, "dc", ARCHIVE_STANDBY).max, 2000);
     assert_int_equal(find_cell(zones, "dc/b", ARCHIVE_ESTIMATED).max, 1000);
@@ -116,6 +138,18 @@ static void the_saving_includes_the_extra_power_of_the_other_hosts(void **state 
     /* Without hv4, the cluster has a peak but no totals. */
     assert_int_equal(find_cell(zones, "", ARCHIVE_BUSIEST).max, 500);
     assert_int_equal(find_cell(zones, "", ARCHIVE_CPU).seconds, 0);
+
+    assert_int_equal(saving_of_hv2(hosts, NULL), 95000);
+    CODEC_SET(&summaries[1], memory_total_mib, 1024); /* two of the VM's cores are spread */
+    assert_int_equal(saving_of_hv2(hosts, origins), 65000);
+    hosts[1].is_booting = true;
+    assert_int_equal(-saving_of_hv2(hosts, origins), 30000);
+    hosts[1].presence = PRESENCE_RUNNING;
+    CODEC_SET(&summaries[1], used_millicores, 0);
+    assert_int_equal(saving_of_hv2(hosts, origins), 0);
+    hosts[1].woke_recently = true;
+    assert_int_equal(-saving_of_hv2(hosts, origins), 30000);
+    json_decref(origins);
 }
 
 int main(void)

@@ -617,6 +617,10 @@ static void commands_need_their_role(void **arg)
                "loss");
     lose(f, "hv1");
     assert_ok(sign(f, "{\"type\": \"ha-disable\"}"), &f->err);
+    const Skein__InventorySync sync = SKEIN__INVENTORY_SYNC__INIT;
+    Skein__InventorySynced *synced = ha_synced(f->ha, "hv1", &sync);
+    assert_string_equal(synced->disable_command->verdict, "ha-disable");
+    skein__inventory_synced__free_unpacked(synced, NULL);
     assert_false(db1(f)->protect || ha_is_lost(ha_host(f->ha, "hv1")));
     assert_ok(claim(f, "hv2", HA_CLAIM(START)), &f->err);
 }

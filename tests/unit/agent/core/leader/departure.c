@@ -87,6 +87,29 @@ static void a_remaining_host_must_have_the_bmc(void **state _unused_)
     expect(&f, DEPARTURE_STANDBY, "no host that stays up can wake it");
 }
 
+static void expect_wakers(struct cluster_facts *f, const char *finding)
+{
+    struct view *view = make_view(f);
+    struct state *state = state_new(&conf);
+    _cleanup_(departures_done) struct departures d = departures_open(&step, view, state);
+    struct err err = {0};
+    departure_check_wakers(&d, "hv4", &err);
+    state_free(state);
+    view_free(view);
+    assert_string_equal(err.msg, finding);
+}
+
+static void a_voter_without_the_bmc_matters_below_two_wakers(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("bmc");
+    f.hosts[1].bmcs = f.hosts[2].bmcs = (char **)names;
+    expect_wakers(&f, "no running host can wake hv4");
+    f.hosts[1].n_bmcs = HOSTS;
+    expect_wakers(&f, "only hv2 can wake hv4, because voter hv1 does not store its BMC");
+    f.hosts[2].n_bmcs = HOSTS;
+    expect_wakers(&f, "");
+}
+
 static void the_issuer_leaves_only_briefly(void **state _unused_)
 {
     struct cluster_facts f = make_facts("command");
@@ -145,6 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_remaining_host_must_have_the_bmc),
+        cmocka_unit_test(a_voter_without_the_bmc_matters_below_two_wakers),
         cmocka_unit_test(the_issuer_leaves_only_briefly),
         cmocka_unit_test(only_replicated_storage_survives_an_update),
         cmocka_unit_test(the_remaining_hosts_must_carry_the_load),

@@ -285,6 +285,21 @@ static void a_dead_host_holds_up_no_others(void **state)
     assert_int_equal(plan_item_state(first_item(&w)), A(FAILED));
 }
 
+static void a_dead_source_does_not_block_thermal_relief(void **state)
+{
+    (void)state;
+    WITH_WORLD(17);
+    w.wanted_class = "thermal";
+    w.faults.failure = 100;
+    run_to_start(&w);
+    w.n_wanted = 0;
+    w.host_up[0] = false;
+    elect(&w, 1);
+    world_run(&w, 3 * MINUTE);
+    assert_int_equal(plan_item_state(first_item(&w)), A(NEEDS_OPERATOR));
+    assert_true(plan_state_ended(newest(&w)->state));
+}
+
 static void a_cancelled_plan_ends_without_its_dead_host(void **state)
 {
     (void)state;
@@ -689,6 +704,7 @@ int main(void)
         cmocka_unit_test(a_guest_without_its_definition_has_not_moved),
         cmocka_unit_test(what_cannot_be_decided_needs_an_operator),
         cmocka_unit_test(a_dead_host_holds_up_no_others),
+        cmocka_unit_test(a_dead_source_does_not_block_thermal_relief),
         cmocka_unit_test(a_cancelled_plan_ends_without_its_dead_host),
         cmocka_unit_test(a_source_that_forgot_is_looked_at),
         cmocka_unit_test(what_left_no_trace_is_tried_again),

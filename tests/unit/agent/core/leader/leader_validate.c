@@ -113,6 +113,52 @@ static void a_verdict_is_discarded_if_the_fleet_changed_during_its_task(void **s
     assert_int_equal(count_starts_after(VM_STARTS), 0);
 }
 
+static bool count_task(void *count, task_work *work _unused_, void *input _unused_,
+                       const struct task *task _unused_)
+{
+    ++*(int *)count;
+    return false; /* it runs at once */
+}
+
+/* Two migrations of one step start a tick apart. Returns true if the second needed no task. */
+static bool is_verdict_reused(const char *rule_scope, bool other_host_fails)
+{
+    WITH_WORLD(10);
+    int n_tasks = 0;
+    char first[UUID_SIZE], second[UUID_SIZE];
+    struct task_runner runner = {.min_vms = 1, .start = count_task, .arg = &n_tasks};
+    world_run(&w, 2000);
+    say(&w, "olga", TRUST_OPERATOR,
+        json_pack("{s:s, s:{s:s, s:s, s:s, s:[s, s]}}", "type", "rule-add", "rule", "name", "apart",
+                  "type", "anti-affinity", "scope", rule_scope, "vms", test_uuid(2, first),
+                  test_uuid(1, second)));
+    want(&w, 1, (const struct test_move[]){{0, 0, "hv1", "hv3"}, {0, 2, "hv1", "hv4"}}, 2);
+    run_until(&w, S(PENDING_APPROVAL), 10000);
+    struct node_conf *conf = &w.voters[w.leader].conf;
+    conf->tasks = &runner;
+    conf->limit_outflow = 1;
+    approve(&w);
+    w.n_wanted = 0;
+    for (int i = 0; i < 40 && first_item(&w)->permit == NULL; i++)
+        world_tick(&w);
+    assert_null(newest(&w)->items[1].permit);
+    conf->limit_outflow = 2;
+    n_tasks = 0;
+    WITH_STEP(&w, w.leader, view_peer(me->view, "hv2", !other_host_fails, s->now));
+    WITH_STEP(&w, w.leader, leader_start_next_migration(me->d, s, me->view, me->st));
+    bool is_reused = n_tasks == 0;
+    world_run(&w, 1000);
+    assert_non_null(newest(&w)->items[1].permit);
+    return is_reused;
+}
+
+static void a_verdict_is_not_reused_if_other_hosts_matter(void **state _unused_)
+{
+    assert_true(is_verdict_reused("host", false));
+    assert_false(is_verdict_reused("host", true));
+    assert_false(is_verdict_reused("failure_domain", false));
+}
+
 static void a_lasting_refusal_by_the_policy_cancels(void **state _unused_)
 {
     WITH_WORLD(10);
@@ -192,6 +238,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_vm_that_starts_after_planning_stops_the_migration),
         cmocka_unit_test(a_verdict_is_discarded_if_the_fleet_changed_during_its_task),
+        cmocka_unit_test(a_verdict_is_not_reused_if_other_hosts_matter),
         cmocka_unit_test(a_lasting_refusal_by_the_policy_cancels),
         cmocka_unit_test(a_brief_refusal_only_delays),
         cmocka_unit_test(a_policy_that_cannot_answer_allows_nothing),

@@ -5,13 +5,46 @@
 #include "agent/core/orders/command_schema.h"
 #include "proto/base/names.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 #include "tests/lib/signed_samples.h"
 #include "tests/lib/test.h"
 
 #define DOCUMENT SKEIN_SOURCE_DIR "/docs/openapi.json"
+#define PRINTABLE "[^\\x00-\\x1f\\x7f]"
 #define SCHEMAS "#/components/schemas/"
 
 static void add_members(json_t *schema, const struct command_member *members);
+
+static void add_text_checks(json_t *schema, const struct command_member *m)
+{
+    if (m->choices != NULL)
+        json_object_set_new(schema, "enum", names_split(m->choices, " "));
+    else if (m->format == NULL)
+        json_put_string(schema, "pattern",
+                        m->required || m->type == MEMBER_TEXTS ? "^" PRINTABLE "+$"
+                                                               : "^" PRINTABLE "*$");
+    else if (m->format->pattern != NULL)
+        json_put_string(schema, "pattern", m->format->pattern);
+    else if (m->format->name != NULL)
+        json_put_string(schema, "format", m->format->name);
+    else
+        json_put_integer(schema, "minLength", 1);
+    if (m->item_max > 0)
+        json_put_integer(schema, "maxLength", m->item_max);
+}
+
+static void add_reader_checks(json_t *schema, const char *checks)
+{
+    _cleanup_(freep) char *text = xasprintf("{%s}", checks);
+    for (char *c = text; *c != '\0'; c++) {
+        if (*c == '\'')
+            *c = '"';
+        if (starts_with(c, ", ]")) /* the end of a list from a macro */
+            *c = ' ';
+    }
+    _cleanup_json_ json_t *keywords = json_loads(text, 0, NULL);
+    REQUIRE(json_object_update_recursive(schema, keywords) == 0);
+}
 
 static json_t *member_schema(const struct command_member *m)
 {
@@ -32,17 +65,21 @@ static json_t *member_schema(const struct command_member *m)
         json_pack("{s:s*, s:s}", "type", types[m->type].type, "description", m->description);
     json_t *item = schema;
     if (m->type == MEMBER_COUNT)
-        json_object_set_new(schema, "minimum", json_integer(0));
+        json_object_set_new(schema, "minimum", json_integer(m->min));
+    else if (m->min > 0)
+        json_put_integer(schema, "minItems", m->min);
     if (m->max > 0)
         json_object_set_new(schema, types[m->type].limit, json_integer(m->max));
     if (types[m->type].item_type != NULL) {
         item = json_pack("{s:s}", "type", types[m->type].item_type);
         json_object_set_new(schema, "items", item);
     }
-    if (m->choices != NULL)
-        json_object_set_new(item, "enum", names_split(m->choices, " "));
+    if (m->type == MEMBER_TEXT || m->type == MEMBER_TEXTS)
+        add_text_checks(item, m);
     if (m->members != NULL)
         add_members(item, m->members);
+    if (m->reader_checks != NULL)
+        add_reader_checks(schema, m->reader_checks);
     return schema;
 }
 

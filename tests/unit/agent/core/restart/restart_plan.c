@@ -20,7 +20,7 @@ struct fleet {
     Skein__VmDetail details[VMS];
     Skein__VmDefinition definitions[VMS];
     struct restart_vm vms[VMS];
-    json_t *tag_rules, *unwakeable, *immobile;
+    json_t *tag_rules, *unwakeable, *immobile, *verdicts;
     const char *running; /* the VMs of the snapshot */
     struct restart_needs needs;
     char *snapshot, digest[HASH_HEX_SIZE];
@@ -61,6 +61,7 @@ static void fleet_done(struct fleet *f)
     json_decref(f->unwakeable);
     json_decref(f->immobile);
     json_decref(f->tag_rules);
+    json_decref(f->verdicts);
     free(f->snapshot);
 }
 
@@ -84,7 +85,7 @@ static void place(struct fleet *f, const char *hosts, const char *rules)
     hash_domain("skein.snapshot/1", text.data, text.len, hash);
     f->snapshot = buf_take(&text);
     hash_hex(hash, f->digest);
-    const struct restart_terms terms = {f->tag_rules, f->unwakeable, f->immobile};
+    const struct restart_terms terms = {f->tag_rules, f->unwakeable, f->immobile, f->verdicts};
     assert_ok(restart_plan_place(fleet, f->digest, f->vms, VMS, &terms, &f->needs, &err), &err);
     check(f);
 }
@@ -273,6 +274,50 @@ static void running_vms_make_room_and_lesser_vms_do_not_take_it(void **state _un
     assert_true(f.vms[1].awaits_room);
     assert_null(f.vms[2].host);
     assert_string_equal(f.vms[0].host, text_of(only_migration(&f), "to"));
+}
+
+static void refuse_host(struct fleet *f, const char *uuid, const char *host)
+{
+    if (f->verdicts == NULL)
+        f->verdicts = json_object();
+    json_object_set_new(f->verdicts, uuid,
+                        json_pack("{s:{s:s}}", "unwanted", host, "policy p (no)"));
+}
+
+static void making_room_obeys_the_hooks_or_names_them(void **state _unused_)
+{
+    static const char *const uuids[] = {RUNNING_UUID("1"), RUNNING_UUID("2")};
+    static const char *const other_hosts[] = {"hv2", "hv1"};
+    _cleanup_(fleet_done) struct fleet both;
+    fragment(&both);
+    for (int i = 0; i < 2; i++) {
+        _cleanup_(fleet_done) struct fleet wanted, refused;
+        fragment(&wanted);
+        fragment(&refused);
+        wanted.verdicts = json_pack("{s:{s:s}}", uuids[i], "wanted", other_hosts[i]);
+        refuse_host(&refused, uuids[i], other_hosts[i]);
+        refuse_host(&both, uuids[i], other_hosts[i]);
+        place(&wanted, TWO_HOSTS, "");
+        place(&refused, TWO_HOSTS, "");
+        assert_string_equal(text_of(only_migration(&wanted), "uuid"), uuids[i]);
+        assert_null(strstr(text_of(only_migration(&wanted), "reason"), RESTART_UNJUDGED));
+        assert_string_equal(text_of(only_migration(&refused), "uuid"), uuids[1 - i]);
+        assert_non_null(strstr(text_of(only_migration(&refused), "reason"), RESTART_UNJUDGED));
+    }
+    place(&both, TWO_HOSTS, "");
+    assert_string_equal(text_of(json_array_get(json_at(both.needs.room, "cautions"), 0), "text"),
+                        "this plan overrides policy p (no)");
+}
+
+static void the_hooks_choose_the_host_to_wake(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    for (int i = 0; i < VMS; i++)
+        refuse_host(&f, f.records[i].uuid, "hv2");
+    place(&f, HOST("hv1", "up") "," HOST("hv2", "standby") "," HOST("hv3", "standby"), "");
+    assert_int_equal(json_array_size(f.needs.wake), 1);
+    assert_true(json_list_contains(f.needs.wake, "hv3"));
 }
 
 static void a_vm_that_must_stay_is_not_migrated_to_make_room(void **state _unused_)
@@ -524,6 +569,8 @@ int main(void)
         cmocka_unit_test(failed_hosts_do_not_count_as_candidates),
         cmocka_unit_test(a_host_that_is_given_up_is_not_woken_again),
         cmocka_unit_test(running_vms_make_room_and_lesser_vms_do_not_take_it),
+        cmocka_unit_test(making_room_obeys_the_hooks_or_names_them),
+        cmocka_unit_test(the_hooks_choose_the_host_to_wake),
         cmocka_unit_test(a_vm_that_must_stay_is_not_migrated_to_make_room),
         cmocka_unit_test(a_small_host_is_woken_for_the_vms_that_make_room),
         cmocka_unit_test(a_vm_gives_its_own_host_to_a_more_important_vm),

@@ -110,6 +110,25 @@ static void a_host_that_may_sleep_gives_up_its_vote_first(void **state _unused_)
     expect(&f, "-b+d");
 }
 
+static void the_votes_stay_with_the_bmcs(void **state _unused_)
+{
+    struct fixture f;
+    make(&f, "-----", 3);
+    host(&f, 'd')->lacks_bmcs = true;
+    lose(&f, 'c', 11 * MINUTE);
+    expect(&f, "-c+e");
+
+    make(&f, "1234", 3);
+    host(&f, 'b')->lacks_bmcs = true;
+    expect(&f, "-b+d");
+    apply(&f);
+    expect(&f, "");
+
+    make(&f, "1231", 3); /* the failure domains matter more */
+    host(&f, 'b')->lacks_bmcs = true;
+    expect(&f, "");
+}
+
 static void where_all_is_well_nothing_changes(void **state _unused_)
 {
     static const struct {
@@ -313,6 +332,7 @@ int main(void)
         cmocka_unit_test(the_only_voter_hands_over_before_its_maintenance),
         cmocka_unit_test(only_a_pair_may_shrink_below_three),
         cmocka_unit_test(a_host_that_may_sleep_gives_up_its_vote_first),
+        cmocka_unit_test(the_votes_stay_with_the_bmcs),
         cmocka_unit_test(where_all_is_well_nothing_changes),
         cmocka_unit_test(a_lost_voter_is_replaced_after_a_while),
         cmocka_unit_test(the_newcomer_spreads_the_voters),

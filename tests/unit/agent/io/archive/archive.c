@@ -1,11 +1,14 @@
 /* The archive on real SQLite files: tiers, gaps, replication, events, the summary and old data. */
 #include <ftw.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "agent/io/archive/alarms.h"
 #include "agent/io/archive/import.h"
 #include "agent/io/archive/queries.h"
+#include "agent/io/archive/restore.h"
 #include "agent/io/effects/recorder.h"
+#include "proto/base/clock.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "proto/summary_text.h"
@@ -58,8 +61,12 @@ static void record(struct archive *archive, int64_t seconds, int level, enum arc
 {
     Skein__HostSummary hot = SKEIN__HOST_SUMMARY__INIT, spare = SKEIN__HOST_SUMMARY__INIT;
     Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
-    const struct archive_host hosts[] = {{"hv1", "dc/rack1", PRESENCE_RUNNING, &hot, NULL},
-                                         {"hv2", "dc/rack2", hv2, &spare, NULL}};
+    const struct archive_host hosts[] = {
+        {.name = "hv1",
+         .failure_domain = "dc/rack1",
+         .presence = PRESENCE_RUNNING,
+         .summary = &hot},
+        {.name = "hv2", .failure_domain = "dc/rack2", .presence = hv2, .summary = &spare}};
     _cleanup_(archive_sample_done) struct archive_sample sample = {.standby_watts = 5000,
                                                                    .has_all_reports = true};
     const milli price = 300;
@@ -256,6 +263,46 @@ static void events_are_filtered_versioned_and_paged(void **state _unused_)
     assert_null(text_at(response, "next_until"));
 }
 
+/* Takes the document. */
+static void put_next_event(enum archive_event_kind kind, json_t *document)
+{
+    now += 60;
+    archive_db_put_event(first->db,
+                         &(struct archive_event){now, 1, kind, now * 1000, now * 1000, document});
+    json_decref(document);
+}
+
+/* Without a VM, the action is a standby. */
+static void put_action(const char *cause, const char *policy, const char *vm, const char *from)
+{
+    put_next_event(vm != NULL ? ARCHIVED_MIGRATION : ARCHIVED_STANDBY,
+                   json_pack("{s:s, s:s?, s:s?, s:s}", "cause", cause, "policy", policy, "uuid", vm,
+                             "host", from));
+}
+
+static void the_baseline_is_the_placement_before_power_saving(void **state _unused_)
+{
+    put_action("policy", "night", "a", "hv9");
+    put_action("policy", "night", NULL, "hv9");
+    now += 20 * DAY;
+    assert_int_equal(json_object_size(query(first, archive_query_origins, "")), 0);
+    put_action("policy", "balance", "a", "hv1");
+    put_action("policy", "night", "a", "hv2");
+    put_action("policy", "night", "b", "hv2");
+    put_action("policy", "night", NULL, "hv2");
+    put_action("request", NULL, "b", "hv3");
+    put_action("drain", NULL, "a", "hv3");
+    for (int week = 0; week < 4; week++, now += 7 * DAY) {
+        put_action("policy", "balance", "c", "hv1");
+        put_action("policy", "night", "c", "hv2");
+        put_action("policy", "night", NULL, "hv2");
+    }
+    pull(second, first);
+    _cleanup_(freep) char *text =
+        json_dumps(query(second, archive_query_origins, ""), JSON_SORT_KEYS);
+    assert_string_equal(text, "{\"a\": \"hv2\", \"c\": \"hv1\"}");
+}
+
 static void the_summary_describes_the_last_night(void **state _unused_)
 {
     now += 22 * HOUR;
@@ -270,8 +317,8 @@ static void the_summary_describes_the_last_night(void **state _unused_)
     _cleanup_(freep) char *text = summary_describe_all(query(first, archive_query_summary, ""));
     assert_string_equal(text, "Saving: 0.60 kWh (0.30), from estimated power. Migrations: 1 "
                               "succeeded, 0 failed. Alarms: 0 open, 0 resolved. Hottest: hv1, 97 "
-                              "°C. Standby: hv2 6.0 h. Baseline: the same load spread evenly, with "
-                              "no host in standby.");
+                              "°C. Standby: hv2 6.0 h. Baseline: no host in standby, and each VM "
+                              "where it ran before power saving.");
     assert_string_equal(text_of(response, "hottest.at"), "2027-01-01T23:02:00Z");
     const json_t *period = json_array_get(json_at(item("standby", 0), "periods"), 0);
     assert_string_equal(text_of(period, "from"), "2027-01-01T22:02:00Z");
@@ -324,6 +371,41 @@ static void a_corrupt_file_is_replaced_from_a_peer(void **state _unused_)
     assert_peak(first, DAY, 97);
 }
 
+static void restore_file(const char *path, const char *outcome)
+{
+    _cleanup_(freep) char *offered = xasprintf("%s/" ARCHIVE_RESTORE_FILE, directory);
+    _cleanup_(freep) char *renamed = xasprintf("%s.%s", offered, outcome);
+    assert_int_equal(rename(path, offered), 0);
+    for (int round = 0; round < 20; round++)
+        archive_restore_continue(first, directory, clock_wall() + 60000, 0);
+    assert_int_equal(rename(renamed, path), 0);
+}
+
+static void a_backup_merges_with_newer_data_and_reaches_the_peers(void **state _unused_)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" ARCHIVE_FILE, directory);
+    _cleanup_(freep) char *backup = xasprintf("%s/backup", directory);
+    record(first, 12 * HOUR, 97, PRESENCE_RUNNING);
+    put_event(1, 1, ARCHIVED_MIGRATION);
+    archive_free(first);
+    assert_int_equal(rename(path, backup), 0);
+    first = archive_new(directory);
+    record(first, 2 * HOUR, 40, PRESENCE_RUNNING);
+    pull(second, first);
+
+    restore_file(backup, "done");
+    pull(second, first);
+    assert_peak(second, HOUR, 40);
+    assert_peak(second, 3 * HOUR, 97);
+    assert_int_equal(number_at(query(second, archive_query_timeline, ""), "total"), 1);
+    restore_file(backup, "done");
+    assert_int_equal(pull(second, first), 0);
+    assert_int_equal(truncate(backup, 10000), 0);
+    restore_file(backup, "failed");
+    assert_int_equal(truncate(backup, 0), 0);
+    restore_file(backup, "failed");
+}
+
 static void recorded_snapshots_of_older_versions_are_imported(void **state _unused_)
 {
     _cleanup_(archive_import_done) struct archive_import import = {
@@ -358,10 +440,12 @@ int main(void)
         ARCHIVE_TEST(two_copies_converge_and_then_exchange_nothing),
         ARCHIVE_TEST(a_new_leader_ends_the_alarm_of_the_previous_one),
         ARCHIVE_TEST(events_are_filtered_versioned_and_paged),
+        ARCHIVE_TEST(the_baseline_is_the_placement_before_power_saving),
         ARCHIVE_TEST(the_summary_describes_the_last_night),
         ARCHIVE_TEST(a_night_follows_the_clock_change),
         ARCHIVE_TEST(invalid_input_is_refused),
         ARCHIVE_TEST(a_corrupt_file_is_replaced_from_a_peer),
+        ARCHIVE_TEST(a_backup_merges_with_newer_data_and_reaches_the_peers),
         ARCHIVE_TEST(recorded_snapshots_of_older_versions_are_imported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,8 +3,10 @@
 
 #include "agent/io/certificates/issuer.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "proto/token.h"
 #include "tls/authority/join.h"
+#include "tls/authority/join_token.h"
 #include "tls/signed/envelope.h"
 
 #define NOISY "10.0.0.66"
@@ -202,7 +204,8 @@ static char *signed_by(const struct scene *s, const struct said *said)
     struct err err = {0};
     char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE], *envelope = NULL;
     uint8_t nonce[ENVELOPE_NONCE_SIZE] = {1};
-    assert_true(token_proof(said->secret, proof) && token_hash(proof, hash));
+    assert_ok(join_token_derive_proof(said->secret, proof, &err), &err);
+    assert_true(token_hash(proof, hash));
     _cleanup_json_ json_t *c =
         json_pack("{s:s, s:s, s:s, s:s, s:[s], s:[s]}", "type", said->type, "host", said->host,
                   "role", said->role, "hash", hash, "dns", "hv9.lab", "addresses", "10.0.0.9");
@@ -280,6 +283,63 @@ static void issued_once_it_was_spent(void **state)
     join(s, "hv9", SECRET);
     spent(s, envelope);
     refused(s, ERR_CONFLICT, "already used");
+}
+
+static json_t *request_for(gnutls_x509_privkey_t key, const char *secret)
+{
+    struct err err = {0};
+    _cleanup_(freep) char *text = NULL;
+    const gnutls_x509_privkey_t keys[JOIN_USES] = {[USE_AGENT] = key};
+    assert_ok(join_request_write("hv9", secret, keys, NULL, &text, &err), &err);
+    assert_true(secret == NULL || strstr(text, secret) == NULL);
+    return json_loads(text, 0, NULL);
+}
+
+/* Passes a request to the signer, as the issuer's agent passes it to skein-hostd. */
+static int order_certs(struct scene *s, const json_t *request, const char *secret)
+{
+    struct said said = good(s);
+    said.secret = secret;
+    _cleanup_(freep) char *envelope = signed_by(s, &said),
+                          *text = json_dumps(request, JSON_COMPACT | JSON_SORT_KEYS);
+    _cleanup_json_ json_t *answer = json_pack("{s:s}", "envelope", envelope), *result = NULL;
+    const struct issuer_order order = {.request = text, .len = strlen(text), .spent = answer};
+    return issuer_sign_certs(s->issuer, &order, NOW, &result, &s->err);
+}
+
+static void a_protected_token_certifies_only_the_joiners_keys(void **state)
+{
+    struct scene *s = *state;
+    char secret[] = SECRET;
+    _cleanup_(key_freep) gnutls_x509_privkey_t other_key = NULL;
+    join_token_protect(secret);
+    assert_ok(pki_key_generate(USE_AGENT, &other_key, &s->err), &s->err);
+    _cleanup_json_ json_t *seen = request_for(s->keys[USE_AGENT], secret);
+    _cleanup_json_ json_t *forged = request_for(other_key, NULL);
+
+    json_object_set(forged, "secret", json_object_get(seen, "proof"));
+    assert_err(order_certs(s, forged, secret), &s->err, ERR_DENIED, "different token");
+    json_object_del(forged, "secret");
+    json_object_set(forged, "proof", json_object_get(seen, "proof"));
+    assert_err(order_certs(s, forged, secret), &s->err, ERR_INVALID, "a proof and a signature");
+    const char *const signatures[] = {text_of(seen, "signature"), "", SECRET, SECRET SECRET "00"};
+    for (size_t i = 0; i < ARRAY_SIZE(signatures); i++) {
+        json_object_set_new(forged, "signature", json_string(signatures[i]));
+        assert_err(order_certs(s, forged, secret), &s->err, ERR_UNAUTHENTICATED, "not signed");
+    }
+    assert_ok(order_certs(s, seen, secret), &s->err);
+    assert_err(order_certs(s, seen, secret), &s->err, ERR_CONFLICT, "already used");
+}
+
+static void an_older_joiner_can_use_a_protected_token(void **state)
+{
+    struct scene *s = *state;
+    char secret[] = SECRET;
+    join_token_protect(secret);
+    secret[HASH_HEX_SIZE - 2] = '1';
+    _cleanup_json_ json_t *request = request_for(s->keys[USE_AGENT], NULL);
+    json_object_set_new(request, "secret", json_string(secret));
+    assert_ok(order_certs(s, request, secret), &s->err);
 }
 
 /* A lying planner: what no admin signed for this host brings nothing. */
@@ -520,6 +580,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(issued_once_it_was_spent, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_planners_word_is_not_enough, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_protected_token_certifies_only_the_joiners_keys, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(an_older_joiner_can_use_a_protected_token, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(nobody_is_replaced_unsaid, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_it_remembers_counts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_voters_refusal_is_passed_on, set_up, tear_down),

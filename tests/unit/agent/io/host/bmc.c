@@ -1,5 +1,5 @@
 /* The BMC's answers, and BMCs that give none: in their place stand small scripts. */
-#include "agent/io/host/bmc.h"
+#include "agent/io/host/sensors/bmc.h"
 
 #include <poll.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "agent/io/host/cpu_rate.h"
+#include "agent/io/host/load/cpu_rate.h"
 
 static void processor_time_becomes_a_rate(void **state)
 {

@@ -2,7 +2,7 @@
  */
 #include "agent/io/base/command_run.h"
 #include "agent/io/host/departure_hook.h"
-#include "agent/io/host/served_storage.h"
+#include "agent/io/host/storage/served_storage.h"
 #include "proto/base/texts.h"
 #include "tests/lib/test.h"
 

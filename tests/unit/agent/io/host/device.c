@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "agent/io/config/libvirt_conf.h"
-#include "agent/io/host/device.h"
+#include "agent/io/host/storage/device.h"
 #include "proto/base/util.h"
 
 #define NAA "naa.600a098038303053453f463045727a76"

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/io/host/digest.h"
-#include "agent/io/host/file_records.h"
-#include "agent/io/host/image.h"
-#include "agent/io/host/mounts.h"
+#include "agent/io/host/storage/digest.h"
+#include "agent/io/host/storage/file_records.h"
+#include "agent/io/host/storage/image.h"
+#include "agent/io/host/storage/mounts.h"
 #include "proto/base/util.h"
 
 #define UUID "00000000-0000-4000-8000-000000000001"

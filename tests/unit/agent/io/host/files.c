@@ -1,7 +1,7 @@
 /* What a host says of a file that it is asked for. */
 #include "tests/lib/test.h"
 
-#include "agent/io/host/files.h"
+#include "agent/io/host/storage/files.h"
 #include "proto/base/util.h"
 
 static const char mounts[] = "/dev/sda1 / ext4 rw 0 0\n"

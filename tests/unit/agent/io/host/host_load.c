@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "agent/io/host/host_load.h"
+#include "agent/io/host/load/host_load.h"
 
 static void a_rate_needs_two_valid_samples(void **state)
 {

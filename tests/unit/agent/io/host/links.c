@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/io/host/links.h"
+#include "agent/io/host/network/links.h"
 #include "proto/base/util.h"
 
 #define ADDRESS "192.0.2.1"

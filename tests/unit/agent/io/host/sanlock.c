@@ -1,5 +1,5 @@
 /* Which sanlock leases count as proof. The text has the form of sanlock 3.8's status. */
-#include "agent/io/host/sanlock.h"
+#include "agent/io/host/storage/sanlock.h"
 
 #include "proto/base/util.h"
 #include "tests/lib/test.h"

@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/io/host/patient.h"
-#include "agent/io/host/rapl.h"
-#include "agent/io/host/sensors.h"
+#include "agent/io/host/sensors/patient.h"
+#include "agent/io/host/sensors/rapl.h"
+#include "agent/io/host/sensors/sensors.h"
 #include "proto/base/util.h"
 
 static void configuration_is_checked(void **state)

@@ -5,7 +5,7 @@
 #include <sched.h>
 #include <stdlib.h>
 
-#include "agent/io/host/shaper.h"
+#include "agent/io/host/network/shaper.h"
 #include "proto/base/util.h"
 
 #define NOTHING_IS_LEFT "! ip link | grep -q skein- && [ -z \"$(nft list ruleset)\" ]"

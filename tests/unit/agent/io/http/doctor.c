@@ -9,8 +9,8 @@
 #include <sys/timex.h>
 #include <unistd.h>
 
-#include "agent/io/api_metrics.h"
 #include "agent/io/config/libvirt_check.h"
+#include "agent/io/daemon/api/api_metrics.h"
 #include "proto/base/util.h"
 #include "tests/lib/test.h"
 #include "tls/pki/pki.h"

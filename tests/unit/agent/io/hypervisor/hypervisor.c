@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/io/host/sensors.h"
+#include "agent/io/host/sensors/sensors.h"
 #include "agent/io/hypervisor/hypervisor.h"
 #include "proto/base/util.h"
 

@@ -5,9 +5,9 @@
 #include <linux/rtnetlink.h>
 #include <stdio.h>
 
-#include "agent/io/host/links.h"
+#include "agent/io/host/network/links.h"
 #include "agent/io/host/probe.h"
-#include "agent/io/libvirt/host.h"
+#include "agent/io/libvirt/host/host.h"
 #include "proto/base/units.h"
 #include "proto/codec.h"
 

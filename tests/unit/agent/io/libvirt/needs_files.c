@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "agent/core/base/hv_needs.h"
-#include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
-#include "agent/io/libvirt/host.h"
+#include "agent/io/host/storage/files.h"
+#include "agent/io/libvirt/host/host.h"
 
 /* ---- a host's files, as they are on its disk ---- */
 

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "agent/core/model/judge.h"
-#include "agent/io/libvirt/host.h"
+#include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"

@@ -3,8 +3,8 @@
 
 #include "agent/core/model/connectivity.h"
 #include "agent/io/definition/networks.h"
-#include "agent/io/host/uplink.h"
-#include "agent/io/libvirt/host.h"
+#include "agent/io/host/network/uplink.h"
+#include "agent/io/libvirt/host/host.h"
 #include "proto/codec.h"
 
 enum { LO, ETH0, ETH1, BOND, VLAN, BRIDGE, TAP, VIRBR, OVS, LINKS };

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "agent/io/libvirt/vm_load.h"
+#include "agent/io/libvirt/observe/vm_load.h"
 #include "proto/base/util.h"
 
 static void assert_cgroup(const char *text, const char *expected)

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "agent/io/hypervisor/pods/residents.h"
 #include "agent/io/managers/facts.h"
 #include "agent/io/managers/kubevirt/kubevirt.h"
-#include "agent/io/managers/kubevirt/residents.h"
 #include "planner/core/model/manager.h"
 #include "proto/codec.h"
 

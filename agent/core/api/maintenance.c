@@ -1,0 +1,167 @@
+/* maintenance.c - shows the hosts in maintenance, and the progress of their drains. */
+#include "agent/core/api/api_priv.h"
+#include "agent/core/plan/plan.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+
+/* Does this VM run here as far as is known, so that the host is not empty? */
+static bool runs(const Skein__VmDetail *vm)
+{
+    return view_counts(vm) && vm->has_state && vm->state != SKEIN__VM_STATE__VM_STOPPED &&
+           vm->state != SKEIN__VM_STATE__VM_CRASHED;
+}
+
+static json_t *vms_json(const struct view_host *host)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; host != NULL && i < host->n_vms; i++)
+        if (runs(host->vms[i]) && host->vms[i]->name != NULL && host->vms[i]->uuid != NULL)
+            json_array_append_new(list, json_pack("{s:s, s:s}", "vm", host->vms[i]->name, "uuid",
+                                                  host->vms[i]->uuid));
+    return list;
+}
+
+/* A new leader has a host's summary before it has the host's VMs. That happens whenever the
+ * leader's own host is drained, and the host must not seem empty then. */
+static json_int_t unlisted_vms(const struct view_host *host, const json_t *vms)
+{
+    if (host == NULL || host->summary == NULL || !view_reachable(host) || json_array_size(vms) > 0)
+        return 0;
+    json_int_t n = host->summary->vms; /* includes crashed VMs, which a drain leaves alone */
+    for (size_t i = 0; i < host->n_vms; i++)
+        n -= host->vms[i]->state == SKEIN__VM_STATE__VM_CRASHED;
+    return MAX(n, 0);
+}
+
+/* A leftover definition of a VM that runs elsewhere is not listed. */
+static json_t *shut_off_json(const struct view *view, const struct view_host *host)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; host != NULL && i < host->n_vms; i++) {
+        const Skein__VmDetail *vm = host->vms[i];
+        if (!vm->has_state || !view_counts(vm) || runs(vm) || vm->name == NULL || vm->uuid == NULL)
+            continue;
+        const Skein__VmDetail *counted = view_vm(view, vm->uuid, NULL);
+        if (counted == NULL || !runs(counted))
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "vm", vm->name, "uuid",
+                                                  vm->uuid, "host", host->name, "autostart",
+                                                  vm->autostart));
+    }
+    return list;
+}
+
+size_t api_host_vms(const struct api_context *c, const char *host)
+{
+    size_t n = 0;
+    const struct view_host *h = view_find(c->view, host);
+    for (size_t i = 0; h != NULL && i < h->n_vms; i++)
+        n += runs(h->vms[i]);
+    return n;
+}
+
+static json_t *away_json(const Skein__HostAdmin *r)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < r->n_departures; i++)
+        json_array_append_new(list, json_pack("{s:s, s:s}", "vm", r->departures[i]->vm, "uuid",
+                                              r->departures[i]->uuid));
+    return list;
+}
+
+/* The refusals of one list that concern VMs of this host, each VM once. */
+static void add_blocked(json_t *blocked, const json_t *refused, const json_t *vms)
+{
+    JSON_EACH (one, refused) {
+        const char *name = text_at(one, "vm");
+        if (json_find_object_by_string(vms, "vm", name) != NULL &&
+            json_find_object_by_string(blocked, "vm", name) == NULL)
+            json_array_append(blocked, one);
+    }
+}
+
+/* Of the drain's plans: those that have not ended, and what the newest one refused. */
+static json_t *plans_json(const struct api_context *c, const char *host, json_t *blocked,
+                          const json_t *vms)
+{
+    json_t *list = json_array();
+    bool read = false;
+    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state) {
+        if (strcmp(p->body->policy, leader_get_drain_policy(c->duty)) != 0 ||
+            plan_state_ended(p->state))
+            continue;
+        if (FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host) != NULL)
+            json_array_append_new(list, plan_summary(p));
+        if (!read) {
+            _cleanup_json_ json_t *doc = plan_doc(p);
+            const json_t *body = json_object_get(doc, "body");
+            add_blocked(blocked, json_object_get(body, "refused"), vms);
+            read = true;
+        }
+    }
+    return list;
+}
+
+/* What the drains' policy said last, when it found nothing to move. */
+static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked, const json_t *vms)
+{
+    _cleanup_json_ json_t *duty = leader_status(c->duty);
+    JSON_EACH (policy, json_object_get(duty, "policies")) {
+        if (!text_is(text_at(policy, "name"), leader_get_drain_policy(c->duty)))
+            continue;
+        add_blocked(blocked, json_object_get(policy, "refused"), vms);
+        json_object_set(o, "outcome", json_object_get(policy, "outcome"));
+    }
+}
+
+static size_t count_moving(const struct api_context *c, const char *host)
+{
+    size_t n = 0;
+    for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);)
+        n += plan_item_live(at.item) && strcmp(at.item->move->from, host) == 0;
+    return n;
+}
+
+/* [{"vm", "uuid", "fallback"}]: of single VMs. */
+static json_t *fallbacks_json(const Skein__HostAdmin *r)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < r->n_fallbacks; i++)
+        json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "vm", r->fallbacks[i]->vm, "uuid",
+                                              r->fallbacks[i]->uuid, "fallback",
+                                              r->fallbacks[i]->fallback));
+    return list;
+}
+
+static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
+{
+    const struct view_host *host = view_find(c->view, r->host);
+    json_t *o = api_order_json(r->vote, r->since_ms);
+    json_t *blocked = json_array(), *vms = vms_json(host);
+    json_object_set_new(o, "host", json_string(r->host));
+    json_object_set_new(o, "state", json_string(admin_state_name(r->state)));
+    json_object_set_new(o, "vms", vms);
+    json_object_set_new(o, "unlisted", json_integer(unlisted_vms(host, vms)));
+    json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
+    json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
+    json_object_set_new(o, "away", away_json(r));
+    json_object_set_new(o, "deadline", canon_time(r->has_deadline_ms ? r->deadline_ms : 0));
+    json_object_set_new(o, "concurrency",
+                        r->has_concurrency ? json_integer(r->concurrency) : json_null());
+    json_object_set_new(o, "fallback",
+                        r->fallback != NULL ? json_string(r->fallback) : json_null());
+    json_object_set_new(o, "fallbacks", fallbacks_json(r));
+    json_object_set_new(o, "plans", plans_json(c, r->host, blocked, vms));
+    add_outcome(c, o, blocked, vms);
+    json_object_set_new(o, "blocked", blocked);
+    return o;
+}
+
+json_t *api_show_maintenance(const struct api_context *c)
+{
+    json_t *list = json_array();
+    Skein__HostAdmin *const *hosts = NULL;
+    size_t n_hosts = admin_hosts(state_admin(c->state), &hosts);
+    for (size_t i = 0; i < n_hosts; i++)
+        json_array_append_new(list, host_json(c, hosts[i]));
+    return json_pack("{s:o, s:s}", "hosts", list, "policy", leader_get_drain_policy(c->duty));
+}

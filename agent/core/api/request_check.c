@@ -1,0 +1,252 @@
+#include "agent/core/api/request_check.h"
+
+#include "agent/core/findings/defined_twice.h"
+#include "agent/core/leader/departure.h"
+#include "agent/core/model/judge.h"
+#include "agent/core/model/snapshot.h"
+#include "agent/core/orders/start_request.h"
+#include "agent/core/sites/site_mapping.h"
+#include "agent/core/storage/disk_check.h"
+#include "agent/core/storage/shared_files.h"
+#include "planner/core/model/blocker.h"
+#include "proto/base/shell.h"
+#include "proto/base/texts.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "proto/plan_classes.h"
+
+/* Refuses time windows with a zone until every agent can evaluate them. */
+int api_check_windows(const struct api_context *c, const struct window *windows, size_t n,
+                      struct err *err)
+{
+    if (!window_has_zone(windows, n))
+        return 0;
+    return view_check_min_protocol_version(c->view, c->step->conf, WINDOW_ZONES_SINCE,
+                                           "time zones in windows", "give the windows in UTC", err);
+}
+
+static int check_power(const struct api_context *c, enum gate_verb verb, const char *host,
+                       struct err *err)
+{
+    const struct view_host *h = view_find(c->view, host);
+    if (h == NULL && state_power(c->state, host) == NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", host);
+    if (verb != GATE_DRILL &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS,
+                                        "this command", "wake the host with skein drill", err) < 0)
+        return -(int)err->code;
+    if (verb == GATE_WAKE)
+        return 0;
+    if (step_votes(c->step->conf, host))
+        return err_set(err, ERR_CONFLICT,
+                       "%s is a voter, and voters cannot enter standby; to set the number of "
+                       "voters, run: skein config set raft.wanted 3",
+                       host);
+    if (h != NULL && h->summary != NULL && h->summary->vms > 0)
+        return err_set(err, ERR_CONFLICT,
+                       "VMs run on %s, and only an empty host can enter standby; try: %s", host,
+                       SHELL("skein drain %s", host));
+    if (h != NULL && h->capability != NULL && text_is(h->capability->power, "off"))
+        return err_set(err, ERR_UNSUPPORTED,
+                       "%s cannot enter standby: add its BMC with skein bmc add, or set "
+                       "power.driver in its configuration",
+                       host);
+    /* The leader repeats the check before the standby, when it has heard from all hosts. */
+    if (h == NULL || h->capability == NULL || !view_reachable(h))
+        return 0;
+    _cleanup_(departures_done) struct departures d = departures_open(c->step, c->view, c->state);
+    return departure_check(&d, host, verb == GATE_DRILL ? DEPARTURE_WAKE_TEST : DEPARTURE_STANDBY,
+                           err);
+}
+
+/* A disk's new place is on the VM's own host. */
+static int check_copy(const struct gate_vote *vote, const struct migration_choice *how,
+                      const struct view_host *at, struct err *err)
+{
+    const Skein__HostCapability *cap = at->capability;
+    if (strcmp(at->name, vote->to) != 0)
+        return err_set(err, ERR_CONFLICT, "VM %s is on %s, not on %s", vote->vm, at->name,
+                       vote->to);
+    for (size_t i = 0; cap != NULL && i < cap->n_storage; i++)
+        if (strcmp(cap->storage[i]->name, how->pool) == 0)
+            return 0;
+    return err_set(err, ERR_NOT_FOUND, "%s has no active pool \"%s\"; try: virsh pool-list",
+                   at->name, how->pool);
+}
+
+/* One that names nobody would approve nothing, and nobody would know why. */
+static int check_standing(const struct api_context *c, const struct order *order, struct err *err)
+{
+    if (api_check_windows(c, order->windows, order->n_windows, err) < 0)
+        return -(int)err->code;
+    if (order->to_hosts[0] != '\0')
+        return api_check_site_drain(c, order, err);
+    if (order->until_revoked && view_check_min_protocol_version(
+                                    c->view, c->step->conf, VIEW_SPEAKS_AUTO, "automation levels",
+                                    "use skein order add until then", err) < 0)
+        return -(int)err->code;
+    if (order_names_emergencies(order) &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_EMERGENCY,
+                                        "approvals for emergencies",
+                                        "make the whole policy automatic", err) < 0)
+        return -(int)err->code;
+    if (order->alerts_from[0] != '\0' &&
+        !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_ALERTS))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "not all voters support alerts yet: upgrade their agents");
+    for (size_t i = 0; i < order->n_hosts; i++)
+        if (view_find(c->view, order->hosts[i]) == NULL)
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
+                           order->hosts[i]);
+    return 0;
+}
+
+/* What the VM's host would refuse when people have approved it already. */
+static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *how,
+                      struct err *err)
+{
+    bool stopped = vm->has_state && vm->state == SKEIN__VM_STATE__VM_STOPPED;
+    if (how->mode == MIGRATE_OFFLINE && !stopped)
+        return err_set(err, ERR_CONFLICT, "VM %s is not shut off, so it cannot be migrated offline",
+                       vm->name);
+    if (how->mode != MIGRATE_OFFLINE && stopped &&
+        (vm->local_disk_mib > 0 || how->storage != MIGRATE_STORAGE_NONE))
+        return err_set(
+            err, ERR_CONFLICT,
+            "VM %s is shut off, and Skein copies a local disk only while its VM is "
+            "active; on the VM's host, run: %s; then run: %s",
+            vm->name,
+            SHELL("virsh start --paused %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)),
+            SHELL("skein migrate --copy-storage %s",
+                  shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
+    if (how->mode != MIGRATE_OFFLINE && stopped)
+        return err_set(err, ERR_CONFLICT, "VM %s is shut off; try: --mode offline", vm->name);
+    if (migrate_is_postcopy(how->mode) && !vm->postcopy_allowed)
+        return err_set(err, ERR_DENIED,
+                       "VM %s does not allow post-copy (postcopy_allowed in its metadata)",
+                       vm->name);
+    if (how->storage != MIGRATE_STORAGE_NONE && vm->has_local_disk_mib && vm->local_disk_mib == 0 &&
+        !disk_copy_has_read_only_files(vm, how))
+        return err_set(err, ERR_CONFLICT, "VM %s has no local disk; omit --copy-storage", vm->name);
+    return 0;
+}
+
+static int check_disks(const struct api_context *c, const Skein__VmDetail *vm,
+                       const struct migration_choice *asked, const struct view_host *from,
+                       const struct view_host *to, struct err *err)
+{
+    const struct site_mapping_facts facts = {state_settings(c->state), c->view, vm,
+                                             from->capability, to->capability};
+    struct migration_choice how = *asked;
+    struct site_map map;
+    if (site_mapping_make(&facts, from->name, to->name, how.storage != MIGRATE_STORAGE_NONE, &map,
+                          err) < 0)
+        return err_wrap(err, "%s", err->cause);
+    how.between_sites = site_mapping_crosses(&facts, from->name, to->name);
+    const struct disk_move move = {vm, &how, to->name, &map};
+    if (migration_check(&how, err) < 0 || disk_check_choice(&move, to->capability, err) < 0 ||
+        shared_files_check_return(c->view, &move, err) < 0)
+        return -(int)err->code;
+    return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
+}
+
+/* A host still lists a VM for a moment after the VM has migrated away. */
+static bool has_just_left(const struct api_context *c, const char *uuid, const char *host)
+{
+    _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, host);
+    return json_find_object_by_string(vms, "uuid", uuid) == NULL;
+}
+
+static int check_start(const struct api_context *c, const char *name, struct err *err)
+{
+    const struct view_host *host = view_find(c->view, name);
+    if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_START_REQUESTS))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "not all voters support skein start yet; upgrade their agents");
+    if (host != NULL && host->capability != NULL &&
+        host->capability->speaks < VIEW_SPEAKS_START_REQUESTS)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "the agent on %s cannot start VMs yet; upgrade it, or use --host", name);
+    return 0;
+}
+
+/* Refuses to move a VM during a backup. Call this before the disk checks, because following their
+ * advice could damage the backup. */
+static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
+{
+    struct blocker b;
+    const char *name = vm->name != NULL ? vm->name : vm->uuid;
+    for (size_t i = 0; i < vm->n_blockers; i++) {
+        blocker_read(vm->blockers[i], name, &b);
+        if (strcmp(b.code, "BACKUP") == 0)
+            return err_set_cause(err, ERR_CONFLICT, "BACKUP",
+                                 "BACKUP: VM %s cannot move now: %s; %s", name, b.said, b.remedy);
+    }
+    return 0;
+}
+
+/* A request for a move is answered at once where it is plain that there will be no plan. */
+int api_check_request(const struct api_context *c, const struct gate_vote *vote, struct err *err)
+{
+    const struct view_host *from;
+    if (gate_verb_is_wake_standby_or_wake_test(vote->verb))
+        return check_power(c, vote->verb, vote->to, err);
+    if (vote->verb == GATE_ORDER)
+        return check_standing(c, &vote->order, err);
+    if (vote->verb == GATE_APPROVE)
+        return leader_reject_drain_self_approval(c->duty, c->state, vote, err);
+    if (vote->verb != GATE_MIGRATE)
+        return 0;
+    if (vote->n_with > 0 &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_GROUP_REQUESTS,
+                                        "requests for VMs that a rule keeps together",
+                                        "drain the host", err) < 0)
+        return -(int)err->code;
+    if (vote->privileged &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_THRESHOLDS,
+                                        "privileged VMs", "omit --privileged", err) < 0)
+        return -(int)err->code;
+    if (start_request_is(vote->parameters))
+        return check_start(c, vote->to, err);
+    const Skein__VmDetail *vm = view_vm(c->view, vote->uuid, &from);
+    if (vm == NULL)
+        return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",
+                       vote->vm[0] != '\0' ? vote->vm : "?", vote->uuid);
+    const char *name = vote->vm[0] != '\0' ? vote->vm : vote->uuid;
+    struct migration_choice how;
+    gate_how(vote->parameters, &how);
+    if (how.accepted != 0 && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LOSSES))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "not all voters support --accept-loss yet; upgrade their agents");
+    if (how.rdma && view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_RDMA,
+                                                    "RDMA", "omit --rdma", err) < 0)
+        return -(int)err->code;
+    if (check_no_backup(vm, err) < 0)
+        return -(int)err->code;
+    if (how.mode == MIGRATE_STORAGE)
+        return check_copy(vote, &how, from, err) < 0 ? -(int)err->code
+                                                     : check_disks(c, vm, &how, from, from, err);
+    if (how.plain &&
+        !admin_excepts(state_admin(c->state), vote->uuid, ADMIN_WITHOUT_TLS, c->step->now.wall))
+        return err_set(
+            err, ERR_DENIED,
+            "VM %s must migrate over TLS, unless an admin grants an exception (skein except)",
+            name);
+    const struct view_host *to = view_find(c->view, vote->to);
+    if (to == NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", vote->to);
+    if (from == to && has_just_left(c, vote->uuid, to->name))
+        return 0;
+    if (from == to)
+        return err_set(err, ERR_CONFLICT, "VM %s runs on %s already", name, vote->to);
+    if (how.mode == MIGRATE_OFFLINE &&
+        duplicate_vm_check_offline_move(c->view, state_ha(c->state), vote->uuid, to->name, err) < 0)
+        return -(int)err->code;
+    const Skein__HostCapability *source = from->capability, *dest = to->capability;
+    if (how.rdma && source != NULL && dest != NULL &&
+        (judge_rdma(from->name, source, NULL, err) < 0 ||
+         judge_rdma(to->name, dest, or_empty(dest->migration_address), err) < 0))
+        return -(int)err->code;
+    return check_mode(vm, &how, err) < 0 ? -(int)err->code
+                                         : check_disks(c, vm, &how, from, to, err);
+}

@@ -1,0 +1,41 @@
+/* agent_tasks.c - runs the core's tasks in child processes, and returns their results as events. */
+#include "agent/io/daemon/agent_priv.h"
+#include "agent/io/effects/child_tasks.h"
+#include "proto/base/log.h"
+
+/* With fewer VMs, even checking a plan takes only some tens of milliseconds. */
+#define TASK_MIN_VMS 500
+#define TASK_TIMEOUT_MS 120000 /* the longest tasks take seconds, also in a large fleet */
+
+struct started_task {
+    struct agent *agent;
+    struct task task;
+};
+
+static void on_task_done(void *arg, const struct err *err, struct buf *result)
+{
+    _cleanup_(freep) struct started_task *started = arg;
+    const struct event event = {
+        .kind = EVENT_TASK, .task = &started->task, .err = *err, .task_result = result};
+    agent_step(started->agent, &event);
+    started->task.release(started->task.context);
+}
+
+static bool start_task(void *arg, task_work *work, void *input, const struct task *task)
+{
+    struct agent *a = arg;
+    struct started_task *started = xmemdup(&(struct started_task){a, *task}, sizeof *started);
+    struct err err;
+    if (child_tasks_start(a->children, work, input, on_task_done, started, &err) == 0)
+        return true;
+    log_warn("a background task runs on the main loop instead: %s", err.msg);
+    free(started);
+    return false;
+}
+
+void agent_open_tasks(struct agent *a)
+{
+    a->children = child_tasks_open(&a->loop, TASK_TIMEOUT_MS);
+    a->task_runner = (struct task_runner){.min_vms = TASK_MIN_VMS, .start = start_task, .arg = a};
+    a->node_conf->tasks = &a->task_runner;
+}

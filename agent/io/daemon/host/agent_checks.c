@@ -1,0 +1,293 @@
+/* agent_checks.c - what this host reports to the leader (HostChecks): its settings, the users'
+ * certificates that it has seen, its round-trip times to other sites, and problems with receivers,
+ * issuers and the revocation list. */
+#include "agent/core/base/health_report.h"
+#include "agent/core/findings/quorum.h"
+#include "agent/core/orders/settings.h"
+#include "agent/core/state/state.h"
+#include "agent/io/base/state_file.h"
+#include "agent/io/certificates/ending.h"
+#include "agent/io/certificates/renewer.h"
+#include "agent/io/certificates/trust_store.h"
+#include "agent/io/consensus/voter_groups.h"
+#include "agent/io/daemon/agent_priv.h"
+#include "agent/io/daemon/archive/agent_archive.h"
+#include "agent/io/host/unapplied_edits.h"
+#include "agent/io/integrations/notifier.h"
+#include "agent/io/integrations/prometheus.h"
+#include "agent/io/integrations/publish.h"
+#include "proto/base/clock.h"
+#include "proto/canon.h"
+#include "proto/codec.h"
+
+#define REPORT_MS 3000 /* as often as the host is observed */
+#define FILES_MS 60000 /* between two readings of the certificates */
+#define LAG_MS 30000   /* in which a host normally learns of new voters or settings */
+#define USERS_FILE "users.json"
+#define USERS_MAX 256 /* in a report */
+#define CONSENT_DISABLED (-1)
+/* This link disables skein-hostd. An upgrade creates it if the agent may still need root. */
+#define SINGLE_PROCESS_LINK "/etc/systemd/system/skein-agent.service.d/00-single-process.conf"
+
+struct agent_checks {
+    uv_timer_t timer;
+    bool started;
+    msec files_read_at;      /* wall; 0: they must be read again */
+    msec voucher_checked_at; /* likewise */
+    msec changed_at;         /* mono; of agent_checks_again */
+    msec crl_expires_at;     /* 0: not soon */
+    msec noted_consent;      /* time of the last HA command that skein-hostd accepted; 0: none */
+    json_t *users;           /* the name to [not before, not after] of the newest certificate */
+    json_t *behind;          /* what lags on which host, and since when (mono) */
+    struct prometheus *prometheus;
+};
+
+void agent_checks_user(const struct agent *a, const struct api_client *user)
+{
+    json_t *users = a->checks->users;
+    if (json_integer_value(json_array_get(json_object_get(users, user->name), 1)) >=
+        user->not_after)
+        return;
+    json_object_set_new(
+        users, user->name,
+        json_pack("[I, I]", (json_int_t)user->not_before, (json_int_t)user->not_after));
+    state_file_write(a->config->state_dir, USERS_FILE, users);
+}
+
+static void report_users(const struct agent *a, Skein__HostChecks *checks)
+{
+    checks->users = xcalloc(json_object_size(a->checks->users), sizeof(Skein__UserCertificate *));
+    JSON_EACH_MEMBER (name, life, a->checks->users) {
+        if (checks->n_users == USERS_MAX || roster_by_name(trust_roster(a->trust), name) == NULL)
+            continue;
+        Skein__UserCertificate *u = codec_new_message(&skein__user_certificate__descriptor);
+        u->person = xstrdup(name);
+        CODEC_SET(u, since_ms, (uint64_t)json_integer_value(json_array_get(life, 0)));
+        CODEC_SET(u, expires_at_ms, (uint64_t)json_integer_value(json_array_get(life, 1)));
+        checks->users[checks->n_users++] = u;
+    }
+}
+
+static void report_consensus(const struct agent *a, Skein__HostChecks *checks)
+{
+    struct consensus_status raft = {0};
+    if (a->council != NULL)
+        voter_groups_status(a->council, &raft);
+    if (raft.snapshot_failure.code != ERR_OK)
+        health_report(checks, CHECK_RAFT_SNAPSHOT_FAILS, "raft", "cannot take a Raft snapshot: %s",
+                      raft.snapshot_failure.msg);
+}
+
+static void report_crl(const struct agent_checks *c, msec wall, Skein__HostChecks *checks)
+{
+    if (c->crl_expires_at == 0)
+        return;
+    health_report(checks, CHECK_CRL_EXPIRES, "crl",
+                  c->crl_expires_at > wall
+                      ? "the certificate revocation list expires at %s; after that, no migration "
+                        "can start"
+                      : "the certificate revocation list expired at %s, so no migration can start",
+                  TIME_TEXT(c->crl_expires_at));
+}
+
+/* Notes that a host lags in some respect. True once that has lasted too long to be a delay. */
+static bool lags(const struct agent *a, json_t *behind, const char *respect, const char *host)
+{
+    _cleanup_(freep) char *key = xasprintf("%s %s", respect, host);
+    const json_t *known = json_object_get(a->checks->behind, key);
+    msec now = clock_since_power(), since = known != NULL ? json_integer_value(known) : now;
+    json_object_set_new(behind, key, json_integer(since));
+    return now - since >= LAG_MS;
+}
+
+static void report_host(const struct agent *a, const struct view_host *h, json_t *behind,
+                        Skein__HostChecks *checks)
+{
+    const Skein__HostChecks *theirs = h->capability != NULL ? h->capability->checks : NULL;
+    uint64_t version = (uint64_t)settings_changed_at(state_settings(node_state(a->node)));
+    if (h->summary->has_voters && h->summary->voters < a->node_conf->group.number &&
+        lags(a, behind, "voters", h->name))
+        health_report(
+            checks, CHECK_VOTERS_UNKNOWN, h->name,
+            "host %s cannot verify the current voters, so no VM can migrate to or from it",
+            h->name);
+    /* A host without a hypervisor sends no new reports. */
+    if (theirs == NULL || !h->summary->hypervisor_ok)
+        return;
+    if (theirs->settings_ms < version && lags(a, behind, "settings", h->name))
+        health_report(checks, CHECK_SETTINGS_DIFFER, h->name,
+                      "host %s has not accepted the latest cluster settings", h->name);
+    if (theirs->settings_ms > version && settings_count(a->node_conf->settings) > 0 &&
+        lags(a, behind, "lost", ""))
+        health_report(checks, CHECK_SETTINGS_DIFFER, "lost",
+                      "the hosts have newer cluster settings than the voters, which have lost "
+                      "state; the next change replaces them, so set all values again");
+}
+
+/* The leader reports hosts that fall behind, because such a host may not notice that itself. */
+static void report_hosts(struct agent *a, Skein__HostChecks *checks)
+{
+    const struct view *view = node_view(a->node);
+    json_t *behind = json_object();
+    bool leads = strcmp(node_planner(a->node), a->config->host) == 0;
+    for (size_t i = 0; leads && i < view_count(view); i++) {
+        const struct view_host *h = view_at(view, i);
+        if (h->summary != NULL && quorum_reaches(view, a->node_conf, h->name, agent_now()))
+            report_host(a, h, behind, checks);
+    }
+    json_decref(a->checks->behind);
+    a->checks->behind = behind;
+}
+
+/* An admin who renews their own certificate signs the roster with the new one. */
+static void note_roster_signer(const struct agent *a)
+{
+    const struct subject *signer = &trust_roster(a->trust)->signer;
+    struct api_client user = {.not_before = signer->not_before, .not_after = signer->not_after};
+    memcpy(user.name, signer->name, sizeof user.name);
+    if (json_object_get(a->checks->users, user.name) != NULL)
+        agent_checks_user(a, &user);
+}
+
+/* The date decides, not a timer, because a clock can be stepped and a host can be in standby. */
+static void read_files(struct agent *a, msec wall)
+{
+    struct agent_checks *c = a->checks;
+    if (llabs(wall - c->files_read_at) < FILES_MS)
+        return;
+    if (c->files_read_at != 0 && llabs(wall - c->files_read_at) > (msec)2 * FILES_MS)
+        renewer_look(a->renewer);
+    c->files_read_at = wall;
+    c->crl_expires_at = ending_of_crl(a->config, wall);
+    agent_watch_certificates(a);
+    note_roster_signer(a);
+}
+
+/* Every voter runs the queries, so that a new leader has the values at once. */
+static void poll_prometheus(const struct agent *a, Skein__HostChecks *checks)
+{
+    const struct node_conf *conf = a->node_conf;
+    if (!a->checks->started)
+        return;
+    prometheus_poll(a->checks->prometheus,
+                    step_votes(conf, conf->host) ? settings_values(conf->settings) : NULL,
+                    agent_now().mono);
+    prometheus_report(a->checks->prometheus, node_view(a->node),
+                      strcmp(node_planner(a->node), conf->host) == 0, checks);
+}
+
+/* Sends the command that enabled HA to skein-hostd, and reports a finding if it is refused. */
+static void report_consent(struct agent *a, Skein__HostChecks *checks)
+{
+    const Skein__Vote *vote;
+    struct err err;
+    if (a->node == NULL || !node_get_ha_enable_command_from_leader(a->node, &vote))
+        return;
+    msec current = vote != NULL ? (msec)vote->at_ms : CONSENT_DISABLED;
+    if (current == a->checks->noted_consent)
+        return;
+    if (hostd_record_ha_enable_command(vote, &err) == 0)
+        a->checks->noted_consent = current;
+    else if (vote != NULL)
+        health_report(checks, CHECK_HA_INEFFECTIVE, "hostd", "%s", err.msg);
+}
+
+/* Creates the host's checks, with the findings that depend on whether skein-hostd is used. */
+static Skein__HostChecks *new_checks(struct agent *a)
+{
+    if (hostd_is_connected()) {
+        Skein__HostChecks *checks = hostd_list_unapplied_vm_xml_edits();
+        report_consent(a, checks);
+        return checks;
+    }
+    Skein__HostChecks *checks = codec_new_message(&skein__host_checks__descriptor);
+    unapplied_edits_add_findings(a->config->host_dir, checks);
+    if (access(SINGLE_PROCESS_LINK, F_OK) == 0)
+        health_report(checks, CHECK_AGENT_IS_ROOT, "agent",
+                      "the agent still runs as root, because its configuration may need that");
+    return checks;
+}
+
+static void report(struct agent *a)
+{
+    Skein__HostCapability *own = a->node_conf->own->capability;
+    msec wall = clock_wall();
+    Skein__HostChecks *checks = new_checks(a);
+    read_files(a, wall);
+    agent_settings_report(a, checks);
+    notifier_report(a->notifier, checks);
+    publish_report(checks);
+    agent_archive_report(a, checks);
+    poll_prometheus(a, checks);
+    renewer_report(a->renewer, checks);
+    report_crl(a->checks, wall, checks);
+    report_users(a, checks);
+    if (a->store != NULL && store_snapshot_problem(a->store) != NULL)
+        health_report(checks, CHECK_SNAPSHOT_NOT_STORED, "snapshot", "%s",
+                      store_snapshot_problem(a->store));
+    report_consensus(a, checks);
+    if (a->backups.failure.code != ERR_OK)
+        health_report(checks, CHECK_BACKUP_FAILS, "backup", "cannot write the automatic backup: %s",
+                      a->backups.failure.msg);
+    if (a->node != NULL)
+        report_hosts(a, checks);
+    agent_report_round_trips(a, own->checks, checks);
+    skein__host_checks__free_unpacked(own->checks, NULL);
+    own->checks = checks;
+}
+
+void agent_checks_again(struct agent *a)
+{
+    a->checks->files_read_at = a->checks->voucher_checked_at = 0;
+    a->checks->changed_at = clock_since_power();
+    report(a);
+}
+
+void agent_open_checks(struct agent *a)
+{
+    a->checks = xcalloc(1, sizeof *a->checks);
+    _cleanup_json_ json_t *known = state_file_read(a->config->state_dir, USERS_FILE);
+    a->checks->users = json_is_object(known) ? TAKE_PTR(known) : json_object();
+    a->checks->prometheus = prometheus_new();
+    a->node_conf->external = prometheus_results(a->checks->prometheus);
+    report(a);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct agent *a = timer->data;
+    msec wall = clock_wall();
+    report(a);
+    /* A host that has just been revoked is forgotten as soon as its links have closed. */
+    if (a->checks->changed_at != 0 && clock_since_power() - a->checks->changed_at < LAG_MS)
+        agent_keep_hosts(a);
+    if (a->council == NULL || llabs(wall - a->checks->voucher_checked_at) < FILES_MS)
+        return;
+    a->checks->voucher_checked_at = wall;
+    voter_groups_renew_voucher(a->council);
+}
+
+void agent_start_checks(struct agent *a)
+{
+    struct agent_checks *c = a->checks;
+    uv_timer_init(&a->loop, &c->timer);
+    c->timer.data = a;
+    c->started = true;
+    uv_timer_start(&c->timer, on_timer, REPORT_MS, REPORT_MS);
+}
+
+void agent_stop_checks(struct agent *a)
+{
+    if (a->checks != NULL && a->checks->started)
+        uv_close((uv_handle_t *)&a->checks->timer, NULL);
+}
+
+void agent_free_checks(struct agent *a)
+{
+    if (a->checks == NULL)
+        return;
+    json_decref(a->checks->users);
+    json_decref(a->checks->behind);
+    prometheus_free(a->checks->prometheus);
+    free(TAKE_PTR(a->checks));
+}

@@ -1,0 +1,156 @@
+#include "agent/io/daemon/host/agent_start_gate.h"
+
+#include <stdio.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "agent/core/execution/start_gate.h"
+#include "agent/io/base/background.h"
+#include "agent/io/daemon/agent_priv.h"
+#include "agent/io/hypervisor/start_gate.h"
+#include "proto/base/log.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+
+#define BACKLOG 128
+
+struct gate_caller {
+    uv_pipe_t pipe;
+    struct gate_socket *socket;
+    struct gate_caller *next;
+    uint64_t token; /* 0: the line is incomplete */
+    char line[96];
+    size_t len;
+};
+
+struct gate_socket {
+    uv_pipe_t pipe;
+    struct agent *agent;
+    struct gate_caller *callers;
+    uint64_t asked;
+};
+
+static void hang_up(struct gate_caller *c)
+{
+    struct gate_caller **at = &c->socket->callers;
+    while (*at != c)
+        at = &(*at)->next;
+    *at = c->next;
+    uv_close((uv_handle_t *)&c->pipe, background_free_handle_data);
+}
+
+/* Reads the files that libvirt's hook has left, to audit overrides and handle deferred starts. */
+static void take_hook_files(struct agent *a)
+{
+    _cleanup_json_ json_t *files = hostd_is_connected()
+                                       ? hostd_take_start_gate_events()
+                                       : start_gate_take_events(a->config->host_dir);
+    JSON_EACH (fields, json_object_get(files, "overrides"))
+        agent_record(a, "ha.gate_overridden", "O", fields);
+    JSON_EACH (uuid, json_object_get(files, "deferred")) {
+        Skein__ApiCall call = SKEIN__API_CALL__INIT;
+        call.method = (char *)"deferred";
+        call.path = (char *)json_string_value(uuid);
+        agent_step(a, &(struct event){.kind = EVENT_API, .token = START_GATE_TOKEN, .call = &call});
+    }
+}
+
+/* Any line that is not a question says that the hook has left files for the agent. */
+static void line_received(struct gate_caller *c)
+{
+    struct gate_socket *g = c->socket;
+    Skein__ApiCall call = SKEIN__API_CALL__INIT;
+    char kind[16], listed[16], uuid[UUID_SIZE];
+    if (sscanf(c->line, "%15s %15s %36s", kind, listed, uuid) != 3 || !uuid_is_valid(uuid)) {
+        take_hook_files(g->agent);
+        hang_up(c);
+        return;
+    }
+    call.method = kind;
+    call.query = listed;
+    call.path = uuid;
+    c->token = START_GATE_TOKEN | ++g->asked;
+    agent_step(g->agent, &(struct event){.kind = EVENT_API, .token = c->token, .call = &call});
+}
+
+static void give_buffer(uv_handle_t *handle, size_t suggested _unused_, uv_buf_t *ret)
+{
+    struct gate_caller *c = handle->data;
+    *ret = uv_buf_init(c->line + c->len, (unsigned)(sizeof c->line - 1 - c->len));
+}
+
+static void bytes_received(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer _unused_)
+{
+    struct gate_caller *c = stream->data;
+    if (n < 0) {
+        hang_up(c);
+        return;
+    }
+    c->len += (size_t)n;
+    if (c->token == 0 && strchr(c->line, '\n') != NULL)
+        line_received(c);
+}
+
+static void connected(uv_stream_t *stream, int status)
+{
+    struct gate_socket *g = stream->data;
+    if (status < 0)
+        return;
+    struct gate_caller *c = xcalloc(1, sizeof *c);
+    uv_pipe_init(stream->loop, &c->pipe, 0);
+    c->pipe.data = c;
+    c->socket = g;
+    c->next = g->callers;
+    g->callers = c;
+    if (uv_accept(stream, (uv_stream_t *)&c->pipe) < 0 ||
+        uv_read_start((uv_stream_t *)&c->pipe, give_buffer, bytes_received) < 0)
+        hang_up(c);
+}
+
+struct gate_socket *gate_socket_open(struct agent *a)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" START_GATE_SOCKET, a->config->state_dir);
+    struct gate_socket *g = xcalloc(1, sizeof *g);
+    uv_pipe_init(&a->loop, &g->pipe, 0);
+    g->pipe.data = g;
+    g->agent = a;
+    unlink(path);
+    int rc = strlen(path) < sizeof((struct sockaddr_un){0}).sun_path ? uv_pipe_bind(&g->pipe, path)
+                                                                     : UV_ENAMETOOLONG;
+    if (rc == 0)
+        rc = uv_listen((uv_stream_t *)&g->pipe, BACKLOG, connected);
+    take_hook_files(a);
+    if (rc == 0)
+        return g;
+    log_warn("the start gate cannot listen on %s: %s", path, uv_strerror(rc));
+    gate_socket_close(g);
+    return NULL;
+}
+
+void gate_socket_close(struct gate_socket *g)
+{
+    if (g == NULL)
+        return;
+    while (g->callers != NULL)
+        hang_up(g->callers);
+    uv_close((uv_handle_t *)&g->pipe, background_free_handle_data);
+}
+
+bool gate_socket_answered(struct gate_socket *g, uint64_t token, const void *text, size_t len)
+{
+    struct gate_caller *c = g != NULL ? g->callers : NULL;
+    if (!start_gate_is_token(token))
+        return false;
+    while (c != NULL && c->token != token)
+        c = c->next;
+    if (c == NULL)
+        return true;
+    _cleanup_json_ json_t *answer = json_loadb(text, len, 0, NULL);
+    const char *refusal = json_string_value(json_object_get(answer, "refusal"));
+    const char *line = refusal != NULL ? refusal : START_GATE_YES;
+    uv_buf_t buffer = uv_buf_init((char *)(uintptr_t)line, (unsigned)strlen(line));
+    if (answer != NULL)
+        uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1);
+    hang_up(c);
+    return true;
+}

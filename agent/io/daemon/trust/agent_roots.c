@@ -1,0 +1,165 @@
+#include "agent/io/daemon/trust/agent_roots.h"
+
+#include <stdio.h>
+
+#include "agent/core/state/state.h"
+#include "agent/io/certificates/revoker.h"
+#include "agent/io/daemon/cluster/mesh.h"
+#include "agent/io/daemon/trust/agent_audit.h"
+#include "agent/io/effects/jobs.h"
+#include "proto/base/clock.h"
+#include "proto/base/log.h"
+#include "proto/codec.h"
+
+/* What is written of others' roots: they are kept for ever, and anybody in the mesh can vary them.
+ */
+#define REFUSAL_EVERY_MS 60000
+#define REFUSALS_AT_ONCE 20
+
+const struct trust_roots *agent_get_root_cas(const struct agent *a)
+{
+    const struct trust *trust = trust_of(a->trust);
+    return trust->roots(trust);
+}
+
+/* ---- the hypervisor ---- */
+
+static bool goes_to_revoked(void *arg, const struct hv_move *move)
+{
+    return revoked_names(arg, USE_LIBVIRT, move->to);
+}
+
+static void revoker_done(void *arg, const struct revoked *revoked, unsigned ended,
+                         const struct err *err)
+{
+    struct agent *a = arg;
+    if (err->code == ERR_OK)
+        agent_pass_trust_settings_to_hypervisor(a);
+    if (err->code != ERR_OK && strcmp(err->msg, a->roots.complaint) != 0)
+        log_warn("the hypervisor does not enforce the new revocation list yet: %s", err->msg);
+    snprintf(a->roots.complaint, sizeof a->roots.complaint, "%s",
+             err->code != ERR_OK ? err->msg : "");
+    if (revoked == NULL)
+        return;
+    unsigned aborted = jobs_abort_moves(a->jobs, goes_to_revoked, (void *)(uintptr_t)revoked);
+    log_info("the hypervisor now enforces the new revocation list: closed %u sessions, aborted %u "
+             "migrations",
+             ended, aborted);
+    agent_record(a, "revocations.held", "{s:I, s:i}", "revocations",
+                 (json_int_t)agent_get_root_cas(a)->revocations, "sessions_ended", (int)ended);
+}
+
+static void open_revoker(struct agent *a)
+{
+    const struct config *config = a->config;
+    if (!config_drives_libvirt(config) ||
+        (config->tls_libvirt_crl[0] == '\0' && config->tls_qemu_crl[0] == '\0'))
+        return;
+    a->roots.revoker = revoker_open(&(struct revoker_conf){
+        .loop = &a->loop,
+        .state_dir = config->host_dir,
+        .apply = hostd_is_connected() ? hostd_apply_crls : NULL,
+        .libvirt_crl = config->tls_libvirt_crl,
+        .qemu_crl = config->tls_qemu_crl,
+        .arg = a,
+        .done = revoker_done,
+    });
+}
+
+static void tell_hypervisor(struct agent *a)
+{
+    if (a->roots.revoker != NULL)
+        revoker_take(a->roots.revoker, agent_get_root_cas(a)->machines, agent_get_root_cas(a)->crl);
+    else
+        agent_pass_trust_settings_to_hypervisor(a);
+}
+
+/* ---- life ---- */
+
+void agent_open_roots(struct agent *a)
+{
+    a->roster_followed = trust_roster(a->trust)->version;
+    a->roots.refusals = (struct pace){.every = REFUSAL_EVERY_MS, .burst = REFUSALS_AT_ONCE};
+    open_revoker(a);
+    tell_hypervisor(a);
+    a->roots.is_open = true;
+}
+
+/* ---- peers ---- */
+
+void agent_roots_tell(struct agent *a, const char *host)
+{
+    Skein__Frame frame = SKEIN__FRAME__INIT;
+    struct err err;
+    frame.kind_case = SKEIN__FRAME__KIND_ROOTS;
+    frame.roots = state_roots_message(agent_get_root_cas(a));
+    if (host == NULL)
+        agent_audit_tell_all(a->audit, &frame);
+    else
+        mesh_send(a->mesh, host, &frame, &err);
+    skein__roots__free_unpacked(frame.roots, NULL);
+}
+
+static int reload_users(struct agent *a, struct err *err)
+{
+    tell_hypervisor(a);
+    int rc = transport_reload(mesh_get_transport(a->mesh), err); /* disconnects revoked hosts */
+    return rc < 0 ? rc : notary_reload(agent_audit_notary(a->audit), clock_wall(), err);
+}
+
+/* A peer repeats itself each time it is linked. */
+static void refuse(struct agent *a, const char *from, const struct err *err)
+{
+    if (strcmp(err->msg, a->roots.refusal) == 0 ||
+        !pace_take(&a->roots.refusals, (msec)uv_now(&a->loop)))
+        return;
+    snprintf(a->roots.refusal, sizeof a->roots.refusal, "%s", err->msg);
+    log_warn("rejected the root CA and roster update from %s: %s: %s", from, err_name(err->code),
+             err->msg);
+    agent_record(a, "roots.refused", "{s:s, s:s, s:s}", "from", from, "code", err_name(err->code),
+                 "reason", err->msg);
+}
+
+int agent_install_newer_cas_and_roster(struct agent *a, const char *from,
+                                       const struct trust_roots *told, struct err *err)
+{
+    bool changed = false;
+    int rc = trust_adopt(a->trust, told, clock_wall(), &changed, err);
+    if (rc < 0)
+        refuse(a, from, err);
+    if (rc < 0 || !changed)
+        return rc;
+    struct err why = {0};
+    log_info("applied the root CA and roster update from %s: roster version %llu, revocation list "
+             "number %llu",
+             from, (unsigned long long)agent_get_root_cas(a)->roster_version,
+             (unsigned long long)agent_get_root_cas(a)->revocations);
+    if (reload_users(a, &why) < 0)
+        log_err(&why, "roots");
+    agent_reload_after_root_ca_change(a);
+    agent_roots_tell(a, NULL);
+    return 0;
+}
+
+static char *copy_as_text(const ProtobufCBinaryData *bytes)
+{
+    return xasprintf("%.*s", (int)bytes->len, bytes->data != NULL ? (char *)bytes->data : "");
+}
+
+void agent_roots_told(struct agent *a, const char *host, const Skein__Roots *roots)
+{
+    _cleanup_(freep) char *machines = copy_as_text(&roots->machines),
+                          *people = copy_as_text(&roots->people);
+    _cleanup_(freep) char *crl = copy_as_text(&roots->crl), *roster = copy_as_text(&roots->roster);
+    struct err err;
+    agent_install_newer_cas_and_roster(
+        a, host, &(struct trust_roots){machines, people, crl, roster, 0, 0, 0}, &err);
+}
+
+int agent_roots_reload(struct agent *a, struct err *err)
+{
+    int rc = trust_reload(a->trust, clock_wall(), err);
+    if (rc < 0)
+        refuse(a, a->config->host, err);
+    return rc < 0 ? rc : reload_users(a, err);
+}

@@ -1,0 +1,33 @@
+/* bmc.h - what this machine's BMC measures: air, power. It is asked by a program of its own, now
+ * and then, and nobody waits for it: a slow, silent or hung BMC costs its own readings and nothing
+ * else. */
+#ifndef SKEIN_AGENT_IO_HOST_SENSORS_BMC_H
+#define SKEIN_AGENT_IO_HOST_SENSORS_BMC_H
+
+#include "agent/io/host/sensors/hwmon.h"
+
+struct bmc_conf {
+    const char *bmc; /* "auto": through /dev/ipmi0 where there is one; "off"; else its address,
+                        which wants: */
+    const char *user, *password_file;
+    const char *program; /* that asks; NULL: skein-bmc */
+    const char *cache;   /* a folder; NULL: none, so that each reading takes longer */
+    /* With "auto" and no /dev/ipmi0, the host's BMC record is used (device_files.h). May be NULL.
+     */
+    const char *record_directory, *host;
+};
+
+struct bmc; /* opaque */
+
+struct bmc *bmc_new(const struct bmc_conf *conf); /* copies */
+void bmc_free(struct bmc *bmc);                   /* NULL is fine; ends what asks */
+/* Adds what it said last, if that is not old, and sees to it that it is asked again. Never blocks.
+ */
+void bmc_read(struct bmc *bmc, struct sensor_list *list);
+/* Waits until it has answered once, or did not, at most so long. */
+void bmc_wait(struct bmc *bmc, msec patience);
+
+/* Lines of skein-bmc: adds its sensors, of the chip "bmc". Others are left out. */
+void bmc_parse(char *text, struct sensor_list *list);
+
+#endif

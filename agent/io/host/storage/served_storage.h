@@ -1,0 +1,11 @@
+/* served_storage.h - detects the storage that this host provides to other machines. Blocks. */
+#ifndef SKEIN_AGENT_IO_HOST_STORAGE_SERVED_STORAGE_H
+#define SKEIN_AGENT_IO_HOST_STORAGE_SERVED_STORAGE_H
+
+#include <stddef.h>
+
+/* Lists those of "Ceph", "Gluster", "NFS" and "iSCSI" that the host serves. Free the list with
+ * texts_free(). root precedes the paths below /proc, /sys and /var, and is normally "". */
+size_t served_storage_list(const char *root, char ***ret);
+
+#endif

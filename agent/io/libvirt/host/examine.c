@@ -1,0 +1,123 @@
+/* examine.c - what a host's libvirt has and VMs may want, and does not work: for
+ * people, before a VM is refused for it. */
+#include <stdio.h>
+
+#include "agent/io/config/host_security.h"
+#include "agent/io/config/libvirt_conf.h"
+#include "agent/io/libvirt/host/pool_list.h"
+#include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/storage/rbd.h"
+#include "proto/base/fd.h"
+#include "proto/base/texts.h"
+#include "tls/pki/file.h"
+
+static void examine_pools(virConnectPtr conn, struct hv_findings *f)
+{
+    _cleanup_(pool_list_done) struct pool_list active = {0};
+    struct err ignored;
+    if (pool_list_get(conn, &active, &ignored) < 0 || active.is_stale) {
+        size_t n;
+        char **hung = pool_list_find_hung(conn, &n);
+        for (size_t i = 0; i < n; i++)
+            finding_advise(f, "STORAGE_HUNG", "check the server or the device behind the pool",
+                           "storage pool %s does not respond", hung[i]);
+        texts_free(hung, n);
+        return; /* the list of inactive pools would hang too */
+    }
+    LIBVIRT_EACH (virStoragePool, pool, virConnectListAllStoragePools, conn,
+                  VIR_CONNECT_LIST_STORAGE_POOLS_INACTIVE) {
+        int wanted = 0;
+        if (virStoragePoolGetAutostart(pool, &wanted) == 0 && wanted)
+            finding_add(f, "POOL_INACTIVE", NULL,
+                        "storage pool %s has autostart enabled but is not active, so VMs with a "
+                        "disk in it cannot migrate to this host",
+                        virStoragePoolGetName(pool));
+    }
+}
+
+static void examine_networks(virConnectPtr conn, struct hv_findings *f)
+{
+    LIBVIRT_EACH (virNetwork, network, virConnectListAllNetworks, conn,
+                  VIR_CONNECT_LIST_NETWORKS_INACTIVE) {
+        int wanted = 0;
+        if (virNetworkGetAutostart(network, &wanted) == 0 && wanted)
+            finding_add(f, "NETWORK_INACTIVE", NULL,
+                        "network %s has autostart enabled but is not active, so VMs that use it "
+                        "cannot migrate to this host",
+                        virNetworkGetName(network));
+    }
+}
+
+/* A secret may be defined and never have been given its value. */
+static void examine_secrets(virConnectPtr conn, struct hv_findings *f)
+{
+    LIBVIRT_EACH (virSecret, secret, virConnectListAllSecrets, conn, 0) {
+        char uuid[VIR_UUID_STRING_BUFLEN] = "?";
+        size_t size = 0;
+        virSecretGetUUIDString(secret, uuid);
+        unsigned char *value = virSecretGetValue(secret, &size, 0);
+        if (value == NULL && virGetLastErrorCode() == VIR_ERR_NO_SECRET)
+            finding_add(f, "SECRET_EMPTY", NULL,
+                        "secret %s has no value, so disks that need it cannot be opened", uuid);
+        if (value != NULL)
+            explicit_bzero(value, size);
+        free(value);
+    }
+}
+
+static void examine_processor(virConnectPtr conn, struct hv_findings *f)
+{
+    _cleanup_(freep) char *text = virConnectGetCapabilities(conn);
+    if (text != NULL && strstr(text, "<domain type='kvm'") == NULL)
+        finding_advise(f, "NO_KVM",
+                       "enable virtualisation in the host's firmware, and load the kvm module",
+                       "KVM is not available on this host, so VMs are emulated and slow");
+}
+
+static void examine_sensors(struct sensors *sensors, struct hv_findings *f)
+{
+    struct sensors_reading r;
+    if (sensors == NULL)
+        return;
+    sensors_read(sensors, &r);
+    if (r.cpu == QUANTITY_UNKNOWN)
+        finding_advise(f, "NO_TEMPERATURE",
+                       "load the sensor driver (modprobe coretemp for Intel, k10temp for AMD), or "
+                       "set sensors.cpu to a sensor that skein sensors lists",
+                       "this host has no CPU temperature sensor, so thermal policies migrate no VM "
+                       "from or to it");
+}
+
+/* From these on libvirt hands QEMU the device by which any program may; before, the kernel must let
+ * unprivileged ones, and Debian 12's does not. */
+#define UFFD_LIBVIRT 10001000
+#define UFFD_QEMU 8000000
+
+static void examine_postcopy(virConnectPtr conn, struct hv_findings *f)
+{
+    unsigned long libvirt = 0, qemu = 0;
+    _cleanup_(fclosep) FILE *file = fopen("/proc/sys/vm/unprivileged_userfaultfd", "re");
+    bool allowed = file == NULL || fgetc(file) != '0';
+    virConnectGetLibVersion(conn, &libvirt);
+    virConnectGetVersion(conn, &qemu);
+    bool device = libvirt >= UFFD_LIBVIRT && qemu >= UFFD_QEMU && file_exists("/dev/userfaultfd");
+    if (!allowed && !device)
+        finding_advise(f, "NO_POSTCOPY",
+                       "echo vm.unprivileged_userfaultfd=1 >/etc/sysctl.d/60-postcopy.conf; "
+                       "sysctl --system",
+                       "post-copy migrations to this host fail, because the kernel denies QEMU the "
+                       "use of userfaultfd (vm.unprivileged_userfaultfd = 0)");
+}
+
+void libvirt_examine_host(virConnectPtr conn, struct sensors *sensors, struct hv_findings *ret)
+{
+    examine_pools(conn, ret);
+    examine_networks(conn, ret);
+    examine_secrets(conn, ret);
+    examine_processor(conn, ret);
+    examine_sensors(sensors, ret);
+    examine_postcopy(conn, ret);
+    rbd_examine(conn, ret);
+    host_security_check_firewalld(NULL, LIBVIRT_CONF_DIRECTORY, ret);
+    host_security_check_watchdog("", ret);
+}

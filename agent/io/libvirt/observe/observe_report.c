@@ -1,0 +1,247 @@
+/* observe_report.c - builds the result of an observation from what is known about the domains. */
+#include "agent/core/base/health.h"
+#include "agent/io/definition/xml_priv.h"
+#include "agent/io/host/last_run.h"
+#include "agent/io/libvirt/observe/observer.h"
+#include "agent/io/libvirt/vm/backup.h"
+#include "agent/io/libvirt/vm/state.h"
+#include "proto/base/clock.h"
+#include "proto/base/tidy.h"
+
+#define QEMU_OWN_MIB 40ULL   /* the part of QEMU's resident memory that is not the guest's */
+#define BUSY_AFTER_MS 300000 /* a shorter start or exit of a large VM is no finding */
+#define UNMEASURED_MAX 32    /* with more unmeasured VMs, the host's load would be understated */
+#define FINDINGS_MAX 64
+
+/* ---- the description ---- */
+
+static void fill_disks(const struct host_pools *pools, const struct domain_xml *xml,
+                       Skein__VmDetail *vm)
+{
+    uint64_t local = 0;
+    for (size_t i = 0; i < xml->n_disks; i++) {
+        char name[CODEC_NAME_MAX + 1];
+        bool shared;
+        const struct domain_disk *disk = &xml->disks[i];
+        host_disk_place(pools, disk, name, sizeof name, &shared);
+        if (disk->medium && !shared) /* a need by itself: definition/needs.c */
+            continue;
+        if (name[0] != '\0')
+            strings_add(&vm->storage, &vm->n_storage, name);
+        if (!shared)
+            local += host_disk_mib(disk);
+        else if (!host_disk_locked(xml, disk))
+            vm->has_unlocked = vm->unlocked = 1;
+        if (host_disk_unnamed(disk))
+            xml_add_blocker(vm, "DEVICE_UNNAMED", DEVICE_NAME_REMEDY,
+                            "disk %s is on a shared device that has no unique identifier",
+                            disk->target != NULL ? disk->target : "?");
+    }
+    host_tell_devices(xml, vm);
+    strings_sort(vm->storage, vm->n_storage);
+    CODEC_SET(vm, local_disk_mib, local);
+    disks_refresh(pools, vm);
+}
+
+static void fill_manager(const struct observer *o, Skein__VmDetail *vm)
+{
+    if (vm->manager == NULL && texts_contain_n(o->pacemaker.vms, o->pacemaker.n, vm->name))
+        vm->manager = xstrdup("Pacemaker");
+    if (vm->manager != NULL) { /* so that older agents leave it alone, too */
+        _cleanup_(freep) char *text = xasprintf("the VM is managed by %s", vm->manager);
+        strings_add(&vm->blockers, &vm->n_blockers, text);
+    }
+}
+
+void observer_refresh_detail(const struct observer *o, struct known_domain *k)
+{
+    skein__vm_detail__free_unpacked(TAKE_PTR(k->detail), NULL);
+    if (!k->description.is_complete || k->description.xml.vm == NULL)
+        return;
+    Skein__VmDetail *vm = k->detail = CODEC_COPY(k->description.xml.vm);
+    vm->state = libvirt_vm_state(k->state, k->reason, k->is_incoming);
+    fill_manager(o, vm);
+    contents_require(o->facts->capability, vm);
+    fill_disks(&o->facts->pools, &k->description.xml, vm);
+}
+
+/* A domain whose definition cannot be read still occupies the host. */
+static Skein__VmDetail *describe_unreadable(const struct observer *o, const struct known_domain *k)
+{
+    const struct description *d = &k->description;
+    Skein__VmDetail *vm = codec_new_message(&skein__vm_detail__descriptor);
+    _cleanup_(freep) char *why = text_label(d->unreadable, CODEC_NAME_MAX);
+    vm->uuid = xstrdup(k->uuid);
+    vm->name = text_label(k->name[0] != '\0' ? k->name : k->uuid, CODEC_NAME_MAX);
+    vm->has_vcpus = vm->has_memory_mib = d->vcpus > 0 && d->memory_mib > 0;
+    vm->vcpus = d->vcpus;
+    vm->memory_mib = d->memory_mib;
+    xml_add_blocker(vm, "BLOCKED", "check the definition (virsh dumpxml {vm})",
+                    "the VM's definition cannot be read (%s)",
+                    why[0] != '\0' ? why : "libvirt is not responding");
+    fill_manager(o, vm);
+    return vm;
+}
+
+static Skein__VmDetail *describe_pending(const struct observer *o, const struct known_domain *k)
+{
+    /* The full description may lift an obstacle, for which a drain would otherwise stop the VM. */
+    Skein__VmDetail parsed = *k->description.xml.vm;
+    parsed.n_blockers = parsed.n_devices = 0;
+    Skein__VmDetail *vm = CODEC_COPY(&parsed);
+    CODEC_SET(vm, pending, 1);
+    fill_manager(o, vm);
+    return vm;
+}
+
+const char *observer_find_hung_pool(const struct observer *o, const struct known_domain *k)
+{
+    const struct domain_xml *xml = &k->description.xml;
+    for (size_t i = 0; i < xml->n_disks; i++)
+        if (xml->disks[i].pool != NULL &&
+            texts_contain_n(o->hung_pools, o->n_hung_pools, xml->disks[i].pool))
+            return xml->disks[i].pool;
+    return NULL;
+}
+
+/* These blockers use old codes, because an older leader takes an unknown code as permanent. */
+static void add_temporary_blocker(const struct observer *o, const struct known_domain *k,
+                                  Skein__VmDetail *vm)
+{
+    const char *pool = observer_find_hung_pool(o, k);
+    if (pool != NULL)
+        xml_add_blocker(vm, "STORAGE_HUNG", "check the server or the device behind the pool",
+                        "storage pool %s does not respond", pool);
+    else if (k->is_unresponsive)
+        xml_add_blocker(vm, "UNKNOWN_VM_STATE",
+                        "check its storage and its QEMU process (virsh domcontrol {vm})",
+                        "its QEMU process does not respond");
+    else if (vm->pending)
+        xml_add_blocker(vm, "UNKNOWN_VM_STATE", "try again shortly",
+                        "its host has not examined its disks and devices yet");
+}
+
+/* ---- state and load ---- */
+
+static void fill_state(const struct known_domain *k, Skein__VmDetail *vm)
+{
+    int state = k->state, reason = k->reason;
+    vm->has_state = state != VIR_DOMAIN_NOSTATE;
+    vm->state = libvirt_vm_state(state, reason, k->is_incoming);
+    vm->has_migrated = state == VIR_DOMAIN_RUNNING && reason == VIR_DOMAIN_RUNNING_MIGRATED;
+    vm->migrated = vm->has_migrated;
+    vm->has_in_transition = vm->in_transition =
+        state == VIR_DOMAIN_SHUTDOWN ||
+        (state == VIR_DOMAIN_RUNNING &&
+         (reason == VIR_DOMAIN_RUNNING_POSTCOPY || reason == VIR_DOMAIN_RUNNING_POSTCOPY_FAILED));
+    vm->has_leaving = vm->leaving = k->is_leaving;
+    /* DAEMON: a restarted libvirtd has killed a QEMU that it could not take over. */
+    vm->has_crashed = vm->crashed =
+        state == VIR_DOMAIN_SHUTOFF &&
+        (reason == VIR_DOMAIN_SHUTOFF_CRASHED || reason == VIR_DOMAIN_SHUTOFF_DAEMON);
+    vm->has_paused_by_io_error = vm->paused_by_io_error =
+        state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR;
+    CODEC_SET(vm, persistent, k->description.persistent);
+    CODEC_SET(vm, autostart, k->autostart);
+    vm->has_paused_by_user = vm->paused_by_user = libvirt_paused_by_user(state, reason);
+}
+
+static void fill_measurements(const struct measurements *m, Skein__VmDetail *vm)
+{
+    if (m->vcpus > 0 && vm->has_vcpus)
+        vm->vcpus = m->vcpus;
+    /* Huge pages are reserved in full, and are not in the resident set. */
+    if (vm->hugepages_kib > 0 && vm->state != SKEIN__VM_STATE__VM_STOPPED)
+        CODEC_SET(vm, memory_used_mib, vm->memory_mib);
+    else if (m->rss_kib > 0)
+        CODEC_SET(vm, memory_used_mib, MAX(m->rss_kib >> 10, QEMU_OWN_MIB + 1) - QEMU_OWN_MIB);
+    vm->has_cpu_used_millicores = m->cpu.known;
+    vm->cpu_used_millicores = cpu_rate_millicores(&m->cpu);
+    vm_load_fill(&m->load, vm);
+}
+
+/* Records the time of each VM start. For a stopped VM, sets last_run_ms from that record. */
+static void fill_last_run(const struct observer *o, struct known_domain *k, Skein__VmDetail *vm)
+{
+    bool runs = vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user;
+    if (runs && !k->run_noted) {
+        last_run_record_vm_running_now(o->lv->state_dir, k->uuid);
+        k->run_noted = true;
+    } else if (vm->state == SKEIN__VM_STATE__VM_STOPPED) {
+        vm->last_run_ms = (uint64_t)last_run_get_time(o->lv->state_dir, k->uuid);
+        vm->has_last_run_ms = vm->last_run_ms > 0;
+    }
+}
+
+static Skein__VmDetail *report_domain(const struct observer *o, struct known_domain *k)
+{
+    Skein__VmDetail *vm;
+    if (k->detail != NULL)
+        vm = CODEC_COPY(k->detail);
+    else if (k->description.xml.vm != NULL)
+        vm = describe_pending(o, k);
+    else
+        vm = describe_unreadable(o, k);
+    /* While the list hangs, a change such as a new disk may stay unread for minutes. */
+    if (o->partial_since != 0 && k->need == DESCRIBE_CHANGED && !k->is_leaving)
+        CODEC_SET(vm, pending, 1);
+    fill_state(k, vm);
+    add_temporary_blocker(o, k, vm);
+    backup_drop_other_blockers_if_active(vm);
+    fill_last_run(o, k, vm);
+    fill_measurements(&k->measured, vm);
+    return vm;
+}
+
+/* ---- the host ---- */
+
+static void sum_up(Skein__HostDetail *detail)
+{
+    Skein__HostSummary *s = detail->summary;
+    uint64_t used = 0;
+    size_t active = 0, arriving = 0, measured = 0;
+    for (size_t i = 0; i < detail->n_vms; i++) {
+        const Skein__VmDetail *vm = detail->vms[i];
+        active += vm->state != SKEIN__VM_STATE__VM_STOPPED;
+        arriving += vm->state == SKEIN__VM_STATE__VM_INCOMING; /* it still runs on its source */
+        measured += vm->has_cpu_used_millicores != 0;
+        used += vm->has_cpu_used_millicores ? vm->cpu_used_millicores : 0;
+    }
+    CODEC_SET(s, vms, (uint32_t)(active - arriving));
+    s->has_used_millicores = active == 0 || (measured > 0 && active <= measured + UNMEASURED_MAX);
+    s->used_millicores = s->has_used_millicores ? (uint32_t)MIN(used, UINT32_MAX) : 0;
+}
+
+static void add_finding(Skein__HostCapability *cap, const struct health_check *check,
+                        const char *kind, const char *name)
+{
+    if (cap->n_unresponsive == FINDINGS_MAX)
+        return;
+    Skein__HostFinding *f = codec_new_message(&skein__host_finding__descriptor);
+    f->code = xstrdup(check->code);
+    f->about = text_label(name, CODEC_NAME_MAX);
+    f->message = xasprintf("%s %s does not respond", kind, f->about);
+    ARRAY_PUSH(cap->unresponsive, cap->n_unresponsive, f);
+}
+
+void observer_report(const struct observer *o, Skein__HostDetail *detail)
+{
+    Skein__HostCapability *cap = detail->capability = CODEC_COPY(o->facts->capability);
+    for (size_t i = 0; i < o->n_hung_pools; i++) {
+        add_finding(cap, health_check(CHECK_POOL_UNRESPONSIVE), "storage pool", o->hung_pools[i]);
+        xml_add_host_feature(cap, "hung", o->hung_pools[i]);
+    }
+    detail->vms = xcalloc(o->n_domains + 1, sizeof(Skein__VmDetail *));
+    for (size_t i = 0; i < o->n_domains; i++) {
+        struct known_domain *k = o->domains[i];
+        if (!k->is_gone)
+            detail->vms[detail->n_vms++] = report_domain(o, k);
+        if (k->is_unresponsive)
+            add_finding(cap, health_check(CHECK_VM_UNRESPONSIVE), "the QEMU process of VM",
+                        k->name);
+    }
+    sum_up(detail);
+    detail->has_partial = detail->partial = o->partial_since != 0;
+    if (detail->partial && clock_mono() - o->partial_since >= BUSY_AFTER_MS)
+        CODEC_SET(detail->summary, hypervisor_busy, 1);
+}

@@ -1,0 +1,234 @@
+/* start.c - describes and starts a VM, and removes a copy that belongs to another host. */
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "agent/io/definition/state.h"
+#include "agent/io/hypervisor/start_gate.h"
+#include "agent/io/libvirt/host/host.h"
+#include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/storage/rbd.h"
+#include "agent/io/libvirt/vm/kept_metadata.h"
+#include "agent/io/libvirt/vm/state.h"
+#include "proto/base/tidy.h"
+#include "proto/codec.h"
+
+static int check_shared_disk(const struct host_pools *pools, const struct domain_xml *d,
+                             struct domain_disk *disk, struct err *err)
+{
+    char name[CODEC_NAME_MAX + 1];
+    bool shared;
+    if (disk->kind != DISK_FILE || disk->path == NULL || disk->readonly || disk->transient)
+        return 0;
+    disk->real = host_follow(pools, disk->path);
+    host_disk_place(pools, disk, name, sizeof name, &shared);
+    if (shared)
+        return 0;
+    return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
+                         "disk %s of VM %s is not on shared storage on this host; mount the "
+                         "storage if it is shared, or move the disk",
+                         disk->path, d->vm->name);
+}
+
+/* libvirt creates missing NVRAM and TPM state silently, and a local file with the name of a shared
+ * disk holds other data. */
+static int check_restart(virConnectPtr conn, const char *text, inventory_set accepted,
+                         struct domain_xml *d, struct err *err)
+{
+    _cleanup_(host_pools_done) struct host_pools pools = {0};
+    _cleanup_(freep) char *nvram = state_nvram_path(text);
+    const char *const files[] = {d->tpm, inventory_has(accepted, ITEM_NVRAM) ? NULL : nvram};
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++)
+        if (files[i] != NULL && access(files[i], F_OK) != 0)
+            return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
+                                 "this host cannot access the %s of VM %s (%s), and Skein does not "
+                                 "start a VM with blank state; mount the storage",
+                                 files[i] == nvram ? "NVRAM" : "TPM state", d->vm->name, files[i]);
+    int rc = host_pools_read(conn, &pools, err);
+    for (size_t i = 0; i < d->n_disks && rc == 0; i++)
+        rc = check_shared_disk(&pools, d, &d->disks[i], err);
+    return rc;
+}
+
+static int describe(virConnectPtr conn, const struct hv_job *job, struct hv_result *ret)
+{
+    struct err *err = &ret->err;
+    _cleanup_dom_ virDomainPtr dom = NULL;
+    _cleanup_(freep) char *defined = NULL;
+    _cleanup_(domain_xml_done) struct domain_xml d = {0};
+    if (libvirt_look_on(conn, job->move.uuid, &ret->seen, err) < 0)
+        return -(int)err->code;
+    if (job->definition == NULL) {
+        if (libvirt_domain(conn, job->move.uuid, &dom, err) < 0)
+            return -(int)err->code;
+        defined = virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE);
+        if (defined == NULL)
+            return libvirt_error(err, "reading the definition of VM %s", job->move.vm);
+    }
+    const char *text = defined != NULL ? defined : job->definition;
+    if (domain_xml_parse(text, &d, err) < 0 ||
+        (job->move.restarts && defined == NULL &&
+         check_restart(conn, text, job->move.how.accepted, &d, err) < 0))
+        return -(int)err->code;
+    ret->vm = TAKE_PTR(d.vm);
+    return 0;
+}
+
+/* Passwords are not replicated, and a console that had one must not be left open. VNC uses at most
+ * eight characters. Returns NULL if there is no randomness. */
+static char *with_console_password(const char *definition)
+{
+    static const char letters[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    static const char element[] = "<graphics ";
+    uint8_t random[8];
+    struct buf b = {0};
+    if (getrandom(random, sizeof random, 0) != (ssize_t)sizeof random)
+        return NULL;
+    for (const char *at; (at = strstr(definition, element)) != NULL; definition = at) {
+        at += strlen(element);
+        buf_addf(&b, "%.*spasswd='", (int)(at - definition), definition);
+        for (size_t i = 0; i < sizeof random; i++)
+            buf_addf(&b, "%c", letters[random[i] % (sizeof letters - 1)]);
+        buf_adds(&b, "' ");
+    }
+    buf_adds(&b, definition);
+    return buf_take(&b);
+}
+
+/* libvirt refuses a definition whose UUID it knows under another name. That happens if the VM has
+ * left a definition on this host, and was renamed later. */
+static int rename_old_definition(virConnectPtr conn, const struct hv_job *job, struct err *err)
+{
+    _cleanup_(domain_xml_done) struct domain_xml d = {0};
+    _cleanup_dom_ virDomainPtr old = virDomainLookupByUUIDString(conn, job->move.uuid);
+    if (old == NULL)
+        return 0;
+    /* The name in the definition is signed, unlike the one in the plan. */
+    if (domain_xml_parse(job->definition, &d, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *name = text_label(virDomainGetName(old), CODEC_NAME_MAX);
+    if (strcmp(name, d.vm->name) != 0 && virDomainRename(old, d.vm->name, 0) < 0)
+        return libvirt_error(err, "renaming the old definition of VM %s", d.vm->name);
+    return 0;
+}
+
+static int define(virConnectPtr conn, const struct hv_job *job, virDomainPtr *ret, struct err *err)
+{
+    _cleanup_(freep) char *text = job->move.console_password
+                                      ? with_console_password(job->definition)
+                                      : xstrdup(job->definition);
+    if (text == NULL)
+        return err_set(err, ERR_IO, "cannot generate a console password for VM %s", job->move.vm);
+    if (job->move.restarts && rename_old_definition(conn, job, err) < 0)
+        return -(int)err->code;
+    *ret = virDomainDefineXML(conn, text);
+    return *ret != NULL ? 0 : libvirt_error(err, "defining VM %s", job->move.vm);
+}
+
+static int start(virConnectPtr conn, const struct hv_job *job, struct err *err)
+{
+    const struct hv_move *move = &job->move;
+    _cleanup_dom_ virDomainPtr dom = NULL;
+    if ((job->definition != NULL ? define(conn, job, &dom, err)
+                                 : libvirt_domain(conn, move->uuid, &dom, err)) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *text = move->restarts ? virDomainGetXMLDesc(dom, 0) : NULL;
+    if (text != NULL && virDomainIsActive(dom) == 0)
+        rbd_evict_old_clients(conn, move->vm, text);
+    /* Memory that was saved during an earlier stay on this host does not match the disks. */
+    unsigned flags = job->definition != NULL && move->restarts ? VIR_DOMAIN_START_FORCE_BOOT : 0;
+    if (virDomainCreateWithFlags(dom, flags) < 0)
+        return libvirt_error(err, "starting VM %s", move->vm);
+    if (move->autostart && virDomainSetAutostart(dom, 1) < 0)
+        return libvirt_error(err, "setting the autostart flag of VM %s", move->vm);
+    return 0;
+}
+
+static bool may_forget(enum hv_forget what, const struct hv_seen *seen)
+{
+    /* If the crashed guest has a job, libvirt is still writing the core dump, so wait. */
+    if (what == HV_FORGET_PANIC)
+        return seen->state == SKEIN__VM_STATE__VM_CRASHED && !seen->job;
+    if (what == HV_FORGET_MIGRATION)
+        return strcmp(seen->reason, HV_REASON_MIGRATING) == 0 ||
+               strcmp(seen->reason, HV_REASON_POSTCOPY) == 0 ||
+               strcmp(seen->reason, HV_REASON_POSTCOPY_FAILED) == 0;
+    return what == HV_FORGET_COPY || seen->state == SKEIN__VM_STATE__VM_STOPPED;
+}
+
+/* An image in a shared save directory may have been written by the VM's new host. */
+static bool has_shared_save_image(virDomainPtr dom)
+{
+    _cleanup_(host_pools_done) struct host_pools pools = {.mounts = probe_mounts()};
+    _cleanup_(freep) char *path = state_save_path(dom);
+    return access(path, F_OK) == 0 && (pools.mounts == NULL || state_is_shared(&pools, path));
+}
+
+/* Local saved memory is deleted, because restoring it would corrupt the disks that the VM has
+ * written to since. */
+static int undefine_obsolete(const struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
+                             struct err *err)
+{
+    const unsigned flags = VIR_DOMAIN_UNDEFINE_MANAGED_SAVE | VIR_DOMAIN_UNDEFINE_KEEP_NVRAM |
+                           VIR_DOMAIN_UNDEFINE_KEEP_TPM | VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA |
+                           VIR_DOMAIN_UNDEFINE_CHECKPOINTS_METADATA;
+    if (has_shared_save_image(dom))
+        return err_set(
+            err, ERR_UNAVAILABLE,
+            "the definition is kept while the shared save directory has an image of the VM");
+    if (kept_metadata_save(lv, dom, move, err) < 0)
+        return -(int)err->code;
+    if (virDomainUndefineFlags(dom, flags) < 0)
+        return libvirt_error(err, "removing the obsolete definition of VM %s", move->vm);
+    return 0;
+}
+
+static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_move *move,
+                  struct err *err)
+{
+    _cleanup_dom_ virDomainPtr dom = virDomainLookupByUUIDString(conn, move->uuid);
+    if (dom == NULL)
+        return virGetLastErrorCode() == VIR_ERR_NO_DOMAIN ? 0
+                                                          : libvirt_error(err, "VM %s", move->vm);
+    struct hv_seen seen;
+    if (libvirt_seen(dom, &seen, err) < 0)
+        return -(int)err->code;
+    bool active = seen.state != SKEIN__VM_STATE__VM_STOPPED;
+    bool undefines = move->forget == HV_FORGET_DEFINITION || move->forget == HV_FORGET_COPY;
+    if (!may_forget(move->forget, &seen))
+        return err_set(err, ERR_CONFLICT, "VM %s has changed its state", move->vm);
+    if (active && virDomainDestroy(dom) < 0)
+        return libvirt_error(err, "stopping the obsolete copy of VM %s", move->vm);
+    if (!seen.persistent || !undefines)
+        return 0;
+    if (!active)
+        return undefine_obsolete(lv, dom, move, err);
+    /* The stop must be audited in any case. If the definition remains, a later job reports why. */
+    undefine_obsolete(lv, dom, move, &(struct err){0});
+    return 0;
+}
+
+int libvirt_gate(struct hypervisor *hv, const char *uuids, struct err *err)
+{
+    const struct libvirt *lv = (struct libvirt *)hv;
+    if (libvirt_is_local(lv) && strstr(lv->uri, "/system") != NULL && lv->state_dir != NULL)
+        return start_gate_store(lv->state_dir, uuids, err);
+    return uuids == NULL
+               ? 0
+               : err_set(err, ERR_UNSUPPORTED,
+                         "the start gate needs qemu:///system, but the agent uses %s", lv->uri);
+}
+
+int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
+{
+    _cleanup_call_ struct libvirt_call call = {0};
+    if (libvirt_begin((struct libvirt *)hv, &call, &ret->err) < 0)
+        return -(int)ret->err.code;
+    if (job->definition != NULL && !job->move.privileged &&
+        libvirt_reject_host_privileged_xml(call.conn, job->move.vm, job->definition, &ret->err) < 0)
+        return -(int)ret->err.code;
+    if (job->kind == HV_DESCRIBE)
+        return describe(call.conn, job, ret);
+    return job->kind == HV_START ? start(call.conn, job, &ret->err)
+                                 : forget((struct libvirt *)hv, call.conn, &job->move, &ret->err);
+}

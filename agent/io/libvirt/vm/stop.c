@@ -1,0 +1,57 @@
+/* stop.c - a VM stops where it is: asked to shut down, or saved to disk. */
+#include <libvirt/libvirt-qemu.h>
+
+#include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/vm/backup.h"
+
+#define GUEST_AGENT_TIMEOUT_S                                                                      \
+    1 /* the shortest timeout with which libvirt is sure to send a command */
+
+/* A guest agent does not reply to guest-shutdown, so virDomainShutdown() blocks until the guest is
+ * off, for up to 60 s. This function sends the command with a short timeout instead. Its outcome is
+ * then unknown, so the power button follows. The agent goes first, because a desktop guest may
+ * suspend on the power button unless it is already shutting down. */
+static int request_shutdown(virDomainPtr dom)
+{
+    free(virDomainQemuAgentCommand(
+        dom, "{\"execute\":\"guest-shutdown\",\"arguments\":{\"mode\":\"powerdown\"}}",
+        GUEST_AGENT_TIMEOUT_S, 0));
+    if (virDomainShutdownFlags(dom, VIR_DOMAIN_SHUTDOWN_ACPI_POWER_BTN) == 0 ||
+        virGetLastErrorCode() == VIR_ERR_OPERATION_INVALID) /* the guest is no longer running */
+        return 0;
+    if (virDomainIsActive(dom) == 0) /* QEMU exited during the call */
+        return 0;
+    return virDomainShutdown(dom); /* not every driver has the flag */
+}
+
+/* Shuts down or saves a VM, which must be running and persistent. */
+static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err *err)
+{
+    struct hv_seen seen;
+    _cleanup_call_ struct libvirt_call call = {0};
+    if (libvirt_begin_domain(hv, uuid, &call, err) < 0 || libvirt_seen(call.dom, &seen, err) < 0)
+        return -(int)err->code;
+    if (seen.job || seen.state != SKEIN__VM_STATE__VM_RUNNING || !seen.persistent)
+        return err_set(err, ERR_CONFLICT, "cannot stop VM %s: %s", uuid,
+                       seen.job           ? "a job is running on the VM"
+                       : !seen.persistent ? "it is transient"
+                                          : "the VM is not running");
+    /* Stopping the VM would interrupt the block commit of a running backup. */
+    if (backup_check_none_in_progress(call.lv, call.dom, err) < 0)
+        return -(int)err->code;
+    if (saves && virDomainManagedSave(call.dom, VIR_DOMAIN_SAVE_RUNNING) < 0)
+        return libvirt_error(err, "saving VM %s", uuid);
+    if (!saves && request_shutdown(call.dom) < 0)
+        return libvirt_error(err, "asking VM %s to shut down", uuid);
+    return 0;
+}
+
+int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err)
+{
+    return stop(hv, uuid, false, err);
+}
+
+int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err)
+{
+    return stop(hv, uuid, true, err);
+}
