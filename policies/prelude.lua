@@ -152,7 +152,6 @@ local function resolve_params(policy_name, specs, level)
         names[#names + 1] = name
         told[name] = { type = spec.type, default = spec.default, min = spec.min, max = spec.max,
                        unit = spec.unit, doc = spec.doc, main = spec.main and true or nil,
-                      
                        choices = spec.type == "choice" and listed(spec.choices) or nil }
     end
     for name, value in native.pairs(native.settings(policy_name)) do
