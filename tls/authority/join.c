@@ -184,6 +184,10 @@ static int read_present(const json_t *present, struct join_request *r, struct er
 static int read_proof(json_t *doc, const char *secret, const char *proof, const char *signature,
                       struct join_request *r, struct err *err)
 {
+    if (secret != NULL && join_token_is_for_old_issuers(secret))
+        return err_set(err, ERR_DENIED,
+                       "the token is for an issuer older than 0.5.0; create another one with "
+                       "skein token create --protected");
     if (proof == NULL && signature == NULL)
         return secret != NULL ? join_token_derive_proof(secret, r->proof, err) : 0;
     if (secret != NULL || proof == NULL || signature == NULL)

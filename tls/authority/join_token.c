@@ -5,8 +5,9 @@
 #include "proto/base/texts.h"
 #include "tls/pki/handles.h"
 
-/* The mark consists of hexadecimal digits, so that version 0.4.0 accepts such a token. */
+/* The marks consist of hexadecimal digits, so that version 0.4.0 accepts such a token. */
 #define PROTECTED_MARK "ed25519000000001"
+#define OLD_ISSUER_MARK "0400000000000001"
 #define HALF_DIGITS (HASH_HEX_SIZE - 1) /* a signature consists of two 32-byte values */
 
 void join_token_protect(char secret[HASH_HEX_SIZE])
@@ -17,6 +18,16 @@ void join_token_protect(char secret[HASH_HEX_SIZE])
 bool join_token_is_protected(const char *secret)
 {
     return starts_with(secret, PROTECTED_MARK);
+}
+
+void join_token_restrict_to_old_issuers(char secret[HASH_HEX_SIZE])
+{
+    memcpy(secret, OLD_ISSUER_MARK, sizeof OLD_ISSUER_MARK - 1);
+}
+
+bool join_token_is_for_old_issuers(const char *secret)
+{
+    return starts_with(secret, OLD_ISSUER_MARK);
 }
 
 static int malformed_secret(struct err *err)

@@ -15,7 +15,11 @@
 /* Turns a random secret into that of a protected token. 192 random bits remain. */
 void join_token_protect(char secret[HASH_HEX_SIZE]);
 bool join_token_is_protected(const char *secret);
-/* Derives the proof of either kind of token. */
+/* Marks the secret of a token for an issuer before 0.5.0, which has to see the secret. Later
+ * issuers refuse such a token, so their agents gain nothing by claiming to be older. */
+void join_token_restrict_to_old_issuers(char secret[HASH_HEX_SIZE]);
+bool join_token_is_for_old_issuers(const char *secret);
+/* Derives the proof of any kind of token. */
 int join_token_derive_proof(const char *secret, char ret[HASH_HEX_SIZE], struct err *err);
 
 int join_token_sign(const char *secret, const char *text, char ret[JOIN_SIGNATURE_SIZE],

@@ -112,19 +112,22 @@ static int token_new(const struct create_args *a, struct token *ret, struct err 
     return 0;
 }
 
-/* An issuer of version 0.4.0 needs the secret itself, and any host may be an issuer. */
+/* An issuer of version 0.4.0 needs the secret itself. */
 static void protect_if_supported(const struct cli *cli, struct token *token)
 {
     _cleanup_json_ json_t *doc = NULL;
     struct err ignored;
     /* A request that fails is no reason to weaken the token. */
     if (cli_call(cli, "/v1/tokens", NULL, &doc, &ignored) < 0 ||
-        json_is_true(json_object_get(doc, "supports_protected")))
+        json_is_true(json_object_get(doc, "supports_protected"))) {
         join_token_protect(token->secret);
-    else
-        fputs("warning: not all agents report version 0.5.0 or later, so the issuer's agent will "
-              "see this token; if the issuer is upgraded, use --protected\n",
-              stderr);
+        return;
+    }
+    join_token_restrict_to_old_issuers(token->secret);
+    fputs(
+        "warning: no issuer reports version 0.5.0 or later, so the token works only with an older "
+        "issuer, whose agent will see this token; if the issuer is upgraded, use --protected\n",
+        stderr);
 }
 
 static json_t *command_of(const struct create_args *a, const char *proof)
@@ -204,8 +207,8 @@ static CLI_COMMAND(
     OPTION("--replace", args.replace,
            "allow the new host to replace an existing host of that name"),
     OPTION("--protected", args.protect,
-           "hide the token from the issuer even if some agents are older than\n"
-           "0.5.0; an older issuer refuses such a token"),
+           "create a token for an issuer of version 0.5.0 or later, even if the\n"
+           "cluster reports none; an older issuer refuses such a token"),
     OPTION("--root FILE", args.root,
            "the host root CA that the new host will trust; people.pem must be\n"
            "in the same directory (default: " ROOT_FILE ")"),

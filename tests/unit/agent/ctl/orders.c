@@ -473,7 +473,7 @@ static void test_tokens(void **unused _unused_)
     assert_int_equal(skein("token create --key @olga.key --root @root.pem --host hv9"), 0);
     assert_non_null(strstr(complained, "will see this token"));
     assert_ok(token_parse(printed, &token, &err), &err);
-    assert_false(join_token_is_protected(token.secret));
+    assert_true(join_token_is_for_old_issuers(token.secret));
     assert_int_equal(skein("token create --key @olga.key --root @root.pem --host hv9 --protected"),
                      0);
     assert_ok(token_parse(printed, &token, &err), &err);

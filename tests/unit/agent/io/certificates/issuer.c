@@ -342,6 +342,15 @@ static void an_older_joiner_can_use_a_protected_token(void **state)
     assert_ok(order_certs(s, request, secret), &s->err);
 }
 
+static void an_agent_gains_nothing_by_claiming_to_be_older(void **state)
+{
+    struct scene *s = *state;
+    char secret[] = SECRET;
+    join_token_restrict_to_old_issuers(secret);
+    _cleanup_json_ json_t *request = request_for(s->keys[USE_AGENT], secret);
+    assert_err(order_certs(s, request, secret), &s->err, ERR_DENIED, "issuer older than 0.5.0");
+}
+
 /* A lying planner: what no admin signed for this host brings nothing. */
 static void the_planners_word_is_not_enough(void **state)
 {
@@ -581,6 +590,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(issued_once_it_was_spent, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_planners_word_is_not_enough, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_protected_token_certifies_only_the_joiners_keys, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(an_agent_gains_nothing_by_claiming_to_be_older, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_older_joiner_can_use_a_protected_token, set_up,
                                         tear_down),
