@@ -421,11 +421,9 @@ static void with_proof(struct api_audit *a, struct moment now, uint64_t token, c
 static int check_numbers(const char *query, struct err *err)
 {
     static const char *const keys[] = {"from", "limit", "after", "seq"};
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
-        const char *value = query_find(query, keys[i]);
-        if (value != NULL && strspn(value, "0123456789") != strcspn(value, "&"))
-            return err_set(err, ERR_INVALID, "%s must be a whole number", keys[i]);
-    }
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (query_check_number(query, keys[i], err) < 0)
+            return -ERR_INVALID;
     return 0;
 }
 

@@ -2,6 +2,7 @@
 
 #include <jansson.h>
 
+#include "agent/io/http/json.h"
 #include "agent/io/http/query.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
@@ -114,7 +115,10 @@ bool events_call(struct events *e, uint64_t token, const Skein__ApiCall *call)
 {
     if (strcmp(call->method, "GET") != 0)
         return false;
-    if (strcmp(call->path, "/v1/events") == 0)
+    struct err err;
+    if (starts_with(call->path, "/v1/events") && query_check_number(call->query, "limit", &err) < 0)
+        http_json_err(e->http, token, &err, 400);
+    else if (strcmp(call->path, "/v1/events") == 0)
         follow(e, token, number_of(e, call, 0));
     else if (strcmp(call->path, "/v1/events/recent") == 0)
         recent(e, token, number_of(e, call, RECENT));

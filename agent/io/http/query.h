@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/err.h"
+
 /* The value's beginning (it ends at '&' or NUL), or NULL; query may be NULL. */
 static inline const char *query_find(const char *query, const char *key)
 {
@@ -23,6 +25,15 @@ static inline uint64_t query_number(const char *query, const char *key, uint64_t
 {
     const char *value = query_find(query, key);
     return value != NULL ? strtoull(value, NULL, 10) : fallback;
+}
+
+/* Fails if the key is present and its value is not a whole number. */
+static inline int query_check_number(const char *query, const char *key, struct err *err)
+{
+    const char *value = query_find(query, key);
+    if (value != NULL && strspn(value, "0123456789") != strcspn(value, "&"))
+        return err_set(err, ERR_INVALID, "%s must be a whole number", key);
+    return 0;
 }
 
 #endif

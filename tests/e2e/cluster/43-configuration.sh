@@ -111,6 +111,7 @@ check "skein api signs" step 'skein api'
 check "a wrong member is named" gives 1 '"hosts"? (HTTP status 400)' skein api POST /v1/maintenance '{"type": "drain", "host": "hv3"}'
 check "so is a missing type" gives 1 'no "type"' skein api POST /v1/maintenance '{"hosts": ["hv3"]}'
 check "and a wrong parameter" gives 1 'limit must be a whole number (HTTP status 400)' skein api GET '/v1/audit?limit=x'
+check "also for the events" gives 1 'limit must be a whole number (HTTP status 400)' skein api GET '/v1/events/recent?limit=x'
 example python use-api.md >drain.py
 check "the manual's client drains a host" timeout 120 /usr/bin/python3 drain.py "$url" "$ca" "$PEOPLE/operator" "$PEOPLE/approver" hv3
 check "its VM has left" test "$(guest_host web1)" != hv3
