@@ -245,6 +245,29 @@ static void say_awake(struct why *w, const char *name)
         why_suggest_command(w, SHELL("skein host standby %s", name));
 }
 
+/* Prints when a standby ends. It has a fixed end only if a policy wakes all hosts in the morning.
+ */
+static void say_standby(struct why *w, const char *name)
+{
+    json_t *policies = json_at(w->policies, "policies");
+    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(w->cli);
+    int host = m != NULL ? model_find_host(m, name) : MODEL_NONE;
+    if (host != MODEL_NONE && text_is(model_tag(&m->hosts[host].tags, "standby"), "keep")) {
+        why_add_line(w, "%s is in standby until you wake it, because of its tag standby=keep.",
+                     name);
+        return;
+    }
+    why_add_line(w, "%s is in standby until the cluster needs it.", name);
+    policy_values_add(w->cli, policies);
+    JSON_EACH (policy, policies) {
+        const json_t *params = json_at(policy, "run.health.params");
+        if (saves_power(policy) && json_path_is_true(params, "wake_all") &&
+            json_path_equals(params, "windows", ""))
+            why_add_line(w, "Policy %s wakes all hosts before its night ends, at %s %s.",
+                         text_of(policy, "name"), text_of(params, "to"), text_of(params, "zone"));
+    }
+}
+
 int why_explain_host(struct why *w, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *hosts = NULL, *orders = NULL;
@@ -259,7 +282,7 @@ int why_explain_host(struct why *w, const char *name, struct err *err)
     bool is_hot = !is_offline && say_heat(w, name, host);
     if (strcmp(state, "standby") == 0) {
         _cleanup_json_ json_t *slept = why_find_last_event(w, "host", name, "standby");
-        why_add_line(w, "%s is in standby.", name);
+        say_standby(w, name);
         if (slept != NULL)
             why_add_line(w, "It entered standby at %.19sZ: %s", text_of(slept, "at"),
                          text_of(slept, "reason"));

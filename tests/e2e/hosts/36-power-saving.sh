@@ -85,6 +85,7 @@ check "three voters remain" shows '.voters | length == 3' status
 check "the BMCs may not fence" shows '.devices == []' fence list
 powers_off() { wait_until 20 test -e "$SIM_FOLDER/off/$sleeper" || { skein why night_consolidation && false; }; }
 check "the policy powers the host off" powers_off
+check "skein why says when that ends" wait_until 30 prints "in standby until the cluster needs it" skein why "$sleeper"
 check "the status shows that power saving is on" prints "Power saving is on" skein power status
 check "the opposite command succeeds" shows ".wake == [\"$sleeper\"]" power disable --yes $(as admin)
 check "and has woken the host" test ! -e "$SIM_FOLDER/off/$sleeper"
