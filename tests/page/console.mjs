@@ -89,7 +89,7 @@ await run({
   /** A VM is tagged, and migrated with its button. */
   async migrate() {
     await go(operator, '#/host/hv1')
-    await operator.locator('main a[href^="#/vm/"]').first().click()
+    await operator.locator('#page-host-hv1 a[href^="#/vm/"]').first().click()
     await shows(operator, 'main', 'Why this VM is on')
     const vm = hashOf(operator)
     await operator.fill('input[name=tag]', ' tier = <b>gold</b>')

@@ -3,7 +3,9 @@
  *   D1  No host stays saturated for more than two wake times while a host that could help is in
  *       standby, unless a user has forbidden the wake-up. Detection, boots, migrations and leader
  *       changes all count. Without an approved relief, a wake-up helps only if no running host has
- * room. D2  The health is not OK after a VM has been starved, overheated or down for five minutes.
+ *       room.
+ *
+ *   D2  The health is not OK after a VM has been starved, overheated or down for five minutes.
  *   D3  A failed wake-up or standby is a finding about that host.
  *   D4  No host stays in standby for more than a week (days_run.c). */
 #include "proto/canon.h"
