@@ -223,7 +223,7 @@ enum refusal_by {
     X(STALE_DEFINITION, OF_MOVE, FINAL, BY_PLANNER | BY_SOURCE,                                    \
       "the destination has an old definition of the VM with another name, or with snapshots, "     \
       "checkpoints or saved state",                                                                \
-      "save the old definition and its state, then undefine it on the destination")                \
+      "save that definition (it may be the only one) and its state, then undefine it there")       \
     X(STALE_STATE, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                        \
       "the destination has an old managed save image that libvirt would restore at the VM's next " \
       "start",                                                                                     \
