@@ -44,6 +44,7 @@ local P = policy {
 local NO_RETURN <const> = 6 * 3600 -- seconds in which a VM does not return to the host that it left
 local RISES <const> = 1.25 -- no host enters standby if the load usually grows by this factor within look_ahead
 local RELIEVED <const> = 5 -- percent below cpu_high to which an overloaded host is brought
+local SATURATED <const> = 99 -- percent of CPU use that counts as an overload after two minutes, even without pressure
 
 -- ---- what VMs and hosts can be expected to use, in cores
 
@@ -106,12 +107,17 @@ local function survey(c, f, host, vms)
     return it
 end
 
+-- The relief of such a host ignores cooldowns and NO_RETURN, and uses running hosts before it waits for a boot.
+local function is_saturated(host)
+    return (host.cpu.util or 0) >= SATURATED and (host:history("cpu.util"):min("2m") or 0) >= SATURATED
+end
+
 -- Cores that must leave an overloaded host, or nil: its VMs wait now, or it has been too full for a while.
 local function excess_of(c, it)
     local cpu, high = it.host.cpu, c.params.cpu_high
     local waits = cpu.util >= high and (cpu.psi or 0) >= c.params.pressure
     local lasts = math.min(it.recent, it.now) > it.cores * high / 100
-    return (waits or lasts) and it.now - it.cores * (high - RELIEVED) / 100 or nil
+    return (waits or lasts or is_saturated(it.host)) and it.now - it.cores * (high - RELIEVED) / 100 or nil
 end
 
 local function survey_fleet(c)
@@ -198,6 +204,8 @@ local function look(c)
     if fleet then return fleet end
     fleet = survey_fleet(c)
     if #fleet.overloaded > 0 then
+        local saturated = c.hosts:where(function(h) return fleet.of[h.name] and is_saturated(h) end)
+        fleet.saturated = #saturated > 0 and saturated or nil
         fleet.spares = spares_for(c, math.max(fleet.lacking, fleet.excess * 100 / c.params.cpu_target))
     elseif lacks_reserve(c) then
         fleet.secures, fleet.over = true, c.hosts:where{ state = "up" }
@@ -227,6 +235,7 @@ function P.sources(c)
 end
 
 local function relief(c, f)
+    local spare_fill = math.max(c.params.cpu_target, f.saturated and c.params.cpu_high - RELIEVED or 0)
     return {
         unit = "cores",
         load = function(vm) -- a nearly idle VM is not worth a move
@@ -236,7 +245,7 @@ local function relief(c, f)
         relief = function(host) return f.of[host.name].excess end,
         room = function(host)
             local it = f.of[host.name]
-            if not it then return f.spares[host.name] and host.cpu.cores * c.params.cpu_target / 100 end
+            if not it then return f.spares[host.name] and host.cpu.cores * spare_fill / 100 end
             return math.max(it.cores * c.params.cpu_high / 100 - math.max(it.now, it.recent), 0)
         end,
     }
@@ -263,7 +272,7 @@ function P.objective(c)
     if f.secures then return { goal = "secure", n_plus = p.n_plus } end
     return {
         goal = relieves and "relieve" or "consolidate", resource = relieves and relief(c, f) or packing(c, f),
-        n_plus = p.n_plus, max_moves = p.max_moves, no_return = NO_RETURN,
+        n_plus = p.n_plus, max_moves = p.max_moves, urgent = f.saturated, no_return = not f.saturated and NO_RETURN or nil,
         -- Further moves for the tightest packing pay only in a fleet that has been at rest.
         make_room = f.settled and not relieves, empty_spares = f.settled and p.empty_spares,
         awake = c.hosts:where(stays_awake), host_tier = function(host) return host.cpu.util end,
@@ -282,6 +291,7 @@ end
 function P.score(c, vm, host)
     local f = look(c)
     local it = f.of[host.name]
+    if host.state == "standby" and f.saturated then return 0, "%s has to boot first", host.name end
     if not it then return f.lacking > 0 and 100 or 0, "%s is taken into use", host.name end
     local use = 100 * (it.recent + it.hour) / 2 / it.cores
     return math.max(100 - use, 1), "%s is %.0f %% busy on average", host.name, use

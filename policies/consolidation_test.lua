@@ -85,6 +85,15 @@ test("a burst that makes nobody wait moves nothing", function()
     expect.no_moves()
 end)
 
+test("a host that stays saturated is relieved, despite a low pressure and a cooldown", function()
+    local util = steady(50, 15)
+    util[13], util[14], util[15] = 100, 100, 100
+    burst({ 8, 4.5, 4 }, 2):with{ history = { hosts = { h1 = { ["cpu.util"] = util } } },
+                                  vms = { vm2 = { last_move = "2026-11-22T01:29:00Z" } } }:run()
+    expect.moves(1)
+    expect.move("vm2"):to("h3")
+end)
+
 test("where VMs wait, one that suffices goes to the calmest host", function()
     burst({ 8, 4.5, 4 }, 10):run()
     expect.moves(1)
