@@ -384,6 +384,15 @@ static void stays_failed(const struct drive *v)
                        or_empty(r->message), or_empty(r->evidence));
 }
 
+/* A standby whose last attempt has failed keeps that result, so that the health reports it. */
+static void cancel_pending(const struct drive *v, const char *reason)
+{
+    if (v->i->move->type == PLAN_STANDBY && plan_item_returned(v->i))
+        stays_failed(v);
+    else
+        leader_found(v, CANCELLED, ERR_CANCELLED, reason, "");
+}
+
 static void wait_for_hosts(const struct drive *v)
 {
     if (v->run->blocked_since == 0)
@@ -542,7 +551,7 @@ void leader_drive_pending(const struct drive *v)
     else if (leader_action_busy(v) || v->pass->is_frozen || !retry_due(v) || !is_time(v))
         return;
     else if (is_forbidden(v, &err) || relief_check_pending_action(v, &err) < 0)
-        leader_found(v, CANCELLED, ERR_CANCELLED, err.msg, "");
+        cancel_pending(v, err.msg);
     else if (!is_in_place(v) || !hosts_reachable(v))
         wait_for_hosts(v);
     else {
