@@ -15,6 +15,7 @@
 #include "agent/io/host/storage/digest.h"
 #include "agent/io/host/storage/file_records.h"
 #include "agent/io/host/storage/image.h"
+#include "agent/io/host/storage/mounts.h"
 #include "planner/core/constraints/needs.h"
 #include "proto/base/fd.h"
 #include "proto/base/sorted.h"
@@ -30,6 +31,11 @@
 #define QEMU_LOCKS 100 /* the first of the bytes that it locks in an open image */
 #define QEMU_LOCKS_LEN 200
 #define QEMU_WRITES 101 /* the byte of an image that it locks then (block/file-posix.c) */
+
+static bool could_block(const char *mounts, const char *path)
+{
+    return mounts_is_on_hung_fuse(mounts, path) || probe_is_shared(mounts, path);
+}
 
 struct search {
     const char *mounts;
@@ -99,7 +105,7 @@ static void look(struct search *s, const char *directory, dev_t device, int dept
             return;
         if (e->d_name[0] == '.' ||
             snprintf(path, sizeof path, "%s/%s", directory, e->d_name) >= (int)sizeof path ||
-            (e->d_type != DT_REG && probe_is_shared(s->mounts, path)))
+            (e->d_type != DT_REG && could_block(s->mounts, path)))
             continue;
         if (e->d_type != DT_DIR)
             take(s, path);
@@ -112,7 +118,7 @@ static void look_in(struct search *s, const char *const *folders, size_t n)
 {
     struct stat st;
     for (size_t i = 0; i < n; i++)
-        if (!probe_is_shared(s->mounts, folders[i]) && stat(folders[i], &st) == 0 &&
+        if (!could_block(s->mounts, folders[i]) && stat(folders[i], &st) == 0 &&
             S_ISDIR(st.st_mode))
             look(s, folders[i], st.st_dev, 0);
 }
@@ -306,6 +312,8 @@ static void take_link(struct search *s, const char *path)
 static void look_for_links(struct search *s, const char *directory)
 {
     char path[PATH_MAX];
+    if (mounts_is_on_hung_fuse(s->mounts, directory))
+        return;
     if (may_be_shared(s->mounts, directory)) {
         take_link(s, directory);
         return;
@@ -318,7 +326,7 @@ static void look_for_links(struct search *s, const char *directory)
         if (e->d_name[0] != '.' && e->d_type != DT_REG &&
             snprintf(path, sizeof path, "%s/%s", directory[1] != '\0' ? directory : "", e->d_name) <
                 (int)sizeof path &&
-            may_be_shared(s->mounts, path))
+            !mounts_is_on_hung_fuse(s->mounts, path) && may_be_shared(s->mounts, path))
             take_link(s, path);
 }
 

@@ -23,6 +23,7 @@ struct mount {
     bool failed;      /* the latest probe returned an error that indicates a lost server */
     bool listed;      /* the latest mount table contains it */
     bool logged;      /* the log says that it hangs */
+    bool shared;      /* false for other FUSE mounts, which are probed but not reported */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -44,6 +45,12 @@ static bool server_responds(const char *target)
     struct statfs fs;
     return statfs(target, &fs) == 0 || (errno != ESTALE && errno != EIO && errno != ENOTCONN &&
                                         errno != EHOSTDOWN && errno != ETIMEDOUT);
+}
+
+/* sshfs and s3fs hang like NFS, although they do not count as shared storage. */
+static bool is_unshared_fuse(const struct probe_mount *m)
+{
+    return !m->shared && (strcmp(m->type, "fuse") == 0 || starts_with(m->type, "fuse."));
 }
 
 /* ---- periodic probes; the functions that take a struct mount require the lock ---- */
@@ -69,13 +76,22 @@ static struct mount *find_mount(const char *target)
     return FIND_BY_TEXT(table, MOUNTS_MAX, target, target);
 }
 
+/* Returns NULL if the table is full. */
+static struct mount *find_or_add_mount(const char *target)
+{
+    struct mount *m = find_mount(target);
+    if (m == NULL && (m = find_mount("")) != NULL)
+        snprintf(m->target, sizeof m->target, "%s", target);
+    return m;
+}
+
 static void poll_mount(struct mount *m)
 {
-    if (is_hung(m) && !m->logged)
+    if (m->shared && is_hung(m) && !m->logged)
         log_warn("shared mount %s does not respond; migrations that use it will wait", m->target);
     else if (m->listed && !is_hung(m) && m->logged)
         log_info("shared mount %s responds again", m->target);
-    m->logged = is_hung(m);
+    m->logged = m->shared && is_hung(m);
     if (m->probing)
         return;
     if (!m->listed) {
@@ -92,11 +108,15 @@ void mounts_poll(const char *mounts)
     for (size_t i = 0; i < MOUNTS_MAX; i++)
         table[i].listed = false;
     for (struct probe_mount entry; probe_mount_next(&mounts, &entry);) {
-        struct mount *m = entry.shared ? find_mount(entry.target) : NULL;
-        if (entry.shared && m == NULL && (m = find_mount("")) != NULL)
-            snprintf(m->target, sizeof m->target, "%s", entry.target);
-        if (m != NULL)
-            m->listed = true;
+        struct mount *m = NULL;
+        if (entry.shared)
+            m = find_or_add_mount(entry.target);
+        else if (is_unshared_fuse(&entry))
+            m = find_mount(entry.target); /* added once it has hung */
+        if (m == NULL)
+            continue;
+        m->listed = true;
+        m->shared = entry.shared;
     }
     for (size_t i = 0; i < MOUNTS_MAX; i++)
         poll_mount(&table[i]);
@@ -108,7 +128,7 @@ bool mounts_hung(size_t index, char *ret, size_t size)
     bool found = false;
     pthread_mutex_lock(&lock);
     for (size_t i = 0; i < MOUNTS_MAX && !found; i++) {
-        found = is_hung(&table[i]) && index-- == 0;
+        found = table[i].shared && is_hung(&table[i]) && index-- == 0;
         if (found)
             snprintf(ret, size, "%s", table[i].target);
     }
@@ -198,6 +218,20 @@ int mounts_verify(const char *mounts, const char *path, struct err *err)
         return 0;
     return err_set(err, ERR_UNAVAILABLE, "shared mount %s (%.200s) does not respond",
                    v.mount.target, v.mount.source);
+}
+
+bool mounts_is_on_hung_fuse(const char *mounts, const char *path)
+{
+    struct verification v = {0};
+    if (path[0] != '/' || !probe_mount_of(mounts, path, &v.mount) || !is_unshared_fuse(&v.mount) ||
+        call_shared(v.mount.target, verify, &v, sizeof v))
+        return false;
+    pthread_mutex_lock(&lock);
+    struct mount *m = find_or_add_mount(v.mount.target);
+    if (m != NULL) /* further calls fail at once, until a periodic probe gets a response */
+        m->listed = m->failed = true;
+    pthread_mutex_unlock(&lock);
+    return true;
 }
 
 /* NFS has had DEALLOCATE since version 4.2. For FUSE it depends on the daemon. */

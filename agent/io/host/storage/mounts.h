@@ -21,6 +21,10 @@ bool mounts_hung(size_t index, char *ret, size_t size);
  * does not respond. A local path always passes. */
 int mounts_verify(const char *mounts, const char *path, struct err *err);
 
+/* Returns true if path is on a FUSE mount that is not shared storage and does not respond. Waits
+ * briefly the first time, and does not follow symbolic links. */
+bool mounts_is_on_hung_fuse(const char *mounts, const char *path);
+
 /* Is the file system at path known to support hole punching? Otherwise QEMU writes zeros to every
  * unused block of a raw copy. Local file systems are assumed to support it. */
 bool mounts_punch_holes(const char *mounts, const char *path);

@@ -210,7 +210,9 @@ Skein__HostCapability *host_expand_guest_cpu(virConnectPtr conn, const struct do
 
 char *host_follow(const struct host_pools *pools, const char *path)
 {
-    return pools->far || path[0] != '/' ? xstrdup(path) : probe_follow(pools->mounts, path);
+    if (pools->far || path[0] != '/' || mounts_is_on_hung_fuse(pools->mounts, path))
+        return xstrdup(path);
+    return probe_follow(pools->mounts, path);
 }
 
 /* ret: which shared file system it is on, and where; "": on none. */
@@ -230,12 +232,12 @@ static bool pool_is_shared(const struct host_pools *pools, const struct pool_xml
 
 /* Free space: of local directories from the file system itself (libvirt's number is as old as the
  * pool's last refresh), of all others from libvirt, as a dead server must not hang us. */
-static void pool_space(const struct listed_pool *pool, const struct host_pool *p, bool far,
-                       Skein__Pool *out)
+static void pool_space(const struct listed_pool *pool, const struct host_pool *p,
+                       bool is_accessible, Skein__Pool *out)
 {
     struct statvfs fs;
     bool directory = strcmp(p->xml.type, "dir") == 0 || strcmp(p->xml.type, "fs") == 0;
-    if (!far && !p->shared && directory && statvfs(p->xml.path, &fs) == 0) {
+    if (is_accessible && !p->shared && directory && statvfs(p->xml.path, &fs) == 0) {
         out->free_mib = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
         out->total_mib = (uint64_t)fs.f_blocks * fs.f_frsize >> 20;
     } else if (pool->has_info) {
@@ -272,7 +274,7 @@ static void add_pool(const struct listed_pool *pool, Skein__HostCapability *cap,
     p.shared = pool_is_shared(pools, &p.xml, mount, sizeof mount);
     ARRAY_PUSH(pools->items, pools->n, p);
     Skein__Pool *out = add_storage(cap, p.xml.name, p.shared, mount);
-    pool_space(pool, &p, pools->far, out);
+    pool_space(pool, &p, !pools->far && !mounts_is_on_hung_fuse(pools->mounts, p.xml.path), out);
     out->has_no_holes = out->no_holes =
         !pools->far && mount[0] != '\0' && !mounts_punch_holes(pools->mounts, p.xml.path);
 }
