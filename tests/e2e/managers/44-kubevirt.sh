@@ -42,19 +42,21 @@ check "the account cannot read secrets" exits 1 may get secrets
 check "nor change nodes" exits 1 may patch nodes
 
 # ---- from a hot host to an approved move, whose request arrives twice
-kube fate busy twice
 kube heat hv2 91
 check "hot: a plan waits" wait_until 60 plan_waits thermal
-check "hot: nothing is asked of KubeVirt before its approval" vm_is busy hv2 0 0
+for vm in big busy; do
+    kube fate $vm twice
+    check "hot: nothing is asked of KubeVirt for $vm before the approval" vm_is $vm hv2 0 0
+done
 check "hot: approved" approved thermal
-planned=$(skein plan show "$(cat "$WORK/plan")" -o json | jq -r '.body.steps[0].actions[0].to')
+read -r moved planned < <(skein plan show "$(cat "$WORK/plan")" -o json | jq -r '.body.steps[0].actions[0] | "\(.vm) \(.to)"')
 check "hot: the plan succeeds" ends SUCCEEDED
 kube heat hv2 45
-check "hot: the VM is on the planned node, by one migration" vm_is busy "$planned" 1 1
+check "hot: the VM is on the planned node, by one migration" vm_is "${moved#default/}" "$planned" 1 1
 kube kubectl get --raw /metrics >"$WORK/metrics"
 check "hot: though the API server answered 409" grep -E \
     '^apiserver_request_total.code="409".*resource="virtualmachineinstancemigrations".*verb="POST"' "$WORK/metrics"
-kube fate busy none
+for vm in big busy; do kube fate $vm none; done
 
 # ---- what KubeVirt would not do
 check "a VM that is not migratable is refused, with the reason" refused gpu hv2 HostDeviceNotLiveMigratable
