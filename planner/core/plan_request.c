@@ -39,6 +39,7 @@ static const struct member {
     MEMBER(saturated, NAMES, NULL),
     MEMBER(unreliable, NAMES, NULL),
     MEMBER(booting, NAMES, NULL),
+    MEMBER(ignored, NAMES, NULL),
     MEMBER(moves, RECORDS, "vm", "to"),
     MEMBER(order, OBJECT, NULL),
     MEMBER(concurrency, NUMBER, NULL),

@@ -32,7 +32,7 @@
     /* A wake test of one host. */                                                                 \
     X(DRILL, "drill", "hosts class reason", "hosts")                                               \
     /* The leader's own wake-up of these hosts, or of those that the saturated hosts need. */      \
-    X(WAKE, "wake", "hosts saturated unreliable booting reason", "hosts")                          \
+    X(WAKE, "wake", "hosts saturated unreliable booting ignored reason", "hosts")                  \
     /* The next wave of a site drain. A preview covers all remaining waves. */                     \
     X(WAVE, "wave", "order shut_off class reason", "order")                                        \
     /* The next hosts of a rolling update. A preview covers all remaining hosts. */                \
@@ -89,6 +89,7 @@ struct plan_request {
     const json_t *saturated;
     const json_t *unreliable; /* in standby, and woken only if `hosts` do not suffice */
     const json_t *booting;    /* counted as running */
+    const json_t *ignored;    /* running, but their free capacity does not count */
 
     /* The options of migrations. */
     const json_t *parameters; /* see model/migration.h; includes the deadline */

@@ -128,6 +128,8 @@ static void restart_leader(struct sim *s, struct later *l _unused_)
     if (s->agreement.leader < 0)
         return;
     s->counts->leader_changes++;
+    for (int i = 0; i < s->n_hosts; i++) /* the agent can be back before D3's next check */
+        s->days->hosts[i].due_finding = NULL;
     agent_crash(s, &s->hosts[s->agreement.leader], sim_between(s, 1000, 20000));
 }
 

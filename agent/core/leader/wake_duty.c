@@ -6,6 +6,7 @@
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/power_log.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/state/automation.h"
 #include "agent/core/state/capacity.h"
 #include "proto/json_read.h"
 
@@ -19,6 +20,7 @@
 #define VOTER_LEAD_MS (15 * (msec)60000)      /* a slow server is up when the voter is replaced */
 #define ROUTINE_WAKES_MAX 4                   /* at a time, which limits the inrush current */
 #define ROUND_PERCENT 150 /* of the wake time: from a saturation to its relief */
+#define SPARES_MAX 2      /* hosts that wake in addition if a relief is overdue */
 
 struct wake_duty {
     struct question question;
@@ -126,20 +128,34 @@ static void list_hosts(struct round *r)
 
 /* ---- the reasons: each function returns a new planning request, or NULL ---- */
 
-/* Lists the booting hosts whose capacity a relief can count on. If the saturation has outlasted one
- * round of wake-ups, a host has failed or the saturation has hidden some of the demand. One host is
- * then left out, so that a spare wakes now instead of in a third round. */
-static json_t *list_counted_hosts(const struct round *r, msec saturated_for)
+/* Returns true if one round of wake-ups could have ended the saturation by now. The fastest host
+ * decides, because a failed attempt can inflate the wake time of another. */
+static bool is_relief_overdue(const struct round *r, msec saturated_for)
 {
-    json_t *hosts = json_copy(r->expected);
-    JSON_EACH_AT (i, name, r->expected) {
-        msec wake_time = power_log_get_wake_time(r->state, json_string_value(name));
+    for (size_t i = 0; i < r->n_candidates; i++) {
+        msec wake_time = power_log_get_wake_time(r->state, r->candidates[i].power->host);
         msec round = MAX(wake_time * ROUND_PERCENT / 100, (msec)SATURATION_LASTING_MS);
-        if (saturated_for >= hv_clock_span(&r->s->now.clock, round)) {
-            json_array_remove(hosts, i);
-            break;
-        }
+        if (saturated_for >= hv_clock_span(&r->s->now.clock, round))
+            return true;
     }
+    return false;
+}
+
+/* An overdue relief shows that a wake-up has failed, that the saturation has hidden some demand, or
+ * that a policy's limits exclude the hosts in use. Lists the hosts that no longer count, so that
+ * spares wake now instead of in a third round. Empty running hosts always count, so a relief that
+ * fails for another reason does not wake the whole cluster. */
+static json_t *list_doubtful_hosts(const struct round *r)
+{
+    json_t *hosts = json_array();
+    for (size_t i = 0; i < MIN(json_array_size(r->expected), (size_t)SPARES_MAX); i++)
+        json_array_append(hosts, json_array_get(r->expected, i));
+    _cleanup_(freep) struct automation *orders = NULL;
+    if (automation_list(r->state, r->s->now.wall, &orders) == 0)
+        return hosts; /* the relief may only be waiting for an approval */
+    FOR_EACH_VIEW_HOST (host, r->view)
+        if (view_active_vm(host) != NULL)
+            json_array_append_new(hosts, json_string(host->name));
     return hosts;
 }
 
@@ -170,9 +186,10 @@ static json_t *request_for_load(const struct round *r)
     size_t n_others = json_array_size(saturated) - 1;
     json_t *reason = n_others == 0 ? json_sprintf("%s is saturated", first)
                                    : json_sprintf("%s and %zu more are saturated", first, n_others);
-    return json_pack("{s:s, s:O, s:O, s:o, s:O, s:o}", "kind", "wake", "hosts", hosts, "unreliable",
-                     unreliable, "booting", list_counted_hosts(r, longest), "saturated", saturated,
-                     "reason", reason);
+    json_t *ignored = is_relief_overdue(r, longest) ? list_doubtful_hosts(r) : json_array();
+    return json_pack("{s:s, s:O, s:O, s:O, s:o, s:O, s:o}", "kind", "wake", "hosts", hosts,
+                     "unreliable", unreliable, "booting", r->expected, "ignored", ignored,
+                     "saturated", saturated, "reason", reason);
 }
 
 /* Takes ownership of reason. */

@@ -74,6 +74,11 @@ static int choose_for_relief(const struct planning *p, struct model *m, const js
         relief[h] =
             MAX(estimate_demand(host, host->used_cores) - cores * RELIEVED_PERCENT / 100, (milli)0);
     }
+    JSON_EACH (name, p->request->ignored) {
+        int host = model_find_host(m, json_string_value(name));
+        if (host != MODEL_NONE)
+            room[host] = 0;
+    }
     if (n_sources == 0 || !wake_any_host_may_be_woken(m))
         return 0;
     _cleanup_(freep) bool *may_move = xcalloc((size_t)m->n_vms + 1, sizeof *may_move);

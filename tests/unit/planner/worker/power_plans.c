@@ -78,6 +78,7 @@ static void a_host_wakes_only_if_it_can_take_the_vms(void **state _unused_)
     assert_wakes("'saturated': ['a'], 'hosts': ['b', 'c']", "");
     assert_wakes("'saturated': ['a'], 'hosts': ['e'], 'booting': ['d']", "");
     assert_wakes("'saturated': ['a'], 'hosts': ['e'], 'booting': ['b']", "e");
+    assert_wakes("'saturated': ['a'], 'hosts': ['e'], 'booting': ['d'], 'ignored': ['d']", "e");
 }
 
 static void an_unreliable_host_is_the_last_resort(void **state _unused_)
