@@ -545,6 +545,31 @@ json_t *api_status(const struct api_context *c)
     return o;
 }
 
+/* Returns the first finding in {code: {about: finding}} with this one's code and subject. If there
+ * is none, adds this one and returns NULL. */
+static json_t *find_or_index_finding(json_t *index, json_t *finding)
+{
+    json_t *subjects = json_put_object(index, text_of(finding, "code"));
+    json_t *first = json_object_get(subjects, text_of(finding, "about"));
+    if (first == NULL)
+        json_object_set(subjects, text_of(finding, "about"), finding);
+    return first;
+}
+
+static void merge_findings(json_t *own, const json_t *leaders)
+{
+    _cleanup_json_ json_t *index = json_object();
+    JSON_EACH (finding, own)
+        find_or_index_finding(index, finding);
+    JSON_EACH (finding, leaders) {
+        json_t *same = find_or_index_finding(index, finding);
+        if (same == NULL)
+            json_array_append(own, finding);
+        else if (json_object_get(finding, "vms") != NULL) /* only voters know a host's VMs */
+            json_object_update(same, finding);
+    }
+}
+
 json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
 {
     static const char *const theirs[] = {
@@ -563,12 +588,6 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
         if (value != NULL)
             json_object_set(own, theirs[i], value);
     }
-    JSON_EACH (check, json_object_get(planner, "health")) {
-        json_t *same = json_find_object_by_two_members(health, check, "code", "about");
-        if (same == NULL)
-            json_array_append(health, check);
-        else if (json_object_get(check, "vms") != NULL) /* only voters know a host's VMs */
-            json_object_update(same, check);
-    }
+    merge_findings(health, json_object_get(planner, "health"));
     return own;
 }

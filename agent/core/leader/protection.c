@@ -194,6 +194,7 @@ struct listing {
     uint64_t epoch;
 };
 
+/* The result begins with the NUL-terminated UUIDs, which are too many to parse as JSON. */
 static int list_protected_vms(void *input, struct buf *result, struct err *err _unused_)
 {
     const struct listing *l = input;
@@ -201,6 +202,9 @@ static int list_protected_vms(void *input, struct buf *result, struct err *err _
     _cleanup_json_ json_t *request =
         json_pack("{s:s, s:b, s:b}", "kind", "restart", "preview", true, "every_host", true);
     add_vms(l->state, request, l->d->start_order, orders);
+    JSON_EACH (uuid, json_object_get(request, "vms"))
+        buf_add(result, json_string_value(uuid), json_string_length(uuid) + 1);
+    json_array_clear(json_object_get(request, "vms"));
     task_push_json(result, request);
     task_push_json(result, orders);
     return 0;
@@ -225,6 +229,8 @@ static void begin_check(void *context, struct step *s, const struct err *failure
     _cleanup_json_ json_t *request = task_pop_json(result);
     json_decref(p->asked);
     p->asked = json_incref(json_object_get(request, "vms"));
+    for (size_t at = 0; at < result->len; at += strlen(result->data + at) + 1)
+        json_array_append_new(p->asked, json_string_nocheck(result->data + at));
     if (leader_build_planning_job(l->d, s, l->view, l->state, request, &e, &err) < 0)
         note_failure(p, &err);
     else

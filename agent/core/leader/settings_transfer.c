@@ -4,9 +4,11 @@
 
 #define PART_BYTES (CODEC_FRAME_MAX / 4)
 
+/* The parts are stored packed, because copying and freeing 50,000 values would stall the leader. */
 struct shared_message {
-    Skein__Settings *message;
-    uint32_t parts;
+    Skein__Settings versions;
+    ProtobufCBinaryData *parts;
+    size_t n_parts;
     size_t users;
 };
 
@@ -18,11 +20,11 @@ struct cursor {
 
 struct settings_transfer {
     struct shared_message *shared;
-    struct cursor next;
+    size_t next_part;
 };
 
 /* Returns the part at the cursor, which borrows from the message, and advances the cursor. */
-static Skein__Settings take_part(const Skein__Settings *all, struct cursor *at, size_t *ret_bytes)
+static Skein__Settings take_part(const Skein__Settings *all, struct cursor *at)
 {
     Skein__Settings part = *all;
     part.n_revoked = at->part == 0 ? all->n_revoked : 0;
@@ -36,7 +38,6 @@ static Skein__Settings take_part(const Skein__Settings *all, struct cursor *at, 
         bytes += skein__settings_command__get_packed_size(all->commands[at->commands++]);
     CODEC_SET(&part, part, at->part);
     at->part++;
-    *ret_bytes = bytes;
     return part;
 }
 
@@ -48,16 +49,19 @@ static struct settings_transfer *start(struct shared_message *shared)
     return t;
 }
 
-struct settings_transfer *settings_transfer_new(Skein__Settings *message)
+struct settings_transfer *settings_transfer_new(const Skein__Settings *message)
 {
     struct shared_message *shared = xcalloc(1, sizeof *shared);
     struct cursor end = {0};
-    size_t bytes;
     do {
-        take_part(message, &end, &bytes);
+        Skein__Settings part = take_part(message, &end);
+        ProtobufCBinaryData packed;
+        packed.data = codec_pack(&part.base, &packed.len);
+        ARRAY_PUSH(shared->parts, shared->n_parts, packed);
     } while (end.removed < message->n_removed || end.commands < message->n_commands);
-    shared->message = message;
-    shared->parts = end.part;
+    shared->versions = (Skein__Settings){.changed_ms = message->changed_ms,
+                                         .has_since_ms = message->has_since_ms,
+                                         .since_ms = message->since_ms};
     return start(shared);
 }
 
@@ -69,34 +73,38 @@ struct settings_transfer *settings_transfer_share(const struct settings_transfer
 void settings_transfer_free(struct settings_transfer *t)
 {
     if (t != NULL && --t->shared->users == 0) {
-        skein__settings__free_unpacked(t->shared->message, NULL);
+        for (size_t i = 0; i < t->shared->n_parts; i++)
+            free(t->shared->parts[i].data);
+        free(t->shared->parts);
         free(t->shared);
     }
     free(t);
 }
 
-const Skein__Settings *settings_transfer_message(const struct settings_transfer *t)
+const Skein__Settings *settings_transfer_get_versions(const struct settings_transfer *t)
 {
-    return t->shared->message;
+    return &t->shared->versions;
 }
 
 bool settings_transfer_is_finished(const struct settings_transfer *t)
 {
-    return t->next.part == t->shared->parts;
+    return t->next_part == t->shared->n_parts;
 }
 
 bool settings_transfer_continue(struct settings_transfer *t, struct step *s, const char *host,
                                 size_t *sent)
 {
     if (!settings_transfer_is_finished(t)) {
-        size_t bytes;
-        Skein__Settings part = take_part(t->shared->message, &t->next, &bytes);
+        const ProtobufCBinaryData *packed = &t->shared->parts[t->next_part++];
+        Skein__Settings *part = skein__settings__unpack(NULL, packed->len, packed->data);
+        REQUIRE(part != NULL);
         Skein__Frame frame = SKEIN__FRAME__INIT;
-        CODEC_SET(&part, parts, t->shared->parts);
+        CODEC_SET(part, parts, (uint32_t)t->shared->n_parts);
         frame.kind_case = SKEIN__FRAME__KIND_SETTINGS;
-        frame.settings = &part;
+        frame.settings = part;
         effect_send(s, host, &frame);
-        *sent += bytes;
+        skein__settings__free_unpacked(part, NULL);
+        *sent += packed->len;
     }
     return settings_transfer_is_finished(t);
 }

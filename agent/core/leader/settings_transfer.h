@@ -10,12 +10,12 @@
 
 struct settings_transfer; /* opaque */
 
-/* Takes the message. */
-struct settings_transfer *settings_transfer_new(Skein__Settings *message);
+struct settings_transfer *settings_transfer_new(const Skein__Settings *message);
 /* Starts another transfer of the same message, without copying it. */
 struct settings_transfer *settings_transfer_share(const struct settings_transfer *other);
 void settings_transfer_free(struct settings_transfer *t); /* NULL is fine */
-const Skein__Settings *settings_transfer_message(const struct settings_transfer *t);
+/* Returns a message that has only changed_ms and since_ms. */
+const Skein__Settings *settings_transfer_get_versions(const struct settings_transfer *t);
 
 /* Sends the next part, and adds its size to *sent. Returns true after the last part. */
 bool settings_transfer_continue(struct settings_transfer *t, struct step *s, const char *host,

@@ -16,6 +16,9 @@
 #define BULLETINS_PER_TURN 100
 #define SHARED_MS 5000 /* longer than a round over a large fleet */
 #define ALL_SETTINGS (-1)
+/* In a large fleet, a series of changes is sent after its end, so that hosts share one message. */
+#define QUIET_MS 2000
+#define QUIET_WAIT_MAX_MS 60000
 
 static struct leader_told *told_of(struct leader *d, const char *host)
 {
@@ -63,7 +66,7 @@ static struct settings_transfer *share_transfer(const struct leader *d,
         const struct settings_transfer *other = d->told[i].transfer;
         if (other == NULL)
             continue;
-        const Skein__Settings *m = settings_transfer_message(other);
+        const Skein__Settings *m = settings_transfer_get_versions(other);
         msec its_since = m->has_since_ms ? (msec)m->since_ms : ALL_SETTINGS;
         if (its_since == since && (msec)m->changed_ms == settings_changed_at(settings))
             return settings_transfer_share(other);
@@ -77,7 +80,7 @@ static struct settings_transfer *start_full_transfer(const struct leader *d,
     struct settings_transfer *shared = share_transfer(d, settings, ALL_SETTINGS);
     if (shared != NULL)
         return shared;
-    return settings_transfer_new((Skein__Settings *)codec_copy(&settings_message(settings)->base));
+    return settings_transfer_new(settings_message(settings));
 }
 
 /* The cluster settings are sent until the host reports that it has accepted them. Returns NULL if
@@ -90,8 +93,12 @@ static struct settings_transfer *start_transfer(const struct leader *d, const st
     msec version = settings_changed_at(settings);
     if (checks == NULL || version == 0 || checks->settings_ms == (uint64_t)version) {
         t->settings_sent = 0;
+        t->settings_at = s->now.mono;
         return NULL;
     }
+    if (d->n_told > BULLETINS_PER_TURN && leader_lately(s, version, QUIET_MS) &&
+        s->now.mono - t->settings_at < QUIET_WAIT_MAX_MS)
+        return NULL;
     bool awaits_report = t->settings_sent != 0 && s->now.mono - t->settings_at < TELL_AGAIN_MS;
     if (awaits_report && t->settings_sent == version)
         return NULL;
@@ -105,7 +112,11 @@ static struct settings_transfer *start_transfer(const struct leader *d, const st
      * as after a loss of the voters' state. */
     if (changes == NULL && awaits_report && checks->settings_ms < (uint64_t)t->settings_sent)
         changes = settings_changes(settings, t->settings_sent);
-    return changes != NULL ? settings_transfer_new(changes) : start_full_transfer(d, settings);
+    if (changes == NULL)
+        return start_full_transfer(d, settings);
+    struct settings_transfer *transfer = settings_transfer_new(changes);
+    skein__settings__free_unpacked(changes, NULL);
+    return transfer;
 }
 
 /* A finished transfer is kept while it is current, so that the next hosts can share its message. */
@@ -120,7 +131,7 @@ static void continue_transfer(struct step *s, const struct state *state, struct 
             settings_transfer_free(TAKE_PTR(t->transfer));
     } else if (*sent < SETTINGS_TURN_BYTES &&
                settings_transfer_continue(t->transfer, s, t->host, sent)) {
-        t->settings_sent = (msec)settings_transfer_message(t->transfer)->changed_ms;
+        t->settings_sent = (msec)settings_transfer_get_versions(t->transfer)->changed_ms;
         t->settings_at = s->now.mono;
     }
 }

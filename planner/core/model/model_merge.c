@@ -45,6 +45,10 @@ static int lower_bound(const struct model *m, const char *id)
 /* Clears everything that model_resolve() derives from other parts of the document. */
 static void keep_vm(struct model_vm *vm, int host)
 {
+    /* After a fork, each page that is written has to be copied. */
+    if (vm->host == host && vm->home == host && vm->n_namesakes == 0 && !vm->in_flight &&
+        vm->keep_rule == MODEL_NONE && vm->in_flight_to == MODEL_NONE)
+        return;
     vm->host = vm->home = host;
     vm->namesakes = NULL;
     vm->n_namesakes = 0;

@@ -13,12 +13,13 @@
 #include "proto/codec.h"
 
 /* The leader is connected to every host, and records several events for each action. Beyond this
- * many frames in a second, it sends its events only to the voters. */
+ * many frames or bytes in a second, it sends its events only to the voters. */
 #define EVENT_FRAMES_PER_SECOND 2000
+#define EVENT_BYTES_PER_SECOND (1u << 20)
 
 struct agent_audit {
-    msec event_second;   /* mono, in seconds */
-    size_t event_frames; /* sent in that second */
+    msec event_second;                /* mono, in seconds */
+    size_t event_frames, event_bytes; /* sent in that second */
     struct agent *agent;
     struct notary *notary;
     struct api_audit *api;
@@ -103,9 +104,11 @@ static void send_event(struct agent_audit *a, const Skein__Frame *frame)
 {
     msec second = agent_now().mono / 1000;
     if (second != a->event_second)
-        a->event_frames = 0;
+        a->event_frames = a->event_bytes = 0;
     a->event_second = second;
-    bool is_for_all = a->event_frames < EVENT_FRAMES_PER_SECOND;
+    a->event_bytes += a->n_peers * frame->event->record.len;
+    bool is_for_all =
+        a->event_frames < EVENT_FRAMES_PER_SECOND && a->event_bytes <= EVENT_BYTES_PER_SECOND;
     for (size_t i = 0; i < a->n_peers; i++)
         if (is_for_all || step_votes(a->agent->node_conf, a->peers[i]))
             send_frame(a, a->peers[i], frame);

@@ -152,6 +152,7 @@ static int transfer(Skein__Settings *message, struct settings *copy)
     struct effects out = {0};
     struct step step = {.conf = &conf, .out = &out};
     struct settings_transfer *t = settings_transfer_new(message);
+    skein__settings__free_unpacked(message, NULL);
     _cleanup_(buf_done) struct buf all = {0};
     struct err err;
     size_t sent = 0, len;
