@@ -109,6 +109,8 @@ peak_memory_mib() {
     done | sort -n | tail -n 1
 }
 
+prioritise_session() { ((voter_nice == 0)) || [ ! -e "/proc/$1/autogroup" ] || echo "$voter_nice" >"/proc/$1/autogroup"; }
+
 # Linux keeps a nice value for each thread and, if it schedules by session, one for each session.
 # A real-time policy does not work, because libuv's loop can spin while it waits for another thread.
 prioritise_voters() {
@@ -117,7 +119,7 @@ prioritise_voters() {
         read -r pid _ <"$record"
         chrt --reset-on-fork --other --pid 0 "$pid" # tasks and workers must not delay the loop
         (cd "/proc/$pid/task" && renice --priority "$voter_nice" -p [0-9]* >/dev/null)
-        [ ! -e "/proc/$pid/autogroup" ] || echo "$voter_nice" >"/proc/$pid/autogroup"
+        prioritise_session "$pid"
     done
 }
 
@@ -137,6 +139,9 @@ setsid "$SKEIN_BUILD/bench/scripted-hosts" "$lost_hosts" "$cluster"/hosts/*/agen
 scripted=$!
 say "starting the hosts and protecting their VMs in $cluster"
 await as admin ha enable --yes
+# Otherwise the leader's tasks and workers starve the hosts, whose permits then expire.
+prioritise_session "$scripted"
+prioritise_session "$(cut -d' ' -f1 "$cluster/world")"
 first_term=$(metric hv0001 skein_raft_term)
 await shows "\b$vms VMs protected" status
 say "tagging the VMs"

@@ -1,5 +1,6 @@
 #include "agent/core/ha/signed.h"
 
+#include <stdatomic.h>
 #include <zstd.h>
 
 #include "proto/codec.h"
@@ -9,6 +10,8 @@
 #define SAMPLE_MAX (16u << 10)    /* the part of a sample message that a dictionary contains */
 
 static const struct buf no_dictionary;
+/* Creating a context takes longer than decompressing a definition, so the last one is reused. */
+static ZSTD_DCtx *_Atomic spare_context;
 
 static ProtobufCBinaryData compress(const void *data, size_t len, const struct buf *dictionary)
 {
@@ -31,11 +34,13 @@ static uint8_t *decompress(const ProtobufCBinaryData *packed, const struct buf *
     if (len > max)
         return NULL;
     _cleanup_(freep) uint8_t *data = xcalloc((size_t)len + 1, 1);
-    ZSTD_DCtx *context = ZSTD_createDCtx();
+    ZSTD_DCtx *context = atomic_exchange(&spare_context, NULL);
+    if (context == NULL)
+        context = ZSTD_createDCtx();
     REQUIRE(context != NULL);
     size_t size = ZSTD_decompress_usingDict(context, data, (size_t)len, packed->data, packed->len,
                                             dictionary->data, dictionary->len);
-    ZSTD_freeDCtx(context);
+    ZSTD_freeDCtx(atomic_exchange(&spare_context, context));
     if (size != (size_t)len)
         return NULL;
     *ret_len = size;

@@ -500,6 +500,12 @@ static char *waits_for(const struct leader *d, const struct step *s, const struc
     return silent != NULL ? xasprintf("%s has not reported its VMs yet", silent) : NULL;
 }
 
+/* Each evaluation reads the whole fleet, so the interval grows to 12.5 s at 50,000 VMs. */
+static msec get_drain_interval(const struct view *view)
+{
+    return MAX((msec)LEADER_RESEND_MS, (msec)view_count_vms(view) / 4);
+}
+
 static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
                         const struct view *view, const struct state *state,
                         struct question **shared)
@@ -509,7 +515,7 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
     e->resting = (e->implicit && !drains) || leader_is_unused_drain_policy(d, e);
     e->q.next = s->now.mono + (e->resting ? LEADER_RESEND_MS : d->conf->evaluate_every);
     if (drains && leader_is_drain_policy(d, e->policy)) /* people wait for it */
-        e->q.next = s->now.mono + MIN(d->conf->evaluate_every, (msec)LEADER_RESEND_MS);
+        e->q.next = s->now.mono + MIN(d->conf->evaluate_every, get_drain_interval(view));
     if (e->resting) {
         e->q.failures = 0;
         return;

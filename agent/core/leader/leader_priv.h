@@ -243,6 +243,7 @@ struct leader_recovery {
     json_t *short_of_room; /* {UUID: true}: VMs that wait for the make-room plan; owned, or NULL */
     msec no_room_until;    /* no make-room plan is proposed before this monotonic time */
     bool is_planning;      /* a round is waiting for a task */
+    uint64_t resume_tick;  /* no round begins before this tick */
     bool has_task_failed;  /* the next round does its work on the main loop */
 };
 
@@ -664,6 +665,8 @@ void leader_found(const struct drive *v, Skein__ActionState state, enum err_code
 /* The same, with the cause of the failure (proto/base/cause.h). */
 void leader_found_cause(const struct drive *v, Skein__ActionState state, enum err_code code,
                         const char *cause, const char *message, const char *evidence);
+/* Ends an action that waits for a retry, with the result of its last attempt. */
+void leader_keep_last_failure(const struct drive *v);
 
 /* ---- leader/hear.c ---- */
 

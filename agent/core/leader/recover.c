@@ -129,6 +129,8 @@ static void start_round_if_due(struct leader *d, struct step *s, const struct vi
 void leader_recover(struct leader *d, struct step *s, const struct view *view,
                     const struct state *state)
 {
+    if (d->ticks < d->recovery.resume_tick)
+        return;
     start_round_if_due(d, s, view, state);
     recovery_ask_policies_ahead(d, s, view, state);
 }

@@ -108,6 +108,9 @@ static void finish(void *context, struct step *s, const struct err *err, struct 
     if (r->epoch != r->d->epoch)
         return;
     r->s = s;
+    /* The next tick can be in this turn of the loop, which a large result has already made long. */
+    if (task_is_necessary(s, view_count_vms(r->view)))
+        r->d->recovery.resume_tick = r->d->ticks + 2;
     if (failure.code == ERR_OK)
         take_result(r, result);
     else
