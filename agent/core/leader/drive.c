@@ -39,11 +39,24 @@ struct proposal *leader_propose_report(struct leader *d, struct step *s,
     return leader_propose(d, s, key, LEADER_ENTRY(REPORT, report, (Skein__ActionReport *)report));
 }
 
+void leader_keep_last_failure(const struct drive *v)
+{
+    const Skein__ActionReport *r = v->i->report;
+    enum err_code code = r->code != NULL ? err_from_name(r->code) : ERR_OK;
+    leader_found_cause(v, FAILED, code != ERR_OK ? code : ERR_UNKNOWN, cause_received(r->cause),
+                       or_empty(r->message), or_empty(r->evidence));
+}
+
 /* The planner's own finding. */
 void leader_found(const struct drive *v, Skein__ActionState state, enum err_code code,
                   const char *message, const char *evidence)
 {
-    leader_found_cause(v, state, code, "", message, evidence);
+    /* If the retry of a standby is no longer wanted, the health must still report the failure. */
+    if (state == SKEIN__ACTION_STATE__ACTION_CANCELLED && v->i->move->type == PLAN_STANDBY &&
+        v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING && plan_item_returned(v->i))
+        leader_keep_last_failure(v);
+    else
+        leader_found_cause(v, state, code, "", message, evidence);
 }
 
 void leader_found_cause(const struct drive *v, Skein__ActionState state, enum err_code code,

@@ -375,31 +375,13 @@ static bool retry_due(const struct drive *v)
     return v->s->now.wall - (msec)v->i->report->ended_at_ms >= pause;
 }
 
-/* No further attempt: what became of the last one is what became of the action. */
-static void stays_failed(const struct drive *v)
-{
-    const Skein__ActionReport *r = v->i->report;
-    enum err_code code = r->code != NULL ? err_from_name(r->code) : ERR_OK;
-    leader_found_cause(v, FAILED, code != ERR_OK ? code : ERR_UNKNOWN, cause_received(r->cause),
-                       or_empty(r->message), or_empty(r->evidence));
-}
-
-/* A standby whose last attempt has failed keeps that result, so that the health reports it. */
-static void cancel_pending(const struct drive *v, const char *reason)
-{
-    if (v->i->move->type == PLAN_STANDBY && plan_item_returned(v->i))
-        stays_failed(v);
-    else
-        leader_found(v, CANCELLED, ERR_CANCELLED, reason, "");
-}
-
 static void wait_for_hosts(const struct drive *v)
 {
     if (v->run->blocked_since == 0)
         v->run->blocked_since = v->s->now.mono;
     msec waited = v->s->now.mono - v->run->blocked_since;
     if (plan_item_returned(v->i) && waited >= LEADER_RETURN_MS) {
-        stays_failed(v);
+        leader_keep_last_failure(v);
         return;
     }
     if (waited < LEADER_UNKNOWN_MS &&
@@ -523,7 +505,7 @@ static bool waits_for_manager(const struct drive *v)
         v->run->manager_since = MAX(now, (msec)1);
     bool gives_up = is_busy && plan_item_returned(v->i) && now >= v->run->cleanup_by;
     if (gives_up)
-        stays_failed(v);
+        leader_keep_last_failure(v);
     return gives_up || now - v->run->manager_since < v->d->conf->action_timeout;
 }
 
@@ -551,7 +533,7 @@ void leader_drive_pending(const struct drive *v)
     else if (leader_action_busy(v) || v->pass->is_frozen || !retry_due(v) || !is_time(v))
         return;
     else if (is_forbidden(v, &err) || relief_check_pending_action(v, &err) < 0)
-        cancel_pending(v, err.msg);
+        leader_found(v, CANCELLED, ERR_CANCELLED, err.msg, "");
     else if (!is_in_place(v) || !hosts_reachable(v))
         wait_for_hosts(v);
     else {
