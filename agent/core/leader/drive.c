@@ -39,6 +39,12 @@ struct proposal *leader_propose_report(struct leader *d, struct step *s,
     return leader_propose(d, s, key, LEADER_ENTRY(REPORT, report, (Skein__ActionReport *)report));
 }
 
+static bool is_failed_standby_awaiting_retry(const struct drive *v)
+{
+    return v->i->move->type == PLAN_STANDBY && v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING &&
+           plan_item_returned(v->i) && text_is(v->i->report->reporter, v->i->move->to);
+}
+
 void leader_keep_last_failure(const struct drive *v)
 {
     const Skein__ActionReport *r = v->i->report;
@@ -51,12 +57,7 @@ void leader_keep_last_failure(const struct drive *v)
 void leader_found(const struct drive *v, Skein__ActionState state, enum err_code code,
                   const char *message, const char *evidence)
 {
-    /* If the retry of a standby is no longer wanted, the health must still report the failure. */
-    if (state == SKEIN__ACTION_STATE__ACTION_CANCELLED && v->i->move->type == PLAN_STANDBY &&
-        v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING && plan_item_returned(v->i))
-        leader_keep_last_failure(v);
-    else
-        leader_found_cause(v, state, code, "", message, evidence);
+    leader_found_cause(v, state, code, "", message, evidence);
 }
 
 void leader_found_cause(const struct drive *v, Skein__ActionState state, enum err_code code,
@@ -64,6 +65,11 @@ void leader_found_cause(const struct drive *v, Skein__ActionState state, enum er
 {
     if (leader_action_busy(v))
         return;
+    /* If the retry is no longer wanted, the health must still report the failure. */
+    if (state == SKEIN__ACTION_STATE__ACTION_CANCELLED && is_failed_standby_awaiting_retry(v)) {
+        leader_keep_last_failure(v);
+        return;
+    }
     Skein__ActionReport r = SKEIN__ACTION_REPORT__INIT;
     r.plan = v->p->body->id;
     r.action = v->i->move->id;
