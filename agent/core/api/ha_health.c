@@ -77,8 +77,11 @@ static bool seems_rebooted(const struct api_context *c, const struct view_host *
     size_t n_vms = ha_vms_of(state_ha(c->state), host->name, &vms);
     for (size_t i = 0; i < n_vms; i++) {
         const struct view_host *seen_on = NULL;
-        if (vms[i]->state == HA_RECORD(RUNNING) && strcmp(vms[i]->host, host->name) == 0 &&
-            view_vm(c->view, vms[i]->uuid, &seen_on) != NULL && seen_on == host)
+        if (vms[i]->state != HA_RECORD(RUNNING) || strcmp(vms[i]->host, host->name) != 0)
+            continue;
+        /* A leader that was elected during the outage has never seen the host's VMs. */
+        bool is_seen = view_vm(c->view, vms[i]->uuid, &seen_on) != NULL;
+        if (is_seen ? seen_on == host : host->detail_mono == 0)
             return true;
     }
     return false;
