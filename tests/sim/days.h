@@ -14,6 +14,7 @@
 #include "tests/sim/ha.h"
 
 #define DAYS_HOUR_MS ((msec)3600000)
+#define DAYS_CONDITIONS 3 /* a VM is down, overheated or starved */
 #define DAYS_HOST_MILLICORES 8000
 #define DAYS_POLICIES_MAX 4
 
@@ -43,8 +44,8 @@ struct days_host {
 
 struct days_sim {
     struct days_host hosts[SIM_HOSTS_MAX];
-    milli demand[SIM_VMS_MAX];     /* cores */
-    msec suffered_ms[SIM_VMS_MAX]; /* invariant D2 */
+    milli demand[SIM_VMS_MAX];                      /* cores */
+    msec suffered_ms[SIM_VMS_MAX][DAYS_CONDITIONS]; /* invariant D2 */
     msec wake_ms;
 
     /* The first policy consolidates. */

@@ -90,20 +90,35 @@ bool days_health_is_ok(struct sim *s)
     return is_ok;
 }
 
-/* Returns what is wrong with the VM, or NULL. Sets *ret_count to the counter for that state. */
-static const char *find_suffering(const struct sim *s, int vm, uint64_t **ret_count)
+/* Returns true if the VM suffers now. Each condition has its own five minutes. */
+static bool check_suffering(struct sim *s, int vm, msec elapsed, bool *is_health_checked)
 {
     int host = ha_running_on(s, vm);
-    if (host < 0) {
-        *ret_count = &s->counts->long_outages;
-        return "down";
+
+    const struct {
+        const char *name;
+        bool holds;
+        uint64_t *count;
+    } conditions[DAYS_CONDITIONS] = {
+        {"down", host < 0, &s->counts->long_outages},
+        {"overheated", host >= 0 && days_is_overheated(s, host), &s->counts->long_overheatings},
+        {"starved", host >= 0 && is_saturated(s, host), &s->counts->long_starvations},
+    };
+
+    bool suffers = false;
+    for (int i = 0; i < DAYS_CONDITIONS; i++) {
+        msec *suffered = &s->days->suffered_ms[vm][i];
+        *suffered = conditions[i].holds ? *suffered + elapsed : 0;
+        suffers = suffers || conditions[i].holds;
+        if (*suffered < SUFFERING_MS)
+            continue;
+        *conditions[i].count += *suffered - elapsed < SUFFERING_MS;
+        if (!*is_health_checked && days_health_is_ok(s))
+            sim_fail(s, "invariant D2 is broken: the health is OK, but %s has been %s for %lld s",
+                     s->vm_names[vm], conditions[i].name, (long long)*suffered / 1000);
+        *is_health_checked = true;
     }
-    if (days_is_overheated(s, host)) {
-        *ret_count = &s->counts->long_overheatings;
-        return "overheated";
-    }
-    *ret_count = &s->counts->long_starvations;
-    return is_saturated(s, host) ? "starved" : NULL;
+    return suffers;
 }
 
 /* ---- D3 ---- */
@@ -132,19 +147,8 @@ bool days_check(struct sim *s, msec elapsed)
         check_neglect(s, i, elapsed);
         check_finding(s, i);
     }
-    for (int vm = 0; vm < s->n_vms; vm++) {
-        uint64_t *count;
-        const char *state = find_suffering(s, vm, &count);
-        msec *suffered = &s->days->suffered_ms[vm];
-        *suffered = state != NULL ? *suffered + elapsed : 0;
-        any_suffers = any_suffers || state != NULL;
-        if (*suffered < SUFFERING_MS)
-            continue;
-        *count += *suffered - elapsed < SUFFERING_MS;
-        if (!is_checked && days_health_is_ok(s))
-            sim_fail(s, "invariant D2 is broken: the health is OK, but %s has been %s for %lld s",
-                     s->vm_names[vm], state, (long long)*suffered / 1000);
-        is_checked = true;
-    }
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (check_suffering(s, vm, elapsed, &is_checked))
+            any_suffers = true;
     return any_suffers;
 }
