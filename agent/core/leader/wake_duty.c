@@ -141,6 +141,13 @@ static bool is_relief_overdue(const struct round *r, msec saturated_for)
     return false;
 }
 
+/* A restarted agent cannot know when a saturation began, so it assumes that relief is overdue. */
+static bool may_predate_agent(const struct round *r, const struct saturated_host *host)
+{
+    return host->duration >= SATURATION_LASTING_MS &&
+           host->began - r->d->saturation.first_update <= r->d->conf->stale_after;
+}
+
 /* An overdue relief shows that a wake-up has failed, that the saturation has hidden some demand, or
  * that a policy's limits exclude the hosts in use. Lists the hosts that no longer count, so that
  * spares wake now instead of in a third round. Empty running hosts always count, so a relief that
@@ -171,6 +178,8 @@ static json_t *request_for_load(const struct round *r)
             continue;
         json_array_append_new(saturated, json_string(saturation->hosts[i].name));
         longest = MAX(longest, saturation->hosts[i].duration);
+        if (may_predate_agent(r, &saturation->hosts[i]))
+            longest = INT64_MAX;
         is_confirmed = is_confirmed || saturation_is_confirmed(&saturation->hosts[i], r->s);
     }
     for (size_t i = 0; is_confirmed && i < r->n_candidates; i++) {
