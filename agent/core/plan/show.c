@@ -257,6 +257,8 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
     json_object_set_new(o, "mode", json_string(migrate_mode_name(m->how.mode)));
     json_put_integer(o, "parallel", m->how.parallel);
     migration_write(&m->how, o);
+    if (m->how.plain)
+        json_object_set_new(o, "tls", json_false());
     if (m->how.downtime_ms > 0)
         json_put_integer(o, "downtime_limit_ms", m->how.downtime_ms);
     if (m->map != NULL)

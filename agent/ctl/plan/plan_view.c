@@ -172,6 +172,8 @@ char *plan_describe_transfer(const char *remark, const json_t *parameters)
         buf_adds(&b, "compresses resent pages with xbzrle");
     if (json_path_is_true(parameters, "rdma"))
         buf_adds(&b, "sends memory over RDMA, which bypasses the firewall");
+    if (json_is_false(json_at(parameters, "tls")))
+        buf_addf(&b, "%swithout TLS", b.len > 0 ? "; " : "");
     int64_t limit = number_at(parameters, "downtime_limit_ms"); /* only reports have this key */
     if (limit > 0 && number_at(parameters, "downtime_ms") > limit)
         buf_addf(&b, "%sexceeded the downtime limit of %s", b.len > 0 ? "; " : "", MS_TEXT(limit));

@@ -337,10 +337,12 @@ static void test_report(void **unused _unused_)
     assert_says("<td>drain; compresses memory with zstd level 3 on 4 connections</td>");
     answer_with("GET", "/v1/report", 200,
                 "{\"moves\":[{\"reason\":\"late\",\"downtime_ms\":650,\"downtime_limit_ms\":500},"
+                "{\"reason\":\"fast\",\"tls\":false},"
                 "{\"reason\":\"exact\",\"downtime_ms\":500,\"downtime_limit_ms\":500}]}");
     assert_int_equal(skein("report"), 0);
     assert_says("late; exceeded the downtime limit of 500 ms\n");
     assert_says("exact\n");
+    assert_says("fast; without TLS\n");
 }
 
 /* What guests and policies are called makes no markup. */
