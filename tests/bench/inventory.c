@@ -48,7 +48,9 @@ static void add_vm(struct ha *ha, char *host, unsigned number)
     m.vms = reports;
     m.n_vms = 1;
     m.sequence = ha_host(ha, host) != NULL ? ha_host(ha, host)->sequence + 1 : 1;
-    if (ha_apply_statement(ha, host, &m, (struct ha_time){.index = number + 2, .at = 1}, &err) < 0)
+    if (ha_apply_statement(ha, host, &m,
+                           (struct ha_time){.index = number + 2, .at = 1, .has_large_tables = true},
+                           &err) < 0)
         REQUIRE(err.code == ERR_LIMIT);
 }
 
