@@ -152,8 +152,10 @@ static int add_guest(struct world *w, size_t number, struct err *err)
         }
     }
     if (tried == w->n_hosts)
-        return err_set(err, ERR_CAPACITY, "%zu hosts have capacity for only %zu VMs", w->n_hosts,
-                       number);
+        return err_set(err, ERR_CAPACITY,
+                       "%zu hosts have capacity for only %zu VMs; add hosts, or describe larger "
+                       "ones in a snapshot",
+                       w->n_hosts, number);
     uuid_from_random((const uint8_t *)halves, uuid);
     snprintf(name, sizeof name, "%s%zu", shape->tier, number + 1);
     struct api_client *g = make_guest(w, w->hosts[at], uuid, name, SKEIN__VM_STATE__VM_RUNNING);

@@ -358,8 +358,8 @@ static int copy_guest(struct world *w, const struct model *m, const struct model
 {
     size_t host;
     if (from->uuid == NULL || !uuid_is_valid(from->uuid) || from->host == MODEL_NONE)
-        return err_set(err, ERR_INVALID, "VM \"%s\": the simulator needs the VM's UUID and host",
-                       vm_label(from));
+        return err_set(err, ERR_INVALID, "VM \"%s\": the simulator needs the VM's %s",
+                       vm_label(from), from->host == MODEL_NONE ? "host" : "UUID");
     if (!known(from->vcpus) || from->vcpus <= 0 || from->vcpus > 4096 || !known(from->memory_mib) ||
         from->memory_mib <= 0)
         return err_set(err, ERR_INVALID,

@@ -307,8 +307,8 @@ CLI_COMMAND(
         json_object_set_new(command, "without", names_split(a.without, NAMES_COMMAS));
     if (order_vm(cli, &a.sign, command, "/v1/exceptions", &answer, err) < 0)
         return cli_failed(err);
-    _cleanup_(freep) char *what =
-        xasprintf("%s %s %s", cli->operands[0],
-                  a.ends ? "had its exception ended" : "may move without", a.ends ? "" : a.without);
+    _cleanup_(freep) char *what = xasprintf(
+        "%s %s%s", cli->operands[0], a.ends ? "had its exception ended" : "may move without ",
+        a.ends ? "" : a.without);
     return say(cli, answer, what);
 }

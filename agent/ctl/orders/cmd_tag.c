@@ -193,7 +193,7 @@ static int send_changes(const struct cli *cli, const struct sign_args *sign, jso
         _cleanup_json_ json_t *answer = NULL;
         size_t done = total - json_object_size(values);
         if (commands > 0 && commands % 10 == 0)
-            fprintf(stderr, "changed %zu of %zu tags\n", done, total);
+            fprintf(stderr, "changing %zu tags: %zu so far\n", total, done);
         json_t *command =
             json_pack("{s:s, s:o}", "type", "config-set", "values", setting_take_batch(values));
         int rc = command_post_if_changed(cli, signer, command, "/v1/config", &answer, err);

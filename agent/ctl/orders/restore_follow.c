@@ -182,7 +182,8 @@ int restore_follow(struct self_approval *approval, const struct drain_hosts *hos
             return rc;
         if (limit > 0 && now - began >= limit)
             return err_set(err, ERR_TIMEOUT,
-                           "not all VMs have migrated back after %lld s; the restore continues",
+                           "not all VMs have migrated back after %lld s; the restore continues; "
+                           "for the cause, run: skein why VM",
                            (long long)limit / 1000);
         if (rc == 0 && now - planned > NO_PLAN_MS)
             return err_set(err, ERR_CONFLICT,
