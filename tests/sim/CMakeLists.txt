@@ -14,7 +14,7 @@ endforeach()
 add_test(NAME sim.ha-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --ha)
 add_test(NAME sim.days-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --days)
 # These seeds combine faults that the first seeds do not reach.
-foreach(seed 167 224 403 582 1110 1475)
+foreach(seed 167 224 313 403 582 1110 1475)
     add_test(NAME sim.days-seed-${seed} COMMAND simulate --days --seed ${seed})
     set_tests_properties(sim.days-seed-${seed} PROPERTIES LABELS "sim;slow")
 endforeach()

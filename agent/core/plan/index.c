@@ -8,7 +8,7 @@
 
 static int compare_subjects(const struct plan_move *a, const struct plan_move *b)
 {
-    int order = strcmp(a->uuid, b->uuid); /* a power action has an empty UUID */
+    int order = strcmp(or_empty(a->uuid), or_empty(b->uuid)); /* a power action has no UUID */
     if (order == 0 && plan_move_is_power(a))
         return strcmp(a->to, b->to);
     return order;
