@@ -347,7 +347,8 @@ static void an_agent_gains_nothing_by_claiming_to_be_older(void **state)
     struct scene *s = *state;
     char secret[] = SECRET;
     join_token_restrict_to_old_issuers(secret);
-    _cleanup_json_ json_t *request = request_for(s->keys[USE_AGENT], secret);
+    _cleanup_json_ json_t *request = request_for(s->keys[USE_AGENT], NULL);
+    json_object_set_new(request, "secret", json_string(secret));
     assert_err(order_certs(s, request, secret), &s->err, ERR_DENIED, "issuer older than 0.5.0");
 }
 
