@@ -59,15 +59,16 @@ static void measure_snapshot(const struct ha *ha)
     struct err err;
     size_t len;
     double began = cpu_ms();
-    Skein__InventoryImage *image = ha_image(ha);
-    _cleanup_(freep) uint8_t *bytes = codec_pack(&image->base, &len);
-    skein__inventory_image__free_unpacked(image, NULL);
+    Skein__StateImage image = SKEIN__STATE_IMAGE__INIT;
+    image.inventory = ha_image(ha);
+    _cleanup_(freep) uint8_t *bytes = codec_pack(&image.base, &len);
+    skein__inventory_image__free_unpacked(image.inventory, NULL);
     printf("snapshot: %.1f MiB, made in %.0f ms\n", (double)len / (1 << 20), cpu_ms() - began);
     _cleanup_(ha_freep) struct ha *restored = ha_new();
     _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
     began = cpu_ms();
-    REQUIRE(codec_unpack(&skein__inventory_image__descriptor, "image", bytes, len, &m, &err) == 0);
-    REQUIRE(ha_restore(restored, (const Skein__InventoryImage *)m, &err) == 0);
+    REQUIRE(codec_unpack(&skein__state_image__descriptor, "image", bytes, len, &m, &err) == 0);
+    REQUIRE(ha_restore(restored, ((const Skein__StateImage *)m)->inventory, &err) == 0);
     printf("restored in %.0f ms\n", cpu_ms() - began);
 }
 
