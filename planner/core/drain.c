@@ -2,7 +2,7 @@
  * best host. If a VM fits nowhere, other VMs move to make room for it. */
 #include <string.h>
 
-#include "planner/core/constraints/copy_rule.h"
+#include "planner/core/constraints/lower_classes.h"
 #include "planner/core/constraints/survive.h"
 #include "planner/core/room.h"
 #include "proto/base/util.h"
@@ -145,7 +145,7 @@ static bool suits_a_host(const struct solve *x, int vm)
 {
     for (int h = 0; h < x->l->m->n_hosts; h++)
         if (h != x->s->at[vm] && !x->l->in.closed[h] &&
-            copy_rule_check_host_compatibility(x->l->p, vm, h, NULL) == FIT_OK)
+            lower_class_check_compatibility(x->l, vm, h) == FIT_OK)
             return true;
     return false;
 }

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/conflict.h"
-#include "planner/core/constraints/copy_rule.h"
+#include "planner/core/constraints/lower_classes.h"
 #include "planner/core/solve.h"
 #include "proto/base/util.h"
 
@@ -58,7 +58,7 @@ static bool frees_room(const struct model *m, int host, enum fit_code code)
 /* A shortcut that formats no message, for a VM that most of a large fleet refuses. */
 static bool is_incompatible_for_good(const struct solve *x, int vm, int host)
 {
-    enum fit_code c = copy_rule_check_host_compatibility(x->l->p, vm, host, NULL);
+    enum fit_code c = lower_class_check_compatibility(x->l, vm, host);
     return c != FIT_OK && refusal_get(c)->lasts == FINAL && !frees_room(x->l->m, host, c);
 }
 

@@ -16,7 +16,7 @@ const char *fit_mount(const struct model_host *h, const char *storage)
     return s != NULL ? s->mount : NULL;
 }
 
-static bool is_local(const struct model_host *h, const char *name)
+bool fit_storage_is_local(const struct model_host *h, const char *name)
 {
     const struct model_storage *s = find_storage(h, name);
     return s != NULL && s->shared == TRI_NO;
@@ -39,7 +39,7 @@ const struct model_storage *fit_copy_target(const struct model *m, const struct 
     if (best != NULL)
         return best;
     for (int i = 0; i < vm->storage.n; i++)
-        if (is_local(h, vm->storage.items[i]))
+        if (fit_storage_is_local(h, vm->storage.items[i]))
             return find_storage(h, vm->storage.items[i]);
     /* All copies of a plan count against the local storage that is emptiest in the snapshot. */
     for (int i = 0; i < h->n_storage; i++) {
@@ -56,7 +56,7 @@ bool fit_has_local_disk(const struct model_vm *vm, const struct model_host *from
     if (vm->local_disk_mib != QUANTITY_UNKNOWN && vm->local_disk_mib > 0)
         return true;
     for (int i = 0; i < vm->storage.n; i++)
-        if (is_local(from, vm->storage.items[i]))
+        if (fit_storage_is_local(from, vm->storage.items[i]))
             return true;
     return false;
 }
@@ -146,7 +146,7 @@ enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm
             return fit_refuse(ret, FIT_STORAGE_HUNG,
                               "storage %s, which %s needs, does not respond on %s", s->name,
                               vm_label(vm), h->name);
-        if (is_local(from, name) || (s != NULL && s->shared != TRI_NO))
+        if (fit_storage_is_local(from, name) || (s != NULL && s->shared != TRI_NO))
             continue;
         enum fit_code c =
             fit_refuse(ret, FIT_STORAGE, "%s %s %s, which %s needs", h->name,

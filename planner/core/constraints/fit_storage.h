@@ -4,6 +4,8 @@
 
 #include "planner/core/constraints/fit.h"
 
+bool fit_storage_is_local(const struct model_host *h, const char *name);
+
 /* Checks the VM's shared storage. *item is the index of the next storage to check. */
 enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm,
                                 const struct model_host *h, const struct model_host *from,

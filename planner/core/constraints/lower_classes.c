@@ -2,8 +2,14 @@
 
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/fit_network.h"
+#include "planner/core/constraints/fit_storage.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "planner/core/model/network.h"
+
+/* The values in a class's row. An incompatible host has HOST_INCOMPATIBLE plus the fit code. */
+enum { HOST_UNCHECKED, HOST_ALLOWED, HOST_FORBIDDEN_BY_RULE, HOST_INCOMPATIBLE };
+
+_Static_assert(HOST_INCOMPATIBLE + FIT_COUNT <= UINT8_MAX, "a row has one byte for each host");
 
 static inline void add_word(struct class_key *key, uint64_t word)
 {
@@ -81,9 +87,11 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
         add_pointer(b, vm->needs[i].offer);
     bool wide = sat_mul(vm->vcpus, 1000) > l->m->fewest_cores; /* for some hosts */
     int64_t at_home = vm->home != MODEL_NONE ? l->m->hosts[vm->home].cores : 0;
+    bool has_local_disk = fit_has_local_disk(vm, from);
+    bool may_copy = copy_rule_allows_disk_copy(l->p, v);
     int64_t numbers[] = {wide ? vm->vcpus : 0,
-                         fit_has_local_disk(vm, from),
-                         copy_rule_allows_disk_copy(l->p, v),
+                         has_local_disk,
+                         may_copy,
                          vm->local_disk_mib == QUANTITY_UNKNOWN,
                          fit_hugepages(vm) > 0 ? vm->hugepages_kib : 0,
                          vm->numa_nodes,
@@ -100,8 +108,10 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     }
     for (int i = 0; i < vm->n_files; i++)
         add_file(b, vm, &vm->files[i]);
-    if (numbers[1] != 0)
-        add_pointer(b, from->name); /* which storages are local is the source's matter */
+    if (has_local_disk && may_copy)
+        add_pointer(b, from->name); /* the target of a copy depends on the source's pools */
+    for (int i = 0; has_local_disk && i < vm->storage.n; i++)
+        add_number(b, fit_storage_is_local(from, vm->storage.items[i]));
     for (int i = 0; i < vm->storage.n; i++)
         add_pointer(b, fit_mount(from, vm->storage.items[i]));
     for (int i = l->place_rule_first[v]; i < l->place_rule_first[v + 1]; i++)
@@ -145,16 +155,31 @@ void lower_classes_end(struct lower *l, struct class_table *t)
     arena_done(&t->keys);
 }
 
-bool lower_class_allows(struct lower *l, int vm, int host)
+static int check_host_once(struct lower *l, int vm, int host)
 {
     uint8_t **row = &l->class_row[l->class_of[vm]];
     if (*row == NULL)
         *row = arena_array(&l->arena, (size_t)l->m->n_hosts, 1);
-    if ((*row)[host] == 0) {
-        enum fit_code c = copy_rule_check_host_compatibility(l->p, vm, host, NULL);
-        if (c == FIT_HOST_IS_SOURCE) /* says nothing about others of its class */
-            return false;
-        (*row)[host] = c == FIT_OK && lower_place_rule(l, vm, host) == MODEL_NONE ? 1 : 2;
-    }
-    return (*row)[host] == 1;
+    if ((*row)[host] != HOST_UNCHECKED)
+        return (*row)[host];
+    enum fit_code code = copy_rule_check_host_compatibility(l->p, vm, host, NULL);
+    int value = HOST_INCOMPATIBLE + (int)code;
+    if (code == FIT_OK)
+        value = lower_place_rule(l, vm, host) == MODEL_NONE ? HOST_ALLOWED : HOST_FORBIDDEN_BY_RULE;
+    if (code != FIT_HOST_IS_SOURCE) /* that result does not apply to the class's other VMs */
+        (*row)[host] = (uint8_t)value;
+    return value;
+}
+
+bool lower_class_allows(struct lower *l, int vm, int host)
+{
+    return check_host_once(l, vm, host) == HOST_ALLOWED;
+}
+
+enum fit_code lower_class_check_compatibility(struct lower *l, int vm, int host)
+{
+    if (host == l->m->vms[vm].host)
+        return FIT_HOST_IS_SOURCE;
+    int value = check_host_once(l, vm, host);
+    return value < HOST_INCOMPATIBLE ? FIT_OK : (enum fit_code)(value - HOST_INCOMPATIBLE);
 }

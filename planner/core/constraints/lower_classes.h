@@ -1,5 +1,5 @@
 /* lower_classes.h - group the VMs that fit the same hosts, so that each host is checked only once
- * for each group. Pure; internal to lower.c. */
+ * for each group. Pure. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_LOWER_CLASSES_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_LOWER_CLASSES_H
 
@@ -27,5 +27,7 @@ void lower_classes_end(struct lower *l, struct class_table *t);
 
 /* Is the VM compatible with the host, and do the must rules about hosts allow the VM there? */
 bool lower_class_allows(struct lower *l, int vm, int host);
+/* Returns the cached result of copy_rule_check_host_compatibility(). */
+enum fit_code lower_class_check_compatibility(struct lower *l, int vm, int host);
 
 #endif
