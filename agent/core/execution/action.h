@@ -225,6 +225,7 @@ struct exec {
     uint64_t term;
     struct action **actions; /* sorted by plan and action */
     size_t n, cap;
+    size_t newest;               /* where the last action was inserted; only a hint for searches */
     struct forgotten *forgotten; /* owned: a ring of EXEC_FORGOTTEN; NULL until it is needed */
     unsigned next_forgotten;
     struct verify_refusals refusals;

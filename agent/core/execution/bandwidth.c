@@ -39,13 +39,13 @@ static uint32_t planned_bandwidth(const struct exec *e, const struct action *a)
 
 bool bandwidth_update_share(const struct exec *e, struct action *a, const struct step *s)
 {
-    uint32_t limit = s->conf->limit_mib_s, n = exec_moved_by_hand(e, s),
-             planned = planned_bandwidth(e, a);
+    uint32_t limit = s->conf->limit_mib_s, planned = planned_bandwidth(e, a);
     uint32_t had = a->move.bandwidth_mib_s;
-    for (size_t i = 0; i < e->n; i++)
-        n += e->actions[i]->type == PLAN_MIGRATE &&
-             (e->actions[i]->state == EXEC_RUNNING || e->actions[i]->state == EXEC_ADOPTED);
     if (limit > 0) {
+        uint32_t n = exec_moved_by_hand(e, s);
+        for (size_t i = 0; i < e->n; i++)
+            n += e->actions[i]->type == PLAN_MIGRATE &&
+                 (e->actions[i]->state == EXEC_RUNNING || e->actions[i]->state == EXEC_ADOPTED);
         uint32_t part = limit / MAX(n, 1u), excess = migration_multifd_excess_mib_s(&a->move.how);
         /* The disks are copied first, and keep the limit with which their copy started. */
         if (a->move.how.storage != MIGRATE_STORAGE_NONE && a->progress.iteration == 0)

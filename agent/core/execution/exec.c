@@ -63,6 +63,7 @@ static struct action *action_add(struct exec *e, Skein__JournalRecord *record)
     while (at < e->n && compare(e->actions[at], record->plan, record->action) < 0)
         at++;
     struct action *a = *ARRAY_INSERT(e->actions, e->n, e->cap, at, xcalloc(1, sizeof *a));
+    e->newest = at;
     a->record = record;
     snprintf(a->move.uuid, sizeof a->move.uuid, "%s", record->uuid);
     snprintf(a->move.vm, sizeof a->move.vm, "%s", record->vm);
@@ -269,7 +270,7 @@ static bool is_moved_here(const struct exec *e, const char *uuid, msec seen)
 {
     for (size_t i = 0; i < e->n; i++) {
         const struct action *a = e->actions[i];
-        if (strcmp(a->record->uuid, uuid) == 0 && (!action_is_terminal(a) || a->since_mono >= seen))
+        if ((!action_is_terminal(a) || a->since_mono >= seen) && strcmp(a->record->uuid, uuid) == 0)
             return true;
     }
     return false;
@@ -636,10 +637,11 @@ void exec_arrivals(struct exec *e, size_t n)
     e->arrivals = n;
 }
 
+/* This runs for every event, and a large drain leaves many finished actions. */
 bool exec_waits(const struct exec *e)
 {
     for (size_t i = 0; i < e->n; i++) {
-        const struct action *a = e->actions[i];
+        const struct action *a = e->actions[(e->newest + i) % e->n];
         bool open = a->state == EXEC_NEEDS_OPERATOR;
         if (a->loaded || open || a->restart.claim != 0 || !action_is_terminal(a) ||
             !a->record->reported)

@@ -34,6 +34,22 @@ static json_t *vm_json(const Skein__VmDetail *vm, const struct plan_move *move)
                      canon_milli(vm->cpu_used_millicores), "tags", tags);
 }
 
+/* Returns a new reference. Each migration changes the list, so the entries of the others are reused
+ * unless their VMs have been resized. */
+static json_t *describe_move(const struct leader *d, const struct plan *p,
+                             const struct plan_move *move, const Skein__VmDetail *vm)
+{
+    json_t *known = reservations_get_planned_move(d->reservations, move->uuid);
+    const json_t *size = json_object_get(known, "vm");
+    if (strcmp(text_of(known, "plan"), p->body->id) == 0 &&
+        strcmp(text_of(known, "host"), move->to) == 0 &&
+        json_integer_value(json_object_get(size, "vcpus")) == (json_int_t)vm->vcpus &&
+        json_integer_value(json_object_get(size, "memory_mib")) == (json_int_t)vm->memory_mib)
+        return json_incref(known);
+    return json_pack("{s:s, s:s, s:o}", "host", move->to, "plan", p->body->id, "vm",
+                     vm_json(vm, move));
+}
+
 /* Returns a hash that changes whenever the set of migrations that reserve capacity changes. */
 static uint64_t fingerprint(const struct state *state)
 {
@@ -66,9 +82,7 @@ void leader_reserve_capacity_for_plans(const struct leader *d, const struct view
             if (source != NULL && view_reachable(source) && !leader_has_report(d, source))
                 current = 0; /* repeat this update until the source has reported its VMs */
             if (vm != NULL)
-                json_object_set_new(by_uuid, move->uuid,
-                                    json_pack("{s:s, s:s, s:o}", "host", move->to, "plan",
-                                              p->body->id, "vm", vm_json(vm, move)));
+                json_object_set_new(by_uuid, move->uuid, describe_move(d, p, move, vm));
         }
     reservations_set_planned_moves(d->reservations, by_uuid, current);
 }

@@ -246,6 +246,11 @@ void reservations_set_planned_moves(struct reservations *r, json_t *by_uuid, uin
     r->planned_version = version;
 }
 
+json_t *reservations_get_planned_move(const struct reservations *r, const char *uuid)
+{
+    return json_object_get(r->planned, uuid);
+}
+
 uint64_t reservations_get_planned_moves_version(const struct reservations *r)
 {
     return r->planned_version;

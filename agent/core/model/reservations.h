@@ -54,6 +54,8 @@ const char *reservations_holder(const struct reservations *r, const json_t *vm);
  * by_uuid. Each migration is listed as a reservation unless its VM already has one. The caller uses
  * `version` (initially 0) to detect changes. */
 void reservations_set_planned_moves(struct reservations *r, json_t *by_uuid, uint64_t version);
+json_t *reservations_get_planned_move(const struct reservations *r,
+                                      const char *uuid); /* borrowed, or NULL */
 uint64_t reservations_get_planned_moves_version(const struct reservations *r);
 size_t reservations_count(const struct reservations *r);
 
