@@ -114,12 +114,14 @@ static void add_move(json_t *moves, const char *uuid, const char *to)
     json_array_append_new(moves, json_pack("{s:s, s:s}", "vm", uuid, "to", to));
 }
 
-/* Builds the request that migrates the drained VMs back to this host. */
-static json_t *return_request(const Skein__HostAdmin *home)
+/* Builds the request that migrates the drained VMs back to this host. If they need several plans,
+ * the list begins at a random VM, so that VMs that cannot return do not block the others. */
+static json_t *return_request(struct step *s, const Skein__HostAdmin *home)
 {
     json_t *moves = json_array();
-    for (size_t i = 0; i < home->n_departures && i < PLAN_RETURN_MOVES_MAX; i++)
-        add_move(moves, home->departures[i]->uuid, home->host);
+    size_t n = home->n_departures, first = n > PLAN_RETURN_MOVES_MAX ? step_random(s) % n : 0;
+    for (size_t i = 0; i < n && i < PLAN_RETURN_MOVES_MAX; i++)
+        add_move(moves, home->departures[(first + i) % n]->uuid, home->host);
     return moves_request("restore", moves,
                          json_sprintf("%s was restored by %s, so the drained VMs migrate back",
                                       home->host, home->vote->person));
@@ -239,8 +241,9 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
         plan_start(d, s, view, state, request);
         return;
     }
-    struct evaluation *q = evaluation_for(
-        d, s, view, state, request != NULL ? users_request(state, request) : return_request(home));
+    struct evaluation *q =
+        evaluation_for(d, s, view, state,
+                       request != NULL ? users_request(state, request) : return_request(s, home));
     if (q == NULL) {
         if (request != NULL)
             leader_close_request(d, s, request->nonce, r->q.outcome);
