@@ -312,28 +312,36 @@ static size_t value_size(ProtobufCType type)
     return 4;
 }
 
+static void *duplicate(const ProtobufCAllocator *allocator, const void *data, size_t len)
+{
+    if (allocator == NULL)
+        return xmemdup(data, len);
+    return memcpy(allocator->alloc(allocator->allocator_data, len), data, len);
+}
+
 /* What a value points at becomes the copy's own. */
-static void own_value(ProtobufCType type, void *at)
+static void own_value(const ProtobufCAllocator *allocator, ProtobufCType type, void *at)
 {
     if (type == PROTOBUF_C_TYPE_STRING) {
         char **text = at;
-        *text = *text != NULL ? xstrdup(*text) : NULL;
+        *text = *text != NULL ? duplicate(allocator, *text, strlen(*text) + 1) : NULL;
     } else if (type == PROTOBUF_C_TYPE_MESSAGE) {
         ProtobufCMessage **message = at;
-        *message = *message != NULL ? codec_copy(*message) : NULL;
+        *message = *message != NULL ? codec_copy_with(allocator, *message) : NULL;
     } else if (type == PROTOBUF_C_TYPE_BYTES) {
         ProtobufCBinaryData *bytes = at;
-        bytes->data = bytes->len > 0 ? xmemdup(bytes->data, bytes->len) : NULL;
+        bytes->data = bytes->len > 0 ? duplicate(allocator, bytes->data, bytes->len) : NULL;
     }
 }
 
-static void own_list(const ProtobufCFieldDescriptor *f, uint8_t *copy)
+static void own_list(const ProtobufCAllocator *allocator, const ProtobufCFieldDescriptor *f,
+                     uint8_t *copy)
 {
     size_t n = *(size_t *)(void *)(copy + f->quantifier_offset), size = value_size(f->type);
     uint8_t **list = (uint8_t **)(void *)(copy + f->offset);
-    *list = n > 0 ? xmemdup(*list, n * size) : NULL;
+    *list = n > 0 ? duplicate(allocator, *list, n * size) : NULL;
     for (size_t i = 0; i < n; i++)
-        own_value(f->type, *list + i * size);
+        own_value(allocator, f->type, *list + i * size);
 }
 
 static bool is_there(const ProtobufCFieldDescriptor *f, const uint8_t *copy)
@@ -347,29 +355,30 @@ static bool is_there(const ProtobufCFieldDescriptor *f, const uint8_t *copy)
 }
 
 /* No message of ours has default values: what is not there is zero. */
-static void own_field(const ProtobufCFieldDescriptor *f, uint8_t *copy)
+static void own_field(const ProtobufCAllocator *allocator, const ProtobufCFieldDescriptor *f,
+                      uint8_t *copy)
 {
     if (f->label == PROTOBUF_C_LABEL_REPEATED)
-        own_list(f, copy);
+        own_list(allocator, f, copy);
     else if (is_there(f, copy))
-        own_value(f->type, copy + f->offset);
+        own_value(allocator, f->type, copy + f->offset);
     else if ((f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0) {
         REQUIRE(f->default_value == NULL);
         memset(copy + f->offset, 0, value_size(f->type));
     }
 }
 
-static void own_unknown(ProtobufCMessage *copy)
+static void own_unknown(const ProtobufCAllocator *allocator, ProtobufCMessage *copy)
 {
     if (copy->n_unknown_fields == 0) {
         copy->unknown_fields = NULL;
         return;
     }
-    copy->unknown_fields =
-        xmemdup(copy->unknown_fields, copy->n_unknown_fields * sizeof *copy->unknown_fields);
+    copy->unknown_fields = duplicate(allocator, copy->unknown_fields,
+                                     copy->n_unknown_fields * sizeof *copy->unknown_fields);
     for (unsigned i = 0; i < copy->n_unknown_fields; i++)
         copy->unknown_fields[i].data =
-            xmemdup(copy->unknown_fields[i].data, copy->unknown_fields[i].len);
+            duplicate(allocator, copy->unknown_fields[i].data, copy->unknown_fields[i].len);
 }
 
 void *codec_new_message(const ProtobufCMessageDescriptor *descriptor)
@@ -395,14 +404,20 @@ void codec_free_message_list(void *list, size_t n)
     free(list);
 }
 
-ProtobufCMessage *codec_copy(const ProtobufCMessage *message)
+ProtobufCMessage *codec_copy_with(const ProtobufCAllocator *allocator,
+                                  const ProtobufCMessage *message)
 {
     const ProtobufCMessageDescriptor *d = message->descriptor;
-    ProtobufCMessage *copy = xmemdup(message, d->sizeof_message);
+    ProtobufCMessage *copy = duplicate(allocator, message, d->sizeof_message);
     for (unsigned i = 0; i < d->n_fields; i++)
-        own_field(&d->fields[i], (uint8_t *)copy);
-    own_unknown(copy);
+        own_field(allocator, &d->fields[i], (uint8_t *)copy);
+    own_unknown(allocator, copy);
     return copy;
+}
+
+ProtobufCMessage *codec_copy(const ProtobufCMessage *message)
+{
+    return codec_copy_with(NULL, message);
 }
 
 /* ---- comparing, likewise without the wire ---- */

@@ -51,6 +51,9 @@ ProtobufCMessage *codec_merge(const ProtobufCMessage *under, const ProtobufCMess
 /* A deep copy; free with protobuf_c_message_free_unpacked(m, NULL). */
 ProtobufCMessage *codec_copy(const ProtobufCMessage *message);
 #define CODEC_COPY(message) ((__typeof__(((void)0, *(message))) *)codec_copy(&(message)->base))
+/* Makes a deep copy with an allocator that cannot fail. NULL selects malloc(). */
+ProtobufCMessage *codec_copy_with(const ProtobufCAllocator *allocator,
+                                  const ProtobufCMessage *message);
 /* Allocates an empty message of the given type. Free it with its free_unpacked() function. */
 void *codec_new_message(const ProtobufCMessageDescriptor *descriptor);
 /* Allocates a tag that holds copies of the key and the value. */

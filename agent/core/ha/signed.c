@@ -8,6 +8,11 @@
 #define COMPRESSION_LEVEL 3
 #define SIGNATURE_MAX (32u << 10) /* includes the host's certificate chain */
 #define SAMPLE_MAX (16u << 10)    /* the part of a sample message that a dictionary contains */
+#define OPEN_DICTIONARIES_MAX 256
+
+struct open_dictionary {
+    struct buf packed, text;
+};
 
 static const struct buf no_dictionary;
 /* Creating a context takes longer than decompressing a definition, so the last one is reused. */
@@ -154,17 +159,56 @@ int host_signed_make(const struct trust *trust, const char *host, const Protobuf
     return host_signed_make_with(trust, host, message, (ProtobufCBinaryData){0}, wall, ret, err);
 }
 
-int host_signed_peek(const Skein__HostSigned *m, const ProtobufCMessageDescriptor *type,
-                     ProtobufCMessage **ret, struct err *err)
+void host_signed_reader_done(struct host_signed_reader *reader)
+{
+    for (size_t i = 0; i < reader->n; i++) {
+        buf_done(&reader->dictionaries[i].packed);
+        buf_done(&reader->dictionaries[i].text);
+    }
+    free(reader->dictionaries);
+    *reader = (struct host_signed_reader){0};
+}
+
+/* Returns NULL if the dictionary is malformed. */
+static const struct buf *open_dictionary(struct host_signed_reader *reader,
+                                         const Skein__HostSigned *m)
+{
+    if (m->dictionary.len == 0)
+        return &no_dictionary;
+    for (size_t i = 0; i < reader->n; i++) {
+        const struct buf *packed = &reader->dictionaries[i].packed;
+        if (packed->len == m->dictionary.len &&
+            memcmp(packed->data, m->dictionary.data, packed->len) == 0)
+            return &reader->dictionaries[i].text;
+    }
+    struct open_dictionary opened = {0};
+    if (!read_dictionary(m, &opened.text))
+        return NULL;
+    buf_add(&opened.packed, m->dictionary.data, m->dictionary.len);
+    if (reader->n == OPEN_DICTIONARIES_MAX)
+        host_signed_reader_done(reader);
+    return &ARRAY_APPEND(reader->dictionaries, reader->n, reader->cap, opened)->text;
+}
+
+int host_signed_reader_peek(struct host_signed_reader *reader, const Skein__HostSigned *m,
+                            const ProtobufCMessageDescriptor *type, ProtobufCMessage **ret,
+                            struct err *err)
 {
     size_t len = 0;
-    _cleanup_(buf_done) struct buf dictionary = {0};
+    const struct buf *dictionary = m != NULL ? open_dictionary(reader, m) : NULL;
     _cleanup_(freep) uint8_t *bytes = NULL;
-    if (m != NULL && read_dictionary(m, &dictionary))
-        bytes = decompress(&m->payload, &dictionary, HOST_SIGNED_PAYLOAD_MAX, &len);
+    if (dictionary != NULL)
+        bytes = decompress(&m->payload, dictionary, HOST_SIGNED_PAYLOAD_MAX, &len);
     if (bytes == NULL)
         return err_set(err, ERR_INVALID, "the signed %s is missing or malformed", type->short_name);
     return codec_unpack(type, type->short_name, bytes, len, ret, err);
+}
+
+int host_signed_peek(const Skein__HostSigned *m, const ProtobufCMessageDescriptor *type,
+                     ProtobufCMessage **ret, struct err *err)
+{
+    _cleanup_(host_signed_reader_done) struct host_signed_reader reader = {0};
+    return host_signed_reader_peek(&reader, m, type, ret, err);
 }
 
 int host_signed_open(const struct trust *trust, const Skein__HostSigned *m,

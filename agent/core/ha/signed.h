@@ -29,6 +29,20 @@ int host_signed_open(const struct trust *trust, const Skein__HostSigned *m,
 /* Decodes the message without verifying it, for display and planning. */
 int host_signed_peek(const Skein__HostSigned *m, const ProtobufCMessageDescriptor *type,
                      ProtobufCMessage **ret, struct err *err);
+
+/* Keeps decompressed dictionaries, which cost more than the messages that use them. Begins zeroed.
+ */
+struct host_signed_reader {
+    struct open_dictionary *dictionaries;
+    size_t n, cap;
+};
+
+/* Like host_signed_peek(), but faster for many messages of the same hosts. */
+int host_signed_reader_peek(struct host_signed_reader *reader, const Skein__HostSigned *m,
+                            const ProtobufCMessageDescriptor *type, ProtobufCMessage **ret,
+                            struct err *err);
+void host_signed_reader_done(struct host_signed_reader *reader);
+
 /* Identifies the content, whatever its signature is. */
 void host_signed_digest(const Skein__HostSigned *m, const char *domain, uint8_t ret[HASH_SIZE]);
 size_t host_signed_size(const Skein__HostSigned *m); /* with its dictionary; 0 for NULL */

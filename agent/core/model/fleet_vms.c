@@ -1,4 +1,5 @@
 /* fleet_vms.c - the fleet's VMs, and where they are. */
+#include "agent/core/base/arena_message.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/reported.h"
@@ -331,26 +332,13 @@ static int by_vm_uuid(const void *a, const void *b)
     return order != 0 ? order : strcmp(x->host->name, y->host->name);
 }
 
-static void *allocate_in_arena(void *arena, size_t size)
-{
-    return arena_alloc(arena, size);
-}
-
-static void leave_in_arena(void *arena _unused_, void *memory _unused_)
-{
-}
-
 /* Returns the inventory's description of a VM, which lives as long as the fleet. */
 static const Skein__VmDetail *recall_vm(struct fleet_model *fleet, const Skein__VmRecord *record)
 {
-    ProtobufCAllocator allocator = {allocate_in_arena, leave_in_arena, &fleet->arena};
     Skein__VmDetail *detail = remembered_detail(record);
-    size_t len;
-    _cleanup_(freep) uint8_t *packed = codec_pack(&detail->base, &len);
+    const Skein__VmDetail *copy = arena_copy_message(&fleet->arena, &detail->base);
     skein__vm_detail__free_unpacked(detail, NULL);
-    detail = skein__vm_detail__unpack(&allocator, len, packed);
-    REQUIRE(detail != NULL);
-    return detail;
+    return copy;
 }
 
 /* True if the inventory knows more about this copy than the host's last detail does. */

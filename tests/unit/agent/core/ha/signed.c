@@ -1,6 +1,7 @@
 /* Messages that a host signs, with and without a compression dictionary. */
 #include "tests/lib/test.h"
 
+#include "agent/core/base/arena_message.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/ha/signed.h"
 
@@ -114,9 +115,31 @@ static void the_signature_covers_the_dictionary(void **arg _unused_)
     assert_true(open_as(&changed, "", &err) < 0);
 }
 
+static void a_reader_opens_each_dictionary_once(void **state _unused_)
+{
+    const char *const xml[] = {XML("db1", "a"), XML("web2", "b")};
+    _cleanup_(host_signed_freep) Skein__HostSigned *first = sign(xml[0], xml[0]);
+    _cleanup_(host_signed_freep) Skein__HostSigned *second = sign(xml[1], xml[1]);
+    _cleanup_(host_signed_reader_done) struct host_signed_reader reader = {0};
+    _cleanup_(arena_done) struct arena arena = {0};
+    for (size_t i = 0; i < 4; i++) {
+        ProtobufCMessage *opened = NULL;
+        struct err err;
+        assert_ok(host_signed_reader_peek(&reader, i % 2 == 0 ? first : second,
+                                          &skein__vm_definition__descriptor, &opened, &err),
+                  &err);
+        const Skein__VmDefinition *copy = arena_copy_message(&arena, opened);
+        decoded_free(opened);
+        assert_int_equal(copy->xml.len, strlen(xml[i % 2]));
+        assert_memory_equal(copy->xml.data, xml[i % 2], copy->xml.len);
+    }
+    assert_int_equal(reader.n, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_reader_opens_each_dictionary_once),
         cmocka_unit_test(a_dictionary_takes_the_repeated_parts),
         cmocka_unit_test(the_signature_covers_the_dictionary),
     };
