@@ -650,9 +650,9 @@ bool api_waits(const struct api *api)
 
 void api_tick(struct api *api, struct api_context *c)
 {
+    vm_findings_tick(&api->vm_findings, c); /* first, because the model can fill many ticks */
     api_placements_tick(api, c);
     api_previews_tick(api, c);
-    vm_findings_tick(&api->vm_findings, c);
     /* From the end: what takes a place that became free was looked at or is new. */
     for (size_t i = api->n; i > 0; i--)
         if (i <= api->n)

@@ -335,7 +335,7 @@ static int write_snapshot(void *context, struct buf *result, struct err *err)
         leader_placement_fleet(c->duty, c->step, c->view, c->state);
     int rc = snapshot_text(fleet, c->view, c->step->now, &e.snapshot, &e.snapshot_len, err);
     if (rc == 0)
-        future_snapshot_pack(&e, NULL, result);
+        future_snapshot_pack(&e, result);
     return rc;
 }
 
@@ -485,7 +485,7 @@ static void tend_model(struct api_placements *p, struct api_context *c)
         placement_model_free(TAKE_PTR(p->model));
     else if (p->model == NULL)
         p->model = placement_model_new();
-    if (p->model != NULL)
+    if (p->model != NULL && !task_should_yield(c->step))
         placement_model_tick(p->model, &from);
 }
 

@@ -35,7 +35,7 @@ void vm_findings_tick(struct vm_findings *f, struct api_context *c)
         json_decref(TAKE_PTR(f->last));
         return;
     }
-    if (f->is_computing || c->step->now.mono < f->due)
+    if (f->is_computing || c->step->now.mono < f->due || task_should_yield(c->step))
         return;
     f->is_computing = true;
     task_run(c->step, size, compute, c, &(struct task){take_result, release_nothing, f});

@@ -18,15 +18,18 @@ void future_snapshot_release(struct future_snapshot *f)
         return;
     effects_clear(&f->waiting);
     snapshot_release(f->text, f->holders);
-    json_decref(f->request);
+    free(f->request_text);
     free(f);
 }
 
-void future_snapshot_pack(struct evaluation *e, json_t *request, struct buf *result)
+/* The request remains text, because it can list every VM. */
+void future_snapshot_pack(struct evaluation *e, struct buf *result)
 {
     _cleanup_json_ json_t *facts =
-        json_pack("{s:s, s:O*}", "digest", e->snapshot_digest, "request", request);
+        json_pack("{s:s, s:b}", "digest", e->snapshot_digest, "has_request", e->request != NULL);
     *result = (struct buf){TAKE_PTR(e->snapshot), e->snapshot_len, e->snapshot_len};
+    if (e->request != NULL)
+        task_push_json(result, e->request);
     task_push_json(result, facts);
 }
 
@@ -39,10 +42,7 @@ static void emit_with_snapshot(struct future_snapshot *f, struct step *s, struct
     e->snapshot_len = f->len;
     e->snapshot_holders = snapshot_share(&f->holders);
     memcpy(e->snapshot_digest, f->digest, sizeof e->snapshot_digest);
-    if (f->request != NULL) {
-        json_decref(e->request);
-        e->request = json_incref(f->request);
-    }
+    replace_copy(&e->request_text, f->request_text);
     ARRAY_APPEND(s->out->items, s->out->n, s->out->cap, effect);
 }
 
@@ -64,7 +64,8 @@ static void finish(void *context, struct step *s, const struct err *err, struct 
     if (err->code == ERR_OK) {
         _cleanup_json_ json_t *facts = task_pop_json(result);
         snprintf(f->digest, sizeof f->digest, "%s", text_of(facts, "digest"));
-        f->request = json_incref(json_object_get(facts, "request"));
+        if (json_path_is_true(facts, "has_request"))
+            f->request_text = task_pop_json_text(result);
         f->len = result->len;
         f->text = buf_take(result);
     }

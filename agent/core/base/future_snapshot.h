@@ -15,15 +15,15 @@ struct future_snapshot {
     size_t len;
     unsigned *holders; /* of the text; see snapshot_share() */
     char digest[HASH_HEX_SIZE];
-    json_t *request;        /* owned; replaces the request of the evaluations, unless it is NULL */
+    char *request_text;     /* owned; see struct evaluation */
     struct effects waiting; /* evaluations that were emitted meanwhile */
 };
 
 /* Runs `work` as in task_run(). The work returns the result of future_snapshot_pack(). */
 struct future_snapshot *future_snapshot_start(struct step *s, size_t n_vms, task_work *work,
                                               void *input);
-/* Moves the evaluation's snapshot into a task's result. `request` may be NULL. */
-void future_snapshot_pack(struct evaluation *e, json_t *request, struct buf *result);
+/* Moves the evaluation's snapshot into a task's result, and appends its request. */
+void future_snapshot_pack(struct evaluation *e, struct buf *result);
 
 /* Both functions accept NULL. */
 struct future_snapshot *future_snapshot_share(struct future_snapshot *f);

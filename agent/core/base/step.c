@@ -34,6 +34,7 @@ void evaluation_free(struct evaluation *e)
     free(e->policy);
     free(e->source);
     json_decref(e->request);
+    free(e->request_text);
     free(e->validate);
     free(e);
 }

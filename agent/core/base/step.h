@@ -188,9 +188,10 @@ struct evaluation {
     char *policy;       /* name of the policy; NULL if the request needs no policy */
     char *source;       /* its text; owned */
     size_t source_len;
-    bool shadow;       /* nothing is done with the answer: it can wait */
-    bool is_trial;     /* only load the policy and return its manifest; needs no snapshot */
-    json_t *request;   /* owned; see planner/core/plan_request.h. NULL: run the policy */
+    bool shadow;        /* nothing is done with the answer: it can wait */
+    bool is_trial;      /* only load the policy and return its manifest; needs no snapshot */
+    json_t *request;    /* owned; see planner/core/plan_request.h. NULL: run the policy */
+    char *request_text; /* owned; the request as a task has completed and encoded it, or NULL */
     char *validate;    /* no plan: does the policy still allow these moves (JSON)? Owned, or NULL */
     const char *class; /* "placement" if `validate` holds a placement, not a plan */
     msec at;           /* wall */

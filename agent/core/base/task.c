@@ -12,6 +12,12 @@ bool task_is_necessary(const struct step *s, size_t n_vms)
     return task_is_worthwhile(s, n_vms / NECESSARY_FACTOR);
 }
 
+bool task_should_yield(const struct step *s)
+{
+    const struct task_runner *runner = s->conf->tasks;
+    return runner != NULL && runner->should_yield != NULL && runner->should_yield(runner->arg);
+}
+
 void task_run(struct step *s, size_t n_vms, task_work *work, void *input, const struct task *task)
 {
     const struct task_runner *runner = s->conf->tasks;
@@ -35,7 +41,7 @@ void task_push_json(struct buf *result, const json_t *value)
     buf_add(result, &len, sizeof len);
 }
 
-json_t *task_pop_json(struct buf *result)
+char *task_pop_json_text(struct buf *result)
 {
     size_t len;
     REQUIRE(result->len >= sizeof len);
@@ -43,7 +49,14 @@ json_t *task_pop_json(struct buf *result)
     memcpy(&len, result->data + result->len, sizeof len);
     REQUIRE(result->len >= len);
     result->len -= len;
-    json_t *value = json_loadb(result->data + result->len, len, JSON_DECODE_ANY, NULL);
+    result->data[result->len + len] = '\0';
+    char *text = xstrdup(result->data + result->len);
     result->data[result->len] = '\0';
-    return value;
+    return text;
+}
+
+json_t *task_pop_json(struct buf *result)
+{
+    _cleanup_(freep) char *text = task_pop_json_text(result);
+    return json_loads(text, JSON_DECODE_ANY, NULL);
 }

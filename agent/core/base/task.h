@@ -29,6 +29,7 @@ struct task_runner {
     /* Copies *task. Returns false if no task can be started now. */
     bool (*start)(void *arg, task_work *work, void *input, const struct task *task);
     void *arg;
+    bool (*should_yield)(void *arg); /* see task_should_yield(); may be NULL */
 };
 
 /* Returns true if work that reads this many VMs should run as a task. */
@@ -38,6 +39,10 @@ bool task_is_worthwhile(const struct step *s, size_t n_vms);
  * although that makes a result older or slower. */
 bool task_is_necessary(const struct step *s, size_t n_vms);
 
+/* Returns true if periodic work should wait for the next tick, because this turn of the loop is
+ * already long. The shell regularly allows a complete tick, so that no work starves. */
+bool task_should_yield(const struct step *s);
+
 /* Starts a task. If that is not worthwhile or not possible, does the work and finishes the task
  * before it returns. `input` is borrowed for the duration of the call. */
 void task_run(struct step *s, size_t n_vms, task_work *work, void *input, const struct task *task);
@@ -46,5 +51,7 @@ void task_run(struct step *s, size_t n_vms, task_work *work, void *input, const 
 void task_push_json(struct buf *result, const json_t *value);
 /* Removes the last JSON value from a result, and returns a new reference. */
 json_t *task_pop_json(struct buf *result);
+/* Does the same without parsing the value. The caller frees the text. */
+char *task_pop_json_text(struct buf *result);
 
 #endif

@@ -205,7 +205,7 @@ static int freeze_in_task(void *input, struct buf *result, struct err *err)
                            .request = json_incref(in->evaluation->request)};
     int rc = complete_and_freeze(in, &e, err);
     if (rc == 0)
-        future_snapshot_pack(&e, e.request != in->evaluation->request ? e.request : NULL, result);
+        future_snapshot_pack(&e, result);
     json_decref(e.request);
     return rc;
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_order.h"
 #include "agent/core/leader/wake_duty.h"
@@ -477,7 +478,8 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_open_losses(d, s, view, state);
     tend_all(d, s, view, state);
     leader_recover(d, s, view, state);
-    wake_duty_tick(d, s, view, state);
+    if (!task_should_yield(s))
+        wake_duty_tick(d, s, view, state);
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);
     follow_shutdowns(d, s, view, state);
@@ -485,9 +487,12 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_advance_cluster_shutdown_or_start(d, s, view, state);
     leader_manual_moves(d, s, view, state);
     leader_update_rule_states(d, s, view, state);
-    leader_evaluate(d, s, view, state);
-    leader_update_ha_restart_forecast(d, s, view, state);
-    leader_tell_others(d, s, view, state);
+    if (!task_should_yield(s))
+        leader_evaluate(d, s, view, state);
+    if (!task_should_yield(s))
+        leader_update_ha_restart_forecast(d, s, view, state);
+    if (!task_should_yield(s))
+        leader_tell_others(d, s, view, state);
     leader_yield(d, s, view, state);
     leader_voters(d, s, view, state);
     leader_explain(d, s, view, state);

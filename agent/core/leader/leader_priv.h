@@ -243,7 +243,6 @@ struct leader_recovery {
     json_t *short_of_room; /* {UUID: true}: VMs that wait for the make-room plan; owned, or NULL */
     msec no_room_until;    /* no make-room plan is proposed before this monotonic time */
     bool is_planning;      /* a round is waiting for a task */
-    uint64_t resume_tick;  /* no round begins before this tick */
     bool has_task_failed;  /* the next round does its work on the main loop */
 };
 

@@ -19,7 +19,7 @@
  * grown by at least this size. */
 #define GARBAGE_MIN ((size_t)1 << 20)
 /* A tick adds about this many VMs to a new model, so that it does not delay Raft's heartbeats. */
-#define VMS_PER_TICK 1000
+#define VMS_PER_TICK 500
 /* Comparing a reported VM with the model costs less than adding it. */
 #define SCANNED_VMS_PER_TICK 2000
 #define LARGE_RECOVERY_STARTS 100
@@ -362,10 +362,16 @@ static bool scan_some_reports(struct placement_model *pm, const struct placement
  * is too much for one tick, so an unused model is built again afterwards. */
 static bool is_large_recovery_running(const struct placement_source *from)
 {
+    if (!task_is_necessary(from->step, view_count_vms(from->view)))
+        return false;
+    const struct ha *ha = state_ha(from->state);
+    Skein__VmRecord *const *down;
+    if (ha_consent(ha) != NULL && ha_down_vms(ha, &down) >= LARGE_RECOVERY_STARTS)
+        return true;
     FOR_EACH_PLAN_NEWEST_FIRST (p, from->state)
         if (plan_state_running(p->state) && plan_class_is_recovery(p->body->class) &&
             p->body->n_moves >= LARGE_RECOVERY_STARTS)
-            return task_is_necessary(from->step, view_count_vms(from->view));
+            return true;
     return false;
 }
 

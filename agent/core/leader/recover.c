@@ -32,7 +32,6 @@ void recovery_release_round(struct recovery_round *r)
     if (--r->n_owners > 0)
         return;
     for (size_t i = 0; i < r->n_vms; i++) {
-        skein__vm_definition__free_unpacked(r->vms[i].definition, NULL);
         json_decref(r->vms[i].excluded);
         free(r->vms[i].host);
     }
@@ -40,7 +39,9 @@ void recovery_release_round(struct recovery_round *r)
     free(r->attempts);
     json_decref(r->vetoes);
     json_decref(r->verdicts);
-    codec_free_message_list(r->records, r->n_records);
+    json_decref(r->subjects);
+    host_signed_reader_done(&r->reader);
+    arena_done(&r->arena);
     leader_question_done(&r->question);
     restart_needs_done(&r->needs);
     free(r);
@@ -129,10 +130,10 @@ static void start_round_if_due(struct leader *d, struct step *s, const struct vi
 void leader_recover(struct leader *d, struct step *s, const struct view *view,
                     const struct state *state)
 {
-    if (d->ticks < d->recovery.resume_tick)
-        return;
-    start_round_if_due(d, s, view, state);
-    recovery_ask_policies_ahead(d, s, view, state);
+    if (!task_should_yield(s))
+        start_round_if_due(d, s, view, state);
+    if (!task_should_yield(s))
+        recovery_ask_policies_ahead(d, s, view, state);
 }
 
 /* The entries that lead from a proof to the first permits follow each other at once. After that,

@@ -65,8 +65,10 @@ static int propose(const struct recovery_round *r, const struct question *q, jso
     _cleanup_(freep) char *text = NULL;
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     size_t len;
-    if (canon_dump(doc, &text, &len, err) < 0 ||
-        plan_body_parse((const uint8_t *)text, len, &body, err) < 0)
+    if (canon_dump(doc, &text, &len, err) < 0)
+        return -(int)err->code;
+    json_array_clear(actions); /* before the next fork, after which each freed page is copied */
+    if (plan_body_parse((const uint8_t *)text, len, &body, err) < 0)
         return -(int)err->code;
     leader_put_plan(r->d, r->s, r->view, r->state, q,
                     &(struct evaluated){.body = text, .body_len = len}, body,
@@ -99,7 +101,6 @@ static void drop_expected(struct recovery_round *r)
             r->vms[kept++] = r->vms[i];
             continue;
         }
-        skein__vm_definition__free_unpacked(r->vms[i].definition, NULL);
         json_decref(r->vms[i].excluded);
         free(r->vms[i].host);
     }
@@ -126,9 +127,9 @@ static void apply_start_order(struct recovery_round *r)
     }
 }
 
-struct fleet_model *recovery_take_snapshot(struct recovery_round *r, struct err *err)
+struct fleet_model *recovery_take_snapshot(const struct recovery_round *r, struct question *q,
+                                           struct err *err)
 {
-    struct question *q = &r->question;
     _cleanup_(fleet_model_freep) struct fleet_model *fleet =
         fleet_build(r->view, r->state, r->s, q->seed);
     leader_guards(r->d, r->state, fleet->terms);
@@ -141,13 +142,36 @@ struct fleet_model *recovery_take_snapshot(struct recovery_round *r, struct err 
     return TAKE_PTR(fleet);
 }
 
+/* Both rounds are sorted by priority, and `all` has further VMs. */
+static void copy_choices(struct recovery_round *r, const struct recovery_round *all)
+{
+    size_t next = 0;
+    for (size_t i = 0; i < all->n_vms && next < r->n_vms; i++) {
+        const struct restart_vm *choice = &all->vms[i];
+        struct restart_vm *vm = &r->vms[next];
+        if (choice->definition != vm->definition)
+            continue;
+        replace_copy(&vm->host, choice->host);
+        vm->chosen = choice->chosen;
+        vm->awaits_room = choice->awaits_room;
+        vm->why = choice->why;
+        next++;
+    }
+}
+
 static int choose_hosts(struct recovery_round *r, const void *terms, struct err *err)
 {
-    _cleanup_(fleet_model_freep) struct fleet_model *fleet = recovery_take_snapshot(r, err);
+    _cleanup_(recovery_release_roundp) struct recovery_round *all = recovery_new_scratch_round(r);
+    recovery_add_vms_of_just_failed_hosts(all);
+    recovery_sort_vms_by_priority(all);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        recovery_take_snapshot(all, &r->question, err);
     if (fleet == NULL)
         return -(int)err->code;
-    return restart_plan_place(fleet, r->question.snapshot_digest, r->vms, r->n_vms, terms,
-                              &r->needs, err);
+    int rc = restart_plan_place(fleet, r->question.snapshot_digest, all->vms, all->n_vms, terms,
+                                &r->needs, err);
+    copy_choices(r, all);
+    return rc;
 }
 
 static int check_hosts(struct recovery_round *r, const void *input _unused_,
@@ -193,7 +217,6 @@ void recovery_propose_restart_plan(struct recovery_round *r)
         return;
     }
     recovery_postpone_vms_awaiting_capacity(r);
-    recovery_add_vms_of_just_failed_hosts(r);
     recovery_sort_vms_by_priority(r);
     _cleanup_json_ json_t *unwakeable = recovery_list_unwakeable_hosts(r);
     _cleanup_json_ json_t *immobile = recovery_list_unmovable_vms(r);

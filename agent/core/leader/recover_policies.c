@@ -67,20 +67,34 @@ static bool is_candidate(const struct view_host *h)
            h->summary->state == SKEIN__HOST_STATE__HOST_UP;
 }
 
+/* Each pair is freed at once, because thousands of live JSON values cause many page faults. */
+static void append_pair(struct buf *list, const char *uuid, const char *host)
+{
+    _cleanup_json_ json_t *pair =
+        json_pack("{s:s, s:s, s:o, s:b}", "vm", uuid, "to", host, "action",
+                  json_sprintf("%s %s", uuid, host), "alone", true);
+    _cleanup_(freep) char *text = json_dumps(pair, JSON_COMPACT);
+    if (text != NULL)
+        buf_addf(list, ",%s", text);
+}
+
 /* Returns the (VM, host) pairs for the policies to judge (planner/worker/evaluate/handlers.h).
  * Each action's ID is "UUID HOST". */
 static char *pairs_text(const struct recovery_round *r)
 {
-    _cleanup_json_ json_t *list = json_pack("[{s:b}]", "tag_rules", true);
-    for (size_t i = 0; i < r->n_vms && json_array_size(list) < PAIRS_MAX; i++) {
-        const char *uuid = r->vms[i].record->uuid;
-        FOR_EACH_VIEW_HOST (host, r->view)
-            if (is_candidate(host))
-                json_array_append_new(
-                    list, json_pack("{s:s, s:s, s:o, s:b}", "vm", uuid, "to", host->name, "action",
-                                    json_sprintf("%s %s", uuid, host->name), "alone", true));
+    struct buf text = {0};
+    size_t n_pairs = 0;
+    buf_adds(&text, "[{\"tag_rules\":true}");
+    for (size_t i = 0; i < json_array_size(r->subjects) && n_pairs < PAIRS_MAX; i++) {
+        FOR_EACH_VIEW_HOST (host, r->view) {
+            if (!is_candidate(host))
+                continue;
+            append_pair(&text, json_string_value(json_array_get(r->subjects, i)), host->name);
+            n_pairs++;
+        }
     }
-    return json_dumps(list, JSON_COMPACT);
+    buf_adds(&text, "]");
+    return buf_take(&text);
 }
 
 static uint64_t ask_policy(struct step *s, struct question *q, const char *policy,
@@ -112,10 +126,7 @@ static void ask_hooks(struct recovery_round *r, struct restart_advice *a)
     const Skein__PolicyRecord *policy = find_policy_with_hooks(r->state);
     if (policy == NULL)
         return;
-    json_t *uuids = json_array();
-    _cleanup_json_ json_t *request = json_pack("{s:o}", "restarts", uuids);
-    for (size_t i = 0; i < r->n_vms; i++)
-        json_array_append_new(uuids, json_string(r->vms[i].record->uuid));
+    _cleanup_json_ json_t *request = json_pack("{s:O}", "restarts", r->subjects);
     /* A request must name one policy, but the worker asks all policies in the snapshot. */
     _cleanup_(freep) char *text = json_dumps(request, JSON_COMPACT);
     const ProtobufCBinaryData *source = &policy->active->source;
@@ -141,9 +152,17 @@ static void ask_filters(struct recovery_round *r, struct restart_advice *a)
         json_decref(TAKE_PTR(a->answers[n]));
 }
 
-static int take_snapshot(struct recovery_round *r, const void *input _unused_, struct err *err)
+static int take_snapshot(struct recovery_round *r, const void *vms_at_risk, struct err *err)
 {
-    _cleanup_(fleet_model_freep) struct fleet_model *fleet = recovery_take_snapshot(r, err);
+    _cleanup_(recovery_release_roundp) struct recovery_round *all = recovery_new_scratch_round(r);
+    recovery_account_for_starting_vms(all); /* they are judged too, because a start can fail */
+    recovery_add_vms_at_risk(all, vms_at_risk);
+    recovery_sort_vms_by_priority(all);
+    r->subjects = json_array();
+    for (size_t i = 0; i < all->n_vms; i++)
+        json_array_append_new(r->subjects, json_string(all->vms[i].record->uuid));
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        recovery_take_snapshot(all, &r->question, err);
     return fleet != NULL ? 0 : -(int)err->code;
 }
 
@@ -216,11 +235,7 @@ void recovery_ask_policies_ahead(struct leader *d, struct step *s, const struct 
     _cleanup_(recovery_release_roundp) struct recovery_round *r =
         recovery_new_round(d, s, view, state);
     r->is_ahead = true;
-    recovery_collect_restart_attempts(r);
-    recovery_account_for_starting_vms(r); /* they are judged too, because a start can fail */
-    recovery_add_vms_at_risk(r, a->vms);
-    recovery_sort_vms_by_priority(r);
-    recovery_run_task(r, take_snapshot, NULL, on_snapshot_taken);
+    recovery_run_task(r, take_snapshot, a->vms, on_snapshot_taken);
 }
 
 /* ---- answers ---- */

@@ -2,6 +2,7 @@
 #ifndef SKEIN_AGENT_CORE_LEADER_RECOVER_PRIV_H
 #define SKEIN_AGENT_CORE_LEADER_RECOVER_PRIV_H
 
+#include "agent/core/base/arena_message.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/restart/restart_plan.h"
@@ -28,13 +29,15 @@ struct recovery_round {
     size_t n_attempts, cap_attempts;
     struct restart_vm *vms;
     size_t n_vms, cap_vms;
+    struct host_signed_reader reader; /* of the definitions */
 
     /* A round can outlive its event while it waits for a task (recover_task.c). */
     unsigned n_owners;
     uint64_t epoch;
-    Skein__VmRecord **records; /* owned copies that `vms` point to once a task has started */
-    size_t n_records;
+    struct arena arena;       /* holds the definitions and the copied records of `vms` */
+    bool has_copied_records;  /* true once a task has started */
     struct question question; /* holds the snapshot */
+    json_t *subjects;         /* [UUID] by priority, for the policies to judge; owned, or NULL */
     struct restart_needs needs;
     struct err room_verdict; /* the plan checker's, on needs.room */
 };
@@ -50,7 +53,7 @@ void recovery_end_round(struct recovery_round *r, const struct err *failure);
 
 /* ---- recover_task.c ---- */
 
-/* May write only the round's snapshot, needs and room_verdict, and the results in struct
+/* May write only the round's snapshot, subjects, needs and room_verdict, and the results in struct
  * restart_vm. */
 typedef int recovery_work(struct recovery_round *r, const void *input, struct err *err);
 typedef void recovery_next(struct recovery_round *r, const struct err *failure);
@@ -59,6 +62,10 @@ typedef void recovery_next(struct recovery_round *r, const struct err *failure);
  * VM that no longer needs its restart by then is marked as planned. */
 void recovery_run_task(struct recovery_round *r, recovery_work *work, const void *input,
                        recovery_next *next);
+
+/* Returns a new round with copies of r's VMs. A task's work collects further VMs in it, because
+ * that can require decoding every definition. */
+struct recovery_round *recovery_new_scratch_round(const struct recovery_round *r);
 
 /* ---- recover_attempts.c ---- */
 
@@ -114,8 +121,9 @@ void recovery_take_advice(struct recovery_round *r);
 
 /* ---- recover_plan.c ---- */
 
-/* Stores the round's snapshot in r->question. Returns its fleet, which the caller owns, or NULL. */
-struct fleet_model *recovery_take_snapshot(struct recovery_round *r, struct err *err);
+/* Stores the round's snapshot in q. Returns its fleet, which the caller owns, or NULL. */
+struct fleet_model *recovery_take_snapshot(const struct recovery_round *r, struct question *q,
+                                           struct err *err);
 
 /* Chooses hosts for r->vms, proposes the plan and ends the round, possibly in a later event. */
 void recovery_propose_restart_plan(struct recovery_round *r);

@@ -33,6 +33,7 @@ static int run_work(void *input, struct buf *result, struct err *err)
     for (size_t i = 0; i < copy.n_vms; i++)
         vms[i].host = vms[i].host != NULL ? xstrdup(vms[i].host) : NULL;
     copy.vms = vms;
+    json_incref(copy.subjects);
     json_incref(copy.needs.wake);
     json_incref(copy.needs.room);
 
@@ -49,8 +50,9 @@ static int run_work(void *input, struct buf *result, struct err *err)
         free(vms[i].host);
     }
     buf_add(result, &copy.room_verdict, sizeof copy.room_verdict);
-    _cleanup_json_ json_t *rest = json_pack("{s:s, s:o*, s:o*}", "digest", q->snapshot_digest,
-                                            "wake", copy.needs.wake, "room", copy.needs.room);
+    _cleanup_json_ json_t *rest =
+        json_pack("{s:s, s:o*, s:o*, s:o*}", "digest", q->snapshot_digest, "wake", copy.needs.wake,
+                  "room", copy.needs.room, "subjects", copy.subjects);
     task_push_json(result, rest);
     return rc;
 }
@@ -59,6 +61,8 @@ static void take_result(struct recovery_round *r, struct buf *result)
 {
     struct question *q = &r->question;
     _cleanup_json_ json_t *rest = task_pop_json(result);
+    json_decref(r->subjects);
+    r->subjects = json_incref(json_object_get(rest, "subjects"));
     restart_needs_done(&r->needs);
     r->needs.wake = json_incref(json_object_get(rest, "wake"));
     r->needs.room = json_incref(json_object_get(rest, "room"));
@@ -108,9 +112,6 @@ static void finish(void *context, struct step *s, const struct err *err, struct 
     if (r->epoch != r->d->epoch)
         return;
     r->s = s;
-    /* The next tick can be in this turn of the loop, which a large result has already made long. */
-    if (task_is_necessary(s, view_count_vms(r->view)))
-        r->d->recovery.resume_tick = r->d->ticks + 2;
     if (failure.code == ERR_OK)
         take_result(r, result);
     else
@@ -128,18 +129,17 @@ static void release(void *context)
 
 static void copy_records(struct recovery_round *r)
 {
-    r->records = xcalloc(r->n_vms, sizeof(Skein__VmRecord *));
-    r->n_records = r->n_vms;
-    for (size_t i = 0; i < r->n_vms; i++) {
-        r->records[i] = CODEC_COPY(r->vms[i].record);
-        r->vms[i].record = r->records[i];
-    }
+    for (size_t i = 0; i < r->n_vms; i++)
+        r->vms[i].record = arena_copy_message(&r->arena, &r->vms[i].record->base);
+    r->has_copied_records = true;
 }
 
 void recovery_run_task(struct recovery_round *r, recovery_work *work, const void *input,
                        recovery_next *next)
 {
-    size_t size = view_count_vms(r->view) + RESTART_WEIGHT * r->n_vms;
+    /* A new leader has the whole inventory before any host has reported to it. */
+    size_t size =
+        MAX(view_count_vms(r->view), ha_count_vms(state_ha(r->state))) + RESTART_WEIGHT * r->n_vms;
     if (r->d->recovery.has_task_failed || !task_is_worthwhile(r->s, size)) {
         struct err failure = {0};
         if (work(r, input, &failure) == 0)
@@ -148,10 +148,24 @@ void recovery_run_task(struct recovery_round *r, recovery_work *work, const void
         r->d->recovery.has_task_failed = false;
         return;
     }
-    if (r->records == NULL)
+    if (!r->has_copied_records)
         copy_records(r);
     struct recovery_task *task =
         xmemdup(&(struct recovery_task){r, work, input, next}, sizeof *task);
     r->n_owners++;
     task_run(r->s, size, run_work, task, &(struct task){finish, release, task});
+}
+
+struct recovery_round *recovery_new_scratch_round(const struct recovery_round *r)
+{
+    struct recovery_round *scratch = recovery_new_round(r->d, r->s, r->view, r->state);
+    scratch->is_ahead = r->is_ahead;
+    recovery_collect_restart_attempts(scratch);
+    for (size_t i = 0; i < r->n_vms; i++) {
+        struct restart_vm vm = r->vms[i];
+        vm.host = vm.host != NULL ? xstrdup(vm.host) : NULL;
+        json_incref(vm.excluded);
+        ARRAY_APPEND(scratch->vms, scratch->n_vms, scratch->cap_vms, vm);
+    }
+    return scratch;
 }

@@ -10,20 +10,26 @@
 #define HOME_KEPT_MS 3600000 /* after a VM is down this long, check that it still fits its host */
 #define PRIORITY_DEFAULT 50  /* as in the planner's model */
 
-static struct restart_vm *add_vm(struct recovery_round *r, const Skein__VmRecord *record)
+/* Returns NULL if the VM has no usable definition, or if its priority does not exceed `above`. */
+static struct restart_vm *add_vm_above(struct recovery_round *r, const Skein__VmRecord *record,
+                                       int64_t above)
 {
-    ProtobufCMessage *m = NULL;
+    _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
     struct err err;
     if (record == NULL || record->definition == NULL ||
-        host_signed_peek(record->definition, &skein__vm_definition__descriptor, &m, &err) < 0)
+        host_signed_reader_peek(&r->reader, record->definition, &skein__vm_definition__descriptor,
+                                &m, &err) < 0)
         return NULL;
-    if (((Skein__VmDefinition *)m)->vm == NULL) {
-        decoded_free(m);
+    struct restart_vm vm = {.record = record, .definition = (Skein__VmDefinition *)m};
+    if (vm.definition->vm == NULL || recovery_get_vm_priority(&vm) <= above)
         return NULL;
-    }
-    return ARRAY_APPEND(
-        r->vms, r->n_vms, r->cap_vms,
-        (struct restart_vm){.record = record, .definition = (Skein__VmDefinition *)m});
+    vm.definition = arena_copy_message(&r->arena, m);
+    return ARRAY_APPEND(r->vms, r->n_vms, r->cap_vms, vm);
+}
+
+static struct restart_vm *add_vm(struct recovery_round *r, const Skein__VmRecord *record)
+{
+    return add_vm_above(r, record, -1);
 }
 
 /* A host that has rebooted takes its own VMs back, as it would with autostart. */
@@ -89,6 +95,8 @@ void recovery_add_vms_to_restart(struct recovery_round *r)
         if (vm == NULL)
             continue;
         vm->excluded = recovery_list_hosts_to_avoid(r, down);
+        if (json_object_size(vm->excluded) == 0)
+            json_decref(TAKE_PTR(vm->excluded));
         vm->unwanted = json_object_get(r->vetoes, down->uuid);
         if (can_stay(r, vm))
             vm->host = xstrdup(down->host);
@@ -172,15 +180,10 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, int
         size_t first, end = recovery_find_vm_restart_attempts(r, record->uuid, &first);
         bool is_listed = false; /* the VM is already listed as being started */
         for (size_t k = 0; first < end && k < r->n_vms; k++)
-            is_listed = is_listed || r->vms[k].record == record;
-        struct restart_vm *vm = is_listed ? NULL : add_vm(r, record);
-        if (vm == NULL)
-            continue;
-        vm->expected = true;
-        if (recovery_get_vm_priority(vm) <= above) {
-            skein__vm_definition__free_unpacked(vm->definition, NULL);
-            r->n_vms--;
-        }
+            is_listed = is_listed || strcmp(r->vms[k].record->uuid, record->uuid) == 0;
+        struct restart_vm *vm = is_listed ? NULL : add_vm_above(r, record, above);
+        if (vm != NULL)
+            vm->expected = true;
     }
 }
 
@@ -228,7 +231,8 @@ static int by_priority(const void *a, const void *b)
     const struct restart_vm *x = a, *y = b;
     if (recovery_get_vm_priority(x) != recovery_get_vm_priority(y))
         return recovery_get_vm_priority(x) > recovery_get_vm_priority(y) ? -1 : 1;
-    return strcmp(x->record->uuid, y->record->uuid);
+    int order = strcmp(x->record->uuid, y->record->uuid);
+    return order != 0 ? order : x->planned - y->planned;
 }
 
 void recovery_sort_vms_by_priority(struct recovery_round *r)

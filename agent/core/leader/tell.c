@@ -2,6 +2,7 @@
  * log. Told when they change and, since a link may have broken under the last telling, again every
  * now and then: about as often as the hosts themselves call with their details, so that a link
  * stands already. */
+#include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/settings_transfer.h"
 #include "agent/core/state/capacity.h"
@@ -129,7 +130,7 @@ static void continue_transfer(struct step *s, const struct state *state, struct 
         if (s->now.mono - t->settings_at >= SHARED_MS ||
             t->settings_sent != settings_changed_at(state_settings(state)))
             settings_transfer_free(TAKE_PTR(t->transfer));
-    } else if (*sent < SETTINGS_TURN_BYTES &&
+    } else if (*sent < SETTINGS_TURN_BYTES && !task_should_yield(s) &&
                settings_transfer_continue(t->transfer, s, t->host, sent)) {
         t->settings_sent = (msec)settings_transfer_get_versions(t->transfer)->changed_ms;
         t->settings_at = s->now.mono;
@@ -145,7 +146,7 @@ static void tell_host(struct leader *d, struct step *s, const struct state *stat
     if (t->index != state_index(state) || t->at == 0 || s->now.mono - t->at >= TELL_AGAIN_MS)
         tell_one(s, state, h->name, t);
     t->index = state_index(state);
-    if (*sent >= SETTINGS_TURN_BYTES || t->transfer != NULL)
+    if (*sent >= SETTINGS_TURN_BYTES || t->transfer != NULL || task_should_yield(s))
         return;
     t->transfer = start_transfer(d, s, state_settings(state), h, t);
     continue_transfer(s, state, t, sent);

@@ -10,10 +10,15 @@
 #include "proto/base/units.h"
 
 #define LOOP_METER_MINUTES 6 /* five whole minutes and the current one */
+#define LOOP_METER_LONG_TURN_US 25000
+#define LOOP_METER_DELAYS_MAX 8 /* turns or ticks in a row */
 
 struct loop_meter {
     uv_prepare_t handle; /* the owner closes it */
-    int64_t turn_began_us;
+    int64_t turn_began_us, last_turn_us;
+    bool has_forked;                    /* in this turn; page faults then slow all further work */
+    unsigned long_turns, yielded_ticks; /* in a row */
+    bool has_tick_yielded;
 
     struct {
         int64_t minute, longest_us;
@@ -26,5 +31,14 @@ void loop_meter_start(struct loop_meter *meter, uv_loop_t *loop);
 void loop_meter_record_turn(struct loop_meter *meter, msec now, int64_t cpu_us);
 /* Returns the CPU time of the longest turn in the last five to six minutes. */
 int64_t loop_meter_get_longest_us(const struct loop_meter *meter, msec now);
+
+/* If this turn is already long, or the last one was very long, restarts the timer for a later turn
+ * and returns true. The loop then handles Raft's messages first. A series of long turns ends the
+ * delay. */
+bool loop_meter_postpone_timer(const struct loop_meter *meter, uv_timer_t *timer,
+                               uv_timer_cb callback);
+/* Returns true if the rest of a tick's periodic work should wait for the next tick. */
+bool loop_meter_tick_should_yield(struct loop_meter *meter);
+void loop_meter_end_tick(struct loop_meter *meter);
 
 #endif

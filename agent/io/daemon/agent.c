@@ -89,18 +89,27 @@ static void keep_voters_versions(struct agent *a)
     a->voters_were_current = are_current;
 }
 
-static void tick(uv_timer_t *timer);
+static void tick(struct agent *a);
+
+static void on_tick_timer(uv_timer_t *timer)
+{
+    struct agent *a = timer->data;
+    if (!loop_meter_postpone_timer(&a->meter, timer, on_tick_timer))
+        tick(a);
+}
 
 /* What is due within TICK_MS is done in one go; in a tick for which nothing is due nobody wakes. */
 static void set_tick(struct agent *a)
 {
     msec now = clock_since_power(), due = MAX(node_deadline(a->node, now), now + 1);
     msec at = a->began + (due - a->began + TICK_MS - 1) / TICK_MS * TICK_MS;
-    if (at == a->tick_at || a->tick.data == NULL || a->stopping)
+    /* A steady stream of events must not keep moving a tick that is about to run. */
+    bool is_due = a->tick_at != 0 && a->tick_at <= now && now - a->tick_at < OVERDUE_MS / 2;
+    if (is_due || at == a->tick_at || a->tick.data == NULL || a->stopping)
         return;
     a->tick_at = at;
     uv_update_time(&a->loop); /* timers count from there, and the step took its time */
-    uv_timer_start(&a->tick, tick, (uint64_t)(at - now) + 1, 0);
+    uv_timer_start(&a->tick, on_tick_timer, (uint64_t)(at - now) + 1, 0);
 }
 
 void agent_step(struct agent *a, const struct event *event)
@@ -108,7 +117,7 @@ void agent_step(struct agent *a, const struct event *event)
     struct effects effects = {0};
     if (event->kind != EVENT_TICK && a->tick_at != 0 && !a->stopping &&
         clock_since_power() - a->tick_at >= OVERDUE_MS)
-        tick(&a->tick);
+        tick(a);
     if (a->stopping)
         return;
     struct moment now = agent_now();
@@ -119,12 +128,12 @@ void agent_step(struct agent *a, const struct event *event)
     set_tick(a);
 }
 
-static void tick(uv_timer_t *timer)
+static void tick(struct agent *a)
 {
-    struct agent *a = timer->data;
     a->tick_at = 0;
     agent_use_changed_files(a);
     agent_step(a, &(struct event){.kind = EVENT_TICK});
+    loop_meter_end_tick(&a->meter);
     if (a->stopping)
         return;
     agent_audit_tick(a->audit, agent_now());
@@ -135,6 +144,8 @@ static void tick(uv_timer_t *timer)
 static void tidy(uv_timer_t *timer)
 {
     struct agent *a = timer->data;
+    if (loop_meter_postpone_timer(&a->meter, timer, tidy))
+        return;
     _cleanup_json_ json_t *week = node_week(a->node, &a->week_seen);
     if (week != NULL)
         state_file_write(a->config->state_dir, STATE_FILE_WEEK, week);
@@ -423,7 +434,7 @@ static int open_all(struct agent *a, struct err *err)
     uv_timer_init(&a->loop, &a->tick);
     a->tick.data = a;
     a->began = clock_since_power();
-    uv_timer_start(&a->tick, tick, 0, 0);
+    uv_timer_start(&a->tick, on_tick_timer, 0, 0);
     uv_timer_init(&a->loop, &a->trim);
     a->trim.data = a;
     uv_timer_start(&a->trim, tidy, TRIM_AFTER_MS, TRIM_EVERY_MS);

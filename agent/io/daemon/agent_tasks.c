@@ -1,4 +1,6 @@
 /* agent_tasks.c - runs the core's tasks in child processes, and returns their results as events. */
+#include "agent/core/fleet/view.h"
+#include "agent/core/state/state.h"
 #include "agent/io/daemon/agent_priv.h"
 #include "agent/io/effects/child_tasks.h"
 #include "proto/base/log.h"
@@ -26,6 +28,7 @@ static bool start_task(void *arg, task_work *work, void *input, const struct tas
     struct agent *a = arg;
     struct started_task *started = xmemdup(&(struct started_task){a, *task}, sizeof *started);
     struct err err;
+    a->meter.has_forked = true;
     if (child_tasks_start(a->children, work, input, on_task_done, started, &err) == 0)
         return true;
     log_warn("a background task runs on the main loop instead: %s", err.msg);
@@ -33,9 +36,18 @@ static bool start_task(void *arg, task_work *work, void *input, const struct tas
     return false;
 }
 
+static bool should_yield(void *arg)
+{
+    struct agent *a = arg;
+    return loop_meter_tick_should_yield(&a->meter) &&
+           MAX(view_count_vms(node_view(a->node)), ha_count_vms(state_ha(node_state(a->node)))) >=
+               TASK_MIN_VMS;
+}
+
 void agent_open_tasks(struct agent *a)
 {
-    a->children = child_tasks_open(&a->loop, TASK_TIMEOUT_MS);
-    a->task_runner = (struct task_runner){.min_vms = TASK_MIN_VMS, .start = start_task, .arg = a};
+    a->children = child_tasks_open(&a->loop, &a->meter, TASK_TIMEOUT_MS);
+    a->task_runner = (struct task_runner){
+        .min_vms = TASK_MIN_VMS, .start = start_task, .arg = a, .should_yield = should_yield};
     a->node_conf->tasks = &a->task_runner;
 }

@@ -13,19 +13,21 @@
 /* A child writes its result, followed by a struct err. */
 struct child {
     struct child **slot; /* in struct child_tasks */
-    pid_t pid;
+    const struct loop_meter *meter;
+    pid_t pid; /* 0 after the process has been collected */
     int fd;
     uv_poll_t poll;
     uv_timer_t timer;
     unsigned open_handles;
     struct buf output;
     struct err err;
-    child_task_done *done;
+    child_task_done *done; /* NULL after the call */
     void *arg;
 };
 
 struct child_tasks {
     uv_loop_t *loop;
+    const struct loop_meter *meter;
     msec timeout;
     struct child *children[CHILDREN_MAX];
 };
@@ -71,7 +73,8 @@ static void on_handle_closed(uv_handle_t *handle)
     if (--child->open_handles > 0)
         return;
     close(child->fd);
-    child->done(child->arg, &child->err, &child->output);
+    if (child->done != NULL)
+        child->done(child->arg, &child->err, &child->output);
     buf_done(&child->output);
     free(child);
 }
@@ -85,10 +88,22 @@ static void close_child(struct child *child)
 
 static void kill_child(struct child *child, enum err_code code, const char *what)
 {
-    kill(child->pid, SIGKILL);
-    process_wait(child->pid);
+    if (child->pid != 0) {
+        kill(child->pid, SIGKILL);
+        process_wait(child->pid);
+    }
     err_set(&child->err, code, "a background task of the agent %s", what);
     close_child(child);
+}
+
+static void deliver_result(uv_timer_t *timer)
+{
+    struct child *child = timer->data;
+    if (loop_meter_postpone_timer(child->meter, timer, deliver_result))
+        return;
+    close_child(child); /* first, because the callback may close all tasks */
+    child->done(child->arg, &child->err, &child->output);
+    child->done = NULL;
 }
 
 /* The pipe closes only when the child exits, so the wait is short. */
@@ -105,7 +120,9 @@ static void collect_child(struct child *child)
         memcpy(&child->err, output->data + output->len, sizeof child->err);
         output->data[output->len] = '\0';
     }
-    close_child(child);
+    child->pid = 0;
+    uv_poll_stop(&child->poll);
+    uv_timer_start(&child->timer, deliver_result, 0, 0);
 }
 
 static void on_readable(uv_poll_t *poll, int status _unused_, int events _unused_)
@@ -158,17 +175,22 @@ int child_tasks_start(struct child_tasks *all, task_work *work, void *input, chi
     }
     close(ends[1]);
     struct child *child = xmalloc(sizeof *child);
-    *child = (struct child){
-        .slot = &all->children[i], .pid = pid, .fd = ends[0], .done = done, .arg = arg};
+    *child = (struct child){.slot = &all->children[i],
+                            .meter = all->meter,
+                            .pid = pid,
+                            .fd = ends[0],
+                            .done = done,
+                            .arg = arg};
     all->children[i] = child;
     watch_child(all, child);
     return 0;
 }
 
-struct child_tasks *child_tasks_open(uv_loop_t *loop, msec timeout)
+struct child_tasks *child_tasks_open(uv_loop_t *loop, const struct loop_meter *meter, msec timeout)
 {
     struct child_tasks *all = xcalloc(1, sizeof *all);
     all->loop = loop;
+    all->meter = meter;
     all->timeout = timeout;
     return all;
 }

@@ -9,14 +9,16 @@
 #include <uv.h>
 
 #include "agent/core/base/task.h"
+#include "agent/io/base/loop_meter.h"
 
 struct child_tasks;
 
 /* Receives the outcome on the loop, exactly once. The function may take the result's data. */
 typedef void child_task_done(void *arg, const struct err *err, struct buf *result);
 
-/* A child that runs for longer than `timeout` is killed. */
-struct child_tasks *child_tasks_open(uv_loop_t *loop, msec timeout);
+/* A child that runs for longer than `timeout` is killed. A result waits while the meter reports a
+ * long turn. */
+struct child_tasks *child_tasks_open(uv_loop_t *loop, const struct loop_meter *meter, msec timeout);
 /* Kills the children, whose tasks then end with ERR_CANCELLED as the loop runs. NULL is fine. */
 void child_tasks_close(struct child_tasks *all);
 

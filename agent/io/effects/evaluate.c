@@ -333,7 +333,9 @@ static int start_worker(struct lane *l, const struct pending *p, struct err *err
         request.task = strcmp(e->class, "placement") == 0 ? WORKER_PLACE : WORKER_VALIDATE;
     if (e->request != NULL) {
         request.task = WORKER_REQUEST;
-        request.moves = planning_request = json_dumps(e->request, JSON_COMPACT);
+        request.moves = e->request_text;
+        if (request.moves == NULL)
+            request.moves = planning_request = json_dumps(e->request, JSON_COMPACT);
     }
     if (l == &l->ev->lanes[FORECAST])
         request.limits.run_ms = PLAN_REQUEST_LONG_MS;

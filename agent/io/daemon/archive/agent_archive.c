@@ -193,24 +193,25 @@ static void take_sample(struct agent *a, struct moment now, struct recording *jo
 }
 
 /* Without a leader, one host records that fact, but its other findings are not reliable. */
-static void check_alarms(struct agent *a, struct moment now, struct recording *job)
+static void check_alarms(struct agent *a, struct moment now)
 {
+    struct agent_archive *r = a->archive;
     const struct view *view = node_view(a->node);
-    bool leads = has_led_for(a->archive, now.mono, TAKEOVER_MS);
-    if (!leads && (now.mono - a->archive->started_at < ALL_KNOWN_MS ||
+    bool leads = has_led_for(r, now.mono, TAKEOVER_MS);
+    if (!leads && (now.mono - r->started_at < ALL_KNOWN_MS ||
                    !quorum_reports_loss(view, a->node_conf, node_planner(a->node), now)))
         return;
     _cleanup_json_ json_t *status = node_status(a->node, now);
     _cleanup_json_ json_t *alarms = archive_select_alarms(json_object_get(status, "health"), view);
-    job->has_all_alarms = has_led_for(a->archive, now.mono, ALL_KNOWN_MS);
+    r->has_all_alarms = has_led_for(r, now.mono, ALL_KNOWN_MS);
     if (leads)
-        job->alarms = TAKE_PTR(alarms);
+        r->alarms = TAKE_PTR(alarms);
     else
-        job->alarms =
+        r->alarms =
             json_pack("{s:O*}", WANTED_NO_PLANNER, json_object_get(alarms, WANTED_NO_PLANNER));
 }
 
-static void record(struct agent *a, struct moment now, msec interval)
+static void record(struct agent *a, struct moment now)
 {
     struct agent_archive *r = a->archive;
     struct recording *job = xcalloc(1, sizeof *job);
@@ -220,9 +221,8 @@ static void record(struct agent *a, struct moment now, msec interval)
     /* After a failure, the warning should end as soon as the disk works again. */
     job->commits = is_due(&r->commit_due, now.mono, COMMIT_MS) || r->failure.code != ERR_OK;
     take_sample(a, now, job);
-    /* The status costs more than a sample, so only every second sample includes it. */
-    if (is_due(&r->alarms_due, now.mono, interval * 3 / 2))
-        check_alarms(a, now, job);
+    job->alarms = TAKE_PTR(r->alarms);
+    job->has_all_alarms = r->has_all_alarms;
     archive_queue_submit(r->queue, (struct archive_job){store_recording, finish_recording, job});
 }
 
@@ -263,33 +263,71 @@ static void refresh_day_and_origins(struct agent *a, struct moment now)
     agent_archive_refresh(a, archive_query_origins, "", &r->origins);
 }
 
-/* ---- the timer ---- */
+/* ---- the timer, whose three steps can run in separate turns of the loop ---- */
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(uv_timer_t *timer);
+
+static msec get_sample_interval(const struct agent *a)
 {
-    struct agent *a = timer->data;
-    struct agent_archive *r = a->archive;
+    return view_count_vms(node_view(a->node)) < LARGE_VMS ? SAMPLE_MS : SAMPLE_LARGE_MS;
+}
+
+/* Updates leader_since, and returns the current time. */
+static struct moment begin_step(struct agent *a)
+{
     struct moment now = agent_now();
     now.clock = *node_clock(a->node);
-    msec interval = view_count_vms(node_view(a->node)) < LARGE_VMS ? SAMPLE_MS : SAMPLE_LARGE_MS;
-    msec half_minute = MAX(real_duration(&now.clock, 30000), SAMPLE_MIN_MS);
-    uv_timer_start(timer, on_timer, (uint64_t)MIN(interval, half_minute), 0);
-
     if (!agent_archive_is_leader(a))
-        r->leader_since = 0;
-    else if (r->leader_since == 0)
-        r->leader_since = now.mono;
+        a->archive->leader_since = 0;
+    else if (a->archive->leader_since == 0)
+        a->archive->leader_since = now.mono;
+    return now;
+}
+
+static void sample_and_refresh(uv_timer_t *timer)
+{
+    struct agent *a = timer->data;
+    if (loop_meter_postpone_timer(&a->meter, timer, sample_and_refresh))
+        return;
+    struct agent_archive *r = a->archive;
+    struct moment now = begin_step(a);
+    msec half_minute = MAX(real_duration(&now.clock, 30000), SAMPLE_MIN_MS);
+    uv_timer_start(timer, on_timer, (uint64_t)MIN(get_sample_interval(a), half_minute), 0);
+
     r->energy.saving_watts = 0;
     if (archive_queue_is_full(r->queue))
         return;
     if (agent_archive_is_keeper(a, a->config->host)) {
-        agent_archive_collect_events(a);
-        record(a, now, interval);
+        record(a, now);
         if (is_due(&r->pull_due, now.mono, PULL_MS))
             agent_archive_pull(a);
     }
     refresh_night_summary(a, now);
     refresh_day_and_origins(a, now);
+}
+
+static void check_alarms_and_sample(uv_timer_t *timer)
+{
+    struct agent *a = timer->data;
+    if (loop_meter_postpone_timer(&a->meter, timer, check_alarms_and_sample))
+        return;
+    struct moment now = begin_step(a);
+    json_decref(TAKE_PTR(a->archive->alarms));
+    /* The status costs more than a sample, so only every second sample includes it. */
+    if (agent_archive_is_keeper(a, a->config->host) &&
+        is_due(&a->archive->alarms_due, now.mono, get_sample_interval(a) * 3 / 2))
+        check_alarms(a, now);
+    sample_and_refresh(timer);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct agent *a = timer->data;
+    if (loop_meter_postpone_timer(&a->meter, timer, on_timer))
+        return;
+    if (agent_archive_is_keeper(a, a->config->host))
+        agent_archive_collect_events(a);
+    check_alarms_and_sample(timer);
 }
 
 void agent_archive_report(const struct agent *a, Skein__HostChecks *checks)
@@ -335,6 +373,7 @@ void agent_archive_free(struct agent *a)
     archive_import_done(&r->import);
     archive_collector_reset(&r->collector);
     free(r->state_dir);
+    json_decref(r->alarms);
     json_decref(r->origins);
     json_decref(r->night_summary);
     json_decref(TAKE_PTR(a->node_conf->day_history));

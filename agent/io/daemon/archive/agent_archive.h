@@ -22,6 +22,8 @@ struct agent_archive {
     struct summary_settings settings;
     msec settings_version;
     struct err failure; /* of the last commit */
+    json_t *alarms;     /* for the next sample, or NULL */
+    bool has_all_alarms;
 
     msec started_at, leader_since; /* leader_since is 0 on a follower */
     int64_t sampled_until;         /* seconds, on the clock of the measurements */

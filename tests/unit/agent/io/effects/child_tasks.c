@@ -54,7 +54,8 @@ static struct outcome run(task_work *work, msec timeout, bool closes_early)
     char letter[] = "a";
     uv_loop_t loop;
     uv_loop_init(&loop);
-    struct child_tasks *all = child_tasks_open(&loop, timeout);
+    const struct loop_meter meter = {.long_turns = LOOP_METER_DELAYS_MAX}; /* delays nothing */
+    struct child_tasks *all = child_tasks_open(&loop, &meter, timeout);
     assert_ok(child_tasks_start(all, work, letter, on_done, &o, &err), &err);
     letter[0] = 'b';
     if (closes_early)
@@ -82,9 +83,29 @@ static void every_failure_is_reported_once(void **state _unused_)
     assert_int_equal(run(hang, NO_TIMEOUT_MS, true).err.code, ERR_CANCELLED);
 }
 
+static void a_result_that_waits_for_a_short_turn_can_be_cancelled(void **state _unused_)
+{
+    const struct loop_meter busy = {.turn_began_us = -LOOP_METER_LONG_TURN_US};
+    struct outcome o = {0};
+    struct err err = {0};
+    uv_loop_t loop;
+    uv_loop_init(&loop);
+    struct child_tasks *all = child_tasks_open(&loop, &busy, NO_TIMEOUT_MS);
+    assert_ok(child_tasks_start(all, refuse, NULL, on_done, &o, &err), &err);
+    for (int turn = 0; turn < 20; turn++)
+        uv_run(&loop, UV_RUN_ONCE);
+    assert_int_equal(o.calls, 0);
+    child_tasks_close(all);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    assert_int_equal(o.calls, 1);
+    assert_int_equal(o.err.code, ERR_CANCELLED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_result_that_waits_for_a_short_turn_can_be_cancelled),
         cmocka_unit_test(a_task_reads_the_memory_of_its_start),
         cmocka_unit_test(every_failure_is_reported_once),
     };
