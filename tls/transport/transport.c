@@ -8,7 +8,8 @@
 #include "proto/base/texts.h"
 #include "tls/transport/transport_parts.h"
 
-#define SWEEP_MS 60000 /* old tombstones */
+#define FLUSHED_LINKS_MAX 128 /* in one call, besides the links with priority */
+#define SWEEP_MS 60000        /* old tombstones */
 #define BLOCKED_RETRY_MS 20
 #define LEAVE_MS 10000 /* for a new link in the place of one whose root has gone */
 #define MAX_LINKS 1024
@@ -136,18 +137,32 @@ int transport_fd(const struct transport *t)
     return fd;
 }
 
-/* What was queued for one peer since the last turn is one record, and one message of ZeroMQ's. */
+static bool has_priority(const struct transport *t, const struct link *link)
+{
+    return t->conf.has_priority != NULL && t->conf.has_priority(t->conf.arg, link->peer.host);
+}
+
+/* What was queued for one peer since the last turn is one record, and one message of ZeroMQ's.
+ * A broadcast to many hosts takes several calls, which continue at the next link. */
 static void send_waiting(struct transport *t)
 {
-    for (size_t i = 0; t->n_waiting > 0 && i < t->n_links; i++)
-        if (t->links[i]->waits && !t->links[i]->failed)
-            link_flush(t->links[i]);
+    size_t first = t->next_flush, n_flushed = 0;
+    for (size_t i = 0; t->n_waiting > 0 && i < t->n_links; i++) {
+        size_t at = (first + i) % t->n_links;
+        struct link *link = t->links[at];
+        if (!link->waits || link->failed ||
+            (n_flushed >= FLUSHED_LINKS_MAX && !has_priority(t, link)))
+            continue;
+        link_flush(link);
+        if (++n_flushed == FLUSHED_LINKS_MAX)
+            t->next_flush = at + 1;
+    }
 }
 
 bool transport_pending(struct transport *t)
 {
     send_waiting(t);
-    return t->more || t->n_failed > 0 || (!t->drained && socket_readable(t));
+    return t->more || t->n_waiting > 0 || t->n_failed > 0 || (!t->drained && socket_readable(t));
 }
 
 static void retry_blocked(struct transport *t)

@@ -80,6 +80,7 @@ struct transport {
     struct creds *creds;
     struct link **links;
     size_t n_links, cap_links, n_unjoined, n_failed, n_blocked, n_waiting;
+    size_t next_flush; /* the index of the link whose output is sent first */
     struct dial **dials;
     size_t n_dials, cap_dials, n_busy; /* n_busy: dialled and not joined yet */
     struct route *routes[TABLE_SIZE];

@@ -1,6 +1,8 @@
 /* Links between hosts of one cluster: frames pass, links break and come back. */
 #include "tests/unit/tls/transport_fixture.h"
 
+#include <sys/resource.h>
+
 static bool check_status(void *arg, const struct transport_link *link)
 {
     const struct node *peer = arg;
@@ -458,9 +460,33 @@ static void renewal_loses_nothing(void **state)
     }
 }
 
+static void a_large_broadcast_takes_several_calls(void **state _unused_)
+{
+    struct err err = {0};
+    struct rlimit files; /* each transport needs about ten descriptors */
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+    if (files.rlim_max < 2048)
+        skip();
+    files.rlim_cur = files.rlim_max;
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+    struct node *hub = node_new(&world_one, "hub");
+    for (unsigned i = 1; i < NODES_MAX; i++) {
+        _cleanup_(freep) char *name = xasprintf("hv%u", i);
+        struct node *peer = node_new(&world_one, name);
+        dial(peer, hub);
+        run_until(linked(hub, peer));
+    }
+    for (size_t i = 1; i < n_nodes; i++)
+        assert_ok(transport_send(hub->t, nodes[i].name, "x", 1, &err), &err);
+    assert_true(transport_pending(hub->t));
+    for (size_t i = 1; i < n_nodes; i++)
+        run_until(nodes[i].frames == 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_large_broadcast_takes_several_calls, stop_all),
         cmocka_unit_test_teardown(two_join_and_talk, stop_all),
         cmocka_unit_test_teardown(large_frames_pass_up_to_the_limit, stop_all),
         cmocka_unit_test_teardown(priority_input_overtakes_a_backlog, stop_all),

@@ -12,7 +12,7 @@
 
 #include "tls/transport/transport.h"
 
-#define NODES_MAX 8
+#define NODES_MAX 131
 
 struct node {
     struct world *world;
