@@ -41,12 +41,28 @@ static void send_to_voters(void *digest, struct step *s, const struct err *err, 
             effect_send(s, s->conf->voters[i], &frame);
 }
 
+static void copy_to_voters(const struct leader *d, struct step *s, const struct question *q)
+{
+    if (d->conf->n_voters > 1)
+        task_run(s, q->snapshot_len / BYTES_PER_VM_OF_WORK, compress, (void *)q,
+                 &(struct task){send_to_voters, free, xstrdup(q->snapshot_digest)});
+}
+
 void leader_keep_snapshot(const struct leader *d, struct step *s, const struct question *q)
 {
     if (q->snapshot == NULL)
         return;
     effect_snapshot(s, q->snapshot_digest, q->snapshot, q->snapshot_len);
-    if (d->conf->n_voters > 1)
-        task_run(s, q->snapshot_len / BYTES_PER_VM_OF_WORK, compress, (void *)q,
-                 &(struct task){send_to_voters, free, xstrdup(q->snapshot_digest)});
+    copy_to_voters(d, s, q);
+}
+
+void leader_take_and_keep_snapshot(const struct leader *d, struct step *s, struct question *q)
+{
+    REQUIRE(q->snapshot != NULL && q->snapshot_holders == NULL);
+    copy_to_voters(d, s, q);
+    const struct effect effect = {.kind = EFFECT_SNAPSHOT,
+                                  .key = xstrdup(q->snapshot_digest),
+                                  .data = (uint8_t *)TAKE_PTR(q->snapshot),
+                                  .len = q->snapshot_len};
+    ARRAY_APPEND(s->out->items, s->out->n, s->out->cap, effect);
 }

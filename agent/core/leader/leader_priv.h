@@ -487,6 +487,8 @@ struct leader_origin {
 struct question *leader_find_question(struct leader *d, uint64_t token);
 /* Keeps the snapshot of the open question, here and at the other voters. */
 void leader_keep_snapshot(const struct leader *d, struct step *s, const struct question *q);
+/* Does the same without a copy, and leaves q without its text. The text must not be shared. */
+void leader_take_and_keep_snapshot(const struct leader *d, struct step *s, struct question *q);
 /* The answer's plan, where it is what was asked for (policy "": without one; digest "": any) and
  * the independent checker has nothing against it. The checker takes seconds in a large cluster, so
  * it skips a plan that only repeats the moves of `waiting` (or NULL). Never propose such a plan. */

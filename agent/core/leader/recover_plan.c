@@ -52,7 +52,7 @@ static json_t *list_actions(const struct recovery_round *r, const json_t *wake)
     return actions;
 }
 
-static int propose(const struct recovery_round *r, const struct question *q, json_t *actions,
+static int propose(const struct recovery_round *r, struct question *q, json_t *actions,
                    struct err *err)
 {
     const json_t *first = json_array_get(actions, 0);
@@ -70,6 +70,7 @@ static int propose(const struct recovery_round *r, const struct question *q, jso
     json_array_clear(actions); /* before the next fork, after which each freed page is copied */
     if (plan_body_parse((const uint8_t *)text, len, &body, err) < 0)
         return -(int)err->code;
+    leader_take_and_keep_snapshot(r->d, r->s, q);
     leader_put_plan(r->d, r->s, r->view, r->state, q,
                     &(struct evaluated){.body = text, .body_len = len}, body,
                     &(struct leader_origin){.key = RECOVERY_KEY, .author = "planner"});
