@@ -375,11 +375,23 @@ static bool is_large_recovery_running(const struct placement_source *from)
     return false;
 }
 
+/* Adding hosts shifts nearly all VMs. After a fork, the page faults of that take as long as the
+ * update itself, so they are caused first. */
+static void touch_vms(struct model *m)
+{
+    for (int i = 0; i < m->n_vms; i++)
+        *(volatile int *)&m->vms[i].host = m->vms[i].host;
+}
+
 void placement_model_tick(struct placement_model *pm, const struct placement_source *from)
 {
     msec now = from->step->now.mono;
     struct err ignored; /* the next request reports the error */
     if (now < pm->tick_at || (has_same_hosts(pm, from->view) && scan_some_reports(pm, from)))
+        return;
+    if (pm->base != NULL && pm->n_watched < pm->n_hosts)
+        touch_vms(model_base_model(pm->base));
+    if (task_should_yield(from->step))
         return;
     pm->tick_at = now + TICK_EVERY_MS;
     if (now >= pm->in_use_until && is_large_recovery_running(from)) {

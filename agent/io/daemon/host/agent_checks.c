@@ -256,6 +256,8 @@ void agent_open_checks(struct agent *a)
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *a = timer->data;
+    if (loop_meter_postpone_timer(&a->meter, timer, on_timer))
+        return;
     msec wall = clock_wall();
     report(a);
     /* A host that has just been revoked is forgotten as soon as its links have closed. */
