@@ -19,7 +19,7 @@
  * grown by at least this size. */
 #define GARBAGE_MIN ((size_t)1 << 20)
 /* A tick adds about this many VMs to a new model, so that it does not delay Raft's heartbeats. */
-#define VMS_PER_TICK 500
+#define VMS_PER_TICK 1000
 /* Comparing a reported VM with the model costs less than adding it. */
 #define SCANNED_VMS_PER_TICK 2000
 #define LARGE_RECOVERY_STARTS 100
