@@ -64,7 +64,8 @@ static void add_connectivity(struct class_key *key, const struct model_vm *vm,
     }
 }
 
-/* Everything fit_compatible() reads of the VM and its source, except the VM's resident memory. */
+/* Everything fit_compatible() reads of the VM and its source, except the VM's resident memory and
+ * the cases of is_specific_to_vm(). */
 static void shape_key(const struct lower *l, int v, struct class_key *b)
 {
     const struct model_vm *vm = &l->m->vms[v];
@@ -155,18 +156,34 @@ void lower_classes_end(struct lower *l, struct class_table *t)
     arena_done(&t->keys);
 }
 
+static int check_host(const struct lower *l, int vm, int host)
+{
+    enum fit_code code = copy_rule_check_host_compatibility(l->p, vm, host, NULL);
+    if (code != FIT_OK)
+        return HOST_INCOMPATIBLE + (int)code;
+    return lower_place_rule(l, vm, host) == MODEL_NONE ? HOST_ALLOWED : HOST_FORBIDDEN_BY_RULE;
+}
+
+/* Returns true if the result depends on the VM's name or on the identity of its source. */
+static bool is_specific_to_vm(const struct model *m, int vm, int host)
+{
+    const struct model_host *to = &m->hosts[host];
+    return (to->saved_images.n > 0 && model_list_has(&to->saved_images, m->vms[vm].name)) ||
+           (to->host_uuid != NULL && host != m->vms[vm].host &&
+            to->host_uuid == m->hosts[m->vms[vm].host].host_uuid);
+}
+
 static int check_host_once(struct lower *l, int vm, int host)
 {
+    if (is_specific_to_vm(l->m, vm, host))
+        return check_host(l, vm, host);
     uint8_t **row = &l->class_row[l->class_of[vm]];
     if (*row == NULL)
         *row = arena_array(&l->arena, (size_t)l->m->n_hosts, 1);
     if ((*row)[host] != HOST_UNCHECKED)
         return (*row)[host];
-    enum fit_code code = copy_rule_check_host_compatibility(l->p, vm, host, NULL);
-    int value = HOST_INCOMPATIBLE + (int)code;
-    if (code == FIT_OK)
-        value = lower_place_rule(l, vm, host) == MODEL_NONE ? HOST_ALLOWED : HOST_FORBIDDEN_BY_RULE;
-    if (code != FIT_HOST_IS_SOURCE) /* that result does not apply to the class's other VMs */
+    int value = check_host(l, vm, host);
+    if (host != l->m->vms[vm].host) /* the class's other VMs may have another source */
         (*row)[host] = (uint8_t)value;
     return value;
 }

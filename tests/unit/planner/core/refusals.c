@@ -496,9 +496,26 @@ static void accepted_losses_are_part_of_the_signed_parameters(void **state _unus
     assert_false(migration_keeps_to(&read, &plain));
 }
 
+static void a_saved_image_blocks_only_the_vm_of_its_name(void **state _unused_)
+{
+    struct err err = {0};
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    _cleanup_(model_freep) struct model *m =
+        model_with("{'w':{'host':'c'},'a':{'saved_images':['w']},'b':{'saved_images':['x']}}");
+    const int source = model_find_host(m, "c");
+    const struct planner_problem p = {
+        .model = m, .mode = PLANNER_DRAIN, .now = m->taken_at, .sources = &source, .n_sources = 1};
+    assert_ok(planner_run(&p, &r, &err), &err);
+    assert_int_equal(r->n_actions, 2);
+    for (int i = 0; i < r->n_actions; i++)
+        assert_int_equal(r->actions[i].to,
+                         model_find_host(m, r->actions[i].vm == model_find_vm(m, "w") ? "b" : "a"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_saved_image_blocks_only_the_vm_of_its_name),
         cmocka_unit_test(a_long_handover_stops_only_automatic_migrations),
         cmocka_unit_test(one_thing_is_wrong),
         cmocka_unit_test(the_storage_rule_decides_on_copies),
