@@ -15,7 +15,8 @@
  * (edge-triggered: before sleeping ask transport_pending), call transport_process when it is
  * readable or something is pending, transport_tick at the moment that it named. Callbacks run
  * inside these two alone; they may call transport_send, _dial, _undial, _close and the queries.
- * Frames to one peer go together: at the end of these two, or when transport_pending is asked. now
+ * Frames to one peer go together: at the end of these two, or when transport_pending is asked. A
+ * broadcast to more than 128 peers takes several such calls. now
  * is a monotonic clock in milliseconds, the same for all calls. */
 #ifndef SKEIN_TLS_TRANSPORT_TRANSPORT_H
 #define SKEIN_TLS_TRANSPORT_TRANSPORT_H

@@ -4,6 +4,7 @@
 
 #include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/placement.h"
 #include "agent/core/leader/start_order.h"
 #include "agent/core/leader/wake_duty.h"
 #include "agent/core/model/fleet_thermal.h"
@@ -487,6 +488,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_advance_cluster_shutdown_or_start(d, s, view, state);
     leader_manual_moves(d, s, view, state);
     leader_update_rule_states(d, s, view, state);
+    leader_tend_reservations(d, s, view, state);
     if (!task_should_yield(s))
         leader_evaluate(d, s, view, state);
     if (!task_should_yield(s))

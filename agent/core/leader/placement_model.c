@@ -23,6 +23,7 @@
 /* Comparing a reported VM with the model costs less than adding it. */
 #define SCANNED_VMS_PER_TICK 2000
 #define LARGE_RECOVERY_STARTS 100
+#define RECOVERY_MS 900000 /* a VM that has been down for longer is unlikely to restart soon */
 
 struct placement_model {
     struct model_base *base;  /* NULL: there is no model */
@@ -366,7 +367,10 @@ static bool is_large_recovery_running(const struct placement_source *from)
         return false;
     const struct ha *ha = state_ha(from->state);
     Skein__VmRecord *const *down;
-    if (ha_consent(ha) != NULL && ha_down_vms(ha, &down) >= LARGE_RECOVERY_STARTS)
+    size_t n_recent = 0;
+    for (size_t i = ha_down_vms(ha, &down); i-- > 0;)
+        n_recent += sat_sub(from->step->now.wall, (msec)down[i]->down_since_ms) < RECOVERY_MS;
+    if (ha_consent(ha) != NULL && n_recent >= LARGE_RECOVERY_STARTS)
         return true;
     FOR_EACH_PLAN_NEWEST_FIRST (p, from->state)
         if (plan_state_running(p->state) && plan_class_is_recovery(p->body->class) &&

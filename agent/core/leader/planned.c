@@ -7,6 +7,8 @@
 #include "agent/core/leader/placement_model.h"
 #include "planner/core/plan_request.h"
 
+#define CPU_TOLERANCE_MILLICORES 100
+
 static bool reserves(const struct plan *p, const struct plan_item *item)
 {
     return !plan_state_ended(p->state) && p->state != SKEIN__PLAN_STATE__PLAN_RECOMMENDED &&
@@ -34,17 +36,30 @@ static json_t *vm_json(const Skein__VmDetail *vm, const struct plan_move *move)
                      canon_milli(vm->cpu_used_millicores), "tags", tags);
 }
 
+static bool describes_vm(const json_t *known, const Skein__VmDetail *vm)
+{
+    const json_t *tags = json_object_get(known, "tags");
+    for (size_t i = 0; i < vm->n_tags; i++)
+        if (!texts_equal(json_string_value(json_object_get(tags, vm->tags[i]->key)),
+                         vm->tags[i]->value))
+            return false;
+    int64_t millicores =
+        (int64_t)(json_number_value(json_object_get(known, "cpu_used_cores")) * 1000);
+    return json_object_size(tags) == vm->n_tags &&
+           llabs(millicores - vm->cpu_used_millicores) <= CPU_TOLERANCE_MILLICORES &&
+           json_integer_value(json_object_get(known, "vcpus")) == (json_int_t)vm->vcpus &&
+           json_integer_value(json_object_get(known, "memory_mib")) == (json_int_t)vm->memory_mib;
+}
+
 /* Returns a new reference. Each migration changes the list, so the entries of the others are reused
- * unless their VMs have been resized. */
+ * unless their VMs have changed. */
 static json_t *describe_move(const struct leader *d, const struct plan *p,
                              const struct plan_move *move, const Skein__VmDetail *vm)
 {
     json_t *known = reservations_get_planned_move(d->reservations, move->uuid);
-    const json_t *size = json_object_get(known, "vm");
     if (strcmp(text_of(known, "plan"), p->body->id) == 0 &&
         strcmp(text_of(known, "host"), move->to) == 0 &&
-        json_integer_value(json_object_get(size, "vcpus")) == (json_int_t)vm->vcpus &&
-        json_integer_value(json_object_get(size, "memory_mib")) == (json_int_t)vm->memory_mib)
+        describes_vm(json_object_get(known, "vm"), vm))
         return json_incref(known);
     return json_pack("{s:s, s:s, s:o}", "host", move->to, "plan", p->body->id, "vm",
                      vm_json(vm, move));

@@ -225,7 +225,6 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
 {
     struct requests *r = &d->requests;
     const Skein__RequestRecord *request = next_request(d, s, state);
-    leader_tend_reservations(d, s, view, state);
     bool due = s->now.mono >= r->q.next || (request != NULL && last_is_answered(r, state));
     if (r->is_planning_start || r->q.token != 0 || !fresh || !due)
         return;
