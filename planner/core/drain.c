@@ -29,14 +29,22 @@ static int by_difficulty(const void *a, const void *b)
     return x->vm - y->vm;
 }
 
+/* Returns the first open host from `host` on, or the number of hosts. A room that is being
+ * evacuated is a long series of closed hosts. */
+static int next_open_host(const struct instance *in, int host)
+{
+    const bool *open = memchr(in->closed + host, false, (size_t)(in->n_hosts - host));
+    return open != NULL ? (int)(open - in->closed) : in->n_hosts;
+}
+
 /* Hosts that could ever take it, up to `most`: the fewer, the earlier it is placed. */
 static int count_hosts(const struct solve *x, int vm, int most)
 {
     const struct instance *in = x->s->in;
     int n = 0;
     x->l->verdicts->deferred = in->n_hosts > most; /* asking the policy would cost too much */
-    for (int h = 0; h < in->n_hosts && n < most; h++)
-        n += !in->closed[h] && in->allowed(in->allowed_ctx, vm, h);
+    for (int h = next_open_host(in, 0); h < in->n_hosts && n < most; h = next_open_host(in, h + 1))
+        n += in->allowed(in->allowed_ctx, vm, h);
     x->l->verdicts->deferred = false;
     return n;
 }
@@ -143,9 +151,9 @@ static bool all_would_go(struct solve *x, const struct waiting *list, int n)
 /* Is there an open host that has what it needs, room apart? */
 static bool suits_a_host(const struct solve *x, int vm)
 {
-    for (int h = 0; h < x->l->m->n_hosts; h++)
-        if (h != x->s->at[vm] && !x->l->in.closed[h] &&
-            lower_class_check_compatibility(x->l, vm, h) == FIT_OK)
+    const struct instance *in = &x->l->in;
+    for (int h = next_open_host(in, 0); h < in->n_hosts; h = next_open_host(in, h + 1))
+        if (h != x->s->at[vm] && lower_class_check_compatibility(x->l, vm, h) == FIT_OK)
             return true;
     return false;
 }

@@ -60,6 +60,7 @@ struct lower {
     int *class_of;                      /* [vm] of VMs that fit the same hosts */
     int *shape_of;                      /* [vm] its class if resident memory is ignored */
     int n_classes;
+    bool *tells_vms_apart; /* [host] it has saved images, or another host has its UUID */
     uint8_t **class_row;   /* [class][host] see lower_classes.c */
     uint8_t **restart_row; /* [shape][host] 0: not asked, 1: yes, 2: no; see survive_hosts.c */
     uint8_t *tied;         /* [vm] shared by all N+k checks, or NULL; see survive_hosts.c */

@@ -5,6 +5,7 @@
 #include "planner/core/constraints/fit_storage.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "planner/core/model/network.h"
+#include "proto/base/text_index.h"
 
 /* The values in a class's row. An incompatible host has HOST_INCOMPATIBLE plus the fit code. */
 enum { HOST_UNCHECKED, HOST_ALLOWED, HOST_FORBIDDEN_BY_RULE, HOST_INCOMPATIBLE };
@@ -146,8 +147,23 @@ void lower_classes_add(struct lower *l, struct class_table *t, int vm)
     l->class_of[vm] = class_number(t);
 }
 
+static void find_hosts_that_tell_vms_apart(struct lower *l)
+{
+    _cleanup_(text_index_done) struct text_index by_uuid = {0};
+    l->tells_vms_apart = arena_array(&l->arena, (size_t)l->m->n_hosts, sizeof(bool));
+    for (int h = 0; h < l->m->n_hosts; h++) {
+        const struct model_host *host = &l->m->hosts[h];
+        l->tells_vms_apart[h] = host->saved_images.n > 0;
+        int clone = host->host_uuid != NULL ? text_index_put(&by_uuid, host->host_uuid, h)
+                                            : TEXT_INDEX_NONE;
+        if (clone != TEXT_INDEX_NONE)
+            l->tells_vms_apart[h] = l->tells_vms_apart[clone] = true;
+    }
+}
+
 void lower_classes_end(struct lower *l, struct class_table *t)
 {
+    find_hosts_that_tell_vms_apart(l);
     l->n_classes = (int)t->numbers.n;
     l->class_row = arena_array(&l->arena, t->numbers.n, sizeof *l->class_row);
     l->restart_row = arena_array(&l->arena, t->numbers.n, sizeof *l->restart_row);
@@ -175,7 +191,7 @@ static bool is_specific_to_vm(const struct model *m, int vm, int host)
 
 static int check_host_once(struct lower *l, int vm, int host)
 {
-    if (is_specific_to_vm(l->m, vm, host))
+    if (l->tells_vms_apart[host] && is_specific_to_vm(l->m, vm, host))
         return check_host(l, vm, host);
     uint8_t **row = &l->class_row[l->class_of[vm]];
     if (*row == NULL)
