@@ -147,12 +147,29 @@ static void learn_taken(struct admin *a, const Skein__HostAdmin *r, const struct
                    (msec)r->since_ms);
 }
 
+/* Grows with each revocation and each new roster. */
+static uint64_t get_trust_version(const struct trust *trust)
+{
+    const struct trust_roots *roots = trust->roots != NULL ? trust->roots(trust) : NULL;
+    return roots != NULL ? 1 + roots->revocations + roots->roster_version : 1;
+}
+
+static bool has_hold(const struct holds *list, const Skein__Hold *hold)
+{
+    const Skein__Hold *known = hold->uuid != NULL ? admin_find_hold(list, hold->uuid) : NULL;
+    return known != NULL && codec_equal(&known->base, &hold->base);
+}
+
 void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *trust,
                  const char *cluster_uuid, msec wall)
 {
     struct err err;
     _cleanup_(freep) struct admin_command *c = xcalloc(1, sizeof *c);
-    admin_clear(a);
+    /* Verifying 1,000 signatures takes a second, so unchanged records are not verified again. */
+    _cleanup_(admin_clear) struct admin verified = *a;
+    *a = (struct admin){.only = a->only, .trust_version = get_trust_version(trust)};
+    if (verified.trust_version != a->trust_version)
+        admin_clear(&verified);
     for (size_t i = 0; i < b->n_hosts; i++)
         if (verifies(b->hosts[i]->vote, trust, cluster_uuid, wall, c) &&
             b->hosts[i]->host != NULL && texts_contain_n(c->hosts, c->n_hosts, b->hosts[i]->host) &&
@@ -168,16 +185,19 @@ void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *
             (b->freezes[i]->keeps_ha != 0) == c->keeps_ha)
             restore_freeze(a, b->freezes[i], &err);
     for (size_t i = 0; i < b->n_holds; i++)
-        if (verifies(b->holds[i]->vote, trust, cluster_uuid, wall, c) && c->verb == ADMIN_HOLD &&
-            is_signed(b->holds[i], c))
+        if (has_hold(&verified.holds, b->holds[i]) ||
+            (verifies(b->holds[i]->vote, trust, cluster_uuid, wall, c) && c->verb == ADMIN_HOLD &&
+             is_signed(b->holds[i], c)))
             restore_hold(&a->holds, b->holds[i], &err);
     for (size_t i = 0; i < b->n_releases; i++)
-        if (verifies(b->releases[i]->vote, trust, cluster_uuid, wall, c) &&
-            c->verb == ADMIN_RELEASE_ALL && is_signed(b->releases[i], c) &&
-            b->releases[i]->since_ms == b->releases[i]->vote->at_ms)
+        if (has_hold(&verified.releases, b->releases[i]) ||
+            (verifies(b->releases[i]->vote, trust, cluster_uuid, wall, c) &&
+             c->verb == ADMIN_RELEASE_ALL && is_signed(b->releases[i], c) &&
+             b->releases[i]->since_ms == b->releases[i]->vote->at_ms))
             restore_hold(&a->releases, b->releases[i], &err);
     for (size_t i = 0; i < b->n_exceptions; i++)
-        if (verifies(b->exceptions[i]->vote, trust, cluster_uuid, wall, c) &&
-            c->verb == ADMIN_EXCEPT && is_signed(b->exceptions[i], c))
+        if (has_hold(&verified.exceptions, b->exceptions[i]) ||
+            (verifies(b->exceptions[i]->vote, trust, cluster_uuid, wall, c) &&
+             c->verb == ADMIN_EXCEPT && is_signed(b->exceptions[i], c)))
             restore_hold(&a->exceptions, b->exceptions[i], &err);
 }

@@ -23,6 +23,7 @@ struct admin {
     Skein__Freeze **freezes; /* oldest first */
     size_t n_freezes, cap_freezes;
     struct holds holds, exceptions, releases;
+    uint64_t trust_version; /* with which admin_learn() verified the lists; 0: it did not */
 };
 
 void admin_clear(struct admin *a);

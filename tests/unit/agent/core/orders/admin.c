@@ -371,9 +371,43 @@ static void a_bulletin_is_believed_as_far_as_people_signed_it(void **state)
     skein__bulletin__free_unpacked(b, NULL);
 }
 
+static struct trust_roots current_roots;
+static unsigned n_verified;
+
+static const struct trust_roots *get_current_roots(const struct trust *trust _unused_)
+{
+    return &current_roots;
+}
+
+static int count_and_verify(void *arg, const uint8_t *envelope, size_t len, msec wall,
+                            struct trust_command *ret, struct err *err)
+{
+    n_verified++;
+    return test_trust.verify(arg, envelope, len, wall, ret, err);
+}
+
+static void a_hold_is_verified_again_only_after_a_revocation(void **state _unused_)
+{
+    WITH_STATE;
+    const struct trust counting = {.verify = count_and_verify, .roots = get_current_roots};
+    struct node_conf other_conf = conf;
+    other_conf.trust = &counting;
+    _cleanup_(state_freep) struct state *other = state_new(&other_conf);
+    const unsigned expected[] = {1, 2, 3, 7};
+    for (unsigned i = 0; i < ARRAY_SIZE(expected); i++) {
+        assert_ok(said(&f, "olga", TRUST_OPERATOR, hold("hold", (int)i + 1, 600)), &f.err);
+        current_roots.revocations = i == 3;
+        Skein__Bulletin *b = admin_bulletin(admin(&f), "hv4", f.index);
+        state_learn(other, b, f.now + 1000);
+        skein__bulletin__free_unpacked(b, NULL);
+        assert_int_equal(n_verified, expected[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_hold_is_verified_again_only_after_a_revocation),
         cmocka_unit_test(every_state_of_a_host_and_what_may_follow),
         cmocka_unit_test(an_order_holds_for_all_its_hosts_or_for_none),
         cmocka_unit_test(orders_are_checked),
