@@ -477,9 +477,11 @@ static bool take_vm_space(struct checker *c, int v, int h, double mib)
 static void check_disk(struct checker *c, int h)
 {
     for (int v = 0; v < c->w.n_vms; v++) {
+        if (c->to[v] != h || !c->copies[v])
+            continue;
         const struct w_vm *vm = &c->w.vms[v];
         double mib = json_number_value(json_object_get(vm->json, "local_disk_mib"));
-        if (c->to[v] == h && c->copies[v] && mib > 0 && !take_vm_space(c, v, h, mib))
+        if (mib > 0 && !take_vm_space(c, v, h, mib))
             find(c, "", FIT_CAPACITY, "%s does not have enough free storage for the disk of %s",
                  c->w.hosts[h].name, vm->name != NULL ? vm->name : vm->uuid);
     }
