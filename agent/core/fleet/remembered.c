@@ -14,11 +14,19 @@ bool remembered_is_away(const struct view_host *host)
     return !view_linked(host) && (host->gone || (!host->member && !host->own));
 }
 
+/* The agent of a lost host can return before its hypervisor does. Until then, the view still has
+ * the VMs from before the failure. */
+static bool awaits_hypervisor(const struct view_host *host, const Skein__HostRecord *record)
+{
+    return ha_is_lost(record) && (host->summary == NULL || !host->summary->has_vms);
+}
+
 int64_t remembered_count(const struct ha *ha, const struct view_host *host,
                          const struct node_conf *conf)
 {
     int64_t count = 0;
-    if (ha == NULL || !remembered_host(host, conf) || ha_host(ha, host->name) == NULL)
+    const Skein__HostRecord *record = ha != NULL ? ha_host(ha, host->name) : NULL;
+    if (record == NULL || !(remembered_host(host, conf) || awaits_hypervisor(host, record)))
         return -1;
     Skein__VmRecord *const *vms = NULL;
     size_t n_vms = ha_vms_of(ha, host->name, &vms);

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/single_copy.h"
@@ -746,6 +747,20 @@ static void a_confirmation_does_not_fit_a_loss_of_the_next_log(void **arg)
     assert_ok(prove(f, "hv1", current, HA_PROOF(OPERATOR)), &f->err);
 }
 
+static void a_restarted_vm_does_not_count_on_its_booting_host(void **arg)
+{
+    struct fixture *f = *arg;
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    const struct view_host host = {.name = "hv1", .member = true, .summary = &summary, .n_vms = 1};
+    const struct node_conf conf = {.host = "hv2"};
+    assert_int_equal(remembered_count(f->ha, &host, &conf), -1);
+    fence(f, "hv1");
+    restart_on(f, "hv2");
+    assert_int_equal(remembered_count(f->ha, &host, &conf), 0);
+    CODEC_SET(&summary, vms, 1);
+    assert_int_equal(remembered_count(f->ha, &host, &conf), -1);
+}
+
 static void report_nothing(struct fixture *f, const char *host)
 {
     assert_ok(state(f, host, &(Skein__HostStatement)SKEIN__HOST_STATEMENT__INIT), &f->err);
@@ -855,6 +870,7 @@ int main(void)
         TEST(time_alone_removes_no_holder),
         TEST(a_confirmation_does_not_fit_a_loss_of_the_next_log),
         TEST(a_restored_vm_waits_for_every_host),
+        TEST(a_restarted_vm_does_not_count_on_its_booting_host),
         TEST(a_vm_that_has_moved_since_the_backup_is_not_started_again),
         TEST(a_reported_vm_does_not_wait_for_unheard_hosts),
         TEST(a_restored_vm_stays_protected_until_every_host_has_reported),
