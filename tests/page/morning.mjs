@@ -1,5 +1,5 @@
-// Takes the README's screenshot of the first page after a simulated week:
-//   CHROMIUM=/usr/bin/chromium tests/bench/saving.sh 7 1000 node tests/page/morning.mjs docs/images/console-morning.png
+// Takes the README's screenshot of the first page after a simulated night:
+//   CHROMIUM=/usr/bin/chromium tests/bench/saving.sh 1 1000 node tests/page/morning.mjs docs/images/console-morning.png
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { chromium } from 'playwright-core'
