@@ -117,9 +117,11 @@ static size_t series_values(struct series *s, int64_t size, int64_t until,
     size_t n = 0;
     if (until > s->minute)
         series_turn(s, size, until);
-    for (int64_t m = MAX(until - size, (int64_t)0); m < until; m++) {
+    int64_t first = MAX(until - size, (int64_t)0), slot = first % size;
+    for (int64_t m = first; m < until; m++) {
         bool held = m < s->minute && m >= s->minute - size;
-        int32_t mean = held ? s->means[m % size] : UNKNOWN;
+        int32_t mean = held ? s->means[slot] : UNKNOWN;
+        slot = slot + 1 < size ? slot + 1 : 0; /* much faster than m % size */
         if (mean != UNKNOWN || n > 0)
             ret[n++] = mean;
     }
