@@ -18,6 +18,10 @@ foreach(file ${tests})
     if(library STREQUAL "agent_hostd") # these tests also play the agent
         target_link_libraries(${name} PRIVATE skein_agent_io)
     endif()
+    # The tests of key generation and of "skein cert" generate their own keys.
+    if(library MATCHES "^(tls|agent_io|agent_ctl)$" AND NOT name MATCHES "^test_(tls_pki|agent_ctl_cert)$")
+        target_link_libraries(${name} PRIVATE rsa_pool)
+    endif()
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
     target_compile_definitions(${name} PRIVATE SKEIN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
     # Most tests take longer to optimise than to run. The libraries under test keep the flags of the build.
@@ -35,6 +39,7 @@ foreach(name test_agent_ctl_client test_agent_ctl_signing test_agent_ctl_orders 
     endif()
 endforeach()
 
+target_link_libraries(test_tls_authority PRIVATE decryption_cache)
 target_link_libraries(test_agent_core_placements PRIVATE skein_planner_worker)
 target_link_libraries(test_agent_core_roll_snapshot PRIVATE skein_planner_worker)
 target_link_libraries(test_agent_setup_inventory PRIVATE skein_agent_inventory)
@@ -63,5 +68,8 @@ set_tests_properties(unit.test_planner_survive PROPERTIES TIMEOUT 1500) # severa
 set_tests_properties(unit.test_agent_core_gossip_random unit.test_planner_exact unit.test_planner_random
     unit.test_planner_recheck_random PROPERTIES TIMEOUT 10800)
 set_tests_properties(unit.test_agent_core_hostile PROPERTIES TIMEOUT 36000)
+# The longest tests start first, so that no CPU is idle at the end of a run.
+set_tests_properties(unit.test_planner_worker_previews unit.test_agent_core_placements unit.test_tls_authority
+    unit.test_tls_transport PROPERTIES COST 30)
 
 limit_plain_ctest()
