@@ -19,16 +19,16 @@ static const char *const help =
     "  --quiet         no faults\n"
     "  --virtual N     seconds of faults (10 to 120, by the seed)\n"
     "  --trace         print what happens\n"
-    "  --twice         run each seed twice: both must go the same way\n"
+    "  --twice[=N]     run each seed, or the first N, twice and compare the results\n"
     "  --need-variety  fail unless everything that may happen did\n"
     "\n"
     "Exit status: 0 nothing is broken, 1 something is, 2 wrong usage.\n";
 
 struct options {
     struct sim_conf conf;
-    uint64_t from, n;
+    uint64_t from, n, twice;
     const char *scenario;
-    bool one, twice, variety;
+    bool one, variety;
 };
 
 static int read_number(const char *text, uint64_t *ret)
@@ -47,7 +47,7 @@ static int read_options(int argc, char **argv, struct options *o)
         {"virtual", required_argument, NULL, 'v'}, {"ha", no_argument, NULL, 'a'},
         {"days", no_argument, NULL, 'd'},          {"scenario", required_argument, NULL, 'c'},
         {"quiet", no_argument, NULL, 'q'},         {"trace", no_argument, NULL, 't'},
-        {"twice", no_argument, NULL, '2'},         {"need-variety", no_argument, NULL, 'y'},
+        {"twice", optional_argument, NULL, '2'},   {"need-variety", no_argument, NULL, 'y'},
         {"help", no_argument, NULL, '?'},          {NULL, 0, NULL, 0},
     };
 
@@ -65,6 +65,8 @@ static int read_options(int argc, char **argv, struct options *o)
             o->n = 1;
         } else if (c == 'n') {
             o->n = number;
+        } else if (c == '2') {
+            o->twice = optarg != NULL ? number : UINT64_MAX;
         } else if (c == 'h') {
             o->conf.hosts = (int)MIN(number, (uint64_t)SIM_HOSTS_MAX);
         } else if (c == 'v') {
@@ -74,7 +76,6 @@ static int read_options(int argc, char **argv, struct options *o)
         o->conf.trace = o->conf.trace || c == 't';
         o->conf.ha = o->conf.ha || c == 'a' || c == 'c' || c == 'd';
         o->conf.days = o->conf.days || c == 'd';
-        o->twice = o->twice || c == '2';
         o->variety = o->variety || c == 'y';
         if (c == '?')
             return -1;
@@ -109,10 +110,11 @@ static int run_one(struct options *o, struct sim_counts *counts, const char *pro
 {
     struct err err = {0};
     uint64_t hash = 0, again = 0;
+    bool twice = o->conf.seed - o->from < o->twice;
     int rc = sim_run(&o->conf, counts, &hash, &err);
-    if (rc == 0 && o->twice)
+    if (rc == 0 && twice)
         rc = sim_run(&o->conf, counts, &again, &err);
-    if (rc == 0 && o->twice && hash != again)
+    if (rc == 0 && twice && hash != again)
         rc = err_set(&err, ERR_CONFLICT, "invariant 15 is broken: the second run went otherwise");
     if (rc < 0) {
         printf("seed %llu: %s\n", (unsigned long long)o->conf.seed, err.msg);
