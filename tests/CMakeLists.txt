@@ -1,8 +1,9 @@
 # The tests are several hundred programs, which lld links in a fraction of the time.
 include(CheckLinkerFlag)
-check_linker_flag(C -fuse-ld=lld SKEIN_HAS_LLD)
+check_linker_flag(C "-fuse-ld=lld;LINKER:--threads=1" SKEIN_HAS_LLD)
 if(SKEIN_HAS_LLD)
-    add_link_options(-fuse-ld=lld)
+    # The build already uses all CPUs, and the size of a test program does not matter.
+    add_link_options(-fuse-ld=lld LINKER:--threads=1,-O0)
 endif()
 
 if(SKEIN_SANITIZE AND NOT SKEIN_FUZZ)

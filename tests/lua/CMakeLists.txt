@@ -14,7 +14,7 @@ set_target_properties(lua_longrun PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BI
 
 add_test(NAME lua.longrun
          COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/longrun.sh $<TARGET_FILE:lua_longrun> ${CMAKE_SOURCE_DIR}/policies)
-set_tests_properties(lua.longrun PROPERTIES LABELS "lua;slow" TIMEOUT 7200)
+set_tests_properties(lua.longrun PROPERTIES LABELS "lua;slow" TIMEOUT 7200 COST 60)
 
 # Each script gets the program and this folder.
 foreach(script determinism thermal cli guide waiting guards backtest whatif schedule bounds promised answers
