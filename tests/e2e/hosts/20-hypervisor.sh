@@ -26,6 +26,12 @@ hv_says() {
     local filter=$1
     shift
     hv "$@" >"$WORK/said"
+    results_match "$filter"
+}
+
+# results_match FILTER: prints the driver's last results, which a failed check shows, and applies the filter to them.
+results_match() {
+    local filter=$1
     jq -s 'map(del(.detail.capability.machines, .detail.capability.cpu_features))' "$WORK/said"
     jq -se "$filter" "$WORK/said" >/dev/null
 }
@@ -193,9 +199,9 @@ hung_then_back() {
     } | lab exec hv1 "$DRIVER" libvirt:qemu:///system timeout 1500 >"$WORK/said"
 }
 check "a hung libvirtd holds nobody for ever" hung_then_back
-check "calls were given up in time, and work again afterwards" jq -se "$jq_lib"' (map(select(.kind == "observe") | .code) |
+check "calls were given up in time, and work again afterwards" results_match "$jq_lib"' (map(select(.kind == "observe") | .code) |
     .[0] == "OK" and .[1] == "TIMEOUT" and .[-1] == "OK") and (map(select(.code == "TIMEOUT") | .ms < 2500) | all) and
-    result("look").code == "OK" and (map(select(.kind == "load") | .abandoned) | .[0] == 3 and .[-1] == 0)' "$WORK/said"
+    result("look").code == "OK" and (map(select(.kind == "load") | .abandoned) | .[0] == 3 and .[-1] == 0)'
 
 killed_then_back() {
     : >"$WORK/said"
@@ -211,8 +217,8 @@ killed_then_back() {
     } | lab exec hv1 "$DRIVER" libvirt:qemu:///system >"$WORK/said"
 }
 check "libvirtd is killed and comes back" killed_then_back
-check "that is unavailable, then well" jq -se "$jq_lib"' (map(select(.kind == "observe") | .code) ==
-    ["OK", "UNAVAILABLE", "OK"]) and result("changes").seen > 0' "$WORK/said"
+check "that is unavailable, then well" results_match "$jq_lib"' (map(select(.kind == "observe") | .code) ==
+    ["OK", "UNAVAILABLE", "OK"]) and result("changes").seen > 0'
 
 hung_guest() {
     local pid
@@ -230,9 +236,9 @@ hung_guest() {
     } | lab exec hv1 "$DRIVER" libvirt:qemu:///system timeout 1500 >"$WORK/said"
 }
 check "a guest's QEMU hangs" hung_guest
-check "that costs one observation; the others are seen again" jq -se '(map(select(.kind == "observe") | .code) |
+check "that costs one observation; the others are seen again" results_match '(map(select(.kind == "observe") | .code) |
     .[0] == "OK" and .[-2] == "OK" and .[-1] == "OK" and (map(select(. == "TIMEOUT")) | length) <= 1) and
-    (map(select(.kind == "load") | .abandoned) | .[-1] == 0)' "$WORK/said"
+    (map(select(.kind == "load") | .abandoned) | .[-1] == 0)'
 
 libvirtd_signal hv3 STOP
 check "a look at a host whose libvirtd hangs is given up; the next does not hang behind it" says '
@@ -299,8 +305,8 @@ sensors_come_and_go() {
     } | lab exec hv1 "$DRIVER" libvirt:qemu:///system hwmon >"$WORK/said"
 }
 check "sensors vanish and come back" sensors_come_and_go
-check "they are unknown meanwhile" jq -se 'map(.detail.summary | [.cpu_millicelsius, .inlet_millicelsius]) ==
-    [[60000, 24000], [null, null], [null, null], [61000, 25000]]' "$WORK/said"
+check "they are unknown meanwhile" results_match 'map(.detail.summary | [.cpu_millicelsius, .inlet_millicelsius]) ==
+    [[60000, 24000], [null, null], [null, null], [61000, 25000]]'
 
 check "what it takes" says 'result("rss").kib < 65536' hv1 "observe;observe;wait;rss"
 note "$(jq -sc '[.[] | {kind, ms, kib} | del(..|nulls)]' "$WORK/said")"
