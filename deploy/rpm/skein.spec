@@ -7,7 +7,7 @@
 %global dygraphs_sha256 f515549becffeb0912b0dffa963f7d42726818ca7ef5605bdd7707995742b7ec
 
 Name:           skein
-Version:        0.5.0
+Version:        0.6.0
 Release:        1%{?dist}
 Summary:        Placement and rebalancing of VMs on KVM hosts (commands)
 License:        Apache-2.0
@@ -156,6 +156,9 @@ fi
 %{_mandir}/man8/skein-hostd.8*
 
 %changelog
+* Sat Jan 02 2027 Skein maintainers <maintainers@skein.invalid> - 0.6.0-1
+- See docs/reference/upgrade-notes.md
+
 * Thu Dec 31 2026 Skein maintainers <maintainers@skein.invalid> - 0.5.0-1
 - See docs/reference/upgrade-notes.md
 
