@@ -23,6 +23,8 @@ static const char help[] =
     "  fan HOST FACTOR             Scale the cooling: 1 is normal, 0.5 removes half as much heat\n"
     "  cooling DOMAIN off|on       Fail or restore the cooling of a room or rack, like dc1/room2\n"
     "  load VM CORES|auto          Set a VM's CPU demand\n"
+    "  vm HOST start|shutdown|delete UUID\n"
+    "                              Change a VM without Skein, as a user does with virsh\n"
     "  power HOST on|off|standby [--silent]\n"
     "                              Set the power state; with --silent, the host stops responding\n"
     "                              instead of closing its connections\n"
@@ -145,7 +147,7 @@ static const struct command {
 
 static int unknown_command(const char *name, struct err *err)
 {
-    const char *names[] = {[ARRAY_SIZE(commands)] = "status", "speed", NULL};
+    const char *names[] = {[ARRAY_SIZE(commands)] = "status", "speed", "vm", NULL};
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
         names[i] = commands[i].name;
     return err_set(err, ERR_INVALID, "unknown command \"%s\"%s", name, SUGGEST(name, names, ""));
@@ -219,6 +221,29 @@ static int failed(const struct err *err, int status)
     return status;
 }
 
+static int read_vm_request(int n, char *const *words, Skein__SimRequest *ret, struct err *err)
+{
+    static const char *const verbs[] = {"start", "shutdown", "delete", NULL};
+    static Skein__SimStart start = SKEIN__SIM_START__INIT;
+    if (n != 4)
+        return err_set(err, ERR_INVALID, "vm requires a host, an operation and a UUID");
+    if (read_choice(words[2], verbs, err) < 0)
+        return err_wrap(err, "vm");
+    ret->host = words[1];
+    if (strcmp(words[2], "start") == 0) {
+        start.uuid = words[3];
+        ret->kind_case = SKEIN__SIM_REQUEST__KIND_START;
+        ret->start = &start;
+    } else if (strcmp(words[2], "shutdown") == 0) {
+        ret->kind_case = SKEIN__SIM_REQUEST__KIND_SHUTDOWN;
+        ret->shutdown = words[3];
+    } else {
+        ret->kind_case = SKEIN__SIM_REQUEST__KIND_FORGET;
+        ret->forget = words[3];
+    }
+    return 0;
+}
+
 static int read_request(int n, char *const *words, Skein__SimRequest *ret, Skein__SimInject *inject,
                         struct err *err)
 {
@@ -236,6 +261,8 @@ static int read_request(int n, char *const *words, Skein__SimRequest *ret, Skein
         ret->kind_case = SKEIN__SIM_REQUEST__KIND_SPEED;
         return ctl_read_number(words[1], &ret->speed, err) < 0 ? err_wrap(err, "speed") : 0;
     }
+    if (strcmp(words[0], "vm") == 0)
+        return read_vm_request(n, words, ret, err);
     ret->kind_case = SKEIN__SIM_REQUEST__KIND_INJECT;
     ret->inject = inject;
     return ctl_parse(n, words, inject, err);
