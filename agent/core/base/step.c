@@ -95,6 +95,8 @@ uint64_t effect_propose(struct step *s, enum owner owner, Skein__Entry *entry)
 {
     struct effect *e = effect_add(s, EFFECT_PROPOSE, NULL);
     CODEC_SET(entry, at_ms, (uint64_t)s->now.wall);
+    if (s->records_speed)
+        CODEC_SET(entry, speed_milli, s->now.clock.speed_milli);
     entry->proposer = (char *)s->conf->host;
     e->token = token_new(s, owner);
     e->data = codec_pack(&entry->base, &e->len);

@@ -218,6 +218,7 @@ struct step {
     uint64_t *next_token;
     struct refusals *refusals; /* of what other hosts and people ask; NULL: it is not about that */
     struct plan_cache *plans;  /* the parsed plans of this host; may be NULL */
+    bool records_speed;        /* proposed entries carry the speed of skein-sim; see timer.h */
 };
 
 /* Emitters. Packed or copied at once: arguments stay the caller's unless said otherwise. */

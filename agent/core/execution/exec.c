@@ -342,8 +342,8 @@ static Skein__JournalRecord *record_new(const struct plan_body *body, const stru
 
 /* Those under the same order that were accepted and have not begun count too. */
 static int check_budget(const struct exec *e, const struct gate_verdict *verdict,
-                        const struct plan_body *body, const struct plan_move *move, msec wall,
-                        struct err *err)
+                        const struct plan_body *body, const struct plan_move *move,
+                        const struct moment *now, struct err *err)
 {
     struct budget_order order = budget_order_of(verdict);
     unsigned pending = 0;
@@ -352,7 +352,7 @@ static int check_budget(const struct exec *e, const struct gate_verdict *verdict
         pending += order.order[0] != '\0' && strcmp(a->order.order, order.order) == 0 &&
                    !action_has_started(a) && !action_is_terminal(a);
     }
-    return budget_check(e->budget, &order, pending, body->id, move->id, wall, err);
+    return budget_check(e->budget, &order, pending, body->id, move->id, now, err);
 }
 
 /* A move's deadline counts from its first attempt: until when the one before had time. */
@@ -388,7 +388,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     if (verify_action(s, &start->body, start->approvals, start->n_approvals, permit,
                       &(struct verify_facts){.view = e->view, .orders = state_admin(e->state)},
                       &verdict, &body, &move, &err) < 0 ||
-        check_budget(e, &verdict, body, move, s->now.wall, &err) < 0 ||
+        check_budget(e, &verdict, body, move, &s->now, &err) < 0 ||
         verify_orders(s, e->state, body, move, permit, &err) < 0 ||
         check_start(e, s, permit, move, &err) < 0 ||
         restart_verify(e, s, body, move, start, &definition, &err) < 0) {

@@ -246,7 +246,7 @@ static int check_request(const struct reserve *r, const Skein__Reserve *q, const
         return rc;
     *ret_order = budget_order_of(&verdict);
     if ((rc = budget_check(r->budget, ret_order, count_pending(r, ret_order), (*ret_body)->id,
-                           (*ret_move)->id, s->now.wall, err)) < 0)
+                           (*ret_move)->id, &s->now, err)) < 0)
         return rc;
     if (strcmp(q->permit->destination, s->conf->host) != 0)
         return err_set(err, ERR_DENIED, "permit %s is for %s", q->permit->id,

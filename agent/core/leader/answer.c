@@ -454,7 +454,7 @@ static void track_blocked(struct evaluator *e, const struct step *s, const json_
         return;
     }
     bool cools = json_find_object_by_string(json_at(empty, "refused"), "code", "COOLDOWN") != NULL;
-    msec delay = cools ? BLOCKED_COOLDOWN_MS : BLOCKED_MS;
+    msec delay = timer_period(&s->now, cools ? BLOCKED_COOLDOWN_MS : BLOCKED_MS);
     if (e->blocked_since == 0)
         e->blocked_since = MAX(s->now.mono, (msec)1);
     e->blocked = e->blocked || s->now.mono - e->blocked_since >= delay;
@@ -463,7 +463,7 @@ static void track_blocked(struct evaluator *e, const struct step *s, const json_
 /* A guard runs only while another policy plans migrations, so its failure is kept for a while. */
 static void track_guard_errors(struct leader *d, const struct step *s, struct evaluator *e)
 {
-    if (s->now.mono - e->guard_failed_at >= GUARD_ERROR_MS)
+    if (s->now.mono - e->guard_failed_at >= timer_period(&s->now, GUARD_ERROR_MS))
         e->guard_error.code = ERR_OK;
     if (e->q.health == NULL || e->in_shadow)
         return;

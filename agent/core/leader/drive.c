@@ -286,7 +286,8 @@ static bool may_be_progressing(const struct drive *v)
 {
     const struct run *r = v->run;
     return v->s->now.mono - r->permit_since < LEADER_HELD_UP_MS ||
-           (r->progress != NULL && v->s->now.mono - r->progress_at < LEADER_UNKNOWN_MS);
+           (r->progress != NULL &&
+            v->s->now.mono - r->progress_at < timer_timeout(&v->s->now, LEADER_UNKNOWN_MS));
 }
 
 /* Returns true if the action has had no result and no progress for so long that it needs an
@@ -301,7 +302,8 @@ static bool overdue(const struct drive *v)
         return false;
     if (v->i->move->type == PLAN_WAKE && !source_silent(v))
         return false; /* the host that sends the command has its own time limit */
-    if (plan_item_state(v->i) == UNKNOWN && now - (msec)r->ended_at_ms >= LEADER_UNKNOWN_MS)
+    if (plan_item_state(v->i) == UNKNOWN &&
+        now - (msec)r->ended_at_ms >= timer_timeout(&v->s->now, LEADER_UNKNOWN_MS))
         return true;
     if (v->i->move->type == PLAN_COPY_STORAGE && !source_silent(v))
         return false;

@@ -384,7 +384,7 @@ static void wait_for_hosts(const struct drive *v)
         leader_keep_last_failure(v);
         return;
     }
-    if (waited < LEADER_UNKNOWN_MS &&
+    if (waited < timer_timeout(&v->s->now, LEADER_UNKNOWN_MS) &&
         (plan_move_is_power(v->i->move) || !leader_holds_up_others(v)))
         return;
     char text[2 * HV_NAME_MAX + 64];
@@ -432,7 +432,8 @@ static const struct plan_item *rests_on(const struct drive *v)
 static bool long_gone(const struct drive *v, const char *host)
 {
     const struct view_host *h = view_find(v->view, host);
-    return !reachable(v, host) && h != NULL && view_silence(h, v->s->now) >= LEADER_HELD_UP_MS;
+    return !reachable(v, host) && h != NULL &&
+           view_silence(h, v->s->now) >= timer_timeout(&v->s->now, LEADER_HELD_UP_MS);
 }
 
 /* A policy makes no new plan while this one runs, although other hosts may need its relief. */

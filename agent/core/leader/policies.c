@@ -246,7 +246,8 @@ static void record(struct leader *d, struct step *s, struct evaluator *e, const 
 {
     struct shadow *w = &e->shadow;
     bool known = w->recorded != NULL && same_moves(w->recorded, e->moves);
-    bool soon = w->recorded != NULL && s->now.mono - w->recorded_at < SHADOW_RECORD_MS;
+    bool soon = w->recorded != NULL &&
+                s->now.mono - w->recorded_at < timer_period(&s->now, SHADOW_RECORD_MS);
     if (json_array_size(e->moves) == 0 || known || soon)
         return;
     json_decref(w->recorded);

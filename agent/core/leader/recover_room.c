@@ -34,8 +34,9 @@ json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r)
         const char *host = a->item->move->to;
         bool waker_failed =
             a->item->report != NULL && text_is(a->item->report->cause, CAUSE_HOST_AWAY);
-        bool is_given_up = plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-                           !waker_failed && recovery_time_is_recent(r, a->ended, AVOID_MS);
+        bool is_given_up =
+            plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED && !waker_failed &&
+            recovery_time_is_recent(r, a->ended, timer_timeout(&r->s->now, AVOID_MS));
         if (a->open) {
             const json_t *known = json_object_get(r->d->recovery.waking, host);
             msec since = known != NULL ? json_integer_value(known) : r->s->now.mono;
@@ -75,8 +76,9 @@ json_t *recovery_list_unmovable_vms(const struct recovery_round *r)
         return NULL;
     json_t *vms = json_object();
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
-        bool has_ended_lately = makes_room(p) && plan_state_ended(p->state) &&
-                                recovery_time_is_recent(r, p->changed_at, AVOID_MS);
+        bool has_ended_lately =
+            makes_room(p) && plan_state_ended(p->state) &&
+            recovery_time_is_recent(r, p->changed_at, timer_timeout(&r->s->now, AVOID_MS));
         for (size_t k = 0; k < p->body->n_moves; k++) {
             bool has_moved = plan_item_state(&p->items[k]) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
             if (plan_state_running(p->state) || (has_ended_lately && !has_moved))
@@ -164,7 +166,7 @@ void recovery_propose_plan_to_free_capacity(struct recovery_round *r, const stru
     if (open == NULL && propose(r, q, doc, &obstacle) < 0) {
         err_wrap(&obstacle, "no plan can make room");
         effect_trace(r->s, "duty: %s", obstacle.msg);
-        r->d->recovery.no_room_until = r->s->now.mono + REJECTED_MS;
+        r->d->recovery.no_room_until = r->s->now.mono + timer_period(&r->s->now, REJECTED_MS);
     } else if (open != NULL && plan_state_waits(open->state)) {
         err_set(&obstacle, ERR_DENIED, "plan %s would make room, and waits for approval",
                 open->body->id);

@@ -130,7 +130,8 @@ const struct plan *relief_find_rival(const struct leader *d, const struct step *
     if (!only_optimises(body) || !relief_is_in_plan(d, body))
         return NULL;
     FOR_EACH_PLAN (p, state)
-        if (!plan_state_ended(p->state) && sat_sub(s->now.wall, p->made_at) < RIVAL_MS &&
+        if (!plan_state_ended(p->state) &&
+            sat_sub(s->now.wall, p->made_at) < timer_period(&s->now, RIVAL_MS) &&
             strcmp(p->body->policy, body->policy) != 0 && relief_is_in_plan(d, p->body) &&
             share_destination(p->body, body) && is_automatic(s, state, p->body->policy))
             return p;

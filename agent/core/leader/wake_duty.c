@@ -134,7 +134,8 @@ static bool is_relief_overdue(const struct round *r, msec saturated_for)
 {
     for (size_t i = 0; i < r->n_candidates; i++) {
         msec wake_time = power_log_get_wake_time(r->state, r->candidates[i].power->host);
-        msec round = MAX(wake_time * ROUND_PERCENT / 100, (msec)SATURATION_LASTING_MS);
+        msec least = timer_timeout(&r->s->now, SATURATION_LASTING_MS);
+        msec round = MAX(wake_time * ROUND_PERCENT / 100, least);
         if (saturated_for >= hv_clock_span(&r->s->now.clock, round))
             return true;
     }
@@ -335,7 +336,8 @@ static json_t *choose_request(const struct round *r)
 
 static void pause_requests(struct wake_duty *duty, const struct step *s, const struct view *view)
 {
-    msec until = s->now.mono + SEARCH_PAUSE_MS + (msec)view_count(view) * SEARCH_PAUSE_MS_PER_HOST;
+    msec until = s->now.mono + timer_period(&s->now, SEARCH_PAUSE_MS) +
+                 (msec)view_count(view) * SEARCH_PAUSE_MS_PER_HOST;
     if (json_object_get(duty->request, "saturated") != NULL)
         duty->next_search = until;
     else

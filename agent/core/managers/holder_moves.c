@@ -326,7 +326,7 @@ static int check_others(const struct holder *h, const struct step *s, const stru
         pending += c->stage < BEGIN && order->order[0] != '\0' &&
                    strcmp(c->order.order, order->order) == 0;
     }
-    return budget_check(h->budget, order, pending, body->id, move->id, s->now.wall, err);
+    return budget_check(h->budget, order, pending, body->id, move->id, &s->now, err);
 }
 
 /* Gate rules go by the tags that the manager has for the VM, not by those that its source names. */

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/base/timer.h"
 #include "proto/codec.h"
 
 #define HOUR ((msec)3600000)
@@ -43,20 +44,20 @@ static bool is_of(const Skein__Spent *s, const char *plan, const char *action)
 }
 
 /* A clock that was set back makes nothing forgotten. */
-static bool is_recent(const Skein__Spent *s, msec wall)
+static bool is_recent(const Skein__Spent *s, const struct moment *now)
 {
-    return (msec)s->at_ms > wall - HOUR;
+    return (msec)s->at_ms > now->wall - timer_period(now, HOUR);
 }
 
 int budget_check(const struct budget *b, const struct budget_order *o, unsigned pending,
-                 const char *plan, const char *action, msec wall, struct err *err)
+                 const char *plan, const char *action, const struct moment *now, struct err *err)
 {
     unsigned n = pending;
     if (o->order[0] == '\0')
         return 0;
     for (size_t i = 0; i < b->record->n_spent; i++) {
         const Skein__Spent *s = b->record->spent[i];
-        if (s->order == NULL || strcmp(s->order, o->order) != 0 || !is_recent(s, wall))
+        if (s->order == NULL || strcmp(s->order, o->order) != 0 || !is_recent(s, now))
             continue;
         if (is_of(s, plan, action))
             return 0;
@@ -70,12 +71,12 @@ int budget_check(const struct budget *b, const struct budget_order *o, unsigned 
                    o->name, n, o->moves_per_hour);
 }
 
-static void forget_old(struct budget *b, msec wall)
+static void forget_old(struct budget *b, const struct moment *now)
 {
     size_t kept = 0;
     for (size_t i = 0; i < b->record->n_spent; i++) {
         Skein__Spent *s = b->record->spent[i];
-        if (is_recent(s, wall))
+        if (is_recent(s, now))
             b->record->spent[kept++] = s;
         else
             skein__spent__free_unpacked(s, NULL);
@@ -89,7 +90,7 @@ void budget_spend(struct budget *b, struct step *s, const struct budget_order *o
     char key[32];
     if (o->order[0] == '\0')
         return;
-    forget_old(b, s->now.wall);
+    forget_old(b, &s->now);
     for (size_t i = 0; i < b->record->n_spent; i++)
         if (is_of(b->record->spent[i], plan, action))
             return;

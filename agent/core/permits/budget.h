@@ -24,7 +24,7 @@ struct budget_order budget_order_of(const struct gate_verdict *verdict);
 /* May this action begin here? 0, also where no order is needed; or ERR_LIMIT. One that was counted
  * may go on. pending: others under the same order that are on their way to begin. */
 int budget_check(const struct budget *b, const struct budget_order *o, unsigned pending,
-                 const char *plan, const char *action, msec wall, struct err *err);
+                 const char *plan, const char *action, const struct moment *now, struct err *err);
 /* It begins. */
 void budget_spend(struct budget *b, struct step *s, const struct budget_order *o, const char *plan,
                   const char *action);

@@ -33,7 +33,7 @@ static size_t collect(const struct state *st, msec wall, struct ending **ret)
             const Skein__ActionReport *r = p->items[k].report;
             if (r == NULL || (r->state != FAILED && r->state != SUCCEEDED) ||
                 plan_move_is_power(p->items[k].move) || p->items[k].move->type == PLAN_START ||
-                sat_sub(wall, (msec)r->ended_at_ms) >= BACKOFF_MEMORY_MS)
+                sat_sub(wall, (msec)r->ended_at_ms) >= state_timer(st, BACKOFF_MEMORY_MS))
                 continue;
             ARRAY_APPEND(*ret, n, cap, (struct ending){p->items[k].move, r});
         }
@@ -49,7 +49,7 @@ static msec rest_time(unsigned failures)
     return MIN(rest, (msec)BACKOFF_LONGEST_MS);
 }
 
-static void note(struct backoff *s, const struct ending *e)
+static void note(const struct state *st, struct backoff *s, const struct ending *e)
 {
     if (e->report->state == SUCCEEDED) {
         s->failures = 0;
@@ -58,7 +58,7 @@ static void note(struct backoff *s, const struct ending *e)
     s->failures++;
     s->vm = e->move->vm;
     s->failed_at = (msec)e->report->ended_at_ms;
-    s->until = sat_add(s->failed_at, rest_time(s->failures));
+    s->until = sat_add(s->failed_at, state_timer(st, rest_time(s->failures)));
 }
 
 size_t setbacks(const struct state *st, msec wall, struct backoff **ret)
@@ -69,7 +69,7 @@ size_t setbacks(const struct state *st, msec wall, struct backoff **ret)
     for (size_t i = 0, end; i < n; i = end) {
         struct backoff s = {.uuid = endings[i].move->uuid};
         for (end = i; end < n && strcmp(endings[end].move->uuid, s.uuid) == 0; end++)
-            note(&s, &endings[end]);
+            note(st, &s, &endings[end]);
         const Skein__Hold *release = admin_find_last_hold_release(state_admin(st), s.uuid, wall);
         if (release != NULL && (msec)release->since_ms >= s.failed_at)
             continue;
@@ -88,10 +88,10 @@ static bool had_begun(const Skein__ActionReport *r)
 }
 
 /* It closes when so many failures have left the window that too few are in it. */
-static msec closes_at(msec *failed, unsigned n)
+static msec closes_at(const struct state *st, msec *failed, unsigned n)
 {
     qsort(failed, n, sizeof *failed, compare_int64);
-    return sat_add(failed[n - BREAKER_FAILURES], BREAKER_WINDOW_MS);
+    return sat_add(failed[n - BREAKER_FAILURES], state_timer(st, BREAKER_WINDOW_MS));
 }
 
 void breaker_read(const struct state *st, msec wall, struct breaker *ret)
@@ -104,7 +104,7 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
             const Skein__ActionReport *r = p->items[k].report;
             bool ended = r != NULL && p->items[k].move->type != PLAN_START && had_begun(r) &&
                          plan_action_ended(r->state) &&
-                         sat_sub(wall, (msec)r->ended_at_ms) < BREAKER_WINDOW_MS;
+                         sat_sub(wall, (msec)r->ended_at_ms) < state_timer(st, BREAKER_WINDOW_MS);
             /* A broken BMC must not stop the migrations that relieve the other hosts. */
             if (!ended || plan_move_is_power(p->items[k].move))
                 continue;
@@ -116,7 +116,7 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
     ret->open =
         ret->failed >= BREAKER_FAILURES && ret->failed * 100 >= ret->ended * BREAKER_PERCENT;
     if (ret->open)
-        ret->until = closes_at(failed, ret->failed);
+        ret->until = closes_at(st, failed, ret->failed);
 }
 
 int breaker_check(const struct state *st, const char *class, msec wall, struct err *err)

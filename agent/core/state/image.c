@@ -29,6 +29,8 @@ Skein__StateImage *state_image(const struct state *st)
     Skein__StateImage *m = codec_new_message(&skein__state_image__descriptor);
     CODEC_SET(m, index, st->index);
     CODEC_SET(m, term, st->term);
+    m->has_speed_milli = st->speed_milli != 0;
+    m->speed_milli = st->speed_milli;
     m->has_large_tables = m->large_tables = st->has_large_tables;
     m->plans = xcalloc(st->n_plans, sizeof(Skein__PlanRecord *));
     for (size_t i = 0; i < st->n_plans; i++)
@@ -156,6 +158,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
     _cleanup_(state_freep) struct state *fresh = state_new(st->conf);
     fresh->index = image->index;
     fresh->term = image->term;
+    fresh->speed_milli = image->speed_milli;
     fresh->has_large_tables = image->large_tables;
     for (size_t i = 0; i < image->n_plans; i++)
         if (restore_plan(fresh, image->plans[i], err) < 0)

@@ -210,12 +210,13 @@ static bool uses(const struct plan *p, const char *digest)
 /* Moves under it that began in the last hour or may yet begin. */
 static unsigned spent(const struct state *st, const char *digest, msec at)
 {
+    msec hour = state_timer(st, HOUR);
     unsigned n = 0;
     for (size_t i = 0; i < st->n_plans; i++) {
         const struct plan *p = st->plans[i];
         for (size_t k = 0; k < p->body->n_moves && uses(p, digest); k++) {
             const struct plan_item *item = &p->items[k];
-            bool begun = item->permit != NULL && (msec)item->permit->issued_at_ms > at - HOUR;
+            bool begun = item->permit != NULL && (msec)item->permit->issued_at_ms > at - hour;
             n += begun || (item->permit == NULL && !plan_state_ended(p->state));
         }
     }

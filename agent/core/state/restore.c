@@ -183,6 +183,8 @@ static void keep_current(const struct state *st, Skein__StateImage *m)
     Skein__FenceChange *const *devices;
     EXCHANGE(m, now, index);
     EXCHANGE(m, now, term);
+    EXCHANGE(m, now, has_speed_milli);
+    EXCHANGE(m, now, speed_milli);
     EXCHANGE(m, now, has_large_tables);
     EXCHANGE(m, now, large_tables);
     EXCHANGE(m, now, roots);

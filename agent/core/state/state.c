@@ -328,7 +328,14 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
         st->last.err = *err;
         return rc;
     }
+    if (entry->has_speed_milli)
+        st->speed_milli = entry->speed_milli;
     state_note_change(st);
     retain(st);
     return 0;
+}
+
+msec state_timer(const struct state *st, msec duration)
+{
+    return timer_at_speed(st->speed_milli, duration);
 }

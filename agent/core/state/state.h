@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "agent/core/base/step.h"
+#include "agent/core/base/timer.h"
 #include "agent/core/ha/ha.h"
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/gate.h"
@@ -102,6 +103,9 @@ DEFINE_CLEANUP(struct state, state_free)
 /* 0, or negative: refused, err says why. term is the one that the entry was committed in. */
 int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uint64_t term,
                 struct err *err);
+
+/* Like timer_period(), at the speed that the log records, so that all voters agree. */
+msec state_timer(const struct state *st, msec duration);
 const struct state_change *state_last(const struct state *st); /* of the last state_apply */
 
 /* The whole state; free with skein__state_image__free_unpacked(image, NULL). */

@@ -48,6 +48,7 @@ struct state {
     struct roll_terms roll_terms;
     struct Skein__FenceState *fence; /* owned; NULL: empty */
     Skein__ClusterRecord *cluster;   /* owned; NULL: empty */
+    uint32_t speed_milli;            /* see state_timer(); 0 on real hosts */
     struct state_change last;
     struct voter_group next; /* number 0, or not the one after conf's: none is named */
 };

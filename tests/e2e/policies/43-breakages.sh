@@ -78,9 +78,12 @@ set_fates() { for vm in vm{0..5}; do as_user "$BIN/skein-sim" ctl --socket "$STA
 break_migrations() {
     set_fates fail
     sim ctl heat "$(guest_host vm0)" 90
+    wait_until 30 eval 'set_fates fail && skein plan list | has ONGOING'
+    sim ctl speed 1 # the back-off must last until it has been reported
     wait_until 30 eval 'set_fates fail && status_names SKEIN_BACKING_OFF failed'
 }
 repair_migrations() {
+    sim ctl speed 60
     for host in hv1 hv2 hv3; do sim ctl heat "$host" auto; done
     set_fates none
     wait_until 30 eval 'skein status -o json | jq -e ".running == []"'

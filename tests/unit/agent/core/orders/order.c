@@ -216,6 +216,27 @@ static void test_an_order_approves(void **state)
     state_free(f.st);
 }
 
+static void test_the_hour_follows_the_simulator(void **state)
+{
+    (void)state;
+    struct fixture f = {.st = state_new(&conf), .now = NOW};
+    char id[PLAN_ID_SIZE];
+    assert_ok(said(&f, TRUST_ADMIN, order_json("{\"moves_per_hour\": 1}")), &f.err);
+    struct plan *p = put(&f, 1, moves, 1);
+    memcpy(id, p->body->id, sizeof id);
+    assert_ok(use(&f, p, state_order_for(f.st, p, NOW, &f.err)->key), &f.err);
+    assert_ok(apply(&f, test_change(NOW, id, SKEIN__PLAN_STATE__PLAN_ONGOING)), &f.err);
+    Skein__Entry *permit = test_permit(NOW, state_plan(f.st, id), "s1-0", 3, 1);
+    permit->has_speed_milli = true;
+    permit->speed_milli = 60000;
+    assert_ok(apply(&f, permit), &f.err);
+
+    p = put(&f, 2, &(struct test_move){0, 3, "hv1", "hv2"}, 1);
+    assert_null(state_order_for(f.st, p, NOW + MINUTE - 1, &f.err));
+    assert_non_null(state_order_for(f.st, p, NOW + MINUTE, &f.err));
+    state_free(f.st);
+}
+
 static void test_an_order_expires(void **state)
 {
     struct fixture f = {.st = state_new(&conf), .now = NOW};
@@ -244,16 +265,17 @@ static void test_budget(void **state)
     struct budget_order people = {.order = ""};
     struct err err;
     (void)state;
-    assert_ok(budget_check(b, &o, 0, "p1", "a1", NOW, &err), &err);
+    assert_ok(budget_check(b, &o, 0, "p1", "a1", &s.now, &err), &err);
     budget_spend(b, &s, &o, "p1", "a1");
     budget_spend(b, &s, &o, "p1", "a1"); /* the same action once more: counted once */
-    assert_ok(budget_check(b, &o, 0, "p1", "a2", NOW, &err), &err);
-    assert_err(budget_check(b, &o, 1, "p1", "a2", NOW, &err), &err, ERR_LIMIT, "the limit is 2");
+    assert_ok(budget_check(b, &o, 0, "p1", "a2", &s.now, &err), &err);
+    assert_err(budget_check(b, &o, 1, "p1", "a2", &s.now, &err), &err, ERR_LIMIT, "the limit is 2");
     budget_spend(b, &s, &o, "p1", "a2");
-    assert_err(budget_check(b, &o, 0, "p1", "a3", NOW, &err), &err, ERR_LIMIT, "night");
-    assert_ok(budget_check(b, &o, 0, "p1", "a2", NOW, &err), &err); /* it may go on */
-    assert_ok(budget_check(b, &people, 9, "p1", "a3", NOW, &err), &err);
-    assert_err(budget_check(b, &o, 0, "p1", "a3", NOW - 5 * MINUTE, &err), &err, ERR_LIMIT, "");
+    assert_err(budget_check(b, &o, 0, "p1", "a3", &s.now, &err), &err, ERR_LIMIT, "night");
+    assert_ok(budget_check(b, &o, 0, "p1", "a2", &s.now, &err), &err); /* it may go on */
+    assert_ok(budget_check(b, &people, 9, "p1", "a3", &s.now, &err), &err);
+    assert_err(budget_check(b, &o, 0, "p1", "a3", &(struct moment){.wall = NOW - 5 * MINUTE}, &err),
+               &err, ERR_LIMIT, "");
 
     /* A new life of the agent remembers. */
     Skein__JournalRecord *record = NULL;
@@ -268,9 +290,15 @@ static void test_budget(void **state)
     struct budget *again = budget_new("source"), *other = budget_new("destination");
     budget_load(again, record);
     budget_load(other, record);
-    assert_err(budget_check(again, &o, 0, "p1", "a3", NOW, &err), &err, ERR_LIMIT, "night");
-    assert_ok(budget_check(other, &o, 0, "p1", "a3", NOW, &err), &err);
-    assert_ok(budget_check(again, &o, 0, "p1", "a3", NOW + 61 * MINUTE, &err), &err);
+    assert_err(budget_check(again, &o, 0, "p1", "a3", &s.now, &err), &err, ERR_LIMIT, "night");
+    assert_ok(budget_check(other, &o, 0, "p1", "a3", &s.now, &err), &err);
+    assert_ok(
+        budget_check(again, &o, 0, "p1", "a3", &(struct moment){.wall = NOW + 61 * MINUTE}, &err),
+        &err);
+    struct moment fast = {.wall = NOW + MINUTE - 1, .clock.speed_milli = 60000};
+    assert_err(budget_check(again, &o, 0, "p1", "a3", &fast, &err), &err, ERR_LIMIT, "night");
+    fast.wall++;
+    assert_ok(budget_check(again, &o, 0, "p1", "a3", &fast, &err), &err);
     skein__journal_record__free_unpacked(record, NULL);
     budget_free(b);
     budget_free(again);
@@ -281,9 +309,13 @@ static void test_budget(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_windows),          cmocka_unit_test(test_covers),
-        cmocka_unit_test(test_does_not_cover),   cmocka_unit_test(test_an_order_approves),
-        cmocka_unit_test(test_an_order_expires), cmocka_unit_test(test_budget),
+        cmocka_unit_test(test_windows),
+        cmocka_unit_test(test_covers),
+        cmocka_unit_test(test_does_not_cover),
+        cmocka_unit_test(test_an_order_approves),
+        cmocka_unit_test(test_an_order_expires),
+        cmocka_unit_test(test_the_hour_follows_the_simulator),
+        cmocka_unit_test(test_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

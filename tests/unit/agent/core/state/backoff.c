@@ -11,6 +11,7 @@ struct fixture {
     struct state *st;
     uint64_t index, seed;
     msec now;
+    uint32_t speed_milli;
     int nonce;
     struct err err;
 };
@@ -20,6 +21,8 @@ static int apply(struct fixture *f, Skein__Entry *e)
     struct err err = {0};
     struct plan *const *plans;
     f->err = (struct err){0};
+    e->has_speed_milli = f->speed_milli != 0;
+    e->speed_milli = f->speed_milli;
     int rc = state_apply(f->st, e, ++f->index, 3, &f->err);
     skein_entry_free(e);
     for (size_t i = state_plans(f->st, &plans); i-- > 0;)
@@ -27,6 +30,7 @@ static int apply(struct fixture *f, Skein__Entry *e)
     Skein__StateImage *image = state_image(f->st);
     _cleanup_(state_freep) struct state *other = state_new(&conf);
     assert_ok(state_restore(other, image, &err), &err);
+    assert_int_equal(state_timer(other, MINUTE), state_timer(f->st, MINUTE));
     skein__state_image__free_unpacked(image, NULL);
     return rc;
 }
@@ -161,6 +165,36 @@ static void the_breaker_opens_on_a_rate_and_closes(void **state)
     assert_false(b.open);
 }
 
+static void timers_follow_the_speed_in_the_log(void **state)
+{
+    (void)state;
+
+    static const struct {
+        uint32_t speed_milli;
+        msec backoff, breaker, timeout;
+    } cases[] = {{200, 60000, 900000, 120000},
+                 {2000, 30000, 450000, 60000},
+                 {60000, 6000, 15000, 24000},
+                 {1000000, 6000, 6000, 24000}};
+
+    for (size_t k = 0; k < ARRAY_SIZE(cases); k++) {
+        WITH_STATE;
+        f.speed_milli = cases[k].speed_milli;
+        for (int i = 0; i < BREAKER_FAILURES; i++)
+            moved(&f, i, A(FAILED));
+        struct backoff backoff = {0};
+        assert_int_equal(resting(&f, &backoff), BREAKER_FAILURES);
+        assert_int_equal(backoff.until, f.now + cases[k].backoff);
+        struct breaker breaker;
+        breaker_read(f.st, f.now, &breaker);
+        assert_int_equal(breaker.until, f.now + cases[k].breaker);
+        breaker_read(f.st, breaker.until, &breaker);
+        assert_false(breaker.open);
+        const struct moment now = {.clock.speed_milli = f.speed_milli};
+        assert_int_equal(timer_timeout(&now, 2 * MINUTE), cases[k].timeout);
+    }
+}
+
 /* ---- rollback ---- */
 
 static const struct test_move moves[] = {
@@ -288,6 +322,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_failed_move_rests_twice_as_long_each_time),
         cmocka_unit_test(the_breaker_opens_on_a_rate_and_closes),
+        cmocka_unit_test(timers_follow_the_speed_in_the_log),
         cmocka_unit_test(an_approval_with_the_clause_opens_the_rollback),
         cmocka_unit_test(who_asks_for_a_rollback_has_not_approved_it),
         cmocka_unit_test(without_the_clause_it_waits_for_somebody_else),
