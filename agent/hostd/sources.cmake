@@ -42,6 +42,7 @@ take_sources(skein_hostd_shared skein_planner_core
 
 take_sources(skein_hostd_shared skein_agent_core
     agent/core/base/baseline.c
+    agent/core/base/disk_key.c
     agent/core/base/handover.c
     agent/core/base/health.c
     agent/core/base/health_report.c
@@ -214,6 +215,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/observe/vm_load.c
     agent/io/libvirt/peer.c
     agent/io/libvirt/query.c
+    agent/io/libvirt/storage/arrival.c
     agent/io/libvirt/storage/device.c
     agent/io/libvirt/storage/disk.c
     agent/io/libvirt/storage/disks_copy.c
@@ -223,6 +225,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/leftovers_release.c
     agent/io/libvirt/storage/rbd.c
     agent/io/libvirt/storage/rbd_watch.c
+    agent/io/libvirt/storage/writers.c
     agent/io/libvirt/vm/backup.c
     agent/io/libvirt/vm/contents.c
     agent/io/libvirt/vm/definition.c

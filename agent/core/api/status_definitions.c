@@ -1,6 +1,10 @@
 #include "agent/core/api/status_definitions.h"
 
 #include "agent/core/findings/defined_twice.h"
+#include "agent/core/findings/duplicate_vm.h"
+#include "agent/core/findings/replaced_vm.h"
+#include "agent/core/sites/sites.h"
+#include "proto/canon.h"
 
 #define FINDINGS_MAX 10
 
@@ -33,8 +37,26 @@ static void add_with_remedy(json_t *health, json_t *finding, const char *remedy)
     json_array_append_new(health, finding);
 }
 
+static void add_writer_findings(const struct api_context *c, json_t *health)
+{
+    struct duplicate_writer pairs[FINDINGS_MAX];
+    _cleanup_json_ json_t *sites = sites_read(state_settings(c->state));
+    size_t n = duplicate_vm_find_writers(c->view, sites, pairs, ARRAY_SIZE(pairs));
+    for (const struct duplicate_writer *w = pairs; w < pairs + n; w++) {
+        const char *vm = or_empty(w->vms[0]->name);
+        json_t *message = json_sprintf("VM %s on %s and VM %s on %s write to the same disk (%s of "
+                                       "the first): stop one of them at once (virsh destroy)",
+                                       vm, w->hosts[0], or_empty(w->vms[1]->name), w->hosts[1],
+                                       or_empty(w->disk->target));
+        json_array_append_new(health, health_finding(CHECK_TWO_WRITERS, vm, message));
+    }
+}
+
 void api_add_definition_findings(const struct api_context *c, json_t *health)
 {
+    add_writer_findings(c, health);
+    replaced_vm_add_findings(c->view, state_ha(c->state), state_settings(c->state), FINDINGS_MAX,
+                             health);
     _cleanup_(freep) struct defined_twice *items = NULL;
     size_t total;
     size_t n =

@@ -133,6 +133,11 @@
       "move the definition to the VM with the command that skein status shows")                    \
     X(RUNS_TWICE, "error", "a VM is running on two hosts",                                         \
       "on the host with the unwanted copy, run: virsh destroy @")                                  \
+    X(TWO_WRITERS, "error", "two VMs write to the same disk",                                      \
+      "stop the unwanted VM with virsh destroy; if the guests coordinate their writes, mark the "  \
+      "disk as <shareable/>")                                                                      \
+    X(VM_REPLACED, "warning", "a replaced VM has lost its tags or its protection",                 \
+      "tag the new VM with the command that skein status shows")                                   \
     X(EDIT_NOT_APPLIED, "warning", "an edit of a VM during its migration was not applied",         \
       "repeat the edit on the VM's host with virsh edit, then delete the saved definition: rm @")  \
     X(NEEDS_OPERATOR, "error", "a migration needs operator attention",                             \

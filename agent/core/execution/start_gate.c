@@ -10,6 +10,9 @@
 
 #define PROTECTED_TIMEOUT 10000 /* outlasts an election */
 #define OTHER_TIMEOUT 2000 /* for unprotected VMs, and until the agent has reached the voters */
+/* A VM that has just stopped on another host counts as a writer until that host has reported. */
+#define WRITER_TIMEOUT 5000
+#define WRITER_RETRY 500
 #define STORE_RETRY 5000
 #define STORE_CHECK 60000 /* a hook that was deleted is installed again */
 #define LIST_EVERY 250
@@ -21,6 +24,9 @@ struct request {
     bool incoming;
     bool needs_grant; /* the VM is refused if the voters do not answer */
     msec deadline_mono;
+    struct disk_keys disks;
+    struct err writer; /* the last refusal because a disk has another writer; ERR_OK: none */
+    msec retry_mono;
 };
 
 /* skein-hostd removes the gate only for a signed "ha-disable". That command can be missing, for
@@ -68,6 +74,8 @@ void start_gate_free(struct start_gate *g)
     free(g->obsolete.copies);
     free(g->boot.vms);
     parking_done(&g->parking);
+    for (size_t i = 0; i < g->n; i++)
+        disk_keys_done(&g->requests[i].disks);
     free(g->requests);
     free(g->own);
     free(g->stored);
@@ -122,13 +130,19 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
     ARRAY_RESERVE(g->requests, g->cap, g->n + 1);
     struct request *r = &g->requests[g->n++];
     *r = (struct request){.token = token,
-                          .claim =
-                              reporter_claim(g->reporter, s, call->path,
-                                             incoming ? HA_CLAIM(INCOMING) : HA_CLAIM(START), 0),
                           .incoming = incoming,
                           .needs_grant = needs_grant,
                           .deadline_mono = s->now.mono + timeout};
     snprintf(r->uuid, sizeof r->uuid, "%s", call->path);
+    if (incoming) {
+        r->claim = reporter_claim(g->reporter, s, r->uuid, HA_CLAIM(INCOMING), 0);
+        return;
+    }
+    if (call->body.len > 0) {
+        _cleanup_(freep) char *keys = xasprintf("%.*s", (int)call->body.len, call->body.data);
+        disk_keys_add_text(&r->disks, keys);
+    }
+    r->claim = reporter_claim_start(g->reporter, s, r->uuid, &r->disks);
 }
 
 /* Like reporter_claim_result(). The leader grants an unprotected VM to two hosts if they ask at the
@@ -146,13 +160,32 @@ static int get_claim_result(const struct start_gate *g, const struct request *r,
     return granted;
 }
 
+static void wait_for_writer(const struct start_gate *g, struct step *s, struct request *r,
+                            const struct err *refusal)
+{
+    if (r->writer.code == ERR_OK)
+        r->deadline_mono = s->now.mono + WRITER_TIMEOUT;
+    r->writer = *refusal;
+    if (s->now.mono < r->retry_mono)
+        return;
+    r->retry_mono = s->now.mono + WRITER_RETRY;
+    reporter_claim_end(g->reporter, r->claim);
+    r->claim = reporter_claim_start(g->reporter, s, r->uuid, &r->disks);
+}
+
 /* True if the request has been answered. */
-static bool decide(const struct start_gate *g, struct step *s, const struct request *r)
+static bool decide(const struct start_gate *g, struct step *s, struct request *r)
 {
     struct err err;
     int granted = get_claim_result(g, r, s->conf->host, &err);
+    if (granted == -ERR_EXISTS) {
+        wait_for_writer(g, s, r, &err);
+        granted = 0;
+    }
     if (granted == 0 && s->now.mono < r->deadline_mono)
         return false;
+    if (granted == 0 && r->writer.code != ERR_OK)
+        granted = err_set(&err, ERR_CONFLICT, "%s", r->writer.msg);
     bool is_held_elsewhere = granted < 0 && err.code == ERR_CONFLICT;
     if (granted == 0)
         err_set(&err, ERR_TIMEOUT,
@@ -163,6 +196,7 @@ static bool decide(const struct start_gate *g, struct step *s, const struct requ
     bool passes = granted > 0 || (!r->needs_grant && !is_held_elsewhere);
     answer(s, r->token, r->uuid, passes ? NULL : err.msg);
     reporter_claim_end(g->reporter, r->claim);
+    disk_keys_done(&r->disks);
     return true;
 }
 

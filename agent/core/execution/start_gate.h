@@ -26,6 +26,7 @@ void start_gate_free(struct start_gate *g);
 
 /* call->path is the VM's UUID, and call->method is "start" or "incoming". call->query is "listed"
  * if the stored list has the VM, and otherwise "managed" if another manager owns the VM.
+ * call->body has the keys of the disks that a start will write to (disk_key_append()).
  * The answer (EFFECT_ANSWER) is {} or {"refusal": TEXT}.
  * The method "deferred" reports a start that was refused during the boot, and has no answer. */
 void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,

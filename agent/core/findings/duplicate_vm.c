@@ -1,5 +1,7 @@
 #include "agent/core/findings/duplicate_vm.h"
 
+#include "agent/core/base/disk_key.h"
+#include "agent/core/sites/sites.h"
 #include "proto/base/util.h"
 
 struct copy {
@@ -26,7 +28,6 @@ static struct copy *running(const struct view *view, size_t *ret_n)
             ARRAY_APPEND(all, n, cap, (struct copy){host, host->vms[k], host->runs_since[k]});
         }
     }
-    ARRAY_SORT(all, n, by_uuid);
     *ret_n = n;
     return all;
 }
@@ -34,21 +35,89 @@ static struct copy *running(const struct view *view, size_t *ret_n)
 static bool at_once(const struct copy *a, const struct copy *b)
 {
     msec until = MIN(a->host->detail_mono, b->host->detail_mono);
-    return strcmp(a->vm->uuid, b->vm->uuid) == 0 &&
-           until - MAX(a->since, b->since) >= DUPLICATE_VM_MS;
+    return until - MAX(a->since, b->since) >= DUPLICATE_VM_MS;
 }
 
 size_t duplicate_vm_find(const struct view *view, struct duplicate_vm **ret)
 {
     size_t n, found = 0, cap = 0;
     _cleanup_(freep) struct copy *all = running(view, &n);
+    ARRAY_SORT(all, n, by_uuid);
     *ret = NULL;
     for (size_t i = 1; i < n; i++) {
         bool told = found > 0 && strcmp((*ret)[found - 1].vm->uuid, all[i].vm->uuid) == 0;
-        if (told || !at_once(&all[i - 1], &all[i]))
+        bool is_same_vm = strcmp(all[i - 1].vm->uuid, all[i].vm->uuid) == 0;
+        if (told || !is_same_vm || !at_once(&all[i - 1], &all[i]))
             continue;
         ARRAY_APPEND(*ret, found, cap,
                      (struct duplicate_vm){all[i].vm, {all[i - 1].host->name, all[i].host->name}});
+    }
+    return found;
+}
+
+/* ---- two VMs on one disk ---- */
+
+struct disk_use {
+    uint64_t key;
+    const struct copy *copy;
+    const Skein__DiskImage *disk;
+};
+
+static int by_key_and_age(const void *a, const void *b)
+{
+    const struct disk_use *x = a, *y = b;
+    if (x->key != y->key)
+        return x->key < y->key ? -1 : 1;
+    if (x->copy->since != y->copy->since)
+        return x->copy->since < y->copy->since ? -1 : 1;
+    return by_uuid(x->copy, y->copy);
+}
+
+static struct disk_use *list_disk_uses(const struct copy *copies, size_t n_copies, size_t *ret_n)
+{
+    struct disk_use *uses = NULL;
+    size_t n = 0, cap = 0;
+    for (size_t c = 0; c < n_copies; c++) {
+        const Skein__VmDetail *vm = copies[c].vm;
+        for (size_t i = 0; i < vm->n_disks; i++)
+            for (size_t k = 0; k < vm->disks[i]->n_keys; k++)
+                ARRAY_APPEND(uses, n, cap,
+                             (struct disk_use){vm->disks[i]->keys[k], &copies[c], vm->disks[i]});
+    }
+    ARRAY_SORT(uses, n, by_key_and_age);
+    *ret_n = n;
+    return uses;
+}
+
+/* Returns another VM that already wrote to the disk of uses[at], or NULL. */
+static const struct copy *find_earlier_writer(const struct view *view, const json_t *sites,
+                                              const struct disk_use *uses, size_t at)
+{
+    const struct copy *later = uses[at].copy;
+    for (size_t i = at; i-- > 0 && uses[i].key == uses[at].key;) {
+        const struct copy *earlier = uses[i].copy;
+        if (strcmp(earlier->vm->uuid, later->vm->uuid) == 0 || !at_once(earlier, later))
+            continue;
+        if (disk_key_spans(uses[at].key, sites_of_host(sites, view, earlier->host->name),
+                           sites_of_host(sites, view, later->host->name)))
+            return earlier;
+    }
+    return NULL;
+}
+
+size_t duplicate_vm_find_writers(const struct view *view, const json_t *sites,
+                                 struct duplicate_writer *ret, size_t max)
+{
+    size_t n_copies, n, found = 0;
+    _cleanup_(freep) struct copy *copies = running(view, &n_copies);
+    _cleanup_(freep) struct disk_use *uses = list_disk_uses(copies, n_copies, &n);
+    for (size_t i = 1; i < n && found < max; i++) {
+        const struct copy *later = uses[i].copy;
+        const struct copy *earlier = find_earlier_writer(view, sites, uses, i);
+        if (earlier == NULL || FIND_BY_VALUE(ret, found, vms[0], later->vm) != NULL)
+            continue;
+        ret[found++] = (struct duplicate_writer){
+            {later->vm, earlier->vm}, {later->host->name, earlier->host->name}, uses[i].disk};
     }
     return found;
 }

@@ -18,4 +18,15 @@ struct duplicate_vm {
 /* Sorted by UUID, each VM once; the caller frees the array. */
 size_t duplicate_vm_find(const struct view *view, struct duplicate_vm **ret);
 
+/* Two running VMs with different UUIDs that write to one disk. All is borrowed from the view. */
+struct duplicate_writer {
+    const Skein__VmDetail *vms[2]; /* the one that started later comes first */
+    const char *hosts[2];
+    const Skein__DiskImage *disk; /* of vms[0] */
+};
+
+/* Fills ret with up to max pairs, and returns their number. sites is from sites_read(). */
+size_t duplicate_vm_find_writers(const struct view *view, const json_t *sites,
+                                 struct duplicate_writer *ret, size_t max);
+
 #endif

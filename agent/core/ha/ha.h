@@ -42,6 +42,7 @@
 
 struct ha; /* opaque */
 struct ha_rules;
+struct settings;
 
 struct ha *ha_new(void);
 void ha_free(struct ha *ha);
@@ -60,7 +61,8 @@ size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret); /* interr
 size_t ha_list_faulty_vms(const struct ha *ha, Skein__VmRecord *const **ret);
 /* The records that name this host as their host, a holder or a former host. */
 size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret);
-void ha_list_protected(const struct ha *ha, struct buf *list); /* appends one UUID per line */
+/* Appends the UUIDs of the protected VMs and the keys of their disks, one per line. */
+void ha_list_protected(const struct ha *ha, struct buf *list);
 
 const Skein__HostRecord *ha_host(const struct ha *ha, const char *host); /* or NULL */
 size_t ha_hosts(const struct ha *ha, Skein__HostRecord *const **ret);    /* sorted by name */
@@ -103,8 +105,10 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
 struct ha_time {
     uint64_t index; /* of the log entry */
     msec at;
-    const struct ha_rules *rules; /* see failures.h; NULL: behave as version 0.3.0 did */
-    bool has_large_tables;        /* see state/capacity.h */
+    const struct ha_rules *rules;    /* see failures.h; NULL: behave as version 0.3.0 did */
+    bool has_large_tables;           /* see state/capacity.h */
+    bool with_disks;                 /* see writers.h and deleted.h */
+    const struct settings *settings; /* for the signed tags; may be NULL */
 };
 
 /* The caller has verified that host signed the statement. */

@@ -15,6 +15,7 @@
     } while (0)
 
 #define HA_HOUR_MS ((msec)3600000)
+#define HA_DISK_BUCKETS 509 /* a few hundred VMs each in the largest clusters */
 
 struct vm_set {
     Skein__VmRecord **items; /* sorted by UUID */
@@ -37,7 +38,10 @@ struct packed_vms {
 struct ha {
     struct vm_set vms;          /* owned */
     struct vm_set down, faulty; /* borrowed */
-    Skein__HostRecord **hosts;  /* each is a struct ha_host; owned, sorted by name */
+    struct vm_set *by_disk;     /* HA_DISK_BUCKETS sets of borrowed records; NULL: all are empty */
+    Skein__DeletedVm **deleted; /* owned (deleted.h) */
+    size_t n_deleted;
+    Skein__HostRecord **hosts; /* each is a struct ha_host; owned, sorted by name */
     size_t n_hosts, cap_hosts;
     struct dictionaries dictionaries;
     struct packed_vms packed;
@@ -67,6 +71,9 @@ void ha_free_vms_and_compact(struct ha *ha); /* leaves the counters as they are 
 Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, struct ha_time now);
 void ha_commit(struct ha *ha, Skein__VmRecord *vm, struct ha_time now);
 void ha_delete(struct ha *ha, Skein__VmRecord *vm, struct ha_time now);
+
+/* Returns the VMs that have a disk with this key, and some others that have disks. */
+const struct vm_set *ha_get_disk_bucket(const struct ha *ha, uint64_t key);
 
 void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at);
 void ha_drop_holder(Skein__VmRecord *vm, const char *host);

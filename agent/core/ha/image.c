@@ -1,6 +1,7 @@
 /* image.c - the inventory as a message: for Raft snapshots, and to keep unused records small. */
 #include <zstd.h>
 
+#include "agent/core/ha/deleted.h"
 #include "agent/core/ha/ha_priv.h"
 #include "proto/canon.h"
 
@@ -152,6 +153,8 @@ Skein__InventoryImage *ha_image(const struct ha *ha)
         m->consent = CODEC_COPY(ha->consent_vote);
     else if (ha->disable_vote != NULL)
         m->disable_command = CODEC_COPY(ha->disable_vote);
+    for (size_t i = 0; i < ha->n_deleted; i++)
+        ARRAY_PUSH(m->deleted, m->n_deleted, CODEC_COPY(ha->deleted[i]));
     HA_SET(m, consent_revision, ha->consent_revision);
     HA_SET(m, protected_revision, ha->protected_revision);
     HA_SET(m, outage, ha->outage);
@@ -182,6 +185,11 @@ int ha_restore(struct ha *ha, const Skein__InventoryImage *image, struct err *er
     }
     if (restore_vms(ha, image, err) < 0)
         return -(int)err->code;
+    for (size_t i = 0; i < image->n_deleted; i++) {
+        if (image->deleted[i]->uuid == NULL || image->deleted[i]->name == NULL)
+            return err_set(err, ERR_INVALID, "inventory: deleted[%zu] is invalid", i);
+        deleted_add(ha, image->deleted[i]);
+    }
     ha->consent_revision = image->consent_revision;
     ha->protected_revision = image->protected_revision;
     ha->outage = image->outage;

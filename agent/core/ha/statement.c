@@ -1,8 +1,10 @@
 /* statement.c - what a host's reports and claims do to the records. */
+#include "agent/core/base/disk_key.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/whole.h"
+#include "agent/core/ha/writers.h"
 
 /* ---- may the VM start? ---- */
 
@@ -27,7 +29,7 @@ int ha_check_restart(const struct ha *ha, const Skein__VmRecord *vm, struct err 
     if (vm->n_holders > 0)
         return err_set(err, ERR_UNAVAILABLE, "VM %s may still be running on %s", vm->name,
                        vm->holders[0]->host);
-    return 0;
+    return writers_check_restart(ha, vm, err);
 }
 
 static int check_no_other_holder(const Skein__VmRecord *vm, const char *host, struct err *err)
@@ -47,6 +49,8 @@ int ha_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *
     const Skein__VmRecord *vm = ha_vm(ha, claim->uuid);
     if (vm == NULL && claim->kind == HA_CLAIM(RESTART))
         return err_set(err, ERR_CONFLICT, "VM %s is not in the inventory", claim->uuid);
+    if (writers_check_claim(ha, host, claim, err) < 0)
+        return -(int)err->code;
     if (vm == NULL)
         return 0;
     if (claim->kind == HA_CLAIM(RESTART) && check_restartable(ha, vm, err) < 0)
@@ -119,6 +123,20 @@ static bool has_space_for(const struct ha *ha, const char *uuid)
     return !ha_is_full(ha) || ha_vm(ha, uuid) != NULL;
 }
 
+/* disks NULL: they are unchanged. */
+static void take_disks(struct ha *ha, Skein__VmRecord *vm, const Skein__WrittenDisks *disks,
+                       struct ha_time now)
+{
+    if (!now.with_disks || disks == NULL || disks->n_keys > DISK_KEYS_MAX ||
+        written_disks_equal(disks, vm->disks))
+        return;
+    skein__written_disks__free_unpacked(TAKE_PTR(vm->disks), NULL);
+    if (disks->n_keys > 0)
+        vm->disks = (Skein__WrittenDisks *)codec_copy(&disks->base);
+    if (vm->protect)
+        ha->protected_revision = now.index;
+}
+
 static void apply_claim(struct ha *ha, const char *host, uint64_t boot, const Skein__VmClaim *claim,
                         struct ha_time now)
 {
@@ -127,6 +145,7 @@ static void apply_claim(struct ha *ha, const char *host, uint64_t boot, const Sk
     Skein__VmRecord *vm = ha_edit(ha, claim->uuid, host, now);
     notice_reboot(ha, vm, host, boot, now.at);
     add_holder(vm, host, boot);
+    take_disks(ha, vm, claim->disks, now);
     if (claim->kind != HA_CLAIM(START))
         drop_former_host(vm, host);
     ha_commit(ha, vm, now);
@@ -271,8 +290,10 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
         ha_delete(ha, vm, now);
         return;
     }
-    if (!absent && strcmp(vm->host, host) == 0)
+    if (!absent && strcmp(vm->host, host) == 0) {
         take_description(ha, vm, r, now);
+        take_disks(ha, vm, r->disks, now);
+    }
     ha_commit(ha, vm, now);
 }
 

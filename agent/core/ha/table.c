@@ -1,6 +1,11 @@
 /* table.c - how records are stored, indexed and queried. */
+#include "agent/core/base/disk_key.h"
+#include "agent/core/ha/deleted.h"
 #include "agent/core/ha/ha_priv.h"
 #include "proto/base/sorted.h"
+
+/* The lists of protected VMs and disks must leave room in a frame for the host's records. */
+#define SYNCED_LISTS_BYTES (CODEC_FRAME_MAX / 2)
 
 /* ---- sets of VMs ---- */
 
@@ -89,6 +94,9 @@ static void free_vms(struct ha *ha)
     set_done(&ha->vms);
     set_done(&ha->down);
     set_done(&ha->faulty);
+    for (size_t i = 0; ha->by_disk != NULL && i < HA_DISK_BUCKETS; i++)
+        set_done(&ha->by_disk[i]);
+    free(TAKE_PTR(ha->by_disk));
     dictionaries_done(&ha->dictionaries);
 }
 
@@ -116,6 +124,9 @@ void ha_free(struct ha *ha)
         skein__host_record__free_unpacked(ha->hosts[i], NULL);
     skein__vote__free_unpacked(ha->consent_vote, NULL);
     skein__vote__free_unpacked(ha->disable_vote, NULL);
+    for (size_t i = 0; i < ha->n_deleted; i++)
+        skein__deleted_vm__free_unpacked(ha->deleted[i], NULL);
+    free(ha->deleted);
     free(ha->packed.image.data);
     free(ha->packed.protected_uuids);
     free(ha->hosts);
@@ -153,6 +164,16 @@ static void count_bytes(struct ha *ha, Skein__VmRecord *vm, bool included)
     ha->unprotected_bytes += ha->dictionaries.unprotected_bytes;
 }
 
+static void index_by_disk(struct ha *ha, Skein__VmRecord *vm, bool included)
+{
+    if (vm->disks == NULL)
+        return;
+    if (ha->by_disk == NULL)
+        ha->by_disk = xcalloc(HA_DISK_BUCKETS, sizeof *ha->by_disk);
+    for (size_t i = 0; i < vm->disks->n_keys; i++)
+        set_include(&ha->by_disk[vm->disks->keys[i] % HA_DISK_BUCKETS], vm, included);
+}
+
 static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t revision)
 {
     index_on_host(ha, vm->host, vm, included, revision);
@@ -166,6 +187,7 @@ static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t
         set_include(&ha->faulty, vm, included);
     if (vm->protect)
         ha->n_protected = included ? ha->n_protected + 1 : ha->n_protected - 1;
+    index_by_disk(ha, vm, included);
     count_bytes(ha, vm, included);
 }
 
@@ -201,6 +223,9 @@ void ha_commit(struct ha *ha, Skein__VmRecord *vm, struct ha_time now)
 
 void ha_delete(struct ha *ha, Skein__VmRecord *vm, struct ha_time now)
 {
+    Skein__DeletedVm deleted;
+    if (now.with_disks && deleted_describe(ha, now.settings, vm, &deleted))
+        deleted_add(ha, &deleted);
     if (ha->was_protected)
         ha->protected_revision = now.index;
     set_include(&ha->vms, vm, false);
@@ -274,6 +299,13 @@ size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const *
     return h != NULL ? h->vms.n : 0;
 }
 
+const struct vm_set *ha_get_disk_bucket(const struct ha *ha, uint64_t key)
+{
+    static const struct vm_set empty;
+    ha_use_vms(ha);
+    return ha->by_disk != NULL ? &ha->by_disk[key % HA_DISK_BUCKETS] : &empty;
+}
+
 void ha_list_protected(const struct ha *ha, struct buf *list)
 {
     if (ha->packed.protected_uuids != NULL)
@@ -283,6 +315,9 @@ void ha_list_protected(const struct ha *ha, struct buf *list)
             continue;
         buf_adds(list, ha->vms.items[i]->uuid); /* buf_addf() is too slow for this loop */
         buf_adds(list, "\n");
+        const Skein__WrittenDisks *disks = ha->vms.items[i]->disks;
+        for (size_t k = 0; disks != NULL && k < disks->n_keys; k++)
+            disk_key_append(list, disks->keys[k], '\n');
     }
 }
 
@@ -400,6 +435,19 @@ static void add_protected_uuids(Skein__InventorySynced *m, const struct ha *ha)
             m->protected_uuids[m->n_protected_uuids++] = xstrdup(ha->vms.items[i]->uuid);
 }
 
+static void add_protected_disks(Skein__InventorySynced *m, const struct ha *ha)
+{
+    size_t cap = 0, bytes = ha->n_protected * UUID_SIZE;
+    for (size_t i = 0; i < ha->vms.n && bytes < SYNCED_LISTS_BYTES; i++) {
+        const Skein__VmRecord *vm = ha->vms.items[i];
+        if (!vm->protect || vm->disks == NULL)
+            continue;
+        for (size_t k = 0; k < vm->disks->n_keys; k++)
+            ARRAY_APPEND(m->protected_disks, m->n_protected_disks, cap, vm->disks->keys[k]);
+        bytes += vm->disks->n_keys * sizeof(uint64_t);
+    }
+}
+
 Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
                                   const Skein__InventorySync *sync)
 {
@@ -417,8 +465,10 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
     HA_SET(m, revision, ha_revision(ha, host));
     HA_SET(m, protected_revision, shared_list_revision(ha));
     if (m->has_protected_revision && sync->has_protected_revision &&
-        sync->protected_revision != m->protected_revision)
+        sync->protected_revision != m->protected_revision) {
         add_protected_uuids(m, ha);
+        add_protected_disks(m, ha);
+    }
     m->vms = xcalloc(h->vms.n + sync->n_uuids + 1, sizeof(Skein__VmRecord *));
     for (size_t i = 0; i < h->vms.n; i++)
         add_synced(m, h->vms.items[i]);

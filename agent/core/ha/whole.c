@@ -1,5 +1,6 @@
 #include "agent/core/ha/whole.h"
 
+#include "agent/core/ha/deleted.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/ha/protection.h"
 #include "proto/base/shell.h"
@@ -46,6 +47,8 @@ void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *host
     for (size_t i = 0, n = ha_vms(backup, &vms); i < n && !ha_is_full(ha); i++)
         if (ha_vm(ha, vms[i]->uuid) == NULL)
             adopt_vm(ha, vms[i]);
+    for (size_t i = 0; i < backup->n_deleted; i++)
+        deleted_add(ha, backup->deleted[i]);
     for (size_t i = 0; i < backup->n_hosts; i++)
         if (!ha_is_proven_lost(backup->hosts[i]) ||
             json_list_contains(hosts, backup->hosts[i]->host))

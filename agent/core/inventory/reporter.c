@@ -2,8 +2,10 @@
 #include <stdio.h>
 
 #include "agent/core/inventory/reporter_priv.h"
+#include "agent/core/sites/sites.h"
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
+#include "proto/canon.h"
 
 #define REQUEST_TIMEOUT_MS 3000
 #define RETRY_MS 250 /* doubles with each failure, except while a claim waits */
@@ -29,6 +31,9 @@ void reporter_free(struct reporter *r)
     free(r->consent);
     free(r->gate_list);
     buf_done(&r->all_protected);
+    for (size_t i = 0; i < r->n_claims; i++)
+        disk_keys_done(&r->claims[i].disks);
+    free(r->site);
     free(r->claims);
     free(r);
 }
@@ -142,6 +147,8 @@ static bool take_all_protected(struct reporter *r, const Skein__InventorySynced 
             buf_adds(&r->all_protected, m->protected_uuids[i]);
             buf_adds(&r->all_protected, "\n");
         }
+    for (size_t i = 0; needed && i < m->n_protected_disks; i++)
+        disk_key_append(&r->all_protected, m->protected_disks[i], '\n');
     return true;
 }
 
@@ -177,15 +184,40 @@ static struct claim *waiting_claim(const struct reporter *r)
     return NULL;
 }
 
-uint64_t reporter_claim(struct reporter *r, struct step *s, const char *uuid, Skein__ClaimKind kind,
-                        uint64_t fingerprint)
+static struct claim *add_claim(struct reporter *r, const char *uuid, Skein__ClaimKind kind)
 {
     ARRAY_RESERVE(r->claims, r->cap_claims, r->n_claims + 1);
     struct claim *c = &r->claims[r->n_claims++];
-    *c = (struct claim){.handle = ++r->last_handle, .kind = kind, .fingerprint = fingerprint};
+    *c = (struct claim){.handle = ++r->last_handle, .kind = kind};
     snprintf(c->uuid, sizeof c->uuid, "%s", uuid);
+    return c;
+}
+
+uint64_t reporter_claim(struct reporter *r, struct step *s, const char *uuid, Skein__ClaimKind kind,
+                        uint64_t fingerprint)
+{
+    add_claim(r, uuid, kind)->fingerprint = fingerprint;
     reporter_tick(r, s);
     return r->last_handle;
+}
+
+uint64_t reporter_claim_start(struct reporter *r, struct step *s, const char *uuid,
+                              const struct disk_keys *disks)
+{
+    struct claim *c = add_claim(r, uuid, HA_CLAIM(START));
+    for (size_t i = 0; i < disks->n; i++)
+        disk_keys_add(&c->disks, disks->items[i]);
+    reporter_tick(r, s);
+    return r->last_handle;
+}
+
+Skein__WrittenDisks reporter_describe_disks(const struct reporter *r, const struct disk_keys *keys)
+{
+    Skein__WrittenDisks disks = SKEIN__WRITTEN_DISKS__INIT;
+    disks.keys = keys->items;
+    disks.n_keys = keys->n;
+    disks.site = r->site;
+    return disks;
 }
 
 int reporter_claim_result(const struct reporter *r, uint64_t handle, struct err *err)
@@ -265,6 +297,9 @@ static void send_claim(struct reporter *r, struct step *s, struct claim *c)
 {
     Skein__VmClaim claim = SKEIN__VM_CLAIM__INIT, *claims[] = {&claim};
     Skein__HostStatement m = SKEIN__HOST_STATEMENT__INIT;
+    Skein__WrittenDisks disks = reporter_describe_disks(r, &c->disks);
+    if (disks.n_keys > 0)
+        claim.disks = &disks;
     claim.uuid = c->uuid;
     CODEC_SET(&claim, kind, c->kind);
     CODEC_SET(&claim, fingerprint, c->fingerprint);
@@ -295,7 +330,8 @@ static void send_reports(struct reporter *r, struct step *s)
 /* True if the answer would be the same the next time. */
 static bool is_refusal(enum err_code code)
 {
-    return code == ERR_CONFLICT || code == ERR_DENIED || code == ERR_LIMIT || code == ERR_INVALID;
+    return code == ERR_CONFLICT || code == ERR_EXISTS || code == ERR_DENIED || code == ERR_LIMIT ||
+           code == ERR_INVALID;
 }
 
 void reporter_reply(struct reporter *r, struct step *s, const char *from, const Skein__Reply *reply)
@@ -368,11 +404,15 @@ void reporter_observed(struct reporter *r, struct step *s)
         return;
     r->observed = r->begun;
     r->dirty = true;
+    _cleanup_json_ json_t *sites = sites_read(s->conf->settings);
+    replace_copy(&r->site, sites_of_host(sites, r->view, s->conf->host));
     reporter_vms_observe(r, s);
     for (size_t i = 0; i < r->n_claims; i++) {
         const struct claim *c = &r->claims[i];
         if (!c->ended || c->ended_in >= r->observed)
             r->claims[kept++] = *c;
+        else
+            disk_keys_done(&r->claims[i].disks);
     }
     r->n_claims = kept;
     if (r->synced != NULL && r->consent_trust != s->conf->trust_number)
@@ -383,6 +423,9 @@ void reporter_observed(struct reporter *r, struct step *s)
         r->outdated = true;
         r->has_foreign = r->has_foreign && r->compared;
     }
+    /* No revision announces that the last voter has been upgraded. */
+    if (r->has_unrecorded_disks && s->now.mono - r->synced_at >= FOREIGN_REFRESH_MS)
+        r->outdated = true;
     r->compared = true;
     reporter_tick(r, s);
 }

@@ -7,6 +7,7 @@
 #ifndef SKEIN_AGENT_CORE_INVENTORY_REPORTER_H
 #define SKEIN_AGENT_CORE_INVENTORY_REPORTER_H
 
+#include "agent/core/base/disk_key.h"
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
 
@@ -35,9 +36,9 @@ const Skein__ClusterPower *reporter_get_cluster_shutdown_or_start(const struct r
 const Skein__VmRecord *reporter_record(const struct reporter *r, const char *uuid); /* or NULL */
 size_t reporter_records(const struct reporter *r, Skein__VmRecord *const **ret);
 
-/* The UUIDs that the start gate must refuse while it cannot ask the voters, one per line and
- * possibly repeated; "" if there are none. NULL: not known yet, so keep the stored list. To be
- * freed. */
+/* The UUIDs and disk keys that the start gate must refuse while it cannot ask the voters, one per
+ * line and possibly repeated; "" if there are none. NULL: not known yet, so keep the stored list.
+ * To be freed. */
 char *reporter_gate_list(const struct reporter *r, const char *host);
 /* The hook is installed and this list is on disk. Only a listed VM is reported as protected. */
 void reporter_gate_stored(struct reporter *r, const char *list);
@@ -46,6 +47,9 @@ void reporter_gate_stored(struct reporter *r, const char *list);
  * for HA_CLAIM(RESTART). The claim is repeated until it is decided or ended. */
 uint64_t reporter_claim(struct reporter *r, struct step *s, const char *uuid, Skein__ClaimKind kind,
                         uint64_t fingerprint);
+/* Claims the start of a VM that will write to these disks. ERR_EXISTS: one has another writer. */
+uint64_t reporter_claim_start(struct reporter *r, struct step *s, const char *uuid,
+                              const struct disk_keys *disks);
 /* 1: granted. 0: not decided yet. Negative: refused, and err says why. */
 int reporter_claim_result(const struct reporter *r, uint64_t handle, struct err *err);
 /* Call this for every handle: when libvirt lists the VM as active (as it does while the hook runs),

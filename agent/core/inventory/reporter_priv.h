@@ -14,6 +14,7 @@ struct local_vm {
     uint64_t observed;       /* the last observation that listed it */
     Skein__VmDetail *detail; /* owned: without measurements; NULL if the VM has disappeared */
     uint64_t fingerprint;    /* of the current definition and detail */
+    struct disk_keys disks;
 
     /* From the last HV_DEFINITION job. */
     uint64_t read_fingerprint; /* 0: never read */
@@ -36,6 +37,7 @@ struct claim {
     char uuid[UUID_SIZE];
     Skein__ClaimKind kind;
     uint64_t fingerprint;
+    struct disk_keys disks; /* of a start */
     enum claim_state state;
     struct err refusal;
     bool ended;
@@ -45,6 +47,7 @@ struct claim {
 struct reporter {
     const struct view *view;
     char leader[HV_NAME_MAX];
+    char *site; /* owned: of this host; NULL: none */
 
     struct local_vm *vms; /* sorted by UUID */
     size_t n_vms, cap_vms;
@@ -57,13 +60,14 @@ struct reporter {
 
     Skein__InventorySynced *synced; /* owned, its records sorted by UUID; NULL: none yet */
     bool has_foreign;               /* it was asked for the records of other hosts' VMs too */
+    bool has_unrecorded_disks;      /* the voters were too old to record disks */
     bool outdated;                  /* it must be requested again before the next statement */
     uint64_t announced;             /* a newer revision that has been heard of; 0: none */
     msec synced_at;                 /* mono */
     struct ha_consent *consent;     /* owned; NULL: none, or not accepted */
     struct err consent_problem;
     uint64_t consent_trust;   /* the trust number that it was verified with */
-    struct buf all_protected; /* the UUIDs of all protected VMs, one per line ... */
+    struct buf all_protected; /* as from ha_list_protected() ... */
     uint64_t all_revision;    /* ... as of this revision */
     char *gate_list;          /* owned: what is on disk; NULL: nothing */
 
@@ -90,5 +94,7 @@ void reporter_vms_read(struct reporter *r, struct step *s);
 void reporter_vms_report(struct reporter *r, const struct step *s, Skein__HostStatement *m);
 void reporter_vms_free(struct reporter *r);
 uint64_t reporter_digest(const ProtobufCMessage *message);
+/* The result borrows from both arguments. */
+Skein__WrittenDisks reporter_describe_disks(const struct reporter *r, const struct disk_keys *keys);
 
 #endif

@@ -63,6 +63,7 @@ static struct local_vm *find_or_add(struct reporter *r, const char *uuid)
 static void local_done(struct local_vm *vm)
 {
     skein__vm_detail__free_unpacked(TAKE_PTR(vm->detail), NULL);
+    disk_keys_done(&vm->disks);
     host_signed_free(TAKE_PTR(vm->definition));
 }
 
@@ -105,7 +106,7 @@ static Skein__VmDetail without_measurements(const Skein__VmDetail *vm)
 #undef X
     d.has_last_move_ms = d.has_hold_until_ms = d.has_own_hold_until_ms = 0;
     d.local_disk_mib = MIN(d.local_disk_mib, (uint64_t)1);
-    d.n_disks = 0;
+    d.n_disks = d.n_other_volumes = 0;
     return d;
 }
 
@@ -136,6 +137,8 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed,
     vm->observed = r->observed;
     vm->presence = presence_of(observed);
     vm->fault = fault_of(observed);
+    disk_keys_done(&vm->disks);
+    disk_keys_add_vm(&vm->disks, observed);
     if (vm->detail != NULL && fingerprint == vm->fingerprint)
         return;
     skein__vm_detail__free_unpacked(vm->detail, NULL);
@@ -418,6 +421,18 @@ static bool is_in_doubt(const struct reporter *r, const struct step *s, struct l
     return r->observed <= vm->doubted_in;
 }
 
+/* Only the host that runs the VM knows its current disks, and only once it has read the XML. */
+static bool disks_differ(const struct step *s, const struct local_vm *vm,
+                         const Skein__VmRecord *record, const Skein__WrittenDisks *disks)
+{
+    bool is_examined = !vm->detail->pending && vm->detail->has_definition_digest;
+    if (vm->presence != HA_PRESENCE(RUNS) || !is_examined)
+        return false;
+    if (record == NULL)
+        return disks->n_keys > 0;
+    return strcmp(record->host, s->conf->host) == 0 && !written_disks_equal(record->disks, disks);
+}
+
 static void report_present(struct reporter *r, const struct step *s, struct local_vm *vm,
                            size_t *definition_bytes, Skein__HostStatement *m)
 {
@@ -436,7 +451,13 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
     bool described = r->job == 0 && *definition_bytes < STATEMENT_DEFINITION_BYTES &&
                      describe(r, s, vm, record, &report);
     *definition_bytes += host_signed_size(report.definition);
-    if (described || record == NULL || presence_differs(s->conf, record, vm->presence) ||
+    Skein__WrittenDisks disks = reporter_describe_disks(r, &vm->disks);
+    if (disks_differ(s, vm, record, &disks)) {
+        r->has_unrecorded_disks = !r->synced->with_disks;
+        report.disks = r->synced->with_disks ? &disks : NULL;
+    }
+    if (described || report.disks != NULL || record == NULL ||
+        presence_differs(s->conf, record, vm->presence) ||
         fault_differs(s->conf, record, vm->fault))
         add_report(m, &report);
 }
@@ -456,6 +477,7 @@ static void report_absent(const struct reporter *r, const struct step *s,
 void reporter_vms_report(struct reporter *r, const struct step *s, Skein__HostStatement *m)
 {
     size_t definition_bytes = 0;
+    r->has_unrecorded_disks = false;
     for (size_t i = 0; i < r->synced->n_vms && m->n_vms < HA_STATEMENT_REPORTS_MAX; i++)
         report_absent(r, s, r->synced->vms[i], m);
     for (size_t i = 0; i < r->n_vms && m->n_vms < HA_STATEMENT_REPORTS_MAX; i++)

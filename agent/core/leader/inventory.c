@@ -4,6 +4,7 @@
 
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/single_copy.h"
+#include "agent/core/ha/writers.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/cluster.h"
@@ -43,11 +44,12 @@ static Skein__Entry entry_with_rules(const struct leader *d, const struct step *
 }
 
 static void reply_synced(struct step *s, const struct state *state, const char *host, uint64_t id,
-                         const Skein__InventorySync *sync)
+                         const Skein__InventorySync *sync, bool with_disks)
 {
     Skein__Reply reply = SKEIN__REPLY__INIT;
     reply.kind_case = SKEIN__REPLY__KIND_INVENTORY;
     reply.inventory = ha_synced(state_ha(state), host, sync);
+    reply.inventory->has_with_disks = reply.inventory->with_disks = with_disks;
     reply.inventory->power = (Skein__ClusterPower *)state_get_cluster_shutdown_or_start(state);
     effect_reply(s, host, id, &reply, NULL);
     reply.inventory->power = NULL;
@@ -98,8 +100,9 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
         effect_reply(s, host, id, NULL, &err);
         return;
     }
+    bool with_disks = view_voters_speak(view, d->conf, VIEW_SPEAKS_DISKS);
     if (sync->statement == NULL) {
-        reply_synced(s, state, host, id, sync);
+        reply_synced(s, state, host, id, sync, with_disks);
         return;
     }
     const struct view_host *seen = view_find(view, host);
@@ -108,12 +111,14 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
     Skein__Entry entry = entry_with_rules(d, s, view, state);
     entry.has_with_large_tables = entry.with_large_tables =
         view_voters_speak(view, d->conf, VIEW_SPEAKS_LARGE_TABLES);
+    entry.has_with_disks = entry.with_disks = with_disks;
     entry.kind_case = SKEIN__ENTRY__KIND_STATEMENT;
     entry.statement = sync->statement;
     struct proposal *p = leader_propose(d, s, "statement", &entry);
     snprintf(p->reply_host, sizeof p->reply_host, "%s", host);
     p->reply_id = id;
     p->statement = true;
+    p->with_disks = with_disks;
 }
 
 void leader_inventory_committed(struct step *s, const struct state *state, const struct proposal *p,
@@ -121,7 +126,7 @@ void leader_inventory_committed(struct step *s, const struct state *state, const
 {
     if (err->code == ERR_OK)
         reply_synced(s, state, p->reply_host, p->reply_id,
-                     &(Skein__InventorySync)SKEIN__INVENTORY_SYNC__INIT);
+                     &(Skein__InventorySync)SKEIN__INVENTORY_SYNC__INIT, p->with_disks);
     else
         effect_reply(s, p->reply_host, p->reply_id, NULL, err);
 }

@@ -29,6 +29,7 @@ struct proposal {
     char out[HV_NAME_MAX], in[HV_NAME_MAX]; /* a permit: between these hosts */
     char starts_on[HV_NAME_MAX];            /* a permit: a VM starts on this host */
     bool statement;                         /* the proposal is a statement of reply_host */
+    bool with_disks;                        /* ... and has Entry.with_disks */
     bool permit;                            /* the proposal is a permit of any kind */
 };
 

@@ -27,6 +27,8 @@ static struct ha_time time_with_rules(const struct state *st, const Skein__Entry
     *rules = ha_read_vm_failure_settings(st->settings);
     rules->after_outage = entry->after_outage;
     now.rules = entry->with_ha_rules ? rules : NULL;
+    now.with_disks = entry->with_disks;
+    now.settings = st->settings;
     return now;
 }
 

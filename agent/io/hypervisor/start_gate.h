@@ -10,6 +10,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "agent/core/base/disk_key.h"
 #include "agent/setup/daemons.h"
 #include "proto/base/err.h"
 
@@ -22,10 +23,16 @@
 #define START_GATE_USED "used-"
 #define START_GATE_DEFERRED "deferred-"
 
-/* The hook sends one line, "KIND LISTED UUID". The agent answers START_GATE_YES, or the reason. */
+/* The hook sends one line, "KIND LISTED UUID [DISK-KEY]...". The agent answers START_GATE_YES, or
+ * the reason. */
 #define START_GATE_YES "yes"
 
-/* Stores the list of protected UUIDs and installs the hook. uuids NULL: removes both. */
+/* The hook's entry into the libvirt module. Adds the keys of the disks that the VM will write to.
+ * Returns ERR_EXISTS if another VM on this host writes to one of them. */
+typedef int start_gate_disk_check(const char *xml, struct disk_keys *keys, struct err *err);
+
+/* Stores the list of protected UUIDs and disk keys, and installs the hook. uuids NULL: removes
+ * both. */
 int start_gate_store(const char *state_dir, const char *uuids, struct err *err);
 
 /* Returns {"overrides": [AUDIT FIELDS], "deferred": [UUID]}, and deletes the override files. */

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/io/base/module.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "planner/core/model/manager.h"
@@ -20,16 +21,19 @@
 #include "tls/pki/file.h"
 
 #define XML_MAX (16u << 20)
-#define LIST_MAX (16u << 20)
+#define LIST_MAX (64u << 20)
 #define OVERRIDE_S 600
 #define INCOMING_S 60
 #define GRANT_TIMEOUT_S 20 /* longer than the agent waits for the voters */
 #define OTHER_TIMEOUT_S 5
+#define WRITER_TIMEOUT_S 10 /* longer than the agent waits for another writer to stop */
 
 struct gate_vm {
     const char *state_dir, *name;
     char uuid[UUID_SIZE];
     bool has_manager; /* another manager owns the VM, so Skein never protects it */
+    char *xml;
+    struct disk_keys disks;
 };
 
 /* Returns true if <metadata> has another manager's namespace. The hook has no XML parser, so it
@@ -54,6 +58,7 @@ static bool read_domain(struct gate_vm *vm)
         return false;
     snprintf(vm->uuid, UUID_SIZE, "%s", strstr(xml, "<uuid>") + strlen("<uuid>"));
     vm->has_manager = has_manager_metadata(xml);
+    vm->xml = TAKE_PTR(xml);
     return uuid_is_valid(vm->uuid);
 }
 
@@ -89,12 +94,41 @@ static bool is_incoming(const struct gate_vm *vm)
     return definition.st_mtim.tv_nsec < marker.st_mtim.tv_nsec;
 }
 
+/* Fills vm->disks. Returns false if a VM on this host writes to one of them. */
+static bool check_disks(struct gate_vm *vm)
+{
+    struct err err;
+    void *check = NULL;
+    int rc = module_symbol(LIBVIRT_MODULE, "writers_check_start", &check, &err);
+    if (rc == 0)
+        rc = ((start_gate_disk_check *)check)(vm->xml, &vm->disks, &err);
+    if (rc == -ERR_EXISTS) {
+        fprintf(stderr,
+                "Skein's start gate refuses VM %s: %s. Stop that VM, or mark the disk as "
+                "<shareable/> if the guests coordinate their writes\n",
+                vm->name, err.msg);
+        return false;
+    }
+    /* A broken installation must not keep all VMs from starting. */
+    if (rc < 0)
+        syslog(LOG_WARNING, "Skein's start gate checks only the UUID of VM %s: %s", vm->name,
+               err.msg);
+    return true;
+}
+
+/* Returns true if the VM is protected, or has a disk of a protected VM. */
 static bool is_listed(const struct gate_vm *vm)
 {
     struct err err;
     _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "", "protected"), *list = NULL;
     if (file_read(path, LIST_MAX, &list, NULL, &err) < 0)
         return err.code != ERR_NOT_FOUND;
+    for (size_t i = 0; i < vm->disks.n; i++) {
+        _cleanup_(buf_done) struct buf line = {0};
+        disk_key_append(&line, vm->disks.items[i], '\n');
+        if (strstr(list, line.data) != NULL)
+            return true;
+    }
     return strstr(list, vm->uuid) != NULL;
 }
 
@@ -144,19 +178,41 @@ static bool use_override(const struct gate_vm *vm, const char *name_or_uuid)
     return true;
 }
 
-static int prepare(const struct gate_vm *vm)
+static char *format_question(const struct gate_vm *vm, bool incoming, bool listed)
+{
+    struct buf line = {0};
+    const char *unlisted = vm->has_manager ? "managed" : "unlisted";
+    buf_addf(&line, "%s %s %s ", incoming ? "incoming" : "start", listed ? "listed" : unlisted,
+             vm->uuid);
+    for (size_t i = 0; i < vm->disks.n; i++)
+        disk_key_append(&line, vm->disks.items[i], ' ');
+    buf_adds(&line, "\n");
+    return buf_take(&line);
+}
+
+static time_t choose_timeout_s(const struct gate_vm *vm, bool needs_grant)
+{
+    if (needs_grant)
+        return GRANT_TIMEOUT_S;
+    return vm->disks.n > 0 ? WRITER_TIMEOUT_S : OTHER_TIMEOUT_S;
+}
+
+static int prepare(struct gate_vm *vm)
 {
     char answer[ERR_MSG_MAX];
-    bool incoming = is_incoming(vm), listed = is_listed(vm);
-    /* An incoming VM may be protected even if it is not in this host's list. */
-    bool needs_grant = listed || (incoming && !vm->has_manager);
-    const char *unlisted = vm->has_manager ? "managed" : "unlisted";
+    bool incoming = is_incoming(vm);
     if (use_override(vm, vm->name) || use_override(vm, vm->uuid))
         return 0;
-    _cleanup_(freep) char *line = xasprintf("%s %s %s\n", incoming ? "incoming" : "start",
-                                            listed ? "listed" : unlisted, vm->uuid);
-    bool answered = ask_agent(vm->state_dir, line, needs_grant ? GRANT_TIMEOUT_S : OTHER_TIMEOUT_S,
-                              answer, sizeof answer);
+    /* A migration adds no writer, and another manager guards its own disks. */
+    bool may_add_writer = !incoming && !vm->has_manager;
+    if (may_add_writer && !check_disks(vm))
+        return 1;
+    bool listed = is_listed(vm);
+    /* An incoming VM may be protected even if it is not in this host's list. */
+    bool needs_grant = listed || (incoming && !vm->has_manager);
+    _cleanup_(freep) char *line = format_question(vm, incoming, listed);
+    bool answered =
+        ask_agent(vm->state_dir, line, choose_timeout_s(vm, needs_grant), answer, sizeof answer);
     if (answered ? strcmp(answer, START_GATE_YES) == 0 : !needs_grant)
         return 0;
     bool deferred = !incoming && start_gate_is_booting(vm->state_dir);
@@ -173,8 +229,7 @@ static int prepare(const struct gate_vm *vm)
               "host. ",
               stderr);
     if (answered)
-        fprintf(stderr, "To see where the VM runs, run: %s\n",
-                SHELL("skein ha status %s", vm->uuid)); /* this copy may have another name */
+        fputs("To see where the VM runs, run: skein ha status\n", stderr);
     else
         fprintf(stderr, "If you are certain that the VM runs on no other host, run as root: %s\n",
                 SHELL("skein-agent --override-start-gate %s", vm->uuid));
@@ -190,8 +245,12 @@ void start_gate_main_if_asked(int argc, char **argv)
         fprintf(stderr, "Skein's start gate cannot read the UUID of VM %s\n", vm.name);
         exit(1);
     }
+    int status = 0;
     if (strcmp(argv[4], "prepare") == 0)
-        exit(prepare(&vm));
-    put_marker(&vm, "incoming-");
-    exit(0);
+        status = prepare(&vm);
+    else
+        put_marker(&vm, "incoming-");
+    free(vm.xml);
+    disk_keys_done(&vm.disks);
+    exit(status);
 }

@@ -19,7 +19,7 @@ struct gate_caller {
     struct gate_socket *socket;
     struct gate_caller *next;
     uint64_t token; /* 0: the line is incomplete */
-    char line[96];
+    char line[96 + DISK_KEYS_MAX * DISK_KEY_TEXT_LEN];
     size_t len;
 };
 
@@ -61,7 +61,9 @@ static void line_received(struct gate_caller *c)
     struct gate_socket *g = c->socket;
     Skein__ApiCall call = SKEIN__API_CALL__INIT;
     char kind[16], listed[16], uuid[UUID_SIZE];
-    if (sscanf(c->line, "%15s %15s %36s", kind, listed, uuid) != 3 || !uuid_is_valid(uuid)) {
+    int keys_at = 0;
+    if (sscanf(c->line, "%15s %15s %36s%n", kind, listed, uuid, &keys_at) != 3 ||
+        !uuid_is_valid(uuid)) {
         take_hook_files(g->agent);
         hang_up(c);
         return;
@@ -69,6 +71,8 @@ static void line_received(struct gate_caller *c)
     call.method = kind;
     call.query = listed;
     call.path = uuid;
+    call.has_body = 1;
+    call.body = (ProtobufCBinaryData){c->len - (size_t)keys_at, (uint8_t *)c->line + keys_at};
     c->token = START_GATE_TOKEN | ++g->asked;
     agent_step(g->agent, &(struct event){.kind = EVENT_API, .token = c->token, .call = &call});
 }

@@ -7,6 +7,7 @@
 #include "agent/io/host/storage/files.h"
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "proto/codec.h"
 
@@ -144,6 +145,7 @@ static int admit(struct libvirt *lv, virConnectPtr conn, Skein__HostCapability *
     struct host_devices devices = {0};
     if (disks_verify_mounts(vm, err) < 0 || host_resources(conn, NULL, cap, &pools, err) < 0)
         return -(int)err->code;
+    arrival_prepare(lv, &(struct arrival){.vm = vm, .map = &move->map});
     host_offer_busy_ports(vm, cap);
     leftovers_offer_directories(&pools, cap);
     host_devices_read(&devices, 0);

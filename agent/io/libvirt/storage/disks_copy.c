@@ -538,19 +538,6 @@ static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
     return rc;
 }
 
-/* libvirt lists a volume that another host has created only after a pool refresh. A refresh stops a
- * pool that cannot be read, so refresh only if the volume is missing. */
-static void discover_volume(virConnectPtr conn, const char *pool_name, const char *path)
-{
-    const char *slash = path != NULL ? strrchr(path, '/') : NULL;
-    if (pool_name == NULL || slash == NULL)
-        return;
-    _cleanup_(freep) char *known = host_volume_path(conn, pool_name, slash + 1);
-    _cleanup_pool_ virStoragePoolPtr pool = NULL;
-    if (known == NULL)
-        libvirt_refresh_pool(conn, pool_name, &pool, NULL);
-}
-
 int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
                   const Skein__HostCapability *cap, const Skein__VmDetail *vm,
                   const struct hv_move *move, struct err *err)
@@ -558,8 +545,6 @@ int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
     const struct disk_move check = {vm, &move->how, move->to, &move->map};
     if (disk_check_secrets(&check, cap, err) < 0)
         return -(int)err->code;
-    for (size_t i = 0; i < vm->n_disks; i++)
-        discover_volume(conn, vm->disks[i]->pool, vm->disks[i]->path);
     if (move->how.storage == MIGRATE_STORAGE_NONE || vm->n_disks == 0)
         return 0;
     bool complete = vm->name != NULL && vm->uuid != NULL;

@@ -10,7 +10,9 @@
 #include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/host/storage/mounts.h"
+#include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/storage/writers.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "proto/codec.h"
 
@@ -312,23 +314,28 @@ void disks_describe(virDomainPtr dom, const char *text, const struct host_pools 
     struct err err;
     Skein__VmDetail *vm = d->vm;
     _cleanup_(disk_chains_done) struct disk_chains chains = {0};
-    if (pools->far || d->n_disks == 0 ||
+    if (pools->far ||
         disks_read_chains(virDomainGetConnect(dom), pools->mounts, text, &chains, &err) < 0)
         return;
-    _cleanup_(freep) char *checkpoints = read_checkpoints(dom);
+    _cleanup_(freep) char *checkpoints = d->n_disks > 0 ? read_checkpoints(dom) : NULL;
     _cleanup_(freep) char *next =
         d->active ? virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE) : NULL;
     _cleanup_(disk_chains_done) struct disk_chains persistent = {0};
     if (next != NULL)
         disk_chains_parse(next, &persistent, &err);
     const struct context c = {dom, pools, d, &persistent, checkpoints};
-    vm->disks = xcalloc(d->n_disks, sizeof *vm->disks);
+    vm->disks = xcalloc(d->n_disks + 1, sizeof *vm->disks);
     for (const struct domain_disk *known = d->disks; known < d->disks + d->n_disks; known++) {
         const struct disk_chain *chain =
             known->target != NULL ? disk_chains_find(&chains, known->target) : NULL;
         if (chain != NULL)
             vm->disks[vm->n_disks++] = describe_disk(&c, known, chain);
     }
+    if (vm->manager != NULL)
+        return;
+    writers_describe(&(struct writers_host){pools->mounts, WRITERS_RUN_DIRECTORY}, text, vm);
+    arrival_describe(pools, text, vm);
+    arrival_describe(pools, next, vm);
 }
 
 /* ---- at every observation ---- */

@@ -6,6 +6,7 @@
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/rbd.h"
 #include "agent/io/libvirt/vm/kept_metadata.h"
 #include "agent/io/libvirt/vm/state.h"
@@ -125,15 +126,17 @@ static int define(virConnectPtr conn, const struct hv_job *job, virDomainPtr *re
     return *ret != NULL ? 0 : libvirt_error(err, "defining VM %s", job->move.vm);
 }
 
-static int start(virConnectPtr conn, const struct hv_job *job, struct err *err)
+static int start(struct libvirt *lv, virConnectPtr conn, const struct hv_job *job, struct err *err)
 {
     const struct hv_move *move = &job->move;
     _cleanup_dom_ virDomainPtr dom = NULL;
     if ((job->definition != NULL ? define(conn, job, &dom, err)
                                  : libvirt_domain(conn, move->uuid, &dom, err)) < 0)
         return -(int)err->code;
-    _cleanup_(freep) char *text = move->restarts ? virDomainGetXMLDesc(dom, 0) : NULL;
-    if (text != NULL && virDomainIsActive(dom) == 0)
+    _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
+    if (job->definition == NULL) /* otherwise libvirt_start() has done it */
+        arrival_prepare(lv, &(struct arrival){.definition = text});
+    if (move->restarts && text != NULL && virDomainIsActive(dom) == 0)
         rbd_evict_old_clients(conn, move->vm, text);
     /* Memory that was saved during an earlier stay on this host does not match the disks. */
     unsigned flags = job->definition != NULL && move->restarts ? VIR_DOMAIN_START_FORCE_BOOT : 0;
@@ -224,11 +227,13 @@ int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_res
     _cleanup_call_ struct libvirt_call call = {0};
     if (libvirt_begin((struct libvirt *)hv, &call, &ret->err) < 0)
         return -(int)ret->err.code;
+    /* Prepare first, because the check of the definition looks up its volumes. */
+    arrival_prepare((struct libvirt *)hv, &(struct arrival){.definition = job->definition});
     if (job->definition != NULL && !job->move.privileged &&
         libvirt_reject_host_privileged_xml(call.conn, job->move.vm, job->definition, &ret->err) < 0)
         return -(int)ret->err.code;
     if (job->kind == HV_DESCRIBE)
         return describe(call.conn, job, ret);
-    return job->kind == HV_START ? start(call.conn, job, &ret->err)
+    return job->kind == HV_START ? start((struct libvirt *)hv, call.conn, job, &ret->err)
                                  : forget((struct libvirt *)hv, call.conn, &job->move, &ret->err);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/ha/deleted.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/single_copy.h"
@@ -25,11 +26,12 @@ struct fixture {
     struct ha_time now;
     uint64_t boot; /* of the next statement */
     size_t definition_bytes;
-    const char *dictionary; /* of the next definition; NULL: none */
-    const char *name;       /* of the next reported VM; NULL: db1 */
-    bool keeps_state;       /* no snapshot after each change */
-    struct ha_rules rules;  /* in force if now points to them */
-    Skein__VmFault fault;   /* of the next report */
+    const char *dictionary;     /* of the next definition; NULL: none */
+    const char *name;           /* of the next reported VM; NULL: db1 */
+    bool keeps_state;           /* no snapshot after each change */
+    struct ha_rules rules;      /* in force if now points to them */
+    Skein__VmFault fault;       /* of the next report */
+    Skein__WrittenDisks *disks; /* of the next report */
     struct err err;
 };
 
@@ -102,6 +104,7 @@ static void report_vm(struct fixture *f, const char *host, const char *uuid,
     r.name = (char *)(f->name != NULL ? f->name : "db1");
     r.presence = presence;
     r.fault = f->fault;
+    r.disks = f->disks;
     r.obstacle = (char *)f->obstacle;
     r.protect = protect;
     r.fingerprint = FINGERPRINT;
@@ -701,6 +704,115 @@ static void only_unused_records_are_packed(void **arg)
     assert_int_equal(ha_down_vms(f->ha, &down), 2);
 }
 
+/* ---- disks ---- */
+
+enum { SITE_DISK = 0x10, WORLD_DISK = 0x21, OTHER_DISK = 0x31 }; /* the last bit is the scope */
+
+static Skein__WrittenDisks one_disk(uint64_t *key, const char *site)
+{
+    Skein__WrittenDisks disks = SKEIN__WRITTEN_DISKS__INIT;
+    disks.keys = key;
+    disks.n_keys = 1;
+    disks.site = (char *)site;
+    return disks;
+}
+
+static void db1_writes_to(struct fixture *f, uint64_t key)
+{
+    Skein__WrittenDisks disks = one_disk(&key, "east");
+    f->disks = &disks;
+    report_vm(f, "hv1", DB1, HA_PRESENCE(RUNS), f->obstacle == NULL);
+    f->disks = NULL;
+}
+
+static int start_on_disk(struct fixture *f, const char *host, const char *site, const char *uuid,
+                         uint64_t key)
+{
+    Skein__WrittenDisks disks = one_disk(&key, site);
+    Skein__VmClaim c = {.uuid = (char *)uuid, .kind = HA_CLAIM(START), .disks = &disks};
+    Skein__VmClaim *claims[] = {&c};
+    return state(f, host, &(Skein__HostStatement){.claims = claims, .n_claims = 1});
+}
+
+static void a_disk_has_one_writer(void **arg)
+{
+    struct fixture *f = *arg;
+    _cleanup_(buf_done) struct buf list = {0};
+    db1_writes_to(f, WORLD_DISK);
+    assert_null(db1(f)->disks); /* a voter is older */
+    f->now.with_disks = true;
+    db1_writes_to(f, WORLD_DISK);
+    ha_list_protected(f->ha, &list);
+    assert_string_equal(list.data, DB1 "\n0000000000000021\n");
+    assert_int_equal(ha_revision(f->ha, "hv9"), f->now.index);
+    assert_err(start_on_disk(f, "hv2", "west", DB2, WORLD_DISK), &f->err, ERR_EXISTS,
+               "may be running on hv1");
+
+    /* A claim counts before its host has reported the VM. */
+    assert_ok(start_on_disk(f, "hv2", NULL, DB2, OTHER_DISK), &f->err);
+    assert_err(start_on_disk(f, "hv3", NULL, DB3, OTHER_DISK), &f->err, ERR_EXISTS, "on hv2");
+
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    assert_ok(start_on_disk(f, "hv3", NULL, DB3, WORLD_DISK), &f->err);
+}
+
+static void a_path_in_another_site_is_another_disk(void **arg)
+{
+    struct fixture *f = *arg;
+    f->now.with_disks = true;
+    db1_writes_to(f, SITE_DISK);
+    assert_err(start_on_disk(f, "hv2", "east", DB2, SITE_DISK), &f->err, ERR_EXISTS, "on hv1");
+    assert_err(start_on_disk(f, "hv2", NULL, DB2, SITE_DISK), &f->err, ERR_EXISTS, "on hv1");
+    assert_ok(start_on_disk(f, "hv2", "west", DB2, SITE_DISK), &f->err);
+}
+
+static void a_vm_whose_disk_was_taken_over_does_not_restart(void **arg)
+{
+    struct fixture *f = *arg;
+    f->now.with_disks = true;
+    db1_writes_to(f, WORLD_DISK);
+    uint64_t loss = lose(f, "hv1");
+    assert_err(start_on_disk(f, "hv2", NULL, DB2, WORLD_DISK), &f->err, ERR_EXISTS,
+               "skein ha confirm hv1");
+    assert_ok(prove(f, "hv1", loss, HA_PROOF(FENCE)), &f->err);
+    assert_ok(start_on_disk(f, "hv2", NULL, DB2, WORLD_DISK), &f->err);
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "the same disk");
+    assert_err(claim(f, "hv2", HA_CLAIM(RESTART)), &f->err, ERR_CONFLICT, "the same disk");
+    report_vm(f, "hv2", DB2, HA_PRESENCE(STOPPED), false);
+    restart_on(f, "hv2");
+}
+
+static void an_unselected_vm_holds_its_disk_while_its_host_is_up(void **arg)
+{
+    struct fixture *f = *arg;
+    f->now.with_disks = true;
+    f->obstacle = HA_OBSTACLE_NOT_SELECTED;
+    db1_writes_to(f, WORLD_DISK);
+    assert_err(start_on_disk(f, "hv2", NULL, DB1, WORLD_DISK), &f->err, ERR_EXISTS, "on hv1");
+    lose(f, "hv1");
+    assert_ok(start_on_disk(f, "hv2", NULL, DB1, WORLD_DISK), &f->err);
+}
+
+static void only_deleted_vms_with_something_to_lose_are_remembered(void **arg)
+{
+    struct fixture *f = *arg;
+    Skein__DeletedVm *const *deleted;
+    f->now.with_disks = true;
+    report(f, "hv1", HA_PRESENCE(REMOVED));
+    assert_int_equal(deleted_list(f->ha, &deleted), 0);
+    f->now.at += MINUTE;
+    assert_ok(sign(f, "{\"type\": \"ha-enable\", \"until_revoked\": true, \"tags\": [\"gold\"]}"),
+              &f->err);
+    for (int i = 0; i < 2; i++) {
+        db1_writes_to(f, WORLD_DISK);
+        report(f, "hv1", HA_PRESENCE(REMOVED));
+    }
+    next_entry(f);
+    assert_int_equal(deleted_list(f->ha, &deleted), 1);
+    assert_string_equal(deleted[0]->name, "db1");
+    assert_int_equal(deleted[0]->disks->keys[0], WORLD_DISK);
+}
+
 static void tags_select_vms(void **arg _unused_)
 {
     struct ha_consent consent = {.tags = {"tier=gold", "ha"}, .n_tags = 2};
@@ -906,6 +1018,11 @@ int main(void)
         TEST(a_failed_restart_in_place_leaves_no_second_definition),
         TEST(only_a_panic_is_restarted_and_only_by_setting),
         TEST(a_selected_vm_runs_once_even_without_protection),
+        TEST(a_disk_has_one_writer),
+        TEST(a_path_in_another_site_is_another_disk),
+        TEST(a_vm_whose_disk_was_taken_over_does_not_restart),
+        TEST(an_unselected_vm_holds_its_disk_while_its_host_is_up),
+        TEST(only_deleted_vms_with_something_to_lose_are_remembered),
         TEST(commands_need_their_role),
         TEST(unprotected_vms_leave_space_for_protected_ones),
         TEST(a_dictionary_is_stored_once_while_it_is_used),

@@ -1,0 +1,19 @@
+/* deleted.h - remembers deleted VMs, so that their replacements can be recognised. Pure.
+ *
+ * Tools such as Terraform change a VM by deleting it and creating another with a new UUID. Only VMs
+ * with signed tags, or that high availability selected by a tag, have something to lose. */
+#ifndef SKEIN_AGENT_CORE_HA_DELETED_H
+#define SKEIN_AGENT_CORE_HA_DELETED_H
+
+#include "agent/core/ha/ha.h"
+
+#define DELETED_VMS_MAX 2000 /* the oldest are forgotten */
+
+/* Returns false if a replacement of the VM would lose nothing. *ret borrows from vm. */
+bool deleted_describe(const struct ha *ha, const struct settings *settings,
+                      const Skein__VmRecord *vm, Skein__DeletedVm *ret);
+void deleted_add(struct ha *ha, const Skein__DeletedVm *vm); /* copies it */
+/* Oldest first. A listed VM may have been defined again since. */
+size_t deleted_list(const struct ha *ha, Skein__DeletedVm *const **ret);
+
+#endif
