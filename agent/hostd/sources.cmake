@@ -79,6 +79,7 @@ take_sources(skein_hostd_shared skein_agent_core
     agent/core/permits/power_policy.c
     agent/core/permits/signed.c
     agent/core/plan/body.c
+    agent/core/plan/work.c
     agent/core/plan/cache.c
     agent/core/plan/index.c
     agent/core/sensors/chips.c

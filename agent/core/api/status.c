@@ -395,7 +395,7 @@ static void check_failures(const struct api_context *c, json_t *health)
 {
     struct err open;
     struct backoff *items;
-    if (breaker_check(c->state, "", c->step->now.wall, &open) < 0)
+    if (breaker_check(c->state, WORK_OPTIMISE, c->step->now.wall, &open) < 0)
         add_health(health, CHECK_BREAKER_OPEN, "", "%s", open.msg);
     size_t n = setbacks(c->state, c->step->now.wall, &items);
     for (size_t i = 0; i < n; i++) {

@@ -202,22 +202,15 @@ static const struct plan *find_for_later(const struct state *state, const struct
     return NULL;
 }
 
-/* What protects people's machines, or what people wait for, does not wait. */
-static bool is_urgent(const char *class)
-{
-    return strcmp(class, "safety") == 0 || strcmp(class, "drain") == 0 ||
-           strcmp(class, "user") == 0;
-}
-
 /* A policy must propose its plan for a while, so that a spike in the measurements moves nothing.
  * Returns NULL if the plan is due, or else the progress so far. The caller frees the text. */
 static char *explain_hold(const struct leader *d, const struct step *s, const struct evaluator *e,
-                          const struct evaluated *answer, const char *class)
+                          const struct evaluated *answer, const struct work *work)
 {
     unsigned runs = MAX(d->conf->policy_agreement, answer->agreement);
     msec hold = MAX(d->conf->policy_hold, answer->hold);
     msec held = sat_sub(moment_world(&s->now), e->wanted_since);
-    if (is_urgent(class) || (e->wanted >= runs && held >= hold))
+    if (work->skips_debouncing || (e->wanted >= runs && held >= hold))
         return NULL;
     if (e->wanted < runs)
         return xasprintf(
@@ -280,7 +273,7 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
     } else if (waiting != NULL && !contradicted(d, e, s, state, waiting)) {
         text = xasprintf("plan %s is being checked against the current state, and may be replaced",
                          waiting->body->id);
-    } else if (waiting != NULL || (text = explain_hold(d, s, e, answer, body->class)) == NULL) {
+    } else if (waiting != NULL || (text = explain_hold(d, s, e, answer, work_of(body))) == NULL) {
         e->disagreed = 0;
         e->wanted = 0;
         text = xasprintf("plan %s made", body->id);
@@ -437,10 +430,9 @@ static void remember_answer(struct evaluator *e, const struct evaluated *answer,
  * (planner/core/enforce.c). */
 static bool is_blocked(const json_t *body)
 {
-    const char *class = text_of(body, "class");
+    const struct work *work = work_get(work_kind_of_class(text_of(body, "class")));
     const char *why = strstr(text_of(body, "reason"), "; no moves: ");
-    return (strcmp(class, "thermal") == 0 || strcmp(class, "safety") == 0) && why != NULL &&
-           json_array_size(json_object_get(body, "refused")) > 0 &&
+    return work->protects && why != NULL && json_array_size(json_object_get(body, "refused")) > 0 &&
            strstr(why, "rule holds") == NULL && strstr(why, "there are no rules") == NULL;
 }
 

@@ -110,7 +110,7 @@ bool leader_on_drain_policy_test_result(struct leader *d, struct step *s, const 
         _cleanup_json_ json_t *manifest =
             answer != NULL && answer->outcome != NULL ? json_loads(answer->outcome, 0, NULL) : NULL;
         e->trial.token = 0;
-        e->trial.has_drain_class = strcmp(text_or(manifest, "class", ""), "drain") == 0;
+        e->trial.has_drain_class = work_kind_of_class(text_of(manifest, "class")) == WORK_DRAIN;
         e->trial.empties_draining_hosts = json_path_is_true(manifest, "empties_draining_hosts");
         if (d->leads)
             leader_choose_drain_policy(d, s, state);
@@ -156,7 +156,7 @@ bool leader_is_unused_drain_policy(const struct leader *d, const struct evaluato
 char *leader_explain_drain_policy_conflict(const struct leader *d, const struct state *state,
                                            const struct plan_body *body)
 {
-    if (body->policy[0] == '\0' || strcmp(body->class, "drain") != 0 ||
+    if (body->policy[0] == '\0' || work_kind_of(body) != WORK_DRAIN ||
         leader_is_drain_policy(d, body->policy))
         return NULL;
     for (size_t i = 0; i < body->n_moves; i++)

@@ -25,7 +25,7 @@ static bool is_frozen(const struct drive *v)
     struct err err;
     return admin_find_freeze_blocking_plan(state_admin(v->state), v->p->body, v->s->now.wall) !=
                NULL ||
-           breaker_check(v->state, v->p->body->class, v->s->now.wall, &err) < 0;
+           breaker_check(v->state, work_kind_of(v->p->body), v->s->now.wall, &err) < 0;
 }
 
 static void collect_live_actions(const struct drive *v)

@@ -268,7 +268,7 @@ static void put_policy(const struct leader *d, const struct evaluator *e, const 
 static bool is_asked_by_name(const struct plan_request *request)
 {
     return request->kind == PLAN_KIND_MOVES &&
-           (request->class == NULL || strcmp(request->class, "restore") != 0);
+           (request->class == NULL || work_kind_of_class(request->class) != WORK_RESTORE);
 }
 
 int leader_build_planning_job(const struct leader *d, struct step *s, const struct view *view,

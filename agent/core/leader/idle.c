@@ -38,7 +38,7 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
     bool running = false;
     add_freeze(s, state, &text);
     struct err open;
-    if (breaker_check(state, "", s->now.wall, &open) < 0)
+    if (breaker_check(state, WORK_OPTIMISE, s->now.wall, &open) < 0)
         buf_addf(&text, "%s%s", text.len > 0 ? "; " : "", open.msg);
     bool frozen = text.len > 0;
     FOR_EACH_PLAN (p, state) {

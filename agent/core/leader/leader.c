@@ -342,9 +342,9 @@ static void tend(struct leader *d, struct step *s, const struct view *view,
 static void tend_all(struct leader *d, struct step *s, const struct view *view,
                      const struct state *state)
 {
-    for (unsigned rank = 0; rank < PLAN_CLASS_RANKS; rank++)
+    for (unsigned priority = WORK_PRIORITY_FIRST; priority <= WORK_PRIORITY_LAST; priority++)
         FOR_EACH_PLAN (p, state)
-            if (!plan_state_ended(p->state) && plan_class_rank(p->body->class) == rank)
+            if (!plan_state_ended(p->state) && work_of(p->body)->priority == priority)
                 tend(d, s, view, state, p);
     if (s->now.mono < d->revisit_at)
         return;

@@ -38,7 +38,7 @@ static Skein__PlanOrigin *origin_new(const struct state *state, const Skein__Hos
 void leader_origins(const struct state *state, const struct plan_body *body, Skein__PlanPut *put)
 {
     const struct admin *admin = state_admin(state);
-    bool restore = strcmp(body->class, "restore") == 0;
+    bool restore = work_kind_of(body) == WORK_RESTORE;
     put->origins = xcalloc(ADMIN_COMMAND_HOSTS, sizeof *put->origins);
     for (size_t i = 0; i < body->n_moves && put->n_origins < ADMIN_COMMAND_HOSTS; i++) {
         const char *host = restore ? body->moves[i].to : body->moves[i].from;

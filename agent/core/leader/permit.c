@@ -110,7 +110,7 @@ static bool is_in_place(const struct drive *v)
     else
         snprintf(text, sizeof text, "the VM is on %s already", host);
     /* Only a user's request depends on the destination. Other plans relieve the source. */
-    bool missed = place != PLACE_DESTINATION && strcmp(v->p->body->class, "user") == 0;
+    bool missed = place != PLACE_DESTINATION && work_kind_of(v->p->body) == WORK_USER;
     leader_found(v, missed ? FAILED : SKIPPED, place == PLACE_DESTINATION ? ERR_OK : ERR_CONFLICT,
                  text, "");
     return false;

@@ -28,7 +28,7 @@ static void hold_reservations(struct reservations *r, const struct state *state,
     }
     FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         const struct plan_body *body = p->body;
-        bool by_user = strcmp(body->class, "user") == 0;
+        bool by_user = work_kind_of(body) == WORK_USER;
         for (size_t k = 0; !plan_state_ended(p->state) && k < body->n_moves; k++) {
             const struct plan_move *m = &body->moves[k];
             if (m->type == PLAN_START || (m->type == PLAN_MIGRATE && by_user))

@@ -109,7 +109,7 @@ void leader_reserve_capacity_for_plans(const struct leader *d, const struct view
 static bool binds_other_plans(const struct plan *p)
 {
     return !plan_state_ended(p->state) &&
-           (!plan_state_waits(p->state) || strcmp(p->body->class, "optimise") != 0);
+           (!plan_state_waits(p->state) || !work_of(p->body)->is_preference);
 }
 
 bool leader_policy_plan_reserves_capacity(const struct state *state, const char *policy)

@@ -55,7 +55,7 @@ json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r)
 
 static bool makes_room(const struct plan *p)
 {
-    return strcmp(p->body->class, PLAN_CLASS_MAKE_ROOM) == 0;
+    return work_kind_of(p->body) == WORK_MAKE_ROOM;
 }
 
 static bool may_migrate(const struct recovery_round *r)
@@ -67,7 +67,7 @@ static bool may_migrate(const struct recovery_round *r)
                         view_voters_speak(r->view, r->d->conf, VIEW_SPEAKS_MAKE_ROOM);
     return is_supported && r->s->now.mono >= r->d->recovery.no_room_until &&
            admin_freeze(state_admin(r->state), r->s->now.wall) == NULL &&
-           breaker_check(r->state, PLAN_CLASS_MAKE_ROOM, r->s->now.wall, &open) == 0;
+           breaker_check(r->state, WORK_MAKE_ROOM, r->s->now.wall, &open) == 0;
 }
 
 json_t *recovery_list_unmovable_vms(const struct recovery_round *r)

@@ -183,7 +183,7 @@ static int check_other_plans(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;
     /* No plan can move a VM to a drained host, and the host is back after its wake test. */
-    if (m->type == PLAN_STANDBY && strcmp(v->p->body->class, "drill") == 0 &&
+    if (m->type == PLAN_STANDBY && work_kind_of(v->p->body) == WORK_DRILL &&
         admin_drains(state_admin(v->state), m->to) && roll_is_over(state_roll(v->state)))
         return 0;
     if (m->type == PLAN_STANDBY)
@@ -197,12 +197,12 @@ static int check_departure(const struct drive *v, struct err *err)
 {
     _cleanup_(departures_done) struct departures d = departures_open(v->s, v->view, v->state);
     const char *host = v->i->move->to;
-    if (strcmp(v->p->body->class, "drill") == 0)
+    if (work_kind_of(v->p->body) == WORK_DRILL)
         return departure_check(&d, host, DEPARTURE_WAKE_TEST, err);
     if (departure_check(&d, host, DEPARTURE_STANDBY, err) < 0)
         return -(int)err->code;
     /* A user may have a reason to accept an overload, such as a failure of the cooling. */
-    if (strcmp(v->p->body->class, "user") == 0)
+    if (work_kind_of(v->p->body) == WORK_USER)
         return 0;
     return departure_check_load(&d, host, DEPARTURE_STANDBY, err);
 }
@@ -233,7 +233,7 @@ bool leader_validate(const struct drive *v)
                                         "stopping VMs in an emergency", "stop the VMs yourself",
                                         &why) < 0)
         return hold_back(v, RECHECK_REFUSED, why.msg);
-    if (m->type == PLAN_START && (by_policy || strcmp(v->p->body->class, "user") == 0)) {
+    if (m->type == PLAN_START && (by_policy || work_kind_of(v->p->body) == WORK_USER)) {
         if (v->s->now.mono < v->run->next_validation || leader_action_busy(v))
             return false;
         if (check_definitions(v, &why) < 0)

@@ -280,8 +280,7 @@ static struct recheck_action *recheck(const struct leader *d, const struct step 
     const struct recheck_options options = {.n_plus = p->body->n_plus,
                                             .n_plus_asked = p->body->n_plus_asked,
                                             .skips_tied = p->body->skips_tied,
-                                            .needs_full_reserve =
-                                                strcmp(p->body->class, "optimise") == 0,
+                                            .needs_full_reserve = work_of(p->body)->is_preference,
                                             .with_fit = !plan_state_running(p->state)};
     size_t n;
     struct recheck_action *list = list_actions(d, state, p, &n);

@@ -45,7 +45,7 @@ void wake_proof_judge_report(const struct view *view, const struct node_conf *co
         CODEC_SET(report, wake, outcome);
     /* Any other plan only needs the host to be up, however it was powered on. */
     bool is_up = report->state == STATE(SUCCEEDED) || report->state == STATE(SKIPPED);
-    if (is_up && outcome != OUTCOME(PROVEN) && strcmp(p->body->class, "drill") == 0 &&
+    if (is_up && outcome != OUTCOME(PROVEN) && work_kind_of(p->body) == WORK_DRILL &&
         plan_report_allowed(plan_item_state(item), STATE(FAILED)))
         fail_wake_test(item, report);
 }

@@ -340,6 +340,10 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     b->urgent = json_is_true(json_object_get(json, "urgent"));
     b->emergency = json_path_is_true(json, "emergency") && text_is(b->class, "thermal");
     b->vm_power = json_is_true(json_object_get(json, "vm_power"));
+    for (size_t i = 0; i < b->n_moves; i++) {
+        b->has_wake |= b->moves[i].type == PLAN_WAKE;
+        b->has_standby |= b->moves[i].type == PLAN_STANDBY;
+    }
     if (b->n_moves > 0) /* voters keep hundreds of ended plans, most of them of one move */
         b->moves = xrealloc(b->moves, b->n_moves, sizeof *b->moves);
     return 0;
@@ -446,7 +450,7 @@ bool plan_class_is_recovery(const char *class)
 
 bool plan_class_is_ha(const char *class)
 {
-    return plan_class_is_recovery(class) || strcmp(class, PLAN_CLASS_MAKE_ROOM) == 0;
+    return work_get(work_kind_of_class(class))->approval == APPROVAL_HA;
 }
 
 bool plan_class_is_wake(const char *class)
@@ -461,7 +465,7 @@ bool plan_class_is_preapproved(const char *class)
 
 bool plan_class_never_waits(const char *class)
 {
-    return plan_class_is_recovery(class) || plan_class_is_wake(class);
+    return work_get(work_kind_of_class(class))->never_waits;
 }
 
 bool plan_move_restarts_in_place(const struct plan_move *m)
@@ -469,49 +473,14 @@ bool plan_move_restarts_in_place(const struct plan_move *m)
     return m->definition_digest != NULL && text_is(m->previous, m->to);
 }
 
-struct plan_class {
-    const char *name;
-    unsigned rank;
-    bool is_asked_for, goes_over_holds;
-};
-
-/* docs/reference/plan-classes.md is generated from these rows and their comments. */
-static const struct plan_class classes[] = {
-    {"recovery", 0, false, true},   /* Restart the VMs of a failed host */
-    {"make-room", 0, false, false}, /* Migrate VMs so that the VMs of a failed host can restart */
-    {"wake", 0, false, false},      /* Wake hosts from standby without a policy */
-    {"safety", 0, false, true},     /* Repair rule violations */
-    {"drain", 1, false, true},      /* Empty hosts */
-    {"thermal", 2, false, false},   /* Cool hot hosts, or evacuate a hot zone */
-    {"user", 3, true, true},        /* Migrate or start a VM at a user's request */
-    {"rollback", 3, true, false},   /* Undo a plan */
-    {"drill", 3, true, false},      /* Test that a host wakes from standby */
-    {"restore", 3, false, false},   /* Return VMs to a host after a drain */
-    {"optimise", 4, false, false},  /* Balance load or save energy */
-};
-
-/* Returns the class by name. An unknown class, from a newer leader, is treated as "optimise". */
-static const struct plan_class *find_class(const char *name)
-{
-    size_t i = 0;
-    while (i + 1 < ARRAY_SIZE(classes) && strcmp(classes[i].name, name) != 0)
-        i++;
-    return &classes[i];
-}
-
 bool plan_class_is_asked_for(const char *class)
 {
-    return find_class(class)->is_asked_for;
+    return work_get(work_kind_of_class(class))->approval == APPROVAL_REQUEST;
 }
 
 bool plan_class_goes_over_holds(const char *class)
 {
-    return find_class(class)->goes_over_holds;
-}
-
-unsigned plan_class_rank(const char *class)
-{
-    return find_class(class)->rank;
+    return work_get(work_kind_of_class(class))->overrides_holds;
 }
 
 const char *plan_move_what(const struct plan_move *m)
@@ -544,6 +513,8 @@ static bool has_move(const struct plan_body *b, const struct plan_move *m)
 bool plan_body_same_moves(const struct plan_body *a, const struct plan_body *b)
 {
     if (a->n_moves != b->n_moves || a->n_asks != b->n_asks || strcmp(a->policy, b->policy) != 0)
+        return false;
+    if (a->emergency != b->emergency) /* a standing order may cover only one of them */
         return false;
     for (size_t i = 0; i < a->n_asks; i++)
         if (!asks_for(b, a->asks[i].approvers))

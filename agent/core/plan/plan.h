@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/core/plan/work.h"
 #include "planner/core/model/migration.h"
 #include "planner/core/model/site_map.h"
 #include "planner/core/plan/plan_doc.h" /* PLAN_SCHEMA, PLAN_ID_SIZE */
@@ -77,6 +78,7 @@ struct plan_body {
     bool emergency;       /* it responds to a cooling failure; only in the class "thermal" */
     bool vm_power;        /* its policy shuts VMs down or starts them */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */
+    bool has_wake, has_standby;
 
     /* The actions sorted by ID and by subject (plan/index.c); NULL in a small plan. */
     const struct plan_move **by_id, **by_subject;
@@ -122,10 +124,6 @@ bool plan_move_restarts_in_place(const struct plan_move *m); /* on the host that
 /* Classes of plans that answer a person's request: user, rollback, drill. */
 bool plan_class_is_asked_for(const char *class);
 bool plan_class_goes_over_holds(const char *class); /* recovery, safety, drain, user */
-/* Who goes first where hosts and links take few moves at a time, from 0 on: safety, drain, thermal,
- * what people asked for (and what comes home), the rest. */
-#define PLAN_CLASS_RANKS 5
-unsigned plan_class_rank(const char *class);
 /* The same VMs from and to the same hosts, in any order, for the same policy, which asks for the
  * same approvals. */
 bool plan_body_same_moves(const struct plan_body *a, const struct plan_body *b);

@@ -119,7 +119,7 @@ int state_confirm(const struct state *st, const Skein__Permit *permit, msec wall
         ha_check_start(st->ha, i->move->uuid, i->move->to, i->move->definition_digest, err) < 0)
         return -(int)err->code;
     if (admin_check_move(st->admin, p->body, i->move, p->made_at, wall, err) < 0 ||
-        breaker_check(st, p->body->class, wall, err) < 0)
+        breaker_check(st, work_kind_of(p->body), wall, err) < 0)
         return -(int)err->code;
     if (state_gate_when(st, p, wall, err) < 0 || state_gate_canary(st, p, i, wall, err) < 0)
         return -(int)err->code;

@@ -119,11 +119,11 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
         ret->until = closes_at(st, failed, ret->failed);
 }
 
-int breaker_check(const struct state *st, const char *class, msec wall, struct err *err)
+int breaker_check(const struct state *st, enum work_kind kind, msec wall, struct err *err)
 {
     struct breaker b;
-    if (plan_class_is_asked_for(class) || plan_class_never_waits(class))
-        return 0; /* people look at what they ask for; failed migrations must not delay restarts */
+    if (work_get(kind)->passes_breaker)
+        return 0;
     breaker_read(st, wall, &b);
     if (!b.open)
         return 0;

@@ -34,7 +34,7 @@ struct breaker {
 };
 
 void breaker_read(const struct state *st, msec wall, struct breaker *ret);
-/* 0, or ERR_UNAVAILABLE: no move of this class begins now. */
-int breaker_check(const struct state *st, const char *class, msec wall, struct err *err);
+/* 0, or ERR_UNAVAILABLE: no migration of this kind of work begins now. */
+int breaker_check(const struct state *st, enum work_kind kind, msec wall, struct err *err);
 
 #endif

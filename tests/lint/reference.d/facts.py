@@ -115,11 +115,26 @@ def roles(header: str) -> list[str]:
 
 
 def classes(source: str) -> list[str]:
-    found = re.findall(r'^    \{"([a-z-]+)", (\d), \w+, (true|false)\}, +/\* (.*) \*/$', source, re.M)
-    if len(found) < 5:
-        raise SystemExit("reference: facts.py cannot read the table of classes in body.c")
-    return ["Each plan has a [class](../concepts/policies.md#classes).\n"
-            "If the limit on concurrent migrations is reached, priority 1 gets the next free slot.",
-            table(["Class", "Purpose", "Priority", "Overrides `skein vm hold`"],
-                  [[f"`{name}`", purpose, str(int(rank) + 1), "yes" if moves_held == "true" else "no"]
-                   for name, rank, moves_held, purpose in found])]
+    kinds = [{key: value.strip('"') for key, value in re.findall(r'\.(\w+) =\s+("[^"]*"|\w+)', row)}
+             for row in re.findall(r"\[WORK_\w+\] =\s+\{(\.name.*?)\}", source, re.S)]
+    if len(kinds) < 5:
+        raise SystemExit("reference: facts.py cannot read the table of kinds in work.c")
+    approvals = {"APPROVAL_USER": "A user or a standing order", "APPROVAL_REQUEST": "A user",
+                 "APPROVAL_HA": "`skein ha enable`", "APPROVAL_STANDBY": "The approval of the standby"}
+    hourly = {"HOURLY_EXEMPT": "no", "HOURLY_OWN_CLASS": "within its class", "HOURLY_ALL": "yes"}
+    return ["A plan's [class](../concepts/policies.md#classes) and content determine its kind of work.\n"
+            "If [plans compete](../concepts/plans.md#competing-plans) for a VM, capacity or a migration slot, "
+            "priority 1 goes first.",
+            table(["Kind", "Class", "Purpose", "Priority", "Approved by"],
+                  [[k["name"], f"`{k['class']}`", k["purpose"], k["priority"], approvals[k["approval"]]]
+                   for k in kinds]),
+            "The next table shows which restrictions stop each kind.\n"
+            "The hourly limit never stops a plan for a host that its policy marks as urgent.",
+            table(["Kind", "Freeze", "`skein vm hold`", "Time window of an approval rule", "Circuit breaker",
+                   "Hourly limit"],
+                  [[k["name"],
+                    "without `--keep-ha`" if "passes_ha_freeze" in k else "yes",
+                    "if newer than the plan" if "overrides_holds" in k else "yes",
+                    "if the rule names the class" if "never_waits" in k else "yes",
+                    "no" if "passes_breaker" in k else "yes",
+                    hourly[k.get("hourly_limit", "HOURLY_EXEMPT")]] for k in kinds])]

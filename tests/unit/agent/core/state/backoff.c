@@ -151,9 +151,10 @@ static void the_breaker_opens_on_a_rate_and_closes(void **state)
     assert_false(b.open);
     f.now += 1000;
     moved(&f, 91, A(FAILED));
-    assert_err(breaker_check(f.st, "safety", f.now, &f.err), &f.err, ERR_UNAVAILABLE,
+    assert_err(breaker_check(f.st, WORK_SAFETY, f.now, &f.err), &f.err, ERR_UNAVAILABLE,
                "6 of 12 migrations failed");
-    assert_ok(breaker_check(f.st, "user", f.now, &f.err), &f.err);
+    assert_ok(breaker_check(f.st, WORK_EMERGENCY, f.now, &f.err), &f.err);
+    assert_ok(breaker_check(f.st, WORK_USER, f.now, &f.err), &f.err);
 
     const struct test_move m = {0, 200, "hv1", "hv2"};
     struct plan *p = running(&f, &m, 1, false);
