@@ -35,8 +35,8 @@ int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *e
 
 /* Begin a plan made from that snapshot; copies what it needs. Actions that do not fit the fleet are
  * skipped, as an agent's pre-check would. Plans of different policies run side by side, as in a
- * cluster (agent/core/leader/compose.c): if two concern one VM, or one host in opposite directions,
- * the plan that only optimises gives way. Returns whether the plan has begun. */
+ * cluster (agent/core/arbiter/proposal.c): if two concern one VM, or one host in opposite
+ * directions, the plan that only optimises gives way. Returns whether the plan has begun. */
 bool replay_begin(struct replay *r, const struct plan_doc *plan);
 
 /* Lets time pass within the sample. Returns false, and does nothing, if the sample would end. */

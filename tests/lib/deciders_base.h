@@ -106,7 +106,8 @@ struct world {
     char yielded[HV_NAME_MAX]; /* whom a planner asked last to plan */
     unsigned n_yielded;
     unsigned starts;
-    char *asked; /* the hooks' last questions; owned ... */
+    msec slowness[VMS]; /* added to the duration of the VM's migrations */
+    char *asked;        /* the hooks' last questions; owned ... */
     unsigned n_asked;
     enum err_code hook_says; /* ... and what all of them answer */
 };

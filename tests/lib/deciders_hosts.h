@@ -113,7 +113,7 @@ static void begin(struct world *w, const struct message *m, const Skein__StartAc
     snprintf(j->action, sizeof j->action, "%s", move->id);
     snprintf(j->permit, sizeof j->permit, "%s", start->permit->id);
     j->began = w->now;
-    j->ends = w->now + 1000 + rnd(w, 15000);
+    j->ends = w->now + 1000 + rnd(w, 15000) + w->slowness[vm];
     j->succeeds = !chance(w, w->faults.failure);
     w->vm_moves_to[vm] = j->to;
     w->starts++;

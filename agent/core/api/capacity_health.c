@@ -1,9 +1,9 @@
 #include "agent/core/api/capacity_health.h"
 
+#include "agent/core/arbiter/saturation.h"
 #include "agent/core/leader/departure.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/power_log.h"
-#include "agent/core/leader/saturation.h"
 #include "agent/core/leader/wake_duty.h"
 
 /* A failure of a host that is running again is reported for this long, unless a test passes. */

@@ -329,10 +329,12 @@ static json_t *gate_json(const struct api_context *c, const struct plan *plan)
     struct err err = {0};
     int rc = state_gate(c->state, plan, c->step->now.wall, &verdict, &err);
     bool open = rc == 0;
-    if (open)
-        rc = state_gate_when(c->state, plan, c->step->now.wall, &err);
-    if (rc == 0 && !plan_state_ended(plan->state))
-        rc = leader_held_back(c->duty, c->step, c->view, c->state, plan, &err);
+    struct admission obstacle = {0};
+    if (open && !plan_state_ended(plan->state))
+        leader_find_obstacle(c->duty, c->step, c->view, c->state, plan, &obstacle);
+    if (obstacle.verdict != ADMISSION_GO)
+        rc = err_set(&err, obstacle.why.code, "%s", obstacle.why.msg);
+    const char *blocker = obstacle.blocker != NULL ? obstacle.blocker->body->id : NULL;
     json_t *names = json_array();
     const struct gate_rule *concerned[GATES_MAX];
     size_t n = 0;
@@ -345,13 +347,14 @@ static json_t *gate_json(const struct api_context *c, const struct plan *plan)
     bool takes_later_plans =
         view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_LATER_PLANS, "", "",
                                         &(struct err){0}) == 0;
-    return json_pack("{s:b, s:o*, s:b, s:i, s:i, s:b, s:o, s:s?, s:o, s:o}", "open", open, "return",
-                     state_describe_return(c->state, plan), "later_plans", takes_later_plans,
-                     "approvals", (int)verdict.approvals, "needed", (int)verdict.needed,
-                     "one_person", gate_one_person(rules, &facts), "rules", names, "ticket",
-                     ticket_wanted(rules, plan->body, &facts), "message",
+    return json_pack("{s:b, s:o*, s:b, s:i, s:i, s:b, s:o, s:s?, s:o, s:o, s:s*, s:s*}", "open",
+                     open, "return", state_describe_return(c->state, plan), "later_plans",
+                     takes_later_plans, "approvals", (int)verdict.approvals, "needed",
+                     (int)verdict.needed, "one_person", gate_one_person(rules, &facts), "rules",
+                     names, "ticket", ticket_wanted(rules, plan->body, &facts), "message",
                      rc == 0 ? json_null() : api_text(err.msg), "delay",
-                     delay_json(c, plan, open, concerned, n));
+                     delay_json(c, plan, open, concerned, n), "obstacle", obstacle.code,
+                     "blocked_by", blocker);
 }
 
 static json_t *plan_progress(const struct api_context *c, const struct plan *plan)

@@ -2,9 +2,9 @@
  * why there is none. An evaluation that fails costs only itself. */
 #include <stdio.h>
 
+#include "agent/core/arbiter/scopes.h"
 #include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/relief.h"
 #include "agent/core/leader/wake_duty.h"
 #include "agent/core/orders/tags.h"
 #include "proto/json_read.h"
@@ -24,7 +24,11 @@ static msec cooldown_time(const struct leader *d, const char *policy)
 static bool moved_lately(const struct leader *d, const struct step *s, const struct state *state,
                          const struct plan_body *body, const char **ret_vm)
 {
-    FOR_EACH_PLAN (p, state)
+    bool is_first = work_of(body)->priority == WORK_PRIORITY_FIRST;
+    FOR_EACH_PLAN (p, state) {
+        /* One VM that other work has just moved must not delay a whole evacuation. */
+        if (is_first && work_kind_of(p->body) != work_kind_of(body))
+            continue;
         for (size_t k = 0; k < p->body->n_moves; k++) {
             const struct plan_item *item = &p->items[k];
             if (item->permit == NULL || item->report == NULL ||
@@ -39,6 +43,7 @@ static bool moved_lately(const struct leader *d, const struct step *s, const str
                     return true;
                 }
         }
+    }
     return false;
 }
 
@@ -187,21 +192,6 @@ static bool contradicted(const struct leader *d, struct evaluator *e, const stru
     return true;
 }
 
-/* An approved plan of this policy that waits for its time, and moves one of these VMs; or NULL. */
-static const struct plan *find_for_later(const struct state *state, const struct plan_body *body,
-                                         msec wall, struct err *err)
-{
-    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
-        if (p->state != SKEIN__PLAN_STATE__PLAN_APPROVED ||
-            strcmp(p->body->policy, body->policy) != 0 || state_gate_when(state, p, wall, err) == 0)
-            continue;
-        for (size_t k = 0; k < body->n_moves; k++)
-            if (plan_body_next_of_subject(p->body, &body->moves[k], NULL) != NULL)
-                return p;
-    }
-    return NULL;
-}
-
 /* A policy must propose its plan for a while, so that a spike in the measurements moves nothing.
  * Returns NULL if the plan is due, or else the progress so far. The caller frees the text. */
 static char *explain_hold(const struct leader *d, const struct step *s, const struct evaluator *e,
@@ -219,58 +209,39 @@ static char *explain_hold(const struct leader *d, const struct step *s, const st
     return xasprintf("wanted for %lld of %lld s", (long long)held / 1000, (long long)hold / 1000);
 }
 
-static const struct plan *find_approved_plan(const struct state *state, const char *policy)
-{
-    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
-        if (!plan_state_ended(p->state) && !plan_state_waits(p->state) &&
-            strcmp(p->body->policy, policy) == 0)
-            return p;
-    return NULL;
-}
-
 /* A sound plan of a policy: is it news? */
 static void hear_policy_plan(struct leader *d, struct step *s, const struct view *view,
                              const struct state *state, struct evaluator *e,
                              const struct evaluated *answer, const struct plan_body *body)
 {
     const char *vm = NULL;
-    const struct plan *busy = leader_vms_busy(state, body, NULL, &vm);
-    const struct plan *rival = relief_find_rival(d, s, state, body);
-    const struct plan *own = find_approved_plan(state, body->policy);
+    const struct arbiter a = leader_get_arbiter(d, s, view, state);
     const struct plan *waiting = leader_find_waiting(state, body->policy);
     _cleanup_(freep) char *text = NULL;
-    struct err later;
+    struct err why;
+    enum proposal_verdict verdict = proposal_judge(&a, body, &e->q.terms, &why);
+    if (verdict == PROPOSAL_REPLAN) {
+        effect_trace(s, "duty: %s: %s", e->policy, why.msg);
+        e->q.is_replanning = true;
+        e->q.next = 0;
+        return;
+    }
     if (e->wanted++ == 0)
         e->wanted_since = moment_world(&s->now);
-    relief_interrupt_plans(d, s, state, body);
-    if (own != NULL && !relief_is_in_plan(d, body)) {
-        text = xasprintf("plan %s is running", own->body->id);
-    } else if (e->q.without_wakes && !relief_is_in_plan(d, body)) {
-        text = xstrdup("the relief is waiting for a host to wake");
-    } else if (!e->q.without_wakes && relief_leaves_host_idle(d, s, view, state, body)) {
-        e->q.without_wakes = true;
-        e->q.next = 0;
-        text = xstrdup("the relief is planned again, to use the running hosts first");
-    } else if (busy != NULL) {
-        if (!e->q.without_wakes && relief_waits_for_boot(d, s, state, body, busy)) {
-            e->q.without_wakes = true;
-            e->q.next = 0;
-        }
-        text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
-    } else if (rival != NULL) {
-        text = xasprintf("plan %s is moving VMs to the same hosts", rival->body->id);
-    } else if ((text = leader_explain_drain_policy_conflict(d, state, body)) != NULL ||
-               (text = leader_gives_way(d, state, body, NULL)) != NULL) {
-        e->disagreed = 0; /* what waits of it gives way as well, or not */
-    } else if (find_for_later(state, body, s->now.wall, &later) != NULL) {
-        text = xasprintf("approved, but %s", later.msg);
+    bool escalates = waiting != NULL && body->emergency && !waiting->body->emergency;
+    if (verdict == PROPOSAL_POSTPONE)
+        text = xstrdup(why.msg);
+    else
+        text = leader_explain_drain_policy_conflict(d, state, body);
+    if (text != NULL) {
+        e->disagreed = 0; /* the waiting plan is judged separately */
     } else if (moved_lately(d, s, state, body, &vm)) {
         text = xasprintf("%s moved less than %d s ago", vm,
                          (int)(cooldown_time(d, body->policy) / 1000));
     } else if (waiting != NULL && plan_body_same_moves(waiting->body, body)) {
         e->disagreed = 0;
         text = xasprintf("plan %s is waiting for approval", waiting->body->id);
-    } else if (waiting != NULL && !contradicted(d, e, s, state, waiting)) {
+    } else if (waiting != NULL && !escalates && !contradicted(d, e, s, state, waiting)) {
         text = xasprintf("plan %s is being checked against the current state, and may be replaced",
                          waiting->body->id);
     } else if (waiting != NULL || (text = explain_hold(d, s, e, answer, work_of(body))) == NULL) {
@@ -474,10 +445,10 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
                         const struct state *state, struct evaluator *e, const struct err *failure,
                         const char *nothing, const struct evaluated *answer, const json_t *body)
 {
-    bool was_without_wakes = e->q.without_wakes;
+    const struct plan *own = scopes_find_approved_plan(state, e->policy);
     remember_answer(e, failure != NULL ? NULL : answer, body);
     track_guard_errors(d, s, e);
-    track_blocked(e, s, nothing != NULL && !e->in_shadow ? body : NULL);
+    track_blocked(e, s, nothing != NULL && !e->in_shadow && own == NULL ? body : NULL);
     if (failure != NULL) {
         e->wanted = 0;
         leader_question_failed(d, s, &e->q, e->policy, failure);
@@ -491,8 +462,6 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
     } else {
         hear_body(d, s, view, state, e, answer);
     }
-    if (was_without_wakes)
-        e->q.without_wakes = false;
     e->proven = e->proven || e->q.failures == 0;
     struct evaluator *shadow = e->in_shadow ? e : leader_find_evaluator(d, e->policy, true);
     if (shadow != NULL)

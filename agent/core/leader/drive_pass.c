@@ -1,8 +1,6 @@
 #include "agent/core/leader/drive_pass.h"
 
 #include "agent/core/base/task.h"
-#include "agent/core/orders/freeze.h"
-#include "agent/core/state/backoff.h"
 
 /* The head of a queue ends after this many actions that have to wait. */
 #define QUEUE_HEAD 16
@@ -18,14 +16,6 @@ static void increment(json_t *counts, const char *host)
         json_integer_set(count, json_integer_value(count) + 1);
     else
         json_object_set_new_nocheck(counts, host, json_integer(1));
-}
-
-static bool is_frozen(const struct drive *v)
-{
-    struct err err;
-    return admin_find_freeze_blocking_plan(state_admin(v->state), v->p->body, v->s->now.wall) !=
-               NULL ||
-           breaker_check(v->state, work_kind_of(v->p->body), v->s->now.wall, &err) < 0;
 }
 
 static void collect_live_actions(const struct drive *v)
@@ -85,13 +75,10 @@ size_t drive_pass_count_ends(const struct step *s, const struct view *view, cons
 
 void drive_pass_begin(const struct drive *v, unsigned step)
 {
-    struct gate_verdict verdict;
-    struct err err;
     *v->pass = (struct drive_pass){.starting = json_object(), .waiting = json_object()};
-    if (state_gate(v->state, v->p, v->s->now.wall, &verdict, &err) < 0)
-        v->pass->approval = err;
-    v->pass->is_frozen = is_frozen(v);
-    v->pass->is_in_window = state_gate_when(v->state, v->p, v->s->now.wall, &err) == 0;
+    v->pass->arbiter = leader_get_arbiter(v->d, v->s, v->view, v->state);
+    v->pass->priority = arbiter_get_priority(&v->pass->arbiter, v->p->body);
+    admission_decide_plan(&v->pass->arbiter, v->p, &v->pass->admission);
     collect_live_actions(v);
     collect_failed_actions(v, step);
     v->pass->n_ended = drive_pass_count_ends(v->s, v->view, v->p);

@@ -18,9 +18,9 @@ struct live_action {
 };
 
 struct drive_pass {
-    struct err approval; /* why the approvals are not valid any more, or ERR_OK */
-    bool is_frozen;      /* by a freeze or by the circuit breaker */
-    bool is_in_window;   /* the approval rules allow actions to begin now */
+    struct arbiter arbiter;
+    struct admission admission; /* of the plan */
+    unsigned priority;
 
     struct live_action *live; /* the actions of all plans that hold a permit */
     size_t n_live, cap_live;

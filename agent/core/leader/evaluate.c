@@ -1,12 +1,13 @@
 /* leader/evaluate.c - when a policy is asked, and the frozen snapshot that goes with each question.
  */
 
+#include "agent/core/arbiter/claims.h"
+#include "agent/core/arbiter/scopes.h"
 #include "agent/core/base/future_snapshot.h"
 #include "agent/core/leader/departure.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/protection.h"
-#include "agent/core/leader/relief.h"
 #include "agent/core/model/snapshot.h"
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
@@ -105,12 +106,15 @@ static void limit_plan_size(json_t *doc)
 }
 
 /* Adds a drain's own limit on concurrent migrations. */
-static void limit_drain(json_t *doc, const struct state *state)
+static void limit_drain(struct fleet_model *fleet, const struct state *state)
 {
-    json_t *limits = json_object_get(doc, "limits");
+    json_t *limits = json_object_get(fleet->terms, "limits");
     Skein__HostAdmin *const *hosts = NULL;
     for (size_t i = admin_hosts(state_admin(state), &hosts); i-- > 0;) {
         Skein__HostAdmin *host = hosts[i];
+        const struct model_host *planned = fleet_find_host(fleet, host->host);
+        if (planned != NULL && planned->state == HOST_CORDONED)
+            continue; /* another plan is draining it */
         if (host->has_concurrency && admin_drains(state_admin(state), host->host) &&
             host->concurrency < json_integer_value(json_object_get(limits, "total")))
             json_object_set_new(limits, "total", json_integer(host->concurrency));
@@ -134,10 +138,11 @@ struct fleet_model *leader_build_fleet(const struct leader *d, const struct step
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_build(view, state, s, seed);
     leader_guards(d, state, fleet->terms);
     reservations_put(d->reservations, view, s->now.mono, fleet->terms);
-    leader_add_reservations_to_snapshot(view, state, purpose, fleet->terms);
+    const struct arbiter a = leader_get_arbiter(d, s, view, state);
+    leader_add_reservations_to_snapshot(&a, purpose, fleet->terms);
     leader_add_host_power_info(d, s, state, fleet);
     FOR_EACH_FLEET_HOST (h, fleet)
-        if (purpose->without_wakes && h->state == HOST_STANDBY)
+        if (purpose->terms.without_wakes && h->state == HOST_STANDBY)
             h->can_wake = TRI_NO;
     departure_mark_fleet(s, view, state, fleet);
     if (purpose->policy != NULL)
@@ -150,8 +155,12 @@ struct fleet_model *leader_build_fleet(const struct leader *d, const struct step
         fleet_add_alerts(fleet, state, purpose->policy, &s->now);
     if (purpose->policy != NULL || purpose->drains)
         limit_plan_size(fleet->terms);
+    if (purpose->terms.priority != 0)
+        claims_mark_fleet(&a, purpose->terms.priority, fleet);
+    if (purpose->terms.priority != 0 && purpose->policy != NULL)
+        scopes_mark_fleet(&a, purpose->policy, purpose->terms.priority, fleet);
     if (purpose->drains) {
-        limit_drain(fleet->terms, state);
+        limit_drain(fleet, state);
         leader_roll_prefer(state, fleet);
     }
     return TAKE_PTR(fleet);
@@ -243,7 +252,7 @@ struct evaluation *leader_question_make(const struct leader *d, struct question 
     const struct purpose purpose = {.policy = policy,
                                     .drains = leader_is_drain_policy(d, policy),
                                     .asked = asked,
-                                    .without_wakes = q->without_wakes};
+                                    .terms = q->terms};
     struct err err;
     struct evaluation *question = new_evaluation(d, s, view, state, &purpose, NULL, &err);
     if (question == NULL) {
@@ -271,6 +280,14 @@ static bool is_asked_by_name(const struct plan_request *request)
            (request->class == NULL || work_kind_of_class(request->class) != WORK_RESTORE);
 }
 
+/* Returns the priority with which the request is planned around claims, or 0 if it is not. */
+static unsigned get_request_priority(const struct plan_request *request)
+{
+    if (request->preview || request->class == NULL || request->kind != PLAN_KIND_MOVES)
+        return 0;
+    return work_get(work_kind_of_class(request->class))->priority;
+}
+
 int leader_build_planning_job(const struct leader *d, struct step *s, const struct view *view,
                               const struct state *state, json_t *doc, struct evaluation **ret,
                               struct err *err)
@@ -283,7 +300,8 @@ int leader_build_planning_job(const struct leader *d, struct step *s, const stru
     const struct purpose purpose = {.policy = drains ? drainer->policy : NULL,
                                     .request = &request,
                                     .drains = drains,
-                                    .asked = is_asked_by_name(&request)};
+                                    .asked = is_asked_by_name(&request),
+                                    .terms.priority = get_request_priority(&request)};
     struct evaluation *e = new_evaluation(d, s, view, state, &purpose, doc, err);
     if (e == NULL)
         return -(int)err->code;
@@ -347,14 +365,25 @@ static struct evaluation *copy_question(struct question *q, const struct step *s
     return question;
 }
 
+static bool has_binding_plan(const struct arbiter *a, const char *policy)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, a->state)
+        if (claims_bind_capacity(a, p, WORK_PRIORITY_FIRST) && strcmp(p->body->policy, policy) == 0)
+            return true;
+    return false;
+}
+
 /* Sends the policy to the worker for evaluation. Snapshots are slow to build, so the policies of
- * one tick share *shared, except those that use alerts, plan drains or have an open plan. */
+ * one tick share *shared, except those that use alerts, plan drains or have terms of their own. */
 static void ask(const struct leader *d, struct evaluator *e, struct step *s,
                 const struct view *view, const struct state *state, struct question **shared)
 {
-    bool shares = !e->q.without_wakes && !leader_is_drain_policy(d, e->policy) &&
-                  !sees_alerts(state, e->policy, s->now.wall) &&
-                  !leader_policy_plan_reserves_capacity(state, e->policy);
+    const struct arbiter a = leader_get_arbiter(d, s, view, state);
+    bool shares = !e->q.is_replanning && !leader_is_drain_policy(d, e->policy) &&
+                  !sees_alerts(state, e->policy, s->now.wall) && !has_binding_plan(&a, e->policy);
+    if (!e->q.is_replanning)
+        e->q.terms = proposal_get_first_terms(&a, e->policy);
+    e->q.is_replanning = false;
     struct evaluation *question =
         shares && *shared != NULL
             ? copy_question(*shared, s)
@@ -389,7 +418,7 @@ bool leader_lately(const struct step *s, msec wall, msec world_time)
            sat_sub(s->now.wall, wall) < LEADER_SEEN_MS;
 }
 
-/* A policy whose plan runs, or ran until just now, waits for what the plan does: a host cools for
+/* A policy whose plan ran until just now waits for what the plan does: a host cools for
  * minutes after its guests left, and what is measured meanwhile would ask for too much. That takes
  * the world's time; that agents see it and say so takes real time, too. The plan, or NULL. */
 static const struct plan *settling(const struct leader *d, const struct step *s,
@@ -399,9 +428,8 @@ static const struct plan *settling(const struct leader *d, const struct step *s,
         bool carried_out = p->state == SKEIN__PLAN_STATE__PLAN_SUCCEEDED ||
                            p->state == SKEIN__PLAN_STATE__PLAN_PARTIAL ||
                            p->state == SKEIN__PLAN_STATE__PLAN_FAILED;
-        if (strcmp(p->body->policy, policy) == 0 && !relief_may_interrupt(d, s, p) &&
-            (p->state == SKEIN__PLAN_STATE__PLAN_APPROVED || plan_state_running(p->state) ||
-             (carried_out && leader_lately(s, p->changed_at, settle_time(d, policy)))))
+        if (carried_out && strcmp(p->body->policy, policy) == 0 &&
+            leader_lately(s, p->changed_at, settle_time(d, policy)))
             return p;
     }
     return NULL;
@@ -491,11 +519,13 @@ static char *waits_for(const struct leader *d, const struct step *s, const struc
     if (moved != NULL)
         return xasprintf("%s has not reported VM %s yet, which has just arrived", moved->to,
                          moved->vm);
-    const struct plan *plan = settling(d, s, state, e->policy);
+    const struct arbiter a = leader_get_arbiter(d, s, view, state);
+    const struct plan *plan = scopes_find_plan_occupying_policy(&a, e->policy);
     if (plan != NULL)
-        return xasprintf(plan_state_ended(plan->state) ? "settling after plan %s"
-                                                       : "plan %s is running",
-                         plan->body->id);
+        return xasprintf("plan %s is running", plan->body->id);
+    plan = settling(d, s, state, e->policy);
+    if (plan != NULL)
+        return xasprintf("settling after plan %s", plan->body->id);
     const char *silent = leader_is_drain_policy(d, e->policy) ? untold(d, s, view, state) : NULL;
     return silent != NULL ? xasprintf("%s has not reported its VMs yet", silent) : NULL;
 }

@@ -125,16 +125,8 @@ int leader_hooks_vetoed(const struct leader *d, const struct plan *p, struct err
     return 0;
 }
 
-int leader_held_back(const struct leader *d, const struct step *s, const struct view *view,
-                     const struct state *state, const struct plan *p, struct err *err)
+int leader_hooks_hold(const struct leader *d, const struct plan *p, struct err *err)
 {
-    if (d->leads && p->state == SKEIN__PLAN_STATE__PLAN_APPROVED &&
-        leader_hour_allows(d, s, view, state, p, err) < 0)
-        return -(int)err->code;
-    for (size_t i = 0; i < p->body->n_moves; i++)
-        if (plan_item_state(&p->items[i]) == SKEIN__ACTION_STATE__ACTION_PENDING &&
-            state_gate_canary(state, p, &p->items[i], s->now.wall, err) < 0)
-            return -(int)err->code;
     for (size_t i = 0; i < d->n_inquiries; i++) {
         const struct inquiry *q = &d->inquiries[i];
         const struct plan_item *item = plan_item(p, q->action);
@@ -144,13 +136,6 @@ int leader_held_back(const struct leader *d, const struct step *s, const struct 
             return -(int)err->code;
         }
     }
-    if (leader_validation_holds(d, p, err) < 0)
-        return -(int)err->code;
-    const struct plan_runs *runs = leader_find_plan_runs(d, p->body->id);
-    for (size_t i = 0; runs != NULL && i < runs->body->n_moves; i++)
-        if (runs->of_action[i] != NULL && runs->of_action[i]->limit != NULL)
-            return err_set(err, ERR_UNAVAILABLE, "%s is held back by %s", runs->body->moves[i].vm,
-                           runs->of_action[i]->limit);
     return 0;
 }
 

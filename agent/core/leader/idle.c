@@ -4,6 +4,48 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/backoff.h"
 
+static int check_slots(const struct leader *d, const struct plan *p, struct err *err)
+{
+    const struct plan_runs *runs = leader_find_plan_runs(d, p->body->id);
+    for (size_t i = 0; runs != NULL && i < runs->body->n_moves; i++)
+        if (runs->of_action[i] != NULL && runs->of_action[i]->limit != NULL)
+            return err_set(err, ERR_UNAVAILABLE, "%s is held back by %s", runs->body->moves[i].vm,
+                           runs->of_action[i]->limit);
+    return 0;
+}
+
+void leader_find_obstacle(const struct leader *d, const struct step *s, const struct view *view,
+                          const struct state *state, const struct plan *p, struct admission *ret)
+{
+    const struct arbiter a = leader_get_arbiter(d, s, view, state);
+    admission_explain(&a, p, ret);
+    if (ret->verdict != ADMISSION_GO)
+        return;
+    if (leader_hooks_hold(d, p, &ret->why) < 0)
+        ret->code = "hook";
+    else if (leader_validation_holds(d, p, &ret->why) < 0)
+        ret->code = "validation";
+    else if (check_slots(d, p, &ret->why) < 0)
+        ret->code = "concurrency";
+    if (ret->code != NULL)
+        ret->verdict = ADMISSION_WAIT;
+}
+
+/* Adds why an approved plan waits, and returns false if the plan is at work instead. */
+static bool add_obstacle(const struct leader *d, const struct step *s, const struct view *view,
+                         const struct state *state, const struct plan *p, struct buf *text)
+{
+    struct admission obstacle;
+    if (plan_count(p, SKEIN__ACTION_STATE__ACTION_RUNNING) > 0 ||
+        plan_count(p, SKEIN__ACTION_STATE__ACTION_PERMITTED) > 0)
+        return false;
+    leader_find_obstacle(d, s, view, state, p, &obstacle);
+    if (obstacle.verdict != ADMISSION_WAIT)
+        return false;
+    buf_addf(text, "%splan %s waits: %s", text->len > 0 ? "; " : "", p->body->id, obstacle.why.msg);
+    return true;
+}
+
 static void add_policies(const struct leader *d, struct buf *text)
 {
     for (size_t i = 0; i < d->n_evaluators; i++) {
@@ -44,15 +86,11 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
     FOR_EACH_PLAN (p, state) {
         if (frozen)
             break;
-        bool approved = p->state == SKEIN__PLAN_STATE__PLAN_APPROVED;
-        bool later = approved && leader_hour_allows(d, s, view, state, p, &open) < 0;
-        later = later || leader_validation_holds(d, p, &open) < 0;
-        if (later)
-            buf_addf(&text, "%splan %s waits: %s", text.len > 0 ? "; " : "", p->body->id, open.msg);
-        running = running || ((plan_state_running(p->state) || approved) && !later);
         if (plan_state_waits(p->state))
             buf_addf(&text, "%splan %s waits for an approval", text.len > 0 ? "; " : "",
                      p->body->id);
+        else if (!plan_state_ended(p->state) && !add_obstacle(d, s, view, state, p, &text))
+            running = true;
     }
     if (text.len == 0 && !leader_time_known(d, s))
         buf_adds(&text, "the simulation's clock is not known yet");

@@ -8,10 +8,9 @@
 #include "agent/core/leader/start_order.h"
 #include "agent/core/leader/wake_duty.h"
 #include "agent/core/model/fleet_thermal.h"
-#include "agent/core/orders/freeze.h"
-#include "agent/core/orders/start_request.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/exclusion.h"
 #include "agent/core/state/later_plans.h"
 #include "agent/core/state/scheduled_drains.h"
 #include "proto/base/tidy.h"
@@ -35,6 +34,7 @@ static void forget_term(struct leader *d)
 {
     leader_runs_clear(d);
     d->epoch++;
+    d->uses_claims = false;
     d->recovery.is_planning = false;
     leader_forget_restart_advice(d);
     d->n_inquiries = 0;
@@ -128,6 +128,7 @@ struct proposal *leader_propose(struct leader *d, struct step *s, const char *ke
     struct proposal *p = ARRAY_APPEND(d->proposals, d->n_proposals, d->cap_proposals,
                                       (struct proposal){.until = s->now.mono + LEADER_PROPOSAL_MS});
     snprintf(p->key, sizeof p->key, "%s", key);
+    entry->has_with_claims = entry->with_claims = d->uses_claims;
     p->token = effect_propose(s, OWNER_LEADER, entry);
     return p;
 }
@@ -215,23 +216,21 @@ void leader_proposed(struct leader *d, struct step *s, const struct state *state
 
 /* ---- the life of plans ---- */
 
-const struct plan *leader_vms_busy(const struct state *state, const struct plan_body *body,
-                                   const struct plan *p, const char **ret_vm)
+static bool is_changing(const void *leader, const struct plan *p)
 {
-    if (plan_class_never_waits(body->class))
-        return NULL;
-    FOR_EACH_PLAN (other, state) {
-        if (other == p || !plan_state_running(other->state))
-            continue;
-        for (size_t k = 0; k < body->n_moves; k++)
-            for (const struct plan_move *m = NULL;
-                 (m = plan_body_next_of_subject(other->body, &body->moves[k], m)) != NULL;)
-                if (!start_request_may_await_power_action(body, m)) {
-                    *ret_vm = body->moves[k].vm;
-                    return other;
-                }
-    }
-    return NULL;
+    return leader_busy(leader, p->body->id);
+}
+
+struct arbiter leader_get_arbiter(const struct leader *d, const struct step *s,
+                                  const struct view *view, const struct state *state)
+{
+    return (struct arbiter){.s = s,
+                            .view = view,
+                            .state = state,
+                            .saturation = &d->saturation,
+                            .drain_policy = leader_get_drain_policy(d),
+                            .is_changing = is_changing,
+                            .leader = d};
 }
 
 /* A later plan of the same policy that waits too: policies have one plan waiting at most. */
@@ -275,49 +274,46 @@ static void use_order(struct leader *d, struct step *s, const struct state *stat
     leader_propose(d, s, p->body->id, LEADER_ENTRY(ORDER_USE, order_use, &use));
 }
 
-static void tend_waiting(struct leader *d, struct step *s, const struct state *state,
-                         const struct plan *p)
+static void tend_waiting(struct leader *d, struct step *s, const struct view *view,
+                         const struct state *state, const struct plan *p)
 {
-    const char *vm;
-    const struct plan *busy = leader_vms_busy(state, p->body, p, &vm);
+    const struct arbiter a = leader_get_arbiter(d, s, view, state);
     const struct plan *successor = find_successor(state, p);
-    _cleanup_(freep) char *reason = NULL;
+    struct err why = {0};
     if (s->now.wall >= (msec)p->put->expires_at_ms) {
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_EXPIRED,
                       "the plan was not approved in time");
         return;
     }
     if (drain_taken_back(d, state, p))
-        reason = xasprintf("%s is not being drained any more", p->body->moves[0].from);
-    else if (busy != NULL)
-        reason = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
+        err_set(&why, ERR_STALE, "%s is not being drained any more", p->body->moves[0].from);
     else if (successor != NULL)
-        reason = xasprintf("replaced by plan %s", successor->body->id);
-    else
-        reason = leader_gives_way(d, state, p->body, p);
-    if (reason != NULL)
-        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
-    else
+        err_set(&why, ERR_STALE, "replaced by plan %s", successor->body->id);
+    else if (proposal_check_waiting(&a, p, &why) == 0)
         use_order(d, s, state, p);
+    /* If an order is approving the plan, the plan takes over from the less urgent work. */
+    if (leader_busy(d, p->body->id))
+        return;
+    if (why.code != ERR_OK || proposal_check_overtaken(&a, p, &why) < 0)
+        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, why.msg);
 }
 
 static void tend_approved(struct leader *d, struct step *s, const struct view *view,
                           const struct state *state, const struct plan *p)
 {
-    const char *vm;
-    struct gate_verdict verdict;
+    const struct arbiter a = leader_get_arbiter(d, s, view, state);
+    struct admission admission;
     struct err err;
-    if (state_gate(state, p, s->now.wall, &verdict, &err) < 0)
-        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_EXPIRED, err.msg);
+    admission_decide_plan(&a, p, &admission);
+    if (admission.why.code == ERR_EXPIRED)
+        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_EXPIRED, admission.why.msg);
+    else if (admission.verdict == ADMISSION_CANCEL)
+        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, admission.why.msg);
     else if (drain_taken_back(d, state, p))
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, "the drain was cancelled");
     else if (leader_hooks_vetoed(d, p, &err) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, err.msg);
-    else if (leader_hooks_told(d, s, view, state, p) &&
-             admin_find_freeze_blocking_plan(state_admin(state), p->body, s->now.wall) == NULL &&
-             state_gate_when(state, p, s->now.wall, &err) == 0 &&
-             leader_hour_allows(d, s, view, state, p, &err) == 0 &&
-             leader_vms_busy(state, p->body, p, &vm) == NULL)
+    else if (leader_hooks_told(d, s, view, state, p) && admission.verdict == ADMISSION_GO)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_ONGOING, "");
 }
 
@@ -330,7 +326,7 @@ static void tend(struct leader *d, struct step *s, const struct view *view,
                                           &stopped) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, stopped.msg);
     else if (plan_state_waits(p->state))
-        tend_waiting(d, s, state, p);
+        tend_waiting(d, s, view, state, p);
     else if (p->state == SKEIN__PLAN_STATE__PLAN_APPROVED)
         tend_approved(d, s, view, state, p);
     else if (plan_state_running(p->state))
@@ -342,9 +338,11 @@ static void tend(struct leader *d, struct step *s, const struct view *view,
 static void tend_all(struct leader *d, struct step *s, const struct view *view,
                      const struct state *state)
 {
+    const struct arbiter a = leader_get_arbiter(d, s, view, state);
+    d->slot_priority = WORK_PRIORITY_LAST;
     for (unsigned priority = WORK_PRIORITY_FIRST; priority <= WORK_PRIORITY_LAST; priority++)
         FOR_EACH_PLAN (p, state)
-            if (!plan_state_ended(p->state) && work_of(p->body)->priority == priority)
+            if (!plan_state_ended(p->state) && arbiter_get_priority(&a, p->body) == priority)
                 tend(d, s, view, state, p);
     if (s->now.mono < d->revisit_at)
         return;
@@ -469,6 +467,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
         leader_explain(d, s, view, state);
         return;
     }
+    d->uses_claims = view_voters_speak(view, d->conf, VIEW_SPEAKS_CLAIMS);
     forget_old_proposals(d, s);
     agree_on_roots(d, s, view, state);
     leader_runs_forget_ended(d, state);

@@ -11,6 +11,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "agent/core/arbiter/admission.h"
 #include "agent/core/base/step.h"
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
@@ -136,10 +137,9 @@ bool leader_preview(struct leader *d, struct step *s, const struct view *view,
 json_t *leader_objections(const struct leader *d, const struct step *s, const struct view *view,
                           const struct state *state, const struct plan *p);
 
-/* Why moves of a plan that people approved do not begin yet: a canary that rests, a hook that has
- * not said yes, as many moves in this hour as may be. 0: nothing holds them back. */
-int leader_held_back(const struct leader *d, const struct step *s, const struct view *view,
-                     const struct state *state, const struct plan *p, struct err *err);
+/* Finds what delays an approved plan: the arbiter, a hook, validation or a limit on concurrency. */
+void leader_find_obstacle(const struct leader *d, const struct step *s, const struct view *view,
+                          const struct state *state, const struct plan *p, struct admission *ret);
 
 /* Starts a plan's next migration without waiting for the next tick, if the plan has none running.
  * Call this after a log entry is committed or a worker has replied. */

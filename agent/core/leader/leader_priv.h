@@ -3,8 +3,9 @@
 #ifndef SKEIN_AGENT_CORE_LEADER_LEADER_PRIV_H
 #define SKEIN_AGENT_CORE_LEADER_LEADER_PRIV_H
 
+#include "agent/core/arbiter/admission.h"
+#include "agent/core/arbiter/proposal.h"
 #include "agent/core/leader/leader.h"
-#include "agent/core/leader/saturation.h"
 #include "agent/core/model/reservations.h"
 #include "planner/core/model/fleet_model.h"
 #include "proto/canon.h"
@@ -90,7 +91,6 @@ struct plan_runs {
     struct plan_body *body; /* shared with the plan */
     struct run **of_action; /* in the order of the actions; owned; NULL: not driven yet, or ended */
     json_t *sent_to;        /* {host: true}: these hosts were sent the body; owned */
-    bool is_interrupted;    /* see relief_interrupt_plans() */
 };
 
 /* Between two looks at newer files; one that finds none costs nothing. */
@@ -125,7 +125,8 @@ struct question {
     char *outcome;           /* owned */
     char *health;            /* owned; JSON or NULL */
     json_t *refused;         /* owned; of the last outcome, or NULL */
-    bool without_wakes;      /* for one evaluation; see relief_waits_for_boot() */
+    struct planning_terms terms; /* of a policy's evaluation */
+    bool is_replanning;          /* the next evaluation keeps these terms */
 };
 
 /* A test run of a policy version in the worker, which shows whether the policy can plan drains. */
@@ -173,7 +174,7 @@ struct requests {
     char wave_person[128];     /* or, if both are "", who signed the site drain */
     msec wave_at;              /* mono: when the next site drain is examined */
     bool is_planning_start;    /* a task is making the plan for `nonce` */
-    size_t wave_turn;
+    size_t wave_turn, return_turn;
     char wave_order[HASH_HEX_SIZE];  /* the site drain that was examined last ... */
     char wave_obstacle[ERR_MSG_MAX]; /* ... and why it got no wave, or "" */
 };
@@ -252,6 +253,8 @@ struct leader {
     uint64_t term;
     msec roots_at; /* mono: when roots are looked at again */
     bool leads;
+    bool uses_claims;       /* all voters support them; see state/exclusion.h */
+    unsigned slot_priority; /* in this tick, only work of this priority or better takes a slot */
     char leader[HV_NAME_MAX];
     struct proposal *proposals;
     size_t n_proposals, cap_proposals;
@@ -316,7 +319,7 @@ struct purpose {
     const struct plan_request *request; /* NULL when making or validating a policy's plan */
     bool drains;                        /* the snapshot is for the drain policy */
     bool asked;                         /* a user requested the migration of a specific VM */
-    bool without_wakes;                 /* no host in standby can be used */
+    struct planning_terms terms;
 };
 
 /* ---- leader/rule_watch.c ---- */
@@ -344,10 +347,8 @@ char *leader_explain_drain_policy_conflict(const struct leader *d, const struct 
 void leader_reserve_capacity_for_plans(const struct leader *d, const struct view *view,
                                        const struct state *state);
 /* Adds the capacity that other plans reserve to the snapshot for a new plan. */
-void leader_add_reservations_to_snapshot(const struct view *view, const struct state *state,
-                                         const struct purpose *purpose, json_t *snapshot);
-/* Returns true if an open plan of this policy reserves capacity against other plans. */
-bool leader_policy_plan_reserves_capacity(const struct state *state, const char *policy);
+void leader_add_reservations_to_snapshot(const struct arbiter *a, const struct purpose *purpose,
+                                         json_t *snapshot);
 
 /* ---- leader/leader.c ---- */
 
@@ -365,9 +366,8 @@ void leader_change(struct leader *d, struct step *s, const struct plan *p, Skein
 /* Text for an entry: without control characters, short, cut between characters. To be freed. */
 char *leader_text(const char *text);
 void leader_action_key(char key[LEADER_KEY_SIZE], const char *plan, const char *action);
-/* The running plan that one of these VMs is part of, other than p (which may be NULL). */
-const struct plan *leader_vms_busy(const struct state *state, const struct plan_body *body,
-                                   const struct plan *p, const char **ret_vm);
+struct arbiter leader_get_arbiter(const struct leader *d, const struct step *s,
+                                  const struct view *view, const struct state *state);
 
 /* ---- leader/idle.c ---- */
 
@@ -383,13 +383,6 @@ void leader_origins(const struct state *state, const struct plan_body *body, Ske
 /* Records the migrations that hosts have seen happen outside Skein. */
 void leader_manual_moves(struct leader *d, struct step *s, const struct view *view,
                          const struct state *state);
-
-/* ---- leader/compose.c ---- */
-
-/* Why a policy's plan (self; NULL: it is not one yet) makes way for another that stands; to be
- * freed. NULL: it need not. */
-char *leader_gives_way(const struct leader *d, const struct state *state,
-                       const struct plan_body *body, const struct plan *self);
 
 /* ---- leader/policies.c ---- */
 
@@ -528,12 +521,6 @@ int leader_power_agreement(const struct drive *v);
 /* What is known of a host that sleeps, for whoever wakes it; or NULL. */
 const Skein__HostCapability *leader_sleeper(const struct drive *v);
 
-/* ---- leader/hour.c ---- */
-
-/* May this approved plan begin now, or ERR_LIMIT: more would move within an hour than may? */
-int leader_hour_allows(const struct leader *d, const struct step *s, const struct view *view,
-                       const struct state *state, const struct plan *p, struct err *err);
-
 /* ---- leader/hooks.c ---- */
 
 /* May this move have a permit, by the hooks? 0; ERR_DENIED: no; ERR_UNAVAILABLE: not yet. */
@@ -545,6 +532,8 @@ bool leader_hooks_told(struct leader *d, struct step *s, const struct view *view
                        const struct state *state, const struct plan *p);
 /* ERR_DENIED: they said no when they were told. */
 int leader_hooks_vetoed(const struct leader *d, const struct plan *p, struct err *err);
+/* Returns the last answer of a hook that is delaying the plan, or 0. */
+int leader_hooks_hold(const struct leader *d, const struct plan *p, struct err *err);
 void leader_hooks_forget_ended(struct leader *d, const struct state *state);
 
 /* ---- leader/validate.c ---- */

@@ -5,7 +5,6 @@
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/relief.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/model/connectivity.h"
 #include "planner/core/model/manager.h"
@@ -241,6 +240,8 @@ static bool drain_has_room(const struct drive *v)
     const Skein__HostAdmin *drain = admin_host(state_admin(v->state), v->i->move->from);
     if (drain == NULL || !drain->has_concurrency || drain->drain == NULL)
         return true;
+    if (v->pass->priority < work_get(WORK_DRAIN)->priority)
+        return true;
     unsigned live = 0;
     for (size_t i = 0; i < v->pass->n_live; i++)
         live += same_drain(v, v->pass->live[i].item->move->from, drain);
@@ -296,6 +297,8 @@ static const char *reached_limit(const struct drive *v)
         return NULL;
     const struct node_conf *c = v->d->conf;
     const struct migration_choice *how = &v->i->move->how;
+    if (v->pass->priority > v->d->slot_priority)
+        return "a more urgent plan, which gets the next migration slot";
     struct places n = count_places(v);
     if (!drain_has_room(v) || (how->concurrent > 0 && !rolling_step_has_room(v, n)))
         return "the concurrency of its drain or step";
@@ -393,15 +396,6 @@ static void wait_for_hosts(const struct drive *v)
     leader_found(v, CANCELLED, ERR_UNAVAILABLE, text, "");
 }
 
-/* By people's orders. What has not had a permit yet waits for a freeze's end; the rest is final. */
-static bool is_forbidden(const struct drive *v, struct err *err)
-{
-    return admin_check_move(state_admin(v->state), v->p->body, v->i->move, v->p->made_at,
-                            v->s->now.wall, err) < 0 ||
-           library_check_policy_may_run_plan(state_library(v->state), v->p->body->policy,
-                                             v->p->body->class, err) < 0;
-}
-
 static const char *domain_of(const struct drive *v, const char *host)
 {
     const struct view_host *h = view_find(v->view, host);
@@ -436,15 +430,17 @@ static bool long_gone(const struct drive *v, const char *host)
            view_silence(h, v->s->now) >= timer_timeout(&v->s->now, LEADER_HELD_UP_MS);
 }
 
-/* A policy makes no new plan while this one runs, although other hosts may need its relief. */
-static bool delays_relief(const struct drive *v)
+/* An open plan occupies the scope of its policy, and its permits occupy migration slots. */
+static bool delays_other_work(const struct drive *v)
 {
-    const struct saturation *saturation = &v->d->saturation;
-    if (v->p->body->policy[0] == '\0')
-        return false;
-    if (strcmp(v->p->body->class, "thermal") == 0)
+    if (work_of(v->p->body)->scope == SCOPE_HOSTS || work_of(v->p->body)->scope == SCOPE_DRAIN)
         return true;
-    for (size_t i = 0; i < saturation->n_hosts; i++)
+    FOR_EACH_PLAN (other, v->state)
+        if (other != v->p && other->state == SKEIN__PLAN_STATE__PLAN_ONGOING &&
+            plan_item_live(v->i))
+            return true;
+    const struct saturation *saturation = &v->d->saturation;
+    for (size_t i = 0; v->p->body->policy[0] != '\0' && i < saturation->n_hosts; i++)
         if (reachable(v, saturation->hosts[i].name))
             return true;
     return false;
@@ -462,21 +458,7 @@ bool leader_holds_up_others(const struct drive *v)
             reachable(v, later->from) && reachable(v, later->to) && !may_rest_on(v, later, m))
             return true;
     }
-    return p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING || delays_relief(v);
-}
-
-/* By the gate rules: within a window, and after the canary has rested. A canary that failed ends
- * the others. */
-static bool is_time(const struct drive *v)
-{
-    struct err err;
-    if (!v->pass->is_in_window)
-        return false;
-    if (state_gate_canary(v->state, v->p, v->i, v->s->now.wall, &err) == 0)
-        return true;
-    if (err.code == ERR_CANCELLED)
-        leader_found(v, CANCELLED, ERR_CANCELLED, err.msg, "");
-    return false;
+    return p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING || delays_other_work(v);
 }
 
 /* By the hooks that gate rules name. */
@@ -510,39 +492,80 @@ static bool waits_for_manager(const struct drive *v)
     return gives_up || now - v->run->manager_since < v->d->conf->action_timeout;
 }
 
-void leader_drive_pending(const struct drive *v)
+/* A backup can take hours, and the policy can choose another VM only after this plan. */
+static int check_relief_can_wait(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    if (v->run->invalid.code == ERR_OK || m->type != PLAN_MIGRATE ||
+        !work_of(v->p->body)->is_preference)
+        return 0;
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    bool is_blocked = vm != NULL && vm->n_blockers > 0;
+    if (is_blocked && saturation_is_confirmed(saturation_find(&v->d->saturation, m->from), v->s))
+        return err_set(err, ERR_CANCELLED, "the relief of %s cannot wait: %s", m->from,
+                       v->run->invalid.msg);
+    return 0;
+}
+
+static int check_earlier_steps(const struct drive *v, struct err *err)
 {
     const struct plan_item *earlier = rests_on(v);
+    if (earlier == NULL || v->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING)
+        return 0;
+    if (plan_move_is_power(earlier->move))
+        return err_set(err, ERR_CONFLICT, "host %s did not %s", earlier->move->vm,
+                       earlier->move->type == PLAN_WAKE ? "wake" : "go to sleep");
+    return err_set(err, ERR_CONFLICT, "VM %s stayed on %s", earlier->move->vm, earlier->move->from);
+}
+
+static void permit_if_valid(const struct drive *v)
+{
+    if (!hooks_allow(v))
+        return;
+    if (leader_validate(v)) {
+        propose_permit(v);
+        return;
+    }
+    /* Less urgent work must not take the free slot while a worker validates this migration. */
+    if (v->i->move->type == PLAN_MIGRATE && v->run->invalid.code == ERR_OK)
+        v->d->slot_priority = MIN(v->d->slot_priority, v->pass->priority);
+}
+
+void leader_drive_pending(const struct drive *v)
+{
+    struct admission admission;
     struct err err;
     v->run->limit = NULL;
     v->run->is_ready = false;
-    if (v->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING)
-        leader_found(v, CANCELLED, ERR_CANCELLED, "the plan was cancelled", "");
-    else if (earlier != NULL) {
-        if (plan_move_is_power(earlier->move))
-            err_set(&err, ERR_CONFLICT, "host %s did not %s", earlier->move->vm,
-                    earlier->move->type == PLAN_WAKE ? "wake" : "go to sleep");
-        else
-            err_set(&err, ERR_CONFLICT, "VM %s stayed on %s", earlier->move->vm,
-                    earlier->move->from);
-        leader_found(v, CANCELLED, ERR_CONFLICT, err.msg, "");
+    if (leader_action_busy(v))
+        return;
+    if (check_earlier_steps(v, &err) < 0 || check_relief_can_wait(v, &err) < 0) {
+        leader_found(v, CANCELLED, err.code, err.msg, "");
+        return;
     }
-    if (v->p->state != SKEIN__PLAN_STATE__PLAN_ONGOING || earlier != NULL)
+    admission_decide_action(&v->pass->arbiter, v->p, &v->pass->admission, v->i, &admission);
+    if (admission.verdict == ADMISSION_CANCEL) {
+        leader_found(v, CANCELLED, admission.why.code, admission.why.msg, "");
         return;
-    if (v->pass->approval.code != ERR_OK)
-        leader_found(v, CANCELLED, ERR_EXPIRED, v->pass->approval.msg, "");
-    else if (leader_action_busy(v) || v->pass->is_frozen || !retry_due(v) || !is_time(v))
+    }
+    if (admission.verdict == ADMISSION_WAIT) {
+        if (v->i->move->type == PLAN_MIGRATE)
+            (void)is_in_place(v); /* skips the action if other work has moved the VM */
         return;
-    else if (is_forbidden(v, &err) || relief_check_pending_action(v, &err) < 0)
-        leader_found(v, CANCELLED, ERR_CANCELLED, err.msg, "");
-    else if (!is_in_place(v) || !hosts_reachable(v))
+    }
+    if (!retry_due(v))
+        return;
+    if (!is_in_place(v) || !hosts_reachable(v)) {
         wait_for_hosts(v);
-    else {
-        v->run->blocked_since = 0;
-        v->run->is_ready = !waits_for_manager(v) && (v->run->limit = reached_limit(v)) == NULL;
-        if (v->run->is_ready && hooks_allow(v) && leader_validate(v))
-            propose_permit(v);
+        return;
     }
+    v->run->blocked_since = 0;
+    if (waits_for_manager(v))
+        return;
+    v->run->limit = reached_limit(v);
+    v->run->is_ready = v->run->limit == NULL;
+    if (v->run->is_ready)
+        permit_if_valid(v);
 }
 
 /* It did not start and cannot any more: try again, or give it up. */
@@ -562,8 +585,7 @@ void leader_retry(const struct drive *v)
     }
     bool again =
         plan_item_state(v->i) == PERMITTED && !r->stop &&
-        v->i->permit->attempt < (code == ERR_EXPIRED ? LEADER_ATTEMPTS_LATE : LEADER_ATTEMPTS) &&
-        v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING;
+        v->i->permit->attempt < (code == ERR_EXPIRED ? LEADER_ATTEMPTS_LATE : LEADER_ATTEMPTS);
     msec away = away_for(v);
     if (again && away > 0 && away < LEADER_RETURN_MS)
         return;
@@ -572,15 +594,15 @@ void leader_retry(const struct drive *v)
                            "the source never started the action");
         return;
     }
-    struct gate_verdict verdict;
-    struct err closed;
-    if (state_gate(v->state, v->p, v->s->now.wall, &verdict, &closed) < 0)
-        leader_found(v, CANCELLED, ERR_EXPIRED, closed.msg, "the source never started the action");
-    else if (state_gate_when(v->state, v->p, v->s->now.wall, &closed) < 0)
-        return; /* until the window opens again, or the approvals end */
-    else if (is_forbidden(v, &closed))
-        leader_found(v, CANCELLED, ERR_CANCELLED, closed.msg,
-                     "the source never started the action");
-    else if ((v->i->move->type != PLAN_START || start_is_due(v)) && leader_validate(v))
-        propose_permit(v);
+    struct admission admission;
+    admission_decide_action(&v->pass->arbiter, v->p, &v->pass->admission, v->i, &admission);
+    if (admission.verdict == ADMISSION_GO) {
+        if (v->i->move->type != PLAN_START || start_is_due(v))
+            permit_if_valid(v);
+        return;
+    }
+    /* An action that has to wait gives its migration slot and its VM back. */
+    bool waits = admission.verdict == ADMISSION_WAIT;
+    leader_found(v, waits ? SKEIN__ACTION_STATE__ACTION_PENDING : CANCELLED, admission.why.code,
+                 admission.why.msg, "the source never started the action");
 }

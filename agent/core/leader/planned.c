@@ -2,6 +2,7 @@
  *
  * These reservations are derived from the replicated plans, so they are not stored. A migration
  * that has begun needs none, because every snapshot lists it as in flight. */
+#include "agent/core/arbiter/claims.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/leader/placement_model.h"
@@ -104,27 +105,25 @@ void leader_reserve_capacity_for_plans(const struct leader *d, const struct view
 
 /* ---- reservations that apply to other plans ---- */
 
-/* Returns true if other plans must respect the capacity that p reserves. That applies to every open
- * plan, except an "optimise" plan that is still waiting. */
-static bool binds_other_plans(const struct plan *p)
+/* Returns true if the snapshot has to include the capacity that p reserves. */
+static bool binds(const struct arbiter *a, const struct purpose *purpose, const struct plan *p)
 {
-    return !plan_state_ended(p->state) &&
-           (!plan_state_waits(p->state) || !work_of(p->body)->is_preference);
-}
-
-bool leader_policy_plan_reserves_capacity(const struct state *state, const char *policy)
-{
-    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
-        if (binds_other_plans(p) && strcmp(p->body->policy, policy) == 0)
-            return true;
-    return false;
+    bool is_own = text_is(purpose->policy, p->body->policy);
+    /* A new plan replaces its policy's waiting plan, and runs beside the approved ones. */
+    if (purpose->terms.priority != 0)
+        return !(is_own && plan_state_waits(p->state)) &&
+               claims_bind_capacity(a, p, purpose->terms.priority);
+    unsigned priority = purpose->drains ? work_get(WORK_DRAIN)->priority : WORK_PRIORITY_LAST;
+    return !is_own && claims_bind_capacity(a, p, priority);
 }
 
 /* Returns true if the new plan concerns this VM, whose old reservation must then be ignored. */
 static bool is_subject(const struct state *state, const struct purpose *purpose,
-                       const struct plan_move *move)
+                       const struct plan *p, const struct plan_move *move)
 {
     const struct plan_request *request = purpose->request;
+    if (text_is(purpose->policy, p->body->policy))
+        return false; /* that plan has another scope */
     if (purpose->drains && admin_drains(state_admin(state), move->from))
         return true;
     if (request == NULL)
@@ -135,20 +134,21 @@ static bool is_subject(const struct state *state, const struct purpose *purpose,
            json_list_contains(json_object_get(request->order, "hosts"), move->from);
 }
 
-void leader_add_reservations_to_snapshot(const struct view *view, const struct state *state,
-                                         const struct purpose *purpose, json_t *snapshot)
+void leader_add_reservations_to_snapshot(const struct arbiter *a, const struct purpose *purpose,
+                                         json_t *snapshot)
 {
+    const struct view *view = a->view;
+    const struct state *state = a->state;
     _cleanup_json_ json_t *list = json_array();
     if (purpose->request != NULL && purpose->request->kind == PLAN_KIND_RESTART)
         return; /* an HA restart ignores the reservations of all plans */
     json_array_extend(list, json_object_get(snapshot, "reservations"));
     FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
-        if (!binds_other_plans(p) ||
-            (purpose->policy != NULL && strcmp(p->body->policy, purpose->policy) == 0))
+        if (!binds(a, purpose, p))
             continue;
         for (size_t k = 0; k < p->body->n_moves; k++) {
             const struct plan_move *move = p->items[k].move;
-            if (!reserves(p, &p->items[k]) || is_subject(state, purpose, move) ||
+            if (!reserves(p, &p->items[k]) || is_subject(state, purpose, p, move) ||
                 view_find(view, move->to) == NULL)
                 continue;
             const Skein__VmDetail *vm = find_vm(view, move);

@@ -2,6 +2,7 @@
  * VMs that come home to a host that was restored, and the waves of site drains. */
 #include <stdio.h>
 
+#include "agent/core/arbiter/claims.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/leader/start_plan.h"
@@ -82,18 +83,20 @@ static bool returning(const struct step *s, const struct state *state, const cha
     return false;
 }
 
-/* A restored host to which VMs are still to come home. */
-static const Skein__HostAdmin *next_return(const struct leader *d, const struct step *s,
+/* Returns a restored host whose VMs have yet to return. The hosts take turns, so that a VM that
+ * cannot return does not delay the other hosts. */
+static const Skein__HostAdmin *next_return(struct leader *d, const struct step *s,
                                            const struct state *state)
 {
     Skein__HostAdmin *const *hosts;
     size_t n = admin_hosts(state_admin(state), &hosts);
     for (size_t i = 0; i < n && s->now.mono >= d->return_at; i++) {
+        const Skein__HostAdmin *host = hosts[d->requests.return_turn++ % n];
         char key[LEADER_KEY_SIZE];
-        leader_return_key(key, hosts[i]->host);
-        if (hosts[i]->state == SKEIN__HOST_STATE__HOST_UP && hosts[i]->n_departures > 0 &&
-            !leader_busy(d, key) && !returning(s, state, hosts[i]->host))
-            return hosts[i];
+        leader_return_key(key, host->host);
+        if (host->state == SKEIN__HOST_STATE__HOST_UP && host->n_departures > 0 &&
+            !leader_busy(d, key) && !returning(s, state, host->host))
+            return host;
     }
     return NULL;
 }
@@ -319,6 +322,7 @@ void leader_requests_heard(struct leader *d, struct step *s, const struct view *
                            const char *nothing, const struct evaluated *answer)
 {
     struct question *q = &d->requests.q;
+    const struct arbiter a = leader_get_arbiter(d, s, view, state);
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     struct err err;
     if (d->requests.nonce[0] == '\0' && d->requests.home[0] == '\0')
@@ -334,7 +338,8 @@ void leader_requests_heard(struct leader *d, struct step *s, const struct view *
         leader_body_refused(d, s, q, NULL, &err);
         end(d, s, err.msg);
     } else if (check_group(state, state_request(state, d->requests.nonce), body, s->now.wall,
-                           &err) < 0) {
+                           &err) < 0 ||
+               claim_check(claims_find_against_plan(&a, body), &err) < 0) {
         q->failures = 0;
         leader_outcome(q, s, err.msg);
         end(d, s, err.msg);

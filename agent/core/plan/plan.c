@@ -162,6 +162,15 @@ struct plan_item *plan_item(const struct plan *p, const char *action)
     return move != NULL ? &p->items[move - p->body->moves] : NULL;
 }
 
+const struct plan_item *plan_next_item_of_subject(const struct plan *p,
+                                                  const struct plan_move *like,
+                                                  const struct plan_item *previous)
+{
+    const struct plan_move *move =
+        plan_body_next_of_subject(p->body, like, previous != NULL ? previous->move : NULL);
+    return move != NULL ? &p->items[move - p->body->moves] : NULL;
+}
+
 /* Only the votes of a rollback name another plan. */
 const char *plan_rolls_back(const struct plan *p)
 {

@@ -166,6 +166,13 @@ int plan_invariant(const struct plan *p, struct err *err);
 /* The ID of the plan that p rolls back, or NULL. */
 const char *plan_rolls_back(const struct plan *p);
 struct plan_item *plan_item(const struct plan *p, const char *action); /* or NULL */
+/* As plan_body_next_of_subject(), for the actions of a stored plan. */
+const struct plan_item *plan_next_item_of_subject(const struct plan *p,
+                                                  const struct plan_move *like,
+                                                  const struct plan_item *previous);
+#define FOR_EACH_ITEM_OF_SUBJECT(item, p, like)                                                    \
+    for (const struct plan_item *item = NULL;                                                      \
+         (item = plan_next_item_of_subject(p, like, item)) != NULL;)
 Skein__ActionState plan_item_state(const struct plan_item *i);
 /* A permit was committed and the action has not ended: it takes a place within the limits. */
 bool plan_item_live(const struct plan_item *i);

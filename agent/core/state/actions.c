@@ -1,6 +1,7 @@
 /* state/actions.c - permits, what a voter confirms of them, and what sources report. */
 #include "agent/core/ha/restart.h"
 #include "agent/core/state/backoff.h"
+#include "agent/core/state/exclusion.h"
 #include "agent/core/state/state_priv.h"
 
 /* ---- permits ---- */
@@ -71,6 +72,8 @@ int state_apply_permit(struct state *st, const Skein__Permit *t, struct err *err
     if (i == NULL)
         return err_set(err, ERR_NOT_FOUND, "plan %s has no action %s", p->body->id, t->action);
     if (check_permit_plan(st, p, i, t, err) < 0 || check_permit_action(st, i, t, err) < 0)
+        return -(int)err->code;
+    if (st->last.with_claims && claim_check(exclusion_find_permit(st, p, i->move), err) < 0)
         return -(int)err->code;
     if (plan_item_returned(i))
         skein__action_report__free_unpacked(TAKE_PTR(i->report), NULL);

@@ -1,5 +1,6 @@
 /* state/plans.c - plans enter the state and change; what a planner may make of one by its word. */
 #include "agent/core/orders/start_request.h"
+#include "agent/core/state/exclusion.h"
 #include "agent/core/state/state_priv.h"
 
 void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char *reason)
@@ -11,24 +12,11 @@ void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char
     st->last.to = to;
 }
 
-/* A VM belongs to one running plan at a time. A restart does not wait for a plan that the failure
- * of a host has left unfinished: its claim keeps the VM from running twice. */
 static int check_vms_free(const struct state *st, const struct plan *p, struct err *err)
 {
-    for (size_t i = 0; i < st->n_plans && !plan_class_never_waits(p->body->class); i++) {
-        const struct plan *o = st->plans[i];
-        if (o == p || !plan_state_running(o->state))
-            continue;
-        for (size_t k = 0; k < p->body->n_moves; k++)
-            for (const struct plan_move *m = NULL;
-                 (m = plan_body_next_of_subject(o->body, &p->body->moves[k], m)) != NULL;)
-                if (!start_request_may_await_power_action(p->body, m))
-                    return err_set(err, ERR_CONFLICT,
-                                   "%s %s is already part of plan %s, which is %s",
-                                   plan_move_what(&p->body->moves[k]), p->body->moves[k].vm,
-                                   o->body->id, plan_state_name(o->state));
-    }
-    return 0;
+    if (st->last.with_claims)
+        return 0; /* each permit is checked instead */
+    return claim_check(exclusion_find_lock(st, p->body), err);
 }
 
 static int check_put(const struct state *st, const Skein__PlanPut *put, struct err *err)

@@ -73,6 +73,7 @@ struct state_change {
     enum state_change_kind kind;
     uint64_t index, term;
     msec at;
+    bool with_claims;                /* see exclusion.h */
     char plan[PLAN_ID_SIZE];         /* "" where none is concerned */
     char action[PLAN_ACTION_ID_MAX]; /* PERMIT, REPORT */
     bool repeated;                   /* REPORT: it was known already; nothing changed */

@@ -161,11 +161,8 @@ static int why_plan(struct why *w, const char *word, struct err *err)
     else if (text_at(plan, "gate.delay.until") != NULL)
         why_add_line(w, "It cannot start before %.19sZ, because %s.",
                      text_at(plan, "gate.delay.until"), text_of(plan, "gate.delay.reason"));
-    const json_t *breaker =
-        json_find_object_by_string(json_at(w->status, "health"), "code", "SKEIN_BREAKER_OPEN");
-    if (breaker != NULL && policy[0] != '\0' && !plan_has_ended(text_of(plan, "state")))
-        why_add_line(w, "Policies and drains start no migration, because %s.",
-                     text_of(breaker, "message"));
+    if (text_at(plan, "gate.blocked_by") != NULL)
+        why_suggest_command(w, SHELL("skein why %s", text_at(plan, "gate.blocked_by")));
     if (text_at(plan, "gate.message") != NULL)
         why_add_line(w, "It waits: %s", text_at(plan, "gate.message"));
     if (json_array_size(json_at(plan, "differs")) > 0) {

@@ -215,6 +215,11 @@ enum fit_code fit_suggest_relaxing_rule(struct fit_refusal *ret, enum fit_code c
 static enum fit_code refuse_kept(const struct model_vm *vm, const struct model_rule *keep,
                                  struct fit_refusal *ret)
 {
+    if (starts_with(keep->name, MODEL_CLAIM)) {
+        const char *plan = keep->name + strlen(MODEL_CLAIM);
+        return fit_refuse(ret, FIT_IN_FLIGHT, "%s has to wait for plan %.*s", vm_label(vm),
+                          (int)strcspn(plan, "/"), plan);
+    }
     size_t n = strlen(MODEL_BACK_OFF);
     if (strncmp(keep->name, MODEL_BACK_OFF, n) == 0) { /* nobody's rule: none can be removed */
         enum fit_code c = fit_refuse(ret, FIT_BACK_OFF, "%s", keep->name + n);

@@ -62,6 +62,9 @@ enum vm_state {
 /* So begin the names of rules that keep a VM where it is because its last moves failed. Each
  * snapshot has its own; what people ask for by name goes over them. */
 #define MODEL_BACK_OFF "back-off: "
+/* A rule named "claim: PLAN/NUMBER" keeps VMs in place because that plan is responsible for them.
+ */
+#define MODEL_CLAIM "claim: "
 
 /* So begins the blocker of a VM on whose disk a block job runs: it passes, the others do not. */
 #define MODEL_BLOCK_JOB "a block job"

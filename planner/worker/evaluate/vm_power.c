@@ -81,6 +81,8 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
         return fit_refuse(ret, FIT_SOURCE_STATE, "%s is on %s, which is %s", name, host->name,
                           host_state_name(host->state));
     const char *keep = vm->keep_rule != MODEL_NONE ? e->model->rules[vm->keep_rule].name : "";
+    if (starts_with(keep, MODEL_CLAIM))
+        return fit_refuse(ret, FIT_IN_FLIGHT, "%s has to wait for another plan", name);
     if (vm->state == VM_RUNNING && strncmp(keep, MODEL_BACK_OFF, strlen(MODEL_BACK_OFF)) == 0)
         return fit_refuse(ret, FIT_BACK_OFF, "%s", keep + strlen(MODEL_BACK_OFF));
     return FIT_OK;

@@ -8,10 +8,10 @@
 #include <stdio.h>
 
 #include "agent/core/api/api.h"
+#include "agent/core/arbiter/saturation.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/leader/protection.h"
-#include "agent/core/leader/saturation.h"
 #include "agent/core/leader/wake_duty.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -31,11 +31,11 @@ const Skein__Progress *leader_progress_of(const struct leader *d _unused_,
     return progress.has_percent ? &progress : NULL;
 }
 
-int leader_held_back(const struct leader *d _unused_, const struct step *s _unused_,
-                     const struct view *view _unused_, const struct state *state _unused_,
-                     const struct plan *p _unused_, struct err *err _unused_)
+void leader_find_obstacle(const struct leader *d _unused_, const struct step *s _unused_,
+                          const struct view *view _unused_, const struct state *state _unused_,
+                          const struct plan *p _unused_, struct admission *ret)
 {
-    return 0;
+    *ret = (struct admission){.verdict = ADMISSION_GO};
 }
 
 static bool preview_is_pending;

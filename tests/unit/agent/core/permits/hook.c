@@ -68,9 +68,10 @@ static void a_no_ends_the_move(void **state)
 
 static int held_back(struct world *w, struct err *err)
 {
-    int rc = -1;
-    WITH_STEP(w, w->leader, rc = leader_held_back(me->d, s, me->view, me->st, newest(w), err));
-    return rc;
+    struct admission obstacle;
+    WITH_STEP(w, w->leader, leader_find_obstacle(me->d, s, me->view, me->st, newest(w), &obstacle));
+    *err = obstacle.why;
+    return -(int)err->code;
 }
 
 static void a_wait_waits(void **state)

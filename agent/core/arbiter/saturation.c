@@ -1,4 +1,4 @@
-#include "agent/core/leader/saturation.h"
+#include "agent/core/arbiter/saturation.h"
 
 #include <stdio.h>
 

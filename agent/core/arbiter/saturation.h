@@ -2,8 +2,8 @@
  *
  * The input is the host summaries, which every agent receives. All voters track them, so that a
  * leader change does not restart the durations. */
-#ifndef SKEIN_AGENT_CORE_LEADER_SATURATION_H
-#define SKEIN_AGENT_CORE_LEADER_SATURATION_H
+#ifndef SKEIN_AGENT_CORE_ARBITER_SATURATION_H
+#define SKEIN_AGENT_CORE_ARBITER_SATURATION_H
 
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"

@@ -1,0 +1,228 @@
+#include "agent/core/arbiter/admission.h"
+
+#include "agent/core/arbiter/claims.h"
+#include "agent/core/arbiter/hourly_limit.h"
+#include "agent/core/orders/freeze.h"
+#include "agent/core/state/backoff.h"
+
+struct candidate {
+    const struct arbiter *a;
+    const struct plan *p;
+    const struct plan_item *item; /* NULL for the conditions of a plan */
+    msec wall;
+};
+
+struct condition {
+    const char *code;
+    enum admission_verdict verdict; /* if the check fails */
+    int (*check)(const struct candidate *c, struct admission *ret);
+};
+
+static bool has_started(const struct candidate *c)
+{
+    return plan_state_running(c->p->state);
+}
+
+static int report_claim(struct claim claim, struct admission *ret)
+{
+    ret->blocker = claim.holder;
+    return claim_check(claim, &ret->why);
+}
+
+/* ---- conditions of a plan ---- */
+
+static int check_cancelled(const struct candidate *c, struct admission *ret)
+{
+    if (c->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING)
+        return err_set(&ret->why, ERR_CANCELLED, "the plan was cancelled");
+    return 0;
+}
+
+static int check_paused(const struct candidate *c, struct admission *ret)
+{
+    if (has_started(c) && c->p->state != SKEIN__PLAN_STATE__PLAN_ONGOING)
+        return err_set(&ret->why, ERR_UNAVAILABLE, "a user has paused the plan");
+    return 0;
+}
+
+static int check_approval(const struct candidate *c, struct admission *ret)
+{
+    struct gate_verdict verdict;
+    struct err err;
+    if (state_gate(c->a->state, c->p, c->wall, &verdict, &err) < 0)
+        return err_set(&ret->why, ERR_EXPIRED, "%s", err.msg);
+    return 0;
+}
+
+/* A policy that proposes a relief has withdrawn its earlier optimisation. */
+static int check_replaced(const struct candidate *c, struct admission *ret)
+{
+    if (arbiter_get_kind(c->a, c->p->body) != WORK_OPTIMISE)
+        return 0;
+    FOR_EACH_PLAN_NEWEST_FIRST (newer, c->a->state) {
+        if (newer == c->p)
+            break;
+        if (plan_state_ended(newer->state) || strcmp(newer->body->policy, c->p->body->policy) != 0)
+            continue;
+        if (arbiter_get_kind(c->a, newer->body) == WORK_RELIEF) {
+            ret->blocker = newer;
+            return err_set(&ret->why, ERR_CANCELLED,
+                           "the relief of an overloaded host has priority");
+        }
+    }
+    return 0;
+}
+
+static int check_freeze(const struct candidate *c, struct admission *ret)
+{
+    const Skein__Freeze *freeze =
+        admin_find_freeze_blocking_plan(state_admin(c->a->state), c->p->body, c->wall);
+    if (freeze != NULL)
+        return err_set(&ret->why, ERR_UNAVAILABLE, "the cluster is frozen by %s",
+                       freeze->vote->person);
+    return 0;
+}
+
+static int check_window(const struct candidate *c, struct admission *ret)
+{
+    return state_gate_when(c->a->state, c->p, c->wall, &ret->why);
+}
+
+static int check_breaker(const struct candidate *c, struct admission *ret)
+{
+    return breaker_check(c->a->state, work_kind_of(c->p->body), c->wall, &ret->why);
+}
+
+static int check_hourly_limit(const struct candidate *c, struct admission *ret)
+{
+    if (has_started(c))
+        return 0; /* all of its migrations were counted at the start */
+    return hourly_limit_check(c->a, c->p, &ret->why);
+}
+
+static int check_plan_claims(const struct candidate *c, struct admission *ret)
+{
+    if (has_started(c))
+        return 0; /* each action waits only for its own VM */
+    return report_claim(claims_find_against_plan(c->a, c->p->body), ret);
+}
+
+/* The first condition that fails decides. */
+static const struct condition plan_conditions[] = {
+    {"cancelled", ADMISSION_CANCEL, check_cancelled},
+    {"paused", ADMISSION_WAIT, check_paused},
+    {"approval-expired", ADMISSION_CANCEL, check_approval},
+    {"replaced", ADMISSION_CANCEL, check_replaced},
+    {"frozen", ADMISSION_WAIT, check_freeze},
+    {"window", ADMISSION_WAIT, check_window},
+    {"breaker", ADMISSION_WAIT, check_breaker},
+    {"hourly-limit", ADMISSION_WAIT, check_hourly_limit},
+    {"claimed", ADMISSION_WAIT, check_plan_claims},
+};
+
+/* ---- conditions of an action ---- */
+
+static int check_canary(const struct candidate *c, struct admission *ret)
+{
+    return state_gate_canary(c->a->state, c->p, c->item, c->wall, &ret->why);
+}
+
+static int check_canary_failure(const struct candidate *c, struct admission *ret)
+{
+    return check_canary(c, ret) == -ERR_CANCELLED ? -ERR_CANCELLED : 0;
+}
+
+static int check_action_claims(const struct candidate *c, struct admission *ret)
+{
+    return report_claim(claims_find_against_action(c->a, c->p, c->item->move), ret);
+}
+
+/* Checks holds, cordons, withdrawn drains and stopped policies. */
+static int check_user_commands(const struct candidate *c, struct admission *ret)
+{
+    const struct plan_body *body = c->p->body;
+    const struct state *state = c->a->state;
+    struct err err;
+    if (admin_check_move(state_admin(state), body, c->item->move, c->p->made_at, c->wall, &err) <
+            0 ||
+        library_check_policy_may_run_plan(state_library(state), body->policy, body->class, &err) <
+            0)
+        return err_set(&ret->why, ERR_CANCELLED, "%s", err.msg);
+    return 0;
+}
+
+static bool is_source(const struct plan_body *body, const char *host)
+{
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
+        if (m->type == PLAN_MIGRATE && strcmp(m->from, host) == 0)
+            return true;
+    return false;
+}
+
+/* A policy may choose a busy host on purpose, but not a load that came after its plan. */
+static int check_destination_load(const struct candidate *c, struct admission *ret)
+{
+    const struct plan_move *m = c->item->move;
+    if (m->type != PLAN_MIGRATE || !work_of(c->p->body)->is_preference)
+        return 0;
+    const struct saturated_host *destination = saturation_find(c->a->saturation, m->to);
+    if (!saturation_is_confirmed(destination, c->a->s) || is_source(c->p->body, m->to))
+        return 0;
+    if (c->a->s->now.mono - destination->began < c->wall - c->p->made_at)
+        return err_set(&ret->why, ERR_CANCELLED, "%s has become saturated", m->to);
+    return 0;
+}
+
+static const struct condition action_conditions[] = {
+    {"canary-failed", ADMISSION_CANCEL, check_canary_failure},
+    {"canary", ADMISSION_WAIT, check_canary},
+    {"forbidden", ADMISSION_CANCEL, check_user_commands},
+    {"claimed", ADMISSION_WAIT, check_action_claims},
+    {"saturated", ADMISSION_CANCEL, check_destination_load},
+};
+
+/* ---- the decision ---- */
+
+static void decide(const struct candidate *c, const struct condition *conditions, size_t n,
+                   struct admission *ret)
+{
+    *ret = (struct admission){.verdict = ADMISSION_GO};
+    for (size_t i = 0; i < n; i++)
+        if (conditions[i].check(c, ret) < 0) {
+            ret->verdict = conditions[i].verdict;
+            ret->code = conditions[i].code;
+            return;
+        }
+}
+
+void admission_decide_plan(const struct arbiter *a, const struct plan *p, struct admission *ret)
+{
+    const struct candidate c = {a, p, NULL, a->s->now.wall};
+    decide(&c, plan_conditions, ARRAY_SIZE(plan_conditions), ret);
+}
+
+void admission_decide_action(const struct arbiter *a, const struct plan *p,
+                             const struct admission *of_plan, const struct plan_item *item,
+                             struct admission *ret)
+{
+    const struct candidate c = {a, p, item, a->s->now.wall};
+    if (of_plan->verdict == ADMISSION_GO)
+        decide(&c, action_conditions, ARRAY_SIZE(action_conditions), ret);
+    else
+        *ret = *of_plan;
+}
+
+void admission_explain(const struct arbiter *a, const struct plan *p, struct admission *ret)
+{
+    admission_decide_plan(a, p, ret);
+    if (!plan_state_running(p->state))
+        return;
+    const struct admission of_plan = *ret;
+    unsigned step = plan_step(p);
+    for (size_t i = 0; i < p->body->n_moves && ret->verdict == ADMISSION_GO; i++) {
+        const struct plan_item *item = &p->items[i];
+        if (item->move->step == step &&
+            plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_PENDING)
+            admission_decide_action(a, p, &of_plan, item, ret);
+    }
+}

@@ -1,0 +1,131 @@
+#include "agent/core/arbiter/claims.h"
+
+#include "agent/core/orders/start_request.h"
+#include "proto/json_write.h"
+
+#define REPORT_DELAY_MS 6000 /* two observation periods of a host */
+
+static bool voters_lock_plans(const struct arbiter *a)
+{
+    return !view_voters_speak(a->view, a->s->conf, VIEW_SPEAKS_CLAIMS);
+}
+
+/* Returns true if the action has not ended, and its plan is going to carry it out. */
+static bool is_open(const struct plan *p, const struct plan_item *item)
+{
+    if (plan_item_live(item))
+        return true;
+    return p->state == SKEIN__PLAN_STATE__PLAN_ONGOING && !plan_action_ended(plan_item_state(item));
+}
+
+/* The source may still list a VM that has just left it. */
+static bool awaits_source_report(const struct arbiter *a, const struct plan_item *item)
+{
+    const struct plan_move *m = item->move;
+    if (m->type != PLAN_MIGRATE || plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+        return false;
+    return is_within(a->s->now.wall, (msec)item->report->ended_at_ms, REPORT_DELAY_MS) &&
+           view_vm_on(a->view, m->from, m->uuid) != NULL;
+}
+
+static bool has_open_action(const struct plan *p, const struct plan_move *subject)
+{
+    FOR_EACH_ITEM_OF_SUBJECT (item, p, subject)
+        if (is_open(p, item))
+            return true;
+    return false;
+}
+
+struct claim claims_find_against_plan(const struct arbiter *a, const struct plan_body *body)
+{
+    if (voters_lock_plans(a))
+        return exclusion_find_lock(a->state, body);
+    if (work_of(body)->never_waits)
+        return (struct claim){0};
+    unsigned priority = arbiter_get_priority(a, body);
+    FOR_EACH_PLAN (other, a->state) {
+        if (!plan_state_running(other->state))
+            continue;
+        bool goes_first = arbiter_get_priority(a, other->body) <= priority;
+        for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
+            bool must_wait = goes_first;
+            if (plan_move_is_power(m))
+                must_wait = !start_request_may_await_power_action(body, m);
+            if (must_wait && has_open_action(other, m))
+                return (struct claim){other, m};
+        }
+    }
+    return (struct claim){0};
+}
+
+static bool precedes(const struct arbiter *a, const struct plan *other, bool is_older,
+                     const struct plan *p)
+{
+    unsigned theirs = arbiter_get_priority(a, other->body), own = arbiter_get_priority(a, p->body);
+    return theirs < own || (theirs == own && is_older);
+}
+
+struct claim claims_find_against_action(const struct arbiter *a, const struct plan *p,
+                                        const struct plan_move *move)
+{
+    /* Validation orders the power actions of running plans (leader/needed.h). */
+    if (work_of(p->body)->never_waits || plan_move_is_power(move))
+        return (struct claim){0};
+    bool is_older = true;
+    FOR_EACH_PLAN (other, a->state) {
+        if (other == p)
+            is_older = false;
+        if (other == p || !plan_state_running(other->state))
+            continue;
+        FOR_EACH_ITEM_OF_SUBJECT (item, other, move) {
+            bool is_under_way = plan_item_live(item) || awaits_source_report(a, item);
+            if (is_under_way || (is_open(other, item) && precedes(a, other, is_older, p)))
+                return (struct claim){other, move};
+        }
+    }
+    return (struct claim){0};
+}
+
+bool claims_bind_capacity(const struct arbiter *a, const struct plan *p, unsigned priority)
+{
+    if (plan_state_ended(p->state))
+        return false;
+    if (plan_state_waits(p->state) && work_of(p->body)->is_preference)
+        return false;
+    return arbiter_get_priority(a, p->body) <= priority;
+}
+
+void claims_keep_vms(struct fleet_model *fleet, const struct plan *p, json_t *uuids)
+{
+    if (json_array_size(uuids) == 0) {
+        json_decref(uuids);
+        return;
+    }
+    json_t *rules = json_object_get(fleet->terms, "rules");
+    if (rules == NULL)
+        rules = json_put_array(fleet->terms, "rules");
+    /* One plan can need several rules, and their names must differ. */
+    json_t *name = json_sprintf(MODEL_CLAIM "%s/%zu", p->body->id, json_array_size(rules));
+    json_array_append_new(rules, json_pack("{s:o, s:s, s:s, s:o}", "name", name, "type", "keep",
+                                           "enforcement", "must", "vms", uuids));
+}
+
+void claims_mark_fleet(const struct arbiter *a, unsigned priority, struct fleet_model *fleet)
+{
+    bool is_locked = voters_lock_plans(a);
+    FOR_EACH_PLAN (p, a->state) {
+        if (!plan_state_running(p->state))
+            continue;
+        if (!is_locked && arbiter_get_priority(a, p->body) > priority)
+            continue; /* the fleet already lists the running migrations as in flight */
+        json_t *uuids = json_array();
+        for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves;
+             m++) {
+            if (plan_move_is_power(m) || plan_body_next_of_subject(p->body, m, NULL) != m)
+                continue;
+            if (is_locked || has_open_action(p, m))
+                json_array_append_new(uuids, json_string(m->uuid));
+        }
+        claims_keep_vms(fleet, p, uuids);
+    }
+}

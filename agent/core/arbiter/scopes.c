@@ -1,0 +1,211 @@
+#include "agent/core/arbiter/scopes.h"
+
+#include "agent/core/arbiter/claims.h"
+#include "proto/canon.h"
+
+static bool is_approved_plan_of(const struct plan *p, const char *policy)
+{
+    return !plan_state_ended(p->state) && !plan_state_waits(p->state) &&
+           strcmp(p->body->policy, policy) == 0;
+}
+
+const struct plan *scopes_find_approved_plan(const struct state *state, const char *policy)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (is_approved_plan_of(p, policy))
+            return p;
+    return NULL;
+}
+
+static bool has_migration(const struct plan_body *body)
+{
+    for (size_t i = 0; i < body->n_moves; i++)
+        if (body->moves[i].type == PLAN_MIGRATE)
+            return true;
+    return false;
+}
+
+static enum work_scope get_scope(const struct arbiter *a, const struct plan_body *body)
+{
+    enum work_scope scope = work_of(body)->scope;
+    /* A policy stops VMs in stages, and each stage depends on the effect of the previous one. */
+    if (scope == SCOPE_HOSTS && body->vm_power)
+        return SCOPE_POLICY;
+    /* Only the drain policy answers drain commands, and its wake-ups may serve any of them. */
+    if (scope == SCOPE_DRAIN && (!text_is(a->drain_policy, body->policy) || !has_migration(body)))
+        return SCOPE_POLICY;
+    return scope;
+}
+
+/* ---- drains ---- */
+
+/* Returns the ID of the command that drains the host, or NULL if the host is not being drained. */
+static const char *find_drain(const struct arbiter *a, const char *host)
+{
+    const struct admin *admin = state_admin(a->state);
+    if (!admin_drains(admin, host))
+        return NULL;
+    return or_empty(admin_host(admin, host)->drain);
+}
+
+/* Returns a new object that maps each drain with an approved plan to that plan's ID. */
+static json_t *list_occupied_drains(const struct arbiter *a)
+{
+    json_t *drains = json_object();
+    FOR_EACH_PLAN (p, a->state) {
+        if (!is_approved_plan_of(p, a->drain_policy))
+            continue;
+        for (size_t i = 0; i < p->body->n_moves; i++) {
+            const char *drain = find_drain(a, p->body->moves[i].from);
+            if (drain != NULL)
+                json_object_set_new(drains, drain, json_string(p->body->id));
+        }
+    }
+    return drains;
+}
+
+/* Returns the ID of the plan that occupies the host's drain, or NULL. */
+static const char *find_drain_plan(const struct arbiter *a, const json_t *occupied,
+                                   const char *host)
+{
+    const char *drain = find_drain(a, host);
+    return drain != NULL ? json_string_value(json_object_get(occupied, drain)) : NULL;
+}
+
+static bool has_unplanned_drain(const struct arbiter *a)
+{
+    _cleanup_json_ json_t *occupied = list_occupied_drains(a);
+    FOR_EACH_VIEW_HOST (host, a->view) {
+        bool needs_plan = find_drain(a, host->name) != NULL && view_active_vm(host) != NULL;
+        if (needs_plan && find_drain_plan(a, occupied, host->name) == NULL)
+            return true;
+    }
+    return false;
+}
+
+static bool shares_drain(const struct arbiter *a, const struct plan *p,
+                         const struct plan_body *body)
+{
+    _cleanup_json_ json_t *occupied = list_occupied_drains(a);
+    for (size_t i = 0; i < body->n_moves; i++)
+        if (text_is(find_drain_plan(a, occupied, body->moves[i].from), p->body->id))
+            return true;
+    return false;
+}
+
+/* A cordoned host still accepts no VM, but the drain policy does not empty it. */
+static void hide_occupied_drains(const struct arbiter *a, struct fleet_model *fleet)
+{
+    _cleanup_json_ json_t *occupied = list_occupied_drains(a);
+    FOR_EACH_FLEET_HOST (host, fleet) {
+        bool is_source = host->state == HOST_DRAINING || host->state == HOST_MAINTENANCE;
+        if (is_source && find_drain_plan(a, occupied, host->name) != NULL)
+            host->state = HOST_CORDONED;
+    }
+}
+
+/* ---- relieved hosts ---- */
+
+/* Returns a new set of the hosts that the plan relieves or puts into standby. */
+static json_t *list_relieved_hosts(const struct plan_body *body)
+{
+    json_t *hosts = json_object();
+    for (size_t i = 0; i < body->n_moves; i++)
+        if (body->moves[i].type != PLAN_WAKE)
+            json_object_set_new(hosts, body->moves[i].from, json_true());
+    return hosts;
+}
+
+static bool uses_relieved_host(const struct plan *p, const struct plan_body *body)
+{
+    _cleanup_json_ json_t *hosts = list_relieved_hosts(p->body);
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
+        if (json_object_get(hosts, m->from) != NULL || json_object_get(hosts, m->to) != NULL)
+            return true;
+    return false;
+}
+
+static void hide_relieved_hosts(const struct plan *p, struct fleet_model *fleet)
+{
+    _cleanup_json_ json_t *hosts = list_relieved_hosts(p->body);
+    json_t *uuids = json_array();
+    FOR_EACH_FLEET_VM (vm, fleet)
+        if (json_object_get(hosts, vm->home_name) != NULL)
+            json_array_append_new(uuids, json_string(vm->uuid));
+    claims_keep_vms(fleet, p, uuids);
+    FOR_EACH_FLEET_HOST (host, fleet) {
+        if (host->state == HOST_UP && json_object_get(hosts, host->name) != NULL)
+            host->state = HOST_CORDONED;
+        /* Which hosts can be spared depends on the outcome of the open plan. */
+        host->standby_allowed = TRI_NO;
+        host->stays_awake = "an earlier plan of this policy is still running";
+    }
+}
+
+/* ---- all scopes ---- */
+
+static bool is_any_host_saturated(const struct arbiter *a)
+{
+    for (size_t i = 0; i < a->saturation->n_hosts; i++)
+        if (saturation_is_confirmed(&a->saturation->hosts[i], a->s))
+            return true;
+    return false;
+}
+
+static bool leaves_other_work(const struct arbiter *a, const struct plan *p)
+{
+    enum work_scope scope = get_scope(a, p->body);
+    if (scope == SCOPE_HOSTS)
+        return true;
+    if (scope == SCOPE_DRAIN)
+        return has_unplanned_drain(a);
+    /* The policy may have a relief to propose, which is more urgent. */
+    return arbiter_get_kind(a, p->body) == WORK_OPTIMISE && is_any_host_saturated(a);
+}
+
+const struct plan *scopes_find_plan_occupying_policy(const struct arbiter *a, const char *policy)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, a->state)
+        if (is_approved_plan_of(p, policy) && !leaves_other_work(a, p))
+            return p;
+    return NULL;
+}
+
+static bool shares_scope(const struct arbiter *a, const struct plan *p,
+                         const struct plan_body *body)
+{
+    enum work_scope scope = get_scope(a, p->body);
+    if (scope != get_scope(a, body))
+        return true;
+    if (scope == SCOPE_DRAIN)
+        return shares_drain(a, p, body);
+    /* A plan that only switches hosts on or off depends on the outcome of the open plan. */
+    if (scope == SCOPE_HOSTS && has_migration(body))
+        return uses_relieved_host(p, body);
+    return true;
+}
+
+const struct plan *scopes_find_occupant(const struct arbiter *a, const struct plan_body *body)
+{
+    unsigned priority = arbiter_get_priority(a, body);
+    FOR_EACH_PLAN_NEWEST_FIRST (p, a->state) {
+        if (!is_approved_plan_of(p, body->policy) || arbiter_get_priority(a, p->body) > priority)
+            continue;
+        if (shares_scope(a, p, body))
+            return p;
+    }
+    return NULL;
+}
+
+void scopes_mark_fleet(const struct arbiter *a, const char *policy, unsigned priority,
+                       struct fleet_model *fleet)
+{
+    if (text_is(a->drain_policy, policy))
+        hide_occupied_drains(a, fleet);
+    FOR_EACH_PLAN (p, a->state) {
+        if (!is_approved_plan_of(p, policy) || arbiter_get_priority(a, p->body) > priority)
+            continue;
+        if (get_scope(a, p->body) == SCOPE_HOSTS)
+            hide_relieved_hosts(p, fleet);
+    }
+}
