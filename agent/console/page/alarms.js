@@ -24,7 +24,7 @@ const REMEDIES = [
   ['HA_INEFFECTIVE', () => pageButton('Sign again …', 'ha')],
   ['HOT_INLET HOT_CPU PART_FAILED', (about) => pageButton(`Drain ${about} …`, 'drain', about)],
   ['DRAIN_OVERDUE', (about) => pageButton('Show the drain', 'drain', about)],
-  ['NEEDS_OPERATOR', (about) => pageButton('Show the plan', 'plan', about)],
+  ['NEEDS_OPERATOR PLAN_STALLED', (about) => pageButton('Show the plan', 'plan', about)],
   ['BREAKER_OPEN BACKING_OFF', () => pageButton('Show the plans', 'plans')],
   ['POLICY_FAILS POLICY_BLOCKED', () => pageButton('Show the policies', 'policies')],
   ['ORDER_EXPIRES ORDER_EXPIRED ORDER_INEFFECTIVE', (about, view) => actionButton(`Make ${about} automatic`, `auto ${about}`, () => setMode(view, about, 'auto'))],

@@ -362,6 +362,11 @@ static void put_duty(const struct api_context *c, json_t *o, json_t *health)
                 "policy %s has been triggered for at least 15 minutes, but cannot move any VM: %s",
                 name, outcome);
     }
+    JSON_EACH (id, json_object_get(duty, "stalled_plans"))
+        add_health(health, CHECK_PLAN_STALLED, json_string_value(id),
+                   "plan %s is approved, but has made no progress for %d minutes",
+                   json_string_value(id), LEADER_STALLED_MS / 60000);
+    json_object_del(duty, "stalled_plans");
     json_object_update_new(o, duty);
 }
 

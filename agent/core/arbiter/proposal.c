@@ -6,6 +6,7 @@
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/state/automation.h"
+#include "proto/base/texts.h"
 
 #define RIVAL_MS 30000 /* one relief delays another for at most this long */
 

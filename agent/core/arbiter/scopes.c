@@ -1,6 +1,7 @@
 #include "agent/core/arbiter/scopes.h"
 
 #include "agent/core/arbiter/claims.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 static bool is_approved_plan_of(const struct plan *p, const char *policy)

@@ -178,6 +178,8 @@
     X(VM_METADATA, "warning", "a VM's Skein metadata cannot be parsed",                            \
       "on the VM's host, correct the metadata: virsh metadata @ https://skein.dev/domain/1 "       \
       "--edit --key skein --live --config")                                                        \
+    X(PLAN_STALLED, "warning", "an approved plan is making no progress",                           \
+      "check that its hosts are reachable, and run: skein why @")                                  \
     X(BREAKER_OPEN, "error", "too many migrations have failed",                                    \
       "for the causes, run: skein report")                                                         \
     X(BACKING_OFF, "warning", "a VM's migration has failed", "for the cause, run: skein report")   \

@@ -237,7 +237,7 @@ static bool is_further_attempt(const struct action *a, const Skein__Permit *perm
 {
     const Skein__Permit *known = a->record->permit;
     return a->state == EXEC_UNDONE && permit->id != NULL && strcmp(permit->id, known->id) != 0 &&
-           permit->issued_at_ms > known->issued_at_ms;
+           (permit->attempt > known->attempt || permit->issued_at_ms > known->issued_at_ms);
 }
 
 static bool answer_known(struct exec *e, struct step *s, const char *from, uint64_t id,

@@ -302,7 +302,8 @@ static int check_others(const struct reserve *r, const struct step *s, const str
         const Skein__VmDetail *here = view_vm_on(r->view, s->conf->host, record->uuid);
         bool arrived =
             here != NULL && reserve_takes_room(here) && here->state != SKEIN__VM_STATE__VM_INCOMING;
-        if (strcmp(record->uuid, move->uuid) == 0)
+        bool is_replaced = move->definition_digest != NULL && !is_start(record);
+        if (strcmp(record->uuid, move->uuid) == 0 && !is_replaced)
             return err_set(err, ERR_CONFLICT,
                            "%s already has a reservation on this host for action %s/%s", move->vm,
                            record->plan, record->action);
@@ -452,10 +453,23 @@ static void hold_admit(struct reserve *r, struct step *s, struct hold *h, const 
     hold_job(s, h, HV_ADMIT);
 }
 
+/* The voters confirm a restart only if the VM runs nowhere, so its migration cannot arrive. */
+static void drop_replaced_migration(struct reserve *r, struct step *s, const struct hold *start)
+{
+    for (size_t i = 0; is_start(start->record) && i < r->n; i++) {
+        struct hold *h = r->holds[i];
+        if (is_start(h->record) || strcmp(h->record->uuid, start->record->uuid) != 0)
+            continue;
+        hold_drop(r, s, h, "the VM is restarted instead");
+        return;
+    }
+}
+
 /* Counted on what the hypervisor says now: what was observed a moment ago may lack a VM that has
  * arrived since and whose reservation is released. */
-static void hold_confirmed(struct step *s, struct hold *h)
+static void hold_confirmed(struct reserve *r, struct step *s, struct hold *h)
 {
+    drop_replaced_migration(r, s, h);
     confirm_free(TAKE_PTR(h->confirm));
     h->state = HOLD_OBSERVE;
     hold_job(s, h, HV_OBSERVE);
@@ -560,7 +574,7 @@ static void tick_checking(struct reserve *r, struct step *s, struct hold *h)
     if (h->state == HOLD_CONFIRM) {
         enum confirm_outcome outcome = confirm_tick(h->confirm, s, r->state, r->term);
         if (outcome == CONFIRM_VALID)
-            hold_confirmed(s, h);
+            hold_confirmed(r, s, h);
         else if (confirm_why(h->confirm, outcome, &err) < 0)
             hold_refuse(r, s, h, &err);
         return;

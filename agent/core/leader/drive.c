@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/core/leader/drive_pass.h"
+#include "agent/core/leader/facts.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/power_log.h"
@@ -97,9 +98,15 @@ static bool is_restart(const struct drive *v)
     return v->i->move->definition_digest != NULL;
 }
 
+/* Returns true if the permit was issued by a clock that was ahead. */
+static bool is_postdated(const struct drive *v)
+{
+    return (msec)v->i->permit->issued_at_ms > v->s->now.wall + v->d->conf->clock_skew_limit;
+}
+
 static bool permit_expired(const struct drive *v)
 {
-    if (is_restart(v))
+    if (is_restart(v) || is_postdated(v))
         return v->s->now.mono - v->run->permit_since >= v->d->conf->permit_lifetime;
     return v->s->now.wall >= (msec)v->i->permit->expires_at_ms + v->d->conf->clock_skew_limit;
 }
@@ -125,10 +132,9 @@ static void ask_source(const struct drive *v)
         return;
     bool is_urgent = is_restart(v) && plan_item_state(v->i) == PERMITTED;
     r->next_ask = v->s->now.mono + (is_urgent ? RESTART_RESEND_MS : LEADER_RESEND_MS);
-    bool start =
-        plan_item_state(v->i) == PERMITTED && !r->stop &&
-        (is_restart(v) ? !permit_expired(v) : v->s->now.wall < (msec)v->i->permit->expires_at_ms) &&
-        v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING;
+    bool start = plan_item_state(v->i) == PERMITTED && !r->stop && !permit_expired(v) &&
+                 (is_restart(v) || v->s->now.wall < (msec)v->i->permit->expires_at_ms) &&
+                 v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING;
     Skein__StartAction question = SKEIN__START_ACTION__INIT;
     Skein__Request request = SKEIN__REQUEST__INIT;
     _cleanup_(freep) ProtobufCBinaryData *envelopes = plan_envelopes(v->p);
@@ -333,7 +339,7 @@ static void note_permit(const struct drive *v)
     if (strcmp(r->permit, v->i->permit->id) == 0)
         return;
     snprintf(r->permit, sizeof r->permit, "%s", v->i->permit->id);
-    r->not_started = r->lost = r->stop = false;
+    r->not_started = r->lost = r->stop = r->has_arrived = false;
     r->err = (struct err){0};
     r->n_asked = 0;
     memset(r->asked, 0, sizeof r->asked);
@@ -402,7 +408,8 @@ static void drive_live(const struct drive *v)
     char why[2 * HV_NAME_MAX + 64];
     note_permit(v);
     note_transient(v);
-    if (restart_has_failed(v) || waker_has_failed(v) || policy_wake_is_overdue(v))
+    if (facts_settle_action(v) || restart_has_failed(v) || waker_has_failed(v) ||
+        policy_wake_is_overdue(v))
         return;
     if (given_up(v, why, sizeof why)) {
         leader_found_cause(v, NEEDS_OPERATOR, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
@@ -431,8 +438,10 @@ static void drive_live(const struct drive *v)
 /* Is this end of a move known not to have the VM? One that was forgotten has nothing; to a planner
  * that has just begun, hosts are only not known yet. */
 static bool is_clear(const struct leader *d, const struct step *s, const struct view *view,
-                     const char *end, const char *uuid)
+                     const struct state *state, const char *end, const char *uuid)
 {
+    if (facts_host_is_off(view, state, end))
+        return true;
     const struct view_host *host = view_find(view, end);
     return host == NULL
                ? s->now.mono - d->began >= LEADER_HELD_UP_MS
@@ -442,7 +451,8 @@ static bool is_clear(const struct leader *d, const struct step *s, const struct 
 /* The one host where the VM of a move that needed an operator runs now; NULL: not known, or its
  * source, which sees both ends, will tell. */
 static const char *runs_at_last(const struct leader *d, const struct step *s,
-                                const struct view *view, const struct plan_item *item)
+                                const struct view *view, const struct state *state,
+                                const struct plan_item *item)
 {
     const struct plan_move *m = item->move;
     const struct view_host *host;
@@ -456,8 +466,8 @@ static const char *runs_at_last(const struct leader *d, const struct step *s,
                        item->report->evidence != NULL && item->report->evidence[0] != '\0';
     if ((at_source && source_said) || (arrived && view_find(view, m->from) != NULL))
         return NULL;
-    return (at_source || is_clear(d, s, view, m->from, m->uuid)) &&
-                   (arrived || is_clear(d, s, view, m->to, m->uuid))
+    return (at_source || is_clear(d, s, view, state, m->from, m->uuid)) &&
+                   (arrived || is_clear(d, s, view, state, m->to, m->uuid))
                ? host->name
                : NULL;
 }
@@ -467,11 +477,12 @@ void leader_revisit(struct leader *d, struct step *s, const struct view *view,
 {
     for (size_t i = 0; i < p->body->n_moves; i++) {
         const struct plan_item *item = &p->items[i];
-        const char *host =
-            plan_item_state(item) == NEEDS_OPERATOR ? runs_at_last(d, s, view, item) : NULL;
+        struct drive v = {d, s, view, state, p, item, NULL, NULL};
+        if (plan_item_state(item) != NEEDS_OPERATOR || facts_settle_late(&v))
+            continue;
+        const char *host = runs_at_last(d, s, view, state, item);
         if (host == NULL)
             continue;
-        struct drive v = {d, s, view, state, p, item, NULL, NULL};
         char text[2 * HV_NAME_MAX];
         bool stayed = strcmp(host, item->move->from) == 0;
         snprintf(text, sizeof text,
@@ -489,8 +500,7 @@ void leader_revisit(struct leader *d, struct step *s, const struct view *view,
 bool leader_has_just_migrated(const struct step *s, const struct plan_item *item)
 {
     return plan_item_state(item) == SUCCEEDED && item->move->type == PLAN_MIGRATE &&
-           sat_sub(s->now.wall, (msec)item->report->ended_at_ms) < LEADER_SEEN_MS &&
-           sat_sub((msec)item->report->ended_at_ms, s->now.wall) < LEADER_SEEN_MS;
+           is_within(s->now.wall, (msec)item->report->ended_at_ms, LEADER_SEEN_MS);
 }
 
 /* A command that follows the plan must find each VM on its destination. */

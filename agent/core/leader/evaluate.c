@@ -414,8 +414,8 @@ static bool anything_drains(const struct state *state)
 bool leader_lately(const struct step *s, msec wall, msec world_time)
 {
     msec world = hv_clock_at(&s->now.clock, wall);
-    return sat_sub(moment_world(&s->now), world) < world_time ||
-           sat_sub(s->now.wall, wall) < LEADER_SEEN_MS;
+    return is_within(moment_world(&s->now), world, world_time) ||
+           is_within(s->now.wall, wall, LEADER_SEEN_MS);
 }
 
 /* A policy whose plan ran until just now waits for what the plan does: a host cools for

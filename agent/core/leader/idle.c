@@ -46,6 +46,34 @@ static bool add_obstacle(const struct leader *d, const struct step *s, const str
     return true;
 }
 
+static bool is_at_work(const struct step *s, const struct plan *p)
+{
+    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
+        Skein__ActionState state = plan_item_state(item);
+        bool has_just_ended =
+            plan_action_ended(state) &&
+            is_within(s->now.wall, (msec)item->report->ended_at_ms, LEADER_SEEN_MS);
+        if (state == SKEIN__ACTION_STATE__ACTION_RUNNING || has_just_ended)
+            return true;
+    }
+    return false;
+}
+
+static void watch_for_stalls(struct leader *d, const struct step *s, const struct view *view,
+                             const struct state *state)
+{
+    for (struct plan_runs *runs = d->runs; runs < d->runs + d->n_runs; runs++) {
+        const struct plan *p = state_plan(state, runs->body->digest);
+        struct admission obstacle = {0};
+        bool is_idle = p != NULL && plan_state_running(p->state) && !is_at_work(s, p);
+        if (is_idle)
+            leader_find_obstacle(d, s, view, state, p, &obstacle);
+        if (!is_idle || obstacle.verdict == ADMISSION_WAIT)
+            runs->active_at = s->now.mono;
+        runs->is_stalled = s->now.mono - runs->active_at >= LEADER_STALLED_MS;
+    }
+}
+
 static void add_policies(const struct leader *d, struct buf *text)
 {
     for (size_t i = 0; i < d->n_evaluators; i++) {
@@ -108,6 +136,7 @@ void leader_explain(struct leader *d, const struct step *s, const struct view *v
     if (s->now.mono < d->explain_at)
         return;
     d->explain_at = s->now.mono + LEADER_EXPLAIN_MS;
+    watch_for_stalls(d, s, view, state);
     if (d->leads)
         explain_leading(d, s, view, state);
     else if (d->leader[0] != '\0')

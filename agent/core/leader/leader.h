@@ -23,6 +23,7 @@ struct leader;
 #define LEADER_PROOF_MS 10000    /* both sides must look the same that long to decide without it */
 #define LEADER_UNKNOWN_MS 600000 /* undecided that long: an operator is needed */
 #define LEADER_HELD_UP_MS 120000 /* a host that long away holds up no moves between others */
+#define LEADER_STALLED_MS 300000 /* longer than all attempts to start an action take */
 #define LEADER_ATTEMPTS 4        /* permits an action gets before it has failed */
 #define LEADER_ATTEMPTS_LATE 8   /* ... where its source, a busy host, had no time to begin */
 #define LEADER_RETRY_MS 2000     /* before the second one, twice that before the third ... */
@@ -121,7 +122,8 @@ const struct saturation *leader_get_saturation(const struct leader *d);
 /* Returns the rule's state (planner/check/rule_states.h), or NULL if it is off or not checked. */
 const json_t *leader_get_rule_state(const struct leader *d, const char *rule);
 
-/* {"idle_reason", "policies": [{"name", "at", "outcome", "failures", "health"}]}; a new reference.
+/* {"idle_reason", "policies": [{"name", "at", "outcome", "failures", "health"}], "stalled_plans":
+ * [ID]}; a new reference.
  */
 json_t *leader_status(const struct leader *d);
 

@@ -68,6 +68,7 @@ struct run {
     bool needs_body;  /* the source does not have the plan */
     struct side from, to;
     bool transient;       /* its source, when the VM was last there, had no definition of it */
+    bool has_arrived;     /* the destination has reported the VM as running and defined */
     int agreed;           /* what both sides show: Skein__ActionState, or -1 */
     msec agreed_since;    /* mono */
     int astray;           /* pending: where the VM is instead; enum place */
@@ -91,6 +92,8 @@ struct plan_runs {
     struct plan_body *body; /* shared with the plan */
     struct run **of_action; /* in the order of the actions; owned; NULL: not driven yet, or ended */
     json_t *sent_to;        /* {host: true}: these hosts were sent the body; owned */
+    msec active_at;         /* mono: the plan last made progress, or had a known reason to wait */
+    bool is_stalled;        /* ... which was at least LEADER_STALLED_MS ago */
 };
 
 /* Between two looks at newer files; one that finds none costs nothing. */

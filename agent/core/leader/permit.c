@@ -4,6 +4,7 @@
 
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/drive_pass.h"
+#include "agent/core/leader/facts.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/model/connectivity.h"
@@ -158,7 +159,7 @@ static bool is_preparing(const struct drive *v, const Skein__Permit *permit,
                          const Skein__Progress *p)
 {
     return (p == NULL || p->total_mib == 0) && permit != NULL &&
-           v->s->now.wall - (msec)permit->issued_at_ms < PREDICT_PREPARATION_CPU_MS / 2;
+           is_within(v->s->now.wall, (msec)permit->issued_at_ms, PREDICT_PREPARATION_CPU_MS / 2);
 }
 
 static struct places count_places(const struct drive *v)
@@ -375,7 +376,7 @@ static bool retry_due(const struct drive *v)
     if (!plan_item_returned(v->i))
         return true;
     msec pause = LEADER_RETRY_MS << MIN(v->i->permit->attempt - 1, 4u);
-    return v->s->now.wall - (msec)v->i->report->ended_at_ms >= pause;
+    return !is_within(v->s->now.wall, (msec)v->i->report->ended_at_ms, pause);
 }
 
 static void wait_for_hosts(const struct drive *v)
@@ -537,7 +538,7 @@ void leader_drive_pending(const struct drive *v)
     struct err err;
     v->run->limit = NULL;
     v->run->is_ready = false;
-    if (leader_action_busy(v))
+    if (leader_action_busy(v) || facts_settle_action(v))
         return;
     if (check_earlier_steps(v, &err) < 0 || check_relief_can_wait(v, &err) < 0) {
         leader_found(v, CANCELLED, err.code, err.msg, "");

@@ -320,6 +320,10 @@ json_t *leader_status(const struct leader *d)
         }
         json_array_append_new(e->in_shadow ? shadows : policies, o);
     }
-    return json_pack("{s:s, s:o, s:o}", "idle_reason", d->idle, "policies", policies, "shadows",
-                     shadows);
+    json_t *stalled = json_array();
+    for (size_t i = 0; i < d->n_runs; i++)
+        if (d->runs[i].is_stalled)
+            json_array_append_new(stalled, json_string(d->runs[i].body->id));
+    return json_pack("{s:s, s:o, s:o, s:o}", "idle_reason", d->idle, "policies", policies,
+                     "shadows", shadows, "stalled_plans", stalled);
 }

@@ -75,7 +75,7 @@ static bool returning(const struct step *s, const struct state *state, const cha
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         bool ended = plan_state_ended(p->state);
-        bool lately = ended && s->now.wall - p->changed_at < LEADER_SEEN_MS;
+        bool lately = ended && is_within(s->now.wall, p->changed_at, LEADER_SEEN_MS);
         bool waits = !ended && work_kind_of(p->body) == WORK_RESTORE;
         if ((lately || waits) && touches(p, host))
             return true;

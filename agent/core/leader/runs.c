@@ -25,6 +25,7 @@ struct run *leader_find_or_add_run(struct leader *d, const struct step *s, const
     if (runs == NULL) {
         runs = ARRAY_APPEND(d->runs, d->n_runs, d->cap_runs, (struct plan_runs){0});
         runs->body = plan_body_share(p->body);
+        runs->active_at = s->now.mono;
         runs->sent_to = json_object();
         runs->of_action = xcalloc(p->body->n_moves, sizeof(struct run *));
     }

@@ -158,7 +158,7 @@ static int check_hold(const struct admin *a, const struct plan_body *body,
     if (h == NULL)
         return 0;
     bool newer = made_at != 0 && (msec)h->since_ms > made_at;
-    if (plan_class_goes_over_holds(body->class) && !newer)
+    if (plan_move_overrides_holds(body, m) && !newer)
         return 0;
     return err_set(err, ERR_CANCELLED, "VM %s is held by %s until %s", m->vm, h->vote->person,
                    TIME_TEXT((msec)h->until_ms));

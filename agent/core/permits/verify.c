@@ -7,9 +7,10 @@
 
 /* By its own metadata, or because somebody moved it here by hand: what no planner may forget. */
 static int check_hold(const struct step *s, const struct admin *orders,
-                      const struct plan_body *body, const Skein__VmDetail *vm, struct err *err)
+                      const struct plan_body *body, const struct plan_move *move,
+                      const Skein__VmDetail *vm, struct err *err)
 {
-    if (vm == NULL || !vm->has_hold_until_ms || plan_class_goes_over_holds(body->class))
+    if (vm == NULL || !vm->has_hold_until_ms || plan_move_overrides_holds(body, move))
         return 0;
     /* A manual migration does not keep a VM on a hot host. */
     struct reported_holds holds = admin_get_vm_hold_expiry_times(orders, vm, s->now.wall);
@@ -40,7 +41,7 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
     const Skein__VmDetail *vm = known->vm;
     if (vm == NULL && known->view != NULL && !plan_move_is_power(move))
         vm = view_vm_on(known->view, s->conf->host, move->uuid);
-    if ((rc = check_hold(s, known->orders, parsed, vm, err)) < 0 ||
+    if ((rc = check_hold(s, known->orders, parsed, move, vm, err)) < 0 ||
         (rc = storage_check_settings_allow_migration(s, known->orders, parsed, move, vm, err)) < 0)
         return rc;
     *ret_move = move;

@@ -478,9 +478,10 @@ bool plan_class_is_asked_for(const char *class)
     return work_get(work_kind_of_class(class))->approval == APPROVAL_REQUEST;
 }
 
-bool plan_class_goes_over_holds(const char *class)
+bool plan_move_overrides_holds(const struct plan_body *b, const struct plan_move *m)
 {
-    return work_get(work_kind_of_class(class))->overrides_holds;
+    /* A hold keeps a VM on its host. The VM's own tag has consented to a shutdown by the policy. */
+    return work_of(b)->overrides_holds || plan_move_is_policy_power(b, m);
 }
 
 const char *plan_move_what(const struct plan_move *m)

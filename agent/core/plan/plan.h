@@ -123,7 +123,7 @@ bool plan_class_never_waits(const char *class);
 bool plan_move_restarts_in_place(const struct plan_move *m); /* on the host that last ran the VM */
 /* Classes of plans that answer a person's request: user, rollback, drill. */
 bool plan_class_is_asked_for(const char *class);
-bool plan_class_goes_over_holds(const char *class); /* recovery, safety, drain, user */
+bool plan_move_overrides_holds(const struct plan_body *b, const struct plan_move *m);
 /* The same VMs from and to the same hosts, in any order, for the same policy, which asks for the
  * same approvals. */
 bool plan_body_same_moves(const struct plan_body *a, const struct plan_body *b);

@@ -48,13 +48,22 @@ static int check_permit_plan(const struct state *st, const struct plan *p,
     return admin_check_move(st->admin, p->body, i->move, p->made_at, st->last.at, err);
 }
 
+/* A permit from a clock that was ahead must not block its action until that date has passed. */
+static bool is_permit_valid(const struct state *st, const Skein__Permit *permit)
+{
+    uint64_t now = (uint64_t)st->last.at;
+    if (st->last.with_claims && permit->issued_at_ms > now)
+        return false;
+    return permit->expires_at_ms > now;
+}
+
 static int check_permit_action(const struct state *st, const struct plan_item *i,
                                const Skein__Permit *t, struct err *err)
 {
     Skein__ActionState s = plan_item_state(i);
     if (s != SKEIN__ACTION_STATE__ACTION_PENDING && s != SKEIN__ACTION_STATE__ACTION_PERMITTED)
         return err_set(err, ERR_CONFLICT, "action %s is %s", i->move->id, plan_action_name(s));
-    if (i->permit != NULL && i->permit->expires_at_ms > (uint64_t)st->last.at &&
+    if (i->permit != NULL && is_permit_valid(st, i->permit) &&
         !plan_item_returned(i)) /* used up: no source takes one twice */
         return err_set(err, ERR_EXISTS, "action %s already has a valid permit", i->move->id);
     if (t->attempt != (i->permit != NULL ? i->permit->attempt : 0) + 1)
@@ -154,7 +163,7 @@ static int check_report(const struct state *st, const struct plan *p, const stru
     if (from == SKEIN__ACTION_STATE__ACTION_PENDING && not_begun && i->move->step > plan_step(p))
         return err_set(err, ERR_CONFLICT, "action %s is not part of the current step", i->move->id);
     if (from == SKEIN__ACTION_STATE__ACTION_PERMITTED && not_begun &&
-        i->permit->expires_at_ms > (uint64_t)st->last.at)
+        is_permit_valid(st, i->permit))
         return err_set(err, ERR_CONFLICT, "action %s still has a valid permit and may yet start",
                        i->move->id);
     return 0;

@@ -1,6 +1,10 @@
 #include "agent/core/state/backoff.h"
 
+#include "proto/base/cause.h"
+#include "proto/base/quantity.h"
+#include "proto/base/shell.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 
 #define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
@@ -35,6 +39,8 @@ static size_t collect(const struct state *st, msec wall, struct ending **ret)
                 plan_move_is_power(p->items[k].move) || p->items[k].move->type == PLAN_START ||
                 sat_sub(wall, (msec)r->ended_at_ms) >= state_timer(st, BACKOFF_MEMORY_MS))
                 continue;
+            if (text_is(r->cause, CAUSE_HOST_AWAY))
+                continue; /* the failure of a host says nothing about the VM */
             ARRAY_APPEND(*ret, n, cap, (struct ending){p->items[k].move, r});
         }
     ARRAY_SORT(*ret, n, by_vm_and_time);
@@ -87,36 +93,88 @@ static bool had_begun(const Skein__ActionReport *r)
     return r->has_started_at_ms && r->started_at_ms != 0;
 }
 
-/* It closes when so many failures have left the window that too few are in it. */
-static msec closes_at(const struct state *st, msec *failed, unsigned n)
+static int by_end(const void *a, const void *b)
 {
-    qsort(failed, n, sizeof *failed, compare_int64);
-    return sat_add(failed[n - BREAKER_FAILURES], state_timer(st, BREAKER_WINDOW_MS));
+    const struct ending *x = a, *y = b;
+    return (x->report->ended_at_ms > y->report->ended_at_ms) -
+           (x->report->ended_at_ms < y->report->ended_at_ms);
+}
+
+static bool uses_host(const struct plan_move *m, const char *host)
+{
+    return strcmp(m->from, host) == 0 || strcmp(m->to, host) == 0;
+}
+
+/* Returns true if the migration was running on one of the same hosts when an earlier one failed. */
+static bool is_same_event(const struct ending *failure, const struct ending *events, size_t n)
+{
+    for (size_t i = n; i-- > 0 && events[i].report->ended_at_ms > failure->report->started_at_ms;)
+        if (uses_host(events[i].move, failure->move->from) ||
+            uses_host(events[i].move, failure->move->to))
+            return true;
+    return false;
+}
+
+/* Keeps the first failure of each event, oldest first, and returns their number. */
+static unsigned merge_events(struct ending *failures, size_t n)
+{
+    unsigned n_events = 0;
+    ARRAY_SORT(failures, n, by_end);
+    for (size_t i = 0; i < n; i++)
+        if (!is_same_event(&failures[i], failures, n_events))
+            failures[n_events++] = failures[i];
+    return n_events;
+}
+
+int breaker_validate_setting(const char *key, const char *text, struct err *err)
+{
+    msec at;
+    if (quantity_parse_time(text, (struct time_rules){0}, &at, err) < 0)
+        return err_wrap(err, "%s", key);
+    return 0;
+}
+
+/* Returns the time up to which a user has dismissed the failures, or 0. The setting never reaches
+ * beyond its own command, so it cannot turn the breaker off. */
+static msec get_reset_time(const struct state *st)
+{
+    const char *text = st != NULL ? settings_get(state_settings(st), BREAKER_RESET_KEY) : NULL;
+    msec at;
+    if (text == NULL ||
+        quantity_parse_time(text, (struct time_rules){0}, &at, &(struct err){0}) < 0)
+        return 0;
+    return MIN(at, (msec)settings_vote(state_settings(st), BREAKER_RESET_KEY)->at_ms);
 }
 
 void breaker_read(const struct state *st, msec wall, struct breaker *ret)
 {
-    size_t cap = 0;
-    _cleanup_(freep) msec *failed = NULL;
+    size_t n_failures = 0, cap = 0;
+    _cleanup_(freep) struct ending *failures = NULL;
+    msec since = MAX(sat_sub(wall, state_timer(st, BREAKER_WINDOW_MS)), get_reset_time(st));
     *ret = (struct breaker){0};
     FOR_EACH_PLAN (p, st)
         for (size_t k = 0; k < p->body->n_moves; k++) {
             const Skein__ActionReport *r = p->items[k].report;
             bool ended = r != NULL && p->items[k].move->type != PLAN_START && had_begun(r) &&
-                         plan_action_ended(r->state) &&
-                         sat_sub(wall, (msec)r->ended_at_ms) < state_timer(st, BREAKER_WINDOW_MS);
+                         plan_action_ended(r->state) && (msec)r->ended_at_ms > since;
             /* A broken BMC must not stop the migrations that relieve the other hosts. */
             if (!ended || plan_move_is_power(p->items[k].move))
                 continue;
-            ret->ended++;
-            if (r->state != FAILED && r->state != NEEDS_OPERATOR)
+            if (r->state != FAILED && r->state != NEEDS_OPERATOR) {
+                ret->ended++;
                 continue;
-            ARRAY_APPEND(failed, ret->failed, cap, (msec)r->ended_at_ms);
+            }
+            ARRAY_APPEND(failures, n_failures, cap, (struct ending){p->items[k].move, r});
+            ret->last_failure = MAX(ret->last_failure, (msec)r->ended_at_ms);
         }
+    ret->failed = merge_events(failures, n_failures);
+    ret->ended += ret->failed;
     ret->open =
         ret->failed >= BREAKER_FAILURES && ret->failed * 100 >= ret->ended * BREAKER_PERCENT;
+    /* It closes when so many failures have left the window that too few are in it. */
     if (ret->open)
-        ret->until = closes_at(st, failed, ret->failed);
+        ret->until = sat_add((msec)failures[ret->failed - BREAKER_FAILURES].report->ended_at_ms,
+                             state_timer(st, BREAKER_WINDOW_MS));
 }
 
 int breaker_check(const struct state *st, enum work_kind kind, msec wall, struct err *err)
@@ -129,6 +187,8 @@ int breaker_check(const struct state *st, enum work_kind kind, msec wall, struct
         return 0;
     return err_set(err, ERR_UNAVAILABLE,
                    "the circuit breaker is open: %u of %u migrations failed within %d minutes; the "
-                   "breaker closes at %s unless more migrations fail",
-                   b.failed, b.ended, BREAKER_WINDOW_MS / 60000, TIME_TEXT(b.until));
+                   "breaker closes at %s unless more migrations fail; to close it now, run: %s",
+                   b.failed, b.ended, BREAKER_WINDOW_MS / 60000, TIME_TEXT(b.until),
+                   SHELL("skein config set " BREAKER_RESET_KEY " %s",
+                         TIME_TEXT(sat_add(b.last_failure, 1000))));
 }

@@ -10,9 +10,12 @@
     (60 * 60000) /* ... twice as long after each failure more, at most this */
 #define BACKOFF_MEMORY_MS (24 * 60 * 60000LL) /* older failures are forgotten */
 
-/* The fleet's circuit breaker: so many moves that had begun failed within the window, and they are
- * at least this share of those that ended in it. Then only what a person asks for moves, until they
- * have aged. Not what was refused before it began: a refusal is safe. */
+/* The circuit breaker opens if this many migrations have failed within the window, and they are at
+ * least this share of those that have ended. Migrations that fail together on one host count once.
+ * A refusal before the start is safe, and does not count. */
+#define BREAKER_RESET_KEY                                                                          \
+    "breaker.reset_at" /* a cluster setting: earlier failures do not count                         \
+                        */
 #define BREAKER_WINDOW_MS (15 * 60000)
 #define BREAKER_FAILURES 5
 #define BREAKER_PERCENT 50
@@ -31,8 +34,10 @@ struct breaker {
     bool open;
     unsigned failed, ended; /* within the window */
     msec until;             /* open: when it closes unless more fails */
+    msec last_failure;
 };
 
+int breaker_validate_setting(const char *key, const char *text, struct err *err);
 void breaker_read(const struct state *st, msec wall, struct breaker *ret);
 /* 0, or ERR_UNAVAILABLE: no migration of this kind of work begins now. */
 int breaker_check(const struct state *st, enum work_kind kind, msec wall, struct err *err);

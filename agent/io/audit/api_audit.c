@@ -160,7 +160,7 @@ static size_t expectations(const struct api_audit *a, struct audit_expect ret[EX
 }
 
 /* A long log takes seconds: it is read in a thread, once for all who ask meanwhile. */
-struct work {
+struct audit_work {
     char *path; /* owned */
     struct audit_expect expect[EXPECT_MAX];
     size_t n;
@@ -171,7 +171,7 @@ struct work {
 
 static void work_run(void *arg)
 {
-    struct work *w = arg;
+    struct audit_work *w = arg;
     struct err err = {0};
     if (audit_verify_part(w->path, &w->part, w->expect, w->n, &w->verdict, &err) < 0)
         w->err = err;
@@ -179,12 +179,12 @@ static void work_run(void *arg)
 
 static void work_drop(void *arg)
 {
-    struct work *w = arg;
+    struct audit_work *w = arg;
     free(w->path);
     free(w);
 }
 
-static json_t *verdict_json(const struct work *w)
+static json_t *verdict_json(const struct audit_work *w)
 {
     char root[HASH_HEX_SIZE];
     bool intact = w->err.code == ERR_OK;
@@ -204,7 +204,7 @@ static json_t *verdict_json(const struct work *w)
 }
 
 /* Those who came first, with what was found, or why nothing was. */
-static void answer_verifying(struct api_audit *a, const struct work *w, const struct err *err)
+static void answer_verifying(struct api_audit *a, const struct audit_work *w, const struct err *err)
 {
     for (size_t i = 0; i < a->n_served; i++)
         if (err->code != ERR_OK && err->code != ERR_CONFLICT)
@@ -220,7 +220,7 @@ static void verify_next(struct api_audit *a);
 
 static void on_verified(void *arg, void *work)
 {
-    const struct work *w = work;
+    const struct audit_work *w = work;
     answer_verifying(arg, w, &w->err);
     verify_next(arg);
 }
@@ -232,7 +232,7 @@ static void verify_next(struct api_audit *a)
         .run = work_run, .drop = work_drop, .done = on_verified, .arg = a, .loop = a->conf.loop};
     if (a->errand != NULL || a->n_verifying == 0)
         return;
-    struct work *w = xcalloc(1, sizeof *w);
+    struct audit_work *w = xcalloc(1, sizeof *w);
     w->path = xstrdup(a->conf.path);
     w->n = expectations(a, w->expect);
     w->part = (struct audit_part){.after = a->verifying[0].after, .limit = a->verifying[0].limit};

@@ -7,6 +7,7 @@
 #include "agent/core/notices/forms.h"
 #include "agent/core/orders/settings.h"
 #include "agent/core/sites/sites.h"
+#include "agent/core/state/backoff.h"
 #include "agent/io/config/check_values.h"
 #include "agent/io/config/keys.h"
 #include "agent/io/config/summary_settings.h"
@@ -352,6 +353,7 @@ static const struct {
     int (*check)(const char *key, const char *text, struct err *err);
 } stored[] = {
     {LEADER_DRAIN_SETTING, "", check_policy_name},
+    {BREAKER_RESET_KEY, "", breaker_validate_setting},
     {STORAGE_LOCAL_KEY, "", storage_validate_setting_value}, /* unset is like none of its values */
     {STORAGE_UNLOCKED_KEY, "refuse", storage_validate_setting_value},
     {SUMMARY_NIGHT_KEY, SUMMARY_NIGHT_DEFAULT, summary_validate_setting},

@@ -12,6 +12,7 @@ struct fixture {
     uint64_t index, seed;
     msec now;
     uint32_t speed_milli;
+    msec duration; /* of each migration */
     int nonce;
     struct err err;
 };
@@ -82,7 +83,9 @@ static void ends(struct fixture *f, struct plan *p, const char *action, Skein__A
 {
     assert_ok(apply(f, test_permit(f->now, p, action, 3, 1)), &f->err);
     assert_ok(apply(f, test_report(f->now, p->body->id, action, A(RUNNING))), &f->err);
-    assert_ok(apply(f, test_report(f->now, p->body->id, action, how)), &f->err);
+    Skein__Entry *end = test_report(f->now, p->body->id, action, how);
+    end->report->started_at_ms = (uint64_t)(f->now - f->duration);
+    assert_ok(apply(f, end), &f->err);
 }
 
 /* One move of this VM that ends so. */
@@ -193,6 +196,37 @@ static void timers_follow_the_speed_in_the_log(void **state)
         assert_false(breaker.open);
         const struct moment now = {.clock.speed_milli = f.speed_milli};
         assert_int_equal(timer_timeout(&now, 2 * MINUTE), cases[k].timeout);
+    }
+}
+
+static void migrations_that_fail_together_count_once(void **state _unused_)
+{
+    WITH_STATE;
+    struct breaker b;
+    f.duration = 3000;
+    for (int event = 1; event <= BREAKER_FAILURES; event++) {
+        f.now += 10000;
+        for (int vm = 0; vm < BREAKER_FAILURES; vm++)
+            moved(&f, vm, A(FAILED));
+        breaker_read(f.st, f.now, &b);
+        assert_int_equal(b.failed, event);
+        assert_int_equal(b.open, event == BREAKER_FAILURES);
+    }
+}
+
+static void a_reset_closes_the_breaker_only_for_past_failures(void **state _unused_)
+{
+    WITH_STATE;
+    for (int round = 0; round < 2; round++) {
+        f.now += 1000;
+        for (int vm = 0; vm < BREAKER_FAILURES; vm++)
+            moved(&f, vm, A(FAILED));
+        assert_err(breaker_check(f.st, WORK_DRAIN, f.now, &f.err), &f.err, ERR_UNAVAILABLE,
+                   "skein config set breaker.reset_at 2030-");
+        json_t *reset = json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                  BREAKER_RESET_KEY, TIME_TEXT(f.now + 60 * MINUTE));
+        assert_ok(said(&f, "adam", TRUST_ADMIN, reset), &f.err);
+        assert_ok(breaker_check(f.st, WORK_DRAIN, f.now, &f.err), &f.err);
     }
 }
 
@@ -322,6 +356,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_failed_move_rests_twice_as_long_each_time),
+        cmocka_unit_test(migrations_that_fail_together_count_once),
+        cmocka_unit_test(a_reset_closes_the_breaker_only_for_past_failures),
         cmocka_unit_test(the_breaker_opens_on_a_rate_and_closes),
         cmocka_unit_test(timers_follow_the_speed_in_the_log),
         cmocka_unit_test(an_approval_with_the_clause_opens_the_rollback),

@@ -1,0 +1,107 @@
+#include "agent/core/leader/facts.h"
+
+bool facts_host_is_off(const struct view *view, const struct state *state, const char *host)
+{
+    /* The proof stays in the inventory for a moment after the host has returned. */
+    const struct view_host *seen = view_find(view, host);
+    return ha_is_proven_lost(ha_host(state_ha(state), host)) &&
+           (seen == NULL || !view_reachable(seen));
+}
+
+static bool is_off(const struct drive *v, const char *host)
+{
+    return facts_host_is_off(v->view, v->state, host);
+}
+
+static bool cancel_if_off(const struct drive *v, const char *host)
+{
+    if (!is_off(v, host))
+        return false;
+    _cleanup_(freep) char *why = xasprintf("%s has failed and is powered off", host);
+    leader_found(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, ERR_UNAVAILABLE, why, "");
+    return true;
+}
+
+/* High availability plans a restart only if no host can still be running the VM. */
+static bool was_interrupted_on_source(const struct drive *v)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (newer, v->state) {
+        if (newer == v->p)
+            break;
+        if (work_kind_of(newer->body) != WORK_RECOVERY)
+            continue;
+        FOR_EACH_ITEM_OF_SUBJECT (restart, newer, v->i->move)
+            if (text_is(restart->move->previous, v->i->move->from))
+                return true;
+    }
+    return false;
+}
+
+/* Returns why the action of a source that is off cannot have succeeded, or NULL if it may have. */
+static const char *find_proof_of_failure(const struct drive *v)
+{
+    if (was_interrupted_on_source(v))
+        return "high availability has taken over the VM";
+    /* Only the host knows which of the two images a disk move has left in use. */
+    if (v->i->move->type == PLAN_COPY_STORAGE)
+        return NULL;
+    if (plan_move_is_in_place(v->i->move))
+        return "the VM's host is off";
+    const struct side *destination = &v->run->to;
+    if (destination->known && !destination->present && !v->run->has_arrived)
+        return "the VM is not on the destination";
+    return NULL;
+}
+
+static bool fail_if_source_is_off(const struct drive *v)
+{
+    const char *source = v->i->move->from;
+    const char *proof = is_off(v, source) ? find_proof_of_failure(v) : NULL;
+    if (proof == NULL)
+        return false;
+    _cleanup_(freep) char *why =
+        xasprintf("%s failed during the action, and is powered off", source);
+    leader_found_cause(v, SKEIN__ACTION_STATE__ACTION_FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why,
+                       proof);
+    return true;
+}
+
+/* A VM that ran on the destination with its definition cannot vanish in a crash. If it is gone, it
+ * was deleted or migrated again, which a source that has missed the arrival cannot know. */
+static bool succeed_if_removed_after_arrival(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const struct view_host *to = view_find(v->view, m->to);
+    if (m->type != PLAN_MIGRATE || to == NULL || !view_fresh(to, v->s->now, LEADER_SEEN_MS))
+        return false;
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->to, m->uuid);
+    if (vm != NULL && vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent && !vm->carried)
+        v->run->has_arrived = true;
+    if (!v->run->has_arrived || to->summary == NULL || !to->summary->hypervisor_ok)
+        return false;
+    const struct view_host *from = view_find(v->view, m->from);
+    bool is_source_clear = from != NULL && view_fresh(from, v->s->now, LEADER_SEEN_MS) &&
+                           view_vm_on(v->view, m->from, m->uuid) == NULL;
+    if (vm != NULL || !is_source_clear)
+        return false;
+    leader_found(v, SKEIN__ACTION_STATE__ACTION_SUCCEEDED, ERR_OK,
+                 "the VM was removed from the destination after the migration",
+                 "seen running and defined on the destination, and later on neither host");
+    return true;
+}
+
+bool facts_settle_action(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    /* Being off is normal for a power action, and the inventory decides about a restart. */
+    if (plan_move_is_power(m) || m->definition_digest != NULL)
+        return false;
+    if (!plan_item_live(v->i))
+        return cancel_if_off(v, m->from) || cancel_if_off(v, m->to);
+    return fail_if_source_is_off(v) || succeed_if_removed_after_arrival(v);
+}
+
+bool facts_settle_late(const struct drive *v)
+{
+    return was_interrupted_on_source(v) && fail_if_source_is_off(v);
+}
