@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# While one drain is paused and another waits for its window, a room with real hosts loses its cooling.
+# The room's VMs leave at once, and both drains then complete with their original approvals.
+#
+# needs: lab
+# duration: 70
+# covers: agent/core/arbiter/ agent/core/plan/work agent/core/state/exclusion
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$(dirname "$0")/../lib/lab.sh"
+. "$(dirname "$0")/../lib/mesh.sh"
+
+# shellcheck disable=SC2046
+by() { skein_on hv4 "${@:2}" $(as "$1"); }
+set_rules() { # JSON
+    echo "$1" >"$PEOPLE/gates.json"
+    skein_on hv1 roster set --directory "$PEOPLE/../pki" --gates "$PEOPLE/gates.json" --key "$PEOPLE/admin.key" &&
+        skein_on hv1 cert publish --directory "$PEOPLE/../pki"
+}
+drain_and_approve() { # HOST: the plan's ID is in $WORK/plan
+    by operator drain --yes "$1" && wait_until 60 plan_waits hv4 && by approver plan approve --yes "$(<"$WORK/plan")"
+}
+obstacle_is() { skein_on hv4 plan show "$1" -o json | jq -e --arg code "$2" '.gate, .gate.obstacle == $code'; }
+canary_has_moved() { guest_is web1 hv4 || guest_is web2 hv4; }
+
+agents_of_own 4
+lab guest add web1 --host hv1 --memory 64
+lab guest add web2 --host hv1 --memory 64
+lab guest add app1 --host hv2 --memory 64
+lab guest add db1 --host hv3 --memory 64
+check "the guests are known" wait_until 60 guests_seen 4 hv4
+for member in hv1=a hv2=a hv3=b hv4=b; do
+    check "${member%=*} is in room ${member#*=}" wait_until 10 by admin host tag "${member%=*}" "cooling_zone=${member#*=}"
+done
+hour=$(date -u -d '+6 hours' +%H)
+check "drains have a window and a canary" set_rules '[
+    {"name": "night", "classes": ["drain"], "hosts": ["hv3"], "windows": ["'"$hour:00-$hour:30"'"]},
+    {"name": "careful", "classes": ["drain"], "min_actions": 2, "canary": 1, "soak_seconds": 1800}]'
+check "emergencies are approved" wait_until 10 by admin policy auto --emergencies thermal_relief
+check "the drains cannot use room a" by operator cordon --yes hv1 hv2
+
+check "the drain of hv3 is approved" drain_and_approve hv3
+waiting=$(<"$WORK/plan")
+check "and waits for its window" wait_until 20 obstacle_is "$waiting" window
+check "the drain of hv1 gets a plan of its own" drain_and_approve hv1
+paused=$(<"$WORK/plan")
+check "which migrates its canary" wait_until 90 canary_has_moved
+check "an operator pauses it" by operator plan pause --yes "$paused"
+check "which is now its obstacle" obstacle_is "$paused" paused
+
+lab heat hv1 38 --inlet
+lab heat hv2 39 --inlet
+check "all VMs leave the failing room" wait_until 120 eval 'guest_is web1 hv4 && guest_is web2 hv4 && guest_is app1 hv4'
+check "the paused drain has nothing left to do" wait_until 60 plan_is "$paused" SUCCEEDED hv4
+check "the other drain is still waiting" guest_is db1 hv3
+check "its window is removed" set_rules '[]'
+check "it completes without a new approval" wait_until 90 plan_is "$waiting" SUCCEEDED hv4
+check "all guests keep running" eval 'guest_is db1 hv4 && beats_on web1 && beats_on web2 && beats_on app1 && beats_on db1'

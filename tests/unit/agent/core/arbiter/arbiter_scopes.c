@@ -1,0 +1,96 @@
+/* A policy plans around the claims of other plans, and beside its own plans for other scopes. */
+#include "tests/unit/agent/core/arbiter/arbiter_fixture.h"
+
+#include "proto/json_read.h"
+
+static const char *active_policy;
+static enum work_kind active_kind;
+
+static bool is_kept(const json_t *snapshot, int vm)
+{
+    char uuid[UUID_SIZE];
+    JSON_EACH (rule, json_at(snapshot, "rules"))
+        if (json_list_contains(json_at(rule, "vms"), test_uuid(vm, uuid)))
+            return true;
+    return false;
+}
+
+/* Proposes to migrate every VM that the snapshot allows from hv1 and hv2 to hv4. */
+static char *empty_hosts(struct world *w, const struct evaluation *e, size_t *ret_len,
+                         const char **ret_nothing)
+{
+    _cleanup_json_ json_t *snapshot = json_loadb(e->snapshot, e->snapshot_len, 0, NULL);
+    struct test_move moves[VMS];
+    size_t n = 0;
+    for (int vm = 0; vm < VMS && text_is(e->policy, active_policy); vm++) {
+        const char *from = host_names[w->vm_at[vm]];
+        const json_t *host = json_find_object_by_string(json_at(snapshot, "hosts"), "name", from);
+        bool is_source = active_kind == WORK_DRAIN ? json_path_equals(host, "state", "draining")
+                                                   : w->vm_at[vm] < 2;
+        if (is_source && w->vm_moves_to[vm] < 0 && !is_kept(snapshot, vm))
+            moves[n++] = (struct test_move){0, vm, from, "hv4"};
+    }
+    if (n > 0)
+        return body_of_kind(e->policy, active_kind, e->snapshot_digest, moves, n, ret_len);
+    *ret_nothing = "nothing to do";
+    return NULL;
+}
+
+/* Returns the number of migrations in the policy's next plan, or 0 if it makes none. */
+static size_t count_proposed(struct world *w, const char *policy, enum work_kind kind)
+{
+    size_t before = count_plans(w);
+    active_policy = policy;
+    active_kind = kind;
+    w->worker = empty_hosts;
+    RUN_UNTIL(w, 15000, count_plans(w) > before);
+    return count_plans(w) > before ? newest(w)->body->n_moves : 0;
+}
+
+/* vm0 is migrating slowly, and vm2 is next. */
+static struct plan *start_slow_plan(struct world *w, const char *policy, enum work_kind kind)
+{
+    const struct test_move moves[] = {{0, 0, "hv1", "hv3"}, {1, 2, "hv1", "hv3"}};
+    w->slowness[0] = 2 * MINUTE;
+    struct plan *p = add_approved_plan(w, policy, kind, moves, 2);
+    world_run(w, 3000);
+    return p;
+}
+
+static void less_urgent_work_leaves_out_the_claimed_vms(void **state _unused_)
+{
+    WITH_CLUSTER(1);
+    start_slow_plan(&w, "beta", WORK_SAFETY);
+    assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), 4);
+}
+
+static void a_relief_leaves_its_hosts_to_the_earlier_one(void **state _unused_)
+{
+    WITH_CLUSTER(2);
+    start_slow_plan(&w, "alpha", WORK_THERMAL);
+    assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), 3);
+    assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
+    /* An emergency replaces the waiting plan at once, and takes every VM that is not in flight. */
+    assert_int_equal(count_proposed(&w, "alpha", WORK_EMERGENCY), 5);
+}
+
+static void a_paused_drain_holds_only_its_own_hosts(void **state _unused_)
+{
+    WITH_CLUSTER(3);
+    order(&w, "drain", "hv1");
+    command_plan(&w, "pause", start_slow_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN));
+    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 0);
+    order(&w, "drain", "hv2");
+    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 3);
+    assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(less_urgent_work_leaves_out_the_claimed_vms),
+        cmocka_unit_test(a_relief_leaves_its_hosts_to_the_earlier_one),
+        cmocka_unit_test(a_paused_drain_holds_only_its_own_hosts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,110 @@
+/* Facts end actions without a timeout, and a plan that stands still is reported. */
+#include "tests/unit/agent/core/arbiter/arbiter_fixture.h"
+
+#include "agent/core/state/backoff.h"
+
+static const struct test_move moves[] = {{0, 1, "hv2", "hv4"}, {1, 3, "hv2", "hv4"}};
+
+/* Gives the leader an inventory with this one lost host. */
+static void prove_loss(struct world *w, char *name)
+{
+    Skein__LossProof proof = SKEIN__LOSS_PROOF__INIT;
+    Skein__HostRecord host = SKEIN__HOST_RECORD__INIT, *hosts[] = {&host};
+    Skein__InventoryImage image = SKEIN__INVENTORY_IMAGE__INIT;
+    struct err err;
+    CODEC_SET(&proof, loss, 1);
+    CODEC_SET(&proof, kind, HA_PROOF(OPERATOR));
+    CODEC_SET(&host, loss, 1);
+    proof.by = proof.message = "olga";
+    host.host = name;
+    host.proof = &proof;
+    image.hosts = hosts;
+    image.n_hosts = 1;
+    assert_ok(ha_restore((struct ha *)state_ha(leaders_state(w)), &image, &err), &err);
+}
+
+static const struct plan *start_endless_migration(struct world *w)
+{
+    w->slowness[1] = 60 * MINUTE;
+    const struct plan *p = add_approved_plan(w, "alpha", WORK_SAFETY, moves, 2);
+    world_run(w, 5000);
+    assert_int_equal(plan_item_state(&p->items[0]), A(RUNNING));
+    return p;
+}
+
+static void only_proof_ends_the_actions_of_a_dead_source(void **state _unused_)
+{
+    WITH_CLUSTER(1);
+    const struct plan *p = start_endless_migration(&w);
+    w.host_up[1] = false;
+    w.vm_moves_to[1] = -1;
+    world_run(&w, MINUTE);
+    assert_int_equal(plan_item_state(&p->items[0]), A(UNKNOWN));
+    prove_loss(&w, "hv2");
+    run_until(&w, S(FAILED), 3000);
+    assert_int_equal(plan_item_state(&p->items[0]), A(FAILED));
+    assert_int_equal(plan_item_state(&p->items[1]), A(CANCELLED));
+    _cleanup_(freep) struct backoff *backoffs = NULL;
+    assert_int_equal(setbacks(leaders_state(&w), wall(&w), &backoffs), 0);
+}
+
+static void a_vm_that_is_deleted_after_its_arrival_has_migrated(void **state _unused_)
+{
+    WITH_CLUSTER(2);
+    const struct plan *p = start_endless_migration(&w);
+    w.vm_at[1] = 3;
+    world_run(&w, 2000);
+    assert_int_equal(plan_item_state(&p->items[0]), A(RUNNING));
+    w.vm_at[1] = -1;
+    world_run(&w, 2000);
+    assert_int_equal(plan_item_state(&p->items[0]), A(SUCCEEDED));
+}
+
+static void a_postdated_permit_delays_neither_a_plan_nor_its_cancellation(void **state _unused_)
+{
+    for (int cancels = 0; cancels < 2; cancels++) {
+        WITH_CLUSTER(3);
+        const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, moves, 1);
+        start_plan(&w, p);
+        assert_int_equal(apply_entry(&w, test_permit(wall(&w) + 15 * MINUTE, p, "s1-0", w.term, 1)),
+                         ERR_OK);
+        w.held_up = "the permit is from the future";
+        elect(&w, 1);
+        if (cancels)
+            command_plan(&w, "cancel", p);
+        world_run(&w, 11000);
+        w.held_up = NULL;
+        run_until(&w, cancels ? S(CANCELLED) : S(SUCCEEDED), 30000);
+    }
+}
+
+static size_t count_stalled(struct world *w)
+{
+    _cleanup_json_ json_t *status = leader_status(w->voters[w->leader].d);
+    return json_array_size(json_object_get(status, "stalled_plans"));
+}
+
+static void a_plan_stalls_unless_a_user_has_paused_it(void **state _unused_)
+{
+    WITH_CLUSTER(4);
+    w.host_up[3] = false;
+    const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, moves, 1);
+    world_run(&w, LEADER_STALLED_MS - 5000);
+    assert_int_equal(count_stalled(&w), 0);
+    world_run(&w, 10000);
+    assert_int_equal(count_stalled(&w), 1);
+    command_plan(&w, "pause", p);
+    world_run(&w, 2000);
+    assert_int_equal(count_stalled(&w), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_proof_ends_the_actions_of_a_dead_source),
+        cmocka_unit_test(a_vm_that_is_deleted_after_its_arrival_has_migrated),
+        cmocka_unit_test(a_postdated_permit_delays_neither_a_plan_nor_its_cancellation),
+        cmocka_unit_test(a_plan_stalls_unless_a_user_has_paused_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
