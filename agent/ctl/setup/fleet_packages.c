@@ -9,9 +9,12 @@
 
 #define KEY_FILE_MAX 65536 /* bytes */
 
+/* An installation must fail rather than remove a package, which could be the hypervisor. Without
+ * --allowerasing, dnf removes only a package that another one obsoletes. */
 #define APT "DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o DPkg::Lock::Timeout=120"
+#define APT_ADD APT " --no-remove"
 #define APT_INSTALL(what)                                                                          \
-    "{ " APT " install " what " || { " APT " update && " APT " install " what "; }; }"
+    "{ " APT_ADD " install " what " || { " APT " update && " APT_ADD " install " what "; }; }"
 #define DNF_INSTALL(what) "dnf -q -y install " what
 
 /* Sets $format to the host's package format, and $release to its subdirectory. */
@@ -23,8 +26,8 @@
     "if [ $format = rpm ]; then " DNF_INSTALL(what) "; else " APT_INSTALL(what) "; fi"
 
 /* The subdirectories for single releases, then the directory for all other hosts. */
-static const char *const places[] = {"12",    "bookworm", "13",   "trixie", "24.04",
-                                     "noble", "el9",      "el10", "."};
+static const char *const places[] = {"12",    "bookworm", "13",  "trixie", "24.04", "noble",
+                                     "26.04", "resolute", "el9", "el10",   "."};
 
 /* The file names of both packages in each format. [!c] excludes skein-*.src.rpm. */
 static const char *const formats[][2] = {
@@ -37,7 +40,7 @@ static const char from_repositories[] = DETECT INSTALL("skein-agent");
 /* Debian 12 and Ubuntu have no separate package for each fence agent. */
 int fleet_install_fence_agent(const char *package, const char *dependency, struct err *err)
 {
-#define SATISFY APT " --no-install-recommends satisfy \"$1 | fence-agents, $2\""
+#define SATISFY APT_ADD " --no-install-recommends satisfy \"$1 | fence-agents, $2\""
     static const char script[] = DETECT "[ $format = deb ] || exec dnf -q -y install \"$@\"; " //
         SATISFY " || { " APT " update && " SATISFY "; }";
 #undef SATISFY
