@@ -5,10 +5,9 @@ set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG" CACHE STRING "Compiler flags
 set(CMAKE_C_FLAGS_QUICKSTART "-Og -g1 -DNDEBUG" CACHE STRING "Compiler flags of deploy/quickstart, for a short build")
 project(skein VERSION 0.6.0 LANGUAGES C)
 
-# A plain "cmake -B build" is optimised, and tolerates the warnings of a newer compiler. Packagers pass their own flags.
+# A plain "cmake -B build" is optimised. Packagers pass their own flags.
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_C_FLAGS)
     set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Build type" FORCE)
-    set(SKEIN_WERROR OFF CACHE BOOL "Warnings are errors")
 elseif(CMAKE_BUILD_TYPE STREQUAL "Quickstart")
     message(STATUS "This build is only lightly optimised. To install or measure Skein, run: cmake --preset release")
 endif()
@@ -20,7 +19,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 set(SKEIN_SANITIZE "" CACHE STRING "Comma-separated sanitizers, e.g. address,undefined")
 option(SKEIN_COVERAGE "Measure test coverage" OFF)
-option(SKEIN_WERROR "Warnings are errors" ON)
+option(SKEIN_WERROR "Warnings are errors" OFF) # tests/run turns this on
 option(SKEIN_TESTS "Build tests and benchmarks" ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON) # editors read it, and tests/sim/mutants
 
@@ -38,7 +37,13 @@ if(SKEIN_SANITIZE)
         add_compile_options(-fsanitize-recover=pointer-overflow)
     endif()
 else()
-    add_compile_options($<$<NOT:$<CONFIG:Debug>>:-D_FORTIFY_SOURCE=2>)
+    # Keep a level that the compiler or the packager has chosen. Ubuntu's compiler sets one only if it optimises.
+    string(TOUPPER "${CMAKE_BUILD_TYPE}" build_type)
+    separate_arguments(given_flags UNIX_COMMAND "${CMAKE_C_COMPILER_ARG1} ${CMAKE_C_FLAGS} ${CMAKE_C_FLAGS_${build_type}}")
+    execute_process(COMMAND ${CMAKE_C_COMPILER} ${given_flags} -dM -E -x c /dev/null OUTPUT_VARIABLE predefined)
+    if(NOT predefined MATCHES "#define _FORTIFY_SOURCE ")
+        add_compile_options($<$<NOT:$<CONFIG:Debug>>:-D_FORTIFY_SOURCE=2>)
+    endif()
 endif()
 if(SKEIN_COVERAGE)
     add_compile_options(--coverage)

@@ -7,8 +7,9 @@ find_file(SKEIN_DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs DOC
 if(SKEIN_DYGRAPHS)
     file(READ ${SKEIN_DYGRAPHS} dygraphs_banner LIMIT 100)
 endif()
-if(NOT dygraphs_banner MATCHES "/v${dygraphs_version}/")
-    message(FATAL_ERROR "The console requires dygraphs ${dygraphs_version}. Install libjs-dygraphs, or unpack the result of "
+string(REGEX MATCH "[0-9]+\\.[0-9]+\\.[0-9]+" dygraphs_found "${dygraphs_banner}")
+if(NOT dygraphs_found VERSION_GREATER_EQUAL dygraphs_version)
+    message(FATAL_ERROR "The console requires dygraphs ${dygraphs_version} or later. Install libjs-dygraphs, or unpack the result of "
         "'npm pack dygraphs@${dygraphs_version}' and pass -DSKEIN_DYGRAPHS=/PATH/package/dist/dygraph.min.js")
 endif()
 list(APPEND pages ${SKEIN_DYGRAPHS})

@@ -86,7 +86,7 @@ tar -xzOf %{SOURCE1} package/LICENSE.txt >LICENSE.dygraphs
 %build
 %if %{undefined skein_built}
 %set_build_flags
-cmake -B build -DCMAKE_INSTALL_PREFIX=%{_prefix} -DSKEIN_TESTS=OFF -DSKEIN_WERROR=OFF -DSKEIN_DYGRAPHS="$PWD/dygraph.min.js"
+cmake -B build -DCMAKE_INSTALL_PREFIX=%{_prefix} -DSKEIN_TESTS=OFF -DSKEIN_DYGRAPHS="$PWD/dygraph.min.js"
 cmake --build build %{?_smp_mflags}
 %endif
 

@@ -52,7 +52,7 @@ install_packages() {
 configure_and_build() {
     local options=()
     # An existing build keeps its type, because another type would compile everything again.
-    [ -e "$1/CMakeCache.txt" ] || options=(-DCMAKE_BUILD_TYPE=Quickstart -DSKEIN_WERROR=OFF)
+    [ -e "$1/CMakeCache.txt" ] || options=(-DCMAKE_BUILD_TYPE=Quickstart)
     CMAKE_GENERATOR=Ninja cmake -S . -B "$1" "${options[@]}" &&
         cmake --build "$1" -j "$(nproc)" --target skein skein-agent skein-sim skein-libvirt skein-curl
 }

@@ -8,7 +8,7 @@
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 
-check "packages are built, and lintian finds nothing" "$REPO/deploy/package" --out "$WORK/packages"
+check "packages are built, and lintian finds nothing" "$REPO/deploy/package" --lint --out "$WORK/packages"
 check "they have the programs, their unit and the policies" eval 'dpkg -c "$WORK"/packages/skein-agent_*.deb | has "/lib/systemd/system/skein-agent.service" &&
     dpkg -c "$WORK"/packages/skein-agent_*.deb | has "/usr/sbin/skein-agent" && dpkg -c "$WORK"/packages/skein_*.deb | has "thermal_relief.lua"'
 # A laptop has no agent: what asks libvirt there comes with the commands.
