@@ -16,6 +16,15 @@ void state_strings_done(struct state_strings *list)
 
 /* ---- UEFI variables ---- */
 
+static char *varstore_path(node_t root, node_t varstore)
+{
+    _xml_text_ path = xml_attr(varstore, "path");
+    _xml_text_ name = xml_content(xml_child(root, "name"));
+    if (path != NULL && path[0] == '/')
+        return xstrdup(path);
+    return name != NULL ? xasprintf("/var/lib/libvirt/qemu/varstore/%s.json", name) : NULL;
+}
+
 char *state_nvram_path(const char *domain)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
@@ -23,6 +32,9 @@ char *state_nvram_path(const char *domain)
     if (xml_parse("domain", domain, "domain", &doc, &err) < 0)
         return NULL;
     node_t root = xmlDocGetRootElement(doc), os = xml_child(root, "os");
+    node_t varstore = xml_child(os, "varstore"); /* an alternative to <nvram> since libvirt 12.1 */
+    if (varstore != NULL)
+        return varstore_path(root, varstore);
     node_t nvram = xml_child(os, "nvram"), source = xml_child(nvram, "source");
     _xml_text_ path = source != NULL ? xml_attr(source, "file") : xml_content(nvram);
     if (path != NULL && path[0] == '/')

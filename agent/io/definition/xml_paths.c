@@ -171,6 +171,8 @@ static void read_variables(struct vm_needs *n, node_t os)
     else
         add_place(n, "nvram", path);
     add_file(n, "file/firmware", "nvram", template, NULL);
+    add_file(n, "file/firmware", "nvram", xml_clean_attr(xml_child(os, "varstore"), "template"),
+             NULL);
 }
 
 static void read_start(struct vm_needs *n, node_t root)

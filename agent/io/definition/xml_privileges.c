@@ -28,6 +28,8 @@ static const struct {
     {"loader", "", "/usr/share/"},
     {"nvram", "template", "/usr/share/"},
     {"nvram", "", "/var/lib/libvirt/qemu/nvram/"},
+    {"varstore", "template", "/usr/share/"},
+    {"varstore", "path", "/var/lib/libvirt/qemu/varstore/"},
     {"rom", "file", "/usr/share/"},
     {"backend", "", "/dev/urandom"},
     {"backend", "", "/dev/random"},

@@ -468,6 +468,10 @@ int host_resources(virConnectPtr conn, const char *far_mounts, Skein__HostCapabi
 /* False: this driver has no such statistics. */
 static bool memory_stats(virConnectPtr conn, struct host_memory *ret)
 {
+    /* libvirt 12.3 adds the field "available", which overlaps with these. */
+    static const char *const reclaimable[] = {VIR_NODE_MEMORY_STATS_FREE,
+                                              VIR_NODE_MEMORY_STATS_BUFFERS,
+                                              VIR_NODE_MEMORY_STATS_CACHED, NULL};
     virNodeMemoryStats stats[16];
     int n = 0;
     if (virNodeGetMemoryStats(conn, VIR_NODE_MEMORY_STATS_ALL_CELLS, NULL, &n, 0) < 0 || n <= 0 ||
@@ -477,8 +481,8 @@ static bool memory_stats(virConnectPtr conn, struct host_memory *ret)
     for (int i = 0; i < n; i++) {
         if (strcmp(stats[i].field, VIR_NODE_MEMORY_STATS_TOTAL) == 0)
             ret->total_mib = stats[i].value >> 10;
-        else
-            ret->available_mib += stats[i].value >> 10; /* free, buffers, cached */
+        else if (texts_contain(reclaimable, stats[i].field))
+            ret->available_mib += stats[i].value >> 10;
     }
     return true;
 }

@@ -15,6 +15,8 @@ static void assert_nvram(const char *os, const char *expected)
 static void nvram_is_found_in_every_form(void **state _unused_)
 {
     assert_nvram("<os/>", "none");
+    assert_nvram("<os firmware='efi'><varstore path='/d.json'/></os>", "/d.json");
+    assert_nvram("<os firmware='efi'><varstore/></os>", "/var/lib/libvirt/qemu/varstore/db.json");
     assert_nvram("<os><nvram>/a/b.fd</nvram></os>", "/a/b.fd");
     assert_nvram("<os><nvram type='file'><source file='/c.fd'/></nvram></os>", "/c.fd");
     assert_nvram("<os firmware='efi'/>", "/var/lib/libvirt/qemu/nvram/db_VARS.fd");
