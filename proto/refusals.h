@@ -299,6 +299,10 @@ enum refusal_by {
       "change the VM's pinning (virsh vcpupin, emulatorpin)")                                      \
     X(QEMU_OLDER, OF_MOVE, FINAL, BY_ALL, "QEMU on the destination is older than on the source",   \
       "upgrade QEMU on the destination")                                                           \
+    X(VERSION_DEFECT, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                      \
+      "a known defect of libvirt or QEMU breaks this migration",                                   \
+      "upgrade the host that the message names, or declare a backported fix in "                   \
+      "migration.fixed_defects")                                                                   \
     X(LIBVIRT_OLDER, OF_MOVE, ADVICE, BY_DOCTOR,                                                   \
       "libvirt on the destination is older than on the source",                                    \
       "upgrade libvirt on the destination first; migrate VMs from older to newer versions")        \
@@ -449,6 +453,9 @@ enum refusal_by {
     X(NO_LOCK_MANAGER, OF_HOST, FINAL, BY_DOCTOR,                                                  \
       "libvirt has no lock manager to prevent a second copy of a VM from starting",                \
       "set lock_manager = \"lockd\" (or \"sanlock\") on all hosts")                                \
+    X(AUTO_SHUTDOWN, OF_HOST, ADVICE, BY_DOCTOR,                                                   \
+      "libvirt stops the VMs at a host shutdown before Skein can migrate them",                    \
+      "remove the auto_shutdown settings from qemu.conf, and use libvirt-guests.service instead")  \
     X(NO_SECURITY_DRIVER, OF_HOST, ADVICE, BY_DOCTOR,                                              \
       "libvirt's security driver is disabled, so VMs are not confined",                            \
       "remove security_driver from qemu.conf")                                                     \
@@ -478,6 +485,9 @@ enum refusal_by {
       "free disk space; the agent stops if it cannot write its journal")                           \
     X(CLOCK_FREE, OF_HOST, FINAL, BY_DOCTOR, "the host's clock is not synchronised",               \
       "run chrony or systemd-timesyncd")                                                           \
+    X(LIBVIRT_DEFECT, OF_HOST, ADVICE, BY_DOCTOR,                                                  \
+      "the host's libvirt has a known defect that affects migrations",                             \
+      "upgrade libvirt, or follow the advice in the message")                                      \
     X(QEMU_DEFECT, OF_HOST, ADVICE, BY_DOCTOR,                                                     \
       "the host's QEMU has a known defect that affects migrations",                                \
       "upgrade QEMU, or follow the advice in the message")                                         \

@@ -96,7 +96,7 @@ void node_send_capability(const struct node *node, struct step *s, const char *t
 }
 
 /* Links that were there before the first observation brought none. */
-static void send_first_capability(const struct node *node, struct step *s)
+static void send_capability_to_all(const struct node *node, struct step *s)
 {
     FOR_EACH_VIEW_HOST (host, node->view)
         if (host->linked)
@@ -260,6 +260,9 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
     if (detail->capability != NULL && detail->summary != NULL) {
         const struct view_host *before = view_find(node->view, s->conf->host);
         bool first = before == NULL || before->capability == NULL;
+        /* A source needs its destination's current version to decide about post-copy. */
+        bool has_other_libvirt = !first && strcmp(or_empty(before->capability->libvirt),
+                                                  or_empty(detail->capability->libvirt)) != 0;
         if (node->member != NULL)
             member_lay_over(node->member, s, detail);
         manual_moves_look(node->handmade, s,
@@ -272,8 +275,8 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
         view_detail(node->view, detail, s->now, true);
         if (!detail->partial) /* otherwise, the claim of a VM that is starting would be released */
             reporter_observed(node->reporter, s);
-        if (first)
-            send_first_capability(node, s);
+        if (first || has_other_libvirt)
+            send_capability_to_all(node, s);
         else if (node->seeking && should_send_detail(node, s))
             node_send_capability(node, s, node->leader);
         node_note_sought(node, s, detail);

@@ -31,7 +31,7 @@ take_sources(skein_hostd_shared skein_planner_core
     planner/core/model/inventory.c
     planner/core/model/migration.c
     planner/core/model/network.c
-    planner/core/model/qemu_defects.c
+    planner/core/model/defects.c
     planner/core/model/rekey.c
     planner/core/model/site_map.c
     planner/core/model/sites.c

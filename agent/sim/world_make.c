@@ -225,6 +225,7 @@ static void copy_capability(const struct model_host *from, Skein__HostCapability
     to->arch = copy_or_null(from->arch);
     to->qemu = copy_or_null(from->qemu);
     to->libvirt = copy_or_null(from->libvirt);
+    copy_strings(&from->fixed_defects, &to->fixed_defects, &to->n_fixed_defects);
     copy_strings(&from->cpu_features, &to->cpu_features, &to->n_cpu_features);
     copy_strings(&from->usable_models, &to->usable_models, &to->n_usable_models);
     copy_strings(&from->networks, &to->networks, &to->n_networks);
@@ -326,6 +327,7 @@ static void copy_definition(const struct model_vm *from, Skein__VmDetail *to)
     SET_IF_KNOWN(to, hugepages_kib, from->hugepages_kib);
     SET_IF_KNOWN(to, max_downtime_ms, from->max_downtime_ms);
     SET_TRI(to, postcopy_allowed, from->postcopy_allowed);
+    SET_TRI(to, implicit_ht, from->implicit_ht);
     SET_IF_KNOWN(to, hold_until_ms, from->hold_until);
     to->devices = xcalloc((size_t)from->n_devices, sizeof *to->devices);
     for (int i = 0; i < from->n_devices; i++) {

@@ -2,6 +2,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "agent/core/base/health.h"
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/base/memory.h"
 #include "agent/sim/world_priv.h"
@@ -118,12 +119,26 @@ static Skein__HostCapability *observe_capability(const struct host *h)
     return c;
 }
 
+static void report_stalled_guests(const struct host *h, Skein__HostCapability *cap)
+{
+    for (size_t i = 0; i < h->n_domains; i++) {
+        if (!text_is(h->domains[i]->reason, HV_REASON_POSTCOPY_FAILED))
+            continue;
+        Skein__HostFinding *f = codec_new_message(&skein__host_finding__descriptor);
+        f->code = xstrdup(health_check(CHECK_VM_STALLED)->code);
+        f->about = xstrdup(h->domains[i]->guest->detail->name);
+        f->message = xasprintf("VM %s is stalled in post-copy", f->about);
+        ARRAY_PUSH(cap->unresponsive, cap->n_unresponsive, f);
+    }
+}
+
 Skein__HostDetail *world_observe(const struct world *w, size_t host)
 {
     const struct host *h = w->hosts[host];
     Skein__HostDetail *detail = codec_new_message(&skein__host_detail__descriptor);
     detail->summary = observe_host(h);
     detail->capability = observe_capability(h);
+    report_stalled_guests(h, detail->capability);
     detail->vms = xcalloc(h->n_domains, sizeof *detail->vms);
     for (size_t i = 0; i < h->n_domains; i++)
         detail->vms[detail->n_vms++] = observe_domain(h->domains[i]);

@@ -9,6 +9,7 @@
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
 #include "planner/core/model/blocker.h"
+#include "planner/core/model/defects.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -131,6 +132,19 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
     return 0;
 }
 
+static int check_postcopy(const struct migration_choice *how, const struct view_host *to,
+                          struct err *err)
+{
+    if (!migrate_is_postcopy(how->mode) || to->capability == NULL)
+        return 0;
+    const struct defect_host *host = DEFECT_REPORTED_HOST(to->capability);
+    if (!defect_affects(LIBVIRT_POSTCOPY_RECOVERY, host))
+        return 0;
+    _cleanup_(freep) char *effect = defect_describe(LIBVIRT_POSTCOPY_RECOVERY, host);
+    return err_set_cause(err, ERR_INCOMPATIBLE, "VERSION_DEFECT", "VERSION_DEFECT: on %s %s; %s",
+                         to->name, effect, defect_get(LIBVIRT_POSTCOPY_RECOVERY)->response);
+}
+
 static int check_disks(const struct api_context *c, const Skein__VmDetail *vm,
                        const struct migration_choice *asked, const struct view_host *from,
                        const struct view_host *to, struct err *err)
@@ -246,6 +260,8 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
     if (how.rdma && source != NULL && dest != NULL &&
         (judge_rdma(from->name, source, NULL, err) < 0 ||
          judge_rdma(to->name, dest, or_empty(dest->migration_address), err) < 0))
+        return -(int)err->code;
+    if (check_postcopy(&how, to, err) < 0)
         return -(int)err->code;
     return check_mode(vm, &how, err) < 0 ? -(int)err->code
                                          : check_disks(c, vm, &how, from, to, err);

@@ -65,6 +65,10 @@
     X(HYPERVISOR_SILENT, "warning", "a hypervisor is not responding", "on @, run: skein doctor")   \
     X(HYPERVISOR_BUSY, "warning", "a hypervisor has not listed its VMs",                           \
       "wait, or check on @ whether a VM's start, its exit or a libvirt hook is stuck")             \
+    X(VM_STALLED, "error", "a VM is stalled by a broken post-copy migration",                      \
+      "restore the migration network and libvirt on both hosts, and do not stop either copy of "   \
+      "VM @; Skein resumes its own migrations, and virsh migrate --postcopy-resume resumes "       \
+      "others")                                                                                    \
     X(VM_UNRESPONSIVE, "warning", "a VM's QEMU process does not respond",                          \
       "check the storage and the QEMU process of VM @")                                            \
     X(POOL_UNRESPONSIVE, "warning", "a storage pool does not respond",                             \

@@ -8,7 +8,7 @@
 #include "agent/core/model/concurrency.h"
 #include "agent/core/plan/cache.h"
 #include "agent/core/state/state.h"
-#include "planner/core/model/qemu_defects.h"
+#include "planner/core/model/defects.h"
 #include "planner/core/model/rekey.h"
 #include "proto/base/cause.h"
 #include "proto/base/texts.h"
@@ -417,7 +417,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     const struct view_host *own = view_find(e->view, s->conf->host);
     a->forbids_synchronous_writes =
         own != NULL && own->capability != NULL &&
-        qemu_has_defect(own->capability->qemu, QEMU_SYNCHRONOUS_MIRROR_CRASHES);
+        defect_affects(QEMU_SYNCHRONOUS_MIRROR_CRASHES, DEFECT_REPORTED_HOST(own->capability));
     a->reached_record_budget = reached_record_budget;
     a->move.privileged = verdict.has_threshold;
     if (definition != NULL)

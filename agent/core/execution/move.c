@@ -9,6 +9,7 @@
 #include "agent/core/plan/cache.h"
 #include "agent/core/sites/site_mapping.h"
 #include "agent/core/state/state.h"
+#include "planner/core/model/defects.h"
 #include "proto/base/cause.h"
 #include "proto/base/shell.h"
 #include "proto/codec.h"
@@ -287,10 +288,22 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
     move_request_dest_reservation(a, s, &fresh, s->conf->source_addresses);
 }
 
+/* An older leader may have made the plan, or the destination may have been upgraded since. */
+static bool is_unrecoverable_postcopy(const struct exec *e, const struct action *a)
+{
+    const struct view_host *to = view_find(e->view, a->record->to);
+    if (to == NULL || to->capability == NULL)
+        return false;
+    return migrate_is_postcopy(a->move.how.mode) &&
+           defect_affects(LIBVIRT_POSTCOPY_RECOVERY, DEFECT_REPORTED_HOST(to->capability));
+}
+
 static void choose_connections(const struct exec *e, struct action *a, const struct step *s)
 {
     const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
     uint32_t n = rekey_guard_choose_connections(&a->move.how, vm, a->reached_record_budget);
+    if (n == 0 && is_unrecoverable_postcopy(e, a))
+        n = 2; /* parallel connections imply pre-copy */
     if (n == 0 || carry_is(a))
         return;
     CODEC_SET(a->record, parallel, n);

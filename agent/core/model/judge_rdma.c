@@ -1,13 +1,13 @@
 /* judge_rdma.c - checks whether a host can migrate over RDMA. */
 #include "agent/core/model/judge.h"
-#include "planner/core/model/qemu_defects.h"
+#include "planner/core/model/defects.h"
 #include "proto/base/texts.h"
 
 int judge_rdma(const char *name, const Skein__HostCapability *host, const char *address,
                struct err *err)
 {
     const char *lack;
-    if (!is_nonempty(host->qemu) || qemu_has_defect(host->qemu, QEMU_RDMA_RETURN_PATH))
+    if (!is_nonempty(host->qemu) || defect_is_in_version(QEMU_RDMA_RETURN_PATH, host->qemu))
         lack = "QEMU 8.0 or later";
     else if (!texts_contain_n(host->offers, host->n_offers, JUDGE_RDMA_OFFER))
         lack = "the kernel module rdma_ucm (modprobe rdma_ucm)";

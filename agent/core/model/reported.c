@@ -168,6 +168,7 @@ void fleet_set_capability(struct fleet_model *fleet, struct model_host *h,
     h->machines = reported_texts(c->machines, c->n_machines);
     h->qemu = reported_text(c->qemu);
     h->libvirt = reported_text(c->libvirt);
+    h->fixed_defects = reported_texts(c->fixed_defects, c->n_fixed_defects);
     h->host_uuid = reported_text(c->hypervisor_uuid);
     h->lock_manager = reported_text(c->lock_manager);
     h->saved_images = reported_texts(c->saved_images, c->n_saved_images);
@@ -202,6 +203,7 @@ void fleet_set_needs(struct fleet_model *fleet, struct model_vm *vm, const Skein
     vm->cpu_without = reported_texts(detail->cpu_without, detail->n_cpu_without);
     if (detail->cpu_compared) /* an empty list is a result too */
         vm->cpu_without.known = true;
+    vm->implicit_ht = tri_if(detail->implicit_ht);
     vm->hugepages_kib = METRIC_GET(detail, hugepages_kib);
     set_devices(fleet, vm, detail);
     vm->max_downtime_ms = METRIC_GET(detail, max_downtime_ms);

@@ -106,7 +106,8 @@ static const struct entry {
      {"CPU", "CPU_MODEL", "CPU_FEATURE", "CPU_VENDOR"},
      {"cpu", "the destination's CPU does not support the VM's CPU model",
       "give the VM a CPU model that both hosts support (virsh hypervisor-cpu-baseline), or "
-      "restrict the VM to suitable hosts with a run-on rule"}},
+      "restrict the VM to suitable hosts with a run-on rule; for the extra features ht or "
+      "cmp_legacy, upgrade libvirt on the destination"}},
     {CAUSE_CONNECTION_REFUSED,
      ERR_OK,
      {NULL},

@@ -6,6 +6,7 @@
 
 #include "agent/core/orders/admin.h"
 #include "agent/io/hypervisor/power_driver.h"
+#include "planner/core/model/defects.h"
 #include "proto/base/endpoint.h"
 #include "proto/base/quantity.h"
 #include "proto/codec.h"
@@ -87,6 +88,19 @@ static int check_power(const struct config *c, struct err *err)
     return 0;
 }
 
+static int check_fixed_defects(const struct config *c, struct err *err)
+{
+    const char *names[DEFECT_COUNT + 1] = {0};
+    size_t n = 0;
+    for (enum defect_id id = 0; id < DEFECT_COUNT; id++)
+        if (defect_get(id)->name != NULL)
+            names[n++] = defect_get(id)->name;
+    for (size_t i = 0; i < c->n_migration_fixed_defects; i++)
+        if (check_one_of("migration.fixed_defects", c->migration_fixed_defects[i], names, err) < 0)
+            return -(int)err->code;
+    return 0;
+}
+
 static int check_migration(const struct config *c, struct err *err)
 {
     bool needs_ports = c->migration_ports[0] != '\0' || strcmp(c->firewall, "off") != 0;
@@ -99,7 +113,7 @@ static int check_migration(const struct config *c, struct err *err)
                        "migration.address: \"%s\" must be an IP address or a DNS name, without "
                        "a scheme, port or prefix length",
                        c->migration_address);
-    return 0;
+    return check_fixed_defects(c, err);
 }
 
 /* A firewall knows addresses and ports, no names. */

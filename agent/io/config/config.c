@@ -67,6 +67,7 @@ static const struct key keys[] = {
     STRING("migration", "ports", migration_ports, false, NULL),
     INT("migration", "bandwidth_mib_s", migration_bandwidth_mib_s, 0, 0, 1e6),
     INT("migration", "link_mbps", migration_mbps, 0, 0, 1e7),
+    STRINGS("migration", "fixed_defects", migration_fixed_defects, false),
     STRING("power", "driver", power_driver, false, "bmc"),
     STRING("power", "command", power_command, false, ""),
     STRING("power", "standby", power_standby, false, "allowed"),

@@ -36,6 +36,8 @@ struct config {
     char *tls_directory;
     char *tls_libvirt_crl, *tls_qemu_crl; /* where the hypervisor reads revocations; "": nowhere */
     char *hypervisor;                     /* "libvirt:URI" or "sim:SOCKET" */
+    char **migration_fixed_defects;
+    size_t n_migration_fixed_defects;
     char *migration_address, *migration_ports;
     int migration_bandwidth_mib_s; /* 0: not limited */
     int migration_mbps;            /* link's speed; 0: unknown */

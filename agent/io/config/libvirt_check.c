@@ -152,6 +152,23 @@ static void check_qemu(const struct check *c)
                        "%s/qemu.conf disables the confinement of VMs (security_driver)", directory);
 }
 
+/* libvirt 11.2 and later act on logind's signal, before systemd stops skein-shutdown.service. */
+static void check_auto_shutdown(const struct check *c)
+{
+    static const char *const keys[] = {"auto_shutdown_try_save", "auto_shutdown_try_shutdown",
+                                       "auto_shutdown_poweroff"};
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        const struct virconf_entry *entry = virconf_find(&c->qemu, keys[i]);
+        if (entry == NULL || has_item(entry, "none"))
+            continue;
+        finding_advise(c->f, "AUTO_SHUTDOWN", NULL,
+                       "%s/qemu.conf sets %s, so a shutdown of this host stops its VMs before "
+                       "Skein can migrate them",
+                       c->host->directory, keys[i]);
+        return;
+    }
+}
+
 /* By its mode; what is not there, or has an ACL, is not judged. */
 static bool is_shut(const char *path, const struct passwd *user, gid_t group)
 {
@@ -260,6 +277,7 @@ void libvirt_check(const struct libvirt_host *host, struct hv_findings *f)
     check_list(&c);
     check_service(&c);
     check_qemu(&c);
+    check_auto_shutdown(&c);
     check_qemu_reads(&c);
     check_apparmor(&c);
     check_keepalive(&c, &c.serves, d->tls_conf, d->restart);

@@ -71,6 +71,9 @@ static Skein__HostCapability *own_capability(const struct config *config, const 
     c->has_issuer = c->issuer = is_nonempty(config->issuer_listen);
     c->migration_address = copy_or_null(null_if_empty(address));
     c->migration_ports = xstrdup(config->migration_ports);
+    for (size_t i = 0; i < config->n_migration_fixed_defects; i++)
+        ARRAY_PUSH(c->fixed_defects, c->n_fixed_defects,
+                   xstrdup(config->migration_fixed_defects[i]));
     c->mesh_address = xstrdup(config->mesh_listen);
     c->api_url = api_url(config);
     return c;

@@ -197,6 +197,21 @@ static void check_reenlightenment(struct domain_xml *d, node_t root)
                         "Hyper-V reenlightenment without a frequency");
 }
 
+/* QEMU sets the x86 flag ht if a socket has several vCPUs. Only some versions record the flag in
+ * the live definition, which the destination must match exactly if it has check='full'. */
+static bool has_implicit_ht(const Skein__VmDetail *vm, node_t root)
+{
+    static const char *const levels[] = {"dies", "clusters", "cores", "threads"};
+    node_t cpu = xml_child(root, "cpu"), type = xml_child(xml_child(root, "os"), "type");
+    bool is_x86 = xml_attr_is(type, "arch", "x86_64") || xml_attr_is(type, "arch", "i686");
+    if (!is_x86 || !xml_attr_is(cpu, "check", "full"))
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(levels); i++)
+        if (xml_attr_number(xml_child(cpu, "topology"), levels[i]) > 1)
+            return !texts_contain_n(vm->cpu_features, vm->n_cpu_features, "ht");
+    return false;
+}
+
 /* A running domain's host-model is a custom model already: libvirt has put in what it stands for.
  */
 static void read_cpu(struct domain_xml *d, node_t root)
@@ -214,6 +229,7 @@ static void read_cpu(struct domain_xml *d, node_t root)
     if (named && vm->cpu_model != NULL)
         d->cpu = xml_dump(cpu);
     xml_add_features(&vm->cpu_features, &vm->n_cpu_features, cpu);
+    vm->has_implicit_ht = vm->implicit_ht = named && has_implicit_ht(vm, root);
     if (!has_frequency(root)) {
         check_invariant_clock(d, cpu);
         check_reenlightenment(d, root);

@@ -9,7 +9,6 @@
 #include "agent/io/http/json.h"
 #include "agent/io/http/query.h"
 #include "planner/core/model/blocker.h"
-#include "planner/core/model/qemu_defects.h"
 #include "planner/core/model/rekey.h"
 #include "proto/base/clock.h"
 #include "proto/base/util.h"
@@ -178,19 +177,28 @@ static bool is_too_large_for_one_connection(const Skein__VmDetail *vm)
     return rekey_assess(&(struct migration_choice){0}, &size) == REKEY_LIKELY;
 }
 
-void doctor_qemu(const char *version, Skein__VmDetail *const *vms, size_t n_vms,
-                 struct hv_findings *f)
+static bool needs_action(enum defect_id id, Skein__VmDetail *const *vms, size_t n_vms)
 {
-    bool has_large_vm = false;
-    for (size_t i = 0; i < n_vms; i++)
-        has_large_vm = has_large_vm || is_too_large_for_one_connection(vms[i]);
-    for (enum qemu_defect_id id = 0; id < QEMU_DEFECT_COUNT; id++) {
-        const struct qemu_defect *defect = qemu_defect_get(id);
+    for (size_t i = 0; i < n_vms; i++) {
         /* Skein's workaround for the key update does not protect users of virsh. */
-        bool needs_action = defect->needs_upgrade || (id == QEMU_TLS_KEY_UPDATE && has_large_vm);
-        if (needs_action && qemu_has_defect(version, id))
-            finding_advise(f, "QEMU_DEFECT", defect->response, "with QEMU %s, %s (%s)", version,
-                           defect->effect, defect->reference);
+        if (id == QEMU_TLS_KEY_UPDATE && is_too_large_for_one_connection(vms[i]))
+            return true;
+        if (id == LIBVIRT_POSTCOPY_RECOVERY && vms[i]->postcopy_allowed)
+            return true;
+    }
+    return defect_get(id)->needs_upgrade;
+}
+
+void doctor_defects(const struct defect_host *host, Skein__VmDetail *const *vms, size_t n_vms,
+                    struct hv_findings *f)
+{
+    for (enum defect_id id = 0; id < DEFECT_COUNT; id++) {
+        if (!defect_affects(id, host) || !needs_action(id, vms, n_vms))
+            continue;
+        const struct defect *defect = defect_get(id);
+        _cleanup_(freep) char *effect = defect_describe(id, host);
+        finding_advise(f, defect->program == DEFECT_IN_LIBVIRT ? "LIBVIRT_DEFECT" : "QEMU_DEFECT",
+                       defect->response, "%s (%s)", effect, defect->reference);
     }
 }
 
@@ -203,7 +211,7 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
     if (own != NULL && own->capability != NULL) {
         doctor_manager(own->capability->managed, &all);
         if (d->conf.libvirt_directory != NULL)
-            doctor_qemu(own->capability->qemu, own->vms, own->n_vms, &all);
+            doctor_defects(DEFECT_REPORTED_HOST(own->capability), own->vms, own->n_vms, &all);
     } else if (d->conf.node != NULL) { /* a KubeVirt node is not observed until KubeVirt responds */
         _cleanup_(freep) char *problem = node_manager_problem(d->conf.node, clock_mono());
         Skein__Managed managed = SKEIN__MANAGED__INIT;

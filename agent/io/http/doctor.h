@@ -11,6 +11,7 @@
 #include "agent/io/config/config.h"
 #include "agent/io/effects/jobs.h"
 #include "agent/io/http/http.h"
+#include "planner/core/model/defects.h"
 
 struct doctor; /* opaque */
 
@@ -48,8 +49,8 @@ void doctor_host(const struct doctor_conf *conf, msec wall, struct hv_findings *
 /* Adds how the host stands with another manager; NULL: it has none. */
 void doctor_manager(const Skein__Managed *managed, struct hv_findings *f);
 
-/* Reports the known defects of this QEMU version that require an action of the operator. */
-void doctor_qemu(const char *version, Skein__VmDetail *const *vms, size_t n_vms,
-                 struct hv_findings *f);
+/* Reports the known defects of QEMU and libvirt that require an action of the operator. */
+void doctor_defects(const struct defect_host *host, Skein__VmDetail *const *vms, size_t n_vms,
+                    struct hv_findings *f);
 
 #endif

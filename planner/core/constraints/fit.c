@@ -1,4 +1,5 @@
 #include "planner/core/constraints/fit.h"
+#include "planner/core/constraints/fit_defects.h"
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_network.h"
 #include "planner/core/constraints/fit_sites.h"
@@ -670,5 +671,7 @@ enum fit_code fit_from(const struct model *m, int v, int source, int host, bool 
 enum fit_code fit_compatible(const struct model *m, int vm, int host, bool copy_storage,
                              struct fit_refusal *ret)
 {
-    return fit_within(m, vm, m->vms[vm].host, host, copy_storage, m->vms[vm].reach, ret);
+    const struct model_vm *v = &m->vms[vm];
+    enum fit_code c = fit_within(m, vm, v->host, host, copy_storage, v->reach, ret);
+    return c == FIT_OK ? fit_defects_check(v, &m->hosts[v->host], &m->hosts[host], ret) : c;
 }

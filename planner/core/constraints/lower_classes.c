@@ -82,6 +82,9 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
         add_pointer(b, from->cpu_model);
     add_strings(b, &vm->cpu_features);
     add_strings(b, &vm->cpu_without);
+    add_number(b, vm->implicit_ht);
+    add_pointer(b, from->libvirt);
+    add_strings(b, &from->fixed_defects);
     add_strings(b, &vm->storage);
     add_strings(b, &vm->networks);
     add_connectivity(b, vm, from);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "planner/core/model/qemu_defects.h"
+#include "planner/core/model/defects.h"
 #include "proto/base/endpoint.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
@@ -474,5 +474,5 @@ json_t *migration_request(const struct migration_choice *c)
 
 bool migration_qemu_allocates_sparse_holes(const char *version)
 {
-    return qemu_has_defect(version, QEMU_MIRROR_ALLOCATES_HOLES);
+    return defect_is_in_version(QEMU_MIRROR_ALLOCATES_HOLES, version);
 }

@@ -191,6 +191,7 @@ struct model_host {
     int64_t measured_out_mbps, measured_in_mbps; /* where moves found the link slower */
     int64_t measured_setup_ms;                   /* of a move that leaves: all but its copying */
     const char *arch, *qemu, *libvirt;
+    struct model_strings fixed_defects;   /* backported fixes (defects.h) */
     const char *host_uuid, *lock_manager; /* as libvirt has them; NULL: unknown */
     struct model_strings saved_images;    /* names of VMs that have a managed save image here */
 
@@ -258,6 +259,7 @@ struct model_vm {
     const char *machine, *cpu_model;
     struct model_strings cpu_features;
     struct model_strings cpu_without; /* what its host's processor has and it was started without */
+    enum tri implicit_ht;             /* TRI_YES: its topology implies ht, which its CPU omits */
     int64_t hugepages_kib;            /* 0 or unknown: none */
     int64_t numa_nodes;               /* nodes it is bound to, 0 or unknown: none */
     struct model_device *devices;

@@ -1,9 +1,6 @@
 #include "planner/core/model/rekey.h"
 
-#include <ctype.h>
-#include <string.h>
-
-#include "planner/core/model/qemu_defects.h"
+#include "planner/core/model/defects.h"
 #include "proto/base/util.h"
 
 #define BUDGET_MIB ((int64_t)(REKEY_RECORD_BUDGET / REKEY_RECORDS_PER_MIB))
@@ -24,9 +21,8 @@
  * nothing. A machine type such as "pc-q35-10.1" requires at least that version on both hosts. */
 static bool runs_on_fixed_qemu(const char *machine)
 {
-    const char *dash = machine != NULL ? strrchr(machine, '-') : NULL;
-    return dash != NULL && isdigit((unsigned char)dash[1]) && strchr(dash, '.') != NULL &&
-           !qemu_has_defect(dash + 1, QEMU_TLS_KEY_UPDATE);
+    const char *qemu = defect_qemu_of_machine(machine);
+    return qemu != NULL && !defect_is_in_version(QEMU_TLS_KEY_UPDATE, qemu);
 }
 
 enum rekey_risk rekey_assess(const struct migration_choice *how, const struct rekey_vm *vm)

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "planner/core/model/defects.h"
 #include "planner/core/model/handover_time.h"
-#include "planner/core/model/qemu_defects.h"
 #include "planner/core/model/rekey.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/model/way.h"
@@ -244,18 +244,14 @@ static void add_storage(const struct model_vm *vm, int64_t kib_s,
 static bool host_supports_zstd(const struct model_host *h)
 {
     return h->libvirt != NULL && strverscmp(h->libvirt, "9.4") >= 0 && h->qemu != NULL &&
-           !qemu_has_defect(h->qemu, QEMU_ZSTD_ZERO_PAGES);
+           !defect_is_in_version(QEMU_ZSTD_ZERO_PAGES, h->qemu);
 }
 
 /* Returns true if the VM has a QEMU 9 machine type, and so may still run on QEMU 9 after a host
  * upgrade. Older machine types avoid the zstd bug, as they send zero pages differently. */
 static bool has_machine_of_qemu_9(const struct model_vm *vm)
 {
-    static const char *const marks[] = {"-9.", "-rhel9.6", "-rhel10.0", "-oracular", "-plucky"};
-    for (size_t i = 0; vm->machine != NULL && i < ARRAY_SIZE(marks); i++)
-        if (strstr(vm->machine, marks[i]) != NULL)
-            return true;
-    return false;
+    return defect_is_in_version(QEMU_ZSTD_ZERO_PAGES, defect_qemu_of_machine(vm->machine));
 }
 
 bool predict_migration_supports_zstd(const struct model *m, const struct model_vm *vm, int from,
@@ -427,6 +423,16 @@ static bool avoid_key_update(const struct model_vm *vm, struct route r,
     return true;
 }
 
+/* Replaces post-copy if a lost connection would stall the guest for good. */
+static void avoid_unrecoverable_postcopy(struct route r, struct migration_choice *how)
+{
+    if (!migrate_is_postcopy(how->mode) ||
+        !defect_affects(LIBVIRT_POSTCOPY_RECOVERY, DEFECT_HOST(&r.m->hosts[r.to])))
+        return;
+    uint32_t mib_s = speed_lower_limit(speed_link_mib_s(r.m, r.from, r.to), how->bandwidth_mib_s);
+    rekey_use_connections(how, connections_for(mib_s));
+}
+
 static bool prefers_postcopy(const struct model_vm *vm, struct route r,
                              const struct migration_choice *how)
 {
@@ -464,6 +470,7 @@ static void complete_settings(const struct model_vm *vm, struct route r,
             how->parallel = 0;
         }
     }
+    avoid_unrecoverable_postcopy(r, how);
     avoid_key_update(vm, r, how);
     estimate(vm, r, expected_kib_s(r, how), how, ret);
 }
@@ -561,8 +568,10 @@ void predict_again(const struct model *m, const struct planner_action *step, int
                    struct planner_action *a)
 {
     const struct route r = route_in_step(m, step, n, a);
-    if (!a->has_requested_settings)
+    if (!a->has_requested_settings) {
+        avoid_unrecoverable_postcopy(r, &a->how);
         avoid_key_update(&m->vms[a->vm], r, &a->how);
+    }
     estimate(&m->vms[a->vm], r, expected_kib_s(r, &a->how), &a->how, &a->estimate);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/fit_defects.h"
 #include "planner/core/constraints/survive.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/plan/sequence_step.h"
@@ -93,7 +94,8 @@ bool sequence_may_go_on(const struct lower *l, int block, int from, int to)
     for (int i = 0; i < block_size(l, block); i++) {
         int vm = block_members(l, block)[i];
         if (fit_has_local_disk(&m->vms[vm], &m->hosts[m->vms[vm].host]) ||
-            fit_from(m, vm, from, to, false, NULL) != FIT_OK)
+            fit_from(m, vm, from, to, false, NULL) != FIT_OK ||
+            fit_defects_check(&m->vms[vm], &m->hosts[from], &m->hosts[to], NULL) != FIT_OK)
             return false;
     }
     return true;

@@ -1,10 +1,11 @@
 #include "planner/core/plan/transfer_notes.h"
 
+#include "planner/core/model/defects.h"
 #include "planner/core/model/handover_time.h"
-#include "planner/core/model/qemu_defects.h"
 #include "planner/core/model/rekey.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/plan/speed_limit.h"
+#include "proto/base/util.h"
 #include "proto/json_read.h"
 
 /* Of each kind, so that a plan of a thousand migrations stays readable. */
@@ -22,17 +23,28 @@ static bool is_live_migration(const struct model *m, const struct planner_action
 static json_t *describe_copy_defect(const struct model *m, const struct planner_action *a)
 {
     bool copies = a->type == PLAN_COPY_STORAGE || a->how.storage != MIGRATE_STORAGE_NONE;
-    if (!copies || m->vms[a->vm].state != VM_RUNNING ||
-        !qemu_has_defect(m->hosts[a->from].qemu, QEMU_MIRROR_LOSES_WRITES))
+    if (!copies || m->vms[a->vm].state != VM_RUNNING)
         return NULL;
-    const struct qemu_defect *defect = qemu_defect_get(QEMU_MIRROR_LOSES_WRITES);
-    return json_sprintf("warning: with QEMU %s, %s (%s); %s", m->hosts[a->from].qemu,
-                        defect->effect, defect->reference, defect->response);
+    const struct defect_host *source = DEFECT_HOST(&m->hosts[a->from]);
+    if (!defect_affects(QEMU_MIRROR_LOSES_WRITES, source))
+        return NULL;
+    const struct defect *defect = defect_get(QEMU_MIRROR_LOSES_WRITES);
+    _cleanup_(freep) char *effect = defect_describe(QEMU_MIRROR_LOSES_WRITES, source);
+    return json_sprintf("warning: %s (%s); %s", effect, defect->reference, defect->response);
 }
 
 static json_t *describe_replaced_settings(const struct model *m, const struct planner_action *a)
 {
-    if (!is_live_migration(m, a) || !predict_replaces_single_connection(m, a))
+    if (!is_live_migration(m, a))
+        return NULL;
+    const struct defect_host *destination = DEFECT_HOST(&m->hosts[a->to]);
+    if (m->vms[a->vm].postcopy_allowed == TRI_YES &&
+        defect_affects(LIBVIRT_POSTCOPY_RECOVERY, destination)) {
+        _cleanup_(freep) char *effect = defect_describe(LIBVIRT_POSTCOPY_RECOVERY, destination);
+        return json_sprintf("migrations to %s do not use post-copy: %s", m->hosts[a->to].name,
+                            effect);
+    }
+    if (!predict_replaces_single_connection(m, a))
         return NULL;
     return json_sprintf("%s migrates on parallel connections, without post-copy or xbzrle, "
                         "because " REKEY_REASON,

@@ -107,9 +107,12 @@ check "it is switched after the first round" wait_until 60 switched
 lab link hv2 down --net migration
 broken() { virsh_on hv2 domstate hot --reason 2>/dev/null | has "post-copy failed"; }
 check "the cut is noticed" wait_until 60 broken
+health() { { skein_on hv3 status -o json || :; } | jq -en "input | .health | $1"; }
+check "an error names the stalled VM" wait_until 30 health 'any(.code == "SKEIN_VM_STALLED" and .about == "hot" and .severity == "error")'
 lab link hv2 up --net migration
 check "it is recovered" ended 60
 check "by the source's agent" audited hv2 move.recover hot
+check "the error ends" wait_until 30 health 'all(.code != "SKEIN_VM_STALLED")'
 check "hot runs on hv1, in one copy" eval 'guest_is hot hv1 && beats_on hot'
 
 # ---- the others

@@ -2,7 +2,7 @@
  * its speed follows the link. */
 #include "tests/lib/test.h"
 
-#include "planner/core/model/qemu_defects.h"
+#include "planner/core/model/defects.h"
 #include "planner/core/model/rekey.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/planner.h"
@@ -13,7 +13,7 @@
 
 struct situation {
     json_int_t memory_mib, mbps, dirty_mib_s, host_limit_mib_s;
-    const char *link_key, *qemu, *machine, *tag, *class;
+    const char *link_key, *qemu, *libvirt, *machine, *tag, *class;
     bool allows_postcopy, has_old_agent, crosses_sites;
     const struct migration_choice *request;
 };
@@ -22,17 +22,18 @@ static const struct situation usual = {.memory_mib = 131072,
                                        .mbps = 10000,
                                        .link_key = "interface_mbps",
                                        .qemu = "7.2.22",
+                                       .libvirt = "9.0.0",
                                        .machine = "pc-q35-7.2",
                                        .class = "thermal"};
 
 static json_t *make_host(const struct situation *x, const char *name)
 {
-    return json_pack(
-        "{s:s, s:s, s:{s:i, s:i}, s:{s:i}, s:I, s:I, s:s*, s:s, s:[s], s:b, s:s}", "name", name,
-        "state", "up", "cpu", "cores", 64, "used_cores", 8, "memory", "total_mib", 1 << 23,
-        x->link_key, x->mbps, "migration_limit_mib_s", x->host_limit_mib_s, "qemu", x->qemu,
-        "libvirt", x->qemu != NULL && x->qemu[0] == '7' ? "9.0.0" : "11.3.0", "machines",
-        x->machine, "counts_tls_records", !x->has_old_agent, "site", x->crosses_sites ? name : "a");
+    return json_pack("{s:s, s:s, s:{s:i, s:i}, s:{s:i}, s:I, s:I, s:s*, s:s, s:[s], s:b, s:s}",
+                     "name", name, "state", "up", "cpu", "cores", 64, "used_cores", 8, "memory",
+                     "total_mib", 1 << 23, x->link_key, x->mbps, "migration_limit_mib_s",
+                     x->host_limit_mib_s, "qemu", x->qemu, "libvirt", x->libvirt, "machines",
+                     x->machine, "counts_tls_records", !x->has_old_agent, "site",
+                     x->crosses_sites ? name : "a");
 }
 
 /* Returns the plan that moves the VM from host a to host b. */
@@ -98,6 +99,7 @@ static void a_hopeless_migration_has_a_warning_and_a_valid_estimate(void **state
 static struct situation draw(struct rng *rng)
 {
     static const char *const versions[] = {NULL, "7.2.22", "8.2.2", "9.1.0", "10.0.13", "10.1.0"};
+    static const char *const libvirts[] = {"9.0.0", "11.3.0", "12.9.0"};
     static const char *const tags[] = {NULL,
                                        NULL,
                                        NULL,
@@ -125,6 +127,7 @@ static struct situation draw(struct rng *rng)
     x.allows_postcopy = rng_below(rng, 2) == 0;
     x.has_old_agent = rng_below(rng, 4) == 0;
     x.crosses_sites = rng_below(rng, 4) == 0;
+    x.libvirt = PICK(rng, libvirts);
     return x;
 }
 
@@ -137,6 +140,7 @@ static void no_plan_comes_near_the_key_update(void **state _unused_)
         struct planner_action a;
         json_decref(plan(&x, &a));
         assert_false(a.how.plain);
+        assert_false(migrate_is_postcopy(a.how.mode) && strcmp(x.libvirt, "11.3.0") == 0);
         if (a.how.parallel > 1)
             continue;
         single++;
@@ -156,6 +160,10 @@ static void postcopy_of_a_large_vm_requires_a_fixed_qemu(void **state _unused_)
     assert_int_equal(plan_with_note(&x, "without post-copy").how.mode, MIGRATE_PRECOPY);
     x.machine = "pc-q35-10.1";
     assert_int_equal(plan_with_note(&x, "link").how.mode, MIGRATE_POSTCOPY);
+    x.machine = "pc-q35-rhel9.8.0";
+    assert_int_equal(plan_with_note(&x, "link").how.mode, MIGRATE_POSTCOPY);
+    x.machine = "pc-q35-noble";
+    assert_int_equal(plan_with_note(&x, "without post-copy").how.mode, MIGRATE_PRECOPY);
 }
 
 static void the_speed_follows_the_link(void **state _unused_)
@@ -190,11 +198,11 @@ static void defects_follow_the_stable_branches(void **state _unused_)
     static const char *const affected[] = {"8.2.0", "9.2.4", "10.0.8", "10.1.0", "10.2.1"};
     static const char *const safe[] = {NULL, "7.2.22", "10.0.9", "10.0.13", "10.1.5", "11.0.0"};
     for (size_t i = 0; i < ARRAY_SIZE(affected); i++)
-        assert_true(qemu_has_defect(affected[i], QEMU_MIRROR_LOSES_WRITES));
+        assert_true(defect_is_in_version(QEMU_MIRROR_LOSES_WRITES, affected[i]));
     for (size_t i = 0; i < ARRAY_SIZE(safe); i++)
-        assert_false(qemu_has_defect(safe[i], QEMU_MIRROR_LOSES_WRITES));
-    assert_true(qemu_has_defect("10.0.13", QEMU_TLS_KEY_UPDATE));
-    assert_false(qemu_has_defect("10.1.0", QEMU_TLS_KEY_UPDATE));
+        assert_false(defect_is_in_version(QEMU_MIRROR_LOSES_WRITES, safe[i]));
+    assert_true(defect_is_in_version(QEMU_TLS_KEY_UPDATE, "10.0.13"));
+    assert_false(defect_is_in_version(QEMU_TLS_KEY_UPDATE, "10.1.0"));
 }
 
 static void records_are_counted_by_pages(void **state _unused_)
@@ -205,9 +213,24 @@ static void records_are_counted_by_pages(void **state _unused_)
     assert_int_equal(rekey_count_records(pages * 9, 0, 4096), 9216);
 }
 
+static void postcopy_requires_a_libvirt_that_recovers(void **state _unused_)
+{
+    struct situation x = usual;
+    x.memory_mib = 4096;
+    x.tag = "postcopy-after-precopy";
+    x.allows_postcopy = true;
+    x.libvirt = "11.2.0";
+    struct planner_action a = plan_with_note(&x, "to b do not use post-copy: with libvirt 11.2.0");
+    assert_int_equal(a.how.mode, MIGRATE_PRECOPY);
+    assert_true(a.how.auto_converge);
+    x.libvirt = "11.10.0";
+    assert_int_equal(plan_with_note(&x, "link").how.mode, MIGRATE_POSTCOPY_AFTER_PRECOPY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(postcopy_requires_a_libvirt_that_recovers),
         cmocka_unit_test(a_hopeless_migration_has_a_warning_and_a_valid_estimate),
         cmocka_unit_test(no_plan_comes_near_the_key_update),
         cmocka_unit_test(postcopy_of_a_large_vm_requires_a_fixed_qemu),

@@ -133,10 +133,11 @@ static int migrate_params(const struct hv_move *move, const struct libvirt_disks
         rc |= add_text(p, VIR_MIGRATE_PARAM_URI, uri);
         if (move->how.rdma) /* QEMU finds the RDMA device by this address */
             rc |= add_text(p, VIR_MIGRATE_PARAM_LISTEN_ADDRESS, address);
-        /* the address is not what the certificate is made out for */
-        if (!move->how.plain)
-            rc |= add_text(p, VIR_MIGRATE_PARAM_TLS_DESTINATION, move->to);
     }
+    /* The certificate names the host, not its address. Without an address, libvirt still needs the
+     * name (LIBVIRT_DISK_TLS_NAME in defects.h). */
+    if (!move->how.plain)
+        rc |= add_text(p, VIR_MIGRATE_PARAM_TLS_DESTINATION, move->to);
     if (move->bandwidth_mib_s > 0)
         rc |= virTypedParamsAddULLong(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_BANDWIDTH,
                                       site_link_libvirt_limit(move, is_shaped, disks->n));

@@ -213,22 +213,36 @@ static void sum_up(Skein__HostDetail *detail)
 }
 
 static void add_finding(Skein__HostCapability *cap, const struct health_check *check,
-                        const char *kind, const char *name)
+                        const char *kind, const char *name, const char *problem)
 {
     if (cap->n_unresponsive == FINDINGS_MAX)
         return;
     Skein__HostFinding *f = codec_new_message(&skein__host_finding__descriptor);
     f->code = xstrdup(check->code);
     f->about = text_label(name, CODEC_NAME_MAX);
-    f->message = xasprintf("%s %s does not respond", kind, f->about);
+    f->message = xasprintf("%s %s %s", kind, f->about, problem);
     ARRAY_PUSH(cap->unresponsive, cap->n_unresponsive, f);
+}
+
+/* Both hosts report this, because libvirt may be down on one of them. */
+static bool is_in_broken_postcopy(const struct known_domain *k)
+{
+    if (k->state == VIR_DOMAIN_PAUSED)
+        return k->reason == VIR_DOMAIN_PAUSED_POSTCOPY_FAILED;
+    return k->state == VIR_DOMAIN_RUNNING && k->reason == VIR_DOMAIN_RUNNING_POSTCOPY_FAILED;
 }
 
 void observer_report(const struct observer *o, Skein__HostDetail *detail)
 {
     Skein__HostCapability *cap = detail->capability = CODEC_COPY(o->facts->capability);
+    /* The errors come first, because the number of findings is limited. */
+    for (size_t i = 0; i < o->n_domains; i++)
+        if (!o->domains[i]->is_gone && is_in_broken_postcopy(o->domains[i]))
+            add_finding(cap, health_check(CHECK_VM_STALLED), "VM", o->domains[i]->name,
+                        "is stalled, because its post-copy migration has lost its connection");
     for (size_t i = 0; i < o->n_hung_pools; i++) {
-        add_finding(cap, health_check(CHECK_POOL_UNRESPONSIVE), "storage pool", o->hung_pools[i]);
+        add_finding(cap, health_check(CHECK_POOL_UNRESPONSIVE), "storage pool", o->hung_pools[i],
+                    "does not respond");
         xml_add_host_feature(cap, "hung", o->hung_pools[i]);
     }
     detail->vms = xcalloc(o->n_domains + 1, sizeof(Skein__VmDetail *));
@@ -237,8 +251,8 @@ void observer_report(const struct observer *o, Skein__HostDetail *detail)
         if (!k->is_gone)
             detail->vms[detail->n_vms++] = report_domain(o, k);
         if (k->is_unresponsive)
-            add_finding(cap, health_check(CHECK_VM_UNRESPONSIVE), "the QEMU process of VM",
-                        k->name);
+            add_finding(cap, health_check(CHECK_VM_UNRESPONSIVE), "the QEMU process of VM", k->name,
+                        "does not respond");
     }
     sum_up(detail);
     detail->has_partial = detail->partial = o->partial_since != 0;

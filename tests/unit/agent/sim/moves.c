@@ -163,6 +163,10 @@ static void test_postcopy_breaks_and_is_recovered(void **state)
     assert_int_equal(e.err.code, ERR_HYPERVISOR);
     assert_string_equal(look(w, 1, C).reason, HV_REASON_POSTCOPY_FAILED);
     assert_string_equal(look(w, 2, C).reason, HV_REASON_POSTCOPY_FAILED);
+    Skein__HostDetail *source = world_observe(w, 1);
+    assert_int_equal(source->capability->n_unresponsive, 1);
+    assert_string_equal(source->capability->unresponsive[0]->code, "SKEIN_VM_STALLED");
+    skein__host_detail__free_unpacked(source, NULL);
     assert_null(world_broken(w));
     struct hv_move m = move_to(C, "h3");
     m.how.mode = MIGRATE_POSTCOPY;

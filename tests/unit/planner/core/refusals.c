@@ -21,6 +21,10 @@ static const char good[] =
     "{'name':'x','host':'c','state':'running','vcpus':1,'memory_mib':1024}],'rules':[]}";
 
 #define RULE(rest) "'rules':[{'name':'r'," rest "}]}"
+#define TOPOLOGY_TO(b) "{'v':{'implicit_ht':true},'b':{" b "}}"
+#define VMX(a, b)                                                                                  \
+    "{'v':{'cpu_model':'EPYC','cpu_features':['vmx']},'a':{'libvirt':'" a "'},'b':{'libvirt':'" b  \
+    "'}}"
 
 /* What is wrong is said of v, w, x, a, b or the whole. */
 static const struct {
@@ -93,6 +97,19 @@ static const struct {
     {"CPU_FEATURE", "{'b':{'cpu':{'features':['avx']}}}"},
     {"NUMA", "{'v':{'numa':1},'b':{'numa':[{'cores':8,'free_mib':2047}]}}"},
     {"QEMU_OLDER", "{'b':{'qemu':'7.1.9'}}"},
+    {"VERSION_DEFECT", TOPOLOGY_TO("'qemu':'10.0.2','libvirt':'11.3.0'")},
+    {"", TOPOLOGY_TO("'qemu':'10.0.2','libvirt':'11.10.0'")},
+    {"", TOPOLOGY_TO("'qemu':'9.1.0','libvirt':'11.3.0'")},
+    {"", TOPOLOGY_TO("'qemu':'10.0.2','libvirt':'11.3.0','fixed_defects':['topology-flags']")},
+    {"", "{'b':{'qemu':'10.0.2','libvirt':'11.3.0'}}"},
+    {"VERSION_DEFECT", "{'b':{'qemu':'9.2.0'}}"},
+    {"", "{'a':{'qemu':'9.0.0'},'b':{'qemu':'9.2.0'}}"},
+    {"VERSION_DEFECT", VMX("9.0.0", "10.0.0")},
+    {"VERSION_DEFECT", VMX("10.0.0", "9.0.0")},
+    {"VERSION_DEFECT", VMX("10.2.0", "10.0.0")},
+    {"", VMX("10.0.0", "10.2.0")},
+    {"", VMX("9.10.0", "10.1.0")},
+    {"", VMX("9.0.0", "11.3.0")},
     {"CPU_MODEL", "{'v':{'cpu_model':'EPYC','cpu_without':[]},'b':{'cpu':{'model':'Haswell',"
                   "'features':['avx'],'usable_models':[]}}}"},
     {"", "{'v':{'cpu_model':'EPYC-Milan','cpu_without':['aes'],'cpu_features':[]},"

@@ -556,9 +556,26 @@ static void test_a_token_used_twice_at_once(void **unused _unused_)
     world_free(w);
 }
 
+static void test_postcopy_to_a_libvirt_that_cannot_recover(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    Skein__HostCapability capability = SKEIN__HOST_CAPABILITY__INIT;
+    capability.host = (char *)"hv2";
+    capability.libvirt = (char *)"11.3.0";
+    view_capability(w->view, &capability, w->step.now);
+    _cleanup_(freep) char *text = xasprintf(
+        "{\"person\":\"olga\",\"roles\":%u,\"nonce\":\"" NONCE "\",\"command\":{\"type\":"
+        "\"migrate\",\"uuid\":\"" UUID "\",\"to\":\"hv2\",\"parameters\":{\"mode\":\"postcopy\"}}}",
+        TRUST_OPERATOR);
+    assert_refused_here(w, "/v1/migrations", text, 409, "INCOMPATIBLE",
+                        "on hv2 with libvirt 11.3.0");
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_postcopy_to_a_libvirt_that_cannot_recover),
         cmocka_unit_test(test_status),
         cmocka_unit_test(test_status_of_a_blocked_policy),
         cmocka_unit_test(test_status_of_few_files),

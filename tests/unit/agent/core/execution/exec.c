@@ -659,9 +659,32 @@ static void the_table_of_transitions_has_no_way_back(void **state)
     assert_false(exec_transition_allowed(EXEC_RUNNING, EXEC_UNDONE));
 }
 
+static void the_source_replaces_a_postcopy_that_could_not_recover(void **state _unused_)
+{
+    struct world w;
+    world_init(&w, 4);
+    w.mode = "postcopy";
+    free(w.body);
+    make_body(&w);
+    w.vm_mib = 1024;
+    begin(&w, EXEC_RESERVE);
+    const struct action *a = w.hosts[0].exec->actions[0];
+    assert_int_equal(a->move.how.mode, MIGRATE_POSTCOPY);
+    Skein__HostCapability upgraded = SKEIN__HOST_CAPABILITY__INIT;
+    upgraded.host = a->record->to;
+    upgraded.libvirt = (char *)"11.3.0";
+    view_capability(w.hosts[0].view, &upgraded, (struct moment){.mono = w.now});
+    for (int i = 0; i < 1000 && a->state != EXEC_RUNNING; i++)
+        run(&w, 10);
+    assert_int_equal(a->state, EXEC_RUNNING);
+    assert_int_equal(a->move.how.mode, MIGRATE_PRECOPY);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_source_replaces_a_postcopy_that_could_not_recover),
         cmocka_unit_test(the_table_of_transitions_has_no_way_back),
         cmocka_unit_test(a_quiet_day_moves_what_fits),
         cmocka_unit_test(migrations_share_what_their_host_allows),

@@ -148,6 +148,7 @@ static void mistakes_are_named(void **state)
         {"migration = { address = \"192.0.2.1/24\"; };", "migration.address"},
         {"migration = { address = \"tcp://192.0.2.1\"; };", "migration.address"},
         {"migration = { ports = \"49152:49215\"; };", "migration.ports"},
+        {"migration = { fixed_defects = [ \"vmx\" ]; };", "did you mean \"vmx-flags\""},
         {"api = { listen = \"7443\"; };", "api.listen"},
         {"api = { listen = \"10.77.0.1:7440\"; };", "different ports"},
         {"issuer = { from = [ \"hv1\" ]; };", "HOST:PORT"},

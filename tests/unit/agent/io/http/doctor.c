@@ -68,6 +68,12 @@ static void what_is_wrong_is_found(void **state)
     assert_true(has(&f, "LIBVIRT_UNVERIFIED") && has(&f, "NO_KEEPALIVE") &&
                 has(&f, "NO_SECURITY_DRIVER") && has(&f, "LIBVIRT_SHUT"));
     assert_false(has(&f, "LIBVIRT_SYNTAX"));
+    write_file(directory, "qemu.conf", "auto_shutdown_try_save = \"none\"\n");
+    doctor_host(&conf, 0, &f);
+    assert_false(has(&f, "AUTO_SHUTDOWN"));
+    write_file(directory, "qemu.conf", "auto_shutdown_poweroff = \"all\"\n");
+    doctor_host(&conf, 0, &f);
+    assert_true(has(&f, "AUTO_SHUTDOWN"));
     write_file(directory, "qemu.conf", "lock_manager = lockd\n");
     doctor_host(&conf, 0, &f);
     assert_true(has(&f, "LIBVIRT_SYNTAX"));
@@ -419,19 +425,35 @@ static void defects_of_qemu_are_reported_if_they_need_an_action(void **state _un
     struct hv_findings f = {0};
     Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT, *vms[] = {&vm};
     vm.memory_mib = 4096;
-    doctor_qemu("10.0.13", vms, 1, &f);
+    doctor_defects(&(struct defect_host){.qemu = "10.0.13"}, vms, 1, &f);
     assert_int_equal(f.n, 0);
     vm.memory_mib = 65536;
-    doctor_qemu("10.0.2", vms, 1, &f);
+    doctor_defects(&(struct defect_host){.qemu = "10.0.2"}, vms, 1, &f);
     assert_int_equal(f.n, 2);
     assert_non_null(strstr(f.items[0].remedy, "--parallel"));
     assert_non_null(strstr(f.items[1].evidence, "disk copy"));
     assert_string_equal(f.items[1].code, "QEMU_DEFECT");
 }
 
+static void a_defect_of_libvirt_is_reported_unless_it_is_declared_fixed(void **state _unused_)
+{
+    static const char *const fixed[] = {"postcopy-recovery"};
+    const struct defect_host stock = {.libvirt = "11.3.0"};
+    const struct defect_host patched = {.libvirt = "11.3.0", .fixed = fixed, .n_fixed = 1};
+    struct hv_findings f = {0};
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT, *vms[] = {&vm};
+    doctor_defects(&stock, vms, 1, &f);
+    vm.postcopy_allowed = 1;
+    doctor_defects(&patched, vms, 1, &f);
+    assert_int_equal(f.n, 0);
+    doctor_defects(&stock, vms, 1, &f);
+    assert_true(has(&f, "LIBVIRT_DEFECT"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_defect_of_libvirt_is_reported_unless_it_is_declared_fixed),
         cmocka_unit_test(defects_of_qemu_are_reported_if_they_need_an_action),
         cmocka_unit_test(what_is_wrong_is_found),
         cmocka_unit_test(verification_is_on_unless_switched_off),

@@ -428,9 +428,39 @@ static void huge_pages_are_needed_on_the_bound_nodes(void **state _unused_)
     }
 }
 
+static void a_topology_can_imply_an_unlisted_flag(void **state _unused_)
+{
+    static const struct {
+        const char *arch, *check, *cpu;
+        bool expected;
+    } cpus[] = {
+        {"x86_64", "full", "<topology sockets='1' cores='2' threads='1'/>", true},
+        {"x86_64", "full", "<topology threads='2'/><feature policy='disable' name='ht'/>", true},
+        {"x86_64", "full", "<topology cores='2'/><feature policy='require' name='ht'/>", false},
+        {"x86_64", "full", "<topology sockets='2' cores='1' threads='1'/>", false},
+        {"x86_64", "full", "", false},
+        {"x86_64", "none", "<topology cores='2'/>", false},
+        {"aarch64", "full", "<topology cores='2'/>", false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cpus); i++) {
+        struct err err = {0};
+        struct domain_xml d;
+        _cleanup_(freep) char *text = xasprintf(
+            "<domain id='1'><name>db</name><uuid>00000000-0000-4000-8000-000000000001</uuid>"
+            "<memory>65536</memory><vcpu>2</vcpu><os><type arch='%s'>hvm</type></os>"
+            "<cpu check='%s'><model>EPYC</model>%s</cpu></domain>",
+            cpus[i].arch, cpus[i].check, cpus[i].cpu);
+        assert_ok(domain_xml_parse(text, &d, &err), &err);
+        assert_int_equal(d.vm->implicit_ht, cpus[i].expected);
+        domain_xml_done(&d);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_topology_can_imply_an_unlisted_flag),
         cmocka_unit_test(huge_pages_are_needed_on_the_bound_nodes),
         cmocka_unit_test(definitions_are_judged),
         cmocka_unit_test(definition_alone_moves),

@@ -1,0 +1,79 @@
+#include "planner/core/constraints/fit_defects.h"
+
+#include <string.h>
+
+#include "planner/core/constraints/processor.h"
+#include "planner/core/model/defects.h"
+#include "proto/base/texts.h"
+#include "proto/base/util.h"
+
+#define QEMU_REPORTS_HT "10.0"
+#define QEMU_CURRENT_MULTIFD "9.0"
+
+static bool is_before(const char *version, const char *other)
+{
+    return version != NULL && strverscmp(version, other) < 0;
+}
+
+static enum fit_code refuse(enum defect_id id, const struct model_vm *vm,
+                            const struct model_host *affected, struct fit_refusal *ret)
+{
+    if (ret == NULL)
+        return FIT_VERSION_DEFECT;
+    const struct defect *defect = defect_get(id);
+    _cleanup_(freep) char *effect = defect_describe(id, DEFECT_HOST(affected));
+    fit_refuse(ret, FIT_VERSION_DEFECT, "%s is affected by defect %s on %s: %s", vm_label(vm),
+               defect->name, affected->name, effect);
+    return fit_relax(ret, FIT_VERSION_DEFECT, NULL, QUANTITY_UNKNOWN, NULL, "on %s, %s",
+                     affected->name, defect->response);
+}
+
+/* The source's versions do not matter, because the VM may have started before an upgrade. */
+static bool rejects_topology(const struct model_vm *vm, const struct model_host *to)
+{
+    if (vm->implicit_ht != TRI_YES || is_before(to->qemu, QEMU_REPORTS_HT))
+        return false;
+    return defect_affects(LIBVIRT_TOPOLOGY_FLAGS, DEFECT_HOST(to));
+}
+
+static bool rejects_multifd(const struct model_host *from, const struct model_host *to)
+{
+    if (from->qemu == to->qemu || !is_before(from->qemu, QEMU_CURRENT_MULTIFD))
+        return false;
+    return defect_affects(QEMU_MULTIFD_FROM_OLDER, DEFECT_HOST(to));
+}
+
+/* libvirt compares the flags only for a named model, which includes a running host-model. */
+static bool has_compared_vmx(const struct model_vm *vm)
+{
+    return texts_contain_n(vm->cpu_features.items, vm->cpu_features.n, "vmx") &&
+           !processor_is_hosts(vm->cpu_model);
+}
+
+/* An affected libvirt accepts such VMs only from another affected one. It can also send them to a
+ * fixed version, but not to a version from before the defect. */
+static enum fit_code check_vmx(const struct model_vm *vm, const struct model_host *from,
+                               const struct model_host *to, struct fit_refusal *ret)
+{
+    const enum defect_id id = LIBVIRT_VMX_FLAGS;
+    if (from->libvirt == to->libvirt || !has_compared_vmx(vm))
+        return FIT_OK;
+    if (!defect_affects(id, DEFECT_HOST(from)))
+        return defect_affects(id, DEFECT_HOST(to)) ? refuse(id, vm, to, ret) : FIT_OK;
+    if (is_before(to->libvirt, defect_get(id)->versions[0].first))
+        return refuse(id, vm, from, ret);
+    return FIT_OK;
+}
+
+enum fit_code fit_defects_check(const struct model_vm *vm, const struct model_host *from,
+                                const struct model_host *to, struct fit_refusal *ret)
+{
+    /* The source of a restart or a placement has no QEMU version. */
+    if (vm->state == VM_STOPPED || from->qemu == NULL)
+        return FIT_OK;
+    if (rejects_topology(vm, to))
+        return refuse(LIBVIRT_TOPOLOGY_FLAGS, vm, to, ret);
+    if (rejects_multifd(from, to))
+        return refuse(QEMU_MULTIFD_FROM_OLDER, vm, to, ret);
+    return check_vmx(vm, from, to, ret);
+}
