@@ -303,6 +303,8 @@ static void voters_changed(struct node *node, struct step *s)
     bool known = node->voters != 0;
     voter_discovery_changed(node->electorate, s);
     state_voters_changed(node->state);
+    /* A voter's log overwrites what the last bulletin said, so an equal one is news again. */
+    memset(node->bulletin, 0, sizeof node->bulletin);
     membership_voters(node->membership, s);
     if (known && node->voters != s->conf->group.number)
         node_tell_at_once(node, s);

@@ -1,5 +1,6 @@
 /* People's orders, and the plans that move or stop VMs under them: what comes home, who may
  * approve, what a drain allows. */
+#include "agent/core/node.h"
 #include "tests/lib/rules.h"
 #include "tests/unit/agent/core/orders/admin_fixture.h"
 
@@ -369,6 +370,52 @@ static void a_destination_does_not_judge_what_it_cannot_know(void **state)
     }
 }
 
+static void feed(struct node *node, struct event event)
+{
+    struct effects out = {0};
+    node_step(node, &event, (struct moment){.mono = 1000, .wall = NOW}, &out);
+    effects_clear(&out);
+}
+
+static void a_former_voter_forgets_the_cordons_of_other_hosts(void **state)
+{
+    (void)state;
+    static const char *const voters[] = {"hv1", "hv2", "hv3", "hv4"};
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    struct node_conf own = {.cluster = "dc1",
+                            .own = &detail,
+                            .cluster_uuid = "cluster",
+                            .host = "hv4",
+                            .mesh_address = "10.0.0.4:7440",
+                            .incarnation = 1,
+                            .trust = &test_trust,
+                            .voters = voters,
+                            .n_voters = 3};
+    struct node *node;
+    struct err err = {0};
+    Skein__Bulletin nothing = SKEIN__BULLETIN__INIT;
+    Skein__Frame frame = SKEIN__FRAME__INIT;
+    frame.kind_case = SKEIN__FRAME__KIND_BULLETIN;
+    frame.bulletin = &nothing;
+    const struct event bulletin = {.kind = EVENT_FRAME, .host = "hv1", .frame = &frame};
+    assert_ok(node_new(&own, 1, NULL, 0, &node, &err), &err);
+    feed(node, (struct event){.kind = EVENT_ROLE, .term = 1, .leader = "hv1"});
+    feed(node, bulletin);
+
+    own.n_voters = 4;
+    feed(node, (struct event){.kind = EVENT_VOTERS});
+    _cleanup_(skein_entry_freep) Skein__Entry *cordon = test_said(
+        NOW, test_envelope("olga", TRUST_OPERATOR, 1, NOW + MINUTE, order("cordon", "hv2")));
+    feed(node, (struct event){.kind = EVENT_APPLIED, .index = 1, .term = 1, .entry = cordon});
+    assert_int_equal(admin_host_state(state_admin(node_state(node)), "hv2"), H(CORDONED));
+
+    own.n_voters = 3;
+    feed(node, (struct event){.kind = EVENT_VOTERS});
+    feed(node, bulletin);
+    assert_int_equal(admin_host_state(state_admin(node_state(node)), "hv2"), H(UP));
+    node_free(node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -386,6 +433,7 @@ int main(void)
         cmocka_unit_test(only_its_drain_lets_a_vm_be_stopped),
         cmocka_unit_test(a_drain_may_say_otherwise_of_one_vm),
         cmocka_unit_test(a_destination_does_not_judge_what_it_cannot_know),
+        cmocka_unit_test(a_former_voter_forgets_the_cordons_of_other_hosts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
