@@ -13,13 +13,18 @@ foreach(part 0 1)
 endforeach()
 add_test(NAME sim.ha-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --ha)
 add_test(NAME sim.days-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --days)
+add_test(NAME sim.all-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --all)
+if(NOT SKEIN_SANITIZE) # it ends when every command has been accepted, usually within 15 seeds
+    add_test(NAME sim.all-commands COMMAND simulate --all --cover --from 2 --seeds 100)
+    set_tests_properties(sim.all-commands PROPERTIES LABELS sim TIMEOUT 3600)
+endif()
 # These seeds combine faults that the first seeds do not reach.
 foreach(seed 167 224 313 403 582 1110 1475)
     add_test(NAME sim.days-seed-${seed} COMMAND simulate --days --seed ${seed})
     set_tests_properties(sim.days-seed-${seed} PROPERTIES LABELS "sim;slow")
 endforeach()
 add_test(NAME sim.ha-incidents COMMAND simulate --scenario all --seeds 3)
-set_tests_properties(sim.ha-seeds sim.days-seeds sim.ha-incidents PROPERTIES LABELS sim TIMEOUT 14400
+set_tests_properties(sim.ha-seeds sim.days-seeds sim.all-seeds sim.ha-incidents PROPERTIES LABELS sim TIMEOUT 14400
     ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
 # One test for each mutant. tests/schedule.txt says when the mutants run.
 if(NOT SKEIN_SANITIZE AND NOT SKEIN_COVERAGE)

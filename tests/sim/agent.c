@@ -1,7 +1,7 @@
 /* agent.c - one agent: what agent/io does around a node. Effects wait for the disk, group by group
  * and in order (performer.h); death comes between any two, and keeps a prefix of what was being
  * written. */
-#include "tests/sim/days.h"
+#include "tests/sim/all.h"
 
 struct moment agent_time(const struct sim *s, const struct sim_host *h)
 {
@@ -146,6 +146,8 @@ static void hand_out(struct sim *s, struct sim_host *h, struct effect *e)
     case EFFECT_ANSWER:
         if (!ha_hook_answered(s, e))
             people_answered(s, h, e);
+        if (s->all != NULL)
+            all_take_answer(s, e);
         break;
     case EFFECT_JOB:
         if (s->days != NULL && days_run_power_job(s, h, e->job))
@@ -161,7 +163,9 @@ static void hand_out(struct sim *s, struct sim_host *h, struct effect *e)
     case EFFECT_VOTERS:
         electors_follow(s, h, e);
         break;
-    case EFFECT_ROLL: /* no simulated person signs a roll */
+    case EFFECT_ROLL:
+        if (s->all != NULL)
+            all_run_roll_task(s, h, e);
         break;
     case EFFECT_YIELD:
         agreement_yield(s, h, e->key);
@@ -314,6 +318,8 @@ void agent_up(struct sim *s, struct sim_host *h)
                                                  NULL);
     free(records);
     SIM_TRACE(s, "%s: its agent starts", h->name);
+    if (s->all != NULL && h->node != NULL && s->all->hosts[h->index].known_hosts != NULL)
+        node_hosts_take(h->node, s->all->hosts[h->index].known_hosts);
     electors_tell(s, h);
     if (h->voter)
         agreement_agent_up(s, h);
@@ -356,6 +362,10 @@ void agent_crash(struct sim *s, struct sim_host *h, msec back_in)
     h->life++;
     memset(h->detail_at, 0, sizeof h->detail_at);
     h->up_at = s->now + back_in;
+    if (s->all != NULL) {
+        json_decref(s->all->hosts[h->index].known_hosts);
+        s->all->hosts[h->index].known_hosts = node_hosts(h->node, agent_time(s, h));
+    }
     node_free(TAKE_PTR(h->node));
     lose_groups(s, h);
     witness_forgot(s, h);

@@ -1,4 +1,4 @@
-/* days.h - all features together over several days (simulate --days): the real leader and the
+/* days.h - power management over several days (simulate --days): the real leader and the
  * shipped policies, with high availability, guards, load, heat, failed BMCs and leader changes.
  *
  * Each day has an evening, in which hosts enter standby, and an incident. Both run in real time
@@ -16,7 +16,7 @@
 #define DAYS_HOUR_MS ((msec)3600000)
 #define DAYS_CONDITIONS 3 /* a VM is down, overheated or starved */
 #define DAYS_HOST_MILLICORES 8000
-#define DAYS_POLICIES_MAX 4
+#define DAYS_POLICIES_MAX 5
 
 enum days_bmc {
     DAYS_BMC_WORKS,
@@ -63,11 +63,15 @@ void days_make_world(struct sim *s);
 milli days_get_demand(const struct sim *s, int host);
 bool days_is_overheated(const struct sim *s, int host);
 void days_add_measurements(const struct sim *s, int host, Skein__HostDetail *detail);
+void days_boot(struct sim *s, int index); /* if the host is in standby */
 /* Carries out a standby or wake command. Returns false for any other job. */
 bool days_run_power_job(struct sim *s, struct sim_host *h, const struct hv_job *job);
 
 /* ---- days_policies.c ---- */
 
+/* Without a source, the name is that of a shipped policy. */
+void days_add_policy(struct days_sim *days, const char *name, const char *source,
+                     enum days_mode mode);
 void days_make_policies(struct sim *s);
 void days_sign_orders(struct sim *s, enum days_mode mode);
 void days_evaluate(struct sim *s, const struct evaluation *e, struct evaluated *ret,
@@ -75,12 +79,16 @@ void days_evaluate(struct sim *s, const struct evaluation *e, struct evaluated *
 
 /* ---- days_checks.c ---- */
 
+json_t *days_get_status(struct sim *s); /* the leader's; a new reference, or NULL */
 bool days_health_is_ok(struct sim *s);
 /* Checks the invariants after `elapsed`. Returns true while a VM suffers. */
 bool days_check(struct sim *s, msec elapsed);
 
 /* ---- days_run.c ---- */
 
+void days_skip_to_hour(struct sim *s, msec hour);
+void days_set_idle(struct sim *s);
+void days_start_vm(struct sim *s, int host, int vm);
 void days_run(struct sim *s);
 
 #endif

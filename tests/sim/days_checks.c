@@ -68,7 +68,7 @@ static void check_neglect(struct sim *s, int host, msec elapsed)
 /* ---- D2 ---- */
 
 /* Every agent's status includes the leader's findings, or reports that the leader is missing. */
-static json_t *get_status(struct sim *s)
+json_t *days_get_status(struct sim *s)
 {
     if (s->agreement.leader < 0 || s->hosts[s->agreement.leader].node == NULL)
         return NULL;
@@ -79,7 +79,7 @@ static json_t *get_status(struct sim *s)
 
 bool days_health_is_ok(struct sim *s)
 {
-    _cleanup_json_ json_t *status = get_status(s);
+    _cleanup_json_ json_t *status = days_get_status(s);
     bool is_ok = status != NULL;
     JSON_EACH (finding, json_object_get(status, "health")) {
         if (json_path_equals(finding, "severity", "info"))
@@ -133,7 +133,7 @@ static void check_finding(struct sim *s, int index)
         s->now < host->finding_due_at)
         return;
     const char *code = TAKE_PTR(host->due_finding), *name = s->hosts[index].name;
-    _cleanup_json_ json_t *status = get_status(s);
+    _cleanup_json_ json_t *status = days_get_status(s);
     _cleanup_json_ json_t *wanted = json_pack("{s:s, s:s}", "code", code, "about", name);
     s->counts->power_findings++;
     if (json_find_object_by_two_members(json_at(status, "health"), wanted, "code", "about") == NULL)

@@ -15,8 +15,8 @@
     "function P.filter(c, vm, host) if vm.cpu.used > 0.6 then " statement " end end\n"             \
     "return P\n"
 
-static void add_policy(struct days_sim *days, const char *name, const char *source,
-                       enum days_mode mode)
+void days_add_policy(struct days_sim *days, const char *name, const char *source,
+                     enum days_mode mode)
 {
     size_t len = source != NULL ? strlen(source) : 0;
     if (source == NULL)
@@ -40,17 +40,17 @@ void days_make_policies(struct sim *s)
     static const char *const others[] = {"balance", "balance", "spread_ha", "enforce_rules"};
     struct days_sim *days = s->days;
     const char *first = sim_chance(s, 80000) ? "night_consolidation" : "consolidation";
-    add_policy(days, first, NULL, draw_mode(s));
+    days_add_policy(days, first, NULL, draw_mode(s));
     if (sim_chance(s, 50000))
-        add_policy(days, "thermal_relief", NULL, draw_mode(s));
+        days_add_policy(days, "thermal_relief", NULL, draw_mode(s));
     const char *other = others[rng_below(&s->rng, ARRAY_SIZE(others))];
     if (sim_chance(s, 40000))
-        add_policy(days, other, NULL, draw_mode(s));
+        days_add_policy(days, other, NULL, draw_mode(s));
     days->has_strict_guard = sim_chance(s, 10000);
     if (days->has_strict_guard)
-        add_policy(days, "guard", GUARD("return reject('BUSY', 'it is busy')"), DAYS_MANUAL);
+        days_add_policy(days, "guard", GUARD("return reject('BUSY', 'it is busy')"), DAYS_MANUAL);
     else if (sim_chance(s, 15000))
-        add_policy(days, "guard", GUARD("return host.external.missing > 0"), DAYS_MANUAL);
+        days_add_policy(days, "guard", GUARD("return host.external.missing > 0"), DAYS_MANUAL);
     for (int i = 0; i < s->n_hosts; i++) {
         struct node_conf *conf = &s->hosts[i].conf;
         conf->policies = days->names;

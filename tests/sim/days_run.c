@@ -40,7 +40,7 @@ static void settle(struct sim *s, msec least, const char *policy)
     }
 }
 
-static void skip_to_hour(struct sim *s, msec hour)
+void days_skip_to_hour(struct sim *s, msec hour)
 {
     msec time_of_day = (SIM_WALL + s->skipped + s->now) % HA_DAY;
     s->skipped += (hour * DAYS_HOUR_MS - time_of_day + HA_DAY) % HA_DAY;
@@ -55,12 +55,12 @@ static void set_demand(struct sim *s, milli least, milli most)
         s->days->demand[vm] = sim_between(s, least, most);
 }
 
-static void set_idle(struct sim *s)
+void days_set_idle(struct sim *s)
 {
     set_demand(s, 100, 500);
 }
 
-static void start_vm(struct sim *s, int host, int vm)
+void days_start_vm(struct sim *s, int host, int vm)
 {
     world_set(
         s, host, vm,
@@ -80,9 +80,9 @@ static void set_up(struct sim *s)
     }
     if (sim_chance(s, 70000))
         people_command(s, json_pack("{s:s, s:b}", "type", "ha-enable", "until_revoked", true));
-    set_idle(s);
+    days_set_idle(s);
     for (int vm = 0; vm < s->n_vms; vm++)
-        start_vm(s, s->days->hosts[vm % s->n_hosts].is_small ? 0 : vm % s->n_hosts, vm);
+        days_start_vm(s, s->days->hosts[vm % s->n_hosts].is_small ? 0 : vm % s->n_hosts, vm);
     days_sign_orders(s, DAYS_AUTOMATIC);
     settle(s, 10000, NULL);
     s->ha->ready = true;
@@ -185,7 +185,7 @@ static void pass_calm_week(struct sim *s)
 
 static void play_evening(struct sim *s)
 {
-    skip_to_hour(s, EVENING_HOUR);
+    days_skip_to_hour(s, EVENING_HOUR);
     for (int i = 0; i < s->n_hosts; i++)
         s->days->hosts[i].has_failed_today = false;
     days_sign_orders(s, DAYS_EXPIRING);
@@ -203,7 +203,7 @@ static void play_evening(struct sim *s)
     if (sim_chance(s, 5000))
         pass_calm_week(s);
     else
-        skip_to_hour(s, sim_between(s, 0, 10));
+        days_skip_to_hour(s, sim_between(s, 0, 10));
 }
 
 static void play_incident(struct sim *s)
@@ -228,7 +228,7 @@ static void play_incident(struct sim *s)
 
 static void repair(struct sim *s)
 {
-    set_idle(s);
+    days_set_idle(s);
     s->days->consolidation_fails = false;
     for (int i = 0; i < s->n_hosts; i++) {
         s->days->hosts[i].bmc = DAYS_BMC_WORKS;
@@ -244,7 +244,7 @@ static void repair(struct sim *s)
     for (int vm = 0; vm < s->n_vms && ha_consent(state_ha(s->witness)) == NULL; vm++)
         for (int i = 0; i < s->n_hosts && ha_running_on(s, vm) < 0; i++)
             if (s->doms[i][vm].present && !s->hosts[i].asleep)
-                start_vm(s, i, vm);
+                days_start_vm(s, i, vm);
 }
 
 void days_run(struct sim *s)

@@ -1,5 +1,5 @@
 /* days_world.c - the load, the temperature and the BMC of each host. */
-#include "tests/sim/days.h"
+#include "tests/sim/all.h"
 
 #define VM_VCPUS 4
 #define CPU_OVERCOMMIT_MILLI 6000
@@ -28,7 +28,8 @@ void days_make_world(struct sim *s)
         h->conf.limit_inflow = 1;
         h->conf.limit_outflow = 2;
     }
-    if (s->n_hosts > 5 && sim_chance(s, 40000)) { /* by its name, this host would wake first */
+    /* By its name, the small host would wake first. */
+    if (s->all == NULL && s->n_hosts > 5 && sim_chance(s, 40000)) {
         s->days->hosts[s->n_voters].is_small = true;
         s->hosts[s->n_voters].own_summary.memory_reserved_mib = SMALL_HOST_RESERVED_MIB;
     }
@@ -78,7 +79,8 @@ void days_add_measurements(const struct sim *s, int host, Skein__HostDetail *det
     CODEC_SET(summary, memory_used_mib, (n_running + 1) * s->vm_mib[0]);
     CODEC_SET(summary, pressure_cpu_milli, (uint32_t)((demand - used) * 100000 / demand));
     CODEC_SET(summary, power_milliwatts, (uint32_t)(120000 + used * 15));
-    CODEC_SET(summary, inlet_millicelsius, 22000);
+    milli inlet = s->all != NULL ? all_get_room(s, host)->celsius : 22000;
+    CODEC_SET(summary, inlet_millicelsius, (int32_t)inlet);
     CODEC_SET(summary, cpu_millicelsius, (int32_t)get_temperature(s, host));
     CODEC_SET(summary, cpu_max_millicelsius, LIMIT_CELSIUS * 1000);
 }
@@ -92,6 +94,22 @@ static void finish_boot(struct sim *s, struct later *l)
     world_wake(s, &s->hosts[l->a]);
 }
 
+void days_boot(struct sim *s, int index)
+{
+    struct days_host *host = &s->days->hosts[index];
+    if (!s->hosts[index].asleep || host->is_booting)
+        return;
+    SIM_TRACE(s, "%s begins to boot", s->hosts[index].name);
+    host->is_booting = true;
+    host->n_boots++;
+    sim_later(s, s->days->wake_ms, -1, finish_boot)->a = (uint64_t)index;
+}
+
+static void power_off(struct sim *s, struct later *l)
+{
+    ha_power_off(s, &s->hosts[l->host], HA_FOR_GOOD);
+}
+
 bool days_run_power_job(struct sim *s, struct sim_host *h, const struct hv_job *job)
 {
     if (job->kind != HV_WAKE && job->kind != HV_STANDBY)
@@ -99,6 +117,8 @@ bool days_run_power_job(struct sim *s, struct sim_host *h, const struct hv_job *
     int target = job->kind == HV_WAKE ? sim_host_index(s, job->move.to) : h->index;
     struct days_host *host = &s->days->hosts[target];
     struct hv_result result = {.job = job->id, .kind = job->kind};
+    if (s->all != NULL && job->kind == HV_WAKE)
+        all_check_wake(s, h->index, target);
     if (host->bmc == DAYS_BMC_REFUSES)
         err_set(&result.err, ERR_HYPERVISOR, "the BMC refuses the command");
     ha_answer(s, h->index, h->life, &result, 200);
@@ -110,13 +130,12 @@ bool days_run_power_job(struct sim *s, struct sim_host *h, const struct hv_job *
         }
         host->has_failed_today = true;
         s->counts->failed_power_commands++;
+    } else if (job->kind == HV_STANDBY && job->power_off) {
+        sim_later(s, SHUTDOWN_MS, h->index, power_off);
     } else if (job->kind == HV_STANDBY) {
         world_shut_down_for_standby(s, h, SHUTDOWN_MS);
-    } else if (s->hosts[target].asleep && !host->is_booting) {
-        SIM_TRACE(s, "%s begins to boot", s->hosts[target].name);
-        host->is_booting = true;
-        host->n_boots++;
-        sim_later(s, s->days->wake_ms, -1, finish_boot)->a = (uint64_t)target;
+    } else {
+        days_boot(s, target);
     }
     return true;
 }

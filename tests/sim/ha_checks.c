@@ -18,6 +18,7 @@
  *   H13, H14  Priorities and warnings if capacity is short (ha_shortage.c). */
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/whole.h"
+#include "agent/core/state/fence.h"
 #include "tests/sim/ha.h"
 
 /* A host must have been well for this long to count as well. The time covers frames that the
@@ -150,7 +151,10 @@ void ha_check_started(struct sim *s, int host, int vm, bool by_skein)
     const Skein__VmRecord *record = record_of(s, vm);
     bool was_granted = v->held_at_loss[host] && s->now - s->ha->state_lost_at < GRANTED_FOR_MS;
     bool is_new = v->is_outdated && (record == NULL || !record->protect) && have_all_reported(s);
-    if (!was_granted && !is_new &&
+    /* In the mode of all.h, high availability can be disabled. */
+    bool is_unprotected =
+        s->all != NULL && (record == NULL || !record->protect || !s->ha->hosts[host].listed[vm]);
+    if (!was_granted && !is_new && !is_unprotected &&
         (record == NULL || ha_holder(record, s->hosts[host].name) == NULL))
         sim_fail(s, "invariant H2 is broken: %s starts on %s, which is not its holder",
                  s->vm_names[vm], s->hosts[host].name);
@@ -194,7 +198,11 @@ void ha_check_power_off(struct sim *s, const struct sim_host *fencer, int host)
 {
     struct ha_sim_host *h = &s->ha->hosts[host];
     unsigned fenced = 0;
-    if (!s->ha->ready || h->off) /* the drills come first */
+    const Skein__FenceDrill *drill = state_fence_drill(s->witness);
+    bool is_drilled = s->all != NULL &&
+                      fence_drill_is_open(drill, SIM_WALL + s->skipped + s->now) &&
+                      text_is(drill->about->host, s->hosts[host].name);
+    if (!s->ha->ready || h->off || is_drilled) /* in the other modes, the drills come first */
         return;
     if (has_lasted(s, h->healthy_since) || has_lasted(s, h->answers_since[fencer->index]))
         sim_fail(s, "invariant H5 is broken: %s powers off %s, which is reachable", fencer->name,

@@ -3,7 +3,7 @@
 #include <getopt.h>
 #include <time.h>
 
-#include "tests/sim/ha.h"
+#include "tests/sim/all.h"
 
 static const char *const help =
     "usage: simulate [OPTION]...\n"
@@ -15,6 +15,10 @@ static const char *const help =
     "  --hosts N       hosts of the cluster (3 to 6, by the seed)\n"
     "  --ha            with high availability: hosts fail, and their VMs are restarted\n"
     "  --days          two days with the shipped policies, standby, load, heat and failures\n"
+    "  --all           every feature together, with checks of progress and truth\n"
+    "  --bind[=CHECK]  with --all: fail on every check, or on those such as P3 or T, even if\n"
+    "                  tests/sim/all.h lists them as not binding; can be repeated\n"
+    "  --cover         with --all: stop once every command has been accepted, or else fail\n"
     "  --scenario NAME play a scripted incident with high availability; \"all\" plays each one\n"
     "  --quiet         no faults\n"
     "  --virtual N     seconds of faults (10 to 120, by the seed)\n"
@@ -28,7 +32,8 @@ struct options {
     struct sim_conf conf;
     uint64_t from, n, twice;
     const char *scenario;
-    bool one, variety;
+    bool one, variety, cover;
+    struct all_report report;
 };
 
 static int read_number(const char *text, uint64_t *ret)
@@ -42,18 +47,37 @@ static int read_number(const char *text, uint64_t *ret)
 static int read_options(int argc, char **argv, struct options *o)
 {
     static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},    {"from", required_argument, NULL, 'f'},
-        {"seeds", required_argument, NULL, 'n'},   {"hosts", required_argument, NULL, 'h'},
-        {"virtual", required_argument, NULL, 'v'}, {"ha", no_argument, NULL, 'a'},
-        {"days", no_argument, NULL, 'd'},          {"scenario", required_argument, NULL, 'c'},
-        {"quiet", no_argument, NULL, 'q'},         {"trace", no_argument, NULL, 't'},
-        {"twice", optional_argument, NULL, '2'},   {"need-variety", no_argument, NULL, 'y'},
-        {"help", no_argument, NULL, '?'},          {NULL, 0, NULL, 0},
+        {"seed", required_argument, NULL, 's'},
+        {"from", required_argument, NULL, 'f'},
+        {"seeds", required_argument, NULL, 'n'},
+        {"hosts", required_argument, NULL, 'h'},
+        {"virtual", required_argument, NULL, 'v'},
+        {"ha", no_argument, NULL, 'a'},
+        {"days", no_argument, NULL, 'd'},
+        {"scenario", required_argument, NULL, 'c'},
+        {"quiet", no_argument, NULL, 'q'},
+        {"trace", no_argument, NULL, 't'},
+        {"twice", optional_argument, NULL, '2'},
+        {"need-variety", no_argument, NULL, 'y'},
+        {"all", no_argument, NULL, 'A'},
+        {"bind", optional_argument, NULL, 'b'},
+        {"cover", no_argument, NULL, 'C'},
+        {"help", no_argument, NULL, '?'},
+        {NULL, 0, NULL, 0},
     };
 
     *o = (struct options){.from = 1, .n = 100};
     uint64_t number = 0;
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+        if (c == 'b') {
+            if (!all_bind(&o->report, or_empty(optarg)))
+                return -1;
+            continue;
+        }
+        if (c == 'A') {
+            o->conf.report = &o->report;
+            o->conf.ha = o->conf.days = true;
+        }
         if (c == 'c')
             o->scenario = optarg;
         else if (optarg != NULL && read_number(optarg, &number) < 0)
@@ -77,6 +101,7 @@ static int read_options(int argc, char **argv, struct options *o)
         o->conf.ha = o->conf.ha || c == 'a' || c == 'c' || c == 'd';
         o->conf.days = o->conf.days || c == 'd';
         o->variety = o->variety || c == 'y';
+        o->cover = o->cover || c == 'C';
         if (c == '?')
             return -1;
     }
@@ -95,6 +120,8 @@ static void print_replay(const struct options *o, const char *program)
     printf("replay: %s --seed %llu --trace", program, (unsigned long long)o->conf.seed);
     if (o->conf.scenario != NULL)
         printf(" --scenario %s", o->conf.scenario->name);
+    else if (o->conf.report != NULL)
+        printf(" --all");
     else if (o->conf.days)
         printf(" --days");
     else if (o->conf.ha)
@@ -130,6 +157,8 @@ static int print_counts(const struct sim_counts *c, uint64_t seeds, double cpu,
     printf("%llu seeds, %.1f s of CPU, %.1f virtual hours, %.0f virtual seconds a second of CPU\n",
            (unsigned long long)seeds, cpu, (double)c->virtual_ms / 3.6e6,
            (double)c->virtual_ms / 1000 / cpu);
+    if (conf->report != NULL)
+        return all_print_report(conf->report) || !variety ? 0 : -1;
 #define X(name)                                                                                    \
     printf("%s %llu  ", #name, (unsigned long long)c->name);                                       \
     if (variety && c->name == 0) {                                                                 \
@@ -154,6 +183,8 @@ static int run_seeds(struct options *o, struct sim_counts *counts, const char *p
         o->conf.seed = o->from + i;
         if (run_one(o, counts, program) < 0)
             return -1;
+        if (o->cover && all_find_uncovered_command(&o->report) == NULL)
+            o->n = i + 1;
     }
     return 0;
 }
@@ -189,5 +220,12 @@ int main(int argc, char **argv)
         return run_scenarios(&o, &counts, argv[0]);
     if (run_seeds(&o, &counts, argv[0]) < 0)
         return 1;
-    return print_counts(&counts, o.n, cpu_seconds() - began, &o.conf, o.variety) < 0;
+    if (print_counts(&counts, o.n, cpu_seconds() - began, &o.conf, o.variety) < 0)
+        return 1;
+    const char *uncovered = o.cover ? all_find_uncovered_command(&o.report) : NULL;
+    if (uncovered != NULL)
+        printf("the command %s was never accepted; give it a recipe or an exemption in "
+               "tests/sim/all_commands.c\n",
+               uncovered);
+    return uncovered != NULL;
 }

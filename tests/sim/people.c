@@ -33,6 +33,8 @@ static int read_envelope(const uint8_t *bytes, size_t len, struct envelope_read 
     struct trust_command c = {0};
     for (size_t i = 0; i < ARRAY_SIZE(persons); i++)
         c.roles |= strcmp(persons[i].name, name) == 0 ? persons[i].roles : 0;
+    if (text_is(name, PEOPLE_SECOND_ADMIN))
+        c.roles = TRUST_ADMIN;
     c.issued_at = json_integer_value(json_object_get(e, "issued"));
     c.expires_at = json_integer_value(json_object_get(e, "expires"));
     snprintf(c.person, sizeof c.person, "%s", name);
@@ -127,10 +129,13 @@ static char *envelope(struct sim *s, const struct signing *g, json_t *command)
 {
     msec wall = SIM_WALL + s->skipped + s->now;
     bool lasts = json_is_true(json_object_get(command, "until_revoked")) && s->ha != NULL;
+    unsigned long long nonce = ++s->people.nonce;
+    /* The ID of a freeze is the start of its nonce. */
+    unsigned long long id = s->all != NULL ? nonce : 0;
     _cleanup_json_ json_t *e =
         json_pack("{s:s, s:o, s:b, s:I, s:I, s:o}", "person", g->person->name, "nonce",
-                  json_sprintf("%032llx", (unsigned long long)++s->people.nonce), "forged",
-                  g->forged, "issued", (json_int_t)(wall - g->backdate), "expires",
+                  json_sprintf("%012llx%020llx", id, nonce), "forged", g->forged, "issued",
+                  (json_int_t)(wall - g->backdate), "expires",
                   (json_int_t)(lasts ? TIME_MAX : wall + g->lifetime), "command", command);
     REQUIRE(e != NULL);
     return json_dumps(e, JSON_COMPACT | JSON_SORT_KEYS);
@@ -388,6 +393,13 @@ void people_command(struct sim *s, json_t *command)
 {
     send_command(s, command,
                  &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S});
+}
+
+char *people_sign(struct sim *s, const char *user, json_t *command)
+{
+    const struct person person = {.name = user};
+    return envelope(s, &(struct signing){.person = &person, .lifetime = 1000 * (msec)ORDER_S},
+                    command);
 }
 
 void people_command_around(struct sim *s, json_t *command, msec margin)

@@ -1,5 +1,5 @@
 /* sim.c - the clock, and one seed from its beginning to its end. */
-#include "tests/sim/days.h"
+#include "tests/sim/all.h"
 
 #include <stdarg.h>
 
@@ -203,6 +203,8 @@ static void make(struct sim *s)
         s->n_voters = 3;
         s->n_vms = 12;
     }
+    if (s->conf.report != NULL)
+        all_make(s);
     s->net = network_new(s->n_hosts, rng_next(&s->rng));
     people_make(s);
     s->limit_total = (unsigned)sim_between(s, 1, 3);
@@ -221,16 +223,20 @@ static void make(struct sim *s)
     world_make(s);
     s->replaces = !s->power && s->n_hosts > s->n_voters && s->seed % 2 == 0 &&
                   s->conf.scenario == NULL && s->days == NULL;
+    if (s->all != NULL)
+        s->replaces = s->all->has[WITH_VOTERS];
     if (s->replaces)
         electors_make(s);
     if (s->ha != NULL)
         ha_hosts_make(s);
     else
         faults_make(s);
-    if (s->days != NULL) {
+    if (s->days != NULL)
         days_make_world(s);
+    if (s->all != NULL)
+        all_make_world(s);
+    else if (s->days != NULL)
         days_make_policies(s);
-    }
     /* Voters that believe anything, and hosts that do not vote and are honest. */
     s->captured = !s->conf.quiet && s->n_hosts > s->n_voters && sim_chance(s, 30000);
     s->captured = s->captured && !s->replaces && s->ha == NULL; /* others than those would vote */
@@ -274,6 +280,7 @@ static void unmake(struct sim *s)
         free(s->ha->backup);
     free(s->ha);
     free(s->days);
+    all_free(s->all);
 }
 
 /* What still went to sleep is switched on by people. */
@@ -328,7 +335,9 @@ int sim_run(const struct sim_conf *conf, struct sim_counts *counts, uint64_t *re
     s->counts = counts;
     s->hash = 0xcbf29ce484222325u;
     make(s);
-    if (s->days != NULL)
+    if (s->all != NULL)
+        all_run(s);
+    else if (s->days != NULL)
         days_run(s);
     else if (s->ha != NULL)
         ha_run(s);

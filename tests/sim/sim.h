@@ -13,7 +13,8 @@
  *   witness.c    turns what happens into facts
  *   sim.c        the clock; one seed from its beginning to its end
  *   ha.h         the mode with high availability, which has invariants of its own
- *   days.h       the mode with the shipped policies and power management, likewise */
+ *   days.h       the mode with the shipped policies and power management, likewise
+ *   all.h        the mode with every feature, which also judges progress and truth */
 #ifndef SKEIN_TESTS_SIM_SIM_H
 #define SKEIN_TESTS_SIM_SIM_H
 
@@ -36,6 +37,8 @@
 
 struct sim;
 struct sim_host;
+struct all_report;
+struct all_sim;
 struct days_sim;
 struct ha_sim;
 struct ha_scenario;
@@ -78,7 +81,7 @@ struct migration {
     enum fate fate;
     uint64_t job;
     unsigned life; /* of the agent that ordered it */
-    msec began;
+    msec began, duration;
 };
 
 #define DISK_NAME 64
@@ -206,6 +209,7 @@ struct envelope_read {
 };
 
 #define ENVELOPES_READ 32
+#define PEOPLE_SECOND_ADMIN "emil" /* signs only through people_sign() */
 
 struct people {
     struct envelope_kept *kept; /* what somebody on the wire has seen, to give it again */
@@ -321,6 +325,7 @@ struct sim_conf {
     msec chaos;                         /* ms of faults; 0: by the seed */
     bool ha;                            /* with high availability */
     bool days;                          /* see days.h; requires ha */
+    struct all_report *report;          /* selects the mode of all.h, which requires days */
     const struct ha_scenario *scenario; /* instead of random faults; NULL: none */
     struct sim_counts *counts;
 };
@@ -368,6 +373,7 @@ struct sim {
     struct people people;
     struct ha_sim *ha;     /* owned; NULL: high availability is disabled */
     struct days_sim *days; /* owned, or NULL */
+    struct all_sim *all;   /* owned, or NULL */
 
     bool captured;  /* some voters are */
     bool unchecked; /* facts came since the whole was checked */
@@ -513,6 +519,8 @@ void people_answered(struct sim *s, struct sim_host *h, const struct effect *e);
 void people_command(struct sim *s, json_t *command);
 /* The same with a signature that is valid from margin before now until margin after now. */
 void people_command_around(struct sim *s, json_t *command, msec margin);
+/* Takes the command, and returns its envelope, to be freed. */
+char *people_sign(struct sim *s, const char *user, json_t *command);
 void people_approve(struct sim *s, const struct plan *p);
 void people_done(struct sim *s);
 

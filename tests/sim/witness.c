@@ -3,7 +3,7 @@
 #include "agent/core/fleet/view.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
-#include "tests/sim/ha.h"
+#include "tests/sim/all.h"
 
 /* How old an agent's own data may be when it admits a VM (reserve.c), and a tick. */
 #define OWN_DATA_AGE 2100
@@ -208,6 +208,10 @@ static void see_change(struct sim *s, const Skein__Entry *entry, const struct st
     see_command(s, entry);
     if (s->ha != NULL)
         ha_check_committed(s, c);
+    if (s->all != NULL) {
+        all_copy_settings(s);
+        all_check_committed(s, c);
+    }
     if (p != NULL && plan_invariant(p, &s->err) < 0)
         s->failed = true;
     if (p != NULL && c->kind == STATE_PLAN_NEW)

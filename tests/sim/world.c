@@ -1,7 +1,7 @@
 /* world.c - the hypervisors. What an agent asked for is carried out even when the agent has died.
  */
 #include "agent/core/fleet/view.h"
-#include "tests/sim/days.h"
+#include "tests/sim/all.h"
 
 #define PERSON_MS 3000    /* people take that long to see what happened and do something */
 #define HASTE_MS 17000    /* nobody lays hands on a VM so soon after its move began ... */
@@ -39,6 +39,9 @@ void world_set(struct sim *s, int host, int vm, struct dom dom)
     if (d->present == dom.present && d->persistent == dom.persistent && d->job == dom.job &&
         d->state == dom.state && d->crashed == dom.crashed)
         return;
+    bool ran = d->present && d->state == SKEIN__VM_STATE__VM_RUNNING;
+    if (s->all != NULL && ran != (dom.present && dom.state == SKEIN__VM_STATE__VM_RUNNING))
+        s->all->vms[vm].ran_at[host] = s->now;
     *d = dom;
     SIM_TRACE(s, "%s on %s: %s%s%s", s->vm_names[vm], s->hosts[host].name, state_word(d),
               d->persistent ? ", defined" : "", d->job ? ", with a job" : "");
@@ -302,7 +305,10 @@ static void migration_start(struct sim *s, const struct migration *with)
     world_set(s, m->from, m->vm, here);
     world_set(s, m->to, m->vm,
               (struct dom){.present = true, .state = SKEIN__VM_STATE__VM_INCOMING});
-    migration_ends_in(s, m, sim_between(s, 300, 6000));
+    m->duration = sim_between(s, 300, 6000);
+    if (s->all != NULL)
+        all_begin_migration(s, m);
+    migration_ends_in(s, m, m->duration);
     if (m->fate == FATE_MOVES_EARLY_ERROR || m->fate == FATE_FAILS_EARLY_ERROR)
         answer(s, m->from, m->life, m->job, HV_MIGRATE, sim_between(s, 1, 1000), ERR_HYPERVISOR,
                "connection reset");
@@ -626,6 +632,16 @@ static bool answers(struct sim *s, const struct sim_host *h, const struct sim_ho
            (target == h || !network_is_cut(s->net, s->now, h->index, target->index));
 }
 
+/* Only the long migrations of all.h need to show progress. */
+static uint64_t get_remaining_mib(const struct sim *s, int vm)
+{
+    const struct migration *m = &s->migrations[vm];
+    if (s->all == NULL || !m->active)
+        return s->vm_mib[vm] / 2;
+    msec left = MAX(m->began + m->duration - s->now, (msec)0);
+    return s->vm_mib[vm] * (uint64_t)left / (uint64_t)m->duration;
+}
+
 /* What a short call finds when it is carried out. */
 static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *job,
                       struct hv_result *r)
@@ -666,7 +682,7 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
     case HV_PROGRESS:
         r->progress = (struct hv_progress){.running = s->migrations[vm].active,
                                            .total_mib = s->vm_mib[vm],
-                                           .remaining_mib = s->vm_mib[vm] / 2};
+                                           .remaining_mib = get_remaining_mib(s, vm)};
         break;
     case HV_ABORT:
         abort_job(s, h, vm, r);

@@ -1,0 +1,109 @@
+/* all_client.c - sends one request at a time to the leader, and waits for the answer. */
+#include "tests/lib/signed_samples.h"
+#include "tests/sim/all.h"
+
+#define TIMEOUT_MS 10000
+#define POLL_MS 50
+#define HTTP_OK 200
+
+void all_take_answer(struct sim *s, const struct effect *e)
+{
+    if (e->token != s->all->awaited)
+        return;
+    s->all->awaited = 0;
+    s->all->status = e->status;
+    s->all->answer = json_loadb((const char *)e->data, e->len, 0, NULL);
+}
+
+/* A request without a body is a GET. */
+static bool request(struct sim *s, const char *path, const char *body)
+{
+    struct all_sim *all = s->all;
+    int leader = s->agreement.leader;
+    json_decref(TAKE_PTR(all->answer));
+    all->status = 0;
+    if (leader < 0 || !agent_reachable(s, leader, leader))
+        return false;
+    Skein__ApiCall call = SKEIN__API_CALL__INIT;
+    call.method = (char *)(body != NULL ? "POST" : "GET");
+    call.path = (char *)path;
+    call.has_body = body != NULL;
+    call.body = (ProtobufCBinaryData){.data = (uint8_t *)body, .len = strlen(or_empty(body))};
+    all->awaited = ++s->people.nonce;
+    agent_step(s, &s->hosts[leader],
+               &(struct event){.kind = EVENT_API, .token = all->awaited, .call = &call});
+    for (msec until = s->now + TIMEOUT_MS; all->status == 0 && s->now < until;)
+        sim_wait(s, POLL_MS);
+    all->awaited = 0;
+    return all->status == HTTP_OK;
+}
+
+json_t *all_get(struct sim *s, const char *path)
+{
+    return request(s, path, NULL) ? json_incref(s->all->answer) : NULL;
+}
+
+/* Keeps what the users know after an accepted command. */
+static void remember(struct sim *s, const json_t *command)
+{
+    if (json_path_equals(command, "type", "cluster-backup")) {
+        free(s->all->backup);
+        s->all->backup = json_dumps(s->all->answer, JSON_COMPACT | JSON_ENSURE_ASCII);
+    }
+    if (json_path_equals(command, "type", "ha-acknowledge")) {
+        JSON_EACH (uuid, json_at(command, "uuids"))
+            s->all->vms[sim_vm_index(s, json_string_value(uuid))].is_given_up = true;
+    }
+}
+
+bool all_send_as(struct sim *s, const char *user, json_t *command)
+{
+    _cleanup_json_ json_t *owned = command;
+    if (command == NULL)
+        return false;
+    const struct command_row *row = command_find_definition_by_type(text_of(owned, "type"), NULL);
+    _cleanup_(freep) char *path = signed_path(row->route, text_at(command, "plan"));
+    _cleanup_(freep) char *envelope = people_sign(s, user, json_incref(command));
+    if (s->conf.trace) {
+        _cleanup_(freep) char *text = json_dumps(command, JSON_COMPACT);
+        sim_trace(s, "%s sends %s: %.200s", user, row->type, text);
+    }
+    if (!request(s, path, envelope)) {
+        all_check_refusal(s, command, s->all->answer);
+        return false;
+    }
+    all_check_effect(s, command, s->all->answer);
+    remember(s, command);
+    return true;
+}
+
+bool all_send(struct sim *s, json_t *command)
+{
+    return all_send_as(s, ALL_ADMIN, command);
+}
+
+bool all_send_about_plan(struct sim *s, const char *user, const char *type, const char *plan)
+{
+    const struct plan *p = state_plan(s->witness, plan);
+    if (p == NULL)
+        return false;
+    return all_send_as(
+        s, user,
+        json_pack("{s:s, s:s, s:s}", "type", type, "plan", p->body->id, "digest", p->body->digest));
+}
+
+void all_approve_plans(struct sim *s, unsigned percent)
+{
+    static const char *const approvers[] = {"anna", "bert"};
+    _cleanup_json_ json_t *ids = json_array(); /* the list of plans changes during a request */
+    FOR_EACH_PLAN (p, s->witness)
+        if (p->state == ALL_PLAN(PENDING_APPROVAL) && all_percent(s, percent))
+            json_array_append_new(ids, json_string(p->body->id));
+    JSON_EACH (id, ids) {
+        for (size_t i = 0; i < ARRAY_SIZE(approvers); i++) {
+            const struct plan *p = state_plan(s->witness, json_string_value(id));
+            if (p != NULL && plan_state_waits(p->state))
+                all_send_about_plan(s, approvers[i], "approve", p->body->id);
+        }
+    }
+}

@@ -1,0 +1,235 @@
+/* all_faults.c - the faults, and what users do to VMs and hosts without Skein.
+ * Unlike those of faults.c, they are rare and long, so that progress can be judged in between. */
+#include "tests/sim/all.h"
+
+#define CALM_WEIGHT 1500 /* in each step, a fault has its weight in so many chances ... */
+#define BUSY_WEIGHT 700  /* ... or in so many while an action runs, when faults do the most harm */
+
+/* Returns a random action that has a permit, or NULL. */
+static const struct plan_move *draw_live_action(struct sim *s)
+{
+    const struct plan_move *drawn = NULL;
+    int n = 0;
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);)
+        if (plan_item_live(at.item) && all_draw(s, ++n) == 0)
+            drawn = at.item->move;
+    return drawn;
+}
+
+static struct sim_host *draw_victim(struct sim *s)
+{
+    const struct plan_move *m = draw_live_action(s);
+    if (m == NULL || all_percent(s, 25))
+        return &s->hosts[all_draw(s, s->n_hosts)];
+    return &s->hosts[sim_host_index(s, all_percent(s, 50) ? m->from : m->to)];
+}
+
+static int draw_vm(struct sim *s)
+{
+    const struct plan_move *m = draw_live_action(s);
+    if (m == NULL || plan_move_is_power(m) || all_percent(s, 50))
+        return all_draw(s, s->n_vms);
+    return sim_vm_index(s, m->uuid);
+}
+
+/* Little can be judged without a quorum, so a fault beside another one is mostly short. */
+static msec draw_duration(struct sim *s)
+{
+    unsigned percent_long = 70;
+    for (int i = 0; i < s->n_hosts; i++)
+        if (!s->hosts[i].asleep && !all_is_well(s, i))
+            percent_long = 10;
+    if (all_percent(s, percent_long))
+        return sim_between(s, 3 * ALL_MINUTE_MS, 10 * ALL_MINUTE_MS);
+    return sim_between(s, 3000, 40000);
+}
+
+/* ---- hosts, agents and the network ---- */
+
+static void cut_power(struct sim *s)
+{
+    struct sim_host *h = draw_victim(s);
+    ha_power_off(s, h, draw_duration(s));
+}
+
+/* Depending on its firmware, a host in standby boots when the power returns. */
+static void cut_all_power(struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++) {
+        ha_power_off(s, &s->hosts[i], sim_between(s, 10000, 40000));
+        if (all_percent(s, 50))
+            days_boot(s, i);
+    }
+}
+
+static void hang_host(struct sim *s)
+{
+    struct sim_host *h = draw_victim(s);
+    ha_hang(s, h, draw_duration(s));
+}
+
+static void switch_host_on(struct sim *s)
+{
+    days_boot(s, all_draw(s, s->n_hosts));
+}
+
+static void stop_agent(struct sim *s)
+{
+    struct sim_host *h = draw_victim(s);
+    agent_crash(s, h, draw_duration(s));
+}
+
+static void restart_leader(struct sim *s)
+{
+    if (s->agreement.leader >= 0)
+        agent_crash(s, &s->hosts[s->agreement.leader], sim_between(s, 3000, 20000));
+}
+
+static void restart_all_agents(struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++)
+        agent_crash(s, &s->hosts[i], sim_between(s, 3000, 8000));
+}
+
+static void stop_libvirt(struct sim *s)
+{
+    struct sim_host *h = draw_victim(s);
+    msec until = s->now + draw_duration(s);
+    SIM_TRACE(s, "%s: libvirt stops for %lld ms", h->name, (long long)(until - s->now));
+    h->libvirt_down_until = MAX(h->libvirt_down_until, until);
+}
+
+static void isolate_host(struct sim *s)
+{
+    struct sim_host *h = draw_victim(s);
+    msec duration = draw_duration(s);
+    SIM_TRACE(s, "%s is isolated for %lld ms", h->name, (long long)duration);
+    ha_isolate(s, h->index, duration);
+}
+
+static void separate_rooms(struct sim *s)
+{
+    msec until = s->now + sim_between(s, 5000, 2 * ALL_MINUTE_MS);
+    SIM_TRACE(s, "the rooms are separated for %lld ms", (long long)(until - s->now));
+    for (int a = 0; a < s->n_hosts; a++)
+        for (int b = 0; b < s->n_hosts; b++)
+            if (all_get_room(s, a) != all_get_room(s, b))
+                network_cut(s->net, a, b, until);
+}
+
+static void break_bmc(struct sim *s)
+{
+    int host = all_draw(s, s->n_hosts);
+    SIM_TRACE(s, "the BMC of %s fails", s->hosts[host].name);
+    s->days->hosts[host].bmc = all_percent(s, 50) ? DAYS_BMC_REFUSES : DAYS_BMC_IGNORES;
+}
+
+static void break_migrations(struct sim *s)
+{
+    s->all->migrations_fail_until = s->now + sim_between(s, 10000, 2 * ALL_MINUTE_MS);
+}
+
+static void break_cooling(struct sim *s)
+{
+    for (int i = 0; i < ALL_ROOMS; i++)
+        if (s->all->rooms[i].rise > 0)
+            return;
+    int room = all_draw(s, ALL_ROOMS);
+    SIM_TRACE(s, "room%d loses its cooling", room + 1);
+    s->all->rooms[room].rise = sim_between(s, 2000, 3000);
+}
+
+/* ---- guests ---- */
+
+static void change_load(struct sim *s)
+{
+    milli most = all_percent(s, 60) ? 2800 : 500;
+    SIM_TRACE(s, "each VM needs up to %lld millicores", (long long)most);
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->days->demand[vm] = sim_between(s, most / 3, most);
+}
+
+static void kill_vm(struct sim *s)
+{
+    ha_kill_vm(s, draw_vm(s));
+}
+
+static void panic_vm(struct sim *s)
+{
+    ha_panic_vm(s, draw_vm(s));
+}
+
+static void shut_vm_down(struct sim *s)
+{
+    ha_user_shuts_down(s, draw_vm(s));
+}
+
+static void start_stopped_vms(struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms && !state_cluster_is_shut_down(s->witness); vm++)
+        if (s->ha->vms[vm].shut_down && !s->all->vms[vm].is_deleted)
+            all_start_vm(s, vm);
+}
+
+static void delete_vm(struct sim *s)
+{
+    int vm = draw_vm(s), host = ha_running_on(s, vm);
+    if (host < 0 || s->hosts[host].libvirt_down_until > s->now)
+        return;
+    SIM_TRACE(s, "a user deletes %s", s->vm_names[vm]);
+    world_abort_migration(s, vm);
+    ha_user_shuts_down(s, vm);
+    world_set(s, host, vm, (struct dom){0});
+    s->all->vms[vm].is_deleted = true;
+}
+
+/* ---- drawing ---- */
+
+static const struct {
+    enum all_feature feature;
+    int weight;
+    void (*inject)(struct sim *s);
+} faults[] = {
+    {WITH_HOST_FAULTS, 7, cut_power},
+    {WITH_HOST_FAULTS, 1, cut_all_power},
+    {WITH_HOST_FAULTS, 1, hang_host},
+    {WITH_STANDBY, 5, switch_host_on},
+    {WITH_AGENT_FAULTS, 3, stop_agent},
+    {WITH_AGENT_FAULTS, 2, restart_leader},
+    {WITH_AGENT_FAULTS, 3, restart_all_agents},
+    {WITH_AGENT_FAULTS, 1, stop_libvirt},
+    {WITH_PARTITIONS, 4, isolate_host},
+    {WITH_PARTITIONS, 1, separate_rooms},
+    {WITH_JOB_FAULTS, 6, break_bmc},
+    {WITH_JOB_FAULTS, 6, break_migrations},
+    {WITH_ROOMS, 30, break_cooling},
+    {WITH_LOAD, 10, change_load},
+    {WITH_GUESTS, 3, kill_vm},
+    {WITH_GUESTS, 3, panic_vm},
+    {WITH_GUESTS, 3, shut_vm_down},
+    {WITH_GUESTS, 5, start_stopped_vms},
+    {WITH_GUESTS, 3, delete_vm},
+};
+
+void all_draw_fault(struct sim *s)
+{
+    bool is_busy = draw_live_action(s) != NULL;
+    int lot = all_draw(s, is_busy ? BUSY_WEIGHT : CALM_WEIGHT);
+    for (size_t i = 0; i < ARRAY_SIZE(faults) && lot >= 0; i++) {
+        lot -= faults[i].weight;
+        if (lot < 0 && s->all->has[faults[i].feature])
+            faults[i].inject(s);
+    }
+}
+
+void all_heal(struct sim *s)
+{
+    faults_end(s);
+    s->all->migrations_fail_until = 0;
+    for (int i = 0; i < s->n_hosts; i++) {
+        s->hosts[i].hung_until = 0;
+        s->days->hosts[i].bmc = DAYS_BMC_WORKS;
+        all_get_room(s, i)->rise = 0;
+    }
+    days_set_idle(s);
+}

@@ -1,0 +1,192 @@
+/* all_report.c - violations, the coverage of the command table, and the overlaps of features. */
+#include <stdarg.h>
+
+#include "tests/lib/signed_samples.h"
+#include "tests/sim/all.h"
+
+#define REPEAT_MS (2 * ALL_MINUTE_MS) /* closer violations of a check mostly have one cause */
+
+#define CHECK_ROW(constant, name, is_binding, text) {name, text, is_binding},
+#define FEATURE_NAME(constant, name, percent) name,
+
+static const struct {
+    const char *name, *text;
+    bool is_binding;
+} checks[] = {ALL_CHECKS(CHECK_ROW)};
+
+static const char *const feature_names[] = {ALL_FEATURES(FEATURE_NAME)};
+
+/* ---- violations ---- */
+
+bool all_bind(struct all_report *report, const char *name)
+{
+    bool is_found = false;
+    for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
+        if (strlen(name) > 1 ? text_is(checks[i].name, name) : starts_with(checks[i].name, name))
+            is_found = report->is_bound[i] = true;
+    return is_found;
+}
+
+void all_require(struct sim *s, enum all_check check, bool holds, const char *fmt, ...)
+{
+    s->all->judged[check] = true;
+    if (holds || s->failed)
+        return;
+    char text[ERR_MSG_MAX];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    msec *last = &s->all->violated_at[check];
+    if (checks[check].is_binding || s->conf.report->is_bound[check])
+        sim_fail(s, "invariant %s is broken: %s", checks[check].name, text);
+    else if (*last == 0 || s->now - *last >= REPEAT_MS || s->conf.trace)
+        printf("not binding: %s, seed %llu at %lld s: %s\n", checks[check].name,
+               (unsigned long long)s->seed, (long long)(s->now - SIM_START) / 1000, text);
+    *last = s->now;
+}
+
+bool all_watch(msec *clock, bool is_due, msec elapsed, msec limit)
+{
+    bool was_below = *clock < limit;
+    *clock = is_due ? *clock + elapsed : 0;
+    return was_below && *clock >= limit;
+}
+
+/* ---- overlaps: a feature counts while it is at work, not because it is enabled ---- */
+
+static void find_active_plans(const struct sim *s, bool active[ALL_FEATURE_COUNT])
+{
+    FOR_EACH_PLAN (p, s->witness) {
+        const struct plan_body *body = p->body;
+        if (plan_state_ended(p->state) || p->state == ALL_PLAN(RECOMMENDED))
+            continue;
+        bool is_api_2 = text_is(body->policy, "home");
+        active[WITH_REQUESTS] |= list_has_word("user rollback", ' ', body->class);
+        active[WITH_DRAINS] |= list_has_word("drain restore", ' ', body->class);
+        active[WITH_POLICIES] |= text_is(body->class, "optimise") && !is_api_2;
+        active[WITH_API_2] |= is_api_2;
+        active[WITH_HA] |= text_is(body->class, PLAN_CLASS_RECOVERY);
+        if (s->all->gates != NULL)
+            active[WITH_APPROVALS] |= gate_rule_concerns(&s->all->gates->rules[0], body, NULL);
+    }
+}
+
+static void find_active_hosts(const struct sim *s, bool active[ALL_FEATURE_COUNT])
+{
+    for (int i = 0; i < s->n_hosts; i++) {
+        const struct sim_host *h = &s->hosts[i];
+        active[WITH_ROOMS] |= all_room_is_hot(all_get_room(s, i));
+        active[WITH_HA] |= ha_is_lost(ha_host(state_ha(s->witness), h->name));
+        active[WITH_STANDBY] |= h->asleep;
+        active[WITH_VOTERS] |= !electors_know(s, h); /* it has missed a change of voters */
+        active[WITH_LOAD] |= days_get_demand(s, i) >= DAYS_HOST_MILLICORES;
+        active[WITH_HOST_FAULTS] |= s->ha->hosts[i].off || h->hung_until > s->now;
+        active[WITH_AGENT_FAULTS] |= all_is_powered(s, i) && h->node == NULL;
+        active[WITH_JOB_FAULTS] |=
+            s->days->hosts[i].bmc != DAYS_BMC_WORKS && s->days->hosts[i].has_failed_today;
+    }
+}
+
+static void find_active_vms(const struct sim *s, bool active[ALL_FEATURE_COUNT])
+{
+    Skein__Rule *const *rules;
+    bool has_rule = rulebook_rules(state_rulebook(s->witness), &rules) > 0;
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const struct migration *m = &s->migrations[vm];
+        bool was_stopped = s->ha->vms[vm].shut_down || s->ha->vms[vm].crashes > 0;
+        active[WITH_HOLDS] |=
+            admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s)) != NULL;
+        active[WITH_GUESTS] |= was_stopped && ha_running_on(s, vm) < 0;
+        if (!m->active)
+            continue;
+        active[WITH_RULES] |= has_rule && vm < ALL_RULED_VMS;
+        active[WITH_SITES] |= all_is_remote(s, m->from) != all_is_remote(s, m->to);
+        active[WITH_JOB_FAULTS] |= m->fate != FATE_MOVES;
+    }
+}
+
+void all_note_overlaps(struct sim *s)
+{
+    bool active[ALL_FEATURE_COUNT] = {
+        [WITH_ROLLS] = !roll_is_over(state_roll(s->witness)),
+        [WITH_SHUTDOWN] = state_get_cluster_shutdown_or_start(s->witness) != NULL,
+        [WITH_PARTITIONS] = network_has_cuts(s->net, s->now),
+    };
+    find_active_plans(s, active);
+    find_active_hosts(s, active);
+    find_active_vms(s, active);
+    for (int a = 0; a < ALL_FEATURE_COUNT; a++) {
+        active[a] &= s->all->has[a];
+        for (int b = 0; b <= a; b++)
+            s->all->overlapped[a][b] |= active[a] && active[b];
+    }
+}
+
+/* ---- the report ---- */
+
+void all_add_to_report(const struct sim *s)
+{
+    struct all_report *report = s->conf.report;
+    for (int i = 0; i < ALL_CHECK_COUNT; i++) {
+        report->judged[i] += s->all->judged[i];
+        report->violated[i] += s->all->violated_at[i] != 0;
+    }
+    for (int a = 0; a < ALL_FEATURE_COUNT; a++)
+        for (int b = 0; b <= a; b++)
+            report->overlaps[a][b] += s->all->overlapped[a][b];
+}
+
+const char *all_find_uncovered_command(const struct all_report *report)
+{
+    const struct command_row *row;
+    for (size_t i = 0; (row = signed_row(i)) != NULL; i++)
+        if (report->accepted[i] == 0 && all_find_exemption(row->type) == NULL)
+            return row->type;
+    return NULL;
+}
+
+static void print_checks(const struct all_report *report)
+{
+    puts("\nSeeds that violated each check, of those in which it applied:");
+    for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
+        printf(
+            "%-3s %4u of %4u  %-8s  %s\n", checks[i].name, report->violated[i], report->judged[i],
+            checks[i].is_binding || report->is_bound[i] ? "binding" : "reported", checks[i].text);
+}
+
+static void print_commands(const struct all_report *report)
+{
+    const struct command_row *row;
+    puts("\nCommands that were drawn and accepted:");
+    for (size_t i = 0; (row = signed_row(i)) != NULL; i++)
+        if (all_find_exemption(row->type) == NULL)
+            printf("%s %u  ", row->type, report->accepted[i]);
+    putchar('\n');
+    for (size_t i = 0; (row = signed_row(i)) != NULL; i++)
+        if (all_find_exemption(row->type) != NULL)
+            printf("%s is exempt: %s\n", row->type, all_find_exemption(row->type));
+}
+
+static bool print_overlaps(const struct all_report *report)
+{
+    int n_pairs = 0, n_overlapped = 0;
+    puts("\nSeeds in which two features were at work at the same time:");
+    for (int a = 0; a < ALL_FEATURE_COUNT; a++) {
+        for (int b = 0; b < a; b++) {
+            printf("%4u ", report->overlaps[a][b]);
+            n_pairs++;
+            n_overlapped += report->overlaps[a][b] > 0;
+        }
+        printf(" %s (%u)\n", feature_names[a], report->overlaps[a][a]);
+    }
+    printf("%d of %d pairs have overlapped\n", n_overlapped, n_pairs);
+    return n_overlapped == n_pairs;
+}
+
+bool all_print_report(const struct all_report *report)
+{
+    print_checks(report);
+    print_commands(report);
+    return print_overlaps(report);
+}

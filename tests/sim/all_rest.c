@@ -1,0 +1,294 @@
+/* all_rest.c - invariant R: after the faults heal, the printed remedies alone lead to rest and to
+ * health OK.
+ *
+ * The users first end their pauses, drains and holds, which are not findings. From then on, the
+ * operator only approves plans, waits, and does what the text of a finding's remedy says. */
+#include "agent/core/sites/sites.h"
+#include "tests/sim/all.h"
+
+#define ROUND_MS 20000
+#define RESTED_ROUNDS 4 /* long enough for every policy to run, and for check T8 */
+#define IDLE_ROUNDS 6   /* without work or remedies, before the date jumps */
+#define JUMPS_MAX 2     /* of an hour each, which lets back-offs and the breaker expire */
+#define LIMIT_MS (30 * ALL_MINUTE_MS)
+#define ATTEMPTS_MAX 3 /* of one remedy */
+#define DRAIN_LIMIT_MS (4 * ALL_MINUTE_MS)
+#define WORD_SIZE 80
+
+/* ---- remedies ---- */
+
+static void start_vms(struct sim *s, const char *word _unused_)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (!s->all->vms[vm].is_deleted)
+            all_start_vm(s, vm);
+}
+
+static void acknowledge_vms(struct sim *s, const char *host)
+{
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+        if (record != NULL && text_is(record->host, host) && ha_running_on(s, vm) < 0)
+            all_send(s, json_pack("{s:s, s:[s]}", "type", "ha-acknowledge", "uuids", s->uuids[vm]));
+    }
+}
+
+static void restart_panicked_vms(struct sim *s, const char *word)
+{
+    for (int i = 0; i < s->n_hosts; i++) {
+        for (int vm = 0; vm < s->n_vms; vm++) {
+            struct dom dom = s->doms[i][vm];
+            if (!dom.present || dom.state != SKEIN__VM_STATE__VM_CRASHED)
+                continue;
+            dom.state = SKEIN__VM_STATE__VM_STOPPED;
+            world_set(s, i, vm, dom);
+        }
+    }
+    start_vms(s, word);
+}
+
+static void undefine_copies(struct sim *s, const char *name)
+{
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        if (!text_is(s->vm_names[vm], name) && !text_is(s->uuids[vm], name))
+            continue;
+        int kept = ha_running_on(s, vm);
+        for (int i = 0; i < s->n_hosts; i++) {
+            if (!s->doms[i][vm].present || s->doms[i][vm].state != SKEIN__VM_STATE__VM_STOPPED)
+                continue;
+            if (kept < 0)
+                kept = i;
+            else
+                world_set(s, i, vm, (struct dom){0});
+        }
+    }
+}
+
+static void start_cluster(struct sim *s, const char *word _unused_)
+{
+    all_try_command(s, "cluster-start");
+}
+
+static void cancel_roll(struct sim *s, const char *word _unused_)
+{
+    all_try_command(s, "roll-cancel");
+}
+
+static void make_automatic(struct sim *s, const char *policy)
+{
+    all_send(s, all_make_order(s, policy));
+}
+
+static void make_manual(struct sim *s, const char *policy)
+{
+    Skein__Vote *const *orders;
+    _cleanup_json_ json_t *commands = json_array();
+    _cleanup_(freep) struct order *order = xcalloc(1, sizeof *order);
+    struct err err;
+    for (size_t i = state_orders(s->witness, &orders); i-- > 0;)
+        if (state_read_order(orders[i], order, &err) == 0 && text_is(order->policy, policy))
+            json_array_append_new(
+                commands, json_pack("{s:s, s:s}", "type", "order-remove", "order", orders[i]->key));
+    JSON_EACH (command, commands)
+        all_send(s, json_incref(command));
+}
+
+static void drill_fence_device(struct sim *s, const char *name)
+{
+    msec until = s->now + DRAIN_LIMIT_MS;
+    all_send(s, json_pack("{s:s, s:[s]}", "type", "drain", "hosts", name));
+    while (all_count_vms(s, sim_host_index(s, name)) > 0 && s->now < until) {
+        all_approve_plans(s, 100);
+        all_wait(s);
+    }
+    sim_wait(s, ALL_NOTICED_MS);
+    all_send(s, json_pack("{s:s, s:s}", "type", "ha-drill", "host", name));
+    all_finish_drills(s);
+}
+
+/* An operator who cannot log in to a host switches it on. */
+static void visit_host(struct sim *s, const char *name)
+{
+    if (starts_with(name, "hv"))
+        all_press_power_button(s, sim_host_index(s, name));
+}
+
+/* The operator acts on the first phrase that a remedy contains, and then tries the next ones. */
+static const struct remedy {
+    const char *phrase;
+    const char *type, *member; /* the command to send, and where the word after the phrase goes */
+    void (*act)(struct sim *s, const char *word); /* instead of a command */
+} remedies[] = {
+    {"skein unfreeze", .type = "unfreeze", .member = "freeze"},
+    {"skein policy resume", .type = "policy-resume"},
+    {"skein host drill", .type = "drill", .member = "host"},
+    {"skein host wake", .type = "wake", .member = "host"},
+    {"skein fence drill", .act = drill_fence_device},
+    {"skein rule remove", .type = "rule-remove", .member = "rule"},
+    {"skein order remove", .type = "order-remove", .member = "order"},
+    {"skein policy auto", .act = make_automatic},
+    {"skein policy manual", .act = make_manual},
+    {"skein cluster start", .act = start_cluster},
+    {"skein roll cancel", .act = cancel_roll},
+    {"start the VMs", .act = start_vms},
+    {"skein ha acknowledge --host", .act = acknowledge_vms},
+    {"virsh destroy and virsh start", .act = restart_panicked_vms},
+    {"virsh undefine --keep-nvram --keep-tpm", .act = undefine_copies},
+    {"on ", .act = visit_host},
+};
+
+static void apply(struct sim *s, const struct remedy *remedy, const char *text)
+{
+    char word[WORD_SIZE] = "";
+    sscanf(strstr(text, remedy->phrase) + strlen(remedy->phrase), " %79[^ ,;)]", word);
+    if (remedy->act != NULL) {
+        remedy->act(s, word);
+        return;
+    }
+    json_t *command = json_pack("{s:s}", "type", remedy->type);
+    if (remedy->member != NULL)
+        json_object_set_new(command, remedy->member, json_string(word));
+    all_send(s, command);
+}
+
+/* `attempts` counts by the remedy's text. Returns false if there is nothing left to try. */
+static bool follow_remedy(struct sim *s, const char *text, json_t *attempts)
+{
+    json_int_t n = json_integer_value(json_object_get(attempts, text)), skipped = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(remedies); i++) {
+        if (strstr(text, remedies[i].phrase) == NULL)
+            continue;
+        skipped += ATTEMPTS_MAX;
+        if (n >= skipped)
+            continue;
+        json_object_set_new(attempts, text, json_integer(n + 1));
+        apply(s, &remedies[i], text);
+        return true;
+    }
+    return false;
+}
+
+/* ---- rest ---- */
+
+static void end_restrictions(struct sim *s)
+{
+    static const char *const types[] = {"resume", "release"};
+    for (size_t i = 0; i < ARRAY_SIZE(types); i++)
+        while (all_try_command(s, types[i]) && !s->failed)
+            continue;
+    const Skein__Roll *roll = state_roll(s->witness);
+    if (roll != NULL && roll->state == ROLL_STATE(PAUSED))
+        all_try_command(s, "roll-resume");
+    _cleanup_json_ json_t *site_drains = sites_drains(s->witness, all_wall(s));
+    JSON_EACH_MEMBER (site, drain, site_drains)
+        all_send(
+            s, json_pack("{s:s, s:s}", "type", "order-remove", "order", text_of(drain, "digest")));
+    for (int i = 0; i < s->n_hosts; i++) {
+        const char *name = s->hosts[i].name;
+        roll = state_roll(s->witness);
+        bool is_updating =
+            !roll_is_over(roll) && admin_is_taken(state_admin(s->witness), name, roll->id);
+        if (!all_is_open(s, i) && !is_updating)
+            all_send(s, json_pack("{s:s, s:[s]}", "type", "restore", "hosts", name));
+    }
+}
+
+/* Returns a description of some work that has not ended, to be freed, or NULL. */
+static char *find_work(const struct sim *s)
+{
+    if (!all_has_stable_leader(s))
+        return xstrdup("there is no stable leader");
+    FOR_EACH_PLAN (p, s->witness) {
+        /* An approved plan may wait for the hourly limit, which a jump of the date ends. */
+        if (plan_state_running(p->state) || p->state == ALL_PLAN(PENDING_APPROVAL))
+            return xasprintf("%s plan %s has been %s for %lld s", p->body->class, p->body->id,
+                             plan_state_name(p->state),
+                             (long long)(all_wall(s) - p->changed_at) / 1000);
+    }
+    for (int i = 0; i < s->n_hosts; i++)
+        if (s->days->hosts[i].is_booting)
+            return xasprintf("%s boots", s->hosts[i].name);
+    if (!roll_is_over(state_roll(s->witness)))
+        return xstrdup("the rolling update has not ended");
+    if (state_get_cluster_shutdown_or_start(s->witness) != NULL)
+        return xstrdup("the cluster has not started");
+    return NULL;
+}
+
+static bool has_approved_plan(const struct sim *s)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        if (p->state == ALL_PLAN(APPROVED))
+            return true;
+    return false;
+}
+
+static json_t *list_findings(struct sim *s)
+{
+    _cleanup_json_ json_t *status = days_get_status(s);
+    json_t *findings = json_array();
+    JSON_EACH (finding, json_at(status, "health")) {
+        if (json_path_equals(finding, "severity", "info"))
+            continue;
+        SIM_TRACE(s, "health: %s: %s", text_of(finding, "code"), text_of(finding, "message"));
+        json_array_append(findings, finding);
+    }
+    return findings;
+}
+
+static void judge_end(struct sim *s)
+{
+    _cleanup_(freep) char *work = find_work(s);
+    _cleanup_json_ json_t *findings = list_findings(s);
+    all_require(s, R_REST, work == NULL, "%s", or_empty(work));
+    all_require(s, R_REST, !has_approved_plan(s), "an approved plan has not begun");
+    s->all->judged[R_HEALTH] = s->all->judged[R_RESTRICTION] = true;
+    JSON_EACH (finding, findings) {
+        const char *code = text_of(finding, "code");
+        bool is_restriction = list_has_word("SKEIN_FROZEN SKEIN_POLICIES_PAUSED", ' ', code);
+        all_require(s, is_restriction ? R_RESTRICTION : R_HEALTH, false, "%s remains: %s (%s)",
+                    code, text_of(finding, "message"), text_of(finding, "remedy"));
+    }
+}
+
+static void wait_for_next_round(struct sim *s)
+{
+    for (msec until = s->now + ROUND_MS; s->now < until;) {
+        all_approve_plans(s, 100);
+        all_wait(s);
+    }
+    /* A shutdown or a fencer may switch hosts off after the faults have ended. */
+    for (int i = 0; i < s->n_hosts && !all_has_stable_leader(s); i++)
+        ha_power_on(s, &s->hosts[i]);
+}
+
+void all_come_to_rest(struct sim *s)
+{
+    _cleanup_json_ json_t *attempts = json_object();
+    int n_rested = 0, n_idle = 0, n_jumps = 0;
+    for (msec until = s->now + LIMIT_MS; !s->failed && s->now < until;) {
+        wait_for_next_round(s);
+        if (!all_has_stable_leader(s))
+            continue;
+        end_restrictions(s);
+        _cleanup_json_ json_t *findings = list_findings(s);
+        _cleanup_(freep) char *work = find_work(s);
+        bool is_busy = work != NULL;
+        JSON_EACH (finding, findings)
+            is_busy |= follow_remedy(s, text_of(finding, "remedy"), attempts);
+        bool is_rested = !is_busy && json_array_size(findings) == 0 && !has_approved_plan(s);
+        n_rested = is_rested ? n_rested + 1 : 0;
+        n_idle = is_busy || is_rested ? 0 : n_idle + 1;
+        if (n_rested == RESTED_ROUNDS || (n_idle == IDLE_ROUNDS && n_jumps == JUMPS_MAX))
+            break;
+        if (n_idle == IDLE_ROUNDS) {
+            SIM_TRACE(s, "an hour passes");
+            s->skipped += DAYS_HOUR_MS;
+            json_object_clear(attempts);
+            n_jumps++;
+            n_idle = 0;
+        }
+    }
+    if (!s->failed)
+        judge_end(s);
+}

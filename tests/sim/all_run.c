@@ -1,0 +1,156 @@
+/* all_run.c - one seed: the set-up, a period of random commands and faults, and the way to rest. */
+#include "agent/core/state/fence.h"
+#include "tests/sim/all.h"
+
+#define N_VMS 14
+#define LEAST_HOSTS 5
+#define EVENING_HOUR 22
+#define SET_UP_WAKE_MS 10000
+#define SET_UP_LIMIT_MS (5 * ALL_MINUTE_MS)
+#define CHAOS_MS (14 * ALL_MINUTE_MS)
+#define LISTING_EVERY_MS 15000
+
+#define FEATURE_ROW(constant, name, percent) {name, percent},
+
+void all_make(struct sim *s)
+{
+    static const struct {
+        const char *name;
+        unsigned percent;
+    } features[] = {ALL_FEATURES(FEATURE_ROW)};
+
+    s->all = xcalloc(1, sizeof *s->all);
+    for (size_t i = 0; i < ARRAY_SIZE(features); i++) {
+        s->all->has[i] = all_percent(s, features[i].percent);
+        SIM_TRACE(s, "feature %s is %s", features[i].name, s->all->has[i] ? "on" : "off");
+    }
+    s->n_hosts = s->conf.hosts != 0 ? s->conf.hosts : (int)sim_between(s, LEAST_HOSTS, 7);
+    s->n_hosts = MIN(MAX(s->n_hosts, LEAST_HOSTS), ALL_HOSTS_MAX);
+    s->n_vms = N_VMS;
+    s->ha->fences_per_hour = 1; /* the default */
+}
+
+void all_free(struct all_sim *all)
+{
+    if (all == NULL)
+        return;
+    for (int i = 0; i < ALL_HOSTS_MAX; i++)
+        json_decref(all->hosts[i].known_hosts);
+    gate_rules_free(all->gates);
+    json_decref(all->answer);
+    free(all->backup);
+    free(all);
+}
+
+/* ---- time ---- */
+
+static void check_step(struct sim *s, struct later *l)
+{
+    all_advance_world(s);
+    all_check_progress(s);
+    all_check_cancellations(s);
+    all_note_overlaps(s);
+    l->again = ALL_STEP_MS;
+}
+
+void all_wait(struct sim *s)
+{
+    sim_wait(s, ALL_STEP_MS);
+    if (s->now - s->all->listed_at < LISTING_EVERY_MS || s->failed)
+        return;
+    s->all->listed_at = s->now;
+    all_check_listings(s, LISTING_EVERY_MS);
+}
+
+/* ---- the set-up ---- */
+
+static bool has_open_drill(const struct sim *s)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        if (!plan_state_ended(p->state) && text_is(p->body->class, "drill"))
+            return true;
+    return fence_drill_is_open(state_fence_drill(s->witness), all_wall(s));
+}
+
+void all_finish_drills(struct sim *s)
+{
+    for (msec until = s->now + SET_UP_LIMIT_MS; has_open_drill(s) && s->now < until;) {
+        all_approve_plans(s, 100);
+        sim_wait(s, ALL_STEP_MS);
+    }
+}
+
+static void run_drills(struct sim *s)
+{
+    msec wake_ms = s->days->wake_ms;
+    s->days->wake_ms = SET_UP_WAKE_MS;
+    for (int i = s->n_voters; s->all->has[WITH_STANDBY] && i < s->n_hosts; i++)
+        all_send(s, json_pack("{s:s, s:s}", "type", "drill", "host", s->hosts[i].name));
+    all_finish_drills(s);
+    s->days->wake_ms = wake_ms;
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (s->ha->hosts[i].bmc == BMC_NONE)
+            continue;
+        sim_wait(s, 10000); /* the last drill may have hit the leader */
+        all_send(s, json_pack("{s:s, s:s}", "type", "ha-drill", "host", s->hosts[i].name));
+        all_finish_drills(s);
+    }
+}
+
+static void define_sites(struct sim *s)
+{
+    _cleanup_(buf_done) struct buf remote = {0}, local = {0};
+    for (int i = 0; i < s->n_hosts; i++) {
+        struct buf *list = all_is_remote(s, i) ? &remote : &local;
+        buf_addf(list, "%s%s", list->len > 0 ? "," : "", s->hosts[i].name);
+    }
+    all_send(s,
+             json_pack("{s:s, s:{s:s, s:s, s:s}}", "type", "config-set", "values", "sites.a.hosts",
+                       remote.data, "sites.b.hosts", local.data, "links.a.b.mbps", "10000"));
+}
+
+/* Some hosts may be crowded, and others empty. */
+static void create_vms(struct sim *s)
+{
+    int n_used = (int)sim_between(s, 2, s->n_hosts), first = all_draw(s, s->n_hosts);
+    if (s->all->has[WITH_STANDBY] && all_percent(s, 60))
+        first = 0; /* the hosts that do not vote are the empty ones */
+    days_set_idle(s);
+    for (int vm = 0; vm < s->n_vms; vm++)
+        days_start_vm(s, (first + vm % n_used) % s->n_hosts, vm);
+}
+
+static void set_up(struct sim *s)
+{
+    sim_wait(s, 10000);
+    if (s->all->has[WITH_SITES])
+        define_sites(s);
+    if (s->all->has[WITH_HA])
+        all_try_command(s, "ha-enable");
+    run_drills(s);
+    create_vms(s);
+    sim_wait(s, 10000);
+    days_skip_to_hour(s, EVENING_HOUR);
+    sim_wait(s, 10000);
+    for (size_t i = 0; i < s->days->n_policies; i++)
+        if (all_percent(s, 70))
+            all_send(s, all_make_order(s, s->days->names[i]));
+    s->ha->ready = true;
+}
+
+void all_run(struct sim *s)
+{
+    sim_later(s, 0, -1, check_step);
+    set_up(s);
+    msec until = s->now + (s->conf.chaos != 0 ? s->conf.chaos : CHAOS_MS);
+    while (!s->failed && s->now < until) {
+        all_draw_command(s);
+        all_approve_plans(s, 20);
+        if (!s->conf.quiet)
+            all_draw_fault(s);
+        all_wait(s);
+    }
+    all_heal(s);
+    all_come_to_rest(s);
+    all_add_to_report(s);
+}

@@ -1,0 +1,284 @@
+/* all_world.c - rooms, sites, update programs, and what the agents' shells would do. */
+#include "tests/sim/all.h"
+
+#define COOL_MILLICELSIUS 22000
+#define HOT_MILLICELSIUS 35000
+#define HOTTEST_MILLICELSIUS 41000 /* just below the point at which servers switch off */
+#define COOLING_PER_MINUTE 10000
+#define REMOTE_HOSTS 2
+#define REPLACE_VOTER_MS 90000 /* raft.replace_after_s; the default would outlast most faults */
+#define MIN_UP_S 3600          /* the default of limits.min_up_s */
+
+static const char home_policy[] = "local P = policy { name = 'home', api = 2 }\n"
+                                  "function P.prefer(c, vm, host)\n"
+                                  "    if vm.tags.home == host.name then return 100 end\n"
+                                  "end\n"
+                                  "return P\n";
+
+static const char *const approval_rules[] = {
+    "[{\"name\": \"two\", \"classes\": [\"drain\", \"user\"], \"approvers\": 2}]",
+    "[{\"name\": \"canary\", \"min_actions\": 2, \"canary\": 1, \"soak_seconds\": 120}]",
+    "[{\"name\": \"notice\", \"classes\": [\"optimise\", \"restore\"], \"notice_seconds\": 180}]",
+    "[{\"name\": \"manual\", \"classes\": [\"optimise\"], \"orders\": false}]",
+};
+
+/* ---- the configuration ---- */
+
+static const struct gate_rules *get_gates(const struct trust *trust)
+{
+    return ((const struct sim *)trust->arg)->all->gates;
+}
+
+static void make_approval_rules(struct sim *s)
+{
+    struct err err;
+    const char *text = approval_rules[all_draw(s, ARRAY_SIZE(approval_rules))];
+    _cleanup_json_ json_t *rules = json_loads(text, 0, NULL);
+    SIM_TRACE(s, "approval rules: %s", text);
+    REQUIRE(gate_rules_read(rules, &s->all->gates, &err) == 0);
+    s->trust.gates = get_gates;
+}
+
+static void make_policies(struct sim *s)
+{
+    static const char *const optimisers[] = {"night_consolidation", "night_consolidation",
+                                             "consolidation", "balance"};
+    struct days_sim *days = s->days;
+    if (s->all->has[WITH_POLICIES])
+        days_add_policy(days, optimisers[all_draw(s, ARRAY_SIZE(optimisers))], NULL, DAYS_MANUAL);
+    if (s->all->has[WITH_ROOMS])
+        days_add_policy(days, "thermal_relief", NULL, DAYS_MANUAL);
+    if (s->all->has[WITH_RULES])
+        days_add_policy(days, "enforce_rules", NULL, DAYS_MANUAL);
+    if (s->all->has[WITH_API_2])
+        days_add_policy(days, "home", home_policy, DAYS_MANUAL);
+    days_add_policy(days, ADMIN_DRAIN_POLICY, NULL, DAYS_MANUAL);
+}
+
+void all_make_world(struct sim *s)
+{
+    static const char *const rooms[ALL_ROOMS] = {"room1", "room2"};
+    s->days->wake_ms = sim_between(s, 20000, 120000);
+    s->all->longest_migration = all_percent(s, 70) ? 40000 : 6000;
+    for (int i = 0; i < ALL_ROOMS; i++)
+        s->all->rooms[i].celsius = COOL_MILLICELSIUS;
+    if (s->all->has[WITH_APPROVALS])
+        make_approval_rules(s);
+    make_policies(s);
+    /* With the default of five voters, few hosts could enter standby. */
+    bool keeps_three_voters = s->all->has[WITH_STANDBY] && all_percent(s, 75);
+    for (int i = 0; i < s->n_hosts; i++) {
+        struct sim_host *h = &s->hosts[i];
+        skein__host_checks__init(&s->all->hosts[i].checks);
+        h->own_capability.checks = &s->all->hosts[i].checks;
+        h->conf.policies = s->days->names;
+        h->conf.sources = s->days->policies;
+        h->conf.n_sources = s->days->n_policies;
+        h->conf.n_policies = s->days->n_policies - 1; /* the drain policy is not listed */
+        h->conf.voters_wanted = keeps_three_voters ? 3 : 0;
+        h->conf.limit_min_up_s = MIN_UP_S;
+        h->conf.voters_patience = s->replaces ? REPLACE_VOTER_MS : 0;
+        h->own_capability.failure_domain = (char *)rooms[i % ALL_ROOMS];
+        h->own_capability.standby_allowed = s->all->has[WITH_STANDBY];
+        CODEC_SET(&h->own_capability, drain_concurrency, MIGRATION_CONCURRENT_MAX);
+        CODEC_SET(&h->own_capability, stops_vms, true);
+        CODEC_SET(&h->own_capability, tokens, true);
+        CODEC_SET(&h->own_capability, policy_approvals, true);
+        if (s->all->has[WITH_HA] && all_percent(s, 30))
+            s->ha->hosts[i].bmc = BMC_WORKS;
+    }
+}
+
+void all_copy_settings(struct sim *s)
+{
+    const struct settings *settings = state_settings(s->witness);
+    for (int i = 0; i < s->n_hosts; i++) {
+        s->hosts[i].conf.settings = settings;
+        CODEC_SET(&s->all->hosts[i].checks, settings_ms, (uint64_t)settings_changed_at(settings));
+    }
+}
+
+/* ---- facts ---- */
+
+struct all_room *all_get_room(const struct sim *s, int host)
+{
+    return &s->all->rooms[host % ALL_ROOMS];
+}
+
+bool all_room_is_hot(const struct all_room *room)
+{
+    return room->rise > 0 && room->celsius >= HOT_MILLICELSIUS;
+}
+
+bool all_room_is_cool(const struct all_room *room)
+{
+    return room->celsius == COOL_MILLICELSIUS && room->reported_at == 0;
+}
+
+bool all_is_remote(const struct sim *s, int host)
+{
+    return s->all->has[WITH_SITES] && host >= s->n_hosts - REMOTE_HOSTS;
+}
+
+bool all_is_powered(const struct sim *s, int host)
+{
+    return !s->hosts[host].asleep && !s->ha->hosts[host].off;
+}
+
+bool all_is_well(const struct sim *s, int host)
+{
+    return s->now - s->all->hosts[host].unwell_at >= ALL_NOTICED_MS;
+}
+
+bool all_has_stable_leader(const struct sim *s)
+{
+    return s->now - s->all->leaderless_at >= ALL_NOTICED_MS;
+}
+
+bool all_is_frozen(const struct sim *s)
+{
+    return admin_freeze(state_admin(s->witness), all_wall(s)) != NULL;
+}
+
+bool all_is_open(const struct sim *s, int host)
+{
+    return admin_host_state(state_admin(s->witness), s->hosts[host].name) ==
+           SKEIN__HOST_STATE__HOST_UP;
+}
+
+bool all_is_voter(const struct sim *s, int host)
+{
+    int voters[SIM_HOSTS_MAX];
+    size_t n = electors_list(s, voters);
+    return ARRAY_CONTAINS(voters, n, host);
+}
+
+int all_count_vms(const struct sim *s, int host)
+{
+    int n = 0;
+    for (int vm = 0; vm < s->n_vms; vm++)
+        n += ha_running_on(s, vm) == host;
+    return n;
+}
+
+/* ---- time ---- */
+
+static bool reaches_leader(const struct sim *s, int host)
+{
+    return s->agreement.leader >= 0 && agent_reachable(s, s->agreement.leader, host);
+}
+
+static bool has_quorum(const struct sim *s)
+{
+    int voters[SIM_HOSTS_MAX];
+    size_t n = electors_list(s, voters), n_reached = 0;
+    for (size_t i = 0; i < n; i++)
+        n_reached += reaches_leader(s, voters[i]);
+    return n_reached > n / 2;
+}
+
+void all_advance_world(struct sim *s)
+{
+    struct all_sim *all = s->all;
+    for (struct all_room *room = all->rooms; room < all->rooms + ALL_ROOMS; room++) {
+        milli per_minute = room->rise > 0 ? room->rise : -COOLING_PER_MINUTE;
+        room->celsius += per_minute * ALL_STEP_MS / ALL_MINUTE_MS;
+        room->celsius = MIN(room->celsius, (milli)HOTTEST_MILLICELSIUS);
+        room->celsius = MAX(room->celsius, (milli)COOL_MILLICELSIUS);
+    }
+    if (!has_quorum(s) || all->term != s->agreement.term)
+        all->leaderless_at = s->now;
+    all->term = s->agreement.term;
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (!reaches_leader(s, i) || s->hosts[i].libvirt_down_until > s->now)
+            all->hosts[i].unwell_at = s->now;
+        if (s->hosts[i].asleep || all_is_well(s, i))
+            all->hosts[i].was_seen_awake = !s->hosts[i].asleep;
+        if (all_is_powered(s, i))
+            all->hosts[i].awake_at = s->now;
+        else
+            all->hosts[i].asleep_at = s->now;
+    }
+}
+
+/* ---- the machines ---- */
+
+void all_start_vm(struct sim *s, int vm)
+{
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+    int home = -1;
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (!s->doms[i][vm].present)
+            continue;
+        if (s->doms[i][vm].state != SKEIN__VM_STATE__VM_STOPPED)
+            return;
+        if (home < 0 || (record != NULL && text_is(record->host, s->hosts[i].name)))
+            home = i;
+    }
+    if (home >= 0)
+        ha_user_starts(s, home, vm);
+}
+
+void all_press_power_button(struct sim *s, int host)
+{
+    ha_power_on(s, &s->hosts[host]);
+    days_boot(s, host);
+}
+
+void all_begin_migration(struct sim *s, struct migration *m)
+{
+    static const enum fate faults[] = {FATE_FAILS, FATE_FAILS, FATE_FAILS_SAYS_MOVED,
+                                       FATE_MOVES_SAYS_FAILED};
+
+    m->duration = sim_between(s, s->all->longest_migration / 4, s->all->longest_migration);
+    if (m->by_hand)
+        return;
+    all_check_migration(s, m);
+    if (s->now < s->all->migrations_fail_until) {
+        m->fate = faults[all_draw(s, ARRAY_SIZE(faults))];
+        s->all->n_injected_failures++;
+    }
+}
+
+static void reboot(struct sim *s, struct later *l)
+{
+    ha_power_off(s, &s->hosts[l->host], s->days->wake_ms / 2);
+}
+
+static Skein__RollAnswer run_update(struct sim *s, struct sim_host *h, const struct roll_task *task)
+{
+    struct all_host *host = &s->all->hosts[h->index];
+    if (text_is(host->updated, task->roll) && s->now >= host->update_ends_at)
+        return SKEIN__ROLL_ANSWER__ANSWER_YES;
+    if (text_is(host->updated, task->roll) || task->not_now.code != ERR_OK)
+        return SKEIN__ROLL_ANSWER__ANSWER_NOT_YET;
+    SIM_TRACE(s, "%s runs its update", h->name);
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        /* The agent cannot know of a VM that a user has only just started. */
+        bool is_known = s->now - s->all->vms[vm].ran_at[h->index] >= ALL_NOTICED_MS;
+        all_require(s, T_ROLL, ha_running_on(s, vm) != h->index || !is_known,
+                    "%s is updated while %s runs on it", h->name, s->vm_names[vm]);
+    }
+    memcpy(host->updated, task->roll, sizeof host->updated);
+    host->update_ends_at = s->now + sim_between(s, 5000, 20000);
+    if (all_percent(s, 50))
+        sim_later(s, 3000, h->index, reboot);
+    return SKEIN__ROLL_ANSWER__ANSWER_NOT_YET;
+}
+
+void all_run_roll_task(struct sim *s, struct sim_host *h, const struct effect *e)
+{
+    struct roll_task task;
+    Skein__RollSaid said = SKEIN__ROLL_SAID__INIT;
+    Skein__Frame frame = SKEIN__FRAME__INIT;
+    memcpy(&task, e->data, sizeof task);
+    CODEC_SET(&said, since_ms, task.since_ms);
+    CODEC_SET(&said, answer, SKEIN__ROLL_ANSWER__ANSWER_YES); /* every host needs the update */
+    if (task.works)
+        said.answer = run_update(s, h, &task);
+    frame.kind_case = SKEIN__FRAME__KIND_ROLL_SAID;
+    frame.roll_said = &said;
+    size_t len;
+    _cleanup_(freep) uint8_t *bytes = codec_pack(&frame.base, &len);
+    network_send(s->net, s->now, h->index, sim_host_index(s, e->key), bytes, len);
+}
