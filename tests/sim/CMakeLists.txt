@@ -14,7 +14,7 @@ endforeach()
 add_test(NAME sim.ha-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --ha)
 add_test(NAME sim.days-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --days)
 add_test(NAME sim.all-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --all)
-if(NOT SKEIN_SANITIZE) # it ends when every command has been accepted, usually within 15 seeds
+if(NOT SKEIN_SANITIZE) # it ends when every command has been accepted, usually within 20 seeds
     add_test(NAME sim.all-commands COMMAND simulate --all --cover --from 2 --seeds 100)
     set_tests_properties(sim.all-commands PROPERTIES LABELS sim TIMEOUT 3600)
 endif()

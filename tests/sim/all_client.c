@@ -43,19 +43,6 @@ json_t *all_get(struct sim *s, const char *path)
     return request(s, path, NULL) ? json_incref(s->all->answer) : NULL;
 }
 
-/* Keeps what the users know after an accepted command. */
-static void remember(struct sim *s, const json_t *command)
-{
-    if (json_path_equals(command, "type", "cluster-backup")) {
-        free(s->all->backup);
-        s->all->backup = json_dumps(s->all->answer, JSON_COMPACT | JSON_ENSURE_ASCII);
-    }
-    if (json_path_equals(command, "type", "ha-acknowledge")) {
-        JSON_EACH (uuid, json_at(command, "uuids"))
-            s->all->vms[sim_vm_index(s, json_string_value(uuid))].is_given_up = true;
-    }
-}
-
 bool all_send_as(struct sim *s, const char *user, json_t *command)
 {
     _cleanup_json_ json_t *owned = command;
@@ -73,7 +60,10 @@ bool all_send_as(struct sim *s, const char *user, json_t *command)
         return false;
     }
     all_check_effect(s, command, s->all->answer);
-    remember(s, command);
+    if (text_is(row->type, "cluster-backup")) {
+        free(s->all->backup);
+        s->all->backup = json_dumps(s->all->answer, JSON_COMPACT | JSON_ENSURE_ASCII);
+    }
     return true;
 }
 

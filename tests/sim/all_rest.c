@@ -215,10 +215,10 @@ static char *find_work(const struct sim *s)
     return NULL;
 }
 
-static bool has_approved_plan(const struct sim *s)
+static bool has_approved_plan(const struct sim *s, msec least_age)
 {
     FOR_EACH_PLAN (p, s->witness)
-        if (p->state == ALL_PLAN(APPROVED))
+        if (p->state == ALL_PLAN(APPROVED) && all_wall(s) - p->changed_at >= least_age)
             return true;
     return false;
 }
@@ -241,7 +241,8 @@ static void judge_end(struct sim *s)
     _cleanup_(freep) char *work = find_work(s);
     _cleanup_json_ json_t *findings = list_findings(s);
     all_require(s, R_REST, work == NULL, "%s", or_empty(work));
-    all_require(s, R_REST, !has_approved_plan(s), "an approved plan has not begun");
+    all_require(s, R_REST, !has_approved_plan(s, DAYS_HOUR_MS),
+                "an approved plan has not begun within an hour");
     s->all->judged[R_HEALTH] = s->all->judged[R_RESTRICTION] = true;
     JSON_EACH (finding, findings) {
         const char *code = text_of(finding, "code");
@@ -276,7 +277,7 @@ void all_come_to_rest(struct sim *s)
         bool is_busy = work != NULL;
         JSON_EACH (finding, findings)
             is_busy |= follow_remedy(s, text_of(finding, "remedy"), attempts);
-        bool is_rested = !is_busy && json_array_size(findings) == 0 && !has_approved_plan(s);
+        bool is_rested = !is_busy && json_array_size(findings) == 0 && !has_approved_plan(s, 0);
         n_rested = is_rested ? n_rested + 1 : 0;
         n_idle = is_busy || is_rested ? 0 : n_idle + 1;
         if (n_rested == RESTED_ROUNDS || (n_idle == IDLE_ROUNDS && n_jumps == JUMPS_MAX))

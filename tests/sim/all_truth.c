@@ -135,6 +135,8 @@ void all_check_committed(struct sim *s, const struct state_change *change)
         keep_since(s, &s->all->hosts[i].closed_since, !all_is_open(s, i));
     if (change->kind == STATE_CLUSTER)
         check_cluster_stage(s, change->stage);
+    if (change->kind == STATE_HA && change->ha == HA_ACKNOWLEDGE) /* users name one VM */
+        s->all->vms[sim_vm_index(s, change->about)].is_given_up = true;
     if (change->kind == STATE_ROLL_STEP)
         check_roll(s, state_roll(s->witness));
     const struct plan *p = change->plan[0] != '\0' ? state_plan(s->witness, change->plan) : NULL;
