@@ -292,6 +292,45 @@ static void cancelled_shutdown(struct sim *s)
         expect(s, ha_running_on(s, vm) == vm % s->n_hosts, "each VM runs on its own host");
 }
 
+static bool is_cluster_down(const struct sim *s)
+{
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(s->witness);
+    return power != NULL && power->stage == POWER_STAGE(DOWN);
+}
+
+static void shutdown_without_agent(struct sim *s)
+{
+    s->people.order = false;
+    s->ha->hosts[last_host(s)].bmc = BMC_DEAD;
+    agent_crash(s, &s->hosts[last_host(s)], MINUTE);
+    sim_wait(s, sim_between(s, 0, 10000));
+    switch_cluster(s, true);
+    for (msec waited = 0; waited < 3 * MINUTE && !is_cluster_down(s); waited += 100)
+        sim_wait(s, 100);
+    expect(s, is_cluster_down(s), "the shutdown ends after the agent has returned");
+    for (int vm = 0; vm < s->n_vms; vm++)
+        expect(s, ha_running_on(s, vm) < 0, "no VM runs when the shutdown ends");
+    switch_cluster(s, false);
+    sim_wait(s, 2 * MINUTE);
+}
+
+static void shutdown_with_dead_host(struct sim *s)
+{
+    s->people.order = false;
+    s->ha->hosts[last_host(s)].bmc = BMC_DEAD;
+    ha_power_off(s, &s->hosts[last_host(s)], HA_FOR_GOOD);
+    switch_cluster(s, true);
+    sim_wait(s, 2 * MINUTE);
+    expect(s, !is_cluster_down(s), "the shutdown waits for the unreachable host");
+    for (int i = 0; i < 10; i++) { /* the command may be sent to the dead host */
+        ha_confirm(s, last_host(s));
+        sim_wait(s, 2000);
+    }
+    expect(s, is_cluster_down(s), "the confirmation ends the shutdown");
+    switch_cluster(s, false);
+    sim_wait(s, 2 * MINUTE);
+}
+
 /* The seed chooses whether the host hangs before or after the restore. No drill is repeated. */
 static void fence_after_restore(struct sim *s)
 {
@@ -350,6 +389,8 @@ static const struct ha_scenario scenarios[] = {
     {"power-cut-in-freeze", 3, .play = power_cut_in_freeze},
     {"migration-to-outdated-gate", 4, .play = migration_to_outdated_gate, .voters = 3},
     {"cancelled-shutdown", 4, .play = cancelled_shutdown},
+    {"shutdown-without-agent", 4, .play = shutdown_without_agent, .voters = 3},
+    {"shutdown-with-dead-host", 4, .play = shutdown_with_dead_host, .voters = 3},
     {"fence-after-restore", 4, .play = fence_after_restore, .voters = 3},
     {"gossip-disagrees", 4, .play = gossip_disagrees, .voters = 3},
 };

@@ -2,6 +2,7 @@
 #include "agent/core/state/cluster.h"
 #include "agent/core/api/api_priv.h"
 #include "agent/core/ha/whole.h"
+#include "agent/core/leader/cluster_power.h"
 #include "agent/core/model/reservations.h"
 #include "agent/core/state/capacity.h"
 #include "proto/canon.h"
@@ -32,11 +33,21 @@ static json_t *parked_vms(const struct api_context *c)
     return list;
 }
 
+static json_t *list_unconfirmed_hosts(const struct api_context *c)
+{
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);
+    if (!state_cluster_is_shut_down(c->state))
+        return json_object();
+    if (power->stage == POWER_STAGE(DOWN) && !power->force) /* all hosts have confirmed */
+        return json_object();
+    return cluster_power_list_unconfirmed_hosts(c->duty, c->step, c->view, c->state);
+}
+
 json_t *api_show_cluster_state(const struct api_context *c)
 {
-    return json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
+    return json_pack("{s:s, s:o, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
                      canon_time((uint64_t)state_get_state_loss_time(c->state)), "vms",
-                     parked_vms(c));
+                     parked_vms(c), "unconfirmed_hosts", list_unconfirmed_hosts(c));
 }
 
 static void check_shut_down(const struct api_context *c, json_t *health)

@@ -43,14 +43,14 @@ static void verify(struct parking *p, struct step *s, const Skein__ClusterPower 
     p->next_attempt = json_object();
 }
 
-/* Returns true if the command applies to this agent. A shutdown does not apply to an agent that
- * started after the command was given. */
+/* Returns true if the command applies to this agent. An agent that started after the command stops
+ * its VMs but leaves its host on, because an operator may have just switched that host on again. */
 static bool takes_part(const struct step *s, const Skein__ClusterPower *power)
 {
     for (size_t i = 0; i < power->n_agents; i++)
         if (power->agents[i] == s->conf->incarnation)
             return true;
-    return power->stage == POWER_STAGE(STARTING);
+    return power->stage != POWER_STAGE(DOWN);
 }
 
 static bool is_due(const Skein__VmRecord *vm, const char *host, bool starts)

@@ -1,6 +1,9 @@
 /* leader/cluster_power.c - picks the next VMs of a cluster shutdown or start (state/cluster.h). */
+#include "agent/core/leader/cluster_power.h"
+
 #include "agent/core/ha/whole.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/needed.h"
 #include "agent/core/leader/start_order.h"
 #include "agent/core/state/cluster.h"
 #include "proto/json_read.h"
@@ -53,14 +56,61 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
     return needed;
 }
 
-/* Returns true if any VM is active on a reachable host, including VMs started during shutdown. */
-static bool any_vm_runs(const struct round *r)
+static bool has_reported_active_vm(const struct view_host *h)
 {
-    FOR_EACH_VIEW_HOST (h, r->view)
-        for (size_t k = 0; (h->own || view_reachable(h)) && k < h->n_vms; k++)
-            if (h->vms[k]->state != SKEIN__VM_STATE__VM_STOPPED)
-                return true;
-    return false;
+    for (size_t i = 0; i < h->n_vms; i++)
+        if (h->vms[i]->state != SKEIN__VM_STATE__VM_STOPPED)
+            return true;
+    return h->summary != NULL && h->summary->vms > 0;
+}
+
+static bool has_reported_during_shutdown(const struct leader *d, const struct view_host *h)
+{
+    msec since = d->cluster_power.down_since;
+    bool has_listed_vms = h->detail_mono != 0 && h->detail_mono >= d->trusted_since;
+    return since != 0 && has_listed_vms && MAX(h->summary_mono, h->detail_mono) >= since;
+}
+
+/* Returns why the host's reports leave open whether a VM runs there, or NULL. */
+static const char *find_doubt(const struct leader *d, const struct step *s, const struct view *view,
+                              const struct state *state, const struct view_host *h)
+{
+    bool is_reachable = h->own || view_reachable(h);
+    bool is_proven_off = !is_reachable && ha_is_proven_lost(ha_host(state_ha(state), h->name));
+    bool is_witness = h->summary != NULL && h->summary->witness;
+    if (is_proven_off || is_witness || leader_host_is_in_standby(s, view, state, h->name))
+        return NULL;
+    if (has_reported_active_vm(h))
+        return is_reachable ? "VMs are running" : "unreachable";
+    /* Maintenance mode is how an operator declares that an empty host is off on purpose. */
+    if (!is_reachable &&
+        admin_host_state(state_admin(state), h->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        return NULL;
+    if (is_reachable && h->summary != NULL && !h->summary->hypervisor_ok)
+        return "its hypervisor is not responding";
+    /* A confirmation outlasts the host's power-off, because a second UPS may repeat the command. */
+    if (has_reported_during_shutdown(d, h))
+        return NULL;
+    return is_reachable ? "no report yet" : "unreachable";
+}
+
+json_t *cluster_power_list_unconfirmed_hosts(const struct leader *d, const struct step *s,
+                                             const struct view *view, const struct state *state)
+{
+    json_t *hosts = json_object();
+    /* The inventory also knows the VMs of hosts that have never reported to this leader. */
+    Skein__VmRecord *const *vms;
+    for (size_t i = 0, n = ha_vms(state_ha(state), &vms); i < n; i++)
+        for (size_t k = 0; k < vms[i]->n_holders; k++) {
+            const char *holder = vms[i]->holders[k]->host;
+            json_object_set_new(hosts, holder, json_string("VMs are recorded as running"));
+        }
+    FOR_EACH_VIEW_HOST (h, view) {
+        const char *doubt = find_doubt(d, s, view, state, h);
+        if (doubt != NULL)
+            json_object_set_new(hosts, h->name, json_string(doubt));
+    }
+    return hosts;
 }
 
 static void list_agents(struct round *r)
@@ -79,18 +129,16 @@ static void plan_shutdown(struct round *r)
     msec elapsed = r->s->now.wall - (msec)r->power->vote->at_ms;
     msec timeout = (msec)r->power->timeout_ms;
     _cleanup_json_ json_t *needed = elapsed < timeout / 2 ? list_needed(r, vms, n) : NULL;
-    bool is_recorded = true; /* the inventory shows no VM as running on a reachable host */
     if (r->power->n_agents == 0)
         list_agents(r);
     for (size_t i = 0; i < n; i++) {
-        const struct view_host *h = view_find(r->view, vms[i]->host);
-        if (vms[i]->n_holders > 0 && h != NULL && (h->own || view_reachable(h)))
-            is_recorded = false;
         if (vms[i]->parking == HA_PARKING(WAIT) && json_object_get(needed, vms[i]->name) == NULL &&
             json_object_get(needed, vms[i]->uuid) == NULL)
             add_uuid(r->step.due, &r->step.n_due, vms[i]);
     }
-    r->step.ends = (is_recorded && !any_vm_runs(r)) || (r->power->force && elapsed >= timeout);
+    _cleanup_json_ json_t *unconfirmed =
+        cluster_power_list_unconfirmed_hosts(r->d, r->s, r->view, r->state);
+    r->step.ends = json_object_size(unconfirmed) == 0 || (r->power->force && elapsed >= timeout);
 }
 
 /* ---- start ---- */
@@ -133,6 +181,10 @@ void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
                                               const struct view *view, const struct state *state)
 {
     const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(state);
+    if (!state_cluster_is_shut_down(state))
+        d->cluster_power.down_since = 0;
+    else if (d->cluster_power.down_since <= d->began)
+        d->cluster_power.down_since = s->now.mono;
     if (power == NULL || power->stage == POWER_STAGE(DOWN) ||
         s->now.mono < d->cluster_power.look_at || leader_busy(d, KEY) ||
         !leader_knows_fleet(d, s, view))

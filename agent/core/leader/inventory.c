@@ -156,7 +156,10 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
                         const struct state *state)
 {
     const struct ha *ha = state_ha(state);
-    if (ha_consent(ha) == NULL || state_cluster_is_shut_down(state) || leader_busy(d, "losses"))
+    /* While a shutdown waits for a dead host, the loss lets an operator confirm that it is off. */
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(state);
+    bool is_down = power != NULL && power->stage == POWER_STAGE(DOWN);
+    if (ha_consent(ha) == NULL || is_down || leader_busy(d, "losses"))
         return;
     char *names[LOSSES_PER_ENTRY], *stopped[LOSSES_PER_ENTRY];
     Skein__HostsLost lost = SKEIN__HOSTS_LOST__INIT;

@@ -302,6 +302,7 @@ struct leader {
     struct {
         uint64_t index;            /* log index of the cluster shutdown or start */
         msec look_at, progress_at; /* mono */
+        msec down_since; /* mono: when this leader first saw the shutdown; 0: there is none */
     } cluster_power;
 
     json_t *vm_hosts;     /* owned; the host of each running VM, by UUID (leader/origins.c) */

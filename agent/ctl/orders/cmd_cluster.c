@@ -68,6 +68,27 @@ static bool is_shut_down(const json_t *cluster)
     return strcmp(stage, "stopping") == 0 || strcmp(stage, "down") == 0;
 }
 
+/* A shutdown ends without all confirmations if it was forced, or if the leader is older than 0.6.0.
+ * Such a leader lists no hosts, but its VM records show what is left. */
+static int check_all_stopped(const json_t *cluster, struct err *err)
+{
+    _cleanup_json_ json_t *hosts = json_array();
+    JSON_EACH_MEMBER (host, reason, json_at(cluster, "unconfirmed_hosts"))
+        json_array_append_new(hosts, json_string(host));
+    bool is_old_leader = json_at(cluster, "unconfirmed_hosts") == NULL;
+    JSON_EACH (vm, json_at(cluster, "vms"))
+        if (is_old_leader && json_path_is_true(vm, "running") &&
+            !json_list_contains(hosts, text_of(vm, "host")))
+            json_array_append(hosts, json_at(vm, "host"));
+    if (json_array_size(hosts) == 0)
+        return 1;
+    _cleanup_(freep) char *names = json_join(hosts, ", ");
+    return err_set(err, ERR_CANCELLED,
+                   "the shutdown has ended, but VMs may still be running; before you shut down the "
+                   "storage, check that these hosts are off: %s",
+                   names);
+}
+
 static int poll_stopped(const struct cli *cli, const json_t *unused _unused_, json_t *pending,
                         struct err *err)
 {
@@ -75,7 +96,7 @@ static int poll_stopped(const struct cli *cli, const json_t *unused _unused_, js
     if (cli_call(cli, CLUSTER_ROUTE, NULL, &cluster, err) < 0)
         return -(int)err->code;
     if (strcmp(text_of(cluster, "stage"), "down") == 0)
-        return 1;
+        return check_all_stopped(cluster, err);
     if (!is_shut_down(cluster))
         return err_set(err, ERR_CANCELLED,
                        "a user has cancelled the shutdown with skein cluster start");
@@ -84,6 +105,9 @@ static int poll_stopped(const struct cli *cli, const json_t *unused _unused_, js
     JSON_EACH (vm, json_at(doc, "vms"))
         if (runs(vm))
             json_array_append(pending, json_at(vm, "name"));
+    JSON_EACH_MEMBER (host, reason, json_at(cluster, "unconfirmed_hosts"))
+        json_array_append_new(pending,
+                              json_sprintf("host %s (%s)", host, json_string_value(reason)));
     return 0;
 }
 
@@ -161,13 +185,18 @@ static CLI_COMMAND(
     if (a.no_wait)
         return cli_print_result(cli, answer, "The cluster is shutting down.\n");
     msec deadline = args_now() + seconds * 1000 + (a.force ? GRACE_MS : 0);
-    if (wait_for(cli, poll_stopped, NULL, "VMs that are still running", deadline, err) < 0) {
+    if (wait_for(cli, poll_stopped, NULL, "VMs and hosts that have not stopped", deadline, err) <
+        0) {
         cli_failed(err);
         if (err->code != ERR_CANCELLED)
-            fputs("The shutdown continues when these VMs have stopped. Stop them yourself, repeat "
-                  "the "
-                  "command with --force, or end the shutdown with: skein cluster start\n",
-                  stderr);
+            fputs(
+                "Leave the storage on. The shutdown continues when all hosts have confirmed that "
+                "their VMs have stopped.\n"
+                "Stop these VMs yourself, and start the agents of unreachable hosts. If a host is "
+                "off, run skein ha confirm for it, or skein host maintenance if it was empty.\n"
+                "You can also repeat the command with --force, or end the shutdown with: skein "
+                "cluster start\n",
+                stderr);
         return 1;
     }
     return cli_print_result(cli, answer,
