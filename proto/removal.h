@@ -1,6 +1,6 @@
 /* removal.h - the reason text that marks the removal of a host. skein host remove deletes the
- * host's maintenance record by sending a "restore" command with this reason. The history uses the
- * reason to tell a removal from an ordinary restore. */
+ * host's maintenance record by sending a "restore" command with this reason. The history and the
+ * host's record use the reason to tell a removal from an ordinary restore. */
 #ifndef SKEIN_PROTO_REMOVAL_H
 #define SKEIN_PROTO_REMOVAL_H
 

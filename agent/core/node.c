@@ -4,7 +4,9 @@
 #include "agent/core/api/metrics.h"
 #include "agent/core/base/task.h"
 #include "agent/core/execution/stored_plans.h"
+#include "agent/core/leader/host_records.h"
 #include "agent/core/sites/site_mapping.h"
+#include "agent/core/state/hosts.h"
 #include "proto/codec.h"
 
 #define CHANGED_DELAY_MS 200 /* changes come in bursts: one observation after the first of them */
@@ -221,6 +223,10 @@ static void tick(struct node *node, struct step *s)
         node->tidy_at = s->now.mono + HA_TIDY_EVERY_MS;
         state_tidy(node->state);
         plan_cache_expire(&node->plans, s->now.mono);
+    }
+    if (node->hosts_index != state_index(node->state)) {
+        node->hosts_index = state_index(node->state);
+        host_records_update_view(node->state, node->conf->host, node->view);
     }
     membership_tick(node->membership, s);
     voter_discovery_tick(node->electorate, s, node->leader[0] != '\0');
@@ -455,7 +461,11 @@ void node_hosts_take(struct node *node, const json_t *hosts)
 
 void node_forget_host(struct node *node, const char *host)
 {
-    view_forget(node->view, host);
+    /* A recorded member stays until the leader has recorded its removal. */
+    if (state_host_status(node->state, host) != NULL && !state_host_is_removed(node->state, host))
+        view_mark_revoked(node->view, host);
+    else
+        view_forget(node->view, host);
 }
 
 void node_step(struct node *node, const struct event *event, struct moment now, struct effects *out)

@@ -53,6 +53,7 @@ struct node {
     msec observe_at, summary_at, detail_at; /* mono: when the next is due */
     msec look_at;          /* mono: the next look at what this host does: is it important? */
     bool changed;          /* it may be: somebody should wake for that look */
+    uint64_t hosts_index;  /* of the state whose host records the view has last followed */
     msec tidy_at;          /* mono: the next state_tidy() */
     uint64_t sequence;     /* of this host's summaries */
     struct news news;      /* what the others know of this host already */

@@ -326,7 +326,10 @@ static void check_power(struct checker *c, const char *id, const json_t *a, bool
     }
     const char *state = c->w.hosts[h].state == NULL ? "unknown" : c->w.hosts[h].state;
     if (wake) {
-        if (strcmp(state, "standby") != 0 && !c->standby[h])
+        /* Only a user's own request may power on an offline host. */
+        bool is_requested =
+            json_path_equals(c->body, "class", "user") && strcmp(state, "offline") == 0;
+        if (strcmp(state, "standby") != 0 && !c->standby[h] && !is_requested)
             find(c, id, FIT_ORDER, "%s is not in standby", c->w.hosts[h].name);
         c->woken[h] = true;
     } else {

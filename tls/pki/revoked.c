@@ -166,3 +166,44 @@ msec revoked_at(const char *crls, enum identity_use use, const char *name)
     gnutls_free(lists);
     return newest;
 }
+
+static bool list_has_serial(gnutls_x509_crl_t crl, const char *wanted)
+{
+    for (int i = 0, n = gnutls_x509_crl_get_crt_count(crl); i < n; i++) {
+        uint8_t serial[SERIAL_BYTES];
+        char hex[SERIAL_SIZE];
+        size_t len = sizeof serial, hex_size = sizeof hex;
+        if (gnutls_x509_crl_get_crt_serial(crl, (unsigned)i, serial, &len, NULL) < 0)
+            continue;
+        const gnutls_datum_t bytes = {serial, (unsigned)len};
+        if (gnutls_hex_encode(&bytes, hex, &hex_size) == 0 && strcasecmp(hex, wanted) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool revoked_has_serial(const char *crls, const char *serial)
+{
+    gnutls_datum_t pem = datum_text(crls);
+    gnutls_x509_crl_t *lists;
+    unsigned n;
+    bool is_listed = false;
+    if (gnutls_x509_crl_list_import2(&lists, &n, &pem, GNUTLS_X509_FMT_PEM, 0) < 0)
+        return false;
+    for (unsigned i = 0; i < n; i++) {
+        is_listed = is_listed || list_has_serial(lists[i], serial);
+        gnutls_x509_crl_deinit(lists[i]);
+    }
+    gnutls_free(lists);
+    return is_listed;
+}
+
+char *serial_read(const char *path)
+{
+    _cleanup_(crt_freep) gnutls_x509_crt_t crt = NULL;
+    char serial[SERIAL_SIZE];
+    if (crt_load(path, &crt, NULL) < 0)
+        return NULL;
+    pki_serial(crt, serial);
+    return xstrdup(serial);
+}

@@ -45,5 +45,9 @@ bool revoked_names(const struct revoked *r, enum identity_use use, const char *n
 msec revoked_at(const char *crls, enum identity_use use, const char *name);
 /* The same by one list; NULL: none. crl: a gnutls_x509_crl_t. */
 msec revoked_by(void *crl, enum identity_use use, const char *name);
+/* Returns true if one of these trusted lists (PEM) has the serial number, in hexadecimal. */
+bool revoked_has_serial(const char *crls, const char *serial);
+/* Returns the serial number of the certificate in this file, to be freed, or NULL. */
+char *serial_read(const char *path);
 
 #endif

@@ -6,6 +6,7 @@
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/sites/site_mapping.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
 #include "planner/core/model/blocker.h"
@@ -30,7 +31,7 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
                        struct err *err)
 {
     const struct view_host *h = view_find(c->view, host);
-    if (h == NULL && state_power(c->state, host) == NULL)
+    if (h == NULL && (state_power(c->state, host) == NULL || state_host_is_removed(c->state, host)))
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", host);
     if (verb != GATE_DRILL &&
         view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS,

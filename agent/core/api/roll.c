@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/state/hosts.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -50,7 +51,8 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
     char name[HV_NAME_MAX];
     for (const char *at = roll->terms.hosts; *at != '\0'; at = strchr(at, ' ') + 1) {
         snprintf(name, sizeof name, "%.*s", (int)strcspn(at, " "), at);
-        if (view_find(c->view, name) == NULL && state_power(c->state, name) == NULL)
+        if (view_find(c->view, name) == NULL &&
+            (state_power(c->state, name) == NULL || state_host_is_removed(c->state, name)))
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", name);
         if (admin_drains(state_admin(c->state), name))
             return err_set(err, ERR_CONFLICT,

@@ -14,6 +14,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/site_refusals.h"
 #include "agent/core/sites/sites.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/state/later_plans.h"
 #include "planner/core/model/fleet_json.h"
 #include "proto/canon.h"
@@ -75,6 +76,9 @@ static void add_host_status(const struct api_context *c, const struct view_host 
     json_put_flag(o, "alive", own || (host->member && !host->gone));
     if (host->capability != NULL)
         json_put_string(o, "api_url", host->capability->api_url);
+    const Skein__HostStatus *status = state_host_status(c->state, host->name);
+    if (status != NULL)
+        json_put_string(o, "phase", host_phase_name(status->phase));
     json_put_flag(o, "suspected", host->suspected);
     json_put_flag(o, "planner", strcmp(host->name, c->leader) == 0);
     json_object_set_new(o, "age_seconds", silence < 0 ? json_null() : json_integer(silence / 1000));

@@ -4,6 +4,7 @@
 #include "agent/core/arbiter/hourly_limit.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/backoff.h"
+#include "agent/core/state/hosts.h"
 
 struct candidate {
     const struct arbiter *a;
@@ -137,7 +138,7 @@ static int check_action_claims(const struct candidate *c, struct admission *ret)
     return report_claim(claims_find_against_action(c->a, c->p, c->item->move), ret);
 }
 
-/* Checks holds, cordons, withdrawn drains and stopped policies. */
+/* Checks holds, cordons, withdrawn drains, stopped policies and hosts that must stay off. */
 static int check_user_commands(const struct candidate *c, struct admission *ret)
 {
     const struct plan_body *body = c->p->body;
@@ -148,6 +149,8 @@ static int check_user_commands(const struct candidate *c, struct admission *ret)
         library_check_policy_may_run_plan(state_library(state), body->policy, body->class, &err) <
             0)
         return err_set(&ret->why, ERR_CANCELLED, "%s", err.msg);
+    if (c->item->move->type == PLAN_WAKE)
+        return state_check_power_on(state, c->item->move->to, c->p, &ret->why);
     return 0;
 }
 

@@ -12,6 +12,9 @@
       "--help")                                                                                    \
     X(PLANNER_SILENT, "warning", "the leader is not responding", "run skein status again")         \
     X(VOTER_DOWN, "warning", "a voter is down", "on @, run: systemctl status skein-agent")         \
+    X(VOTERS_CROWDED, "warning", "one room holds a quorum of the voters",                          \
+      "wake a host in another room with skein host wake, and check that raft.replace_after_s is "  \
+      "not 0")                                                                                     \
     X(VOTERS_UNKNOWN, "warning", "a host does not know the current voters",                        \
       "on @, set raft.voters in agent.conf to the voters that skein status lists, and restart "    \
       "the agent")                                                                                 \

@@ -198,8 +198,9 @@ struct action {
     struct restart restart;
 
     /* standby and wake */
-    char mac[HV_MAC_SIZE]; /* of the host to be woken; "": not known */
-    bool wake_sent;        /* a wake command has succeeded */
+    char mac[HV_MAC_SIZE];  /* of the host to be woken; "": not known */
+    bool wake_sent;         /* a wake command has succeeded */
+    msec repeat_until_mono; /* the leader allows further wake commands until then */
     msec ordered_mono;
     bool away;      /* standby: said goodbye to the mesh */
     msec seen_wall; /* of the last tick since the order; 0: none */
@@ -349,6 +350,8 @@ int power_check(const struct exec *e, const struct step *s, const struct plan_mo
 void power_confirmed(struct exec *e, struct action *a, struct step *s);
 bool power_reply(struct exec *e, struct action *a, struct step *s, const char *from,
                  const Skein__Reply *reply);
+void power_note_leader_query(struct action *a, const struct step *s,
+                             const Skein__StartAction *query);
 bool power_is_sleeping(const struct action *a); /* it tells everybody that it sleeps */
 
 /* execution/start.c */

@@ -16,6 +16,28 @@
 #define SLEEP_SOON 5000  /* ms from the voters' word on: people may have frozen all since */
 #define WAKE_AGAIN 30000 /* ms between two orders: a packet may be lost */
 #define WAKE_POLL 5000   /* ms between two queries of a BMC whose host is still shutting down */
+/* A wake command is repeated only this long after a query of the leader, which asks every 2 s while
+ * the host may still be powered on. */
+#define WAKE_CONSENT_MS 10000
+
+void power_note_leader_query(struct action *a, const struct step *s,
+                             const Skein__StartAction *query)
+{
+    a->repeat_until_mono = query->withholds_wake ? 0 : s->now.mono + WAKE_CONSENT_MS;
+}
+
+static bool may_repeat_wake(const struct action *a, const struct step *s)
+{
+    return s->now.mono < a->repeat_until_mono;
+}
+
+/* A wake-up that the leader has given up only waits for its timeout, so it blocks no new one. */
+static bool is_waking(const struct action *a, const struct step *s, const char *host)
+{
+    if (action_is_terminal(a) || a->type != PLAN_WAKE || strcmp(a->record->to, host) != 0)
+        return false;
+    return a->state != EXEC_SETTLE || may_repeat_wake(a, s);
+}
 
 bool power_is_sleeping(const struct action *a)
 {
@@ -67,8 +89,7 @@ int power_check(const struct exec *e, const struct step *s, const struct plan_mo
         return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
                              "it has no BMC record, or its power.driver is off");
     for (size_t i = 0; i < e->n; i++)
-        if (!action_is_terminal(e->actions[i]) && e->actions[i]->type == PLAN_WAKE &&
-            strcmp(e->actions[i]->record->to, move->to) == 0)
+        if (is_waking(e->actions[i], s, move->to))
             return err_set(err, ERR_CONFLICT, "%s is already being woken", move->to);
     return 0;
 }
@@ -96,6 +117,7 @@ static msec wake_timeout(const struct action *a, const struct step *s)
 static void begin(struct exec *e, struct action *a, struct step *s, const char *why)
 {
     a->ordered_mono = s->now.mono;
+    a->repeat_until_mono = s->now.mono + WAKE_CONSENT_MS;
     a->away = a->type == PLAN_STANDBY;
     a->seen_wall = s->now.wall;
     a->run_until_mono = s->now.mono + wake_timeout(a, s);
@@ -276,7 +298,8 @@ static void settle_wake(struct exec *e, struct action *a, struct step *s)
             err_set(&err, ERR_TIMEOUT, "%s did not respond after the wake-up command",
                     a->record->to);
         action_undone(a, s, &err);
-    } else if (a->job == 0 && s->now.mono - a->job_mono >= (is_still_on ? WAKE_POLL : WAKE_AGAIN)) {
+    } else if (a->job == 0 && may_repeat_wake(a, s) &&
+               s->now.mono - a->job_mono >= (is_still_on ? WAKE_POLL : WAKE_AGAIN)) {
         order(a, s);
     }
 }

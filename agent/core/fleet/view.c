@@ -252,6 +252,7 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
     e->host.own = e->host.own || own;
     if (!stamp_advance(&e->summary_stamp, summary->incarnation, summary->sequence, now, own))
         return;
+    e->host.revoked = false;
     Skein__HostSummary *copy = CODEC_COPY(summary);
     summary_sanitize(copy);
     if (view->n <= THERMAL_EAGER_HOSTS)
@@ -531,6 +532,22 @@ void view_forget(struct view *view, const char *host)
     entry_free(view, view->entries[at]);
     view->n--;
     memmove(&view->entries[at], &view->entries[at + 1], (view->n - at) * sizeof *view->entries);
+}
+
+void view_add_recorded(struct view *view, const char *host, const Skein__HostStatus *status)
+{
+    if (view_find(view, host) != NULL)
+        return;
+    struct entry *e = entry_get(view, host);
+    e->host.heard_wall = (msec)MIN(status->heard_ms, (uint64_t)INT64_MAX / 2);
+    set_domain(e, status->failure_domain);
+    view->thermal_due = 0;
+}
+
+void view_mark_revoked(struct view *view, const char *host)
+{
+    if (view_find(view, host) != NULL)
+        entry_get(view, host)->host.revoked = true;
 }
 
 size_t view_count(const struct view *view)

@@ -49,6 +49,10 @@ json_t *view_list_host_names(const struct view *view); /* a new list of all host
 void view_recall(struct view *view, const json_t *hosts);
 /* It is no host of ours any more. Nothing where it lives, as far as is known. */
 void view_forget(struct view *view, const char *host);
+/* Adds a host that only its replicated record knows. */
+void view_add_recorded(struct view *view, const char *host, const Skein__HostStatus *status);
+/* Notes that the host's certificate is revoked, until the host reports again. */
+void view_mark_revoked(struct view *view, const char *host);
 
 /* One host; everything is borrowed until the view's next change. */
 struct view_host {
@@ -57,6 +61,7 @@ struct view_host {
     bool member, gone, left, suspected, cloned; /* member: the mesh knows it; see view_member */
     const char *failure_domain;                 /* NULL: not known, or none */
     bool own;                                   /* this agent's host; it is never a member */
+    bool revoked;                               /* see view_mark_revoked() */
     bool mute;                                  /* its link stands, but it went: see view_linked */
     msec link_changed_mono;                     /* 0: never */
     msec summary_mono, detail_mono;             /* when what the newest says was so; 0: never */

@@ -6,6 +6,7 @@
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/start_order.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/hosts.h"
 #include "proto/json_read.h"
 
 #define KEY "cluster power"
@@ -77,7 +78,11 @@ static const char *find_doubt(const struct leader *d, const struct step *s, cons
 {
     bool is_reachable = h->own || view_reachable(h);
     bool is_proven_off = !is_reachable && ha_is_proven_lost(ha_host(state_ha(state), h->name));
-    bool is_witness = h->summary != NULL && h->summary->witness;
+    const Skein__HostStatus *status = state_host_status(state, h->name);
+    bool is_witness =
+        (h->summary != NULL && h->summary->witness) || (status != NULL && status->witness);
+    if (!is_reachable && state_host_is_removed(state, h->name))
+        return NULL;
     if (is_proven_off || is_witness || leader_host_is_in_standby(s, view, state, h->name))
         return NULL;
     if (has_reported_active_vm(h))
@@ -103,13 +108,19 @@ json_t *cluster_power_list_unconfirmed_hosts(const struct leader *d, const struc
     for (size_t i = 0, n = ha_vms(state_ha(state), &vms); i < n; i++)
         for (size_t k = 0; k < vms[i]->n_holders; k++) {
             const char *holder = vms[i]->holders[k]->host;
-            json_object_set_new(hosts, holder, json_string("VMs are recorded as running"));
+            if (!state_host_is_removed(state, holder))
+                json_object_set_new(hosts, holder, json_string("VMs are recorded as running"));
         }
     FOR_EACH_VIEW_HOST (h, view) {
         const char *doubt = find_doubt(d, s, view, state, h);
         if (doubt != NULL)
             json_object_set_new(hosts, h->name, json_string(doubt));
     }
+    Skein__HostPower *const *records;
+    for (size_t i = 0, n = state_powers(state, &records); i < n; i++)
+        if (host_record_phase(records[i]) == HOST_PHASE(ON) &&
+            view_find(view, records[i]->host) == NULL)
+            json_object_set_new(hosts, records[i]->host, json_string("no report yet"));
     return hosts;
 }
 

@@ -10,6 +10,7 @@
 #include "agent/core/leader/power_log.h"
 #include "agent/core/leader/wake_proof.h"
 #include "agent/core/permits/verify.h"
+#include "agent/core/state/hosts.h"
 
 #define PENDING SKEIN__ACTION_STATE__ACTION_PENDING
 #define PERMITTED SKEIN__ACTION_STATE__ACTION_PERMITTED
@@ -142,8 +143,12 @@ static void ask_source(const struct drive *v)
     question.n_approvals = v->p->n_votes;
     question.approvals = envelopes;
     question.permit = v->i->permit;
-    if (v->i->move->type == PLAN_WAKE)
+    if (v->i->move->type == PLAN_WAKE) {
+        bool is_frozen = admin_find_freeze_blocking_plan(state_admin(v->state), v->p->body,
+                                                         v->s->now.wall) != NULL;
         question.target = (Skein__HostCapability *)(uintptr_t)leader_sleeper(v);
+        CODEC_SET(&question, withholds_wake, r->stop || is_frozen);
+    }
     const Skein__VmRecord *record = ha_vm(state_ha(v->state), v->i->move->uuid);
     if (start && is_restart(v) && record != NULL) {
         question.definition = record->definition;
@@ -367,6 +372,21 @@ static bool waker_has_failed(const struct drive *v)
     return true;
 }
 
+/* Ends a wake-up whose host must now stay off. A last query stops the commands at once. */
+static bool wake_is_forbidden(const struct drive *v)
+{
+    struct err why;
+    if (v->i->move->type != PLAN_WAKE ||
+        state_check_power_on(v->state, v->i->move->to, v->p, &why) == 0)
+        return false;
+    if (!v->run->stop)
+        v->run->next_ask = v->s->now.mono;
+    v->run->stop = true;
+    ask_source(v);
+    leader_found(v, FAILED, why.code, why.msg, "");
+    return true;
+}
+
 /* A policy makes no new plan while its plan runs, so that plan does not wait for a dead host. */
 static bool policy_wake_is_overdue(const struct drive *v)
 {
@@ -408,6 +428,8 @@ static void drive_live(const struct drive *v)
     char why[2 * HV_NAME_MAX + 64];
     note_permit(v);
     note_transient(v);
+    if (wake_is_forbidden(v))
+        return;
     if (facts_settle_action(v) || restart_has_failed(v) || waker_has_failed(v) ||
         policy_wake_is_overdue(v))
         return;

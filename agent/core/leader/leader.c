@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/base/task.h"
+#include "agent/core/leader/host_records.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/leader/start_order.h"
@@ -494,6 +495,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
         leader_update_ha_restart_forecast(d, s, view, state);
     if (!task_should_yield(s))
         leader_tell_others(d, s, view, state);
+    host_records_correct(d, s, view, state);
     leader_yield(d, s, view, state);
     leader_voters(d, s, view, state);
     leader_explain(d, s, view, state);

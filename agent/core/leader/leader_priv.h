@@ -288,6 +288,7 @@ struct leader {
     msec began;         /* mono: leads since then */
     msec leader_lost;   /* monotonic time at which a leader was last known; 0: never */
     msec outage_ended;  /* monotonic time at which the last long period without a leader ended */
+    msec records_at;    /* mono: when the host records are compared with the reports again */
     msec voters_at;     /* mono: when it is looked again who should vote */
     struct leader_absence absences[GROUP_VOTERS_MAX];
     size_t n_absences;

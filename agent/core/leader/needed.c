@@ -5,6 +5,7 @@
 #include "agent/core/leader/wake_duty.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/automation.h"
+#include "agent/core/state/hosts.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
@@ -135,7 +136,8 @@ void leader_add_host_power_info(const struct leader *d, const struct step *s,
         bool is_closed =
             admin_host_state(state_admin(state), h->name) != SKEIN__HOST_STATE__HOST_UP &&
             !text_is(h->needed_for, "roll");
-        if (is_closed || power_log_avoids_wake(power_log_get(&log, h->name), s))
+        bool must_stay_off = state_check_power_on(state, h->name, NULL, &(struct err){0}) < 0;
+        if (is_closed || must_stay_off || power_log_avoids_wake(power_log_get(&log, h->name), s))
             h->can_wake = TRI_NO;
     }
 }
@@ -265,11 +267,9 @@ static bool wakes_automatically(const struct step *s, const struct state *state,
 static bool leader_wakes_hosts(const struct step *s, const struct view *view,
                                const struct state *state, const json_t *hosts)
 {
-    _cleanup_(power_log_done) struct power_log log;
-    power_log_init(&log, s, state);
     JSON_EACH (item, hosts) {
         const char *host = or_empty(json_string_value(item));
-        if (state_power(state, host) == NULL || power_log_get(&log, host)->is_standby_manual)
+        if (state_power(state, host) == NULL || text_is(state_get_standby_policy(state, host), ""))
             return false;
     }
     return json_array_size(hosts) > 0 && wake_duty_find_obstacle(s, view, state) == NULL;

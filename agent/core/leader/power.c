@@ -85,10 +85,11 @@ int leader_power_agreement(const struct drive *v)
 {
     bool standby = v->i->move->type == PLAN_STANDBY;
     const struct view_host *h = view_find(v->view, v->i->move->to);
-    bool told =
-        h != NULL && h->summary != NULL && h->summary->state == SKEIN__HOST_STATE__HOST_STANDBY;
+    /* A leader that started after the announcement has only the host's record. */
+    bool has_left = h == NULL || h->gone || (!h->member && !h->linked);
     bool silent = v->s->now.mono - v->run->answered >= LEADER_RESEND_MS * 2;
-    if (standby && told && silent && h->gone)
+    if (standby && silent && has_left &&
+        leader_host_is_in_standby(v->s, v->view, v->state, v->i->move->to))
         return (int)SUCCEEDED;
     if (!standby && is_awake(v))
         return (int)SUCCEEDED;

@@ -117,7 +117,6 @@ static void add_action(struct power_log *log, const struct step *s, const struct
         failures->last = item->report;
     } else if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED) {
         entry->wakes = entry->standbys = (struct power_failures){0};
-        entry->is_standby_manual = !is_wake && p->body->policy[0] == '\0';
     }
     if (is_wake)
         entry->progress = MAX(entry->progress, power_log_get_progress(s, state, p, item));

@@ -24,7 +24,6 @@ struct power_log_entry {
     const char *host;
     enum wake_progress progress;
     struct power_failures wakes, standbys;
-    bool is_standby_manual; /* a user, not a policy, asked for the last standby */
     msec wake_cancelled_at; /* wall: a user stopped the leader's wake-up; 0: never */
 };
 

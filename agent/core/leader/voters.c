@@ -6,6 +6,7 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
+#include "agent/core/state/hosts.h"
 
 #define LOOK_MS 1000
 #define AGAIN_MS 5000           /* after a change was proposed: the group may end with it */
@@ -68,6 +69,8 @@ static struct voters_host describe(struct leader *d, const struct step *s,
             (ha_failure_rules_were_used(state_ha(state)) ? VIEW_SPEAKS_HA_RULES : VIEW_SPEAKS_HA);
     if (v.fit && !votes && state_has_large_tables(state)) /* an old voter would refuse entries */
         v.fit = h->capability->speaks >= VIEW_SPEAKS_LARGE_TABLES;
+    if (v.fit && !votes && state_has_host_statuses(state))
+        v.fit = h->capability->speaks >= VIEW_SPEAKS_HOST_RECORDS;
     if (h->summary != NULL && h->summary->has_incarnation)
         v.settled = MAX(s->now.wall - (msec)h->summary->incarnation, (msec)0);
     return v;
@@ -81,7 +84,7 @@ static void mark_missing_bmcs(const struct view *view, const struct state *state
     for (size_t i = 0, n_powers = state_powers(state, &powers); i < n_powers; i++) {
         const Skein__HostPower *power = powers[i];
         const Skein__HostCapability *sleeper = departure_find_capability(view, state, power->host);
-        if (sleeper == NULL || !text_is(sleeper->power, "bmc"))
+        if (power->detail == NULL || sleeper == NULL || !text_is(sleeper->power, "bmc"))
             continue;
         for (struct voters_host *h = hosts; h < hosts + n; h++) {
             if (h->lacks_bmcs)

@@ -8,6 +8,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/capacity.h"
+#include "agent/core/state/hosts.h"
 #include "proto/json_read.h"
 
 #define PROPOSAL_KEY "wake"
@@ -93,6 +94,9 @@ static const Skein__HostCapability *get_capability(const Skein__HostPower *power
 static bool is_kept_in_standby(const struct round *r, const struct candidate *c)
 {
     const char *host = c->power->host;
+    if (state_check_power_on(r->state, host, NULL, &(struct err){0}) < 0)
+        return true;
+    /* A cordoned or drained host would take no VMs. */
     if (admin_host_state(state_admin(r->state), host) != SKEIN__HOST_STATE__HOST_UP)
         return true;
     if (c->log->wake_cancelled_at != 0 &&
@@ -287,9 +291,10 @@ static json_t *request_for_placement(const struct round *r)
 {
     for (size_t i = 0; i < r->n_candidates; i++) {
         const struct candidate *c = &r->candidates[i];
-        if (c->log->wakes.count == 0 && !c->log->is_standby_manual &&
+        if (c->log->wakes.count == 0 &&
             reservations_host_standby_is_blocked(r->d->reservations, c->power->host,
-                                                 r->s->now.mono))
+                                                 r->s->now.mono) &&
+            !text_is(state_get_standby_policy(r->state, c->power->host), ""))
             return request_named_host(c, json_sprintf("a placement needs %s", c->power->host));
     }
     return NULL;

@@ -5,6 +5,7 @@
 #include "agent/core/model/snapshot.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/sites.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/state/state.h"
 #include "proto/canon.h"
 
@@ -41,10 +42,15 @@ bool snapshot_sleeps(const struct view_host *host, const struct state *state, co
 {
     if (is_here(host, s))
         return false;
-    if (host->summary != NULL)
-        return host->summary->has_state && host->summary->state == SKEIN__HOST_STATE__HOST_STANDBY;
-    const Skein__HostPower *p = state != NULL ? state_power(state, host->name) : NULL;
-    return p != NULL && p->asleep;
+    const Skein__HostStatus *status = state_host_status(state, host->name);
+    if (status != NULL &&
+        (status->phase == HOST_PHASE(OFF) || status->phase == HOST_PHASE(REMOVED)))
+        return false;
+    /* The record follows a report within seconds, but an agent that does not vote has no record. */
+    if (host->summary != NULL && host_status_predates(status, host->summary))
+        return host->summary->state == SKEIN__HOST_STATE__HOST_STANDBY;
+    return state != NULL &&
+           host_phase_explains_silence(host_record_phase(state_power(state, host->name)));
 }
 
 static const Skein__HostAdmin *order_for(const struct view_host *host, const struct state *state)
@@ -78,7 +84,8 @@ static const Skein__HostDetail *report_before_standby(const struct view_host *ho
                                                       const struct state *state)
 {
     const Skein__HostPower *power = state != NULL ? state_power(state, host->name) : NULL;
-    return power != NULL && power->asleep ? power->detail : NULL;
+    return power != NULL && host_phase_explains_silence(host_record_phase(power)) ? power->detail
+                                                                                  : NULL;
 }
 
 /* A woken host's agent reports before its hypervisor responds, so the host's size is unknown. The
@@ -111,6 +118,10 @@ static void set_power(struct model_host *h, const Skein__HostCapability *c,
         uint64_t wake_ms = in_world(now, p->proof_ms) - in_world(now, p->proof_ms - p->wake_ms);
         h->wake_seconds = (int64_t)((wake_ms + 999) / 1000);
     }
+    if (p != NULL && h->state == HOST_STANDBY)
+        h->standby_by = reported_text(state_get_standby_policy(state, h->name));
+    if (c == NULL && p != NULL && p->detail != NULL && h->state == HOST_OFFLINE)
+        c = p->detail->capability; /* a user may still ask to wake it */
     if (c == NULL)
         return;
     /* Waking must have worked once. A host that is already in standby is tried in any case. */
@@ -186,7 +197,8 @@ void fleet_add_hosts(struct fleet_model *fleet, const struct view *view, const s
     FOR_EACH_VIEW_HOST (host, view)
         if (host->summary == NULL || !host->summary->witness)
             fleet_add_host(fleet, host, state, s);
-    /* A host may have entered standby before this agent started. */
+    /* A host may have entered standby before this agent started, with a record that has no status
+     * yet. */
     if (state != NULL) {
         Skein__HostPower *const *powers = NULL;
         for (size_t i = state_powers(state, &powers); i-- > 0;)

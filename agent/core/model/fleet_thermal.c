@@ -1,7 +1,7 @@
 #include "agent/core/model/fleet_thermal.h"
 
 #include "agent/core/orders/tags.h"
-#include "agent/core/plan/plan.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/state/state.h"
 #include "proto/base/texts.h"
 
@@ -55,6 +55,21 @@ static void read_reports(const struct view_host *host, const struct settings *se
     ret->migration_mbps = c->migration_mbps > 0 ? c->migration_mbps : c->interface_mbps;
 }
 
+/* Supplies what this agent has missed, because it started after the air had become hot. */
+static void recall_hot_air(const struct state *state, struct thermal_host *host)
+{
+    const Skein__HostStatus *status = state_host_status(state, host->name);
+    if (status == NULL || !status->has_baseline_millicelsius)
+        return;
+    if (host->earlier_baseline == QUANTITY_UNKNOWN)
+        host->earlier_baseline = status->baseline_millicelsius;
+    const Skein__HostDetail *last = state_power(state, host->name)->detail;
+    if (host->presence != THERMAL_IN_STANDBY || host->inlet != QUANTITY_UNKNOWN || last == NULL)
+        return;
+    host->inlet = METRIC_GET(last->summary, inlet_millicelsius);
+    host->inlet_max = METRIC_GET(last->summary, inlet_max_millicelsius);
+}
+
 static void store_result(const struct view_host *host, const struct thermal_host *result,
                          milli evacuation_minutes)
 {
@@ -91,6 +106,7 @@ void fleet_update_thermal(const struct view *view, const struct state *state, co
         view_read_series(view, host->name, "temp.cpu", s->now, &hosts[i].cpu_past);
         view_read_series(view, host->name, "temp.inlet", s->now, &hosts[i].inlet_past);
         view_read_series(view, host->name, "cpu.util", s->now, &hosts[i].util_past);
+        recall_hot_air(state, &hosts[i]);
     }
     thermal_assess(hosts, n);
     milli evacuation_minutes = thermal_evacuation_minutes(hosts, n);
@@ -98,34 +114,16 @@ void fleet_update_thermal(const struct view *view, const struct state *state, co
         store_result(view_at(view, i), &hosts[i], evacuation_minutes);
 }
 
-/* After an emergency, its policy wakes only the hosts that it has powered down itself. */
-static void add_standby_origins(struct fleet_model *fleet, const struct state *state)
-{
-    FOR_EACH_PLAN (p, state)
-        for (size_t k = 0; k < p->body->n_moves; k++) {
-            const struct plan_item *item = &p->items[k];
-            if (item->move->type != PLAN_STANDBY || item->permit == NULL)
-                continue;
-            struct model_host *h = fleet_find_host(fleet, item->move->to);
-            if (h != NULL && h->state == HOST_STANDBY)
-                h->standby_by = p->body->policy[0] != '\0' ? p->body->policy : NULL;
-        }
-}
-
 void fleet_add_thermal(struct fleet_model *fleet, const struct view *view,
                        const struct state *state, const struct step *s)
 {
-    bool any_in_standby = false;
     fleet_update_thermal(view, state, s);
     FOR_EACH_FLEET_HOST (h, fleet) {
         const struct view_host *host = view_find(view, h->name);
         const struct view_thermal *record = host != NULL ? view_thermal_of(host, false) : NULL;
-        any_in_standby = any_in_standby || h->state == HOST_STANDBY;
         if (record == NULL)
             continue;
         h->thermal = record->verdict;
         h->thermal.reason = fleet_copy_text(fleet, record->reason);
     }
-    if (any_in_standby && state != NULL)
-        add_standby_origins(fleet, state);
 }

@@ -8,7 +8,7 @@
 /* Assesses all hosts, unless the view's records are recent. `state` may be NULL. */
 void fleet_update_thermal(const struct view *view, const struct state *state, const struct step *s);
 
-/* Gives the fleet's hosts their thermal states, and "standby_by". */
+/* Gives the fleet's hosts their thermal states. */
 void fleet_add_thermal(struct fleet_model *fleet, const struct view *view,
                        const struct state *state, const struct step *s);
 

@@ -2,6 +2,7 @@
 #include "agent/core/ha/restart.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/exclusion.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/state/state_priv.h"
 
 /* ---- permits ---- */
@@ -127,6 +128,8 @@ int state_confirm(const struct state *st, const Skein__Permit *permit, msec wall
     if (plan_action_ended(plan_item_state(i)) || plan_item_returned(i))
         return err_set(err, ERR_CONFLICT, "action %s is %s", i->move->id,
                        plan_action_name(plan_item_state(i)));
+    if (i->move->type == PLAN_WAKE && state_check_power_on(st, i->move->to, p, err) < 0)
+        return -(int)err->code;
     if (i->move->definition_digest != NULL &&
         ha_check_start(st->ha, i->move->uuid, i->move->to, i->move->definition_digest, err) < 0)
         return -(int)err->code;
@@ -214,6 +217,6 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
         admin_stayed(st->admin, i->move);
     if (r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED && i->move->type == PLAN_MIGRATE)
         state_roll_moved(st, i->move);
-    state_power_reported(st, i->move, r);
+    state_power_reported(st, p->body, i->move, r);
     return 0;
 }

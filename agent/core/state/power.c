@@ -1,10 +1,10 @@
 /* state/power.c - which hosts sleep by an action of ours, and which were seen to wake. */
 #include "agent/core/state/state_priv.h"
 
+#include "agent/core/state/hosts.h"
 #include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
 
-#define POWER_MAX 10000      /* hosts; as many as a cluster is meant to have */
 #define WAKE_FAILURE_MAX 240 /* bytes; within CODEC_NAME_MAX */
 
 static size_t place_of(const struct state *st, const char *host)
@@ -47,7 +47,7 @@ const struct plan *state_find_wake_plan(const struct state *st, const char *host
 /* Takes record; NULL where there are too many. */
 static Skein__HostPower *add(struct state *st, Skein__HostPower *record)
 {
-    if (st->n_power >= POWER_MAX) {
+    if (st->n_power >= HOST_RECORDS_MAX) {
         skein__host_power__free_unpacked(record, NULL);
         return NULL;
     }
@@ -55,7 +55,7 @@ static Skein__HostPower *add(struct state *st, Skein__HostPower *record)
     return *ARRAY_INSERT(st->power, st->n_power, st->cap_power, at, record);
 }
 
-static Skein__HostPower *get(struct state *st, const char *host)
+Skein__HostPower *state_find_or_add_host(struct state *st, const char *host)
 {
     Skein__HostPower *known = find(st, host);
     if (known != NULL)
@@ -102,24 +102,71 @@ static void record_proof(Skein__HostPower *p, const Skein__ActionReport *r, msec
     CODEC_SET(p, wake_ms, duration);
 }
 
-void state_power_reported(struct state *st, const struct plan_move *m, const Skein__ActionReport *r)
+const struct plan *state_find_last_standby_plan(const struct state *st, const char *host)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, st)
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
+            if (i->move->type == PLAN_STANDBY && i->permit != NULL && text_is(i->move->to, host))
+                return p;
+    return NULL;
+}
+
+const char *state_get_standby_policy(const struct state *st, const char *host)
+{
+    const Skein__HostPower *record = find(st, host);
+    if (record != NULL && record->status != NULL)
+        return record->origin != NULL ? or_empty(record->origin->policy) : NULL;
+    /* A voter is older than 0.6.0. */
+    const struct plan *p = state_find_last_standby_plan(st, host);
+    return p != NULL ? p->body->policy : NULL;
+}
+
+void state_set_standby_origin(Skein__HostPower *record, const struct plan_body *body)
+{
+    Skein__StandbyOrigin origin = SKEIN__STANDBY_ORIGIN__INIT;
+    origin.plan = (char *)body->id;
+    origin.policy = (char *)null_if_empty(body->policy);
+    skein__standby_origin__free_unpacked(record->origin, NULL);
+    record->origin = CODEC_COPY(&origin);
+}
+
+static void record_announcement(struct state *st, Skein__HostPower *p, const struct plan_body *body,
+                                const Skein__HostDetail *detail)
+{
+    skein__host_detail__free_unpacked(p->detail, NULL);
+    p->detail = CODEC_COPY(detail);
+    if (p->status == NULL)
+        return;
+    CODEC_SET(p->status, incarnation, detail->summary->incarnation);
+    CODEC_SET(p->status, sequence, detail->summary->sequence);
+    CODEC_SET(p->status, heard_ms, (uint64_t)st->last.at);
+    state_set_standby_origin(p, body);
+    state_set_host_phase(st, p->host, HOST_PHASE(ENTERING_STANDBY));
+}
+
+void state_power_reported(struct state *st, const struct plan_body *body, const struct plan_move *m,
+                          const Skein__ActionReport *r)
 {
     bool well = r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
     bool told = m->type == PLAN_STANDBY && r->host != NULL && detail_is_sound(r->host, m->to);
     bool failed =
         m->type == PLAN_WAKE && r->has_wake && r->wake == SKEIN__WAKE_OUTCOME__WAKE_FAILED;
-    Skein__HostPower *p = plan_move_is_power(m) && (well || told || failed) ? get(st, m->to) : NULL;
-    if (p == NULL)
+    Skein__HostPower *p = plan_move_is_power(m) && (well || told || failed)
+                              ? state_find_or_add_host(st, m->to)
+                              : NULL;
+    if (p == NULL || host_record_phase(p) == HOST_PHASE(REMOVED))
         return;
-    if (told) {
-        skein__host_detail__free_unpacked(p->detail, NULL);
-        p->detail = CODEC_COPY(r->host);
-    }
+    if (told)
+        record_announcement(st, p, body, r->host);
     if (failed)
         withdraw_proof(p, r, st->last.at);
     if (!well)
         return;
     set_asleep(p, m->type == PLAN_STANDBY, st->last.at);
+    state_set_host_phase(st, m->to, m->type == PLAN_STANDBY ? HOST_PHASE(STANDBY) : HOST_PHASE(ON));
+    /* The leader then records the first summary after the wake-up. */
+    if (m->type == PLAN_WAKE && p->status != NULL)
+        CODEC_SET(p->status, heard_ms, 0);
     /* Entries of version 0.4.0 and earlier have no outcome. */
     if (m->type == PLAN_WAKE && (!r->has_wake || r->wake == SKEIN__WAKE_OUTCOME__WAKE_PROVEN))
         record_proof(p, r, st->last.at);

@@ -7,6 +7,7 @@
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/fence.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -158,6 +159,24 @@ static void merge_history(const struct state *st, Skein__StateImage *m, Skein__S
         (m)->member[at] = entry;                                                                   \
     }
 
+/* After a state loss, the leader soon records the hosts again, but without their wake tests and
+ * standbys. Of such a record, only a status that rests on a report is newer than the backup. */
+static void complete_host_records(Skein__StateImage *m, Skein__StateImage *now)
+{
+    for (size_t i = now->n_power; i-- > 0;) {
+        Skein__HostPower *current = now->power[i];
+        Skein__HostPower *old = FIND_POINTER_BY_TEXT(m->power, m->n_power, host, current->host);
+        bool has_only_status = current->status != NULL && current->detail == NULL;
+        if (old == NULL || !has_only_status || host_record_phase(current) == HOST_PHASE(REMOVED))
+            continue;
+        if (current->status->has_incarnation) {
+            EXCHANGE(old, current, status);
+            CODEC_SET(old, asleep, false);
+        }
+        messages_remove(now->power, &now->n_power, i);
+    }
+}
+
 /* Keeps the current host states, holds and history. After a state loss, the backup fills gaps. */
 static void keep_current_records(const struct state *st, Skein__StateImage *m,
                                  Skein__StateImage *now, bool continues)
@@ -171,6 +190,7 @@ static void keep_current_records(const struct state *st, Skein__StateImage *m,
     }
     OVERLAY(m, now, hosts, host)
     OVERLAY(m, now, holds, uuid)
+    complete_host_records(m, now);
     OVERLAY(m, now, power, host)
     merge_history(st, m, now);
 }

@@ -292,6 +292,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_statement(st, entry, err);
     case SKEIN__ENTRY__KIND_LOST:
         return state_apply_lost(st, entry, err);
+    case SKEIN__ENTRY__KIND_HOST_CHANGES:
+        return state_apply_host_changes(st, entry->host_changes, err);
     case SKEIN__ENTRY__KIND_CLUSTER_STEP:
         return state_apply_shutdown_or_start_progress(st, entry->cluster_step, err);
     case SKEIN__ENTRY__KIND__NOT_SET:

@@ -64,6 +64,7 @@ enum state_change_kind {
     STATE_FENCE, /* stage: the audit event; who: the fencer; about; digest: the device; reason */
 
     STATE_RESERVATIONS, /* placement reservations were added or have ended */
+    STATE_HOSTS,        /* host records have changed */
     STATE_CLUSTER, /* a cluster command; sets `stage` (audit event or NULL), `about`, `reason` */
     STATE_REFUSED,
 };
@@ -191,8 +192,7 @@ int state_check_roots(const struct state *st, const struct trust_roots *roots, m
                       struct err *err);
 Skein__Roots *state_roots_message(const struct trust_roots *roots); /* new */
 
-/* What is known of a host's sleep; NULL: it was never put on standby. All of them, sorted by host.
- */
+/* A host's record (hosts.h), or NULL; and all records, sorted by host. */
 const Skein__HostPower *state_power(const struct state *st, const char *host);
 size_t state_powers(const struct state *st, Skein__HostPower *const **ret);
 /* Returns an open plan that has yet to wake the host, preferably a running plan, or NULL. */

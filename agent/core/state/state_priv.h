@@ -145,9 +145,20 @@ int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err
 /* ---- state/power.c ---- */
 
 /* What an action's report, just taken, says of a host's sleep; others change nothing. */
-void state_power_reported(struct state *st, const struct plan_move *m,
+void state_power_reported(struct state *st, const struct plan_body *body, const struct plan_move *m,
                           const Skein__ActionReport *r);
 int state_power_restore(struct state *st, const Skein__StateImage *m, struct err *err);
+
+/* Returns NULL if the table is full. */
+Skein__HostPower *state_find_or_add_host(struct state *st, const char *host);
+const struct plan *state_find_last_standby_plan(const struct state *st, const char *host);
+void state_set_standby_origin(Skein__HostPower *record, const struct plan_body *body);
+
+/* ---- state/hosts.c ---- */
+
+int state_apply_host_changes(struct state *st, const Skein__HostChanges *m, struct err *err);
+/* Applies a transition that an action or a signed command causes, if the record has a status. */
+void state_set_host_phase(struct state *st, const char *host, Skein__HostPhase phase);
 
 /* ---- state/told.c ---- */
 

@@ -3,6 +3,7 @@
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/changes.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/state/replay_list.h"
 #include "agent/core/state/scheduled_drains.h"
 #include "agent/core/state/state_priv.h"
@@ -10,6 +11,7 @@
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/removal.h"
 
 /* ---- votes ---- */
 
@@ -464,6 +466,10 @@ static int apply_admin(struct state *st, const struct trust_command *t,
     state_drop_ended_drains(st, scheduled);
     for (size_t i = 0; c->verb == ADMIN_HOLD && i < st->n_plans; i++)
         admin_hold_after(st->admin, c->uuid, st->plans[i]->made_at);
+    bool is_removal =
+        c->verb == ADMIN_RESTORE && c->no_return && text_is(c->reason, REMOVAL_REASON);
+    for (size_t i = 0; is_removal && (t->roles & TRUST_ADMIN) != 0 && i < c->n_hosts; i++)
+        state_set_host_phase(st, c->hosts[i], HOST_PHASE(REMOVED));
     timeline_note_command(st->timeline, c, st->last.at);
     st->last.kind = STATE_ADMIN;
     st->last.admin = c->verb;

@@ -373,8 +373,9 @@ static int carry_out(struct removal *r, struct err *err)
     fflush(stdout);
     bool gone = (r->votes && !r->replaceable) ||
                 wait_until_gone(r, "/v1/hosts", "hosts", "name", FORGET_WAIT_S);
-    /* A later host of the same name must not start in maintenance mode. */
-    if (gone && (!r->votes || r->replaceable))
+    /* A later host of the same name must not start in maintenance mode. The order also removes a
+     * dead host whose last certificate this directory does not know. */
+    if ((gone || !r->alive) && (!r->votes || r->replaceable))
         order(r, "restore", 0, &ignored);
     if ((rc = forget_in_contexts(r, err)) < 0)
         return rc;

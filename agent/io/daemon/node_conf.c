@@ -34,6 +34,7 @@ static void set_power(Skein__HostCapability *c, const struct config *config)
     c->has_four_eyes = c->four_eyes = 1;
     c->has_policy_approvals = c->policy_approvals = 1;
     CODEC_SET(c, speaks, VIEW_SPEAKS);
+    CODEC_SET(c, boot, boot_identity());
     c->has_can_wake = 1;
     c->can_wake =
         command || (suspend && config->power_mac[0] != '\0' && config->power_segment[0] != '\0');

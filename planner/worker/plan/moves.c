@@ -232,8 +232,10 @@ int planning_handle_migration_request(const struct planning *p, json_t **ret, st
 /* Returns why the host cannot be woken or put into standby, or NULL. The caller frees the text. */
 static char *power_obstacle(const struct model_host *h, bool wakes)
 {
+    if (wakes && h->state == HOST_OFFLINE && h->can_wake == TRI_YES)
+        return NULL;
     if (wakes && h->state == HOST_OFFLINE)
-        return xasprintf("%s is offline, and Skein wakes only hosts that it has put into standby",
+        return xasprintf("%s is offline and has not passed a wake test; switch it on yourself",
                          h->name);
     if (wakes)
         return h->state != HOST_STANDBY ? xasprintf("%s is already awake", h->name) : NULL;

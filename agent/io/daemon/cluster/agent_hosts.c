@@ -1,5 +1,6 @@
-/* agent_hosts.c - which hosts there are, kept from one life of the agent to the next: one that
- * stays off while all others begin anew is known to nobody else. */
+/* agent_hosts.c - this agent's cache of the hosts' names and versions, for when it has no current
+ * host records, and the detection of hosts whose certificate has been revoked. */
+#include "agent/core/state/hosts.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/daemon/trust/agent_roots.h"
 #include "proto/canon.h"
@@ -16,14 +17,21 @@ void agent_recall_hosts(struct agent *a)
         node_hosts_take(a->node, hosts);
 }
 
-/* It is silent, and was revoked since it was last heard: it has left for good. One that was given
- * another certificate has spoken since. */
+/* Returns true if the host is silent, and the certificate that it last used is revoked. */
 static bool has_left_for_good(const struct agent *a, const json_t *host)
 {
     const char *crl = agent_get_root_cas(a)->crl;
     if (!json_is_true(json_object_get(host, "gone")) || crl == NULL || crl[0] == '\0')
         return false;
-    msec at = revoked_at(crl, USE_AGENT, json_string_value(json_object_get(host, "name")));
+    const char *name = json_string_value(json_object_get(host, "name"));
+    const Skein__HostStatus *status = state_host_status(node_state(a->node), name);
+    if (status != NULL && status->phase == HOST_PHASE(REMOVED))
+        return true;
+    if (status != NULL && status->certificate_serial != NULL)
+        return revoked_has_serial(crl, status->certificate_serial);
+    /* The certificate is not known here. A host with a new one has reported since the revocation.
+     */
+    msec at = revoked_at(crl, USE_AGENT, name);
     return at != 0 && at + REVOKED_SLACK > json_integer_value(json_object_get(host, "heard_ms"));
 }
 

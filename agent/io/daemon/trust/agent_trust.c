@@ -15,6 +15,7 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "tls/pki/pki.h"
+#include "tls/pki/revoked.h"
 
 void agent_watch_certificates(struct agent *a)
 {
@@ -37,6 +38,8 @@ void agent_watch_certificates(struct agent *a)
     msec valid_from, valid_until;
     if (pki_certificate_life(path, &valid_from, &valid_until, NULL) == 0)
         CODEC_SET(own, certificate_expires_ms, (uint64_t)valid_until);
+    free(own->certificate_serial);
+    own->certificate_serial = serial_read(path);
 }
 
 /* Those who read the files of tls.directory for themselves. */

@@ -1,0 +1,210 @@
+#include "agent/core/leader/host_records.h"
+
+#include "agent/core/fleet/view_thermal.h"
+#include "agent/core/leader/leader_priv.h"
+#include "agent/core/model/snapshot.h"
+#include "agent/core/state/hosts.h"
+#include "proto/codec.h"
+
+#define PROPOSAL_KEY "host records"
+#define LOOK_EVERY_MS 1000
+#define CHANGES_PER_ENTRY 200
+#define FIRST_REPORTS_MS 20000 /* by then, a new leader has heard of every running host */
+#define BASELINE_DEADBAND_MILLICELSIUS 1000
+
+struct round {
+    const struct leader *d;
+    const struct step *s;
+    const struct state *state;
+    json_t *waking, *leaving; /* {HOST: true} for the wake and standby actions that are under way */
+    Skein__HostChanges *batch;
+};
+
+static void list_power_actions(const struct round *r)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(r->state, &at);) {
+        const struct plan_move *m = at.item->move;
+        if (plan_move_is_power(m) && plan_item_live(at.item))
+            json_object_set_new(m->type == PLAN_WAKE ? r->waking : r->leaving, m->to, json_true());
+    }
+}
+
+/* ---- the phase ---- */
+
+static bool is_reporting(const struct round *r, const struct view_host *h)
+{
+    return h->summary != NULL && (h->own || view_reachable(h)) &&
+           view_fresh(h, r->s->now, r->s->conf->stale_after);
+}
+
+static bool announces_standby(const struct view_host *h)
+{
+    return h->summary != NULL && h->summary->state == SKEIN__HOST_STATE__HOST_STANDBY;
+}
+
+static Skein__HostPhase judge_reporting_host(const struct round *r, const struct view_host *h,
+                                             const Skein__HostPower *record)
+{
+    const Skein__HostStatus *status = record != NULL ? record->status : NULL;
+    /* Gossip can be slower than the announcement of a standby. */
+    bool is_outdated = status != NULL && status->incarnation == h->summary->incarnation &&
+                       !host_status_predates(status, h->summary);
+    if (is_outdated || announces_standby(h))
+        return host_record_phase(record);
+    /* The wake action ends this phase, when the hypervisor responds too. */
+    if (record != NULL && record->asleep && json_object_get(r->waking, h->name) != NULL)
+        return HOST_PHASE(BOOTING);
+    return HOST_PHASE(ON);
+}
+
+static Skein__HostPhase judge_silent_host(const struct round *r, const struct view_host *h,
+                                          const Skein__HostPower *record)
+{
+    Skein__HostPhase phase = host_record_phase(record);
+    if (h->revoked || phase == HOST_PHASE(REMOVED))
+        return HOST_PHASE(REMOVED);
+    if (state_host_is_confirmed_off(r->state, h->name))
+        return HOST_PHASE(OFF);
+    if (host_phase_explains_silence(phase) && snapshot_sleeps(h, r->state, r->s)) {
+        if (phase == HOST_PHASE(ENTERING_STANDBY))
+            return json_object_get(r->leaving, h->name) != NULL ? phase : HOST_PHASE(STANDBY);
+        return json_object_get(r->waking, h->name) != NULL ? HOST_PHASE(BOOTING)
+                                                           : HOST_PHASE(STANDBY);
+    }
+    /* A suspected host usually answers again, and a new leader may not have heard of a host yet. */
+    bool is_dead = h->gone && !view_linked(h);
+    bool is_overdue = r->s->now.mono - r->d->began >= FIRST_REPORTS_MS &&
+                      !view_fresh(h, r->s->now, r->s->conf->stale_after);
+    return is_dead || is_overdue ? HOST_PHASE(UNKNOWN) : phase;
+}
+
+/* ---- the other facts; the status borrows their strings ---- */
+
+static void take_identity(const struct view_host *h, Skein__HostStatus *status)
+{
+    const Skein__HostCapability *c = h->capability;
+    CODEC_SET(status, witness, h->summary->witness);
+    if (c == NULL)
+        return;
+    CODEC_SET(status, boot, c->boot);
+    status->certificate_serial = c->certificate_serial;
+    status->failure_domain = c->failure_domain;
+}
+
+/* Air counts as hot by its rise above a baseline, which a restarted agent could not know. */
+static void take_baseline(const struct view_host *h, Skein__HostStatus *status)
+{
+    const struct view_thermal *thermal = view_thermal_of(h, false);
+    bool is_running = status->phase == HOST_PHASE(ON);
+    milli baseline = QUANTITY_UNKNOWN;
+    if (thermal != NULL && thermal->verdict.air == THERMAL_AIR_HOT)
+        baseline = is_running ? thermal->kept_baseline : thermal->air.baseline;
+
+    if (baseline == QUANTITY_UNKNOWN) {
+        /* Only a reading shows that the air has cooled. */
+        if (is_running && h->summary != NULL && h->summary->has_inlet_millicelsius)
+            status->has_baseline_millicelsius = 0;
+    } else if (!status->has_baseline_millicelsius ||
+               llabs(baseline - status->baseline_millicelsius) >= BASELINE_DEADBAND_MILLICELSIUS) {
+        CODEC_SET(status, baseline_millicelsius, (int32_t)baseline);
+    }
+}
+
+static void note_last_report(const struct round *r, const struct view_host *h,
+                             Skein__HostStatus *status)
+{
+    msec silence = view_silence(h, r->s->now);
+    if (silence >= 0)
+        CODEC_SET(status, heard_ms, (uint64_t)MAX(r->s->now.wall - silence, (msec)1));
+    if (h->summary == NULL || announces_standby(h) || host_phase_explains_silence(status->phase))
+        return;
+    CODEC_SET(status, incarnation, h->summary->incarnation);
+    CODEC_SET(status, sequence, h->summary->sequence);
+}
+
+/* ---- corrections ---- */
+
+static void compare_host(const struct round *r, const struct view_host *h)
+{
+    if (r->batch->n_changes == CHANGES_PER_ENTRY)
+        return;
+    const Skein__HostPower *record = state_power(r->state, h->name);
+    const Skein__HostStatus *recorded = record != NULL ? record->status : NULL;
+    Skein__HostStatus status = SKEIN__HOST_STATUS__INIT;
+    if (recorded != NULL)
+        status = *recorded;
+    if (is_reporting(r, h)) {
+        CODEC_SET(&status, phase, judge_reporting_host(r, h, record));
+        take_identity(h, &status);
+    } else {
+        CODEC_SET(&status, phase, judge_silent_host(r, h, record));
+    }
+    take_baseline(h, &status);
+    if (status.heard_ms == 0)
+        note_last_report(r, h, &status);
+    if (recorded != NULL && codec_equal(&recorded->base, &status.base))
+        return;
+
+    note_last_report(r, h, &status);
+    Skein__HostChange change = SKEIN__HOST_CHANGE__INIT;
+    change.host = (char *)h->name;
+    CODEC_SET(&change, from, host_record_phase(record));
+    change.status = &status;
+    if (host_phase_may_be_corrected(change.from, status.phase))
+        ARRAY_PUSH(r->batch->changes, r->batch->n_changes, CODEC_COPY(&change));
+}
+
+static void compare_hosts(const struct round *r, const struct view *view)
+{
+    Skein__HostPower *const *records;
+    size_t n_records = state_powers(r->state, &records);
+    for (size_t i = 0; i < n_records; i++) {
+        const struct view_host *h = view_find(view, records[i]->host);
+        const struct view_host unseen = {.name = records[i]->host};
+        compare_host(r, h != NULL ? h : &unseen);
+    }
+    FOR_EACH_VIEW_HOST (h, view) {
+        bool has_ever_reported = view_silence(h, r->s->now) >= 0;
+        if (has_ever_reported && n_records < HOST_RECORDS_MAX &&
+            state_power(r->state, h->name) == NULL)
+            compare_host(r, h);
+    }
+}
+
+void host_records_correct(struct leader *d, struct step *s, const struct view *view,
+                          const struct state *state)
+{
+    if (s->now.mono < d->records_at || leader_busy(d, PROPOSAL_KEY) ||
+        !leader_knows_fleet(d, s, view))
+        return;
+    d->records_at = s->now.mono + LOOK_EVERY_MS;
+    if (!state_has_host_statuses(state) &&
+        !view_voters_speak(view, d->conf, VIEW_SPEAKS_HOST_RECORDS))
+        return;
+    _cleanup_json_ json_t *waking = json_object(), *leaving = json_object();
+    const struct round r = {d,      s,       state,
+                            waking, leaving, codec_new_message(&skein__host_changes__descriptor)};
+    list_power_actions(&r);
+    compare_hosts(&r, view);
+    if (r.batch->n_changes > 0)
+        leader_propose(d, s, PROPOSAL_KEY, LEADER_ENTRY(HOST_CHANGES, host_changes, r.batch));
+    skein__host_changes__free_unpacked(r.batch, NULL);
+}
+
+void host_records_update_view(const struct state *state, const char *own_host, struct view *view)
+{
+    Skein__HostPower *const *records;
+    for (size_t i = 0, n = state_powers(state, &records); i < n; i++) {
+        const char *host = records[i]->host;
+        /* A running host reports by itself, and would look unreachable until then. */
+        if (host_record_phase(records[i]) == HOST_PHASE(ON) || text_is(host, own_host))
+            continue;
+        const Skein__HostStatus *status = state_host_status(state, host);
+        if (status == NULL)
+            continue;
+        if (status->phase == HOST_PHASE(REMOVED))
+            view_forget(view, host);
+        else
+            view_add_recorded(view, host, status);
+    }
+}
