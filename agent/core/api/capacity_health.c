@@ -4,6 +4,7 @@
 #include "agent/core/leader/departure.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/power_log.h"
+#include "agent/core/leader/voter_safety.h"
 #include "agent/core/leader/wake_duty.h"
 
 /* A failure of a host that is running again is reported for this long, unless a test passes. */
@@ -106,6 +107,9 @@ void api_add_capacity_findings(const struct api_context *c, json_t *health)
     const struct saturation *saturation = leader_get_saturation(c->duty);
     for (size_t i = 0; i < saturation->n_hosts; i++)
         check_saturation(c, &saturation->hosts[i], health);
+    struct err crowded;
+    if (voter_safety_check_spread(c->step, c->view, c->state, &crowded) < 0)
+        api_add_finding(health, CHECK_VOTERS_CROWDED, "", api_text(crowded.msg));
 
     _cleanup_(power_log_done) struct power_log log = {0};
     power_log_init(&log, c->step, c->state);

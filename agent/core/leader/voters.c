@@ -4,6 +4,7 @@
 #include "agent/core/ha/failures.h"
 #include "agent/core/leader/departure.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/voter_safety.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/hosts.h"
@@ -57,11 +58,13 @@ static struct voters_host describe(struct leader *d, const struct step *s,
     v.leaves = admin_host_state(state_admin(state), name) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
     if (h == NULL)
         return v;
-    v.domain = h->failure_domain;
+    v.domain = voter_safety_get_domain(h);
+    v.loses_cooling = voter_safety_loses_cooling(h);
+    v.leaves = v.leaves || v.loses_cooling;
     v.witness = h->summary != NULL && h->summary->witness;
     v.may_sleep = !departure_host_stays_awake(state, h);
     v.fit = v.there && h->member && !h->suspected && !h->cloned && view_store(h) != 0 &&
-            h->summary->state == SKEIN__HOST_STATE__HOST_UP;
+            h->summary->state == SKEIN__HOST_STATE__HOST_UP && !voter_safety_is_in_hot_air(h);
     if (v.fit && !votes &&
         ha_is_in_use(state_ha(state))) /* an old voter would lose the inventory */
         v.fit =
@@ -191,6 +194,9 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
         if (view_find(view, g->voters[i].host) == NULL)
             hosts[n++] = describe(d, s, state, NULL, g->voters[i].host);
     mark_missing_bmcs(view, state, hosts, n);
+    _cleanup_json_ json_t *sites = sites_read(state_settings(state));
+    for (size_t i = 0; i < n; i++)
+        hosts[i].site = sites_find(sites, hosts[i].name, hosts[i].domain);
     _cleanup_json_ json_t *drains = sites_drains(state, s->now.wall);
     for (size_t i = 0; i < n; i++) /* the voters follow the last VM of a drained site */
         hosts[i].leaves =

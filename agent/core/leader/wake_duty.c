@@ -5,6 +5,7 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/power_log.h"
+#include "agent/core/leader/voter_safety.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/capacity.h"
@@ -217,6 +218,8 @@ static bool voter_needs_replacement(const struct round *r, const char *voter)
 {
     if (admin_host_state(state_admin(r->state), voter) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
         return true;
+    if (voter_safety_loses_cooling(view_find(r->view, voter)))
+        return true;
     const struct leader_absence *absence =
         FIND_BY_TEXT(r->d->absences, r->d->n_absences, host, voter);
     msec timeout = r->d->conf->voters_patience;
@@ -229,7 +232,8 @@ static size_t count_possible_voters(const struct round *r)
     size_t n = json_array_size(r->expected);
     FOR_EACH_VIEW_HOST (host, r->view)
         n += !step_votes(r->d->conf, host->name) && view_reachable(host) && host->summary != NULL &&
-             host->summary->state == SKEIN__HOST_STATE__HOST_UP;
+             host->summary->state == SKEIN__HOST_STATE__HOST_UP &&
+             !voter_safety_is_in_hot_air(host);
     return n;
 }
 
@@ -238,8 +242,8 @@ static bool shares_domain_with_voter(const struct round *r, const struct candida
     const Skein__HostCapability *capability = get_capability(c->power);
     for (size_t i = 0; capability != NULL && i < r->d->conf->n_voters; i++) {
         const struct view_host *voter = view_find(r->view, r->d->conf->voters[i]);
-        if (voter != NULL && voter->failure_domain != NULL &&
-            text_is(capability->failure_domain, voter->failure_domain) &&
+        const char *domain = voter_safety_get_domain(voter);
+        if (domain != NULL && text_is(capability->failure_domain, domain) &&
             !voter_needs_replacement(r, voter->name))
             return true;
     }
@@ -274,14 +278,26 @@ static json_t *request_for_voter(const struct round *r)
         leaving = conf->voters[i];
         n_leaving++;
     }
-    if (n_leaving <= count_possible_voters(r))
-        return NULL;
     const struct candidate *best = NULL;
-    for (size_t i = 0; i < r->n_candidates; i++)
-        if (r->candidates[i].log->wakes.count == 0 &&
-            (best == NULL || is_better_voter(r, &r->candidates[i], best)))
-            best = &r->candidates[i];
+    size_t n_awake = count_possible_voters(r), n_wakeable = 0;
+    for (size_t i = 0; i < r->n_candidates; i++) {
+        const struct candidate *c = &r->candidates[i];
+        if (c->log->wakes.count > 0 ||
+            voter_safety_is_in_hot_air(view_find(r->view, c->power->host)))
+            continue;
+        n_wakeable++;
+        if (best == NULL || is_better_voter(r, c, best))
+            best = c;
+    }
     if (best == NULL)
+        return NULL;
+    /* Voters are added until their number is odd, so a host wakes only if that can be reached. */
+    size_t n_next = conf->n_voters % 2 == 0 ? 1 : 2;
+    bool should_grow = conf->voters_wanted >= conf->n_voters + n_next;
+    if (should_grow && n_awake < n_next && n_awake + n_wakeable >= n_next)
+        return request_named_host(
+            best, json_sprintf("the cluster should have %u voters", conf->voters_wanted));
+    if (n_leaving <= n_awake)
         return NULL;
     return request_named_host(best, json_sprintf("voter %s needs a replacement", leaving));
 }

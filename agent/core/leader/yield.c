@@ -1,6 +1,7 @@
 /* Planning handed to another voter before this host is emptied or stops: a planner that is missed
  * costs an election's timeouts, one that hands over a few milliseconds. */
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/voter_safety.h"
 #include "agent/core/sites/sites.h"
 
 /* One that did not take it (it lacked entries, or was cut off) is not asked all the time. */
@@ -83,12 +84,33 @@ static const char *find_voter_elsewhere(const struct leader *d, const struct ste
     return NULL;
 }
 
+/* For the same reason, it hands over when its cooling fails. */
+static const char *find_cool_voter(const struct leader *d, const struct view *view,
+                                   const struct admin *admin)
+{
+    if (!voter_safety_loses_cooling(view_find(view, d->conf->host)))
+        return NULL;
+    for (size_t i = 0; i < d->conf->n_voters; i++) {
+        const struct view_host *h = view_find(view, d->conf->voters[i]);
+        if (h != NULL && h->linked && !voter_safety_is_in_hot_air(h) &&
+            !admin_drains(admin, h->name))
+            return h->name;
+    }
+    return NULL;
+}
+
 void leader_yield(struct leader *d, struct step *s, const struct view *view,
                   const struct state *state)
 {
     const struct admin *admin = state_admin(state);
     if (s->now.mono < d->yield_at)
         return;
+    const char *cool = find_cool_voter(d, view, admin);
+    if (cool != NULL) {
+        d->yield_at = s->now.mono + LEADER_YIELD_MS;
+        yield_to(s, cool, "the cooling of this host is failing");
+        return;
+    }
     bool drains = admin_drains(admin, d->conf->host);
     const char *to =
         drains ? find_successor(d, view, admin, false) : find_better_clock(d, s, view, admin);

@@ -4,12 +4,17 @@
 #include <string.h>
 
 #include "proto/base/format.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
+
+#define LEVELS_MAX 8u /* of a failure domain; deeper levels are ignored */
+#define LEVEL_BITS 6u /* enough to count all pairs of voters */
 
 /* What is chosen from. The new set is the voters without one of them, with another host. */
 struct choice {
     const struct voters_conf *conf;
     const struct voters_host *hosts;
+    const struct voters_host **seats; /* the voters among them */
     size_t n, voters;
     unsigned wanted;
 };
@@ -41,53 +46,62 @@ unsigned voters_wanted(const struct voters_conf *conf, const struct voters_host 
 
 /* ---- the set after a change ---- */
 
-static bool votes_after(const struct voters_host *h, const struct voters_host *add,
-                        const struct voters_host *remove)
-{
-    return h == add || (h->votes && h != remove);
-}
-
 /* Can these agree: before the change, and after it? */
 static bool majorities_hold(const struct choice *c, const struct voters_host *add,
                             const struct voters_host *remove)
 {
-    size_t before = 0, there_before = 0, after = 0, there_after = 0;
-    for (size_t i = 0; i < c->n; i++) {
-        const struct voters_host *h = &c->hosts[i];
-        before += h->votes;
-        there_before += h->votes && h->there;
-        if (votes_after(h, add, remove)) {
-            after++;
-            there_after += h->there;
-        }
-    }
+    size_t before = c->voters, there_before = 0;
+    for (size_t i = 0; i < c->voters; i++)
+        there_before += c->seats[i]->there;
+    size_t after = before + (add != NULL) - (remove != NULL);
+    size_t there_after =
+        there_before + (add != NULL && add->there) - (remove != NULL && remove->there);
     return there_before >= before / 2 + 1 && after > 0 && there_after >= after / 2 + 1;
 }
 
-static bool same_domain(const struct voters_host *a, const struct voters_host *b)
+/* Returns how many leading parts of their failure domains two hosts share. */
+static unsigned count_shared_levels(const char *a, const char *b)
 {
-    return a == b || (a->domain != NULL && b->domain != NULL && strcmp(a->domain, b->domain) == 0);
-}
-
-static size_t sharers(const struct choice *c, const struct voters_host *host,
-                      const struct voters_host *add, const struct voters_host *remove)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < c->n; i++)
-        n += &c->hosts[i] != host && votes_after(&c->hosts[i], add, remove) &&
-             same_domain(&c->hosts[i], host);
+    unsigned n = 0;
+    while (a != NULL && b != NULL && *a != '\0') {
+        size_t len = strcspn(a, "/");
+        if (len != strcspn(b, "/") || strncmp(a, b, len) != 0)
+            break;
+        n++;
+        a += len + (a[len] == '/');
+        b += len + (b[len] == '/');
+    }
     return n;
 }
 
-/* Pairs of voters that one failure takes: the fewer, the better spread. */
-static size_t crowding(const struct choice *c, const struct voters_host *add,
-                       const struct voters_host *remove)
+/* Returns the cost of two voters that one failure can take. Each level is one digit, so a shared
+ * site outweighs all shared rooms, and a shared room all shared racks. */
+static uint64_t pair_cost(const struct voters_host *a, const struct voters_host *b)
 {
-    size_t n = 0;
-    for (size_t i = 0; i < c->n; i++)
-        if (votes_after(&c->hosts[i], add, remove))
-            n += sharers(c, &c->hosts[i], add, remove);
-    return n / 2;
+    if (strcmp(or_empty(a->site), or_empty(b->site)) != 0)
+        return 0;
+    unsigned shared = MIN(count_shared_levels(a->domain, b->domain), LEVELS_MAX);
+    uint64_t cost = 0;
+    for (unsigned level = 0; level <= shared; level++)
+        cost += (uint64_t)1 << (LEVEL_BITS * (LEVELS_MAX - level));
+    return cost;
+}
+
+/* The lower the result, the better the voters are spread after the change. */
+static uint64_t crowding(const struct choice *c, const struct voters_host *add,
+                         const struct voters_host *remove)
+{
+    uint64_t cost = 0;
+    for (size_t i = 0; i < c->voters; i++) {
+        if (c->seats[i] == remove)
+            continue;
+        if (add != NULL)
+            cost += pair_cost(c->seats[i], add);
+        for (size_t k = 0; k < i; k++)
+            if (c->seats[k] != remove)
+                cost += pair_cost(c->seats[i], c->seats[k]);
+    }
+    return cost;
 }
 
 /* ---- who comes, who goes ---- */
@@ -107,12 +121,12 @@ static bool is_better_voter(const struct voters_host *a, const struct voters_hos
 static const struct voters_host *find_new(const struct choice *c, const struct voters_host *remove)
 {
     const struct voters_host *best = NULL;
-    size_t best_crowd = 0;
+    uint64_t best_crowd = 0;
     for (size_t i = 0; i < c->n; i++) {
         const struct voters_host *h = &c->hosts[i];
         if (h->votes || !h->fit || !is_well(h) || !majorities_hold(c, h, remove))
             continue;
-        size_t crowd = crowding(c, h, remove);
+        uint64_t crowd = crowding(c, h, remove);
         if (best == NULL || crowd < best_crowd ||
             (crowd == best_crowd && is_better_voter(h, best))) {
             best = h;
@@ -147,12 +161,12 @@ static const struct voters_host *find_going(const struct choice *c)
 static const struct voters_host *find_spare(const struct choice *c)
 {
     const struct voters_host *spare = NULL;
-    size_t best = 0;
+    uint64_t best = 0;
     for (size_t i = 0; i < c->n; i++) {
         const struct voters_host *h = &c->hosts[i];
         if (!h->votes || h->self || !majorities_hold(c, NULL, h))
             continue;
-        size_t crowd = crowding(c, NULL, h);
+        uint64_t crowd = crowding(c, NULL, h);
         if (spare == NULL || crowd < best || (crowd == best && is_better_voter(spare, h))) {
             spare = h;
             best = crowd;
@@ -184,6 +198,8 @@ static bool replace_going(const struct choice *c, struct voters_change *ret)
     bool fewer = c->voters > c->wanted && majorities_hold(c, NULL, going);
     if (add == NULL && !fewer)
         return false; /* nobody takes its place: it stays, a voter more or less is not worth less */
+    if (going->there && going->loses_cooling)
+        return change(ret, add, going, "the cooling of %.60s is failing", going->name);
     if (going->there)
         return change(ret, add, going, "%.60s is being drained or put into standby", going->name);
     return change(ret, add, going, "%.60s has been unreachable for %lld s", going->name,
@@ -229,14 +245,14 @@ static bool are_all_voters_well(const struct choice *c)
 /* Only among hosts that are well, and known for long: it is not urgent. */
 static bool spread(const struct choice *c, struct voters_change *ret)
 {
-    size_t best = crowding(c, NULL, NULL);
+    uint64_t best = crowding(c, NULL, NULL);
     const struct voters_host *add = NULL, *remove = NULL;
     if (!are_all_voters_well(c))
         return false;
     for (size_t i = 0; i < c->n && best > 0; i++) {
         const struct voters_host *old = &c->hosts[i];
         const struct voters_host *h = old->votes && !old->self ? find_new(c, old) : NULL;
-        if (h == NULL || h->domain == NULL || h->settled < c->conf->patience ||
+        if (h == NULL || (h->domain == NULL && h->site == NULL) || h->settled < c->conf->patience ||
             crowding(c, h, old) >= best)
             continue;
         best = crowding(c, h, old);
@@ -282,16 +298,37 @@ static bool seat_bmc_holder(const struct choice *c, struct voters_change *ret)
     return false;
 }
 
+/* A vote costs no power on a host that stays awake anyway. */
+static bool seat_awake_host(const struct choice *c, struct voters_change *ret)
+{
+    if (!are_all_voters_well(c))
+        return false;
+    for (size_t i = 0; i < c->voters; i++) {
+        const struct voters_host *old = c->seats[i];
+        const struct voters_host *h = old->may_sleep && !old->self ? find_new(c, old) : NULL;
+        if (h == NULL || h->may_sleep || h->lacks_bmcs || h->settled < c->conf->patience)
+            continue;
+        if (crowding(c, h, old) <= crowding(c, NULL, NULL))
+            return change(ret, h, old, "%.50s stays awake anyway, so %.50s can enter standby",
+                          h->name, old->name);
+    }
+    return false;
+}
+
 bool voters_choose(const struct voters_conf *conf, const struct voters_host *hosts, size_t n,
                    struct voters_change *ret)
 {
     struct choice c = {.conf = conf, .hosts = hosts, .n = n};
     c.wanted = voters_wanted(conf, hosts, n);
+    _cleanup_(freep) const struct voters_host **seats =
+        xcalloc(n + 1, sizeof(struct voters_host *));
+    c.seats = seats;
     for (size_t i = 0; i < n; i++)
-        c.voters += hosts[i].votes;
+        if (hosts[i].votes)
+            seats[c.voters++] = &hosts[i];
     const struct voters_host *leader = FIND_BY_VALUE(hosts, n, self, true);
     if (leader != NULL && leader->leaves && c.voters <= 2)
         return replace_going(&c, ret) || grow(&c, ret) || add_successor(&c, leader, ret);
     return replace_going(&c, ret) || grow(&c, ret) || shrink(&c, ret) || spread(&c, ret) ||
-           seat_witness(&c, ret) || seat_bmc_holder(&c, ret);
+           seat_witness(&c, ret) || seat_bmc_holder(&c, ret) || seat_awake_host(&c, ret);
 }

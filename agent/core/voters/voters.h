@@ -20,12 +20,14 @@
 /* One host, as the planner sees it. */
 struct voters_host {
     const char *name;
+    const char *site;   /* NULL: none */
     const char *domain; /* of failure; NULL: not known, which is one of its own */
     bool votes;
-    bool self;       /* the planner: never replaced before it has handed over */
-    bool there;      /* it is heard of now */
-    msec away;       /* for so long it is not; 0 where it is there */
-    bool leaves;     /* people empty it, or it goes to sleep */
+    bool self;          /* the planner: never replaced before it has handed over */
+    bool there;         /* it is heard of now */
+    msec away;          /* for so long it is not; 0 where it is there */
+    bool leaves;        /* people empty it, or it goes to sleep */
+    bool loses_cooling; /* it leaves because its room is failing */
     bool fit;        /* may become a voter: takes guests, is not suspected, can follow a change */
     bool witness;    /* it runs no VMs */
     bool may_sleep;  /* it could enter standby if it were not a voter */

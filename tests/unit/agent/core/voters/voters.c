@@ -72,6 +72,49 @@ static void apply(struct fixture *f)
         host(f, f->change.remove[0])->votes = false;
 }
 
+static void make_rooms(struct fixture *f, const char *rooms, size_t voters)
+{
+    make(f, rooms, voters);
+    for (size_t i = 0; i < f->n; i++)
+        snprintf(f->domains[i], sizeof f->domains[i], "dc/%c/%c", rooms[i], f->names[i][0]);
+}
+
+static void sites_count_before_rooms_and_rooms_before_racks(void **state _unused_)
+{
+    struct fixture f;
+    make_rooms(&f, "1123", 3);
+    expect(&f, "-b+d");
+    make_rooms(&f, "1231", 3);
+    expect(&f, "");
+    for (size_t i = 0; i < f.n; i++)
+        f.hosts[i].site = "ams";
+    host(&f, 'd')->site = "fra";
+    expect(&f, "-b+d");
+}
+
+static void fewer_voters_keep_one_in_each_room(void **state _unused_)
+{
+    const struct voters_conf three = {.wanted = 3, .patience = 10 * MINUTE};
+    struct fixture f;
+    make_rooms(&f, "11223", 5);
+    for (int i = 0; i < 2; i++) {
+        assert_true(voters_choose(&three, f.hosts, f.n, &f.change));
+        apply(&f);
+    }
+    assert_false(voters_choose(&three, f.hosts, f.n, &f.change));
+    assert_true(host(&f, 'a')->votes && host(&f, 'c')->votes && host(&f, 'e')->votes);
+}
+
+static void a_host_that_stays_awake_takes_the_vote_of_its_room(void **state _unused_)
+{
+    struct fixture f;
+    make_rooms(&f, "1233", 3);
+    host(&f, 'b')->may_sleep = host(&f, 'c')->may_sleep = true;
+    expect(&f, "-c+d");
+    apply(&f);
+    expect(&f, "");
+}
+
 static void the_only_voter_hands_over_before_its_maintenance(void **state _unused_)
 {
     struct fixture f;
@@ -329,6 +372,9 @@ static void changes_end_and_keep_a_majority(void **state _unused_)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(sites_count_before_rooms_and_rooms_before_racks),
+        cmocka_unit_test(fewer_voters_keep_one_in_each_room),
+        cmocka_unit_test(a_host_that_stays_awake_takes_the_vote_of_its_room),
         cmocka_unit_test(the_only_voter_hands_over_before_its_maintenance),
         cmocka_unit_test(only_a_pair_may_shrink_below_three),
         cmocka_unit_test(a_host_that_may_sleep_gives_up_its_vote_first),
