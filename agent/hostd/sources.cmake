@@ -120,6 +120,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/effects/roll_program.c
     agent/io/host/boot.c
     agent/io/host/departure_hook.c
+    agent/io/host/own_work.c
     agent/io/host/device_files.c
     agent/io/host/last_run.c
     agent/io/host/load/counter_rate.c
@@ -147,6 +148,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/mounts.c
     agent/io/host/storage/readers.c
     agent/io/host/storage/sanlock.c
+    agent/io/host/storage/served_health.c
     agent/io/host/storage/served_storage.c
     agent/io/host/unapplied_edits.c
     agent/io/hostd/binding.c

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "agent/core/permits/stopped_vms.h"
 
 #define SLEEP_GAP 5000            /* ms between two ticks: no agent that runs is that slow */
 #define SLEEP_PATIENCE 60000      /* ms to fall asleep, after the order was accepted */
@@ -161,6 +162,17 @@ static const Skein__VmDetail *find_active(const Skein__HostDetail *d)
     return NULL;
 }
 
+static int check_stopped_vms(const struct exec *e, const struct step *s,
+                             const Skein__HostDetail *seen, struct err *err)
+{
+    const struct admin *admin = e->state != NULL ? state_admin(e->state) : NULL;
+    if (seen == NULL)
+        return 0;
+    if (stopped_vms_check_holds(admin, seen->vms, seen->n_vms, &s->now, err) < 0)
+        return -(int)err->code;
+    return stopped_vms_check_autostart(seen->vms, seen->n_vms, err);
+}
+
 /* What is here? A person may have started something since the plan was made. */
 static void looked(struct exec *e, struct action *a, struct step *s, const Skein__HostDetail *seen)
 {
@@ -174,6 +186,8 @@ static void looked(struct exec *e, struct action *a, struct step *s, const Skein
                 "this host has an active VM that the VM manager has not identified yet");
     else if (e->arrivals > 0)
         err_set(&err, ERR_CONFLICT, "%zu VMs are migrating to this host", e->arrivals);
+    else if (check_stopped_vms(e, s, seen, &err) < 0)
+        err_wrap(&err, "%s must stay up", s->conf->host);
     else {
         action_goto(a, s, EXEC_ANNOUNCE, "nothing runs here");
         return;

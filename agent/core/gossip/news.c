@@ -127,7 +127,9 @@ static bool checks_differ(const Skein__HostCapability *a, const Skein__HostCapab
 
 static bool power_facts_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
 {
-    return a != NULL && b != NULL && (a->n_bmcs != b->n_bmcs || a->n_serves != b->n_serves);
+    return a != NULL && b != NULL &&
+           (a->n_bmcs != b->n_bmcs || a->n_serves != b->n_serves ||
+            !texts_equal(a->own_work, b->own_work));
 }
 
 static bool detail_differs(const Skein__HostDetail *a, const Skein__HostDetail *b)

@@ -2,6 +2,7 @@
 
 #include "agent/core/leader/needed.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/permits/stopped_vms.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -93,6 +94,21 @@ bool departure_host_stays_awake(const struct state *state, const struct view_hos
     struct err duty;
     return c == NULL || !c->can_wake || !c->standby_allowed ||
            has_tag(state, host, "standby", "never") || check_no_duty(state, host, &duty) < 0;
+}
+
+/* Unlike a duty, this work ends, so it does not attract a vote. */
+static int check_no_own_work(const struct departures *d, const struct view_host *h,
+                             enum departure_kind kind, struct err *err)
+{
+    /* An update waits for the work, whereas a standby is planned again later. */
+    enum err_code code = kind == DEPARTURE_UPDATE ? ERR_UNAVAILABLE : ERR_CONFLICT;
+    struct err hold;
+    if (h->capability != NULL && h->capability->own_work != NULL)
+        return err_set(err, code, "%s", h->capability->own_work);
+    if (stopped_vms_check_holds(state_admin(d->state), h->vms, h->n_vms, &d->step->now, &hold) < 0)
+        return err_set(err, code, "%s", hold.msg);
+    /* An update may itself have shut VMs down, and those should start again. */
+    return kind == DEPARTURE_UPDATE ? 0 : stopped_vms_check_autostart(h->vms, h->n_vms, err);
 }
 
 /* One or two voters have no quorum to spare, so they may be updated one at a time. */
@@ -255,7 +271,7 @@ static int find_obstacle(const struct departures *d, const struct view_host *h,
         return err_set(err, ERR_CONFLICT, "it is a voter");
     if (kind == DEPARTURE_STANDBY && check_no_duty(d->state, h, err) < 0)
         return -(int)err->code;
-    if (check_duties_are_covered(d, h, err) < 0)
+    if (check_duties_are_covered(d, h, err) < 0 || check_no_own_work(d, h, kind, err) < 0)
         return -(int)err->code;
     if (kind != DEPARTURE_UPDATE && find_waker(d, h->name, NULL) == NULL)
         return refuse_without_waker(h, err);
@@ -324,10 +340,13 @@ json_t *departure_list_standby_obstacles(const struct departures *d)
     json_t *obstacles = json_object();
     Skein__HostPower *const *records;
     struct err why;
-    FOR_EACH_VIEW_HOST (h, d->view)
-        if (h->capability != NULL && h->capability->can_wake &&
-            check_no_duty(d->state, h, &why) < 0)
+    FOR_EACH_VIEW_HOST (h, d->view) {
+        if (h->capability == NULL || !h->capability->can_wake)
+            continue;
+        if (check_no_duty(d->state, h, &why) < 0 ||
+            (remains(d, h, NULL) && check_no_own_work(d, h, DEPARTURE_STANDBY, &why) < 0))
             json_object_set_new(obstacles, h->name, json_string(why.msg));
+    }
     for (size_t i = 0, n = state_powers(d->state, &records); i < n; i++)
         if (leader_host_is_in_standby(d->step, d->view, d->state, records[i]->host))
             reserve_waker(d, records[i]->host, obstacles);

@@ -8,6 +8,9 @@
 
 #include "agent/io/base/command_run.h"
 #include "agent/io/host/departure_hook.h"
+#include "agent/io/host/own_work.h"
+#include "agent/io/host/storage/served_health.h"
+#include "agent/io/host/storage/served_storage.h"
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
 #include "tls/pki/file.h"
@@ -42,6 +45,7 @@ struct roll_program_conf roll_program_conf_from_agent_config(const struct config
 {
     struct roll_program_conf conf = {.boot_id = ROLL_PROGRAM_BOOT_ID,
                                      .systemd = getenv("NOTIFY_SOCKET") != NULL && geteuid() == 0};
+    conf.root = starts_with(config->hypervisor, "sim:") ? NULL : "";
     snprintf(conf.hooks, sizeof conf.hooks, "%s", config->gates_hooks);
     snprintf(conf.state_dir, sizeof conf.state_dir, "%s", config->host_dir);
     snprintf(conf.host, sizeof conf.host, "%s", config->host);
@@ -216,6 +220,38 @@ static char *findings_path(const struct program *p)
     return xasprintf("%s/%s.findings", p->folder, p->task->roll);
 }
 
+/* Marks a line of the findings file that names storage which the host served before the script. */
+#define SERVED_PREFIX "serves "
+
+static void add_served_storage(const char *root, struct buf *lines)
+{
+    char **served;
+    size_t n = served_storage_list(root, &served);
+    for (size_t i = 0; i < n; i++)
+        buf_addf(lines, SERVED_PREFIX "%s\n", served[i]);
+    texts_free(served, n);
+}
+
+/* The next host may hold another replica, so this host is done only when its own are back. */
+static int check_served_storage(const struct program *p, struct err *err)
+{
+    _cleanup_(freep) char *path = findings_path(p), *before = NULL;
+    _cleanup_(freep) char *well = xasprintf("%s.well", p->path);
+    file_read(path, SMALL, &before, NULL, NULL);
+    for (char *rest = before, *line; (line = strsep(&rest, "\n")) != NULL;) {
+        struct err why;
+        if (!starts_with(line, SERVED_PREFIX) ||
+            served_health_check(p->conf->root, line + strlen(SERVED_PREFIX), &why) == 0)
+            continue;
+        if (why.code != ERR_UNKNOWN)
+            return err_set(err, ERR_UNAVAILABLE, "%s", why.msg);
+        if (!file_exists(well))
+            return err_set(err, ERR_UNAVAILABLE,
+                           "the storage's health is unknown, so check it in %s; %s", well, why.msg);
+    }
+    return 0;
+}
+
 static int keep_findings(const struct program *p, const struct hv_findings *f, struct err *err)
 {
     _cleanup_(freep) char *path = findings_path(p);
@@ -226,6 +262,8 @@ static int keep_findings(const struct program *p, const struct hv_findings *f, s
     buf_adds(&codes, "\n");
     for (size_t i = 0; i < f->n; i++)
         buf_addf(&codes, "%s\n", f->items[i].code);
+    if (p->conf->root != NULL)
+        add_served_storage(p->conf->root, &codes);
     int rc = file_make_directory(p->folder, 0700, err);
     return rc < 0 ? rc
                   : file_write(path, codes.data, codes.len, FILE_KEY_MODE, FILE_ANY_GROUP, err);
@@ -269,6 +307,8 @@ static Skein__RollAnswer look_work(const struct program *p, const struct hv_find
         *words = p->task->not_now;
         return ANSWER(NOT_YET);
     }
+    if (!now.begun && p->conf->root != NULL && own_work_check(p->conf->root, words) < 0)
+        return ANSWER(NOT_YET);
     if (!now.begun && departure_hook_run(p->conf->hooks, "update", p->conf->host, words) < 0)
         return ANSWER(NOT_YET);
     if (!now.begun)
@@ -283,6 +323,8 @@ static Skein__RollAnswer look_work(const struct program *p, const struct hv_find
         ended(p, now.status, words);
         return ANSWER(FAILED);
     }
+    if (p->conf->root != NULL && check_served_storage(p, words) < 0)
+        return ANSWER(NOT_YET);
     const struct hv_finding *wrong = find_new(p, findings);
     if (wrong == NULL)
         return look_well(p, words);

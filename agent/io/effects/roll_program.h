@@ -20,6 +20,7 @@
 struct roll_program_conf {
     char hooks[HV_PATH_MAX], state_dir[HV_PATH_MAX], host[HV_NAME_MAX];
     const char *boot_id; /* the file; static */
+    const char *root;    /* static; see own_work.h. NULL: the machine is not examined */
     bool systemd;        /* it runs the agent */
 };
 

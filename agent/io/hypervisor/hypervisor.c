@@ -5,6 +5,7 @@
 #include "agent/io/base/module.h"
 #include "agent/io/host/departure_hook.h"
 #include "agent/io/host/network/reach.h"
+#include "agent/io/host/own_work.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/digest.h"
 #include "agent/io/host/storage/files.h"
@@ -138,6 +139,8 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
     if (departure_hook_run(hv->hooks, "standby", hv->host, err) < 0 ||
         hypervisor_check_no_active_vms(hv, err) < 0)
         return -(int)err->code;
+    if (hv->is_local_libvirt && own_work_check("", err) < 0)
+        return err_wrap(err, "%s must stay up", hv->host);
     return power_driver_standby(hv->power, hv->host, owns_machine(hv), err);
 }
 

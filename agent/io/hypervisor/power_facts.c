@@ -4,27 +4,31 @@
 #include <sys/stat.h>
 
 #include "agent/io/host/device_files.h"
+#include "agent/io/host/own_work.h"
 #include "agent/io/host/storage/served_storage.h"
 #include "proto/base/clock.h"
 #include "proto/base/texts.h"
+#include "proto/base/tidy.h"
 
 #define REFRESH_MS 30000
+#define OWN_WORK_MAX 200 /* bytes; within CODEC_NAME_MAX */
 
 struct power_facts {
     char *directory;
-    bool detects_storage;
+    bool examines_machine;
     pthread_mutex_t lock; /* protects the members below */
     msec refresh_at;
     int64_t directory_version;
     char **bmcs, **serves;
     size_t n_bmcs, n_serves;
+    struct err own_work; /* ERR_OK: none */
 };
 
-struct power_facts *power_facts_new(const char *device_directory, bool detects_storage)
+struct power_facts *power_facts_new(const char *device_directory, bool examines_machine)
 {
     struct power_facts *facts = xcalloc(1, sizeof *facts);
     facts->directory = copy_or_null(device_directory);
-    facts->detects_storage = detects_storage;
+    facts->examines_machine = examines_machine;
     pthread_mutex_init(&facts->lock, NULL);
     return facts;
 }
@@ -73,9 +77,11 @@ static void refresh(struct power_facts *facts)
         texts_free(facts->bmcs, facts->n_bmcs);
         facts->n_bmcs = list_bmcs(facts->directory, &facts->bmcs);
     }
-    if (facts->detects_storage) {
+    if (facts->examines_machine) {
         texts_free(facts->serves, facts->n_serves);
         facts->n_serves = served_storage_list("", &facts->serves);
+        facts->own_work = (struct err){0};
+        own_work_check("", &facts->own_work);
     }
 }
 
@@ -87,5 +93,7 @@ void power_facts_add(struct power_facts *facts, Skein__HostCapability *capabilit
         ARRAY_PUSH(capability->bmcs, capability->n_bmcs, xstrdup(facts->bmcs[i]));
     for (size_t i = 0; i < facts->n_serves; i++)
         ARRAY_PUSH(capability->serves, capability->n_serves, xstrdup(facts->serves[i]));
+    if (facts->own_work.code != ERR_OK)
+        capability->own_work = text_label(facts->own_work.msg, OWN_WORK_MAX);
     pthread_mutex_unlock(&facts->lock);
 }

@@ -1,5 +1,6 @@
-/* power_facts.h - adds the BMCs that this host knows, and the storage that it serves, to its
- * observations. Both need many files to be read, so they are cached. Thread-safe; calls block. */
+/* power_facts.h - adds the BMCs that this host knows, the storage that it serves and its own work
+ * to its observations. They need many files to be read, so they are cached. Thread-safe; calls
+ * block. */
 #ifndef SKEIN_AGENT_IO_HYPERVISOR_POWER_FACTS_H
 #define SKEIN_AGENT_IO_HYPERVISOR_POWER_FACTS_H
 
@@ -10,10 +11,10 @@
 struct power_facts; /* opaque */
 
 /* device_directory is copied. With NULL, no BMCs are reported. */
-struct power_facts *power_facts_new(const char *device_directory, bool detects_storage);
+struct power_facts *power_facts_new(const char *device_directory, bool examines_machine);
 void power_facts_free(struct power_facts *facts); /* NULL is fine */
 
-/* Appends to the capability's "bmcs" and "serves". */
+/* Appends to the capability's "bmcs" and "serves", and sets "own_work". */
 void power_facts_add(struct power_facts *facts, Skein__HostCapability *capability);
 
 #endif

@@ -1,6 +1,7 @@
 /* The check before a host goes away. hv1 is the only voter, and each host has 10 cores. */
 #include "agent/core/leader/departure.h"
 
+#include "agent/core/leader/voter_safety.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
@@ -17,6 +18,8 @@ struct cluster_facts {
     Skein__HostCapability hosts[HOSTS];
     uint32_t millicores; /* of the VM on each host */
     const char *leaving;
+    bool is_stopped, autostarts; /* of the same VMs */
+    uint64_t hold_until_ms;
 };
 
 static struct cluster_facts make_facts(const char *driver)
@@ -41,7 +44,10 @@ static struct view *make_view(struct cluster_facts *f)
         Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
         Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT, *vms = &vm;
         vm.uuid = vm.name = uuid;
-        CODEC_SET(&vm, state, SKEIN__VM_STATE__VM_RUNNING);
+        CODEC_SET(&vm, state,
+                  f->is_stopped ? SKEIN__VM_STATE__VM_STOPPED : SKEIN__VM_STATE__VM_RUNNING);
+        CODEC_SET(&vm, autostart, f->autostarts);
+        CODEC_SET(&vm, hold_until_ms, f->hold_until_ms);
         CODEC_SET(&vm, cpu_used_millicores, f->millicores);
         summary.host = f->hosts[i].host;
         CODEC_SET(&summary, cores, 10);
@@ -110,6 +116,44 @@ static void a_voter_without_the_bmc_matters_below_two_wakers(void **state _unuse
     expect_wakers(&f, "");
 }
 
+static void own_work_keeps_a_host_up(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("command");
+    f.autostarts = true;
+    f.hold_until_ms = 2000;
+    expect(&f, DEPARTURE_STANDBY, NULL);
+    f.is_stopped = true;
+    expect(&f, DEPARTURE_UPDATE, "is on hold");
+    f.hold_until_ms = 999;
+    expect(&f, DEPARTURE_UPDATE, NULL);
+    expect(&f, DEPARTURE_WAKE_TEST, "a wake-up would start");
+    f.hosts[3].own_work = (char *)"a backup runs";
+    expect(&f, DEPARTURE_UPDATE, "hv4 must stay up: a backup runs");
+}
+
+static void expect_spread(const char *domain_of_hv4, const char *finding)
+{
+    const char *domains[HOSTS] = {"dc/a/1", "dc/a/2", "dc/b/1", domain_of_hv4};
+    struct cluster_facts f = make_facts("command");
+    struct node_conf three = conf;
+    struct err err = {0};
+    three.n_voters = 3;
+    for (size_t i = 0; i < HOSTS; i++)
+        f.hosts[i].failure_domain = (char *)domains[i];
+    struct view *view = make_view(&f);
+    voter_safety_check_spread(&(struct step){.now = step.now, .conf = &three}, view, NULL, &err);
+    view_free(view);
+    assert_string_equal(err.msg, finding);
+}
+
+static void a_quorum_in_one_room_matters_if_it_is_avoidable(void **state _unused_)
+{
+    expect_spread("dc/b/2", "");
+    expect_spread(
+        "dc/c/1",
+        "2 of 3 voters are in dc/a, so its failure would cost the quorum; hv4 could vote instead");
+}
+
 static void the_issuer_leaves_only_briefly(void **state _unused_)
 {
     struct cluster_facts f = make_facts("command");
@@ -167,6 +211,8 @@ static void one_host_stays_awake_in_a_segment_without_a_voter(void **unused _unu
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(own_work_keeps_a_host_up),
+        cmocka_unit_test(a_quorum_in_one_room_matters_if_it_is_avoidable),
         cmocka_unit_test(a_remaining_host_must_have_the_bmc),
         cmocka_unit_test(a_voter_without_the_bmc_matters_below_two_wakers),
         cmocka_unit_test(the_issuer_leaves_only_briefly),

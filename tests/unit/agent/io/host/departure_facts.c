@@ -1,7 +1,12 @@
 /* What only a host itself knows before it goes away: its storage services and the operator's veto.
  */
+#include <fcntl.h>
+#include <unistd.h>
+
 #include "agent/io/base/command_run.h"
 #include "agent/io/host/departure_hook.h"
+#include "agent/io/host/own_work.h"
+#include "agent/io/host/storage/served_health.h"
 #include "agent/io/host/storage/served_storage.h"
 #include "proto/base/texts.h"
 #include "tests/lib/test.h"
@@ -51,6 +56,71 @@ static void the_script_can_keep_the_host_up(void **state _unused_)
     assert_int_equal(departure_hook_run(root, "update", "hv4", &err), -ERR_CONFLICT);
 }
 
+static void a_package_manager_counts_while_it_holds_its_lock(void **state _unused_)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/var/lib/dpkg/lock-frontend", root);
+    struct err err = {0};
+    run_in_root("mkdir -p var/lib/dpkg");
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    /* Unlike dpkg's kind of lock, this one also conflicts within a process. */
+    assert_int_equal(fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}), 0);
+    assert_err(own_work_check(root, &err), &err, ERR_CONFLICT, "package manager");
+    close(fd);
+    assert_ok(own_work_check(root, &err), &err);
+}
+
+/* Installs a program that prints the text, with ` in place of ". */
+static void install_printer(const char *path, const char *text)
+{
+    _cleanup_(freep) char *script = xasprintf("mkdir -p usr/bin usr/sbin; echo '#!/bin/sh\ncat "
+                                              "<<END\n%s\nEND' | tr '`' '\"' >%s; chmod 755 %s",
+                                              text, path, path);
+    run_in_root(script);
+}
+
+static void only_blocking_locks_on_power_count(void **state _unused_)
+{
+    struct err err = {0};
+    run_in_root("mkdir -p run/systemd/inhibit; touch run/systemd/inhibit/1");
+    assert_err(own_work_check(root, &err), &err, ERR_CONFLICT, "unknown");
+    install_printer("usr/bin/busctl", "{`data`:[[[`shutdown`,`Libvirt`,`VMs`,`delay`,0,7],[`idle`,`"
+                                      "player`,`film`,`block`,0,8]]]}");
+    assert_ok(own_work_check(root, &err), &err);
+    install_printer("usr/bin/busctl",
+                    "{`data`:[[[`shutdown:sleep`,`borg`,`backup`,`block`,0,9]]]}");
+    assert_err(own_work_check(root, &err), &err, ERR_CONFLICT, "\"borg\" holds");
+    run_in_root("rm -r run");
+}
+
+static void ceph_must_have_all_replicas(void **state _unused_)
+{
+    struct err err = {0};
+    run_in_root("mkdir -p proc/3; echo ceph-osd >proc/3/comm");
+    assert_int_equal(served_health_check(root, "Ceph", &err), -ERR_UNKNOWN);
+    install_printer("usr/bin/ceph", "{`checks`:{`OSDMAP_FLAGS`:{},`PG_DEGRADED`:{`muted`:false}}}");
+    assert_err(served_health_check(root, "Ceph", &err), &err, ERR_UNAVAILABLE, "PG_DEGRADED");
+    install_printer("usr/bin/ceph", "{`checks`:{`OSDMAP_FLAGS`:{}}}");
+    assert_ok(served_health_check(root, "Ceph", &err), &err);
+}
+
+/* The output of both "volume info" and "volume heal vms info". */
+#define GLUSTER_VOLUME                                                                             \
+    "Volume Name: vms\nType: Replicate\nStatus: Started\nBrick hv1:/b\nNumber of entries: "
+
+static void gluster_bricks_must_be_online_and_healed(void **state _unused_)
+{
+    struct err err = {0};
+    assert_err(served_health_check(root, "Gluster", &err), &err, ERR_UNAVAILABLE, "not running");
+    run_in_root("mkdir -p proc/4; echo glusterfsd >proc/4/comm");
+    install_printer("usr/sbin/gluster", GLUSTER_VOLUME "-");
+    assert_err(served_health_check(root, "Gluster", &err), &err, ERR_UNAVAILABLE,
+               "hv1:/b is offline");
+    install_printer("usr/sbin/gluster", GLUSTER_VOLUME "10");
+    assert_err(served_health_check(root, "Gluster", &err), &err, ERR_UNAVAILABLE, "healing");
+    install_printer("usr/sbin/gluster", GLUSTER_VOLUME "0");
+    assert_ok(served_health_check(root, "Gluster", &err), &err);
+}
+
 static int create_root(void **state _unused_)
 {
     return mkdtemp(root) != NULL ? 0 : -1;
@@ -67,6 +137,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(servers_count_but_clients_and_idle_services_do_not),
         cmocka_unit_test(the_script_can_keep_the_host_up),
+        cmocka_unit_test(a_package_manager_counts_while_it_holds_its_lock),
+        cmocka_unit_test(only_blocking_locks_on_power_count),
+        cmocka_unit_test(ceph_must_have_all_replicas),
+        cmocka_unit_test(gluster_bricks_must_be_online_and_healed),
     };
     return cmocka_run_group_tests(tests, create_root, remove_root);
 }

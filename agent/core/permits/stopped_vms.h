@@ -1,0 +1,14 @@
+/* stopped_vms.h - the shut-off VMs that keep their host from powering off. Pure. */
+#ifndef SKEIN_AGENT_CORE_PERMITS_STOPPED_VMS_H
+#define SKEIN_AGENT_CORE_PERMITS_STOPPED_VMS_H
+
+#include "agent/core/base/step.h"
+#include "agent/core/orders/admin.h"
+
+/* Fails if a shut-off VM is on hold, as during a cold backup. admin may be NULL. */
+int stopped_vms_check_holds(const struct admin *admin, Skein__VmDetail *const *vms, size_t n,
+                            const struct moment *now, struct err *err);
+/* Fails if libvirt would start a shut-off VM when the host wakes. */
+int stopped_vms_check_autostart(Skein__VmDetail *const *vms, size_t n, struct err *err);
+
+#endif
