@@ -148,6 +148,15 @@ static bool is_worked_on(const struct api_context *c, const struct view_host *ho
            (s != NULL && s->has_state && s->state == SKEIN__HOST_STATE__HOST_MAINTENANCE);
 }
 
+static const char *describe_likely_cause(const struct view_host *host)
+{
+    const Skein__HostChecks *checks = host->capability != NULL ? host->capability->checks : NULL;
+    for (size_t i = 0; checks != NULL && i < checks->n_findings; i++)
+        if (text_is(checks->findings[i]->code, health_check(CHECK_STATE_DISK_LOW)->code))
+            return "; its state directory was almost full";
+    return "";
+}
+
 static void check_silence(const struct api_context *c, const struct view_host *host, json_t *health)
 {
     msec silence = view_silence(host, c->step->now);
@@ -157,9 +166,9 @@ static void check_silence(const struct api_context *c, const struct view_host *h
         add_health(health, CHECK_HOST_SILENT, host->name,
                    "%s: the host has not sent a status update yet", host->name);
     else
-        add_health(health, CHECK_HOST_SILENT, host->name, "%s: %s%lld s", host->name,
+        add_health(health, CHECK_HOST_SILENT, host->name, "%s: %s%lld s%s", host->name,
                    host->left ? "its agent was stopped; unreachable for " : "unreachable for ",
-                   (long long)silence / 1000);
+                   (long long)silence / 1000, describe_likely_cause(host));
 }
 
 static void check_certificate(const struct api_context *c, const struct view_host *host,

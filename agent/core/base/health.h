@@ -47,6 +47,8 @@
       "remove unused entries, as the message describes")                                           \
     X(HISTORY_NOT_STORED, "warning", "a host cannot store measurements and events",                \
       "check the free space and the file system of the agent's state directory")                   \
+    X(STATE_DISK_LOW, "warning", "an agent's state directory is almost full",                      \
+      "free space on that file system, but delete no database of the agent")                       \
     X(RAFT_SNAPSHOT_FAILS, "warning", "a voter cannot compact its Raft log",                       \
       "the agent keeps trying; check the host's free memory, and the tables that skein status "    \
       "lists")                                                                                     \

@@ -59,16 +59,33 @@ static const char *const statement_text[] = {
 #undef X
 };
 
+/* A voter is identified by a random number in this file. Without the file, it cannot vote until the
+ * leader has added it again. Fixed voters have no such protection, and neither has an old copy. */
+static const char *damage_remedy(const struct store_db *db)
+{
+    if (db->kind == STORE_OF_HOST)
+        return "";
+    return "; stop the agent, move " STORE_CONSENSUS_FILE
+           "* out of that directory, and start the agent, which then gets the state from the other "
+           "voters; never restore an older copy of the file; if the other voters have no quorum, "
+           "or raft.replace_after_s is 0, use skein recover instead";
+}
+
 int store_db_error(struct store_db *db, const char *what, struct err *err)
 {
     int rc = sqlite3_extended_errcode(db->sql);
     switch (rc & 0xff) {
     case SQLITE_FULL:
-        return err_set(err, ERR_IO, "%s: %s: the disk is full", db->path, what);
+        return err_set(err, ERR_IO,
+                       "%s: %s: the disk is full; free space on that file system, but delete no "
+                       "database of the agent",
+                       db->path, what);
     case SQLITE_CORRUPT:
-        return err_set(err, ERR_IO, "%s: %s: the database is corrupt", db->path, what);
+        return err_set(err, ERR_IO, "%s: %s: the database is corrupt%s", db->path, what,
+                       damage_remedy(db));
     case SQLITE_NOTADB:
-        return err_set(err, ERR_IO, "%s: %s: the file is not a database", db->path, what);
+        return err_set(err, ERR_IO, "%s: %s: the file is not a database%s", db->path, what,
+                       damage_remedy(db));
     case SQLITE_BUSY:
         return err_set(err, ERR_CONFLICT,
                        "%s: %s: another process has locked the database; find that process with "

@@ -1,6 +1,8 @@
 /* agent_checks.c - what this host reports to the leader (HostChecks): its settings, the users'
  * certificates that it has seen, its round-trip times to other sites, and problems with receivers,
  * issuers and the revocation list. */
+#include <sys/statvfs.h>
+
 #include "agent/core/base/health_report.h"
 #include "agent/core/findings/quorum.h"
 #include "agent/core/orders/settings.h"
@@ -23,6 +25,7 @@
 #define REPORT_MS 3000 /* as often as the host is observed */
 #define FILES_MS 60000 /* between two readings of the certificates */
 #define LAG_MS 30000   /* in which a host normally learns of new voters or settings */
+#define STATE_DISK_LOW_MIB 64
 #define USERS_FILE "users.json"
 #define USERS_MAX 256 /* in a report */
 #define CONSENT_DISABLED (-1)
@@ -76,6 +79,18 @@ static void report_consensus(const struct agent *a, Skein__HostChecks *checks)
     if (raft.snapshot_failure.code != ERR_OK)
         health_report(checks, CHECK_RAFT_SNAPSHOT_FAILS, "raft", "cannot take a Raft snapshot: %s",
                       raft.snapshot_failure.msg);
+}
+
+/* An agent that cannot write stops, so the cluster must learn of the cause before that. */
+static void report_state_disk(const struct agent *a, Skein__HostChecks *checks)
+{
+    struct statvfs fs;
+    if (statvfs(a->config->state_dir, &fs) < 0 || fs.f_blocks == 0)
+        return;
+    if (((uint64_t)fs.f_bavail * fs.f_frsize >> 20) < STATE_DISK_LOW_MIB)
+        health_report(checks, CHECK_STATE_DISK_LOW, a->config->host,
+                      "%s has less than %d MiB of free space, and the agent stops when it is full",
+                      a->config->state_dir, STATE_DISK_LOW_MIB);
 }
 
 static void report_crl(const struct agent_checks *c, msec wall, Skein__HostChecks *checks)
@@ -226,6 +241,7 @@ static void report(struct agent *a)
         health_report(checks, CHECK_SNAPSHOT_NOT_STORED, "snapshot", "%s",
                       store_snapshot_problem(a->store));
     report_consensus(a, checks);
+    report_state_disk(a, checks);
     if (a->backups.failure.code != ERR_OK)
         health_report(checks, CHECK_BACKUP_FAILS, "backup", "cannot write the automatic backup: %s",
                       a->backups.failure.msg);

@@ -362,6 +362,9 @@ static void test_foreign_files_are_refused(void **state)
         assert_int_equal(write(fd, "this is a text, not a database\n", 31), 31);
     close(fd);
     expect_refused(w, ERR_IO, "not a database");
+    w->conf.kind = STORE_OF_CONSENSUS;
+    expect_refused(w, ERR_IO, "move consensus.db* out of");
+    w->conf.kind = STORE_OF_HOST;
     unlink(w->path);
     w->conf.path = NULL;
     snprintf(w->path, sizeof w->path, "%s/missing/skein.db", w->dir);
