@@ -257,6 +257,13 @@ static void say_standby(struct why *w, const char *name)
                      name);
         return;
     }
+    if (host != MODEL_NONE && m->hosts[host].can_wake == TRI_NO) {
+        why_add_line(w,
+                     "%s is in standby, and Skein does not count on it, because it is out of "
+                     "service or its wake-up has failed or is late.",
+                     name);
+        return;
+    }
     why_add_line(w, "%s is in standby until the cluster needs it.", name);
     policy_values_add(w->cli, policies);
     JSON_EACH (policy, policies) {

@@ -13,6 +13,7 @@
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/clock.h"
+#include "proto/base/shell.h"
 #include "proto/base/time_of_day.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -20,6 +21,7 @@
 #define FEWEST_SAFE_VOTERS 3
 #define VOTERS_TIMEOUT_MS 180000
 #define REPORTS_MS 8000 /* for each host to observe itself and report to the leader */
+#define PREVIEWS_MAX 32 /* each takes a planning run; the other tests count as the mean */
 #define DAY_MINUTES 1440
 
 struct enable_args {
@@ -37,6 +39,9 @@ struct enabling {
     struct model *model;
     int voters_now, voters;
     struct power_forecast forecast;
+    json_t *pinned;                     /* {HOST: why it cannot be emptied} */
+    struct wake_test_preview previewed; /* the sum over n_previewed hosts */
+    int n_previewed;
 };
 
 static void enabling_done(struct enabling *e)
@@ -44,6 +49,7 @@ static void enabling_done(struct enabling *e)
     json_decref(e->status);
     json_decref(e->settings);
     json_decref(e->params);
+    json_decref(e->pinned);
     model_free(e->model);
 }
 
@@ -146,6 +152,36 @@ static int fetch_cluster(struct enabling *e, struct err *err)
     return cli_get(cli, "/v1/status", &e->status, err);
 }
 
+/* Keeps the hosts that cannot be emptied out of the estimate. */
+static void preview_tests(struct enabling *e)
+{
+    bool may_release_voters = json_array_size(json_at(e->status, "voters")) > FEWEST_SAFE_VOTERS;
+    /* A host that an earlier run has left drained takes no VMs yet, which can block the others. */
+    _cleanup_json_ json_t *interrupted = wake_tests_list_interrupted(e->steps.cli);
+    e->pinned = json_object();
+    for (int i = 0; i < e->model->n_hosts && e->n_previewed < PREVIEWS_MAX; i++) {
+        struct model_host *h = &e->model->hosts[i];
+        struct wake_test_preview one = {0};
+        struct err why;
+        bool keeps_vote = h->voter == TRI_YES && !may_release_voters;
+        if (keeps_vote || h->can_wake == TRI_YES || !power_forecast_host_may_sleep(h))
+            continue;
+        if (wake_tests_preview(e->steps.cli, h->name, &one, &why) == 0) {
+            e->previewed.migrations += one.migrations;
+            e->previewed.duration = sat_add(e->previewed.duration, one.duration);
+            e->n_previewed++;
+        } else if (json_array_size(interrupted) == 0) {
+            json_object_set_new(e->pinned, h->name, json_string(why.msg));
+            h->standby_allowed = TRI_NO;
+        }
+    }
+}
+
+static int64_t scale_to_all_tests(const struct enabling *e, int64_t previewed)
+{
+    return sat_mul(previewed, e->forecast.untested) / MAX(e->n_previewed, 1);
+}
+
 /* More voters survive more failures, so their number falls only if that saves power. */
 static void choose_voters(struct enabling *e, const char *option)
 {
@@ -199,8 +235,10 @@ static void print_estimate(const struct enabling *e)
     if (f->untested > 0)
         steps_print(s,
                     "  - Test %d of the hosts without a vote, one at a time: drain, power off, "
-                    "power on, restore.\n",
-                    f->untested);
+                    "power on, restore.\n"
+                    "    The tests take about %lld migrations and %lld minutes.\n",
+                    f->untested, (long long)scale_to_all_tests(e, e->previewed.migrations),
+                    (long long)scale_to_all_tests(e, e->previewed.duration) / 60000);
     steps_print(s, "  - Make " POWER_POLICY " automatic, ");
     if (!is_nonempty(text_at(e->params, "windows")) && !runs_every_night(e->params))
         steps_print(s, "on %s, ", text_of(e->params, "days"));
@@ -300,18 +338,25 @@ static int apply(const struct enabling *e, json_t *result, struct err *err)
 static json_t *describe(const struct enabling *e, bool dry_run)
 {
     const struct power_forecast *f = &e->forecast;
-    return json_pack("{s:b, s:b, s:i, s:i, s:i, s:i, s:i, s:I, s:b, s:O, s:[], s:[]}", "dry_run",
-                     dry_run, "enabled", false, "voters_before", e->voters_now, "voters", e->voters,
-                     "wake_tests", f->untested, "standby_hosts", f->asleep_idle,
-                     "standby_hosts_now", f->asleep_now, "saving_watts",
-                     (json_int_t)f->watts * f->asleep_idle, "watts_assumed", f->watts_assumed,
-                     "params", e->params, "passed", "failed");
+    return json_pack(
+        "{s:b, s:b, s:i, s:i, s:i, s:i, s:i, s:I, s:b, s:O, s:O, s:I, s:I, s:[], s:[]}", "dry_run",
+        dry_run, "enabled", false, "voters_before", e->voters_now, "voters", e->voters,
+        "wake_tests", f->untested, "standby_hosts", f->asleep_idle, "standby_hosts_now",
+        f->asleep_now, "saving_watts", (json_int_t)f->watts * f->asleep_idle, "watts_assumed",
+        f->watts_assumed, "params", e->params, "pinned_hosts", e->pinned, "test_migrations",
+        (json_int_t)scale_to_all_tests(e, e->previewed.migrations), "test_seconds",
+        (json_int_t)scale_to_all_tests(e, e->previewed.duration) / 1000, "passed", "failed");
 }
 
 /* Returns the exit status. */
 static int confirm_and_apply(const struct enabling *e, bool dry_run, json_t *result,
                              struct err *err)
 {
+    JSON_EACH_MEMBER (host, reason, e->pinned)
+        steps_print(
+            &e->steps,
+            "%s stays awake, because %s\nIf that is permanent, let it take over a vote: %s\n", host,
+            json_string_value(reason), SHELL("skein host tag %s standby=never", host));
     if (e->forecast.asleep_idle == 0)
         return explain_no_saving(e);
     print_estimate(e);
@@ -357,6 +402,7 @@ CLI_COMMAND(
     if (fetch_cluster(&e, err) < 0)
         return cli_failed(err);
     e.steps.needs_approver = !json_path_is_true(e.status, "one_person");
+    preview_tests(&e);
     choose_voters(&e, a.voters);
     if (e.voters > e.voters_now)
         return cli_usage(cli,

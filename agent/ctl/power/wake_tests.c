@@ -2,9 +2,11 @@
 
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
+#include "agent/ctl/show/text.h"
 #include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
@@ -14,6 +16,25 @@
 #define DRAIN_REASON "wake test for power saving"
 #define HOSTS_PATH "/v1/snapshot?fields=hosts"
 #define REPORT_TIMEOUT_MS 30000 /* for a change to show in the leader's snapshot */
+#define POWER_CYCLE_MS 300000   /* assumed for a server that has never been woken */
+#define ATTEMPTS_MAX 3          /* of a test that elections interrupt */
+
+int wake_tests_preview(const struct cli *cli, const char *host, struct wake_test_preview *ret,
+                       struct err *err)
+{
+    _cleanup_json_ json_t *preview = NULL;
+    const struct drain_hosts hosts = {&host, 1};
+    const struct drain_fallbacks none = {0};
+    drain_preview(cli, &hosts, 0, &none, false, &preview, &(struct err){0});
+    text_tidy_json(&preview);
+    JSON_EACH (vm, json_at(preview, "blocked"))
+        if (json_path_equals(vm, "host", host))
+            return err_set(err, ERR_CONFLICT, "VM %s cannot leave it: %s", text_of(vm, "vm"),
+                           text_of(vm, "message"));
+    ret->migrations = 2 * (int64_t)json_array_size(json_at(preview, "moves"));
+    ret->duration = sat_add(sat_mul(2, json_integer_at_path(preview, "ms")), POWER_CYCLE_MS);
+    return 0;
+}
 
 json_t *wake_tests_list_interrupted(const struct cli *cli)
 {
@@ -106,6 +127,13 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
                     name);
         return 0;
     }
+    struct wake_test_preview preview;
+    struct err obstacle;
+    bool needs_drain = !passed && json_path_equals(host, "state", "up");
+    if (needs_drain && wake_tests_preview(s->cli, name, &preview, &obstacle) < 0) {
+        steps_print(s, "%s is not tested, because %s\n", name, obstacle.msg);
+        return 0;
+    }
     if (!passed && (is_off(host) || run_on_host(s, cmd_drain, "drain", name, "Draining")))
         passed =
             run_on_host(s, cmd_drill, "drill", name, "Powering off and on, for up to 20 minutes");
@@ -126,6 +154,32 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
     return err_set(err, ERR_UNAVAILABLE, "%s is still drained", name);
 }
 
+/* Waits for a leader, and returns its term, or 0. */
+static int64_t fetch_term(const struct steps *s)
+{
+    for (msec end = clock_mono() + REPORT_TIMEOUT_MS; clock_mono() < end; follow_pause()) {
+        _cleanup_json_ json_t *plans = fetch_optional(s->cli, "/v1/plans"); /* needs the leader */
+        _cleanup_json_ json_t *status = fetch_optional(s->cli, "/v1/status");
+        if (plans != NULL && json_at(status, "planner.term") != NULL)
+            return json_integer_at_path(status, "planner.term");
+    }
+    return 0;
+}
+
+/* A failure during an election says nothing about the host, so the test is resumed. */
+static int test_host_across_elections(const struct steps *s, const char *name, struct err *err)
+{
+    for (int attempt = 1;; attempt++) {
+        int64_t term = fetch_term(s);
+        int rc = test_host(s, name, err);
+        if (rc > 0 || attempt == ATTEMPTS_MAX || fetch_term(s) == term)
+            return rc;
+        steps_print(s, "    Resuming, because the leader has changed\n");
+        if (follow_running_tests(s, err) < 0)
+            return -(int)err->code;
+    }
+}
+
 int wake_tests_run(const struct steps *s, json_t *result, struct err *err)
 {
     _cleanup_json_ json_t *snapshot = NULL;
@@ -143,7 +197,7 @@ int wake_tests_run(const struct steps *s, json_t *result, struct err *err)
         const char *name = or_empty(json_string_value(item));
         struct err failure;
         steps_print(s, "==> Wake test %zu of %zu: %s\n", i + 1, json_array_size(names), name);
-        int rc = test_host(&marked, name, err);
+        int rc = test_host_across_elections(&marked, name, err);
         json_array_append(json_put_array(result, rc > 0 ? "passed" : "failed"), item);
         steps_print(s, "    %s\n", rc > 0 ? "Passed" : "Not passed");
         if (rc < 0)

@@ -10,6 +10,16 @@
 /* Returns a new list of the hosts that an interrupted test has left drained. */
 json_t *wake_tests_list_interrupted(const struct cli *cli);
 
+struct wake_test_preview {
+    int64_t migrations; /* away from the host and back */
+    msec duration;
+};
+
+/* Previews the drain of a host's test. Returns ERR_CONFLICT if a VM cannot leave the host. If the
+ * leader gives no preview, *ret covers only the power cycle. */
+int wake_tests_preview(const struct cli *cli, const char *host, struct wake_test_preview *ret,
+                       struct err *err);
+
 /* Appends each tested host to "passed" or "failed" in `result`. Returns an error, and tests no
  * further host, if a host does not return to service. */
 int wake_tests_run(const struct steps *s, json_t *result, struct err *err);

@@ -25,10 +25,11 @@ struct removal {
     const char *host, *directory;
     bool dry_run, abandon, force;
     struct authority a;
-    json_t *hosts;        /* owned: GET /v1/hosts */
-    json_t *issuers;      /* owned: the names of the other issuers */
-    bool listed, alive;   /* as the cluster reports the host */
-    bool issues, has_ssh; /* it is an issuer; skein setup knows how to reach it */
+    json_t *hosts;             /* owned: GET /v1/hosts */
+    json_t *issuers;           /* owned: the names of the other issuers */
+    bool listed, alive;        /* as the cluster reports the host */
+    bool issues, has_ssh;      /* it is an issuer; skein setup knows how to reach it */
+    bool is_in_standby, wakes; /* wakes: the removal begins with a wake-up */
     bool votes, replaceable;
     size_t voters;
     struct buf active, shut_off; /* names of its VMs */
@@ -79,6 +80,10 @@ static int look_at_cluster(struct removal *r, struct err *err)
     const json_t *own = json_find_object_by_string(hosts, "name", r->host);
     r->listed = own != NULL;
     r->alive = json_is_true(json_object_get(own, "alive"));
+    r->is_in_standby = json_path_equals(own, "state", "standby");
+    /* Once it is removed, Skein can neither power the host on nor reach its VMs and its setup. */
+    r->wakes = r->is_in_standby && !r->force;
+    r->alive = r->alive || r->wakes;
     r->votes = json_find_object_by_string(voters, "host", r->host) != NULL;
     r->voters = json_array_size(voters);
     JSON_EACH (h, hosts)
@@ -170,6 +175,8 @@ static void show_steps(const struct removal *r)
 {
     printf("removing %s%s from cluster %s takes these steps:\n", r->host,
            r->listed && !r->alive ? " (unreachable)" : "", r->a.cluster.name);
+    if (r->is_in_standby)
+        puts(r->wakes ? "  wake it from standby" : "  leave it powered off");
     if (r->active.len > 0)
         printf("  %s its running VMs: %s\n", r->alive ? "migrate" : "abandon", r->active.data);
     if (r->shut_off.len > 0)
@@ -196,12 +203,10 @@ static void add_option(json_t *words, const char *option, const char *value)
         json_array_append_new(words, json_sprintf("%s=%s", option, value));
 }
 
-static int drain(struct removal *r, struct err *err)
+/* Runs another skein command with this command's connection and key. Returns its exit status. */
+static int run_command(const struct removal *r, int (*command)(int, char **), json_t *words)
 {
     const struct cli *cli = &r->cli;
-    _cleanup_json_ json_t *words = json_pack("[s, s, s, s]", "drain", r->host, "--yes", "--wait");
-    if (!r->abandon)
-        json_array_append_new(words, json_string("--include-shut-off"));
     add_option(words, "--reason", "the host is being removed");
     add_option(words, "--key", r->sign.key);
     add_option(words, "--cert", r->sign.certificate);
@@ -216,7 +221,26 @@ static int drain(struct removal *r, struct err *err)
     _cleanup_(freep) char **argv = xcalloc(n + 1, sizeof *argv);
     for (size_t i = 0; i < n; i++)
         argv[i] = (char *)(uintptr_t)json_string_value(json_array_get(words, i));
-    if (cmd_drain((int)n, argv) != 0)
+    return command((int)n, argv);
+}
+
+static int wake(struct removal *r, struct err *err)
+{
+    _cleanup_json_ json_t *words = json_pack("[s, s, s, s]", "wake", r->host, "--yes", "--wait");
+    if (run_command(r, cmd_host_wake, words) != 0)
+        return err_set(
+            err, ERR_UNAVAILABLE,
+            "%s did not wake and was not removed; to remove it while it is off, use --force",
+            r->host);
+    return 0;
+}
+
+static int drain(struct removal *r, struct err *err)
+{
+    _cleanup_json_ json_t *words = json_pack("[s, s, s, s]", "drain", r->host, "--yes", "--wait");
+    if (!r->abandon)
+        json_array_append_new(words, json_string("--include-shut-off"));
+    if (run_command(r, cmd_drain, words) != 0)
         return err_set(err, ERR_CONFLICT,
                        "%s could not be drained and was not removed; fix the cause above and run "
                        "this command again, or end the drain with skein restore",
@@ -357,7 +381,7 @@ static int carry_out(struct removal *r, struct err *err)
     struct err ignored;
     unsigned revoked;
     int rc;
-    if ((rc = collect_renewals(r, err)) < 0 ||
+    if ((rc = collect_renewals(r, err)) < 0 || (r->wakes && (rc = wake(r, err)) < 0) ||
         (r->alive && r->active.len + r->shut_off.len > 0 && (rc = drain(r, err)) < 0) ||
         (r->issues && r->has_ssh && (rc = hand_over_issuer(r, err)) < 0) ||
         (r->listed && (rc = order(r, "maintenance", WAIT_S, err)) < 0) ||
@@ -429,7 +453,7 @@ CLI_COMMAND(
            "leave shut-off VMs, or the VMs of a dead host, on that host"),
     OPTION("--force", given.force,
            "continue if no host can replace the voter, or if other hosts cannot\n"
-           "be reached over ssh"),
+           "be reached over ssh; do not wake a host that is in standby"),
     OPTION("--directory DIR", given.directory,
            "the identity directory (default: from the context)"),
     HELP_TEXT(
