@@ -5,6 +5,7 @@
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/cluster.h"
 #include "tests/sim/ha.h"
+#include "tests/sim/host_scenarios.h"
 
 #define MINUTE ((msec)60000)
 
@@ -386,6 +387,10 @@ static const struct ha_scenario scenarios[] = {
     {"batteries-run-out", 6, .play = batteries_run_out, .voters = 5},
     {"crash-loop", 3, .play = crash_loop},
     {"host-does-not-wake", 5, .play = host_does_not_wake, .voters = 3, .standby = true},
+    {"maintenance-ends-wake", 5, .play = scenario_maintenance_ends_wake, .voters = 3,
+     .standby = true},
+    {"records-survive-restarts", 5, .play = scenario_records_survive_restarts, .voters = 3,
+     .standby = true},
     {"power-cut-in-freeze", 3, .play = power_cut_in_freeze},
     {"migration-to-outdated-gate", 4, .play = migration_to_outdated_gate, .voters = 3},
     {"cancelled-shutdown", 4, .play = cancelled_shutdown},

@@ -2,7 +2,7 @@
 #include "agent/core/state/cluster.h"
 #include "agent/core/api/api_priv.h"
 #include "agent/core/ha/whole.h"
-#include "agent/core/leader/cluster_power.h"
+#include "agent/core/leader/shutdown_proof.h"
 #include "agent/core/model/reservations.h"
 #include "agent/core/state/capacity.h"
 #include "proto/canon.h"
@@ -40,7 +40,7 @@ static json_t *list_unconfirmed_hosts(const struct api_context *c)
         return json_object();
     if (power->stage == POWER_STAGE(DOWN) && !power->force) /* all hosts have confirmed */
         return json_object();
-    return cluster_power_list_unconfirmed_hosts(c->duty, c->step, c->view, c->state);
+    return shutdown_proof_list_unconfirmed_hosts(c->duty, c->step, c->view, c->state);
 }
 
 json_t *api_show_cluster_state(const struct api_context *c)

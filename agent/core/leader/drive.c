@@ -9,6 +9,7 @@
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/power_log.h"
 #include "agent/core/leader/wake_proof.h"
+#include "agent/core/orders/freeze.h"
 #include "agent/core/permits/verify.h"
 #include "agent/core/state/hosts.h"
 

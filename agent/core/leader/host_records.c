@@ -15,6 +15,7 @@
 struct round {
     const struct leader *d;
     const struct step *s;
+    const struct view *view;
     const struct state *state;
     json_t *waking, *leaving; /* {HOST: true} for the wake and standby actions that are under way */
     Skein__HostChanges *batch;
@@ -139,7 +140,8 @@ static void compare_host(const struct round *r, const struct view_host *h)
     } else {
         CODEC_SET(&status, phase, judge_silent_host(r, h, record));
     }
-    take_baseline(h, &status);
+    if (view_find(r->view, h->name) != NULL) /* only the view has thermal states */
+        take_baseline(h, &status);
     if (status.heard_ms == 0)
         note_last_report(r, h, &status);
     if (recorded != NULL && codec_equal(&recorded->base, &status.base))
@@ -154,16 +156,16 @@ static void compare_host(const struct round *r, const struct view_host *h)
         ARRAY_PUSH(r->batch->changes, r->batch->n_changes, CODEC_COPY(&change));
 }
 
-static void compare_hosts(const struct round *r, const struct view *view)
+static void compare_hosts(const struct round *r)
 {
     Skein__HostPower *const *records;
     size_t n_records = state_powers(r->state, &records);
     for (size_t i = 0; i < n_records; i++) {
-        const struct view_host *h = view_find(view, records[i]->host);
+        const struct view_host *h = view_find(r->view, records[i]->host);
         const struct view_host unseen = {.name = records[i]->host};
         compare_host(r, h != NULL ? h : &unseen);
     }
-    FOR_EACH_VIEW_HOST (h, view) {
+    FOR_EACH_VIEW_HOST (h, r->view) {
         bool has_ever_reported = view_silence(h, r->s->now) >= 0;
         if (has_ever_reported && n_records < HOST_RECORDS_MAX &&
             state_power(r->state, h->name) == NULL)
@@ -182,10 +184,10 @@ void host_records_correct(struct leader *d, struct step *s, const struct view *v
         !view_voters_speak(view, d->conf, VIEW_SPEAKS_HOST_RECORDS))
         return;
     _cleanup_json_ json_t *waking = json_object(), *leaving = json_object();
-    const struct round r = {d,      s,       state,
-                            waking, leaving, codec_new_message(&skein__host_changes__descriptor)};
+    const struct round r = {
+        d, s, view, state, waking, leaving, codec_new_message(&skein__host_changes__descriptor)};
     list_power_actions(&r);
-    compare_hosts(&r, view);
+    compare_hosts(&r);
     if (r.batch->n_changes > 0)
         leader_propose(d, s, PROPOSAL_KEY, LEADER_ENTRY(HOST_CHANGES, host_changes, r.batch));
     skein__host_changes__free_unpacked(r.batch, NULL);

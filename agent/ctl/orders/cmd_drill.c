@@ -54,7 +54,7 @@ CLI_COMMAND(
 CLI_COMMAND(
     cmd_host_wake, struct drill_args, a, (.name = "host wake", .formats = CLI_JSON, .max = 1),
     "usage: skein host wake [--reason TEXT] [--yes] [--wait[=SECONDS]] HOST | --all\n\n"
-    "Wake a host that is in standby. Policies leave the host up for at least an hour\n"
+    "Wake a host in standby or offline. Policies leave the host up for at least an hour\n"
     "(limits.min_up_s). To keep the host up for good, give it the tag standby=never. Requires\n"
     "the operator or admin role.\n\n" SELF_APPROVAL_HELP,
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),

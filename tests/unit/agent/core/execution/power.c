@@ -5,6 +5,7 @@
 #include "agent/core/execution/exec.h"
 #include "agent/core/leader/wake_proof.h"
 #include "agent/core/model/snapshot.h"
+#include "agent/core/state/hosts.h"
 #include "proto/base/cause.h"
 #include "tests/lib/plans.h"
 
@@ -317,9 +318,84 @@ static void what_a_host_says_of_others_is_not_kept(void **state)
     state_free(f.st);
 }
 
+static int correct(struct fixture *f, Skein__HostPhase from, Skein__HostPhase to)
+{
+    Skein__HostStatus status = SKEIN__HOST_STATUS__INIT;
+    Skein__HostChange change = SKEIN__HOST_CHANGE__INIT, *list = &change;
+    Skein__HostChanges changes = SKEIN__HOST_CHANGES__INIT;
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    CODEC_SET(&status, phase, to);
+    CODEC_SET(&change, from, from);
+    CODEC_SET(&entry, at_ms, NOW);
+    change.host = (char *)"hv3";
+    change.status = &status;
+    changes.changes = &list;
+    changes.n_changes = 1;
+    entry.kind_case = SKEIN__ENTRY__KIND_HOST_CHANGES;
+    entry.host_changes = &changes;
+    return apply(f, CODEC_COPY(&entry));
+}
+
+static bool sleeps_for_new_leader(const struct fixture *f)
+{
+    const struct step s = {.now = {.mono = 100000, .wall = NOW}, .conf = &state_conf};
+    return snapshot_sleeps(&(struct view_host){.name = "hv3"}, f->st, &s);
+}
+
+static void only_an_announcement_leads_to_standby(void **state _unused_)
+{
+    struct fixture f;
+    begin(&f);
+    assert_ok(correct(&f, HOST_PHASE(UNKNOWN), HOST_PHASE(ON)), &f.err);
+    assert_int_equal(correct(&f, HOST_PHASE(ON), HOST_PHASE(STANDBY)), -ERR_DENIED);
+    assert_ok(correct(&f, HOST_PHASE(BOOTING), HOST_PHASE(STANDBY)), &f.err); /* void */
+    assert_false(sleeps_for_new_leader(&f));
+
+    assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(RUNNING), "hv3")), &f.err);
+    assert_true(sleeps_for_new_leader(&f));
+    assert_string_equal(state_get_standby_policy(f.st, "hv3"), "");
+    state_free(f.st);
+}
+
+static void a_standby_of_an_older_version_ends_with_a_manual_power_on(void **state _unused_)
+{
+    struct fixture f;
+    begin(&f);
+    assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(RUNNING), "hv3")), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(SUCCEEDED), NULL)), &f.err);
+    assert_false(state_has_host_statuses(f.st));
+    assert_ok(correct(&f, HOST_PHASE(STANDBY), HOST_PHASE(STANDBY)), &f.err);
+    assert_true(sleeps_for_new_leader(&f));
+    assert_string_equal(state_power(f.st, "hv3")->origin->plan, f.p->body->id);
+
+    assert_ok(correct(&f, HOST_PHASE(STANDBY), HOST_PHASE(ON)), &f.err);
+    assert_false(sleeps_for_new_leader(&f));
+    assert_false(state_power(f.st, "hv3")->asleep);
+    state_free(f.st);
+}
+
+static void a_late_report_does_not_bring_a_removed_host_back(void **state _unused_)
+{
+    struct fixture f;
+    begin(&f);
+    assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(RUNNING), "hv3")), &f.err);
+    assert_ok(correct(&f, HOST_PHASE(UNKNOWN), HOST_PHASE(REMOVED)), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(SUCCEEDED), NULL)), &f.err);
+    assert_null(snapshot_of(f.st, "hv3"));
+    assert_null(state_power(f.st, "hv3")->detail);
+    assert_err(state_check_power_on(f.st, "hv3", f.p, &f.err), &f.err, ERR_CANCELLED, "removed");
+    state_free(f.st);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_an_announcement_leads_to_standby),
+        cmocka_unit_test(a_standby_of_an_older_version_ends_with_a_manual_power_on),
+        cmocka_unit_test(a_late_report_does_not_bring_a_removed_host_back),
         cmocka_unit_test(bodies_have_actions_of_hosts),
         cmocka_unit_test(a_host_is_switched_once_a_step),
         cmocka_unit_test(a_drill_proves_that_a_host_wakes),

@@ -5,6 +5,7 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
 
@@ -252,6 +253,23 @@ static void after_a_loss_the_backup_supplies_only_what_is_unknown(void **arg _un
     assert_int_equal(count_events(&f, "drain"), 1);
 }
 
+static void a_restored_standby_yields_only_to_a_newer_report(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    set_asleep(&f, true);
+    _cleanup_json_ json_t *file = back_up(&f);
+    for (int has_reported = 0; has_reported <= 1; has_reported++) {
+        Skein__HostStatus unknown = SKEIN__HOST_STATUS__INIT;
+        unknown.has_incarnation = has_reported;
+        begin_empty(&f);
+        set_asleep(&f, false);
+        ((Skein__HostPower *)state_power(f.st, "hv5"))->status = CODEC_COPY(&unknown);
+        assert_ok(restore(&f, file, NULL), &f.err);
+        assert_int_equal(host_record_phase(state_power(f.st, "hv5")),
+                         has_reported ? HOST_PHASE(UNKNOWN) : HOST_PHASE(STANDBY));
+    }
+}
+
 static void the_actions_of_a_plan_stay_in_the_history_once(void **arg _unused_)
 {
     WITH_EMPTY_STATE;
@@ -368,6 +386,7 @@ static void the_history_has_old_and_new_values_but_no_secret(void **arg _unused_
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_restored_standby_yields_only_to_a_newer_report),
         cmocka_unit_test(the_history_has_old_and_new_values_but_no_secret),
         cmocka_unit_test(the_configuration_returns_but_no_approval),
         cmocka_unit_test(a_command_from_before_the_restore_is_refused),

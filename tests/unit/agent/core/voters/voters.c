@@ -148,6 +148,7 @@ static void a_host_that_may_sleep_gives_up_its_vote_first(void **state _unused_)
     host(&f, 'b')->may_sleep = true;
     expect(&f, "-b");
     host(&f, 'd')->votes = false;
+    host(&f, 'd')->settled = MINUTE; /* only a witness takes a vote this early */
     expect(&f, "");
     host(&f, 'd')->witness = true;
     expect(&f, "-b+d");
