@@ -60,6 +60,18 @@ bool recovery_vm_needs_restart(const struct recovery_round *r, const Skein__VmRe
     return true;
 }
 
+/* A request begins anew. For example, a cluster start follows the starts that the shutdown refused.
+ */
+static bool precedes_request(const struct recovery_round *r, const struct recovery_attempt *a,
+                             const Skein__VmRecord *vm)
+{
+    if (vm->n_interruptions == 0 || a->item->permit == NULL)
+        return false;
+    const Skein__VmInterruption *last = vm->interruptions[vm->n_interruptions - 1];
+    bool is_requested = last->proof == HA_PROOF(REQUEST) && (msec)last->at_ms <= r->s->now.wall;
+    return is_requested && a->item->permit->issued_at_ms < last->at_ms;
+}
+
 /* An attempt that a leader change has voided says nothing about its host. */
 static bool counts_as_failure(const struct recovery_round *r, const struct recovery_attempt *a,
                               const Skein__VmRecord *vm)
@@ -92,7 +104,7 @@ json_t *recovery_list_hosts_to_avoid(const struct recovery_round *r, const Skein
         const struct recovery_attempt *a = &r->attempts[i];
         const Skein__ActionReport *report = a->item->report;
         const char *host = a->item->move->to;
-        if (!counts_as_failure(r, a, vm))
+        if (!counts_as_failure(r, a, vm) || precedes_request(r, a, vm))
             continue;
         json_int_t before = json_integer_value(json_object_get(failures, host));
         if (report != NULL && report->code != NULL &&
