@@ -1,5 +1,6 @@
 /* maintenance.c - shows the hosts in maintenance, and the progress of their drains. */
 #include "agent/core/api/api_priv.h"
+#include "agent/core/fleet/remembered.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -22,11 +23,18 @@ static json_t *vms_json(const struct view_host *host)
 }
 
 /* A new leader has a host's summary before it has the host's VMs. That happens whenever the
- * leader's own host is drained, and the host must not seem empty then. */
-static json_int_t unlisted_vms(const struct view_host *host, const json_t *vms)
+ * leader's own host is drained, and the host must not seem empty then. Only the inventory knows the
+ * VMs of a host that has been unreachable since before the election. */
+static json_int_t unlisted_vms(const struct api_context *c, const char *name, const json_t *vms)
 {
-    if (host == NULL || host->summary == NULL || !view_reachable(host) || json_array_size(vms) > 0)
+    const struct view_host *host = view_find(c->view, name), unseen = {.name = name};
+    if (json_array_size(vms) > 0)
         return 0;
+    if (host == NULL || host->summary == NULL || !view_reachable(host)) {
+        int64_t recorded =
+            remembered_count(state_ha(c->state), host != NULL ? host : &unseen, c->step->conf);
+        return MAX(recorded, (int64_t)0);
+    }
     json_int_t n = host->summary->vms; /* includes crashed VMs, which a drain leaves alone */
     for (size_t i = 0; i < host->n_vms; i++)
         n -= host->vms[i]->state == SKEIN__VM_STATE__VM_CRASHED;
@@ -140,7 +148,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "host", json_string(r->host));
     json_object_set_new(o, "state", json_string(admin_state_name(r->state)));
     json_object_set_new(o, "vms", vms);
-    json_object_set_new(o, "unlisted", json_integer(unlisted_vms(host, vms)));
+    json_object_set_new(o, "unlisted", json_integer(unlisted_vms(c, r->host, vms)));
     json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
     json_object_set_new(o, "away", away_json(r));

@@ -10,7 +10,8 @@ set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"
 
-jq -n '{schema: "skein.snapshot/1", cluster: "records", taken_at: "2026-11-22T23:00:00Z", vms: [],
+jq -n '{schema: "skein.snapshot/1", cluster: "records", taken_at: "2026-11-22T23:00:00Z",
+    vms: [{name: "web", uuid: "00000000-0000-4000-8000-000000000001", host: "hv1", state: "running", vcpus: 1, memory_mib: 1024}],
     hosts: [range(1; 7) | {name: "hv\(.)", state: "up", cpu: {cores: 16}, memory: {total_mib: 8192}, power: {wake_seconds: 2}}]}' \
     >"$SIM_FOLDER/fleet"
 cat >"$SIM_FOLDER/power" <<END
@@ -34,6 +35,7 @@ on_each() { # VERB: runs it for the three hosts at the same time
     done
     for pid in "${pids[@]}"; do wait "$pid" || return 1; done
 }
+is_recorded_on() { skein ha status -o json | jq -e --arg host "$1" '.vms[0].host == $host'; }
 remove() { skein host remove --yes --directory "$cluster/pki" "$@" $(as admin); }
 
 check "all hosts are recorded" wait_until 60 phases "on on on"
@@ -45,12 +47,15 @@ check "and recorded" wait_until 60 phases "standby standby standby"
 
 sim power hv2 wake
 check "a manual power-on is recorded" wait_until 60 phases "on standby standby"
+check "the host takes a VM" wait_until 30 skein migrate --yes --wait=60 web hv2 $(as admin)
+check "which the inventory records" wait_until 30 is_recorded_on hv2
 sim power hv2 off
 check "and so is the failure after it" wait_until 60 phases "unknown standby standby"
 sim agent kill hv1 hv3 hv5
 sim agent start hv1 hv3 hv5
 check "a restart of all voters changes nothing" wait_until 60 phases "unknown standby standby"
 check "the failed host is reported" wait_until 60 prints "hv2: unreachable" eval 'skein status || true'
+check "and its drain does not succeed" prints "1 VM left" exits 1 skein drain --yes --wait=3 hv2 $(as admin)
 
 check "a removal first wakes the host" prints "wake it from standby" remove hv4
 check "unless it is forced" prints "leave it powered off" remove --force hv6
