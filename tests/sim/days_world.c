@@ -110,6 +110,15 @@ static void power_off(struct sim *s, struct later *l)
     ha_power_off(s, &s->hosts[l->host], HA_FOR_GOOD);
 }
 
+/* The finding is due after twice the measured wake time plus 30 s. That exceeds the usual margin if
+ * the BMC ignored the first commands of the measured wake-up. */
+static msec finding_delay(const struct sim *s, int host)
+{
+    const Skein__HostPower *record = state_power(s->witness, s->hosts[host].name);
+    msec measured = record != NULL ? record->wake_ms : 0;
+    return MAX(2 * s->days->wake_ms + FINDING_MARGIN_MS, 2 * measured + FINDING_MARGIN_MS / 2);
+}
+
 bool days_run_power_job(struct sim *s, struct sim_host *h, const struct hv_job *job)
 {
     if (job->kind != HV_WAKE && job->kind != HV_STANDBY)
@@ -126,7 +135,7 @@ bool days_run_power_job(struct sim *s, struct sim_host *h, const struct hv_job *
         if (!host->has_failed_today && !host->is_booting &&
             (job->kind == HV_STANDBY || s->hosts[target].asleep)) {
             host->due_finding = job->kind == HV_WAKE ? "SKEIN_WAKE_FAILED" : "SKEIN_STANDBY_FAILED";
-            host->finding_due_at = s->now + 2 * s->days->wake_ms + FINDING_MARGIN_MS;
+            host->finding_due_at = s->now + finding_delay(s, target);
         }
         host->has_failed_today = true;
         s->counts->failed_power_commands++;
