@@ -409,7 +409,17 @@ static const char *libvirt_problem(const json_t *vm, const json_t *host, const j
     return NULL;
 }
 
-static const char *version_problem(const json_t *host, const json_t *from)
+static double memory_on_arrival(const json_t *vm, double maximum)
+{
+    const double qemu_own_mib = 40;
+    double used = number(vm, "memory_used_mib"), growth = number(vm, "memory_growth_mib");
+    if (growth < 0)
+        return MIN(used, maximum);
+    return MIN(MAX(used, 0) + growth, maximum) + qemu_own_mib;
+}
+
+/* running is the version of the VM's process, or NULL if it is that of `from`. */
+static const char *version_problem(const char *running, const json_t *host, const json_t *from)
 {
     const char *a = text(from, "qemu"), *b = text(host, "qemu");
     const char *arch = text(from, "arch"), *arch_there = text(host, "arch");
@@ -418,6 +428,8 @@ static const char *version_problem(const json_t *host, const json_t *from)
         return "the hosts' CPU architectures differ or are not known";
     if (a == NULL)
         return NULL;
+    if (running != NULL)
+        a = running;
     if (b == NULL || sscanf(a, "%u.%u", &am, &an) != 2 || sscanf(b, "%u.%u", &bm, &bn) != 2)
         return "the QEMU version of one of the hosts is not known";
     return bm < am || (bm == am && bn < an) ? "QEMU is older on the destination" : NULL;
@@ -474,7 +486,7 @@ static const char *lasting_problem(const struct world *w, const struct w_vm *vm,
     const json_t *o = vm->json, *there = host->json, *from = w->hosts[source].json;
     if (crosses_managers(o, there, from))
         return "the VM and the host do not belong to the same manager";
-    const char *problem = version_problem(there, from);
+    const char *problem = version_problem(source == vm->home ? text(o, "qemu") : NULL, there, from);
     if (problem == NULL)
         problem = libvirt_problem(o, there, from);
     if (problem == NULL)
@@ -516,7 +528,7 @@ static const char *pair_problem(const struct world *w, const struct w_vm *vm, in
     const json_t *memory = json_object_get(there, "memory");
     if (vm->counts && vm->page_kib == 0 && number(memory, "overcommit") > 1 &&
         number(memory, "used_mib") >= 0 &&
-        MIN(number(o, "memory_used_mib"), (double)vm->memory) >
+        memory_on_arrival(o, (double)vm->memory) >
             number(memory, "total_mib") - number(memory, "used_mib"))
         return "the destination has less free physical memory than the VM uses";
     if (!numa_fits(o, there))

@@ -112,7 +112,18 @@ static void read_vm(const struct world *w, const json_t *vms, int i)
         v->resident = MAX(MIN(o.memory_used_mib, v->memory), 0);
 }
 
-/* Computes each host's physical memory for VMs: the free memory plus what its VMs occupy. */
+static int64_t unreserved_memory(const json_t *host)
+{
+    const json_t *memory = json_object_get(host, "memory");
+    double rest =
+        floor(number_or(memory, "total_mib", 0)) - ceil(number_or(memory, "reserved_mib", 0));
+    JSON_EACH (pool, json_object_get(host, "hugepages"))
+        rest -= floor(number_or(pool, "total", 0) * number_or(pool, "size_kib", 0) / 1024);
+    return (int64_t)MIN(MAX(rest, 0), 1e15);
+}
+
+/* Computes each host's physical memory for VMs: the free memory plus what its VMs occupy.
+ * No further VM may use the host's reserve. */
 static void measure_physical(struct world *w)
 {
     bool overcommits = false;
@@ -122,8 +133,9 @@ static void measure_physical(struct world *w)
     for (struct w_host *h = w->hosts; h < w->hosts + w->n_hosts; h++) {
         const json_t *memory = json_object_get(h->json, "memory");
         int64_t total = amount(memory, "total_mib", false), used = amount(memory, "used_mib", true);
+        int64_t limit = MIN(MAX(unreserved_memory(h->json), h->physical), total);
         if (total >= 0 && used >= 0 && number_or(memory, "overcommit", 1) > 1.0005)
-            h->physical = MIN(MAX(total - used, 0) + h->physical, total);
+            h->physical = MIN(MAX(total - used, 0) + h->physical, limit);
         else
             h->physical = -1;
         overcommits = overcommits || h->physical >= 0;

@@ -51,6 +51,7 @@ endforeach()
 target_link_libraries(test_agent_io_observe PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_stop PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_writers PRIVATE skein_libvirt)
+target_link_libraries(test_agent_io_arrival_needs PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_hypervisor PRIVATE PkgConfig::libvirt ${CMAKE_DL_LIBS})
 # It stands in for a call of libvirt's.
 target_link_options(test_agent_io_hypervisor PRIVATE LINKER:--export-dynamic-symbol=virDomainGetState)

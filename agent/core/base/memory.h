@@ -19,7 +19,7 @@ void memory_account(Skein__HostDetail *detail, bool with_own_use);
 int64_t memory_capacity_mib(const Skein__HostSummary *summary,
                             const Skein__HostCapability *capability);
 
-/* The physical memory that must be available on the destination for this VM to arrive. */
+/* The physical memory that the guest occupies now. */
 static inline uint64_t memory_resident_mib(const Skein__VmDetail *vm)
 {
     bool less = vm->has_memory_used_mib && vm->memory_used_mib < vm->memory_mib;

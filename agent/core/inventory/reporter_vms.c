@@ -107,6 +107,8 @@ static Skein__VmDetail without_measurements(const Skein__VmDetail *vm)
     d.has_last_move_ms = d.has_hold_until_ms = d.has_own_hold_until_ms = 0;
     d.local_disk_mib = MIN(d.local_disk_mib, (uint64_t)1);
     d.n_disks = d.n_other_volumes = 0;
+    d.has_memory_growth_mib = 0;
+    d.qemu = NULL;
     return d;
 }
 

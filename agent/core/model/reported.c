@@ -205,6 +205,8 @@ void fleet_set_needs(struct fleet_model *fleet, struct model_vm *vm, const Skein
         vm->cpu_without.known = true;
     vm->implicit_ht = tri_if(detail->implicit_ht);
     vm->hugepages_kib = METRIC_GET(detail, hugepages_kib);
+    vm->memory_growth_mib = METRIC_GET(detail, memory_growth_mib);
+    vm->qemu = reported_text(detail->qemu);
     set_devices(fleet, vm, detail);
     vm->max_downtime_ms = METRIC_GET(detail, max_downtime_ms);
     vm->postcopy_allowed = REPORTED_FLAG(detail, postcopy_allowed);

@@ -267,6 +267,26 @@ static int read_identity(Skein__VmDetail *vm, node_t root, struct err *err)
     return 0;
 }
 
+/* <memory> includes the whole of each virtio-mem device. The guest can plug only the requested
+ * size, but may keep what it has plugged earlier. */
+static uint64_t without_unpluggable_kib(node_t root, uint64_t kib)
+{
+    foreach (device, xml_child(root, "devices"), "memory") {
+        node_t target = xml_child(device, "target");
+        uint64_t size, requested, current = 0;
+        if (!xml_attr_is(device, "model", "virtio-mem"))
+            continue;
+        if (!xml_kib(xml_child(target, "size"), &size) ||
+            !xml_kib(xml_child(target, "requested"), &requested))
+            continue;
+        xml_kib(xml_child(target, "current"), &current);
+        uint64_t usable = MAX(requested, current);
+        if (usable < size && size < kib)
+            kib -= size - usable;
+    }
+    return kib;
+}
+
 static int read_size(Skein__VmDetail *vm, node_t root, struct err *err)
 {
     uint64_t kib, vcpus;
@@ -277,7 +297,7 @@ static int read_size(Skein__VmDetail *vm, node_t root, struct err *err)
         return err_set(err, ERR_INVALID, "domain \"%s\": no valid <memory>", vm->name);
     if (!xml_parse_number(current != NULL ? current : maximum, 65536, &vcpus) || vcpus == 0)
         return err_set(err, ERR_INVALID, "domain \"%s\": no valid <vcpu>", vm->name);
-    CODEC_SET(vm, memory_mib, (kib + 1023) / 1024);
+    CODEC_SET(vm, memory_mib, (without_unpluggable_kib(root, kib) + 1023) / 1024);
     CODEC_SET(vm, vcpus, (uint32_t)vcpus);
     return 0;
 }

@@ -462,22 +462,27 @@ static enum fit_code check_arch(const struct model_host *h, const struct model_h
                       h->arch != NULL ? h->arch : "unknown");
 }
 
-static enum fit_code check_versions(const struct model_host *h, const struct model_host *from,
+static enum fit_code check_versions(const struct model *m, const struct model_vm *vm,
+                                    const struct model_host *h, const struct model_host *from,
                                     struct fit_refusal *ret)
 {
     if (from->qemu == NULL)
         return FIT_OK;
+    /* A VM keeps its QEMU through an upgrade of the package, until it migrates or restarts. */
+    bool has_own_version =
+        vm->qemu != NULL && vm->home != MODEL_NONE && from == &m->hosts[vm->home];
+    const char *running = has_own_version ? vm->qemu : from->qemu;
     int64_t have = h->qemu == NULL ? -1 : version_number(h->qemu);
-    int64_t want = from->qemu == h->qemu ? have : version_number(from->qemu);
+    int64_t want = running == h->qemu ? have : version_number(running);
     if (have < 0 || want < 0)
         return fit_refuse(ret, FIT_UNKNOWN_VERSION, "the QEMU version of %s is not known",
                           have < 0 ? h->name : from->name);
     if (have >= want)
         return FIT_OK;
     enum fit_code c = fit_refuse(ret, FIT_QEMU_OLDER, "%s has QEMU %s, older than %s on %s",
-                                 h->name, h->qemu, from->qemu, from->name);
-    return fit_relax(ret, c, "qemu", QUANTITY_UNKNOWN, from->qemu, "upgrade QEMU on %s to %s",
-                     h->name, from->qemu);
+                                 h->name, h->qemu, running, from->name);
+    return fit_relax(ret, c, "qemu", QUANTITY_UNKNOWN, running, "upgrade QEMU on %s to %s", h->name,
+                     running);
 }
 
 /* libvirt keeps one VM of a name on a host, whether it runs or not. A manager gives it names of
@@ -583,7 +588,7 @@ static enum fit_code check_pair(const struct model *m, const struct model_vm *vm
     case 1:
         return check_arch(h, from, ret);
     case 2:
-        return check_versions(h, from, ret);
+        return check_versions(m, vm, h, from, ret);
     case 3:
         return processor_check(m, vm, h, from, ret);
     case 4:

@@ -78,6 +78,7 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     b->n = 0;
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         add_pointer(b, names[i]);
+    add_pointer(b, vm->host == vm->home ? vm->qemu : NULL);
     if (vm->cpu_model != NULL)
         add_pointer(b, from->cpu_model);
     add_strings(b, &vm->cpu_features);
@@ -141,12 +142,12 @@ void lower_classes_add(struct lower *l, struct class_table *t, int vm)
     const struct model_vm *v = &l->m->vms[vm];
     shape_key(l, vm, &t->key);
     l->class_of[vm] = l->shape_of[vm] = class_number(t);
-    int64_t resident_mib = MIN(v->memory_used_mib, v->memory_mib);
-    if (resident_mib <= t->least_available_mib)
+    int64_t arrival_mib = physical_memory_get_vm_arrival_mib(v);
+    if (arrival_mib <= t->least_available_mib)
         return;
     t->key.n = 0;
     add_number(&t->key, l->shape_of[vm]);
-    add_number(&t->key, resident_mib);
+    add_number(&t->key, arrival_mib);
     l->class_of[vm] = class_number(t);
 }
 

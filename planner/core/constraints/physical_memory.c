@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "planner/core/model/arrival_memory.h"
 #include "proto/base/util.h"
 
 struct pages {
@@ -68,22 +69,43 @@ int64_t physical_memory_get_vm_resident_mib(const struct model_vm *vm)
     return MAX(MIN(vm->memory_used_mib, vm->memory_mib), 0);
 }
 
+int64_t physical_memory_get_vm_arrival_mib(const struct model_vm *vm)
+{
+    if (!vm_takes_resources(vm) || fit_hugepages(vm) > 0)
+        return 0;
+    return arrival_memory_mib(physical_memory_get_vm_resident_mib(vm), vm->memory_growth_mib,
+                              MAX(vm->memory_mib, 0));
+}
+
+/* The memory that is neither reserved for the host nor in a huge page pool. */
+static int64_t unreserved_mib(const struct model_host *h)
+{
+    int64_t rest = sat_sub(h->total_mib, h->reserved_mib);
+    for (int i = 0; i < h->n_hugepages; i++)
+        rest =
+            sat_sub(rest, sat_mul(MAX(h->hugepages[i].total, 0), h->hugepages[i].size_kib) / 1024);
+    return rest;
+}
+
 int64_t physical_memory_get_host_capacity_mib(const struct model_host *h, int64_t resident_mib)
 {
     if (available_mib(h) == INT64_MAX)
         return INT64_MAX;
-    return MIN(sat_add(available_mib(h), resident_mib), h->total_mib);
+    /* VMs that have already grown into the reserve may stay. */
+    int64_t limit = MIN(MAX(unreserved_mib(h), resident_mib), h->total_mib);
+    return MIN(sat_add(available_mib(h), resident_mib), limit);
 }
 
 enum fit_code physical_memory_set_shortage_refusal(const struct model_vm *vm,
                                                    const struct model_host *h, int64_t available,
                                                    struct fit_refusal *ret)
 {
-    int64_t used = physical_memory_get_vm_resident_mib(vm);
+    int64_t used = physical_memory_get_vm_arrival_mib(vm);
+    const char *verb = used > physical_memory_get_vm_resident_mib(vm) ? "would use" : "uses";
     fit_refuse(ret, FIT_MEMORY,
-               "%s uses %" PRId64 " MiB of memory, but %s has only %" PRId64
+               "%s %s %" PRId64 " MiB of memory, but %s has only %" PRId64
                " MiB of physical memory available",
-               vm_label(vm), used, h->name, MAX(available, 0));
+               vm_label(vm), verb, used, h->name, MAX(available, 0));
     return fit_relax(ret, FIT_MEMORY, "memory_mib", used - available, NULL,
                      "free %" PRId64 " MiB on %s", used - available, h->name);
 }
@@ -91,7 +113,7 @@ enum fit_code physical_memory_set_shortage_refusal(const struct model_vm *vm,
 enum fit_code physical_check_resident(const struct model_vm *vm, const struct model_host *h,
                                       struct fit_refusal *ret)
 {
-    if (physical_memory_get_vm_resident_mib(vm) <= available_mib(h))
+    if (physical_memory_get_vm_arrival_mib(vm) <= available_mib(h))
         return FIT_OK;
     return physical_memory_set_shortage_refusal(vm, h, available_mib(h), ret);
 }

@@ -23,6 +23,8 @@ enum fit_code physical_check_resident(const struct model_vm *vm, const struct mo
 
 /* Returns the physical memory that the VM occupies outside huge pages, or 0 if it is unknown. */
 int64_t physical_memory_get_vm_resident_mib(const struct model_vm *vm);
+/* The same after a migration (model/arrival_memory.h). */
+int64_t physical_memory_get_vm_arrival_mib(const struct model_vm *vm);
 
 /* Returns the host's physical memory for VMs, given that its VMs now occupy resident_mib. Returns
  * INT64_MAX if the host does not overcommit memory, or if its memory use is unknown. */

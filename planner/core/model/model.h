@@ -262,6 +262,8 @@ struct model_vm {
     enum tri implicit_ht;             /* TRI_YES: its topology implies ht, which its CPU omits */
     int64_t hugepages_kib;            /* 0 or unknown: none */
     int64_t numa_nodes;               /* nodes it is bound to, 0 or unknown: none */
+    int64_t memory_growth_mib;        /* see arrival_memory.h */
+    const char *qemu;                 /* the version of its process; NULL: that of its host */
     struct model_device *devices;
     int n_devices;
     struct model_strings blockers;   /* model/blocker.h */

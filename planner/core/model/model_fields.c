@@ -489,6 +489,8 @@ static const struct field vm_fields[] = {
     {"max_downtime_ms", FIELD_FLOOR, VM(max_downtime_ms), NULL},
     {"paused_handover", FIELD_BOOL, VM(paused_handover), NULL},
     {"small_pages", FIELD_BOOL, VM(small_pages), NULL},
+    {"memory_growth_mib", FIELD_CEIL, VM(memory_growth_mib), NULL},
+    {"qemu", FIELD_STRING, VM(qemu), NULL},
     {"postcopy_allowed", FIELD_BOOL, VM(postcopy_allowed), NULL},
     {"last_move", FIELD_TIME, VM(last_move), NULL},
     {"previous_host", FIELD_STRING, VM(previous_host), NULL},

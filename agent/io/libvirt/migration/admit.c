@@ -9,6 +9,8 @@
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/disks.h"
+#include "planner/core/model/arrival_memory.h"
+#include "planner/core/model/metrics.h"
 #include "proto/codec.h"
 
 static void first_found(void *arg, const char *code, const char *message, const char *remedy)
@@ -111,13 +113,15 @@ static int admit_memory(const struct libvirt *lv, virConnectPtr conn,
     }
     if (host_memory(conn, libvirt_is_local(lv), &memory, err) < 0)
         return -(int)err->code;
-    return memory.available_mib >= memory_resident_mib(vm)
-               ? 0
-               : err_set(err, ERR_CAPACITY,
-                         "VM \"%s\" uses %llu MiB of memory, but only %llu MiB are available on "
-                         "the destination",
-                         vm->name, (unsigned long long)memory_resident_mib(vm),
-                         (unsigned long long)memory.available_mib);
+    int64_t needed_mib =
+        arrival_memory_mib(sat_signed(memory_resident_mib(vm)), METRIC_GET(vm, memory_growth_mib),
+                           sat_signed(vm->memory_mib));
+    if (needed_mib <= sat_signed(memory.available_mib))
+        return 0;
+    return err_set(err, ERR_CAPACITY,
+                   "VM \"%s\" uses %lld MiB of memory on arrival, but only %llu MiB are available "
+                   "on the destination",
+                   vm->name, (long long)needed_mib, (unsigned long long)memory.available_mib);
 }
 
 /* A shut off definition of the same VM, left by an earlier visit, is in nobody's way. */

@@ -267,12 +267,26 @@ static bool has_blocker_to_recheck(const struct observer *o, const struct known_
             state_is_blocked_by(vm, FIT_JOB_RUNS));
 }
 
+/* The VM may have started on a mount that was not known yet. */
+static bool may_predate_its_mount(const struct observer *o, const struct known_domain *k)
+{
+    const Skein__VmDetail *vm = k->description.xml.vm;
+    if (vm == NULL || k->described_in >= o->mounts_changed_in)
+        return false;
+    for (size_t i = 0; i < vm->n_disks; i++)
+        if (!vm->disks[i]->shared || vm->disks[i]->n_reads > 0)
+            return true;
+    return false;
+}
+
 static void update_need(const struct observer *o, struct known_domain *k)
 {
     if (!k->description.is_complete)
         raise_need(k, k->id == DOMAIN_INACTIVE ? DESCRIBE_NEW_INACTIVE : DESCRIBE_NEW_ACTIVE);
     if ((!o->facts->pools.far && disks_outdated(k->name, k->description.xml.vm, &k->stamp)) ||
         has_blocker_to_recheck(o, k))
+        raise_need(k, DESCRIBE_OUTDATED);
+    if (may_predate_its_mount(o, k))
         raise_need(k, DESCRIBE_OUTDATED);
     if (o->round - k->described_in >= ROUTINE_ROUNDS)
         raise_need(k, DESCRIBE_ROUTINE);

@@ -38,6 +38,25 @@ static int64_t read_huge_pools_kib(void)
     return at != NULL ? strtoll(at + sizeof key - 1, NULL, 10) : 0;
 }
 
+static char *list_shared_mounts(const char *mounts)
+{
+    struct buf list = {0};
+    for (struct probe_mount m; probe_mount_next(&mounts, &m);)
+        if (m.shared)
+            buf_addf(&list, "%s %s\n", m.source, m.target);
+    return buf_take(&list);
+}
+
+static bool have_shared_mounts_changed(const struct host_facts *facts)
+{
+    if (facts == NULL || facts->pools.far)
+        return false;
+    _cleanup_(freep) char *mounts = probe_mounts();
+    _cleanup_(freep) char *now = list_shared_mounts(or_empty(mounts));
+    _cleanup_(freep) char *before = list_shared_mounts(facts->pools.mounts);
+    return strcmp(now, before) != 0;
+}
+
 static int refresh_host(struct observer *o, virConnectPtr conn, struct err *err)
 {
     const struct libvirt *lv = o->lv;
@@ -63,6 +82,10 @@ static int refresh_host(struct observer *o, virConnectPtr conn, struct err *err)
     if (stamp != o->contents_stamp)
         o->facts_at = 0;
     o->contents_stamp = stamp;
+    if (have_shared_mounts_changed(o->facts)) {
+        o->facts_at = 0;
+        o->mounts_changed_in = o->round;
+    }
     if (o->facts != NULL && o->facts_at != 0 && now - o->facts_at < RESOURCE_PERIOD)
         return 0;
     _cleanup_(host_capability_drop) Skein__HostCapability *cap = CODEC_COPY(o->capability);

@@ -5,10 +5,11 @@
 #include "agent/io/libvirt/observe/observer.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "planner/core/model/arrival_memory.h"
 #include "proto/base/clock.h"
 #include "proto/base/tidy.h"
 
-#define QEMU_OWN_MIB 40ULL   /* the part of QEMU's resident memory that is not the guest's */
+#define SWAP_STEP_MIB 64     /* so that paging does not change every report */
 #define BUSY_AFTER_MS 300000 /* a shorter start or exit of a large VM is no finding */
 #define UNMEASURED_MAX 32    /* with more unmeasured VMs, the host's load would be understated */
 #define FINDINGS_MAX 64
@@ -154,7 +155,12 @@ static void fill_measurements(const struct measurements *m, Skein__VmDetail *vm)
     if (vm->hugepages_kib > 0 && vm->state != SKEIN__VM_STATE__VM_STOPPED)
         CODEC_SET(vm, memory_used_mib, vm->memory_mib);
     else if (m->rss_kib > 0)
-        CODEC_SET(vm, memory_used_mib, MAX(m->rss_kib >> 10, QEMU_OWN_MIB + 1) - QEMU_OWN_MIB);
+        CODEC_SET(vm, memory_used_mib, MAX(m->rss_kib >> 10, QEMU_OWN_MIB + 1ULL) - QEMU_OWN_MIB);
+    if (m->rss_kib > 0 && vm->hugepages_kib == 0) {
+        uint64_t swapped =
+            (m->load.swapped_mib + SWAP_STEP_MIB - 1) / SWAP_STEP_MIB * SWAP_STEP_MIB;
+        CODEC_SET(vm, memory_growth_mib, vm->small_pages ? vm->memory_mib : swapped);
+    }
     vm->has_cpu_used_millicores = m->cpu.known;
     vm->cpu_used_millicores = cpu_rate_millicores(&m->cpu);
     vm_load_fill(&m->load, vm);

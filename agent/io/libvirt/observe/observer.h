@@ -111,6 +111,7 @@ struct observer {
     struct host_load load;
     msec capability_at, facts_at;
     uint64_t contents_stamp;
+    uint64_t mounts_changed_in; /* the round that last found other shared mounts */
     int64_t huge_pools_kib;
     char **hung_pools;
     size_t n_hung_pools;

@@ -68,14 +68,26 @@ char *vm_load_cgroup(const char *text)
     return NULL;
 }
 
-static char *find_cgroup(const char *vm_name)
+static char *read_process_file(const char *vm_name, const char *file)
 {
     _cleanup_(freep) char *pid_file = xasprintf("/run/libvirt/qemu/%s.pid", vm_name);
     _cleanup_(freep) char *pid = probe_read_text(pid_file);
     if (pid == NULL)
         return NULL;
-    _cleanup_(freep) char *path = xasprintf("/proc/%ld/cgroup", strtol(pid, NULL, 10));
-    _cleanup_(freep) char *text = probe_read_text(path);
+    _cleanup_(freep) char *path = xasprintf("/proc/%ld/%s", strtol(pid, NULL, 10), file);
+    return probe_read_text(path);
+}
+
+uint64_t vm_load_parse_swapped_mib(const char *status)
+{
+    static const char key[] = "\nVmSwap:";
+    const char *at = status != NULL ? strstr(status, key) : NULL;
+    return at != NULL ? strtoull(at + strlen(key), NULL, 10) >> 10 : 0;
+}
+
+static char *find_cgroup(const char *vm_name)
+{
+    _cleanup_(freep) char *text = read_process_file(vm_name, "cgroup");
     return text != NULL ? vm_load_cgroup(text) : NULL;
 }
 
@@ -102,6 +114,9 @@ void vm_load_sample(struct vm_load *load, const virDomainStatsRecord *record, bo
     sample_disks(load, record, ask_qemu, now);
     const char *name = virDomainGetName(record->dom);
     _cleanup_(freep) char *cgroup = local && name != NULL ? find_cgroup(name) : NULL;
+    _cleanup_(freep) char *status =
+        local ? read_process_file(virDomainGetName(record->dom), "status") : NULL;
+    load->swapped_mib = vm_load_parse_swapped_mib(status);
     load->pressure_cpu = read_pressure(cgroup, "cpu");
     load->pressure_memory = read_pressure(cgroup, "memory");
     load->pressure_io = read_pressure(cgroup, "io");

@@ -13,6 +13,7 @@ struct vm_load {
     unsigned vcpus; /* that steal_ns counts */
     bool sampled;
     milli pressure_cpu, pressure_memory, pressure_io;
+    uint64_t swapped_mib;
     msec dirty_interval, dirty_due_at; /* both 0 before the first dirty rate measurement */
     bool has_dirty_rate;
     milli dirty_mib_s;
@@ -42,5 +43,8 @@ void vm_load_fill(const struct vm_load *load, Skein__VmDetail *vm);
 /* The VM's own cgroup according to the text of /proc/PID/cgroup, to be freed. NULL if the VM has no
  * cgroup v2 of its own. */
 char *vm_load_cgroup(const char *text);
+
+/* Reads the swapped memory from the text of /proc/PID/status, which may be NULL. */
+uint64_t vm_load_parse_swapped_mib(const char *status);
 
 #endif

@@ -10,6 +10,7 @@
 #include "agent/io/definition/needs.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/host/qemu_log.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
@@ -359,6 +360,8 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
         if (d->has_cpu_option)
             check_own_processor(dom, d->vm);
         drop_chosen(dom, &n);
+        if (!pools->far)
+            d->vm->qemu = qemu_log_read_version(virDomainGetName(dom));
         for (size_t i = 0; i < n.n_files; i++)
             describe_shared_file(home, pools, &n.files[i], d);
         needs_tell(&n, home, libvirt_name_file, pools, d->vm);

@@ -47,6 +47,23 @@ static void under_overcommit_the_used_memory_must_be_available(void **state _unu
            "big uses 2001 MiB of memory, but h2 has only 2000 MiB of physical memory available");
 }
 
+static void a_vm_counts_with_its_growth_and_its_qemu(void **state _unused_)
+{
+    expect(OVERCOMMITS, "'memory_mib':4096,'memory_used_mib':1000,'memory_growth_mib':900", NULL);
+    expect(OVERCOMMITS, "'memory_mib':4096,'memory_used_mib':1000,'memory_growth_mib':961",
+           "big would use 2001 MiB");
+    expect(OVERCOMMITS, "'memory_mib':2048,'memory_used_mib':9,'memory_growth_mib':2048",
+           "big would use 2088 MiB");
+}
+
+#define RESERVES "'memory':{'total_mib':2048,'used_mib':48,'reserved_mib':512,'overcommit':4}"
+
+static void the_hosts_reserve_stays_free(void **state _unused_)
+{
+    expect(RESERVES, "'memory_mib':4096,'memory_used_mib':1528", NULL);
+    expect(RESERVES, "'memory_mib':4096,'memory_used_mib':1537", "of physical memory available");
+}
+
 #define POOL "'memory':{'total_mib':8192},'hugepages':[{'size_kib':2048,'total':40,'free':40}]"
 #define BY_NODE POOL ",'offers':['free-pages:2048 0 8','free-pages:2048 1 32']"
 #define BOUND(mask) "'memory_mib':64,'hugepages_kib':2048,'needs':['node-pages:2048 " mask " 32']"
@@ -64,6 +81,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(under_overcommit_the_used_memory_must_be_available),
+        cmocka_unit_test(a_vm_counts_with_its_growth_and_its_qemu),
+        cmocka_unit_test(the_hosts_reserve_stays_free),
         cmocka_unit_test(huge_pages_must_be_free_on_the_bound_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

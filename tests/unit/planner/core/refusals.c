@@ -110,6 +110,8 @@ static const struct {
     {"", VMX("10.0.0", "10.2.0")},
     {"", VMX("9.10.0", "10.1.0")},
     {"", VMX("9.0.0", "11.3.0")},
+    {"", "{'v':{'qemu':'7.1.0'},'b':{'qemu':'7.1.9'}}"},
+    {"QEMU_OLDER", "{'v':{'qemu':'9.0.0'}}"},
     {"CPU_MODEL", "{'v':{'cpu_model':'EPYC','cpu_without':[]},'b':{'cpu':{'model':'Haswell',"
                   "'features':['avx'],'usable_models':[]}}}"},
     {"", "{'v':{'cpu_model':'EPYC-Milan','cpu_without':['aes'],'cpu_features':[]},"
