@@ -593,6 +593,23 @@ static void offer_wake(struct place_job *job, const struct place_policies *polic
                   json_deep_copy(json_object_get(policies->terms, "waking_policies"))));
 }
 
+/* The caller is about to connect to the host, so a host that is off is no answer. */
+static void answer_with_own_host(const struct model *m, const struct model_vm *vm, json_t *answer)
+{
+    const struct model_host *h = &m->hosts[vm->host];
+    if (h->state != HOST_STANDBY && h->state != HOST_OFFLINE) {
+        json_object_set_new(answer, "host", json_string(h->name));
+        json_object_set_new(answer, "hosts", json_pack("[s]", h->name));
+        return;
+    }
+    json_object_set_new(answer, "message",
+                        json_sprintf("VM %s exists on %s, which is %s", vm_label(vm), h->name,
+                                     h->state == HOST_STANDBY ? "in standby" : "unreachable"));
+    if (wake_host_may_be_woken(m, vm->host))
+        json_object_set_new(answer, "wake",
+                            json_pack("{s:[s], s:s}", "hosts", h->name, "host", h->name));
+}
+
 json_t *place_run(struct place_job *job, const struct place_policies *policies)
 {
     static const char *const kinds[] = {[PLACE_NEW] = "new",
@@ -608,8 +625,7 @@ json_t *place_run(struct place_job *job, const struct place_policies *policies)
             answer, "vm",
             json_pack("{s:s, s:s, s:s}", "name", vm_label(vm), "uuid", vm->id, "host", host));
         if (job->kind == PLACE_EXISTS) {
-            json_object_set_new(answer, "host", json_string(host));
-            json_object_set_new(answer, "hosts", json_pack("[s]", host));
+            answer_with_own_host(job->base, vm, answer);
             return answer;
         }
     }

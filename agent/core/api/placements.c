@@ -239,6 +239,16 @@ static void describe_placed(const struct api_context *c, const struct place_job 
     json_object_set_new(answer, "placed", placed);
 }
 
+/* The lookup of an existing VM reserves nothing, but it still needs the VM's host. */
+static bool may_wake_hosts(const struct waiting *w, const struct place_job *job)
+{
+    if (job->kind != PLACE_EXISTS)
+        return w->may_reserve && job->reserve_s > 0;
+    const json_t *seconds = json_object_get(w->request, "reserve_seconds");
+    bool is_dry_run = seconds != NULL && json_integer_value(seconds) == 0;
+    return w->may_reserve && !is_dry_run;
+}
+
 /* Takes answer. */
 static void reserve_and_answer(struct api_placements *p, struct api_context *c,
                                const struct place_job *job, json_t *answer)
@@ -260,7 +270,7 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
     for (size_t i = 0; i < n && seconds > 0; i++)
         reservations_block_host_standby(r, json_string_value(json_array_get(hosts, i)), 0);
     json_t *wake = json_object_get(answer, "wake");
-    if (json_is_object(wake) && w->may_reserve && job->reserve_s > 0)
+    if (json_is_object(wake) && may_wake_hosts(w, job))
         leader_wake_hosts_for_placement(c->duty, c->step, c->view, c->state, wake);
     describe_placed(c, job, n, answer);
     json_object_set_new(answer, "reserved_seconds", json_integer(0));

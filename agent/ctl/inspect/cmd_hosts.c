@@ -1,7 +1,9 @@
 /* skein hosts, skein vms: what is there. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/libvirt_uri.h"
 #include "agent/ctl/common/subject.h"
+#include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/inspect/fleet_view.h"
 #include "agent/ctl/inspect/measurements.h"
 #include "agent/ctl/orders/vm_holds.h"
@@ -180,7 +182,7 @@ static int find_item(const struct cli *cli, bool is_host, json_t **ret, struct e
 }
 
 struct show_args {
-    const char *since;
+    const char *since, *uri;
 };
 
 #define SINCE_OPTION(a)                                                                            \
@@ -217,18 +219,53 @@ CLI_COMMAND(cmd_host_show, struct show_args, a,
     return 0;
 }
 
+/* Prints nothing unless a tool can connect to the VM's host now. */
+static int print_uri(const struct cli *cli, const char *template, struct err *err)
+{
+    _cleanup_json_ json_t *vms = NULL, *hosts = NULL;
+    const json_t *vm;
+    if (cli_get(cli, "/v1/vms", &vms, err) < 0 || cli_get(cli, "/v1/hosts", &hosts, err) < 0 ||
+        vm_find_in(vms, cli->operands[0], &vm, err) < 0)
+        return -(int)err->code;
+    const char *name = text_of(vm, "name"), *host = text_of(vm, "host");
+    /* Without a leader, the agent may know only a definition that the VM has left behind. */
+    if (json_path_is_true(vms, "partial") && !json_path_equals(vm, "state", "running"))
+        return err_set(
+            err, ERR_UNAVAILABLE,
+            "the leader is not responding, so the host of VM %s is not known; try: skein status",
+            name);
+    const char *state = text_or(json_find_object_by_string(json_at(hosts, "hosts"), "name", host),
+                                "state", "offline");
+    if (strcmp(state, "standby") == 0)
+        return err_set(err, ERR_UNAVAILABLE, "VM %s is on %s, which is in standby; try: %s", name,
+                       host, SHELL("skein host wake %s", host));
+    if (strcmp(state, "offline") == 0)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "VM %s is on %s, which is unreachable; try: skein status", name, host);
+    _cleanup_(freep) char *uri = libvirt_uri_format(template, host);
+    puts(uri);
+    return 0;
+}
+
 CLI_COMMAND(cmd_vm_show, struct show_args, a,
-            (.name = "vm show", .formats = CLI_JSON, .min = 1, .max = 1),
-            "usage: skein vm show [--since TIME] [-o json] VM\n\n"
-            "Show a VM's host, state, load, tags and holds. VM is a name or a UUID.\n\n",
-            SINCE_OPTION(a),
+            (.name = "vm show", .formats = CLI_JSON | CLI_URI, .min = 1, .max = 1),
+            "usage: skein vm show [--since TIME] [-o json|uri] VM\n\n"
+            "Show a VM's host, state, load, tags and holds. VM is a name or a UUID.\n"
+            "With -o uri, print the libvirt URI of the VM's host, or fail if that host is off.\n\n",
+            SINCE_OPTION(a), LIBVIRT_URI_OPTION(a.uri),
             EXAMPLES("  skein vm show web1\n"
-                     "  skein vm show web1 --since 7d\n"))
+                     "  skein vm show web1 --since 7d\n"
+                     "  skein vm show web1 -o uri\n"))
 {
     _cleanup_json_ json_t *vm = NULL, *all = NULL, *holds = NULL;
     int64_t seconds = 0;
     if (measurements_parse_time("--since", a.since, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
+    if (cli->format == CLI_URI) {
+        if (libvirt_uri_choose_template(&a.uri, err) < 0)
+            return cli_usage(cli, "%s", err->msg);
+        return print_uri(cli, a.uri, err) < 0 ? cli_failed(err) : 0;
+    }
     if (find_item(cli, false, &vm, err) < 0 ||
         measurements_attach(cli, vm, "vm", text_of(vm, "uuid"), seconds, err) < 0)
         return cli_failed(err);

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/libvirt_uri.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/show/text.h"
@@ -18,7 +19,6 @@
 #include "proto/json_write.h"
 
 #define QUERY_MAX ((size_t)1 << 20) /* bytes of a Terraform query */
-#define URI_DEFAULT "qemu+ssh://{host}/system"
 
 struct place_args {
     const char *vcpus, *memory, *like, *xml, *name, *count, *n_plus, *reserve, *snapshot, *uri;
@@ -101,8 +101,6 @@ static const char *find_conflict(const struct place_args *a, const char *vm)
         return "--policy requires --snapshot; a running cluster uses its active policies";
     if (a->at != NULL && a->snapshot == NULL)
         return "--at requires --snapshot";
-    if (strstr(a->uri, "{host}") == NULL)
-        return "the URI template must contain {host}, as in " URI_DEFAULT;
     return NULL;
 }
 
@@ -167,12 +165,6 @@ static int read_query(struct place_args *a, struct arena *strings, struct err *e
 
 /* ---- the response ---- */
 
-static char *uri_of(const char *template, const char *host)
-{
-    const char *at = strstr(template, "{host}");
-    return xasprintf("%.*s%s%s", (int)(at - template), template, host, at + strlen("{host}"));
-}
-
 static void print_summary(const json_t *answer, const char *name)
 {
     _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
@@ -207,7 +199,7 @@ static void print_for_scripts(const struct cli *cli, const struct place_args *a,
     }
     JSON_EACH (item, hosts) {
         const char *host = json_string_value(item);
-        _cleanup_(freep) char *uri = uri_of(a->uri, host);
+        _cleanup_(freep) char *uri = libvirt_uri_format(a->uri, host);
         puts(cli->format == CLI_URI ? uri : host);
     }
 }
@@ -216,7 +208,7 @@ static int show(const struct cli *cli, const struct place_args *a, json_t *answe
 {
     bool for_scripts = a->terraform || cli->format == CLI_NAME || cli->format == CLI_URI;
     const char *host = text_at(answer, "host");
-    _cleanup_(freep) char *uri = host != NULL ? uri_of(a->uri, host) : NULL;
+    _cleanup_(freep) char *uri = host != NULL ? libvirt_uri_format(a->uri, host) : NULL;
     json_object_set_new(answer, "uri", uri != NULL ? json_string(uri) : json_null());
     int rc = placement_check(answer, for_scripts, err);
     if (for_scripts && rc == 0) {
@@ -262,10 +254,11 @@ static int ask_until_awake(const struct cli *cli, const json_t *request, json_t 
         _cleanup_json_ json_t *answer = TAKE_PTR(*ret);
         text_tidy_json(&answer);
         _cleanup_(freep) char *hosts = json_join(json_at(answer, "wake.hosts"), ", ");
+        const char *why = json_path_equals(answer, "kind", "exists")
+                              ? "The VM's host is off"
+                              : "No awake host has enough capacity";
         if (round == 0)
-            fprintf(stderr,
-                    "No awake host has enough capacity. Waiting for %s to wake from standby.\n",
-                    hosts);
+            fprintf(stderr, "%s. Waiting for %s to wake from standby.\n", why, hosts);
         sleep(POLL_S);
     }
 }
@@ -315,8 +308,7 @@ CLI_COMMAND(
     OPTION("--at TIME", a.at,
            "with --snapshot: consult the policies as of TIME, such as\n"
            "2026-11-22T01:30:00Z (default: the snapshot's time)"),
-    OPTION("--uri-template TEXT", a.uri,
-           "the libvirt URI of a host (SKEIN_URI_TEMPLATE; default:\n" URI_DEFAULT ")"),
+    LIBVIRT_URI_OPTION(a.uri),
     OPTION("--terraform", a.terraform,
            "act as a Terraform external data source: read the options as a JSON\n"
            "object from standard input, and print {host, hosts, uri}"),
@@ -340,9 +332,8 @@ CLI_COMMAND(
     if (a.list || a.release != NULL)
         return manage_reservations(cli, &a);
     const char *vm = cli->n_operands > 0 ? cli->operands[0] : NULL;
-    const char *uri = getenv("SKEIN_URI_TEMPLATE");
-    if (a.uri == NULL)
-        a.uri = uri != NULL && uri[0] != '\0' ? uri : URI_DEFAULT;
+    if (libvirt_uri_choose_template(&a.uri, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
     if (a.terraform && read_query(&a, &strings, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (find_conflict(&a, vm) != NULL)

@@ -228,6 +228,8 @@ static char *refusal_text(const json_t *answer)
     if (text_at(answer, "wake.plan") != NULL)
         buf_addf(&text, "; a plan to wake %s from standby has not finished; try: %s", sleepers,
                  SHELL("skein plan show %s", text_at(answer, "wake.plan")));
+    else if (sleeper != NULL && json_path_equals(answer, "kind", "exists"))
+        buf_addf(&text, "; try: %s", SHELL("skein host wake %s", sleeper));
     else if (sleeper != NULL)
         buf_addf(&text, "; it fits if you wake %s from standby; try: %s", sleepers,
                  SHELL("skein host wake %s", sleeper));

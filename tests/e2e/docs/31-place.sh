@@ -25,9 +25,9 @@ check "and knows its VMs" wait_until 30 guests_known 2
 echo hv1 >"$WORK/eye"
 
 cluster=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}
-cp -r "$REPO/deploy/ansible/lookup_plugins" "${0%.sh}.d/imported.xml" "$SIM_FOLDER"
+cp -r "$REPO/deploy/ansible/lookup_plugins" "${0%.sh}.d"/{imported.xml,place.yml} "$SIM_FOLDER"
 for host in hv1 hv2 hv3 hv4; do cp "${0%.sh}.d/node.xml" "$SIM_FOLDER/$host.xml"; done
-chmod -R a+rX "$SIM_FOLDER"/{lookup_plugins,*.xml}
+chmod -R a+rX "$SIM_FOLDER"/{lookup_plugins,*.xml,place.yml}
 terminal() {
     (cd "$SIM_FOLDER" && as_user env PATH="${SKEIN_BUILD:-$REPO/build}/bin:$PATH" SKEIN_KEY="$PEOPLE/admin.key" HOME="$SIM_FOLDER" \
         LC_ALL=C.UTF-8 SKEIN_SOCKET="$cluster/hosts/hv4/agent.sock" SKEIN_URI_TEMPLATE="test://$SIM_FOLDER/{host}.xml" \
@@ -104,14 +104,25 @@ check "and its plan is cancelled" terminal 'skein plan cancel --yes "$(cat pendi
 check "the rule is removed" terminal 'skein rule remove pair'
 check "a migration chooses its destination" step "skein migrate web1"
 check "and the VM has moved" runs_away_from web1 hv2
-check "virt-install creates a VM" prints "Domain creation completed" step "virt-install --connect"
-check "Ansible gets a host" prints "Create db3 on hv" step "ansible-playbook"
+check "virt-install creates a VM" prints "Domain creation completed" terminal \
+    "virt-install --connect \"\$(skein vm place --name web3 --vcpus 2 --memory-mib 2048 --network br0 --pool vms -o uri)\" --name web3 \
+        --vcpus 2 --memory 2048 --osinfo debian11 --import --disk vol=vms/web3.qcow2 --network bridge=br0 --graphics none --noautoconsole"
+check "Ansible gets a host" prints "Create db3 on hv" terminal "ansible-playbook -i localhost, place.yml"
 check "Ansible's lookup refuses a misspelt option" prints "has no option tag;" terminal \
     "sed 's/tags=/tag=/' place.yml >typo.yml && ! ansible-playbook -i localhost, typo.yml 2>&1"
 check "and reserves nothing in a dry run" terminal \
     "sed \"s/'db3',/'db4', dry_run=true,/\" place.yml >dry.yml && ansible-playbook -i localhost, dry.yml && skein place --list >placements.txt && ! grep db4 placements.txt"
-check "Terraform's protocol has a URI" prints '"uri": "test://' step "--terraform"
+query='{"name": "web4", "vcpus": "2", "memory_mib": "2048"}'
+check "Terraform's protocol has a URI" prints '"uri": "test://' terminal "skein vm place --terraform <<<'$query'"
 if [ -n "${SKEIN_TERRAFORM_PLUGINS-}" ]; then
+    install -m 644 /dev/stdin "$SIM_FOLDER/main.tf" <<'END'
+data "external" "web4" {
+  program = ["skein", "vm", "place", "--terraform"]
+  query   = { name = "web4", vcpus = 2, memory_mib = 2048, tags = "role=web,ha=shop", reserve = "10m" }
+}
+
+output "uri" { value = data.external.web4.result.uri }
+END
     check "Terraform gets a URI" prints 'uri = "test://' terminal \
         "terraform init -plugin-dir='$SKEIN_TERRAFORM_PLUGINS' && terraform apply -auto-approve -no-color"
 fi

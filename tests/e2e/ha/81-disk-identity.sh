@@ -3,7 +3,7 @@
 # and libvirt knows a VM's volumes after each kind of arrival.
 #
 # needs: lab
-# duration: 90
+# duration: 75
 # covers: agent/io/libvirt/storage/arrival agent/io/libvirt/storage/writers agent/core/ha/writers agent/core/ha/deleted
 # covers: agent/core/findings/replaced_vm agent/core/findings/duplicate_vm agent/io/hypervisor/start_gate
 set -eu
@@ -89,9 +89,10 @@ knows_volumes() {
     for pool in "${POOLS[@]}"; do virsh_on "$1" vol-name "/srv/shared/$pool/$2" || return 1; done
 }
 
+request_plan() { admin "$@" -o json >"$WORK/request"; }
+
 # carry_out COMMAND...: requests a plan, and approves it.
 carry_out() {
-    request_plan() { admin "$@" -o json >"$WORK/request"; }
     wait_until 30 request_plan "$@"
     skein_on hv1 plan approve --key "$PEOPLE/approver.key" --yes --wait=120 "$(jq -er .plan "$WORK/request")"
 }

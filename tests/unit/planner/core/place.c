@@ -231,6 +231,12 @@ static void test_existing_vms(void **state)
     expect(cluster, "{'vm':'local'}", NULL, "b; a=LOCAL_DISK c=LOCAL_DISK");
     expect(cluster, "{'vm':'db1'}", NULL, "c; a=HOST_IS_SOURCE");
     expect(cluster, "{" SMALL ",'name':'x'}", NULL, "b;");
+    expect("'hosts':[{'name':'b','state':'offline'}],'vms':[" VM("x", "b", 100, "") "]",
+           "{" SMALL ",'name':'x'}", NULL, ";");
+    expect("'hosts':[{'name':'b','state':'standby','power':{'can_wake':true},"
+           "'cpu':{'cores':16},'memory':{'total_mib':16000}}],"
+           "'vms':[{'name':'x','host':'b','state':'stopped'}]",
+           "{" SMALL ",'name':'x'}", NULL, "; {'hosts':['b'],'host':'b'}");
     expect(THREE_HOSTS ",'vms':[" VM("db1", "a", 5000, DB) "," VM("db2", "a", 5000, DB) "," VM(
                "x", "b", 100, "") "," VM("y", "c", 7000, "") "]," RULE("affinity", ""),
            "{'vm':'db1'}", NULL, "b; a=HOST_IS_SOURCE");
