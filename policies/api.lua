@@ -256,6 +256,8 @@ function Memory:pct() end
 ---@field reason string? the explanation for users, unless the state is "ok"
 ---@field zone string? the host's tag `cooling_zone`, or else its failure domain
 ---@field hot_air boolean a cooling failure affects the host
+---@field justifies "migrate"|"power_off"|"stop_vms" the most harmful action that an emergency may take on the host
+---@field probe_after number? the seconds in standby after which the host may wake to measure hot air again
 ---@field cpu_limit celsius the CPU temperature from which the host is overheating
 ---@field minutes_left number? the time until hot inlet air reaches its limit
 ---@field refill_cores number? the load that a host may take now, if it has overheated within the last hour
@@ -320,7 +322,7 @@ function Host:after(vm) end
 ---@return skein.Projection
 function Host:without(vm) end
 
----Return the history of "cpu.util", "cpu.psi", "mem.used" (MiB), "mem.psi", "io.psi", "temp.inlet", "temp.cpu" or "power.watts".
+---Return the history of "cpu.util", "cpu.psi", "mem.used" (MiB), "mem.psi", "io.psi", "temp.inlet", "temp.outlet", "temp.cpu" or "power.watts".
 ---@param what string
 ---@return skein.History
 function Host:history(what) end

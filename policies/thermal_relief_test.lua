@@ -353,7 +353,7 @@ test("a throttled host is relieved below its limit, and a host with a failed fan
     expect.move("vm1"):to("h3")
 end)
 
-local HOT_AIR <const> = { temperature = { inlet_celsius = 36 } }
+local HOT_AIR <const> = { temperature = { inlet_celsius = 40 } }
 local ASLEEP <const> = { state = "standby", temperature = unknown }
 local MARKED <const> = { power_policy = "thermal_relief" }
 
@@ -368,6 +368,13 @@ test("a failing rack is emptied and powered down, despite cooldowns and hourly l
     expect.standby("h1")
     expect.standby("h2")
     expect.actions(4)
+end)
+
+test("above a mere warning threshold, VMs leave but no host is powered down", function()
+    local warned = { temperature = { inlet_celsius = 36 } }
+    failing{ hosts = { h1 = warned, h2 = warned } }:run()
+    expect.moves(2)
+    expect.actions(2)
 end)
 
 test("the highest priority leaves first", function()
@@ -402,8 +409,8 @@ test("without a cool host, VMs are packed before any is stopped", function()
 end)
 
 test("then only marked VMs stop, the lowest priority first", function()
-    local voter = { voter = true, temperature = { inlet_celsius = 36, inlet_max_celsius = 45 } }
-    local rising = { ["temp.inlet"] = { 24, 24, 26, 28, 30, 32, 34, 36 } }
+    local voter = { voter = true, temperature = { inlet_celsius = 40, inlet_max_celsius = 45 } }
+    local rising = { ["temp.inlet"] = { 24, 24, 24, 24, 30, 32, 34, 36, 38 } }
     local world = failing{ hosts = { h1 = voter, h2 = voter, h3 = voter, h4 = voter }, vms = { vm1 = { priority = 1 } },
                            history = { every_s = 60, hosts = { h1 = rising, h2 = rising, h3 = rising, h4 = rising } } }
     world:run()
@@ -414,7 +421,7 @@ test("then only marked VMs stop, the lowest priority first", function()
 end)
 
 test("a plan that cannot stop all marked VMs also begins with the lowest priority", function()
-    local voter = { voter = true, temperature = { inlet_celsius = 36 } }
+    local voter = { voter = true, temperature = { inlet_celsius = 40 } }
     failing{ hosts = { h1 = voter, h2 = voter, h3 = voter, h4 = voter },
              vms = { vm2 = { tags = MARKED, priority = 90 }, vm3 = { tags = MARKED, priority = 10 } } }:params{ max_moves = 1 }:run()
     expect.shutdown("vm3")
@@ -424,11 +431,11 @@ end)
 test("a marked VM for which a cool host has capacity stops only in the last minutes", function()
     local function with_limit(celsius)
         local host = { voter = true, temperature = { inlet_celsius = 36, inlet_max_celsius = celsius } }
-        local rising = { ["temp.inlet"] = { 24, 30, 31, 32, 33, 34, 35 } }
+        local rising = { ["temp.inlet"] = { 24, 24, 24, 24, 30, 31, 32, 33, 34, 35 } }
         return failing{ hosts = { h1 = host, h2 = host }, history = { every_s = 60, hosts = { h1 = rising, h2 = rising } },
                         vms = { vm1 = { tags = MARKED, hold_until = "2026-11-22T01:32:00Z" }, vm2 = unknown } }
     end
-    with_limit(45):run()
+    with_limit(42):run()
     expect.reason("losing cooling")
     expect.actions(0)
     with_limit(39):run()
@@ -468,4 +475,6 @@ test("if a whole rack is powered down, one host wakes now and then to measure th
     since("2026-11-22T01:10:00Z"):run()
     expect.wake("h1")
     expect.actions(1)
+    since("2026-11-22T01:10:00Z"):with{ hosts = { h1 = { power = { wakes_24h = 1 } } } }:run()
+    expect.actions(0)
 end)

@@ -2,6 +2,7 @@
 #include "agent/core/execution/guest_check.h"
 #include "agent/core/fleet/history.h"
 #include "agent/core/node_priv.h"
+#include "agent/core/orders/tags.h"
 #include "planner/core/model/policy_text.h"
 #include "proto/codec.h"
 
@@ -204,6 +205,7 @@ static void send_detail(struct node *node, struct step *s)
 static void tell(struct node *node, struct step *s)
 {
     node->look_at = s->now.mono + LOOK_EVERY_MS;
+    view_apply_failure_domains(node->view, s->conf->settings);
     tell_everybody(node, s);
     /* What was important a moment ago may be followed by more, which is paced. */
     node->changed = s->now.mono - node->news.urgent_at < LOOK_EVERY_MS;
@@ -332,7 +334,8 @@ void node_observe_and_tell(struct node *node, struct step *s)
 {
     update_day_history(node);
     if (node->observing == 0 && s->now.mono >= node->observe_at) {
-        struct hv_job job = {.kind = HV_OBSERVE};
+        Skein__SensorSettings sensors = tags_get_sensor_settings(s->conf->settings, s->conf->host);
+        struct hv_job job = {.kind = HV_OBSERVE, .sensors = CODEC_COPY(&sensors)};
         if (strcmp(node->leader, s->conf->host) == 0)
             renew_sought(node, s);
         if (node->sought != NULL)

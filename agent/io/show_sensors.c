@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/core/orders/tags.h"
 #include "agent/io/config/devices.h"
+#include "agent/io/config/settings_file.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -27,6 +29,19 @@ static json_t *sensor_json(const struct sensor *s)
                      "counts", (int)s->counts, "why", s->why);
 }
 
+/* Uses the agent's stored copy of the settings, so that the agent need not be running. */
+static void apply_signed_settings(const struct config *config, struct sensors *sensors)
+{
+    _cleanup_(settings_freep) struct settings *settings = settings_new();
+    _cleanup_(freep) char *path = xasprintf("%s/" SETTINGS_FILE_NAME, config->state_dir);
+    struct err err;
+    msec base = 0;
+    if (settings_file_load(path, settings, &base, &err) < 0 && err.code != ERR_NOT_FOUND)
+        fprintf(stderr, "warning: the host's sensor tags are not applied: %s\n", err.msg);
+    Skein__SensorSettings tags = tags_get_sensor_settings(settings, config->host);
+    sensors_configure(sensors, &tags);
+}
+
 int show_sensors(const struct config *config, struct err *err)
 {
     struct sensors_conf conf = {.source = "hwmon", .bmc = {.bmc = "auto"}};
@@ -41,6 +56,8 @@ int show_sensors(const struct config *config, struct err *err)
     int rc = sensors_open(&conf, &sensors, err);
     if (rc < 0)
         return rc;
+    if (config != NULL)
+        apply_signed_settings(config, sensors);
     sensors_list(sensors, &list, &r);
     json_t *all = json_array();
     for (size_t i = 0; i < list.n; i++)
@@ -50,6 +67,7 @@ int show_sensors(const struct config *config, struct err *err)
                   "cpu_max_celsius", json_milli(r.cpu_max), "inlet_celsius", json_milli(r.inlet),
                   "inlet_max_celsius", json_milli(r.inlet_max), "outlet_celsius",
                   json_milli(r.outlet), "watts", json_milli(r.watts), "sensors", all);
+    json_object_set_new(doc, "inlet_critical_celsius", json_milli(r.inlet_critical));
     json_object_set_new(doc, "cpu_throttle_celsius", json_milli(r.cpu_throttle));
     json_object_set_new(doc, "fan_percent", json_milli(r.fan_percent));
     json_object_set_new(doc, "failed_parts",

@@ -118,7 +118,8 @@ static void protect_host(struct world *w, struct host *h, double seconds)
 {
     double into_band = 1 - (h->cpu_throttle - h->cpu) / THROTTLE_BAND_CELSIUS;
     h->throttled = THROTTLED_MOST * fmin(fmax(into_band, 0), 1);
-    bool is_too_hot = h->power == POWER_ON && h->inlet >= h->inlet_max + SHUTDOWN_ABOVE_INLET_MAX;
+    double shutdown = fmax(h->inlet_max + SHUTDOWN_ABOVE_INLET_MAX, h->inlet_critical);
+    bool is_too_hot = h->power == POWER_ON && h->inlet >= shutdown;
     h->overheated_seconds = is_too_hot ? h->overheated_seconds + seconds : 0;
     if (h->overheated_seconds < SHUTDOWN_SECONDS)
         return;

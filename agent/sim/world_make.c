@@ -258,6 +258,8 @@ static void copy_heat(const struct model_host *from, struct host *to)
 {
     to->inlet = known(from->inlet_celsius) ? real(from->inlet_celsius) : NAN;
     to->cpu = known(from->cpu_celsius) ? real(from->cpu_celsius) : NAN;
+    if (from->inlet_critical_celsius > 0)
+        to->inlet_critical = real(from->inlet_critical_celsius);
     if (known(from->inlet_max_celsius))
         to->inlet_max = real(from->inlet_max_celsius);
     if (known(from->cpu_max_celsius))

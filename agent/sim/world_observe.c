@@ -78,6 +78,8 @@ static Skein__HostSummary *observe_host(const struct host *h)
     CODEC_SET(s, inlet_max_millicelsius, shown(h->inlet_max, NAN));
     CODEC_SET(s, cpu_millicelsius, shown(h->cpu, h->cpu_held));
     CODEC_SET(s, cpu_max_millicelsius, shown(h->cpu_max, NAN));
+    if (h->inlet_critical > 0)
+        CODEC_SET(s, inlet_critical_celsius, (uint32_t)lround(h->inlet_critical));
     if (h->reports_throttle)
         CODEC_SET(s, cpu_throttle_celsius, (uint32_t)lround(h->cpu_throttle));
     if (h->fan <= FAILED_FAN)

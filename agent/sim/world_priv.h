@@ -89,7 +89,8 @@ struct host {
     double inlet_add, cpu_add;   /* commanded */
     double inlet_held, cpu_held; /* commanded; NAN: none */
     double inlet_max, cpu_max;
-    double cpu_throttle; /* the CPU slows down to stay at this temperature */
+    double inlet_critical; /* 0: the sensor reports none */
+    double cpu_throttle;   /* the CPU slows down to stay at this temperature */
     bool reports_throttle;
     double throttled;          /* the share of the demand that this takes away */
     bool lost_cooling;         /* its room or rack has */

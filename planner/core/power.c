@@ -34,6 +34,9 @@ static bool *find_awaited_hosts(const struct model *m)
 static bool may_sleep(const struct solve *x, const bool *awaited, int host)
 {
     const struct model_host *h = &x->l->m->hosts[host];
+    /* A host in hot air is not woken for load, so one wrong sensor would take its capacity away. */
+    if (h->thermal.air == THERMAL_AIR_HOT && h->thermal.justifies < THERMAL_POWER_OFF)
+        return false;
     return h->state == HOST_UP && (x->p->awake == NULL || !x->p->awake[host]) &&
            h->implausible == NULL && x->s->n_on[host] == 0 && h->standby_allowed == TRI_YES &&
            h->can_wake == TRI_YES && h->voter != TRI_YES && !awaited[host] &&
@@ -96,6 +99,8 @@ void power_add_emergency_standby(const struct model *m, const bool *wanted,
         bool can_return = h->standby_allowed == TRI_YES && h->can_wake == TRI_YES;
         bool must_stay_up = h->voter == TRI_YES || h->needed_for != NULL ||
                             text_is(model_tag(&h->tags, "standby"), "never");
+        if (h->thermal.justifies < THERMAL_POWER_OFF)
+            continue;
         if (!wanted[i] || h->state != HOST_UP || r->after[i].vms > 0 || !can_return ||
             must_stay_up || awaited[i])
             continue;

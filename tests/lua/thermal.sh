@@ -41,6 +41,34 @@ for moves in 10 400; do
         '[true,true,true,null,"vm399"]'
 done
 
+# The planner demands the evidence, also from a policy that asks for everything.
+cat >"$tmp/rash.lua" <<'END'
+local P = policy { name = "rash", api = 1, goal = "drain", class = "thermal" }
+function P.trigger() return true end
+function P.sources() return {} end
+function P.objective(c)
+    return { emergency = true, n_plus = 0, standby = c.hosts, stop = c.vms, wake = c.hosts:where{ state = "standby" } }
+end
+return P
+END
+# rash_plans ACTIONS FILTER: the action types of its plan for the edited snapshot
+rash_plans() {
+    edit hot-host rash 'def air(c): .temperature.inlet_celsius = c; del(.rules, .policies, .history) | .vms |= .[:1]
+        | .vms[0].tags.power_policy = "rash" | .hosts[] += {voter: false, power: {can_wake: true, standby_allowed: true}} | '"$2"
+    make rash "$tmp/rash.lua" "$tmp/rash.snapshot"
+    is rash '[.body.steps[].actions[].type] | unique | join(" ")' "$1"
+}
+rash_plans "" '.hosts[0] |= air(45)'
+rash_plans "" '.hosts[1] |= air(45)'
+rash_plans standby '.hosts[] |= air(39)'
+rash_plans "" '.hosts[] |= (air(39) | .voter = true)'
+rash_plans shutdown '.hosts[] |= (air(41) | .voter = true)'
+rash_plans "" '.hosts[] |= (air(41) | .temperature.inlet_critical_celsius = 47)'
+rash_plans "" '.hosts[] |= (air(41) | .tags.inlet_limit_celsius = "47")'
+sleeper='.hosts[1].observed_at = (.taken_at | fromdate - 2400 | todate) | .hosts[1] |= (air(41) | .state = "standby")'
+rash_plans wake "$sleeper | .hosts[1].power.wakes_24h = 1"
+rash_plans "" "$sleeper | .hosts[1].power.wakes_24h = 2"
+
 edit hot-host tied '.vms[0].blockers = ["a transient disk"]'
 "$skein" cooling --snapshot "$tmp/tied.snapshot" -o json >"$tmp/zones.json"
 is zones '[.zones[] | .zone, .fits, .stays[].vm] | @text' '["lab/r1",false,"web1","lab/r2",true,"lab/r3",true]'

@@ -184,6 +184,7 @@ static int check(const struct api_context *c, const struct trust_command *t, str
         json_dumpb(t->command, NULL, 0, JSON_COMPACT) > COMMAND_ENVELOPE_MAX)
         return err_set(err, ERR_LIMIT, "the command is larger than %u bytes", COMMAND_ENVELOPE_MAX);
     if (api_admit_without_proposal(c, t, family, err) < 0 ||
+        tags_require_admin_for_failure_domain(t, err) < 0 ||
         tags_check_command(state_gates(c->state), t, err) < 0)
         return -(int)err->code;
     return storage_require_admin_for_unlocked_tag(t, err);

@@ -51,8 +51,7 @@ static bool is_selected_by_name(const struct view_host *h, const char *item)
 
 static bool is_selected_by_domain(const struct view_host *h, const char *item)
 {
-    return failure_domain_is_within(
-        h->capability != NULL ? h->capability->failure_domain : h->failure_domain, item);
+    return failure_domain_is_within(view_get_failure_domain(h), item);
 }
 
 static void warn_of_unknown_hosts(const struct api_context *c, const char *name, const json_t *site,

@@ -1,7 +1,10 @@
 #include "agent/core/api/thermal_health.h"
 
 #include "agent/core/model/fleet_thermal.h"
+#include "agent/core/orders/tags.h"
 #include "proto/base/failure_domain.h"
+#include "proto/base/shell.h"
+#include "proto/json_read.h"
 
 /* All hosts in hot air form one incident. Its subject is constant, so that a failure that spreads
  * from a rack to its room causes no second notification. */
@@ -76,20 +79,58 @@ static void add_host_finding(json_t *health, enum check check, const struct view
     api_add_finding(health, check, host->name, api_text(text));
 }
 
-static void check_host(const struct view_host *host, const struct view_thermal *t,
-                       bool has_incident, json_t *health)
+/* Extends the remedy of the last finding by the command with which an operator overrules it. */
+static void suggest_tag(json_t *health, const char *purpose, const char *host, const char *tag)
+{
+    json_t *finding = json_array_get(health, json_array_size(health) - 1);
+    _cleanup_(freep) char *remedy = xasprintf("%s; %s: %s", text_of(finding, "remedy"), purpose,
+                                              SHELL("skein host tag %s %s", host, tag));
+    json_object_set_new(finding, "remedy", json_string(remedy));
+}
+
+static void check_parts(const struct settings *settings, const struct view_host *host,
+                        const char *state, json_t *health)
+{
+    const char *parts = host->summary->failed_parts;
+    if (parts == NULL)
+        return;
+    _cleanup_(freep) char *reason = xasprintf("%s failed", parts);
+    add_host_finding(health, CHECK_PART_FAILED, host, state, reason);
+
+    /* The new value replaces the tag, so it repeats what is already ignored. */
+    const char *ignored = tags_get(settings, TAG_HOST, host->name, TAG_SENSORS_IGNORE);
+    _cleanup_(freep) char *tag = xasprintf(TAG_SENSORS_IGNORE "=%s%s%s", or_empty(ignored),
+                                           ignored != NULL ? ", " : "", parts);
+    suggest_tag(health, "if the part is not in use", host->name, tag);
+}
+
+/* A doubted inlet sensor is also reported if the host's neighbours give it a worse state. */
+static void check_sensors(const struct view_host *host, const struct view_thermal *t,
+                          json_t *health)
+{
+    if (t->verdict.state != THERMAL_SUSPECT && !t->air.is_doubted)
+        return;
+    _cleanup_(freep) char *contradiction =
+        xasprintf("the inlet sensor reads %.0f °C, which other sensors contradict",
+                  thermal_units(t->air.celsius));
+    add_host_finding(health, CHECK_SENSOR_SUSPECT, host, thermal_state_names[t->verdict.state],
+                     t->verdict.state == THERMAL_SUSPECT ? t->reason : contradiction);
+    suggest_tag(health, "to ignore the sensor", host->name,
+                t->air.is_doubted ? TAG_SENSOR_INLET "=" TAG_NO_SENSOR
+                                  : TAG_SENSOR_CPU "=" TAG_NO_SENSOR);
+}
+
+static void check_host(const struct settings *settings, const struct view_host *host,
+                       const struct view_thermal *t, bool has_incident, json_t *health)
 {
     const char *state = thermal_state_names[t->verdict.state];
-    if (t->presence == THERMAL_RUNNING && host->summary->failed_parts != NULL) {
-        _cleanup_(freep) char *reason = xasprintf("%s failed", host->summary->failed_parts);
-        add_host_finding(health, CHECK_PART_FAILED, host, state, reason);
-    }
+    if (t->presence == THERMAL_RUNNING)
+        check_parts(settings, host, state, health);
+    check_sensors(host, t, health);
     if (t->verdict.air == THERMAL_AIR_HOT && has_incident)
         return;
     if (t->verdict.state == THERMAL_OVERHEATING)
         add_host_finding(health, CHECK_HOT_CPU, host, state, t->reason);
-    else if (t->verdict.state == THERMAL_SUSPECT)
-        add_host_finding(health, CHECK_SENSOR_SUSPECT, host, state, t->reason);
     else if (t->verdict.air == THERMAL_AIR_HOT || t->verdict.cause == THERMAL_BY_INLET)
         add_host_finding(health, CHECK_HOT_INLET, host, state, t->reason);
 }
@@ -111,6 +152,6 @@ void api_check_thermal(const struct api_context *c, json_t *health)
     FOR_EACH_VIEW_HOST (host, c->view) {
         const struct view_thermal *t = view_thermal_of(host, false);
         if (t != NULL)
-            check_host(host, t, has_incident, health);
+            check_host(c->step->conf->settings, host, t, has_incident, health);
     }
 }

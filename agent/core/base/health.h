@@ -115,15 +115,18 @@
     X(FEW_FILES, "warning", "an agent's open file limit is too low", "on @, run: skein doctor")    \
     X(COOLING_FAILURE, "error", "a rack or a room is losing its cooling",                          \
       "restore the cooling, and approve the evacuation if it is waiting (skein plan list); for "   \
-      "details, run: skein cooling")                                                               \
+      "details, run: skein cooling; to accept warmer air: skein host tag HOST "                    \
+      "inlet_limit_celsius=N")                                                                     \
     X(PART_FAILED, "warning", "a fan or a power supply has failed",                                \
       "replace the part; to empty the host first, run: skein drain @")                             \
     X(SENSOR_SUSPECT, "warning", "a temperature sensor is implausible",                            \
       "on @, run: skein sensors")                                                                  \
     X(HOT_INLET, "warning", "a host's inlet temperature is too high",                              \
-      "cool the room, or run: skein drain @")                                                      \
+      "cool the room, or run: skein drain @; to set another limit: skein host tag @ "              \
+      "inlet_limit_celsius=N; if the sensor is wrong: skein host tag @ sensors.inlet=none")        \
     X(HOT_CPU, "warning", "a host's CPU temperature is too high",                                  \
-      "approve a plan that moves VMs off the host (skein plan list), or run: skein drain @")       \
+      "approve a plan that moves VMs off the host (skein plan list), or run: skein drain @; to "   \
+      "set another limit: skein host tag @ cpu_limit_celsius=N")                                   \
     X(NO_TEMPERATURE, "info", "some hosts have no temperature sensor",                             \
       "on each of these hosts, run: skein sensors")                                                \
     X(HOST_SATURATED, "warning", "the VMs of a host lack CPU time or memory",                      \

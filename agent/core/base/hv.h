@@ -272,6 +272,8 @@ struct hv_job {
     struct fence_call *fence;   /* FENCE; likewise */
     Skein__ManagerFacts *facts; /* TELL; likewise */
     Skein__Sought *sought;      /* OBSERVE: files to look for, or NULL; likewise */
+    /* OBSERVE: replaces the sensor settings, unless it is NULL; owned by the job */
+    Skein__SensorSettings *sensors;
     /* The signed authorization of the job, which skein-hostd verifies again
      * (agent/hostd/guard.h). The job owns these members, and each may be NULL. */
     Skein__StartAction *action; /* the plan, its approvals and the permit */

@@ -4,6 +4,7 @@
 #include "agent/core/fleet/trend.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/fleet/vm_index.h"
+#include "agent/core/orders/tags.h"
 #include "planner/core/model/profile.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -50,11 +51,13 @@ struct entry {
     struct view_host host;
     char *name;                        /* owned */
     char *domain;                      /* owned; NULL: none */
+    char *signed_domain;               /* likewise; replaces `domain` */
     Skein__HostSummary *summary;       /* owned; NULL: none */
     Skein__HostCapability *capability; /* owned; NULL: none */
     Skein__HostDetail *detail;         /* owned: the VMs are its; NULL: none */
     msec *runs_since;                  /* owned, of each VM */
     struct vm_copy *copies;            /* its entries in the index */
+    msec settings_version;             /* from which signed_domain was read */
     unsigned known_speaks;             /* its protocol version, if it has sent no capability */
     struct stamp summary_stamp, detail_stamp;
     struct trend trend;
@@ -127,6 +130,7 @@ static void entry_free(struct view *view, struct entry *e)
     skein__host_detail__free_unpacked(e->detail, NULL);
     free(e->name);
     free(e->domain);
+    free(e->signed_domain);
     free(e->runs_since);
     free(e);
 }
@@ -226,7 +230,8 @@ static void load_look(struct view *view, struct moment now)
 static void set_domain(struct entry *e, const char *domain)
 {
     free(e->domain);
-    e->host.failure_domain = e->domain = is_nonempty(domain) ? xstrdup(domain) : NULL;
+    e->domain = is_nonempty(domain) ? xstrdup(domain) : NULL;
+    e->host.failure_domain = e->signed_domain != NULL ? e->signed_domain : e->domain;
 }
 
 /* Hosts that an earlier life knew, and that have not spoken up since this one began. */
@@ -240,7 +245,7 @@ static void miss_silent(struct view *view, struct moment now)
         struct entry *e = entry_get(view, json_string_value(json_object_get(o, "name")));
         e->host.heard_wall = json_integer_value(json_object_get(o, "heard_ms"));
         e->known_speaks = (unsigned)json_integer_value(json_object_get(o, "speaks"));
-        if (e->host.failure_domain == NULL)
+        if (e->domain == NULL)
             set_domain(e, json_string_value(json_object_get(o, "failure_domain")));
     }
     json_decref(TAKE_PTR(view->recalled));
@@ -426,13 +431,34 @@ void view_member(struct view *view, const char *host, const struct view_member *
     set_domain(e, member->failure_domain);
 }
 
-/* ---- thermal states ---- */
-
 static struct entry *entry_of(const struct view_host *host)
 {
     _Static_assert(offsetof(struct entry, host) == 0, "a host is its entry");
     return (struct entry *)host;
 }
+
+void view_apply_failure_domains(struct view *view, const struct settings *settings)
+{
+    msec version = settings_changed_at(settings);
+    for (size_t i = 0; i < view->n; i++) {
+        struct entry *e = view->entries[i];
+        if (e->settings_version == version)
+            continue;
+        e->settings_version = version;
+        free(e->signed_domain);
+        e->signed_domain = tags_copy_failure_domain(settings, e->name);
+        e->host.failure_domain = e->signed_domain != NULL ? e->signed_domain : e->domain;
+    }
+}
+
+const char *view_get_failure_domain(const struct view_host *host)
+{
+    if (entry_of(host)->signed_domain == NULL && host->capability != NULL)
+        return host->capability->failure_domain;
+    return host->failure_domain;
+}
+
+/* ---- thermal states ---- */
 
 struct view_thermal *view_thermal_of(const struct view_host *host, bool create)
 {
@@ -492,8 +518,8 @@ static json_t *host_kept(const struct view *view, const struct view_host *host, 
         json_object_set_new(o, "heard_ms", json_integer((heard + step / 2) / step * step));
     if (last_speaks(view, host->name) > 0)
         json_object_set_new(o, "speaks", json_integer(last_speaks(view, host->name)));
-    if (host->failure_domain != NULL)
-        json_object_set_new(o, "failure_domain", json_string(host->failure_domain));
+    if (entry_of(host)->domain != NULL)
+        json_object_set_new(o, "failure_domain", json_string(entry_of(host)->domain));
     return o;
 }
 

@@ -40,6 +40,15 @@ struct view_member {
 
 void view_member(struct view *view, const char *host, const struct view_member *member);
 
+struct settings;
+struct view_host;
+
+/* Lets the hosts' signed failure domains replace the reported ones. Cheap if nothing has changed.
+ */
+void view_apply_failure_domains(struct view *view, const struct settings *settings);
+/* Returns the signed failure domain, or else the last reported one, or NULL. */
+const char *view_get_failure_domain(const struct view_host *host);
+
 /* The hosts but this one (own), for the next life: {"hosts": [{"failure_domain", "gone",
  * "heard_ms", "name", "speaks"}]}; a new reference. heard_ms: wall, of those that live to some
  * minutes; absent: never. */

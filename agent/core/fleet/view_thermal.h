@@ -11,6 +11,7 @@ struct view_thermal {
     struct thermal_air air;
     enum thermal_presence presence;
     milli kept_baseline;
+    struct thermal_memory memory;
     milli evacuation_minutes; /* of all hot zones together */
     char *reason, *zone;      /* owned */
 };

@@ -400,7 +400,7 @@ static void wait_for_hosts(const struct drive *v)
 static const char *domain_of(const struct drive *v, const char *host)
 {
     const struct view_host *h = view_find(v->view, host);
-    const char *domain = h != NULL && h->capability != NULL ? h->capability->failure_domain : NULL;
+    const char *domain = h != NULL ? view_get_failure_domain(h) : NULL;
     return is_nonempty(domain) ? domain : host;
 }
 

@@ -240,11 +240,13 @@ static size_t count_possible_voters(const struct round *r)
 static bool shares_domain_with_voter(const struct round *r, const struct candidate *c)
 {
     const Skein__HostCapability *capability = get_capability(c->power);
-    for (size_t i = 0; capability != NULL && i < r->d->conf->n_voters; i++) {
+    const char *own = voter_safety_get_domain(view_find(r->view, c->power->host));
+    if (own == NULL && capability != NULL)
+        own = capability->failure_domain;
+    for (size_t i = 0; i < r->d->conf->n_voters; i++) {
         const struct view_host *voter = view_find(r->view, r->d->conf->voters[i]);
         const char *domain = voter_safety_get_domain(voter);
-        if (domain != NULL && text_is(capability->failure_domain, domain) &&
-            !voter_needs_replacement(r, voter->name))
+        if (domain != NULL && text_is(own, domain) && !voter_needs_replacement(r, voter->name))
             return true;
     }
     return false;

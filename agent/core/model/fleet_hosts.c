@@ -3,6 +3,7 @@
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/reported.h"
 #include "agent/core/model/snapshot.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/hosts.h"
@@ -186,8 +187,12 @@ static void set_sites(struct fleet_model *fleet, const struct settings *settings
 void fleet_apply_host_settings(struct fleet_model *fleet, const struct settings *settings,
                                const struct state *state, msec wall)
 {
-    FOR_EACH_FLEET_HOST (h, fleet)
+    FOR_EACH_FLEET_HOST (h, fleet) {
         fleet_set_signed_tags(fleet, &h->tags, settings, TAG_HOST, h->name);
+        _cleanup_(freep) char *domain = tags_copy_failure_domain(settings, h->name);
+        if (domain != NULL)
+            h->failure_domain = fleet_copy_text(fleet, domain);
+    }
     set_sites(fleet, settings, state, wall);
 }
 

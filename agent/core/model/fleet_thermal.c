@@ -24,6 +24,17 @@ static milli thousandths(bool is_known, uint32_t value)
     return is_known ? (milli)value * 1000 : QUANTITY_UNKNOWN;
 }
 
+/* The capability may be NULL. */
+static void read_inlet(const Skein__HostSummary *s, const Skein__HostCapability *c,
+                       const struct settings *settings, struct thermal_host *host)
+{
+    const char *tag = tags_get_effective(settings, TAG_HOST, host->name, c != NULL ? c->tags : NULL,
+                                         c != NULL ? c->n_tags : 0, TAG_INLET_LIMIT);
+    milli critical = thousandths(s->inlet_critical_celsius > 0, s->inlet_critical_celsius);
+    host->inlet = METRIC_GET(s, inlet_millicelsius);
+    host->inlet_limits = thermal_inlet_limits(METRIC_GET(s, inlet_max_millicelsius), critical, tag);
+}
+
 static void read_reports(const struct view_host *host, const struct settings *settings, msec mono,
                          struct thermal_host *ret)
 {
@@ -37,14 +48,17 @@ static void read_reports(const struct view_host *host, const struct settings *se
     ret->zone =
         tags_get_effective(settings, TAG_HOST, host->name, c->tags, c->n_tags, TAG_COOLING_ZONE);
     if (ret->zone == NULL)
-        ret->zone = c->failure_domain != NULL ? c->failure_domain : host->failure_domain;
+        ret->zone = view_get_failure_domain(host);
     ret->cpu = METRIC_GET(s, cpu_millicelsius);
     ret->cpu_throttle = thousandths(s->cpu_throttle_celsius > 0, s->cpu_throttle_celsius);
     ret->cpu_limit = thermal_cpu_limit(
         METRIC_GET(s, cpu_max_millicelsius), ret->cpu_throttle,
         tags_get_effective(settings, TAG_HOST, host->name, c->tags, c->n_tags, TAG_CPU_LIMIT));
-    ret->inlet = METRIC_GET(s, inlet_millicelsius);
-    ret->inlet_max = METRIC_GET(s, inlet_max_millicelsius);
+    read_inlet(s, c, settings, ret);
+    ret->outlet = METRIC_GET(s, outlet_millicelsius);
+    ret->ignores_inlet =
+        thermal_tag_disables_sensor(tags_get(settings, TAG_HOST, host->name, TAG_SENSOR_INLET));
+    ret->reading_age = host->summary != NULL ? mono - host->summary_mono : 0;
     ret->failed_parts = s->failed_parts;
     ret->fan_percent = thousandths(is_fresh && c->has_fan_percent, c->fan_percent);
     ret->throttled_percent =
@@ -56,7 +70,8 @@ static void read_reports(const struct view_host *host, const struct settings *se
 }
 
 /* Supplies what this agent has missed, because it started after the air had become hot. */
-static void recall_hot_air(const struct state *state, struct thermal_host *host)
+static void recall_hot_air(const struct state *state, const struct settings *settings, msec wall,
+                           struct thermal_host *host)
 {
     const Skein__HostStatus *status = state_host_status(state, host->name);
     if (status == NULL || !status->has_baseline_millicelsius)
@@ -66,8 +81,10 @@ static void recall_hot_air(const struct state *state, struct thermal_host *host)
     const Skein__HostDetail *last = state_power(state, host->name)->detail;
     if (host->presence != THERMAL_IN_STANDBY || host->inlet != QUANTITY_UNKNOWN || last == NULL)
         return;
-    host->inlet = METRIC_GET(last->summary, inlet_millicelsius);
-    host->inlet_max = METRIC_GET(last->summary, inlet_max_millicelsius);
+    read_inlet(last->summary, last->capability, settings, host);
+    msec observed_at = METRIC_GET(last->summary, observed_at_ms);
+    if (observed_at > 0)
+        host->reading_age = wall - observed_at;
 }
 
 static void store_result(const struct view_host *host, const struct thermal_host *result,
@@ -83,6 +100,7 @@ static void store_result(const struct view_host *host, const struct thermal_host
     record->verdict = result->verdict;
     record->verdict.reason = record->reason;
     record->air = result->air;
+    record->memory = result->memory;
     record->presence = result->presence;
     record->kept_baseline = thermal_baseline_to_keep(result);
     record->evacuation_minutes = evacuation_minutes;
@@ -106,7 +124,10 @@ void fleet_update_thermal(const struct view *view, const struct state *state, co
         view_read_series(view, host->name, "temp.cpu", s->now, &hosts[i].cpu_past);
         view_read_series(view, host->name, "temp.inlet", s->now, &hosts[i].inlet_past);
         view_read_series(view, host->name, "cpu.util", s->now, &hosts[i].util_past);
-        recall_hot_air(state, &hosts[i]);
+        view_read_series(view, host->name, "temp.outlet", s->now, &hosts[i].outlet_past);
+        if (earlier != NULL)
+            hosts[i].memory = earlier->memory;
+        recall_hot_air(state, settings, s->now.wall, &hosts[i]);
     }
     thermal_assess(hosts, n);
     milli evacuation_minutes = thermal_evacuation_minutes(hosts, n);

@@ -34,6 +34,8 @@ void fleet_set_summary(struct model_host *h, const Skein__HostSummary *s)
     if (s->has_cores)
         h->cores = (milli)s->cores * 1000;
     h->cpu_overcommit = METRIC_GET(s, cpu_overcommit_milli);
+    if (s->has_inlet_critical_celsius)
+        h->inlet_critical_celsius = (milli)s->inlet_critical_celsius * 1000;
     if (s->has_cpu_throttle_celsius)
         h->cpu_throttle_celsius = (milli)s->cpu_throttle_celsius * 1000;
     h->failed_parts = reported_text(s->failed_parts);

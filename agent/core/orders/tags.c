@@ -1,7 +1,9 @@
 #include "agent/core/orders/tags.h"
 
+#include "proto/base/failure_domain.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 const char *tags_get(const struct settings *settings, enum tag_kind kind, const char *id,
                      const char *key)
@@ -69,6 +71,43 @@ Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__Vm
         set_tag(copy, tags_key_of(&tags[i]), tags[i].value->setting);
     }
     return copy;
+}
+
+/* ---- tags that configure a host ---- */
+
+Skein__SensorSettings tags_get_sensor_settings(const struct settings *settings, const char *host)
+{
+    Skein__SensorSettings sensors = SKEIN__SENSOR_SETTINGS__INIT;
+    sensors.cpu = (char *)tags_get(settings, TAG_HOST, host, TAG_SENSOR_CPU);
+    sensors.inlet = (char *)tags_get(settings, TAG_HOST, host, TAG_SENSOR_INLET);
+    sensors.outlet = (char *)tags_get(settings, TAG_HOST, host, TAG_SENSOR_OUTLET);
+    sensors.watts = (char *)tags_get(settings, TAG_HOST, host, TAG_SENSOR_WATTS);
+    sensors.ignore = (char *)tags_get(settings, TAG_HOST, host, TAG_SENSORS_IGNORE);
+    return sensors;
+}
+
+char *tags_copy_failure_domain(const struct settings *settings, const char *host)
+{
+    const char *path = tags_get(settings, TAG_HOST, host, TAG_FAILURE_DOMAIN);
+    if (path == NULL)
+        return NULL;
+    _cleanup_(freep) char *setting = tag_setting(TAG_HOST, host, TAG_FAILURE_DOMAIN);
+    if ((settings_vote(settings, setting)->roles & TRUST_ADMIN) == 0)
+        return NULL;
+    return failure_domain_normalize(path);
+}
+
+int tags_require_admin_for_failure_domain(const struct trust_command *c, struct err *err)
+{
+    if ((c->roles & TRUST_ADMIN) != 0)
+        return 0;
+    JSON_EACH_MEMBER (setting, value, settings_command_values(c)) {
+        struct tag_key tag;
+        bool is_host_tag = tag_setting_parse(setting, &tag) && tag.kind == TAG_HOST;
+        if (is_host_tag && strcmp(tag.key, TAG_FAILURE_DOMAIN) == 0)
+            return err_set(err, ERR_DENIED, "only an admin may change the tag %s", tag.key);
+    }
+    return 0;
 }
 
 /* ---- approval rules ---- */

@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "agent/core/sensors/chips.h"
+#include "proto/base/names.h"
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 #define CELSIUS(n) ((milli)(n)*1000)
 
@@ -41,11 +43,31 @@ struct claim {
     const char *what;
 };
 
+/* A name can itself contain characters that are special in a pattern. */
+static bool matches(const char *pattern, const char *name)
+{
+    return strcasecmp(pattern, name) == 0 || fnmatch(pattern, name, FNM_CASEFOLD) == 0;
+}
+
 static bool is_named(const char *pattern, const struct sensor *s)
 {
     char name[256];
     snprintf(name, sizeof name, "%s/%s", s->chip, s->label);
-    return pattern != NULL && fnmatch(pattern, name, FNM_CASEFOLD) == 0;
+    return pattern != NULL && matches(pattern, name);
+}
+
+bool sensor_is_ignored(const struct sensor *s, const struct sensor_names *names)
+{
+    if (names == NULL || names->ignored == NULL)
+        return false;
+    json_t *patterns = names_split(names->ignored, NAMES_COMMAS);
+    bool is_ignored = false;
+    JSON_EACH (item, patterns) {
+        const char *pattern = json_string_value(item);
+        is_ignored |= is_named(pattern, s) || matches(pattern, s->label);
+    }
+    json_decref(patterns);
+    return is_ignored;
 }
 
 static struct claim claim_of(struct sensor *s, const struct sensor_names *names)
@@ -72,6 +94,13 @@ static milli limit_of(const struct sensor *s, const struct claim *claim)
         if (limits[i] >= places[s->place].limit_least && limits[i] <= places[s->place].limit_most)
             return limits[i];
     return QUANTITY_UNKNOWN;
+}
+
+static milli critical_limit_of(const struct sensor *s, const struct claim *claim)
+{
+    struct sensor without_warning = *s;
+    without_warning.max = QUANTITY_UNKNOWN;
+    return limit_of(&without_warning, claim);
 }
 
 /* The critical limit of a CPU's own sensor is where it throttles. A mainboard's limit is not. */
@@ -166,6 +195,8 @@ static void choose(struct sensor *sensors, const struct claim *claims, size_t n,
             limit = limit_of(s, &claims[i]);
             if (place == PLACE_CPU)
                 ret->cpu_throttle = throttle_of(s, &claims[i]);
+            if (place == PLACE_INLET)
+                ret->inlet_critical = critical_limit_of(s, &claims[i]);
         }
     }
     if (highest < n) {
@@ -185,6 +216,7 @@ void sensors_judge(struct sensor *sensors, size_t n, const struct sensor_names *
 {
     *ret = (struct sensors_reading){.inlet = QUANTITY_UNKNOWN,
                                     .inlet_max = QUANTITY_UNKNOWN,
+                                    .inlet_critical = QUANTITY_UNKNOWN,
                                     .outlet = QUANTITY_UNKNOWN,
                                     .cpu = QUANTITY_UNKNOWN,
                                     .cpu_max = QUANTITY_UNKNOWN,
@@ -194,6 +226,12 @@ void sensors_judge(struct sensor *sensors, size_t n, const struct sensor_names *
     _cleanup_(freep) struct claim *claims = xcalloc(n + 1, sizeof *claims);
     for (size_t i = 0; i < n; i++) {
         struct sensor *s = &sensors[i];
+        if (sensor_is_ignored(s, names)) {
+            s->place = PLACE_NONE;
+            s->counts = false;
+            s->why = "the host's tag sensors.ignore lists it";
+            continue;
+        }
         if (s->kind == SENSOR_PART) {
             judge_part(s, ret);
             continue;

@@ -34,15 +34,20 @@ struct sensor {
 };
 
 /* "CHIP/LABEL" with shell wildcards: what people say that a place's sensor is; NULL: as the table
- * has it. */
+ * has it. "none" matches no sensor. */
 struct sensor_names {
     const char *of[PLACE_N];
+    const char *ignored; /* patterns for CHIP/LABEL or LABEL, separated by commas; or NULL */
 };
+
+/* `names` may be NULL. */
+bool sensor_is_ignored(const struct sensor *sensor, const struct sensor_names *names);
 
 /* QUANTITY_UNKNOWN: no sensor tells. A place's limit is that of the sensor that gave its value. */
 struct sensors_reading {
     milli inlet, inlet_max, outlet, cpu, cpu_max, watts;
     bool watts_partly;     /* of processors or the board: the machine takes more */
+    milli inlet_critical;  /* inlet_max is the warning threshold, if the sensor has one */
     milli cpu_throttle;    /* the temperature at which the CPU throttles */
     milli fan_percent;     /* of the fastest fan */
     char failed_parts[96]; /* their labels, or "" */

@@ -190,8 +190,7 @@ const char *sites_of_host(const json_t *sites, const struct view *view, const ch
     const struct view_host *h = view_find(view, host);
     if (h == NULL)
         return sites_find(sites, host, NULL);
-    return sites_find(sites, host,
-                      h->capability != NULL ? h->capability->failure_domain : h->failure_domain);
+    return sites_find(sites, host, view_get_failure_domain(h));
 }
 
 /* ---- links ---- */

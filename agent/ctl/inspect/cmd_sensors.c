@@ -70,6 +70,9 @@ static void print_summary(const json_t *doc)
             printf(" - %s", lines[i].unknown);
         putchar('\n');
     }
+    if (json_is_number(json_at(doc, "inlet_critical_celsius")))
+        printf("%-11s inlet air of %.0f °C\n", "critical",
+               json_number_value(json_at(doc, "inlet_critical_celsius")));
     if (json_is_number(json_at(doc, "cpu_throttle_celsius")))
         printf("%-11s at %.0f °C\n", "throttling",
                json_number_value(json_at(doc, "cpu_throttle_celsius")));
@@ -126,20 +129,22 @@ CLI_COMMAND(
     "Show this machine's sensors, and which ones Skein uses for the CPU temperature, the air\n"
     "temperatures and the power draw. The agent does not have to be running.\n\n"
     "If several sensors are equally suitable, Skein uses the hottest. Implausible readings are\n"
-    "ignored. To choose another sensor, set sensors.cpu, sensors.inlet or sensors.outlet; see\n"
-    "skein-agent.conf(5).\n\n",
+    "ignored. To choose another sensor, set the host's tag sensors.cpu, sensors.inlet,\n"
+    "sensors.outlet or sensors.watts to its name. The tag sensors.ignore lists the sensors,\n"
+    "fans and power supplies that do not count.\n\n",
     OPTION("-c, --config FILE", config,
            "the agent's configuration (default: /etc/skein/agent.conf, if\n"
            "readable)"),
     HELP_TEXT("\n"
               "The JSON output has all sensors and the fields cpu_celsius, cpu_max_celsius, "
               "inlet_celsius,\n"
-              "inlet_max_celsius, outlet_celsius, cpu_throttle_celsius, fan_percent, failed_parts "
-              "and watts.\n"
+              "inlet_max_celsius, inlet_critical_celsius, outlet_celsius, cpu_throttle_celsius,\n"
+              "fan_percent, failed_parts and watts.\n"
               "A field is null if there is no sensor "
               "for it.\n"),
     EXAMPLES("  skein sensors\n"
-             "  skein sensors -o json | jq .cpu_celsius\n"))
+             "  skein sensors -o json | jq .cpu_celsius\n"
+             "  skein host tag hv1 'sensors.inlet=bmc/Front Panel Temp'\n"))
 {
     _cleanup_json_ json_t *doc = ask(config);
     if (doc == NULL)

@@ -177,6 +177,9 @@ static bool say_heat(struct why *w, const char *name, const json_t *host)
     if (state == NULL)
         return false;
     why_add_line(w, "%s is %s: %s.", name, state, reason);
+    if (text_is(state, "failing") && text_at(host, "thermal.justifies") == NULL)
+        why_add_line(w, "It is not powered off until two sensors show that its air is near the "
+                        "critical threshold.");
     if (json_path_equals(host, "thermal.air", "hot"))
         why_suggest_command(w, "skein cooling");
     return text_is(state, "overheating") || text_is(state, "failing");

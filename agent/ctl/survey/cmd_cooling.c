@@ -91,7 +91,8 @@ static void print_zones(const json_t *zones)
         {"INLET", .cell = inlet_cell, .right = true},
         {"IF ITS COOLING FAILS", .cell = survey_describe_evacuation}};
     if (json_array_size(zones) == 0) {
-        puts("No host has a zone. Set failure_domain in agent.conf, or the host tag cooling_zone.");
+        puts("No host has a zone. To set one, run: skein host tag HOST "
+             "failure_domain=dc1/room2/rack3");
         return;
     }
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);

@@ -7,6 +7,8 @@
 
 #include "agent/core/orders/settings.h"
 
+#define SETTINGS_FILE_NAME "cluster-settings"
+
 /* *base is the version in the main file, or 0. The caller keeps it between the calls. */
 
 /* Fails with ERR_NOT_FOUND if nothing is stored. */

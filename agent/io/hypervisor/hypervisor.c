@@ -78,6 +78,7 @@ int hypervisor_open_in(const struct hypervisor_program *program, const struct hy
     (*ret)->program = program;
     (*ret)->manager = conf->manager;
     (*ret)->power = conf->power;
+    (*ret)->sensors = (*ret)->ops != &hypervisor_none_ops ? conf->sensors : NULL;
     (*ret)->is_local_libvirt =
         strcmp((*ret)->ops->scheme, "libvirt") == 0 && conf->far_mounts == NULL;
     if ((*ret)->is_local_libvirt && conf->state_dir != NULL)
@@ -277,6 +278,8 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     struct err *err = &ret->err;
     switch (job->kind) {
     case HV_OBSERVE:
+        if (job->sensors != NULL && hv->sensors != NULL)
+            sensors_configure(hv->sensors, job->sensors);
         return call_observe(hv, job->sought, ret);
     case HV_LOOK:
         return ops->look(hv, move->uuid, &ret->seen, err);

@@ -133,6 +133,7 @@ struct hypervisor {
     const struct hypervisor_program *program;
     struct power_driver *power;      /* owned; hypervisor.c's */
     struct power_facts *power_facts; /* likewise */
+    struct sensors *sensors;         /* borrowed from the driver; or NULL */
     char host[HV_NAME_MAX];
     char migration_address[HV_NAME_MAX];
     struct manager_driver *manager; /* owned by hypervisor.c; NULL: none */

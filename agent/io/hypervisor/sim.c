@@ -159,6 +159,8 @@ static int sim_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv
         return unexpected(err);
     *ret = TAKE_PTR(reply->detail);
     reply->kind_case = SKEIN__SIM_REPLY__KIND__NOT_SET;
+    if (hv->sensors != NULL)
+        sensors_filter_simulated(hv->sensors, (*ret)->summary);
     (*ret)->summary->has_observed_at_ms = 1;
     (*ret)->summary->observed_at_ms = (uint64_t)clock_wall();
     *ret_clock = (struct hv_clock){.wall = (msec)(*ret)->summary->observed_at_ms,

@@ -51,7 +51,7 @@
       OTHER, KEPT("temp.inlet"), "skein_host_temperature_celsius", "sensor=\"inlet\"", 1)          \
     X(outlet_celsius, outlet_millicelsius, CELSIUS, temperature, outlet_celsius,                   \
       temp, outlet, "°C", "Temperature of this host, by sensor.",                                  \
-      OTHER, NOT_KEPT, "skein_host_temperature_celsius", "sensor=\"outlet\"", 1)                   \
+      OTHER, KEPT("temp.outlet"), "skein_host_temperature_celsius", "sensor=\"outlet\"", 1)        \
     X(cpu_celsius, cpu_millicelsius, CELSIUS, temperature, cpu_celsius, projected, temp.cpu, "°C", \
       "Temperature of this host, by sensor.",                                                      \
       OTHER, KEPT("temp.cpu"), "skein_host_temperature_celsius", "sensor=\"cpu\"", 1)              \

@@ -142,6 +142,7 @@ struct model_host {
     HOST_METRICS(METRIC_MEMBER)
     struct model_values external;
 
+    milli inlet_critical_celsius;         /* inlet_max_celsius can be a mere warning */
     milli cpu_throttle_celsius;           /* the temperature at which the CPU throttles */
     milli throttled_percent, fan_percent; /* of the time, and of the fastest fan's full speed */
     const char *failed_parts;             /* fans and power supplies, by name; or NULL */

@@ -52,6 +52,7 @@ static const struct field pressure_fields[] = {
 };
 
 static const struct field temperature_fields[] = {
+    {"inlet_critical_celsius", FIELD_CELSIUS, HOST(inlet_critical_celsius), NULL},
     {"cpu_throttle_celsius", FIELD_CELSIUS, HOST(cpu_throttle_celsius), NULL},
     {"throttled_percent", FIELD_MILLI, HOST(throttled_percent), NULL},
     {"fan_percent", FIELD_MILLI, HOST(fan_percent), NULL},
@@ -63,6 +64,8 @@ static const struct field thermal_fields[] = {
     {"state", FIELD_WORD, HOST(thermal.state), ONE_OF(thermal_state_names, THERMAL_OK)},
     {"cause", FIELD_WORD, HOST(thermal.cause), ONE_OF(thermal_cause_names, THERMAL_BY_NOTHING)},
     {"air", FIELD_WORD, HOST(thermal.air), ONE_OF(thermal_air_names, THERMAL_AIR_NORMAL)},
+    {"justifies", FIELD_WORD, HOST(thermal.justifies),
+     ONE_OF(thermal_action_names, THERMAL_MIGRATE)},
     {"reason", FIELD_STRING, HOST(thermal.reason), NULL},
     {"minutes_left", FIELD_MILLI, HOST(thermal.minutes_left), NULL},
     {"refill_cores", FIELD_MILLI, HOST(thermal.refill_cores), NULL},

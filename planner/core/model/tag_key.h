@@ -13,6 +13,16 @@
 /* The VM tag that names the only policy that may shut the VM down and start it. */
 #define TAG_POWER_POLICY "power_policy"
 
+/* Host tags that replace the keys of the same name in agent.conf. */
+#define TAG_FAILURE_DOMAIN "failure_domain"
+#define TAG_SENSOR_CPU "sensors.cpu"
+#define TAG_SENSOR_INLET "sensors.inlet"
+#define TAG_SENSOR_OUTLET "sensors.outlet"
+#define TAG_SENSOR_WATTS "sensors.watts"
+#define TAG_NO_SENSOR "none" /* a value of these four tags */
+/* The host tag that lists the sensors, fans and power supplies that do not count. */
+#define TAG_SENSORS_IGNORE "sensors.ignore"
+
 enum tag_kind { TAG_HOST, TAG_VM };
 
 struct tag_key {

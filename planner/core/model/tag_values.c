@@ -5,8 +5,10 @@
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/model/thermal_assess.h"
 #include "planner/core/model/way.h"
+#include "proto/base/failure_domain.h"
 #include "proto/base/quantity.h"
 #include "proto/base/texts.h"
+#include "proto/base/util.h"
 
 #define DAY_S 86400
 
@@ -60,6 +62,31 @@ static int check_migration(const char *key _unused_, const char *value, struct e
     return way_read(value, &(struct migration_choice){0}, err);
 }
 
+static int check_sensor(const char *key, const char *value, struct err *err)
+{
+    if (strcasecmp(value, TAG_NO_SENSOR) == 0 || strchr(value, '/') != NULL)
+        return 0;
+    return err_set(
+        err, ERR_INVALID,
+        "the tag %s must be none or CHIP/LABEL; to list a host's sensors, run on it: skein sensors",
+        key);
+}
+
+static int check_inlet_limit(const char *key, const char *value, struct err *err)
+{
+    if (thermal_parse_inlet_limit(value) != QUANTITY_UNKNOWN)
+        return 0;
+    return err_set(err, ERR_INVALID, "the tag %s must be a temperature from 27 to 70", key);
+}
+
+static int check_failure_domain(const char *key, const char *value, struct err *err)
+{
+    _cleanup_(freep) char *path = failure_domain_normalize(value);
+    if (path[0] != '\0')
+        return 0;
+    return err_set(err, ERR_INVALID, "the tag %s must be a path such as dc1/room2/rack3", key);
+}
+
 static const struct known_tag {
     const char *key;
     enum tag_kind kind;
@@ -68,6 +95,13 @@ static const struct known_tag {
     {"standby", TAG_HOST, check_standby},
     {"storage.served", TAG_HOST, check_served},
     {TAG_COOLING_ZONE, TAG_HOST, NULL},
+    {TAG_FAILURE_DOMAIN, TAG_HOST, check_failure_domain},
+    {TAG_INLET_LIMIT, TAG_HOST, check_inlet_limit},
+    {TAG_SENSOR_CPU, TAG_HOST, check_sensor},
+    {TAG_SENSOR_INLET, TAG_HOST, check_sensor},
+    {TAG_SENSOR_OUTLET, TAG_HOST, check_sensor},
+    {TAG_SENSOR_WATTS, TAG_HOST, check_sensor},
+    {TAG_SENSORS_IGNORE, TAG_HOST, NULL},
     {STORAGE_LOCAL_KEY, TAG_VM, storage_validate_setting_value},
     {STORAGE_UNLOCKED_KEY, TAG_VM, storage_validate_setting_value},
     {WAY_TAG, TAG_VM, check_migration},

@@ -33,16 +33,21 @@ enum thermal_air_state {
     THERMAL_AIR_HOT /* a cooling failure affects the host, whether it is up or in standby */
 };
 
+/* The responses to heat, by their harm. thermal_evidence.c has the evidence that each needs. */
+enum thermal_action { THERMAL_MIGRATE, THERMAL_POWER_OFF, THERMAL_STOP_VMS };
+
 /* By enum value, and terminated by NULL. */
 extern const char *const thermal_state_names[];
 extern const char *const thermal_cause_names[];
 extern const char *const thermal_air_names[];
+extern const char *const thermal_action_names[];
 
 struct thermal {
     enum thermal_state state;
     enum thermal_cause cause;
     enum thermal_air_state air;
-    const char *reason; /* NULL if the state is ok */
+    enum thermal_action justifies; /* the most harmful response that the evidence allows */
+    const char *reason;            /* NULL if the state is ok */
     bool is_assessed;   /* by thermal_assess(); false for a state that a snapshot states */
     milli minutes_left; /* until the inlet air reaches its limit, or QUANTITY_UNKNOWN */
     milli refill_cores; /* the load that a recovering host may take now, or QUANTITY_UNKNOWN */

@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "planner/core/model/tag_key.h"
+#include "planner/core/model/thermal_priv.h"
 #include "proto/base/format.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
@@ -15,8 +17,6 @@
 #define BELOW_THROTTLE_LEAST 3000
 #define BELOW_THROTTLE_USUAL 7000
 #define BELOW_THROTTLE_MOST 10000
-/* Turbo bursts throttle a healthy CPU for milliseconds. */
-#define THROTTLED_PERCENT 2000
 #define FULL_FAN_PERCENT 98000
 #define NEAR_LIMIT 5000
 #define IMPOSSIBLY_ABOVE_THROTTLE 10000
@@ -39,16 +39,32 @@ const char *const thermal_cause_names[] = {"none",     "sensor", "cpu",  "fans",
                                            "recovery", "inlet",  "zone", "last_reading", NULL};
 
 const char *const thermal_air_names[] = {"normal", "hot", NULL};
+const char *const thermal_action_names[] = {"migrate", "power_off", "stop_vms", NULL};
 
-milli thermal_parse_cpu_limit(const char *tag)
+static milli parse_celsius(const char *tag, double least, double most)
 {
     char *unit;
     double celsius = strtod(tag, &unit);
     unit += strspn(unit, " ");
     bool is_celsius = unit[0] == '\0' || strcasecmp(unit, "C") == 0 || strcmp(unit, "°C") == 0;
-    if (is_celsius && celsius >= 40 && celsius <= 125)
+    if (is_celsius && celsius >= least && celsius <= most)
         return (milli)(celsius * 1000);
     return QUANTITY_UNKNOWN;
+}
+
+milli thermal_parse_cpu_limit(const char *tag)
+{
+    return parse_celsius(tag, 40, 125);
+}
+
+milli thermal_parse_inlet_limit(const char *tag)
+{
+    return parse_celsius(tag, 27, 70);
+}
+
+bool thermal_tag_disables_sensor(const char *tag)
+{
+    return tag != NULL && strcasecmp(tag, TAG_NO_SENSOR) == 0;
 }
 
 milli thermal_cpu_limit(milli cpu_max, milli cpu_throttle, const char *tag)
@@ -90,7 +106,7 @@ struct thermal_range thermal_range_of(const struct thermal_series *series, size_
     return range;
 }
 
-static milli util_percent(const struct thermal_host *h)
+milli thermal_util_percent(const struct thermal_host *h)
 {
     if (h->used_cores == QUANTITY_UNKNOWN || h->cores <= 0)
         return QUANTITY_UNKNOWN;
@@ -135,7 +151,7 @@ static void check_recovery(struct thermal_host *h)
                   "the CPU reached %.0f °C within the last hour, so the host is refilled in steps",
                   thermal_units(peak));
     h->verdict.refill_cores = 0;
-    milli util = util_percent(h);
+    milli util = thermal_util_percent(h);
     if (util == QUANTITY_UNKNOWN || h->cpu >= h->cpu_limit - NEAR_LIMIT ||
         thermal_range_of(&h->cpu_past, THERMAL_SETTLE_MINUTES).highest >= h->cpu_limit)
         return;
@@ -148,11 +164,11 @@ static void check_recovery(struct thermal_host *h)
 /* Estimates the CPU's rise above the inlet air at full load. The rise follows the power. */
 static milli full_load_rise(const struct thermal_host *h)
 {
-    milli util = util_percent(h);
+    milli util = thermal_util_percent(h);
     if (h->presence != THERMAL_RUNNING || h->cpu == QUANTITY_UNKNOWN || util == QUANTITY_UNKNOWN)
         return QUANTITY_UNKNOWN;
     util = MAX(util, thermal_range_of(&h->util_past, COOL_DOWN_MINUTES).highest);
-    milli inlet = h->inlet != QUANTITY_UNKNOWN ? h->inlet : USUAL_INLET;
+    milli inlet = thermal_measures(h) ? h->inlet : USUAL_INLET;
     milli power = (milli)IDLE_POWER_PERCENT * 1000 + util * (100 - IDLE_POWER_PERCENT) / 100;
     return (h->cpu - inlet) * 100000 / power;
 }
@@ -170,6 +186,11 @@ static milli median_full_load_rise(const struct thermal_host *hosts, size_t n)
     return n_known > 0 ? rises[(n_known - 1) / 2] : 0;
 }
 
+bool thermal_fans_are_exhausted(const struct thermal_host *h)
+{
+    return h->fan_percent >= FULL_FAN_PERCENT && h->cpu >= h->cpu_limit - NEAR_LIMIT;
+}
+
 static void assess_cpu(struct thermal_host *h, milli median_rise)
 {
     if (h->throttled_percent >= THROTTLED_PERCENT)
@@ -183,14 +204,14 @@ static void assess_cpu(struct thermal_host *h, milli median_rise)
                       "the CPU is at %.1f °C, and its limit is %.1f °C", thermal_units(h->cpu),
                       thermal_units(h->cpu_limit));
     check_recovery(h);
-    if (h->fan_percent >= FULL_FAN_PERCENT && h->cpu >= h->cpu_limit - NEAR_LIMIT)
+    if (thermal_fans_are_exhausted(h))
         thermal_raise(h, THERMAL_STRAINED, THERMAL_BY_FANS,
                       "the CPU is at %.0f °C with the fans at full speed", thermal_units(h->cpu));
     if (full_load_rise(h) >= MAX((milli)POOR_FULL_LOAD_RISE, median_rise * 3 / 2))
         thermal_raise(h, THERMAL_STRAINED, THERMAL_BY_FANS,
                       "the CPU is at %.0f °C with only %.0f %% load, so it is cooled much worse "
                       "than on other hosts",
-                      thermal_units(h->cpu), thermal_units(util_percent(h)));
+                      thermal_units(h->cpu), thermal_units(thermal_util_percent(h)));
 }
 
 void thermal_assess(struct thermal_host *hosts, size_t n)

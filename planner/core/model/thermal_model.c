@@ -1,10 +1,14 @@
 #include "planner/core/model/thermal_model.h"
 
 #include "planner/core/model/json_scan.h"
+#include "planner/core/model/tag_key.h"
 #include "planner/core/model/thermal_assess.h"
 #include "proto/base/util.h"
 
 #define SAMPLE_MAX 1e6 /* keeps a sample within 32 bits */
+
+#define PROBE_FIRST_DELAY_MS ((msec)15 * 60000)
+#define PROBE_DOUBLINGS_MAX 4
 
 const char *host_cooling_zone(const struct model_host *h)
 {
@@ -21,6 +25,18 @@ milli host_cpu_limit(const struct model_host *h)
 const char *host_thermal_reason(const struct model_host *h)
 {
     return h->thermal.reason != NULL ? h->thermal.reason : "no reason is recorded";
+}
+
+msec host_probe_delay(const struct model_host *h)
+{
+    return PROBE_FIRST_DELAY_MS << MIN(MAX(h->wakes_24h, (int64_t)0), (int64_t)PROBE_DOUBLINGS_MAX);
+}
+
+bool host_may_probe_air(const struct model_host *h, msec now)
+{
+    if (h->state != HOST_STANDBY || h->thermal.air != THERMAL_AIR_HOT || h->observed_at <= 0)
+        return true;
+    return now >= h->observed_at + host_probe_delay(h);
 }
 
 int host_thermal_rank(const struct model_host *h)
@@ -71,6 +87,7 @@ static void read_history(const struct model *m, struct thermal_host *const *subj
         struct thermal_host *subject = subject_of[host];
         read_series(json_scan_find(member.value, "temp.cpu"), every_s, &subject->cpu_past);
         read_series(json_scan_find(member.value, "temp.inlet"), every_s, &subject->inlet_past);
+        read_series(json_scan_find(member.value, "temp.outlet"), every_s, &subject->outlet_past);
         read_series(json_scan_find(member.value, "cpu.util"), every_s, &subject->util_past);
     }
 }
@@ -82,25 +99,30 @@ static enum thermal_presence presence_of(const struct model_host *h)
     return h->state == HOST_OFFLINE ? THERMAL_ABSENT : THERMAL_RUNNING;
 }
 
-static struct thermal_host evidence_of(const struct model_host *h)
+static struct thermal_host evidence_of(const struct model_host *h, msec now)
 {
-    return (struct thermal_host){.name = h->name,
-                                 .zone = host_cooling_zone(h),
-                                 .presence = presence_of(h),
-                                 .cpu = h->cpu_celsius,
-                                 .cpu_limit = host_cpu_limit(h),
-                                 .cpu_throttle = h->cpu_throttle_celsius,
-                                 .inlet = h->inlet_celsius,
-                                 .inlet_max = h->inlet_max_celsius,
-                                 .throttled_percent = h->throttled_percent,
-                                 .fan_percent = h->fan_percent,
-                                 .failed_parts = h->failed_parts,
-                                 .cores = h->cores,
-                                 .used_cores = h->used_cores,
-                                 .used_mib = h->used_mib,
-                                 .migration_mbps =
-                                     h->migration_mbps > 0 ? h->migration_mbps : h->interface_mbps,
-                                 .earlier_baseline = QUANTITY_UNKNOWN};
+    bool has_age = h->observed_at > 0 && now > h->observed_at;
+    return (struct thermal_host){
+        .name = h->name,
+        .zone = host_cooling_zone(h),
+        .presence = presence_of(h),
+        .cpu = h->cpu_celsius,
+        .cpu_limit = host_cpu_limit(h),
+        .cpu_throttle = h->cpu_throttle_celsius,
+        .inlet = h->inlet_celsius,
+        .outlet = h->outlet_celsius,
+        .inlet_limits = thermal_inlet_limits(h->inlet_max_celsius, h->inlet_critical_celsius,
+                                             model_tag(&h->tags, TAG_INLET_LIMIT)),
+        .ignores_inlet = thermal_tag_disables_sensor(model_tag(&h->tags, TAG_SENSOR_INLET)),
+        .reading_age = has_age ? now - h->observed_at : 0,
+        .throttled_percent = h->throttled_percent,
+        .fan_percent = h->fan_percent,
+        .failed_parts = h->failed_parts,
+        .cores = h->cores,
+        .used_cores = h->used_cores,
+        .used_mib = h->used_mib,
+        .migration_mbps = h->migration_mbps > 0 ? h->migration_mbps : h->interface_mbps,
+        .earlier_baseline = QUANTITY_UNKNOWN};
 }
 
 static bool needs_assessment(const struct model_host *h)
@@ -121,7 +143,7 @@ void thermal_assess_model(struct model *m, struct arena *arena)
     for (int h = 0, next = 0; h < m->n_hosts; h++)
         if (needs_assessment(&m->hosts[h])) {
             subject_of[h] = &subjects[next++];
-            *subject_of[h] = evidence_of(&m->hosts[h]);
+            *subject_of[h] = evidence_of(&m->hosts[h], m->taken_at);
         }
     read_history(m, subject_of);
     thermal_assess(subjects, n);

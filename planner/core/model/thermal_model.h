@@ -13,6 +13,12 @@ const char *host_cooling_zone(const struct model_host *h); /* or NULL */
 milli host_cpu_limit(const struct model_host *h);
 const char *host_thermal_reason(const struct model_host *h); /* never NULL */
 
+/* Returns how long a host stays in standby before it wakes to measure whether the air is still hot.
+ */
+msec host_probe_delay(const struct model_host *h);
+/* Returns false if the host is in standby in hot air, and that delay has not yet passed. */
+bool host_may_probe_air(const struct model_host *h, msec now);
+
 /* Ranks the host as a destination, from 0 for a healthy host to 4 for a failing one. */
 int host_thermal_rank(const struct model_host *h);
 

@@ -219,8 +219,8 @@ static void l_fill_alerts(lua_State *L, const struct model_host *h)
 }
 
 const char *const api_thermal_fields[] = {
-    "state",        "cause",        "reason", "zone",      "hot_air", "cpu_limit",
-    "minutes_left", "refill_cores", "fan",    "throttled", NULL};
+    "state",        "cause", "reason",    "zone",      "hot_air",     "cpu_limit", "minutes_left",
+    "refill_cores", "fan",   "throttled", "justifies", "probe_after", NULL};
 
 static void l_push_thermal(lua_State *L, const struct model_host *h)
 {
@@ -229,6 +229,9 @@ static void l_push_thermal(lua_State *L, const struct model_host *h)
     l_put_text(L, "state", thermal_state_names[t->state]);
     l_put_text(L, "cause", thermal_cause_names[t->cause]);
     l_put_text(L, "reason", t->state != THERMAL_OK ? host_thermal_reason(h) : NULL);
+    l_put_text(L, "justifies", thermal_action_names[t->justifies]);
+    if (t->cause == THERMAL_BY_LAST_READING)
+        l_put_milli(L, "probe_after", host_probe_delay(h));
     l_put_text(L, "zone", host_cooling_zone(h));
     lua_pushboolean(L, t->air == THERMAL_AIR_HOT);
     lua_setfield(L, -2, "hot_air");

@@ -175,6 +175,8 @@ static int take_objective(struct evaluation *e, struct err *err)
         e->candidate[v] = e->candidate[v] || may_make_room(e, v);
     for (int v = 0; rc == 0 && e->objective.among != NULL && v < e->model->n_vms; v++)
         e->candidate[v] = e->candidate[v] && e->objective.among[e->model->vms[v].host];
+    if (e->objective.is_emergency)
+        evaluation_delay_probes(e);
     /* As in a drain, broken connections or a longer downtime are better than losing the VM. */
     if (e->objective.is_emergency)
         e->model->is_automatic = false;

@@ -85,6 +85,13 @@ void evaluation_limit_refills(struct evaluation *e)
             is_recovering(&m->hosts[h]) ? m->hosts[h].thermal.refill_cores : QUANTITY_UNKNOWN;
 }
 
+void evaluation_delay_probes(struct evaluation *e)
+{
+    for (int h = 0; e->objective.wake != NULL && h < e->model->n_hosts; h++)
+        if (!host_may_probe_air(&e->model->hosts[h], e->now))
+            e->objective.wake[h] = false;
+}
+
 int evaluation_finish_emergency(struct evaluation *e, struct err *err)
 {
     struct objective *o = &e->objective;

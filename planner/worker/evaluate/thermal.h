@@ -9,6 +9,9 @@
 void evaluation_exclude_hot_hosts(struct evaluation *e);
 void evaluation_limit_refills(struct evaluation *e);
 
+/* Removes the hosts from the objective's `wake` that have measured hot air too recently. */
+void evaluation_delay_probes(struct evaluation *e);
+
 /* Completes the search's result for an emergency with the objective's `standby`. Its `stop` and
  * `start` apply only if the plan would otherwise be empty. */
 int evaluation_finish_emergency(struct evaluation *e, struct err *err);

@@ -69,6 +69,12 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
         e->objective.start[v])
         return fit_refuse(ret, FIT_POLICY, "the objective lists %s in both `stop` and `start`",
                           name);
+    bool stops_for_heat = e->objective.is_emergency && vm->state == VM_RUNNING;
+    if (stops_for_heat && host->thermal.justifies < THERMAL_STOP_VMS)
+        return fit_refuse(ret, FIT_POLICY,
+                          "%s keeps running until two sensors show that the air of %s is near its "
+                          "critical threshold",
+                          name, host->name);
     if (vm->manager != NULL || vm->carried)
         return fit_refuse(ret, FIT_MANAGED, "only the manager of %s may stop or start it", name);
     if (vm->persistent == TRI_NO)

@@ -23,9 +23,17 @@ local function is_failing(host) return is_running(host) and thermal(host).state 
 local function inlet(host) return host.temp.inlet or 0 end
 local function can_wake(host) return host.state == "standby" and host.power.can_wake and host.tags.standby ~= "keep" end
 
+-- During an upgrade, a leader of version 0.5 does not know the newer fields of host.thermal.
+local function thermal_field(host, name, default)
+    local is_supported, value = pcall(function() return thermal(host)[name] end)
+    return is_supported and value or default
+end
+
+local function justifies(host) return thermal_field(host, "justifies", "migrate") end
+
 local function can_sleep(host)
     return host.state == "up" and host.power.can_wake and host.power.standby_allowed and not host.voter
-        and host.tags.standby ~= "never"
+        and host.tags.standby ~= "never" and justifies(host) ~= "migrate"
 end
 
 local function cannot_migrate(vm)
@@ -139,20 +147,8 @@ local function hosts_to_power_down(hosts, failing)
     return sleepers:where(function(h) return h.name ~= lookout.name end)
 end
 
--- One sensor that its neighbours contradict may be broken. That justifies migrations, but no shutdown.
-local function is_unconfirmed(hosts)
-    local function measures(h) return is_running(h) and h.temp.inlet ~= nil end
-    local witnesses = hosts:where(function(h) return measures(h) and is_hot(h) end)
-    if #witnesses ~= 1 then return false end
-    local host = witnesses[1]
-    if (host.temp.cpu or 0) >= thermal(host).cpu_limit then return false end
-    local others = host.failure_domain and host.neighbours or hosts
-    return others:any(function(h) return measures(h) and not is_hot(h) end)
-end
-
 -- Returns the marked VMs of the lowest priorities: at least a third of them, so that a few plans stop them all.
-local function vms_to_stop(c, hosts, refuges)
-    if is_unconfirmed(hosts) then return nil end
+local function vms_to_stop(c, refuges)
     local _, emptiest = refuges:max("mem.free")
     -- An obstacle such as a hold or a failed attempt can end in time for a migration.
     local function may_yet_leave(vm)
@@ -161,7 +157,7 @@ local function vms_to_stop(c, hosts, refuges)
     end
     local marked = c.vms:where(function(vm)
         return vm.tags.power_policy == c.policy and vm.state == "running" and vm.persistent ~= false
-            and vm.host ~= nil and is_failing(vm.host) and not may_yet_leave(vm)
+            and vm.host ~= nil and is_failing(vm.host) and justifies(vm.host) == "stop_vms" and not may_yet_leave(vm)
     end):sort_by("priority")
     if #marked == 0 then return nil end
     local highest = marked[(#marked + 2) // 3].priority
@@ -182,7 +178,7 @@ function M.evacuate(c)
     local sources = failing:where(has_vms)
     local refuges = hosts:where(function(h) return (h.state == "up" or can_wake(h)) and is_refuge(h) end)
     local o = {
-        urgent = c.hosts:where(is_hot), stop = vms_to_stop(c, hosts, refuges),
+        urgent = c.hosts:where(is_hot), stop = vms_to_stop(c, refuges),
         max_moves = math.min(math.max(#c.vms // 2, WAVE_LEAST), WAVE_MOST),
         host_cost = { cpu = function(percent) return percent ^ 2 end },
     }
@@ -230,7 +226,7 @@ function M.recover(c)
     -- such host that its BMC has powered off.
     local unwatched = sleepers:where(function(h) return thermal(h).cause == "last_reading" end)
     local probe = unwatched:where(function(h) return not h.neighbours:any{ state = "offline" } end):first()
-    if probe and (unwatched:min("age") or 0) >= PROBE_AFTER then
+    if probe and (unwatched:min("age") or 0) >= thermal_field(probe, "probe_after", PROBE_AFTER) then
         return task(("%s wakes to measure whether the cooling is back"):format(probe.name), {}, { wake = probe })
     end
 end

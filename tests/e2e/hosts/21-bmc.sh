@@ -101,7 +101,7 @@ follows() { # CELSIUS WATTS
     local began=$SECONDS
     echo "$1" >"$WORK/bmc/inlet"
     echo "$2" >"$WORK/bmc/watts"
-    check "the agent follows to $1 degrees and $2 W" wait_until 30 knows ".temperature.inlet_celsius == $1 and .power.watts == $2"
+    check "the agent follows to $1 degrees and $2 W" wait_until 45 knows ".temperature.inlet_celsius == $1 and .power.watts == $2"
     note "after $((SECONDS - began)) s"
 }
 

@@ -32,3 +32,7 @@ check "with its zone and temperature" prints "a: cooling failure on 2 hosts; the
 check "the guests leave without an approver" wait_until 90 eval 'guest_is web1 hv3 && guest_is db1 hv3'
 check "and keep running" eval 'beats_on web1 && beats_on db1'
 check "a new VM is not placed in the room" prints "hv1 is too hot" skein_on hv3 vm place --like web1 -o json
+
+check "another sensor is chosen" admin host tag hv1 'sensors.outlet=*/*inlet*'
+outlet_is() { skein_on hv3 hosts -o json | jq -e --argjson celsius "$1" '.hosts[0].temperature | ., .outlet_celsius == $celsius'; }
+check "and is read without a restart" wait_until 30 outlet_is 38

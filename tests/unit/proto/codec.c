@@ -80,6 +80,7 @@ static void a_summary_takes_200_bytes(void **state)
     s.inlet_millicelsius = s.inlet_max_millicelsius = s.outlet_millicelsius = 45000;
     s.cpu_millicelsius = s.cpu_max_millicelsius = 105000;
     s.cpu_throttle_celsius = 110;
+    s.inlet_critical_celsius = 70;
     s.has_trend_millicelsius_per_min = 0; /* no host sends it: each receiver computes it */
     s.power_milliwatts = 3000000;
     s.net_kbps = 200000000;

@@ -7,6 +7,7 @@
 #include "agent/core/base/health_report.h"
 #include "agent/core/orders/command_schema.h"
 #include "agent/core/orders/storage.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/sites/sites.h"
 #include "agent/io/certificates/renewer.h"
 #include "agent/io/certificates/trust_store.h"
@@ -24,8 +25,7 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 
-#define FILE_NAME "cluster-settings" /* contains secrets */
-#define FUTURE_MS ((msec)3600000)    /* a version further ahead comes from a wrong clock */
+#define FUTURE_MS ((msec)3600000) /* a version further ahead comes from a wrong clock */
 #define TEST_VERB "config-test"
 #define TESTS_MAX 2        /* at a time */
 #define TEST_MS 10000      /* for one receiver */
@@ -104,7 +104,7 @@ static bool compute(struct agent *a)
 
 static char *file_path(const struct agent *a)
 {
-    return xasprintf("%s/" FILE_NAME, a->config->state_dir);
+    return xasprintf("%s/" SETTINGS_FILE_NAME, a->config->state_dir);
 }
 
 /* changes is the message that updated the copy, or NULL. */
@@ -397,6 +397,7 @@ bool agent_settings_call(struct agent *a, uint64_t token, const Skein__ApiCall *
                                   call->body.len, clock_wall(), &c, &err);
     if (!tests && (rc < 0 || settings_check(&c, &err) < 0 ||
                    (storage_require_admin_for_unlocked_tag(&c, &err) == 0 &&
+                    tags_require_admin_for_failure_domain(&c, &err) == 0 &&
                     check_changes(a, settings_command_values(&c), &err) == 0)))
         return false;
     if (!tests || rc < 0 || start_test(a, token, &c, &err) < 0)

@@ -240,6 +240,11 @@ void bmc_read(struct bmc *b, struct sensor_list *list)
     bmc_parse(text, list);
 }
 
+msec bmc_get_response_time(const struct bmc *b)
+{
+    return b->answered;
+}
+
 void bmc_wait(struct bmc *b, msec patience)
 {
     msec until = clock_mono() + patience;

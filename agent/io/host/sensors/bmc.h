@@ -24,6 +24,8 @@ void bmc_free(struct bmc *bmc);                   /* NULL is fine; ends what ask
 /* Adds what it said last, if that is not old, and sees to it that it is asked again. Never blocks.
  */
 void bmc_read(struct bmc *bmc, struct sensor_list *list);
+/* Returns the monotonic time of the response that bmc_read() has used. */
+msec bmc_get_response_time(const struct bmc *bmc);
 /* Waits until it has answered once, or did not, at most so long. */
 void bmc_wait(struct bmc *bmc, msec patience);
 

@@ -27,13 +27,14 @@
 
 struct sensors {
     bool hwmon;
-    char *names[PLACE_N]; /* patterns or NULL */
-    pthread_mutex_t lock; /* holds what follows */
-    bool had[PLACE_N];    /* ever, or named */
-    bool incomplete;      /* at the last reading one of those was not there */
-    msec looked;          /* for chips, because of that; monotonic */
+    char *names[PLACE_N];            /* patterns or NULL */
+    pthread_mutex_t lock;            /* holds what follows */
+    Skein__SensorSettings *settings; /* or NULL */
+    bool had[PLACE_N];               /* ever */
+    bool incomplete;                 /* at the last reading one of those was not there */
+    msec looked;                     /* for chips, because of that; monotonic */
     struct steady cpu, inlet, outlet;
-    unsigned disks; /* HWMON_DISKS where one is named */
+    unsigned disks; /* HWMON_DISKS to read them even if none is named */
     struct patient chips;
     struct bmc *bmc;
     struct rapl rapl;
@@ -42,7 +43,7 @@ struct sensors {
     milli watts; /* at the last reading */
     bool partly; /* those are of a part of the machine */
     msec remembered;
-    struct counter_rate throttling;
+    struct throttle throttling;
     milli fan_percent, throttled_percent; /* at the last reading */
 };
 
@@ -50,12 +51,10 @@ static int take_name(struct sensors *s, enum sensor_place place, const char *tex
 {
     if (text == NULL || *text == '\0')
         return 0;
-    if (strchr(text, '/') == NULL)
+    if (strchr(text, '/') == NULL && strcasecmp(text, "none") != 0)
         return err_set(err, ERR_INVALID, "sensors.%s: \"%s\" must have the form \"CHIP/LABEL\"",
                        sensor_place_name(place), text);
     s->names[place] = xstrdup(text);
-    s->had[place] = true;
-    s->disks |= hwmon_is_disk(text) ? HWMON_DISKS : 0;
     return 0;
 }
 
@@ -108,6 +107,7 @@ void sensors_close(struct sensors *s)
     remember(s, 0);
     bmc_free(s->bmc);
     free(s->directory);
+    skein__sensor_settings__free_unpacked(s->settings, NULL);
     if (patient_done(&s->chips))
         hwmon_close();
     for (enum sensor_place p = PLACE_NONE; p < PLACE_N; p++)
@@ -115,8 +115,58 @@ void sensors_close(struct sensors *s)
     free(s);
 }
 
+void sensors_configure(struct sensors *s, const Skein__SensorSettings *settings)
+{
+    pthread_mutex_lock(&s->lock);
+    skein__sensor_settings__free_unpacked(s->settings, NULL);
+    s->settings = CODEC_COPY(settings);
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* The caller holds the lock while it uses the result. */
+static struct sensor_names get_names(const struct sensors *s)
+{
+    struct sensor_names names = {0};
+    if (s->settings != NULL) {
+        names.of[PLACE_CPU] = s->settings->cpu;
+        names.of[PLACE_INLET] = s->settings->inlet;
+        names.of[PLACE_OUTLET] = s->settings->outlet;
+        names.of[PLACE_WATTS] = s->settings->watts;
+        names.ignored = s->settings->ignore;
+    }
+    for (enum sensor_place p = PLACE_CPU; p < PLACE_N; p++)
+        if (names.of[p] == NULL)
+            names.of[p] = s->names[p];
+    return names;
+}
+
+static bool is_switched_off(const struct sensor_names *names, enum sensor_place place)
+{
+    return names->of[place] != NULL && strchr(names->of[place], '/') == NULL;
+}
+
+void sensors_filter_simulated(struct sensors *s, Skein__HostSummary *summary)
+{
+    protobuf_c_boolean *const has[PLACE_N] = {[PLACE_CPU] = &summary->has_cpu_millicelsius,
+                                              [PLACE_INLET] = &summary->has_inlet_millicelsius,
+                                              [PLACE_OUTLET] = &summary->has_outlet_millicelsius,
+                                              [PLACE_WATTS] = &summary->has_power_milliwatts};
+    pthread_mutex_lock(&s->lock);
+    struct sensor_names names = get_names(s);
+    for (enum sensor_place p = PLACE_CPU; p < PLACE_N; p++) {
+        const struct sensor sensor = {.chip = "sim", .label = sensor_place_name(p)};
+        if (is_switched_off(&names, p) || sensor_is_ignored(&sensor, &names))
+            *has[p] = false;
+    }
+    const struct sensor part = {.chip = "sim", .label = summary->failed_parts};
+    if (part.label != NULL && sensor_is_ignored(&part, &names))
+        free(TAKE_PTR(summary->failed_parts));
+    pthread_mutex_unlock(&s->lock);
+}
+
 /* What was named, or was there before, and now tells nothing: worth another look for its chip. */
-static void note_missing(struct sensors *s, const struct sensors_reading *r)
+static void note_missing(struct sensors *s, const struct sensor_names *names,
+                         const struct sensors_reading *r)
 {
     const milli now[PLACE_N] = {[PLACE_CPU] = r->cpu,
                                 [PLACE_INLET] = r->inlet,
@@ -125,27 +175,30 @@ static void note_missing(struct sensors *s, const struct sensors_reading *r)
     s->incomplete = false;
     for (enum sensor_place p = PLACE_CPU; p < PLACE_N; p++) {
         s->had[p] = s->had[p] || now[p] != QUANTITY_UNKNOWN;
-        s->incomplete = s->incomplete || (s->had[p] && now[p] == QUANTITY_UNKNOWN);
+        bool is_expected = (s->had[p] || names->of[p] != NULL) && !is_switched_off(names, p);
+        s->incomplete = s->incomplete || (is_expected && now[p] == QUANTITY_UNKNOWN);
     }
 }
 
 /* Locked. */
 static void read_now(struct sensors *s, struct sensor_list *list, struct sensors_reading *ret)
 {
-    struct sensor_names names;
+    struct sensor_names names = get_names(s);
+    unsigned disks = s->disks;
     msec now = clock_mono();
     bool look = s->incomplete && now - s->looked >= RESCAN_FAILING;
     for (enum sensor_place p = PLACE_NONE; p < PLACE_N; p++)
-        names.of[p] = s->names[p];
+        if (names.of[p] != NULL && hwmon_is_disk(names.of[p]))
+            disks = HWMON_DISKS;
     if (look)
         s->looked = now;
     if (s->hwmon) {
-        patient_read(&s->chips, hwmon_read, s->disks | (look ? HWMON_RESCAN : 0), list);
+        patient_read(&s->chips, hwmon_read, disks | (look ? HWMON_RESCAN : 0), list);
         bmc_read(s->bmc, list);
         rapl_read(&s->rapl, POWERCAP, now, list);
     }
     sensors_judge(list->items, list->n, &names, ret);
-    note_missing(s, ret);
+    note_missing(s, &names, ret);
 }
 
 void sensors_list(struct sensors *s, struct sensor_list *list, struct sensors_reading *ret)
@@ -163,15 +216,28 @@ void sensors_list(struct sensors *s, struct sensor_list *list, struct sensors_re
     pthread_mutex_unlock(&s->lock);
 }
 
+/* One response of a BMC is used many times, but a leap counts only if a later response repeats it.
+ */
+static msec measured_at(struct sensors *s, const struct sensor_list *list, enum sensor_place place,
+                        msec now)
+{
+    for (size_t i = 0; s->bmc != NULL && i < list->n; i++) {
+        const struct sensor *item = &list->items[i];
+        if (item->counts && item->place == place && strcmp(item->chip, "bmc") == 0)
+            return bmc_get_response_time(s->bmc);
+    }
+    return now;
+}
+
 void sensors_read(struct sensors *s, struct sensors_reading *ret)
 {
     struct sensor_list list = {0};
     pthread_mutex_lock(&s->lock);
     read_now(s, &list, ret);
     msec now = clock_mono();
-    ret->cpu = steady_step(&s->cpu, ret->cpu, now);
-    ret->inlet = steady_step(&s->inlet, ret->inlet, now);
-    ret->outlet = steady_step(&s->outlet, ret->outlet, now);
+    ret->cpu = steady_step(&s->cpu, ret->cpu, measured_at(s, &list, PLACE_CPU, now));
+    ret->inlet = steady_step(&s->inlet, ret->inlet, measured_at(s, &list, PLACE_INLET, now));
+    ret->outlet = steady_step(&s->outlet, ret->outlet, measured_at(s, &list, PLACE_OUTLET, now));
     s->watts = ret->watts;
     s->partly = ret->watts_partly;
     s->fan_percent = ret->fan_percent;
@@ -234,6 +300,8 @@ void sensors_tell(const struct sensors_reading *r, Skein__HostSummary *s)
         *fields[i].has = fields[i].value != QUANTITY_UNKNOWN;
         *fields[i].at = *fields[i].has ? (int32_t)fields[i].value : 0;
     }
+    if (r->inlet_critical > 0)
+        CODEC_SET(s, inlet_critical_celsius, (uint32_t)(r->inlet_critical / 1000));
     if (r->cpu_throttle > 0)
         CODEC_SET(s, cpu_throttle_celsius, (uint32_t)(r->cpu_throttle / 1000));
     if (r->failed_parts[0] != '\0')

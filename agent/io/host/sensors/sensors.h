@@ -24,6 +24,11 @@ struct sensors; /* opaque */
 /* Chips may appear and vanish later: none at all is no error. */
 int sensors_open(const struct sensors_conf *conf, struct sensors **ret, struct err *err);
 void sensors_close(struct sensors *sensors); /* NULL is fine */
+/* Applies the host's signed settings, which take precedence over the names in sensors_conf. */
+void sensors_configure(struct sensors *sensors, const Skein__SensorSettings *settings);
+/* Applies these settings to a simulated host, whose sensors are "sim/inlet", "sim/cpu" and so on.
+ */
+void sensors_filter_simulated(struct sensors *sensors, Skein__HostSummary *summary);
 /* Without the spikes that earlier readings show to be such. */
 void sensors_read(struct sensors *sensors, struct sensors_reading *ret);
 /* Into what a host says of itself; what is not known is absent there. */

@@ -6,7 +6,14 @@
 
 #define THROTTLE_CPU_DIRECTORY "/sys/devices/system/cpu"
 
-/* Returns the mean over all CPUs in thousandths of a percent, or QUANTITY_UNKNOWN. */
-milli throttle_read_percent(struct counter_rate *rate, const char *cpu_directory, msec now);
+#define THROTTLE_PACKAGES_MAX 32
+
+/* Initialise it with {0}. */
+struct throttle {
+    struct counter_rate packages[THROTTLE_PACKAGES_MAX];
+};
+
+/* Returns the share of the worst package in thousandths of a percent, or QUANTITY_UNKNOWN. */
+milli throttle_read_percent(struct throttle *throttle, const char *cpu_directory, msec now);
 
 #endif

@@ -104,6 +104,7 @@ static struct hv_job full_job(unsigned number)
                          .fence = xmemdup(&call, sizeof call),
                          .facts = codec_new_message(&skein__manager_facts__descriptor),
                          .sought = codec_new_message(&skein__sought__descriptor),
+                         .sensors = codec_new_message(&skein__sensor_settings__descriptor),
                          .address_seal = xstrdup("seal")};
     if (number == HOSTD_OP(DESCRIBE) || number == HOSTD_OP(STORE_GATE))
         job.definition = xstrdup("two\nlines");

@@ -28,7 +28,8 @@ static int set_up(void **state _unused_)
                                          .cpu_limit = 89000,
                                          .cpu_throttle = 97000,
                                          .inlet = 22000,
-                                         .inlet_max = 42000,
+                                         .outlet = UNKNOWN,
+                                         .inlet_limits = {.warning = 42000, .critical = 42000},
                                          .fan_percent = 60000,
                                          .cores = 40000,
                                          .used_cores = 32000,
@@ -149,16 +150,114 @@ static void a_host_that_wakes_in_a_hot_room_is_hot(void **state _unused_)
     assert_int_equal(verdict_of(3).air, THERMAL_AIR_HOT);
 }
 
-static void a_failure_outlasts_the_history_but_a_warm_room_is_none(void **state _unused_)
+static void a_failure_outlasts_the_history_until_the_air_is_steady(void **state _unused_)
 {
     warm_room(14);
     verdict_of(0);
     milli baseline = thermal_baseline_to_keep(&hosts[0]);
     for (size_t i = 0; i < ROOM_B; i++)
-        fill(&hosts[i].inlet_past, hosts[i].inlet);
+        fill(&hosts[i].inlet_past, hosts[i].inlet - 2500);
     assert_int_equal(verdict_of(0).state, THERMAL_OK);
-    hosts[0].earlier_baseline = baseline;
+    hosts[0].earlier_baseline = hosts[1].earlier_baseline = baseline;
     assert_int_equal(verdict_of(0).air, THERMAL_AIR_HOT);
+    fill(&hosts[0].inlet_past, hosts[0].inlet);
+    for (size_t i = 0; i < THERMAL_SAMPLES; i += 2)
+        hosts[0].inlet_past.values[i] = THERMAL_NO_SAMPLE;
+    assert_int_equal(verdict_of(0).state, THERMAL_OK);
+}
+
+static void expect_limits(struct thermal_limits limits, milli warning, milli critical)
+{
+    assert_int_equal(limits.warning, warning);
+    assert_int_equal(limits.critical, critical);
+}
+
+static void inlet_thresholds_are_separate_and_bounded(void **state _unused_)
+{
+    expect_limits(thermal_inlet_limits(37000, 40000, NULL), 37000, 40000);
+    expect_limits(thermal_inlet_limits(35000, UNKNOWN, NULL), 35000, 42000);
+    expect_limits(thermal_inlet_limits(60000, 65000, NULL), 45000, 50000);
+    expect_limits(thermal_inlet_limits(20000, 25000, NULL), 30000, 38000);
+    expect_limits(thermal_inlet_limits(38000, 42000, "33"), 33000, 42000);
+    expect_limits(thermal_inlet_limits(38000, 42000, "55 °C"), 55000, 55000);
+}
+
+static void more_harm_needs_hotter_air(void **state _unused_)
+{
+    warm_room(10);
+    assert_int_equal(verdict_of(0).justifies, THERMAL_MIGRATE);
+    warm_room(13);
+    assert_int_equal(verdict_of(0).justifies, THERMAL_POWER_OFF);
+    warm_room(16);
+    assert_int_equal(verdict_of(0).justifies, THERMAL_STOP_VMS);
+}
+
+static enum thermal_action justified_alone(struct thermal_host host)
+{
+    thermal_assess(&host, 1);
+    return host.verdict.justifies;
+}
+
+static void a_single_host_needs_its_own_witness(void **state _unused_)
+{
+    warm_room(20);
+    struct thermal_host h = hosts[0];
+    h.fan_percent = 100000;
+    assert_int_equal(justified_alone(h), THERMAL_MIGRATE);
+    h.outlet = h.inlet;
+    h.outlet_past = h.inlet_past;
+    assert_int_equal(justified_alone(h), THERMAL_STOP_VMS);
+    h.used_cores = h.cores; /* more load explains the exhaust */
+    assert_int_equal(justified_alone(h), THERMAL_MIGRATE);
+}
+
+static void two_stuck_sensors_do_not_confirm_each_other(void **state _unused_)
+{
+    for (size_t i = 0; i < N_HOSTS; i++)
+        hosts[i].zone = NULL;
+    hosts[0].inlet = hosts[1].inlet = 45000;
+    assert_int_equal(verdict_of(0).state, THERMAL_FAILING);
+    assert_int_equal(verdict_of(0).justifies, THERMAL_MIGRATE);
+}
+
+static void a_low_reading_is_doubted_and_sets_no_baseline(void **state _unused_)
+{
+    for (size_t i = 0; i < N_HOSTS; i++) {
+        hosts[i].inlet = 31000;
+        fill(&hosts[i].inlet_past, 31000);
+        hosts[i].inlet_past.values[THERMAL_SAMPLES - 3] = 5000;
+    }
+    hosts[1].inlet = 15000;
+    assert_int_equal(verdict_of(0).state, THERMAL_OK);
+    assert_int_equal(verdict_of(1).state, THERMAL_SUSPECT);
+}
+
+static void a_frozen_sensor_is_doubted_until_the_room_is_cool(void **state _unused_)
+{
+    const struct thermal_host cool = hosts[0];
+    warm_room(14);
+    hosts[1] = cool;
+    assert_int_equal(verdict_of(1).state, THERMAL_FAILING);
+    hosts[0].presence = hosts[2].presence = hosts[3].presence = THERMAL_IN_STANDBY;
+    assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
+    hosts[1].memory = cool.memory; /* the leader changes */
+    assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
+    hosts[0] = cool;
+    assert_int_equal(verdict_of(1).state, THERMAL_OK);
+}
+
+static void a_last_reading_expires_and_can_be_overruled(void **state _unused_)
+{
+    for (size_t i = 0; i < ROOM_B; i++) {
+        put_into_standby(i);
+        hosts[i].inlet = 45000;
+    }
+    hosts[1].reading_age = (msec)25 * 3600000;
+    hosts[2].ignores_inlet = true;
+    hosts[3].inlet_limits = thermal_inlet_limits(UNKNOWN, UNKNOWN, "55");
+    for (size_t i = 0; i < ROOM_B; i++)
+        assert_int_equal(verdict_of(i).cause,
+                         i == 0 ? THERMAL_BY_LAST_READING : THERMAL_BY_NOTHING);
 }
 
 static void the_air_must_stay_cool(void **state _unused_)
@@ -180,7 +279,14 @@ int main(void)
         cmocka_unit_test_setup(a_long_evacuation_starts_earlier, set_up),
         cmocka_unit_test_setup(hosts_in_standby_share_the_air_of_their_own_room, set_up),
         cmocka_unit_test_setup(a_host_that_wakes_in_a_hot_room_is_hot, set_up),
-        cmocka_unit_test_setup(a_failure_outlasts_the_history_but_a_warm_room_is_none, set_up),
+        cmocka_unit_test_setup(a_failure_outlasts_the_history_until_the_air_is_steady, set_up),
+        cmocka_unit_test_setup(inlet_thresholds_are_separate_and_bounded, set_up),
+        cmocka_unit_test_setup(more_harm_needs_hotter_air, set_up),
+        cmocka_unit_test_setup(a_single_host_needs_its_own_witness, set_up),
+        cmocka_unit_test_setup(two_stuck_sensors_do_not_confirm_each_other, set_up),
+        cmocka_unit_test_setup(a_low_reading_is_doubted_and_sets_no_baseline, set_up),
+        cmocka_unit_test_setup(a_frozen_sensor_is_doubted_until_the_room_is_cool, set_up),
+        cmocka_unit_test_setup(a_last_reading_expires_and_can_be_overruled, set_up),
         cmocka_unit_test_setup(the_air_must_stay_cool, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

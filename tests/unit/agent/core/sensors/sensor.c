@@ -282,12 +282,34 @@ static void the_throttling_temperature_is_the_critical_limit(void **state)
     assert_true(judged.cpu_throttle == NONE);
 }
 
+static void the_inlet_keeps_both_thresholds(void **state _unused_)
+{
+    JUDGE(NULL, C("bmc", "Inlet Temp", 22000, 38000, 42000));
+    assert_int_equal(judged.inlet_max, 38000);
+    assert_int_equal(judged.inlet_critical, 42000);
+    JUDGE(NULL, C("bmc", "Inlet Temp", 22000, 38000, 255000));
+    assert_true(judged.inlet_critical == NONE);
+}
+
+static void ignored_sensors_and_parts_do_not_count(void **state _unused_)
+{
+    const struct sensor_names names = {.ignored = "bmc/inlet*, PSU [2],Fan 1"};
+    JUDGE(&names, C("bmc", "Inlet Temp", 45000, NONE, NONE),
+          C("bmc", "Ambient Temp", 22000, NONE, NONE),
+          {.chip = "bmc", .label = "PSU [2]", .kind = SENSOR_PART, .fault = true},
+          {.chip = "bmc", .label = "Fan 10", .kind = SENSOR_PART, .fault = true});
+    assert_int_equal(judged.inlet, 22000);
+    assert_string_equal(judged.failed_parts, "Fan 10");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_hottest_of_all_sockets_counts_with_its_limit),
         cmocka_unit_test(zen_is_read_by_its_die_and_has_no_limit_of_old_processors),
         cmocka_unit_test(the_throttling_temperature_is_the_critical_limit),
+        cmocka_unit_test(the_inlet_keeps_both_thresholds),
+        cmocka_unit_test(ignored_sensors_and_parts_do_not_count),
         cmocka_unit_test(labels_are_not_mistaken),
         cmocka_unit_test(inputs_that_float_tell_nothing),
         cmocka_unit_test(air_inside_the_case_is_no_inlet),

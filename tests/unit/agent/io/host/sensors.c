@@ -10,6 +10,7 @@
 #include "agent/io/host/sensors/patient.h"
 #include "agent/io/host/sensors/rapl.h"
 #include "agent/io/host/sensors/sensors.h"
+#include "agent/io/host/sensors/throttle.h"
 #include "proto/base/util.h"
 
 static void configuration_is_checked(void **state)
@@ -102,6 +103,32 @@ static void chips_of_other_buses_are_read(void **state)
     assert_int_equal(system(remove), 0);
 }
 
+static void put_package(const char *root, const char *id, const char *throttled_ms)
+{
+    static const char *const directories[] = {"", "topology", "thermal_throttle"};
+    _cleanup_(freep) char *cpu = xasprintf("%s/cpu%s", root, id);
+    for (size_t i = 0; i < ARRAY_SIZE(directories); i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", cpu, directories[i]);
+        mkdir(path, 0700);
+    }
+    put(cpu, "topology/physical_package_id", id);
+    put(cpu, "thermal_throttle/package_throttle_total_time_ms", throttled_ms);
+}
+
+static void the_worst_package_counts_for_throttling(void **state _unused_)
+{
+    char root[] = "/tmp/throttle.XXXXXX";
+    struct throttle throttle = {0};
+    assert_non_null(mkdtemp(root));
+    put_package(root, "0", "90000");
+    put_package(root, "64", "0");
+    assert_true(throttle_read_percent(&throttle, root, 1000) == QUANTITY_UNKNOWN);
+    put_package(root, "64", "3000");
+    assert_int_equal(throttle_read_percent(&throttle, root, 11000), 30000);
+    _cleanup_(freep) char *remove = xasprintf("rm -r %s", root);
+    assert_int_equal(system(remove), 0);
+}
+
 static sem_t answer;
 
 /* Reads flags degrees; from 50 on, only when the test lets it. */
@@ -177,6 +204,7 @@ int main(void)
         cmocka_unit_test(readings_are_plausible),
         cmocka_unit_test(chips_of_other_buses_are_read),
         cmocka_unit_test(a_chip_that_hangs_holds_nobody),
+        cmocka_unit_test(the_worst_package_counts_for_throttling),
         cmocka_unit_test(energy_counters_tell_power),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
