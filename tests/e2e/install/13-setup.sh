@@ -105,7 +105,7 @@ check "the everyday key is not in the identity directory" desk '[ -f .config/ske
 desk 'mv skein-identity offline'
 check "the chat receiver is added" wait_until 5 step "skein config set"
 check "thermal relief becomes automatic" step "thermal_relief"
-check "night consolidation too" step "night_consolidation"
+check "night consolidation too" desk 'skein policy auto --param zone=Europe/Berlin night_consolidation'
 check "status says that one person suffices" prints "approve their own plans" step "skein status"
 check "the policy has the local time zone" desk 'skein policy list | grep "^night_consolidation.* zone=Europe/Berlin"'
 check "the tutorial's migration runs" wait_until 20 step "skein migrate"
