@@ -121,7 +121,10 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/boot.c
     agent/io/host/departure_hook.c
     agent/io/host/own_work.c
+    agent/io/host/bmc_monitor.c
+    agent/io/host/bmc_poll.c
     agent/io/host/device_files.c
+    agent/io/host/dmi.c
     agent/io/host/last_run.c
     agent/io/host/load/counter_rate.c
     agent/io/host/load/cpu_rate.c

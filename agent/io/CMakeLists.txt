@@ -54,10 +54,12 @@ set_target_properties(skein-image PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BI
 add_dependencies(skein_agent_io skein-image)
 
 # Asks the machine's BMC (host/sensors/bmc.h). Without FreeIPMI all is there but that.
+add_library(skein_agent_io_bmc STATIC bmc/redfish.c bmc/redfish_chassis.c bmc/redfish_dump.c bmc/redfish_sensors.c bmc/redfish_system.c)
+target_link_libraries(skein_agent_io_bmc PUBLIC skein_agent_io)
 pkg_check_modules(ipmi IMPORTED_TARGET libipmimonitoring libfreeipmi)
 if(ipmi_FOUND)
-    add_executable(skein-bmc bmc/main.c bmc/redfish.c host/device_files.c)
-    target_link_libraries(skein-bmc PRIVATE skein_agent_setup skein_tls PkgConfig::ipmi PkgConfig::libcurl)
+    add_executable(skein-bmc bmc/main.c bmc/operations.c bmc/ipmi.c bmc/ipmi_inventory.c bmc/redfish_https.c)
+    target_link_libraries(skein-bmc PRIVATE skein_agent_io_bmc PkgConfig::ipmi PkgConfig::libcurl)
     target_link_options(skein-bmc PRIVATE LINKER:--as-needed)
     set_target_properties(skein-bmc PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/skein)
     add_dependencies(skein-agent skein-bmc)

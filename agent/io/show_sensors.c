@@ -8,6 +8,7 @@
 #include "agent/io/config/settings_file.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/codec.h"
 #include "proto/json_write.h"
 
 /* People and firmware name sensors in any encoding. */
@@ -27,6 +28,15 @@ static json_t *sensor_json(const struct sensor *s)
                      name_json(s->label), units[s->kind], json_milli(s->value), "max",
                      json_milli(s->max), "of", place != NULL ? json_string(place) : json_null(),
                      "counts", (int)s->counts, "why", s->why);
+}
+
+static json_t *bmc_error_json(struct sensors *sensors)
+{
+    Skein__HostCapability *c = codec_new_message(&skein__host_capability__descriptor);
+    sensors_report_cooling(sensors, c);
+    json_t *error = c->bmc_sensors != NULL ? json_string(c->bmc_sensors->message) : json_null();
+    skein__host_capability__free_unpacked(c, NULL);
+    return error;
 }
 
 /* Uses the agent's stored copy of the settings, so that the agent need not be running. */
@@ -72,6 +82,7 @@ int show_sensors(const struct config *config, struct err *err)
     json_object_set_new(doc, "fan_percent", json_milli(r.fan_percent));
     json_object_set_new(doc, "failed_parts",
                         r.failed_parts[0] != '\0' ? json_string(r.failed_parts) : json_null());
+    json_object_set_new(doc, "bmc_error", bmc_error_json(sensors));
     sensor_list_done(&list);
     sensors_close(sensors);
     if (doc == NULL || json_dumpf(doc, stdout, JSON_COMPACT) < 0 || putchar('\n') < 0)

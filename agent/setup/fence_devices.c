@@ -29,7 +29,8 @@ bool fence_option_is_secret(const char *key)
 
 static bool is_skein_option(const char *key)
 {
-    return strcmp(key, FENCE_OPTION_FENCING) == 0 || strcmp(key, FENCE_OPTION_CERTIFICATE) == 0;
+    return strcmp(key, FENCE_OPTION_FENCING) == 0 || strcmp(key, FENCE_OPTION_CERTIFICATE) == 0 ||
+           strcmp(key, FENCE_OPTION_VERIFY) == 0;
 }
 
 bool fence_name_is_valid(const char *name)
@@ -536,12 +537,9 @@ int fence_command_result(const struct fence_device *device, int status, const ch
         return 0;
     }
     if (fence_device_uses_redfish(device) && strstr(output, "Fingerprints did not match") != NULL)
-        return err_set(err, ERR_IO,
-                       "the BMC's certificate has changed; if you expect that, accept it with "
-                       "skein bmc add --new-certificate");
+        return err_set(err, ERR_IO, BMC_CERTIFICATE_CHANGED);
     if (fence_device_uses_redfish(device) && strstr(output, "CERTIFICATE_VERIFY_FAILED") != NULL)
-        return err_set(err, ERR_IO,
-                       "the BMC's certificate is not trusted; skein bmc add can pin it");
+        return err_set(err, ERR_IO, BMC_CERTIFICATE_UNTRUSTED);
     /* fence_redfish ignores the HTTP status, and then fails to parse the error document. */
     if (fence_device_uses_redfish(device) && strstr(output, "KeyError: 'Members'") != NULL)
         return err_set(err, ERR_IO,

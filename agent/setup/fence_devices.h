@@ -37,6 +37,12 @@
 /* Options that Skein interprets itself, and does not pass to the fence agent. */
 #define FENCE_OPTION_FENCING "fencing"                /* "no": the device only wakes the host */
 #define FENCE_OPTION_CERTIFICATE "pinned_certificate" /* Redfish; base64 of DER */
+#define FENCE_OPTION_VERIFY "verify_identity" /* "no": the BMC's identity is known to be wrong */
+
+#define BMC_CERTIFICATE_CHANGED                                                                    \
+    "the BMC's certificate has changed; if you expect that, accept it with "                       \
+    "skein bmc add --new-certificate"
+#define BMC_CERTIFICATE_UNTRUSTED "the BMC's certificate is not trusted; skein bmc add can pin it"
 
 struct fence_option {
     char *key, *value; /* owned */

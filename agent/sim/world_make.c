@@ -9,6 +9,7 @@
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
+#include "proto/machine.h"
 
 #define ROOM_CELSIUS 22.0
 #define HEAT_SECONDS 60.0
@@ -223,6 +224,7 @@ static void copy_capability(const struct model_host *from, Skein__HostCapability
     to->tags = copy_tags(&from->tags, &to->n_tags);
     to->cpu_model = copy_or_null(from->cpu_model);
     to->arch = copy_or_null(from->arch);
+    to->machine = machine_new(from->host_uuid, NULL, NULL);
     to->qemu = copy_or_null(from->qemu);
     to->libvirt = copy_or_null(from->libvirt);
     copy_strings(&from->fixed_defects, &to->fixed_defects, &to->n_fixed_defects);

@@ -32,3 +32,4 @@ target_sources(fuzz_agent_io_image PRIVATE ${CMAKE_SOURCE_DIR}/agent/io/image/pa
 target_link_libraries(fuzz_agent_io_xml PRIVATE skein_libvirt)
 target_link_libraries(fuzz_agent_io_hostd PRIVATE skein_agent_hostd)
 target_link_libraries(fuzz_agent_core_api PRIVATE PkgConfig::cmocka)
+target_link_libraries(fuzz_agent_io_redfish PRIVATE skein_agent_io_bmc)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/bmcs.h"
 #include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/api/listing.h"
@@ -252,6 +253,7 @@ static const struct route {
     {"GET", "/v1/reservations", PLANNER, .get = api_show_reservations},
     {"POST", "/v1/reservations/release", PLANNER, .post = api_release},
     {"GET", "/v1/fence", PLANNER, .show = api_show_fence},
+    {"GET", "/v1/bmcs", PLANNER, .get = api_show_bmcs},
     {"GET", "/v1/maintenance", PLANNER, .get = api_show_maintenance},
     {"GET", "/v1/roll", PLANNER, .get = api_show_roll},
     {"GET", "/v1/cluster", PLANNER, .get = api_show_cluster_state},

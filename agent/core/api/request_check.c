@@ -57,8 +57,9 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
     if (h == NULL || h->capability == NULL || !view_reachable(h))
         return 0;
     _cleanup_(departures_done) struct departures d = departures_open(c->step, c->view, c->state);
-    return departure_check(&d, host, verb == GATE_DRILL ? DEPARTURE_WAKE_TEST : DEPARTURE_STANDBY,
-                           err);
+    int rc = departure_check(&d, host, verb == GATE_DRILL ? DEPARTURE_WAKE_TEST : DEPARTURE_STANDBY,
+                             err);
+    return rc == -ERR_STALE ? 0 : rc; /* the plan waits for the first check of a new BMC */
 }
 
 /* A disk's new place is on the VM's own host. */

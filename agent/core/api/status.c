@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/bmcs.h"
 #include "agent/core/api/capacity_health.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/api/network_health.h"
@@ -552,6 +553,7 @@ json_t *api_status(const struct api_context *c)
     if (api_leads(c)) {
         vm_findings_add(c, o, health);
         api_add_capacity_findings(c, health);
+        api_add_bmc_findings(c, health);
         api_add_policy_conflict_findings(c, health);
         put_duty(c, o, health);
     }

@@ -129,6 +129,15 @@
       "set another limit: skein host tag @ cpu_limit_celsius=N")                                   \
     X(NO_TEMPERATURE, "info", "some hosts have no temperature sensor",                             \
       "on each of these hosts, run: skein sensors")                                                \
+    X(BMC_UNREACHABLE, "warning", "a BMC does not respond, or responds with errors",               \
+      "check the BMC and its network, or restart it; then run: skein bmc check @")                 \
+    X(BMC_LOGIN_REFUSED, "warning", "a BMC refuses the stored password",                           \
+      "store the current password of the BMC of @; see: skein bmc add --help")                     \
+    X(BMC_CERTIFICATE, "warning", "a BMC's certificate has changed or is not trusted",             \
+      "if you expect that, add the BMC of @ again with --new-certificate; see: skein bmc add "     \
+      "--help")                                                                                    \
+    X(BMC_MISMATCH, "error", "a BMC record may control another machine",                           \
+      "add the BMC of @ again with its correct address; see: skein bmc add --help")                \
     X(HOST_SATURATED, "warning", "the VMs of a host lack CPU time or memory",                      \
       "approve a waiting plan (skein plan list), or find out why no VM moves: skein why @")        \
     X(WAKE_FAILED, "warning", "a host did not wake from standby",                                  \

@@ -9,6 +9,7 @@
 
 #include "agent/core/execution/action.h"
 #include "agent/core/permits/stopped_vms.h"
+#include "proto/base/tidy.h"
 
 #define SLEEP_GAP 5000            /* ms between two ticks: no agent that runs is that slow */
 #define SLEEP_PATIENCE 60000      /* ms to fall asleep, after the order was accepted */
@@ -341,6 +342,15 @@ static void power_tick(struct exec *e, struct action *a, struct step *s)
         settle_wake(e, a, s);
 }
 
+/* A wake-up can go on for 20 minutes, so its progress shows the result of each command. */
+static void report_wake_command(const struct exec *e, const struct action *a, struct step *s,
+                                const struct err *result)
+{
+    const char *text = result->code == ERR_OK ? "waiting for the host to boot" : result->msg;
+    _cleanup_(freep) char *phase = text_label(text, CODEC_NAME_MAX);
+    action_progress(e, a, s, phase);
+}
+
 static bool power_hv(struct exec *e, struct action *a, struct step *s,
                      const struct hv_result *result)
 {
@@ -356,6 +366,8 @@ static bool power_hv(struct exec *e, struct action *a, struct step *s,
     /* A repeated command can fail while the host boots, which does not undo the first one. */
     if (a->wake_sent)
         return true;
+    if (a->type == PLAN_WAKE)
+        report_wake_command(e, a, s, &result->err);
     if (a->type == PLAN_WAKE && result->err.code == ERR_OK) {
         a->wake_sent = true;
         a->run_until_mono = s->now.mono + wake_timeout(a, s);

@@ -125,10 +125,20 @@ static bool checks_differ(const Skein__HostCapability *a, const Skein__HostCapab
            !codec_equal(&a->checks->base, &b->checks->base);
 }
 
+static bool bmc_statuses_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
+{
+    if (a->n_bmc_statuses != b->n_bmc_statuses)
+        return true;
+    for (size_t i = 0; i < a->n_bmc_statuses; i++)
+        if (!codec_equal(&a->bmc_statuses[i]->base, &b->bmc_statuses[i]->base))
+            return true;
+    return false;
+}
+
 static bool power_facts_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
 {
     return a != NULL && b != NULL &&
-           (a->n_bmcs != b->n_bmcs || a->n_serves != b->n_serves ||
+           (a->n_bmcs != b->n_bmcs || a->n_serves != b->n_serves || bmc_statuses_differ(a, b) ||
             !texts_equal(a->own_work, b->own_work));
 }
 

@@ -1,5 +1,6 @@
 #include "agent/core/leader/departure.h"
 
+#include "agent/core/fleet/bmc_state.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/permits/stopped_vms.h"
@@ -275,6 +276,9 @@ static int find_obstacle(const struct departures *d, const struct view_host *h,
         return -(int)err->code;
     if (kind != DEPARTURE_UPDATE && find_waker(d, h->name, NULL) == NULL)
         return refuse_without_waker(h, err);
+    _cleanup_(bmc_checkers_done) struct bmc_checkers checkers = bmc_checkers_list(d->view);
+    if (kind != DEPARTURE_UPDATE && bmc_state_check_wake(&checkers, h, err) < 0)
+        return -(int)err->code;
     return check_sleepers_keep_waker(d, h, err);
 }
 
@@ -340,6 +344,10 @@ json_t *departure_list_standby_obstacles(const struct departures *d)
     json_t *obstacles = json_object();
     Skein__HostPower *const *records;
     struct err why;
+    _cleanup_(bmc_checkers_done) struct bmc_checkers checkers = bmc_checkers_list(d->view);
+    FOR_EACH_VIEW_HOST (h, d->view)
+        if (remains(d, h, NULL) && bmc_state_check_wake(&checkers, h, &why) == -ERR_CONFLICT)
+            json_object_set_new(obstacles, h->name, json_string(why.msg));
     FOR_EACH_VIEW_HOST (h, d->view) {
         if (h->capability == NULL || !h->capability->can_wake)
             continue;

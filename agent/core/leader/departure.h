@@ -10,7 +10,8 @@
  *   no remaining host can wake it   refused            a wake test is refused
  *
  * The host itself then runs the operator's script (agent/io/host/departure_hook.h).
- * ERR_UNAVAILABLE marks an obstacle that can end by itself, and ERR_CONFLICT any other. */
+ * ERR_UNAVAILABLE marks an obstacle that can end by itself, ERR_STALE a BMC whose first check is
+ * still running, and ERR_CONFLICT any other. */
 #ifndef SKEIN_AGENT_CORE_LEADER_DEPARTURE_H
 #define SKEIN_AGENT_CORE_LEADER_DEPARTURE_H
 

@@ -261,7 +261,7 @@ bool leader_validate(const struct drive *v)
         return hold_back_after_check(v, &why);
     /* The plan must not wait for the load to fall, because it would block the relief. */
     if (m->type == PLAN_STANDBY && check_departure(v, &why) < 0)
-        return hold_back(v, RECHECK_REFUSED, why.msg);
+        return hold_back(v, why.code == ERR_STALE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
     if (!policy_and_rules_allow(v))
         return false;
     v->run->invalid.code = ERR_OK;

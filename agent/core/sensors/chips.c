@@ -105,6 +105,9 @@ static const struct chip_row rows[] = {
     {BMC, "*dts*",            T, PLACE_NONE, 0, 0, NULL}, /* a margin as well */
     {BMC, "*cpu*amb*",        T, PLACE_NONE, 0, 0, NULL},
     {BMC, "*cpu*zone*",       T, PLACE_NONE, 0, 0, NULL},
+    {BMC, "*limit*",          T, PLACE_NONE, 0, 0, NULL}, /* NVIDIA's margin */
+    {BMC, "*vcore*",          T, PLACE_NONE, 0, 0, NULL},
+    {ON("power module*"), "*", T, PLACE_NONE, 0, 0, NULL}, /* a voltage regulator */
     {SUPPLY,             "*", T, PLACE_NONE, 0, 0, NULL},
     {ON("*memory*"),     "*", T, PLACE_NONE, 0, 0, NULL},
     {ON("add-in card*"), "*", T, PLACE_NONE, 0, 0, NULL},
@@ -125,6 +128,12 @@ static const struct chip_row rows[] = {
     {BMC, "fp[_ ]*",                   T, PLACE_INLET, RANK_FAIR, 0, panel},
     {BMC, "*[_ ]fp",                   T, PLACE_INLET, RANK_FAIR, 0, panel},
     {BMC, "*front panel*",             T, PLACE_INLET, RANK_FAIR, 0, panel},
+    {BMC, "temp*[_ ]front",            T, PLACE_INLET, RANK_FAIR, 0, panel},
+    {BMC, "front[_ ]temp*",            T, PLACE_INLET, RANK_FAIR, 0, panel},
+    {BMC, "*front[_ ]io[_ ]*",         T, PLACE_INLET, RANK_FAIR, 0, panel},
+    {ON("air inlet*"), "*cpu*",        T, PLACE_CPU, RANK_FIRMWARE, 0, firmware}, /* the name outweighs the entity */
+    {ON("air inlet*"), "*exhaust*",    T, PLACE_OUTLET, RANK_BEST, 0, "the exhaust air temperature"},
+    {ON("air inlet*"), "*outlet*",     T, PLACE_OUTLET, RANK_BEST, 0, "the exhaust air temperature"},
     {ON("air inlet*"), "*",            T, PLACE_INLET, RANK_PART, 0, in},
     {ON("external env*"), "*",         T, PLACE_INLET, RANK_PART, 0, before},
     {ON("front panel*"), "*",          T, PLACE_INLET, RANK_PART, 0, panel},
@@ -138,6 +147,7 @@ static const struct chip_row rows[] = {
     {"*", "*outlet*",                  T, PLACE_OUTLET, RANK_BEST, 0, "the exhaust air temperature"},
     {"*", "*exhaust*",                 T, PLACE_OUTLET, RANK_BEST, 0, "the exhaust air temperature"},
     {"*", "*exit air*",                T, PLACE_OUTLET, RANK_BEST, 0, "the exhaust air temperature"},
+    {ON("air outlet"), "*",            T, PLACE_OUTLET, RANK_PART, 0, "the exhaust air temperature"},
 
     /* ---- ARM's firmware interfaces: the labels are the vendor's, or empty ---- */
     {"sc[mp]i_*",    "*vr*",      T, PLACE_NONE, 0, 0, NULL},
@@ -170,6 +180,8 @@ static const struct chip_row rows[] = {
     {"asus*", "cpu*",         T, PLACE_CPU, RANK_FIRMWARE, 0, firmware},
     {"dell_smm", "cpu*",      T, PLACE_CPU, RANK_FIRMWARE, 0, firmware},
     {"hp_wmi*", "*cpu*",      T, PLACE_CPU, RANK_FIRMWARE, 0, firmware},
+    {BMC, "*cpu*pkgtmp*",     T, PLACE_CPU, RANK_DIGITAL, 0, firmware}, /* HPE's "CPU 1" never reads below 40 °C */
+    {BMC, "p[0-9][_ ]temp*",  T, PLACE_CPU, RANK_FIRMWARE, 0, firmware},
     {BMC, "*cpu*",            T, PLACE_CPU, RANK_FIRMWARE, 0, firmware},
     {BMC, "*processor*",      T, PLACE_CPU, RANK_FIRMWARE, 0, firmware},
     {ON("processor"), "*",    T, PLACE_CPU, RANK_FIRMWARE, 0, firmware},

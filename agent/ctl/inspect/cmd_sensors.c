@@ -80,6 +80,8 @@ static void print_summary(const json_t *doc)
         printf("%-11s %.0f %%\n", "fans", json_number_value(json_at(doc, "fan_percent")));
     if (text_at(doc, "failed_parts") != NULL)
         printf("%-11s %s\n", "failed", text_at(doc, "failed_parts"));
+    if (text_at(doc, "bmc_error") != NULL)
+        printf("%-11s cannot be read: %s\n", "BMC", text_at(doc, "bmc_error"));
 }
 
 /* What counts comes first, then what could, then the rest. */
@@ -141,7 +143,7 @@ CLI_COMMAND(
               "inlet_max_celsius, inlet_critical_celsius, outlet_celsius, cpu_throttle_celsius,\n"
               "fan_percent, failed_parts and watts.\n"
               "A field is null if there is no sensor "
-              "for it.\n"),
+              "for it. bmc_error says why the BMC cannot be read.\n"),
     EXAMPLES("  skein sensors\n"
              "  skein sensors -o json | jq .cpu_celsius\n"
              "  skein host tag hv1 'sensors.inlet=bmc/Front Panel Temp'\n"))

@@ -90,13 +90,15 @@ static void draw_action(struct plan_follower *f, const json_t *doc, const json_t
 /* A line for each change; of a running move one each ten percent. */
 static void say_action(struct plan_follower *f, const json_t *doc, const json_t *action)
 {
-    char state[PLAN_ACTION_TEXT_SIZE], word[64];
+    char state[PLAN_ACTION_TEXT_SIZE], word[PLAN_ACTION_TEXT_SIZE];
     const char *id = text_or(action, "id", "");
     const json_t *progress = json_object_get(json_object_get(doc, "progress"), id);
     plan_action_text(doc, action, state);
     int64_t percent = progress != NULL ? MAX(number_at(progress, "percent"), 0) : 0;
     snprintf(word, sizeof word, "%.*s %lld", (int)strcspn(state, " "), state,
              (long long)percent / STEP_PERCENT);
+    if (progress != NULL && json_path_equals(action, "type", "wake")) /* it has the BMC's error */
+        snprintf(word, sizeof word, "%s", state);
     if (state[0] == '\0' || !is_news(f, id, word))
         return;
     _cleanup_(freep) char *what = text_action(action, 0);

@@ -8,10 +8,19 @@
 #include "agent/setup/bmc_list.h"
 #include "agent/setup/bmc_record.h"
 #include "proto/base/fd.h"
+#include "proto/base/installed.h"
+#include "proto/base/process.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
 #define QUERIES_AT_ONCE 16
+#define UNSUPPORTED "unknown operation" /* version 0.5.0 sends this too */
+#define ERROR_PREFIX "skein-bmc: "
+
+bool bmc_result_is_unsupported(const json_t *result)
+{
+    return starts_with(text_of(result, "error"), UNSUPPORTED);
+}
 
 static json_t *failure(const struct err *err)
 {
@@ -21,6 +30,13 @@ static json_t *failure(const struct err *err)
 static char *path_of(const char *directory, const char *host)
 {
     return xasprintf("%s/%s" FENCE_FILE_SUFFIX, directory, host);
+}
+
+static bool is_same_bmc(const struct fence_device *a, const struct fence_device *b)
+{
+    _cleanup_(freep) char *x = fence_device_identify_target(a),
+                          *y = fence_device_identify_target(b);
+    return bmc_targets_overlap(x, y);
 }
 
 /* A stored record keeps its name and other options, so that its fence drill stays valid. */
@@ -35,7 +51,7 @@ static int merge_bmc(const json_t *bmc, struct fence_devices *devices, struct er
     if (old == NULL && FIND_BY_TEXT(devices->items, devices->n, name, "bmc") != NULL)
         return err_set(err, ERR_CONFLICT,
                        "a fence device that uses neither IPMI nor Redfish is named bmc");
-    if (old != NULL && fence_device_same_target(old, &given.items[0])) {
+    if (old != NULL && is_same_bmc(old, &given.items[0])) {
         json_put_string(merged, "agent", old->agent);
         for (size_t i = 0; i < old->n_options; i++)
             json_put_string(options, old->options[i].key, old->options[i].value);
@@ -137,20 +153,57 @@ struct query {
     struct run run;
 };
 
-static void finish_queries(struct query *queries, size_t n, json_t *results)
+/* "query" runs the fence agent, and the other operations run skein-bmc. */
+static int start_query(struct query *q, const char *operation, const json_t *bmc, struct err *err)
 {
-    for (struct query *q = queries; q < queries + n; q++) {
-        struct err err;
+    if (strcmp(operation, "query") == 0)
+        return device_query_start(bmc_find_device(&q->devices), &q->run, err);
+    _cleanup_(freep) char *program = installed_path("lib/skein/skein-bmc");
+    if (program == NULL)
+        return err_set(err, ERR_UNSUPPORTED, UNSUPPORTED "; skein-bmc is not installed");
+    _cleanup_(freep) char *devices = fence_devices_format(&q->devices);
+    _cleanup_json_ json_t *request =
+        json_pack("{s:s, s:O*, s:O*}", "devices", devices, "machine", json_at(bmc, "machine"),
+                  "tags", json_at(bmc, "tags"));
+    _cleanup_(freep) char *input = json_dumps(request, JSON_COMPACT);
+    _cleanup_(freep) char *option = xasprintf("--%s", operation);
+    if (input == NULL)
+        return err_set(err, ERR_INVALID, "the record is not UTF-8 text");
+    return run_start((const char *const[]){program, option, NULL}, input, strlen(input), &q->run,
+                     err);
+}
+
+static json_t *end_query(struct query *q, const char *operation)
+{
+    _cleanup_(freep) char *out = NULL, *errors = NULL;
+    struct err err;
+    if (strcmp(operation, "query") == 0) {
         bool on = false;
         if (device_query_end(bmc_find_device(&q->devices), &q->run, &on, &err) < 0)
-            json_object_set_new(results, q->host, failure(&err));
-        else
-            json_object_set_new(results, q->host, json_pack("{s:s}", "power", on ? "on" : "off"));
+            return failure(&err);
+        return json_pack("{s:s}", "power", on ? "on" : "off");
+    }
+    int status = run_end(&q->run, &out, &errors);
+    json_t *result = status == 0 ? json_loads(out, 0, NULL) : NULL;
+    if (result != NULL)
+        return result;
+    const char *line = process_last_line(errors);
+    if (starts_with(line, ERROR_PREFIX))
+        err_set(&err, ERR_IO, "%s", line + strlen(ERROR_PREFIX));
+    else
+        err_set(&err, ERR_IO, "skein-bmc did not finish (exit status %d) %s", status, line);
+    return failure(&err);
+}
+
+static void finish_queries(struct query *queries, size_t n, const char *operation, json_t *results)
+{
+    for (struct query *q = queries; q < queries + n; q++) {
+        json_object_set_new(results, q->host, end_query(q, operation));
         fence_devices_done(&q->devices);
     }
 }
 
-static json_t *query_all(const char *directory, const json_t *bmcs)
+static json_t *query_all(const char *directory, const char *operation, const json_t *bmcs)
 {
     _cleanup_(freep) struct query *queries = xcalloc(QUERIES_AT_ONCE, sizeof *queries);
     json_t *results = json_object();
@@ -160,15 +213,15 @@ static json_t *query_all(const char *directory, const json_t *bmcs)
         struct err err;
         q->host = host;
         if (load_with_bmc(directory, host, bmc, &q->devices, &err) < 0 ||
-            device_query_start(bmc_find_device(&q->devices), &q->run, &err) < 0) {
+            start_query(q, operation, bmc, &err) < 0) {
             json_object_set_new(results, host, failure(&err));
             fence_devices_done(&q->devices);
         } else if (++n == QUERIES_AT_ONCE) {
-            finish_queries(queries, n, results);
+            finish_queries(queries, n, operation, results);
             n = 0;
         }
     }
-    finish_queries(queries, n, results);
+    finish_queries(queries, n, operation, results);
     return results;
 }
 
@@ -246,7 +299,7 @@ static json_t *run_for_host(const char *directory, const char *operation, const 
         _cleanup_(freep) char *name = xstrdup(bmc_find_device(&devices)->name);
         fence_devices_remove(&devices, name);
     } else if (strcmp(operation, "store") != 0) {
-        err_set(&err, ERR_UNSUPPORTED, "unknown operation; upgrade Skein on this host");
+        err_set(&err, ERR_UNSUPPORTED, UNSUPPORTED "; upgrade Skein on this host");
         return failure(&err);
     }
     return device_store_save(directory, path, &devices, &err) < 0 ? failure(&err) : json_object();
@@ -254,10 +307,11 @@ static json_t *run_for_host(const char *directory, const char *operation, const 
 
 json_t *bmc_job_run_here(const char *directory, const char *operation, const json_t *bmcs)
 {
+    static const char *const queries[] = {"query", "inspect", "status", "dump", NULL};
     if (strcmp(operation, "list") == 0)
         return list_records(directory);
-    if (strcmp(operation, "query") == 0)
-        return query_all(directory, bmcs);
+    if (texts_contain(queries, operation))
+        return query_all(directory, operation, bmcs);
     if (strcmp(operation, "install") == 0)
         return install_all(bmcs);
     json_t *results = json_object();

@@ -7,6 +7,8 @@
  *   install      {}; installs the fence agent if it is missing
  *   certificate  {"certificate"}, unless a CA of the system has signed the BMC's certificate
  *   query        {"power": "on" or "off"}; an empty BMC means the stored record
+ *   inspect      the result of skein-bmc --inspect, which compares the BMC with its "machine"
+ *   status, dump the results of skein-bmc --status and --dump (agent/io/bmc/operations.h)
  *   store        {}
  *   remove       {}
  *   list         {"protocol", "address", "target", "fencing", "certificate", "options"} of all
@@ -30,7 +32,7 @@ json_t *bmc_job_run_here(const char *directory, const char *operation, const jso
 
 struct bmc_place {
     const char *directory;
-    bool local; /* the only holder is BMC_LOCAL_HOLDER, and no agent is contacted */
+    bool local; /* the only holder is BMC_LOCAL_HOLDER, and no agent is required */
 };
 
 #define BMC_PLACE_OPTIONS(p)                                                                       \
@@ -49,6 +51,11 @@ struct bmc_session {
 /* Reads the records of all hosts that are up, and warns about those that SSH does not reach. */
 int bmc_session_open(struct bmc_session *s, struct err *err);
 void bmc_session_close(struct bmc_session *s);
+
+/* Returns a new {HOST: MACHINE} (proto/machine.h), which is empty if no leader responds. */
+json_t *bmc_session_fetch_machines(const struct bmc_session *s);
+/* Returns true if the holder's version or build lacks the operation. */
+bool bmc_result_is_unsupported(const json_t *result);
 
 /* Runs {HOLDER: JOB} in parallel, and returns a new {HOLDER: RESULT} that is safe to print. */
 json_t *bmc_session_run(const struct bmc_session *s, const char *operation, const json_t *jobs);

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/context.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/power/bmc_jobs.h"
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/show/text.h"
@@ -99,6 +100,15 @@ int bmc_session_open(struct bmc_session *s, struct err *err)
                        "cannot log in to any host; this command needs SSH as root or with sudo, "
                        "like skein setup");
     return 0;
+}
+
+json_t *bmc_session_fetch_machines(const struct bmc_session *s)
+{
+    _cleanup_json_ json_t *response = fetch_optional(s->cli, "/v1/bmcs");
+    json_t *machines = json_object();
+    JSON_EACH (row, json_at(response, "bmcs"))
+        json_object_set(machines, text_of(row, "host"), json_at(row, "machine"));
+    return machines;
 }
 
 void bmc_session_close(struct bmc_session *s)

@@ -10,6 +10,7 @@
 #include "proto/base/sorted.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
+#include "proto/machine.h"
 
 static char *use_cell(const json_t *row)
 {
@@ -22,6 +23,7 @@ static const struct table_column columns[] = {
     {"PROTOCOL", .path = "protocol"},
     {"ADDRESS", .path = "address"},
     {"USE", .cell = use_cell},
+    {"IDENTITY", .path = "identity", .wide = true},
     {"CERTIFICATE", .path = "fingerprint", .wide = true},
     {"STATUS", .path = "error", .other = "power", .wrap = true},
 };
@@ -45,6 +47,15 @@ static int select_records(struct bmc_session *s, json_t **ret, struct err *err)
     return 0;
 }
 
+static bool is_selected(const char *operation, const char *host, const char *holder,
+                        const json_t *record)
+{
+    if (strcmp(operation, "remove") == 0)
+        return true;
+    /* A host that shares a network port with its BMC usually cannot reach it. */
+    return strcmp(host, holder) != 0 && text_at(record, "error") == NULL;
+}
+
 /* Runs the operation for each record, and adds the result to the record. */
 static void run_on_records(const struct bmc_session *s, const char *operation,
                            const json_t *selected)
@@ -52,18 +63,51 @@ static void run_on_records(const struct bmc_session *s, const char *operation,
     _cleanup_json_ json_t *jobs = json_object();
     JSON_EACH_MEMBER (host, copies, selected)
         JSON_EACH_MEMBER (holder, record, copies)
-            /* A host that shares a network port with its BMC usually cannot reach it. */
-            if (strcmp(operation, "query") != 0 || strcmp(host, holder) != 0)
+            if (is_selected(operation, host, holder, record))
                 json_put_object(json_put_object(jobs, holder), host);
     _cleanup_json_ json_t *results = bmc_session_run(s, operation, jobs);
     JSON_EACH_MEMBER (host, copies, selected)
+        JSON_EACH_MEMBER (holder, record, copies) {
+            json_t *result = json_object_get(json_object_get(results, holder), host);
+            if (!bmc_result_is_unsupported(result))
+                json_object_update(record, result);
+        }
+}
+
+/* Returns false if the identity of a working record cannot be checked. */
+static bool check_identity(const json_t *machine, json_t *record)
+{
+    _cleanup_(machine_freep) Skein__Machine *host = machine_from_json(machine);
+    _cleanup_(machine_freep) Skein__Machine *bmc = machine_from_json(json_at(record, "machine"));
+    struct err why;
+    enum machine_match match =
+        machine_check_record(host, bmc, json_path_is_true(record, "ambiguous"), &why);
+    if (match == MACHINE_DIFFERENT)
+        json_put_string(record, "error", why.msg);
+    else
+        json_put_string(record, "identity", match == MACHINE_SAME ? "verified" : "unchecked");
+    return match != MACHINE_UNKNOWN;
+}
+
+static void check_records(const struct bmc_session *s, const json_t *selected)
+{
+    _cleanup_json_ json_t *machines = bmc_session_fetch_machines(s);
+    run_on_records(s, "status", selected);
+    run_on_records(s, "query", selected);
+    JSON_EACH_MEMBER (host, copies, selected) {
+        bool is_checked = true;
         JSON_EACH_MEMBER (holder, record, copies)
-            json_object_update(record, json_object_get(json_object_get(results, holder), host));
+            if (text_at(record, "power") != NULL)
+                is_checked &= check_identity(json_object_get(machines, host), record);
+        if (!is_checked && s->cli->format != CLI_JSON)
+            fprintf(stderr, "note: the identity of the BMC of %s cannot be checked\n", host);
+    }
 }
 
 static json_t *make_row(const char *host, const char *holder, const json_t *record)
 {
-    static const char *const copied[] = {"protocol", "address", "fencing", "power", "error"};
+    static const char *const copied[] = {"protocol", "address",  "fencing",
+                                         "power",    "identity", "error"};
     const char *certificate = text_at(record, "certificate");
     _cleanup_(freep) char *fingerprint =
         certificate != NULL ? bmc_certificate_fingerprint(certificate) : NULL;
@@ -106,7 +150,7 @@ static int show(const struct cli *cli, struct bmc_place place, bool queries, str
     if (select_records(&s, &selected, err) < 0)
         return cli_failed(err);
     if (queries)
-        run_on_records(&s, "query", selected);
+        check_records(&s, selected);
     return print_records(cli, selected);
 }
 
@@ -124,11 +168,41 @@ static CLI_COMMAND(
     cmd_bmc_check, struct bmc_place, place,
     (.name = "bmc check", .formats = CLI_JSON | CLI_WIDE, .max = INVENTORY_HOSTS_MAX),
     "usage: skein bmc check [-o table|wide|json] [HOST]...\n\n"
-    "Query each BMC from the other hosts that store it. The exit status is 1 if a query\n"
-    "fails. Requires SSH access to the hosts.\n\n",
+    "Query each BMC from the other hosts that store it, and check that it belongs to its host.\n"
+    "The exit status is 1 if a check fails. Requires SSH access to the hosts.\n\n",
     BMC_PLACE_OPTIONS(place), EXAMPLES("  skein bmc check hv4\n"))
 {
     return show(cli, place, true, err);
+}
+
+static CLI_COMMAND(
+    cmd_bmc_dump, struct bmc_place, place,
+    (.name = "bmc dump", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein bmc dump HOST\n\n"
+    "Print the responses of a host's BMC about its sensors and power as JSON, for a bug report.\n"
+    "Credentials, addresses, serial numbers and UUIDs are left out. Requires SSH access to the "
+    "hosts.\n\n",
+    BMC_PLACE_OPTIONS(place), EXAMPLES("  skein bmc dump hv4 >bmc.json\n"))
+{
+    _cleanup_(bmc_session_close) struct bmc_session s = {.cli = cli, .place = place};
+    _cleanup_json_ json_t *selected = NULL;
+    const char *host = cli->operands[0], *reader = host;
+    if (select_records(&s, &selected, err) < 0)
+        return cli_failed(err);
+    JSON_EACH_MEMBER (holder, record, json_object_get(selected, host))
+        if (is_selected("dump", host, holder, record))
+            reader = holder;
+    fprintf(stderr, "Reading the BMC of %s from %s, which can take minutes...\n", host, reader);
+    _cleanup_json_ json_t *jobs = json_pack("{s:{s:{}}}", reader, host);
+    _cleanup_json_ json_t *results = bmc_session_run(&s, "dump", jobs);
+    const json_t *dump = json_object_get(json_object_get(results, reader), host);
+    if (dump == NULL || text_at(dump, "error") != NULL) {
+        err_set(err, ERR_IO, "the BMC of %s: %s", host,
+                text_or(dump, "error", "the record is invalid"));
+        return cli_failed(err);
+    }
+    cli_print_json(dump);
+    return 0;
 }
 
 struct remove_args {
@@ -192,7 +266,8 @@ int cmd_bmc(int argc, char **argv)
     static const struct command commands[] = {
         {"add", "Add or change the BMCs of hosts", cmd_bmc_add},
         {"list", "List the BMCs and the hosts that store them", cmd_bmc_list},
-        {"check", "Query the power status through each BMC", cmd_bmc_check},
+        {"check", "Check the login, identity and power status of each BMC", cmd_bmc_check},
+        {"dump", "Print a BMC's responses for a bug report", cmd_bmc_dump},
         {"remove", "Remove the BMCs of hosts", cmd_bmc_remove},
         {"job", "Run a step of these commands on this host (internal)", cmd_bmc_job},
     };

@@ -4,9 +4,11 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/power/bmc_certificate.h"
+#include "agent/ctl/power/bmc_inspection.h"
 #include "agent/ctl/power/bmc_jobs.h"
 #include "agent/ctl/power/commands.h"
 #include "agent/setup/bmc_list.h"
+#include "agent/setup/bmc_record.h"
 #include "proto/base/file_read.h"
 #include "proto/base/names.h"
 #include "proto/json_read.h"
@@ -18,24 +20,26 @@
 struct add_args {
     struct bmc_place place;
     const char *file, *user, *password_file, *on;
-    bool fence, new_certificate, dry_run, yes;
+    bool fence, new_certificate, no_identity_check, dry_run, yes;
     bool to_fencers; /* the fencers get the records, even without `fence` */
 };
 
 struct entry {
     const char *host;
-    json_t *bmc;      /* borrowed from the list */
-    char *target;     /* identifies the machine */
-    json_t *holders;  /* the other hosts that get the record; one that fails is removed */
-    json_t *failures; /* the error of each removed holder */
-    json_t *response; /* the last successful result */
-    struct err error; /* if set, the BMC is not stored */
+    json_t *bmc;        /* borrowed from the list */
+    char *target;       /* identifies the machine */
+    json_t *holders;    /* the other hosts that get the record; one that fails is removed */
+    json_t *failures;   /* the error of each removed holder */
+    json_t *response;   /* the last successful result */
+    json_t *inspection; /* the result of "inspect" */
+    struct err error;   /* if set, the BMC is not stored */
 };
 
 struct addition {
     const struct add_args *args;
     struct bmc_session session;
     json_t *bmcs;
+    json_t *owners; /* the host of each target */
     struct entry *entries;
     size_t n;
     FILE *progress;
@@ -48,9 +52,11 @@ static void addition_done(struct addition *a)
         json_decref(e->holders);
         json_decref(e->failures);
         json_decref(e->response);
+        json_decref(e->inspection);
     }
     free(a->entries);
     json_decref(a->bmcs);
+    json_decref(a->owners);
     bmc_session_close(&a->session);
 }
 
@@ -105,6 +111,8 @@ static int complete_options(const struct add_args *args, json_t *bmcs, struct er
                                    json_pack("{s:s, s:s}", "lanplus", "1", "cipher", "17"));
         if (args->fence && json_at(options, FENCE_OPTION_FENCING) == NULL)
             json_put_string(options, FENCE_OPTION_FENCING, "yes");
+        if (args->no_identity_check)
+            json_put_string(options, FENCE_OPTION_VERIFY, "no");
         if (json_at(options, "username") == NULL &&
             json_put_string(options, "username", args->user) < 0)
             return err_set(err, ERR_INVALID, "the BMC of %s has no user name; use --user", host);
@@ -178,7 +186,7 @@ static int choose_holders(const struct addition *a, const json_t *wakers, struct
     JSON_EACH_MEMBER (holder, records, a->session.stored) {
         const json_t *old = json_object_get(records, e->host);
         if (json_path_is_true(old, "fencing") &&
-            strcasecmp(text_of(old, "target"), e->target) != 0 &&
+            !bmc_targets_overlap(text_of(old, "target"), e->target) &&
             json_at(e->bmc, "options." FENCE_OPTION_FENCING) == NULL)
             return err_set(err, ERR_CONFLICT,
                            "%s is fenced through %s://%s; give that address, or add --fence to "
@@ -193,31 +201,55 @@ static int choose_holders(const struct addition *a, const json_t *wakers, struct
     return 0;
 }
 
+static bool uses_redfish(const struct entry *e)
+{
+    return json_path_equals(e->bmc, "agent", "fence_redfish");
+}
+
+static int set_target(struct entry *e, struct err *err)
+{
+    _cleanup_(fence_devices_done) struct fence_devices parsed = {0};
+    if (bmc_list_put_device(e->bmc, "bmc", &parsed, err) < 0)
+        return -(int)err->code;
+    free(e->target);
+    e->target = fence_device_identify_target(&parsed.items[0]);
+    return 0;
+}
+
+static int claim_target(struct addition *a, const struct entry *e, struct err *err)
+{
+    const char *owner = json_string_value(json_object_get(a->owners, e->target));
+    if (owner != NULL && strcmp(owner, e->host) != 0)
+        return err_set(err, ERR_CONFLICT, "%s and %s have the same BMC address", owner, e->host);
+    json_put_string(a->owners, e->target, e->host);
+    return 0;
+}
+
 static int make_entries(struct addition *a, struct err *err)
 {
-    _cleanup_json_ json_t *wakers = list_wakers(a), *owners = json_object();
+    _cleanup_json_ json_t *wakers = list_wakers(a);
+    _cleanup_json_ json_t *machines = bmc_session_fetch_machines(&a->session);
     JSON_EACH (waker, wakers)
         if (check_host(a, json_string_value(waker), err) < 0)
             return -(int)err->code;
+    a->owners = json_object();
     JSON_EACH_MEMBER (holder, records, a->session.stored)
         JSON_EACH_MEMBER (host, record, records)
             if (json_object_get(a->bmcs, host) == NULL)
-                json_put_string(owners, text_of(record, "target"), host);
+                json_put_string(a->owners, text_of(record, "target"), host);
     a->entries = xcalloc(json_object_size(a->bmcs), sizeof *a->entries);
     JSON_EACH_MEMBER (host, bmc, a->bmcs) {
-        _cleanup_(fence_devices_done) struct fence_devices parsed = {0};
-        if (check_host(a, host, err) < 0 || bmc_list_put_device(bmc, "bmc", &parsed, err) < 0)
-            return -(int)err->code;
         struct entry *e = &a->entries[a->n++];
-        *e = (struct entry){.host = host,
-                            .bmc = bmc,
-                            .target = fence_device_identify_target(&parsed.items[0]),
-                            .holders = json_array(),
-                            .failures = json_object()};
-        if (json_object_get(owners, e->target) != NULL)
-            return err_set(err, ERR_CONFLICT, "%s and %s have the same BMC address",
-                           json_string_by_key(owners, e->target), host);
-        json_put_string(owners, e->target, host);
+        *e = (struct entry){
+            .host = host, .bmc = bmc, .holders = json_array(), .failures = json_object()};
+        json_object_set(bmc, "machine", json_object_get(machines, host));
+        json_object_set(bmc, "tags", json_at(json_object_get(a->session.hosts, host), "tags"));
+        if (check_host(a, host, err) < 0 || set_target(e, err) < 0)
+            return -(int)err->code;
+        /* The nodes of one BMC share its address, and their identities tell them apart later. */
+        bool may_select_system = uses_redfish(e) && json_at(bmc, "machine") != NULL;
+        if (!may_select_system && claim_target(a, e, err) < 0)
+            return -(int)err->code;
         if (choose_holders(a, wakers, e, err) < 0)
             return -(int)err->code;
     }
@@ -277,8 +309,7 @@ static bool is_usable(const struct entry *e)
 
 static bool needs_certificate(const struct entry *e)
 {
-    return is_usable(e) && json_path_equals(e->bmc, "agent", "fence_redfish") &&
-           json_at(e->bmc, "options.ssl_insecure") == NULL &&
+    return is_usable(e) && uses_redfish(e) && json_at(e->bmc, "options.ssl_insecure") == NULL &&
            json_at(e->bmc, "options.ssl_secure") == NULL &&
            json_at(e->bmc, "options." FENCE_OPTION_CERTIFICATE) == NULL;
 }
@@ -291,7 +322,7 @@ static void pin_certificate(const struct addition *a, struct entry *e)
     _cleanup_(freep) char *fingerprint = bmc_certificate_fingerprint(certificate);
     JSON_EACH_MEMBER (holder, records, a->session.stored) {
         const json_t *old = json_object_get(records, e->host);
-        if (!a->args->new_certificate && json_path_equals(old, "target", e->target) &&
+        if (!a->args->new_certificate && bmc_targets_overlap(text_of(old, "target"), e->target) &&
             text_at(old, "certificate") != NULL &&
             !json_path_equals(old, "certificate", certificate))
             err_set(&e->error, ERR_DENIED,
@@ -340,6 +371,37 @@ static void try_first_logins(struct addition *a)
     }
 }
 
+static void accept_inspection(struct addition *a, struct entry *e, const char *holder)
+{
+    const char *error = text_at(e->inspection, "error");
+    if (error != NULL && !bmc_result_is_unsupported(e->inspection)) {
+        err_set(&e->error, ERR_UNAVAILABLE, "on %s: %s", holder, error);
+        return;
+    }
+    /* A BMC with one system needs no path, so the fence drill of its record stays valid. */
+    json_put_text(json_at(e->bmc, "options"), "systems_uri", text_at(e->inspection, "system"));
+    if (set_target(e, &e->error) == 0 && claim_target(a, e, &e->error) == 0)
+        bmc_inspection_print(a->progress, e->host, e->bmc, e->inspection);
+}
+
+static void inspect(struct addition *a, enum bmc_protocol protocol)
+{
+    _cleanup_json_ json_t *jobs = json_object();
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        if (is_usable(e) && uses_redfish(e) == (protocol == BMC_REDFISH))
+            add_job(jobs, json_array_get(e->holders, 0), e);
+    }
+    _cleanup_json_ json_t *results = bmc_session_run(&a->session, "inspect", jobs);
+    for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
+        const json_t *holder = json_array_get(e->holders, 0);
+        json_t *result = find_result(results, holder, e);
+        if (result == NULL)
+            continue;
+        e->inspection = json_incref(result);
+        accept_inspection(a, e, json_string_value(holder));
+    }
+}
+
 static void check_and_store(struct addition *a)
 {
     fputs("Installing any missing fence agents...\n", a->progress);
@@ -347,7 +409,11 @@ static void check_and_store(struct addition *a)
     run_everywhere(a, "install", is_usable);
     fputs("Querying the BMCs...\n", a->progress);
     fflush(a->progress);
+    /* fence_redfish needs the system from the inspection, whereas the inspection over IPMI needs
+     * the cipher suite from the first login. */
+    inspect(a, BMC_REDFISH);
     try_first_logins(a);
+    inspect(a, BMC_IPMI);
     run_everywhere(a, "query", is_usable);
     /* Its own record allows a host to enter standby, and to read its sensors. */
     for (struct entry *e = a->entries; e < a->entries + a->n; e++) {
@@ -405,10 +471,12 @@ static int print_outcome(const struct addition *a)
             json_array_clear(e->holders);
             fprintf(stderr, "error: the BMC of %s is not stored: %s\n", e->host, e->error.msg);
         }
-        json_array_append_new(json_put_array(doc, "bmcs"),
-                              json_pack("{s:s, s:O, s:O, s:s?, s:s?}", "host", e->host, "holders",
-                                        e->holders, "failures", e->failures, "fingerprint",
-                                        fingerprint, "error", null_if_empty(e->error.msg)));
+        json_t *row = json_pack("{s:s, s:O, s:O, s:s?, s:s?}", "host", e->host, "holders",
+                                e->holders, "failures", e->failures, "fingerprint", fingerprint,
+                                "error", null_if_empty(e->error.msg));
+        if (is_usable(e) && e->inspection != NULL)
+            bmc_inspection_add_to_row(e->inspection, row);
+        json_array_append_new(json_put_array(doc, "bmcs"), row);
     }
     if (a->args->dry_run || n_usable == 0)
         cli_print_result(a->session.cli, doc, "No BMC was stored.\n");
@@ -467,6 +535,8 @@ CLI_COMMAND(
     "Describe the BMCs of hosts, for power saving, sensors and, with --fence, fencing. ADDRESS is\n"
     "ipmi://[USER@]NAME[:PORT] or redfish://[USER@]NAME[:PORT][/redfish/v1/Systems/ID].\n\n"
     "The command logs in to the hosts with SSH, installs the fence agents, and queries each BMC.\n"
+    "It refuses a BMC with another UUID or serial number than its host, and shows the inlet "
+    "sensor.\n"
     "It stores each BMC that works on its own host and on those that wake it, and pins a\n"
     "self-signed certificate. To change a password or an address, run the command again.\n\n",
     OPTION("--file FILE", args.file,
@@ -482,6 +552,8 @@ CLI_COMMAND(
            "successors up to five hosts in all)"),
     OPTION("--new-certificate", args.new_certificate,
            "replace a pinned certificate that has changed"),
+    OPTION("--no-identity-check", args.no_identity_check,
+           "accept BMCs whose firmware reports a wrong UUID or serial number"),
     BMC_PLACE_OPTIONS(args.place),
     OPTION("--dry-run", args.dry_run,
            "show the changes and fingerprints, without logging in to a BMC"),

@@ -5,11 +5,11 @@
 #include <stdio.h>
 
 /* A BMC's text must not start a new field or line. */
-static inline void print_text(const char *text)
+static inline void print_text(FILE *out, const char *text)
 {
-    putchar('\t');
+    fputc('\t', out);
     for (; *text != '\0'; text++)
-        putchar(*text >= ' ' && *text <= '~' ? *text : '?');
+        fputc(*text >= ' ' && *text <= '~' ? *text : '?', out);
 }
 
 #endif

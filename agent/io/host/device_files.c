@@ -26,6 +26,18 @@ size_t device_files_list_hosts(const char *directory, char ***ret)
     return n;
 }
 
+static uint64_t version_of(const struct stat *st)
+{
+    return (uint64_t)st->st_ctim.tv_sec * 1000000000u + (uint64_t)st->st_ctim.tv_nsec;
+}
+
+uint64_t device_files_get_version(const char *directory, const char *host)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s" FENCE_FILE_SUFFIX, directory, host);
+    struct stat st;
+    return stat(path, &st) == 0 ? version_of(&st) : 0;
+}
+
 int device_files_load(const char *directory, const char *host, struct fence_devices *ret,
                       uint64_t *ret_version, struct err *err)
 {
@@ -36,7 +48,7 @@ int device_files_load(const char *directory, const char *host, struct fence_devi
     _cleanup_(freep) char *path = xasprintf("%s/%s" FENCE_FILE_SUFFIX, directory, host);
     if (stat(path, &st) < 0)
         return err_set(err, ERR_NOT_FOUND, "%s: %m", path);
-    *ret_version = (uint64_t)st.st_ctim.tv_sec * 1000000000u + (uint64_t)st.st_ctim.tv_nsec;
+    *ret_version = version_of(&st);
     if ((st.st_uid != 0 && st.st_uid != geteuid()) || (st.st_mode & 077) != 0)
         return err_set(err, ERR_DENIED,
                        "%s holds credentials, so it must belong to root and have mode 600", path);

@@ -14,6 +14,9 @@ size_t device_files_list_hosts(const char *directory, char ***ret);
 int device_files_load(const char *directory, const char *host, struct fence_devices *ret,
                       uint64_t *ret_version, struct err *err);
 
+/* Returns the same version without reading the file, or 0 if there is no file. */
+uint64_t device_files_get_version(const char *directory, const char *host);
+
 /* Returns ERR_NOT_FOUND if the directory has no BMC for the host. */
 int device_files_load_bmc(const char *directory, const char *host, struct bmc_record *ret,
                           struct err *err);

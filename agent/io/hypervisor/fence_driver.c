@@ -2,9 +2,11 @@
 
 #include <unistd.h>
 
+#include "agent/core/sensors/bmc_result.h"
 #include "agent/io/base/command_run.h"
 #include "agent/io/host/device_files.h"
 #include "proto/base/installed.h"
+#include "proto/base/process.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
@@ -12,6 +14,7 @@
 
 #define OUTPUT_MAX 8192
 #define MESSAGE_MAX 400
+#define WAKE_TIMEOUT_MS 170000 /* skein-bmc ends itself earlier */
 
 /* Loads the devices that may fence the host. No fencing job can reach any other device. */
 static int load(const char *directory, const char *host, struct fence_devices *ret,
@@ -73,6 +76,8 @@ static int run_agent(const struct fence_device *device, enum fence_op op, bool *
     static const char *const actions[] = {
         [FENCE_OP_STATUS] = "status", [FENCE_OP_OFF] = "off", [FENCE_OP_ON] = "on"};
     _cleanup_(freep) char *wrappers = installed_path("lib/skein");
+    if (wrappers == NULL) /* this is skein-bmc, which is installed one level deeper */
+        wrappers = installed_path("skein");
     _cleanup_(fence_command_done) struct fence_command command =
         fence_command_make(device, actions[op], wrappers);
     const char *const argv[] = {command.wrapper != NULL ? command.wrapper : command.program, NULL};
@@ -110,6 +115,34 @@ static int run_parts(const struct fence_group *group, enum fence_op op, bool *re
     return rc;
 }
 
+int fence_driver_query(const struct fence_device *device, struct err *err)
+{
+    bool on = false;
+    return run_agent(device, FENCE_OP_STATUS, &on, err);
+}
+
+static int fail_still_on(const char *host, struct err *err)
+{
+    return err_set(err, ERR_EXISTS,
+                   "the BMC of %s reports that the power is still on; the host has not shut "
+                   "down, or the address belongs to another machine",
+                   host);
+}
+
+/* fence_redfish ignores the response to its command, and needs ten requests instead of four. */
+static int wake_through_redfish(const char *program, const char *directory, const char *host,
+                                struct err *err)
+{
+    const char *const argv[] = {program, "--wake", directory, host, NULL};
+    char output[OUTPUT_MAX];
+    int status = 0;
+    if (command_run(argv, NULL, WAKE_TIMEOUT_MS, output, sizeof output, &status, err) < 0)
+        return -(int)err->code;
+    if (status == BMC_ALREADY_ON)
+        return fail_still_on(host, err);
+    return status == BMC_OK ? 0 : err_set(err, ERR_IO, "%s", process_last_line(output));
+}
+
 int fence_driver_wake(const char *directory, const char *host, struct err *err)
 {
     _cleanup_(fence_devices_done) struct fence_devices devices = {0};
@@ -120,14 +153,15 @@ int fence_driver_wake(const char *directory, const char *host, struct err *err)
     const struct fence_device *bmc = bmc_find_device(&devices);
     if (bmc == NULL)
         return err_set(err, ERR_NOT_FOUND, "the BMC of %s was removed", host);
+    _cleanup_(bmc_record_done) struct bmc_record record = bmc_record_from_device(bmc);
+    _cleanup_(freep) char *program = installed_path("lib/skein/skein-bmc");
+    if (program != NULL && text_is(bmc->agent, "fence_redfish") && record.agent_option == NULL)
+        return wake_through_redfish(program, directory, host, err);
     /* A fence agent reports success for a machine that is already on, even for the wrong one. */
     if (run_agent(bmc, FENCE_OP_STATUS, &on, err) < 0)
         return -(int)err->code;
     if (on)
-        return err_set(err, ERR_EXISTS,
-                       "the BMC of %s reports that the power is still on; the host has not shut "
-                       "down, or the address belongs to another machine",
-                       host);
+        return fail_still_on(host, err);
     struct err failure = {0}, ignored;
     if (run_agent(bmc, FENCE_OP_ON, &on, &failure) == 0)
         return 0;

@@ -19,4 +19,9 @@ int fence_driver_wake(const char *directory, const char *host, struct err *err);
 int fence_probe(const char *host, const char *port, const struct fence_call *call,
                 struct fence_result *ret, struct err *err);
 
+struct fence_device;
+
+/* Checks that the fence agent can read the power state. */
+int fence_driver_query(const struct fence_device *device, struct err *err);
+
 #endif

@@ -3,10 +3,13 @@
 #include <pthread.h>
 #include <sys/stat.h>
 
+#include "agent/io/host/bmc_monitor.h"
 #include "agent/io/host/device_files.h"
+#include "agent/io/host/dmi.h"
 #include "agent/io/host/own_work.h"
 #include "agent/io/host/storage/served_storage.h"
 #include "proto/base/clock.h"
+#include "proto/base/installed.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 
@@ -16,19 +19,26 @@
 struct power_facts {
     char *directory;
     bool examines_machine;
+    Skein__Machine *machine;
     pthread_mutex_t lock; /* protects the members below */
     msec refresh_at;
+    struct bmc_monitor *monitor; /* NULL without a directory or skein-bmc */
     int64_t directory_version;
     char **bmcs, **serves;
     size_t n_bmcs, n_serves;
     struct err own_work; /* ERR_OK: none */
 };
 
-struct power_facts *power_facts_new(const char *device_directory, bool examines_machine)
+struct power_facts *power_facts_new(const char *device_directory, const char *host,
+                                    bool examines_machine)
 {
     struct power_facts *facts = xcalloc(1, sizeof *facts);
     facts->directory = copy_or_null(device_directory);
     facts->examines_machine = examines_machine;
+    facts->machine = examines_machine ? dmi_read_machine() : NULL;
+    _cleanup_(freep) char *program = installed_path("lib/skein/skein-bmc");
+    if (program != NULL && device_directory != NULL)
+        facts->monitor = bmc_monitor_new(program, device_directory, host);
     pthread_mutex_init(&facts->lock, NULL);
     return facts;
 }
@@ -39,6 +49,8 @@ void power_facts_free(struct power_facts *facts)
         return;
     texts_free(facts->bmcs, facts->n_bmcs);
     texts_free(facts->serves, facts->n_serves);
+    bmc_monitor_free(facts->monitor);
+    machine_free(facts->machine);
     pthread_mutex_destroy(&facts->lock);
     free(facts->directory);
     free(facts);
@@ -77,6 +89,8 @@ static void refresh(struct power_facts *facts)
         texts_free(facts->bmcs, facts->n_bmcs);
         facts->n_bmcs = list_bmcs(facts->directory, &facts->bmcs);
     }
+    if (facts->monitor != NULL)
+        bmc_monitor_set_hosts(facts->monitor, facts->bmcs, facts->n_bmcs);
     if (facts->examines_machine) {
         texts_free(facts->serves, facts->n_serves);
         facts->n_serves = served_storage_list("", &facts->serves);
@@ -89,6 +103,10 @@ void power_facts_add(struct power_facts *facts, Skein__HostCapability *capabilit
 {
     pthread_mutex_lock(&facts->lock);
     refresh(facts);
+    if (facts->monitor != NULL)
+        bmc_monitor_report(facts->monitor, clock_mono(), capability);
+    if (facts->machine != NULL)
+        capability->machine = CODEC_COPY(facts->machine);
     for (size_t i = 0; i < facts->n_bmcs; i++)
         ARRAY_PUSH(capability->bmcs, capability->n_bmcs, xstrdup(facts->bmcs[i]));
     for (size_t i = 0; i < facts->n_serves; i++)

@@ -11,10 +11,12 @@
 struct power_facts; /* opaque */
 
 /* device_directory is copied. With NULL, no BMCs are reported. */
-struct power_facts *power_facts_new(const char *device_directory, bool examines_machine);
+struct power_facts *power_facts_new(const char *device_directory, const char *host,
+                                    bool examines_machine);
 void power_facts_free(struct power_facts *facts); /* NULL is fine */
 
-/* Appends to the capability's "bmcs" and "serves", and sets "own_work". */
+/* Appends to the capability's "bmcs", "bmc_statuses" and "serves", and sets "machine" and
+ * "own_work". */
 void power_facts_add(struct power_facts *facts, Skein__HostCapability *capability);
 
 #endif

@@ -11,6 +11,7 @@ bmc_ip() {
 }
 
 # bmc_files DIRECTORY ADDRESS CHASSIS_COMMAND
+# The default GUID means "not set", because the hosts of a lab share the firmware identity of one machine.
 bmc_files() {
     local own=$1
     mkdir -p "$own/state"
@@ -25,7 +26,7 @@ set_working_mc 0x20
     allowed_auths_user md5
     allowed_auths_operator md5
     allowed_auths_admin md5
-    guid a123456789abcdefa123456789abcdef
+    guid ${BMC_GUID:-ffffffffffffffffffffffffffffffff}
   endlan
   chassis_control "$3"
   user 2 true "$BMC_USER" "$BMC_PASSWORD" admin 10 md5

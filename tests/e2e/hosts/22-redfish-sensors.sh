@@ -58,3 +58,6 @@ pin bmc.pem
 check "the air, the power and the fan speed are read" \
     reads '.inlet_celsius == 23 and .inlet_max_celsius == 42 and .watts == 210 and .fan_percent == 100'
 check "failed parts are named, but not an empty slot" reads '.failed_parts == "Fan 2, power supply 2 (PSU)"'
+inspect() { jq -Rs "{devices: ., tags: $1}" fence/h.conf | "${SKEIN%/bin/*}/lib/skein/skein-bmc" --inspect | jq -ce "., ($2)"; }
+check "skein bmc add gets the inlet sensor and its limits" inspect '{}' '.inlet | .celsius == 23 and .critical_celsius == 42'
+check "unless the host's tag disables it" inspect '{"sensors.inlet": "none"}' '.inlet == null'

@@ -3,6 +3,8 @@
 usage: redfish_bmc.py ADDRESS PORT DIRECTORY USER:PASSWORD
 
 DIRECTORY has tls.pem, which is read for each connection, and the program chassis, as for ipmi_sim.
+Its optional file responses.json maps a path, or "*", to the [STATUS, DOCUMENT, LOCATION] that replace the response.
+Its optional file system.json has further properties of the system.
 """
 import base64
 import json
@@ -11,6 +13,7 @@ import ssl
 import subprocess
 import sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 from typing import Any
 
 ADDRESS, PORT, DIRECTORY, CREDENTIALS = sys.argv[1:]
@@ -23,10 +26,17 @@ def chassis(*words: str) -> str:
     return subprocess.check_output([DIRECTORY + "/chassis", *words], text=True).strip()
 
 
+def read_optional(name: str) -> Any:
+    path = Path(DIRECTORY, name)
+    return json.loads(path.read_text() or "{}") if path.exists() else {}
+
+
 class Handler(BaseHTTPRequestHandler):
-    def respond(self, status: int, document: dict[str, Any]) -> None:
+    def respond(self, status: int, document: dict[str, Any], location: str = "") -> None:
         body = json.dumps(document).encode()
         self.send_response(status)
+        if location:
+            self.send_header("Location", location)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
@@ -35,7 +45,16 @@ class Handler(BaseHTTPRequestHandler):
     def is_authorized(self) -> bool:
         return str(self.headers["Authorization"]) == "Basic " + base64.b64encode(CREDENTIALS.encode()).decode()
 
+    def respond_from_file(self) -> bool:
+        responses = read_optional("responses.json")
+        response = responses.get(self.path, responses.get("*"))
+        if response:
+            self.respond(*response)
+        return bool(response)
+
     def do_GET(self) -> None:
+        if self.respond_from_file():
+            return
         path = self.path.rstrip("/")
         if path == "/redfish/v1":
             self.respond(200, {"Systems": {"@odata.id": SYSTEMS}})
@@ -45,12 +64,15 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(200, {"Members": [{"@odata.id": SYSTEM}]})
         elif path == SYSTEM:
             state = "On" if chassis("get", "power") == "power:1" else "Off"
-            self.respond(200, {"PowerState": state, "Actions": {"#ComputerSystem.Reset": {"target": RESET}}})
+            self.respond(200, {"PowerState": state, "Actions": {"#ComputerSystem.Reset": {"target": RESET}}}
+                         | read_optional("system.json"))
         else:
             self.respond(404, {"error": {"code": "Base.1.0.ResourceMissingAtURI"}})
 
     def do_POST(self) -> None:
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if self.respond_from_file():
+            return
         if self.is_authorized() and self.path == RESET:
             chassis("set", "power", "1" if request["ResetType"] == "On" else "0")
             self.respond(200, {})

@@ -1,44 +1,32 @@
 #include "agent/io/host/sensors/bmc.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <math.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/io/host/bmc_poll.h"
 #include "agent/io/host/device_files.h"
 #include "proto/base/clock.h"
 #include "proto/base/installed.h"
 #include "proto/base/log.h"
-#include "proto/base/process.h"
 #include "proto/base/util.h"
 
-#define EVERY 10000      /* inlet and watts follow within half a minute */
-#define EVERY_MOST 60000 /* after one failure, two, three ... it is asked ever more seldom */
-#define PATIENCE 90000   /* the first answer may take a minute: hundreds of sensors' names */
-#define FRESH 60000      /* older ones tell nothing */
-/* Failed logins can lock the account of the BMC record, which fencing needs too. */
-#define RECORD_FAILURES 2
-#define RECORD_RETRY 300000
-#define ANSWER_MAX 65536
+#define EVERY 10000 /* inlet and watts follow within half a minute */
+#define FRESH 60000 /* older readings are unknown, unless the BMC is that slow */
 #define ARGUMENTS 6
-#define EXIT_PARTLY 3
 
 struct bmc {
     char *arguments[ARGUMENTS + 1]; /* of skein-bmc, NULL-ended */
     char *record_directory, *host;  /* or NULL */
-    bool uses_record;               /* for the last request */
-    pid_t pid;                      /* that asks; 0: none */
-    int answer;                     /* its standard output */
-    msec asked, answered, next;     /* monotonic */
-    bool killed;
-    unsigned failures; /* in a row */
-    struct buf text;   /* as it comes */
-    char *last;        /* the last answer */
-    bool partly;       /* that one lacks some sensors */
+    uint64_t record_version;
+    struct bmc_poll poll;
+    msec answered;        /* monotonic */
+    msec duration;        /* of the run that gave the last answer */
+    msec temperatures_at; /* of the last answer with a temperature; 0: there was none */
+    char *last;           /* the last answer */
+    bool partly;          /* that one lacks some sensors */
 };
 
 /* ---- the program ---- */
@@ -57,7 +45,8 @@ static bool has_record(const struct bmc *b)
     _cleanup_(bmc_record_done) struct bmc_record record = {0};
     struct err ignored;
     return b->host != NULL &&
-           device_files_load_bmc(b->record_directory, b->host, &record, &ignored) == 0;
+           device_files_load_bmc(b->record_directory, b->host, &record, &ignored) == 0 &&
+           record.agent_option == NULL;
 }
 
 struct bmc *bmc_new(const struct bmc_conf *conf)
@@ -67,7 +56,6 @@ struct bmc *bmc_new(const struct bmc_conf *conf)
         return NULL;
     struct bmc *b = xcalloc(1, sizeof *b);
     size_t n = 0;
-    b->answer = -1;
     b->arguments[n++] =
         conf->program != NULL ? xstrdup(conf->program) : installed_path("lib/skein/skein-bmc");
     if (b->arguments[0] == NULL) /* not installed: nothing answers */
@@ -84,98 +72,54 @@ struct bmc *bmc_new(const struct bmc_conf *conf)
     return b;
 }
 
-static int spawn(const struct bmc *b, int answer, pid_t *ret)
-{
-    const int files[] = {PROCESS_NULL, answer, answer}; /* standard error has the failure's cause */
-    const char *const by_record[] = {b->arguments[0], b->arguments[1], b->record_directory, b->host,
-                                     NULL};
-    const struct process_conf conf = {.argv = b->uses_record ? by_record
-                                                             : (const char *const *)b->arguments,
-                                      .path = b->arguments[0],
-                                      .env = (const char *const[]){NULL},
-                                      .files = files,
-                                      .n_files = ARRAY_SIZE(files),
-                                      .close_others = true,
-                                      .signals = PROCESS_SIGNALS_RESET_ALL};
-    return process_spawn(&conf, ret);
-}
-
 static void ask(struct bmc *b, msec now)
 {
-    int ends[2];
-    b->next = now + EVERY_MOST;
-    b->uses_record = !is_there(b);
-    if (b->uses_record && !has_record(b))
-        return;
-    if (b->arguments[1][0] != '\0' && mkdir(b->arguments[1], 0700) < 0 && errno != EEXIST)
-        log_debug("%s: %s", b->arguments[1], strerror(errno));
-    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0)
-        return;
-    int rc = spawn(b, ends[1], &b->pid);
-    close(ends[1]);
-    if (rc != 0) {
-        log_debug("%s: %s", b->arguments[0], strerror(rc));
-        close(ends[0]);
-        b->pid = 0;
-        b->failures++;
+    const char *const by_record[] = {b->arguments[0], b->arguments[1], b->record_directory, b->host,
+                                     NULL};
+    bool uses_record = !is_there(b);
+    if (uses_record && !has_record(b)) {
+        b->poll.due_at = now + EVERY;
         return;
     }
-    b->answer = ends[0];
-    b->asked = now;
-    b->killed = false;
+    if (b->arguments[1][0] != '\0' && mkdir(b->arguments[1], 0700) < 0 && errno != EEXIST)
+        log_debug("%s: %s", b->arguments[1], strerror(errno));
+    bmc_poll_start(&b->poll, uses_record ? by_record : (const char *const *)b->arguments, now);
+}
+
+/* A corrected password ends the pause after a refused login. */
+static void notice_new_record(struct bmc *b)
+{
+    uint64_t version = b->host != NULL ? device_files_get_version(b->record_directory, b->host) : 0;
+    if (version == b->record_version)
+        return;
+    bmc_poll_reset(&b->poll);
+    b->record_version = version;
+    b->temperatures_at = 0;
 }
 
 /* ---- its answer ---- */
 
-/* It says in its last line why it has failed. */
-static void log_failure(const struct bmc *b)
-{
-    char *text = b->text.data != NULL ? b->text.data : (char[]){""};
-    log_info("the BMC is not responding; will retry: %.200s", process_last_line(text));
-}
-
 /* A part is better than nothing, and worse than a recent whole. */
-static void end(struct bmc *b, int status, msec now)
+static void collect(struct bmc *b, msec now)
 {
-    bool good = status == 0, partly = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_PARTLY;
-    close(b->answer);
-    b->answer = -1;
-    b->pid = 0;
-    if (good && b->failures > 0)
+    bool was_failing = b->poll.failures > 0;
+    if (!bmc_poll_collect(&b->poll, EVERY, now))
+        return;
+    bool good = b->poll.result == BMC_OK, partly = b->poll.result == BMC_PARTIAL;
+    if (good && was_failing)
         log_info("the BMC is responding again");
-    else if (partly && b->failures == 0)
-        log_info("some BMC sensors are not responding; run ipmi-sensors to identify them");
-    else if (!good && b->failures == 0)
-        log_failure(b);
+    else if (partly && !was_failing)
+        log_info("some BMC sensors are not responding: %s", b->poll.error);
+    else if (!good && !was_failing)
+        log_info("the BMC is not responding; will retry: %s", b->poll.error);
     if (good || (partly && (b->last == NULL || b->partly || now - b->answered > FRESH / 2))) {
         free(b->last);
-        b->last = buf_take(&b->text);
+        b->last = buf_take(&b->poll.output);
         b->answered = now;
+        b->duration = now - b->poll.started_at;
         b->partly = partly;
-    }
-    buf_done(&b->text);
-    b->failures = good ? 0 : partly ? 1 : b->failures + 1;
-    b->next = b->asked + MIN((msec)EVERY * (b->failures + 1), (msec)EVERY_MOST);
-    if (b->uses_record && b->failures >= RECORD_FAILURES)
-        b->next = now + RECORD_RETRY;
-}
-
-/* One that hangs in the kernel does not even die: it is left alone, and no other one asks
- * meanwhile. */
-static void look(struct bmc *b, msec now)
-{
-    char bytes[4096];
-    int status;
-    ssize_t n;
-    while ((n = read(b->answer, bytes, sizeof bytes)) > 0 && b->text.len < ANSWER_MAX)
-        buf_add(&b->text, bytes, (size_t)n);
-    if (process_ended(b->pid, &status)) {
-        while ((n = read(b->answer, bytes, sizeof bytes)) > 0 && b->text.len < ANSWER_MAX)
-            buf_add(&b->text, bytes, (size_t)n);
-        end(b, status, now);
-    } else if (now - b->asked > PATIENCE && !b->killed) {
-        kill(b->pid, SIGKILL);
-        b->killed = true;
+        if (starts_with(b->last, "C\t") || strstr(b->last, "\nC\t") != NULL)
+            b->temperatures_at = now;
     }
 }
 
@@ -230,14 +174,30 @@ void bmc_read(struct bmc *b, struct sensor_list *list)
     msec now = clock_mono();
     if (b == NULL)
         return;
-    if (b->pid != 0)
-        look(b, now);
-    if (b->pid == 0 && now >= b->next)
+    notice_new_record(b);
+    collect(b, now);
+    if (bmc_poll_is_due(&b->poll, now))
         ask(b, now);
-    if (b->last == NULL || now - b->answered > FRESH)
+    if (b->last == NULL || now - b->answered > FRESH + 2 * b->duration)
         return;
     _cleanup_(freep) char *text = xstrdup(b->last);
     bmc_parse(text, list);
+}
+
+Skein__BmcStatus *bmc_get_failure(const struct bmc *b)
+{
+    /* One broken resource is common, and harmless as long as the temperatures arrive. */
+    if (b == NULL || (b->poll.result == BMC_PARTIAL && b->temperatures_at == b->answered))
+        return NULL;
+    if (b->poll.failures > 0)
+        return bmc_poll_get_status(&b->poll);
+    if (b->temperatures_at == 0 || b->answered - b->temperatures_at < FRESH)
+        return NULL;
+    Skein__BmcStatus *status = codec_new_message(&skein__bmc_status__descriptor);
+    CODEC_SET(status, result, BMC_FAILED);
+    CODEC_SET(status, lasting, 1);
+    status->message = xstrdup("it responds, but no longer reports any temperature");
+    return status;
 }
 
 msec bmc_get_response_time(const struct bmc *b)
@@ -250,7 +210,7 @@ void bmc_wait(struct bmc *b, msec patience)
     msec until = clock_mono() + patience;
     struct sensor_list none = {0};
     bmc_read(b, &none);
-    while (b != NULL && b->pid != 0 && clock_mono() < until) {
+    while (b != NULL && b->poll.pid != 0 && b->poll.ended_at == 0 && clock_mono() < until) {
         poll(NULL, 0, 20);
         bmc_read(b, &none);
     }
@@ -261,14 +221,9 @@ void bmc_free(struct bmc *b)
 {
     if (b == NULL)
         return;
-    if (b->pid != 0) {
-        kill(b->pid, SIGKILL);
-        process_ended(b->pid, NULL);
-        close(b->answer);
-    }
+    bmc_poll_reset(&b->poll);
     for (size_t i = 0; b->arguments[i] != NULL; i++)
         free(b->arguments[i]);
-    buf_done(&b->text);
     free(b->last);
     free(b->record_directory);
     free(b->host);

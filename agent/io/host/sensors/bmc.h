@@ -5,6 +5,7 @@
 #define SKEIN_AGENT_IO_HOST_SENSORS_BMC_H
 
 #include "agent/io/host/sensors/hwmon.h"
+#include "proto/skein.pb-c.h"
 
 struct bmc_conf {
     const char *bmc; /* "auto": through /dev/ipmi0 where there is one; "off"; else its address,
@@ -24,6 +25,8 @@ void bmc_free(struct bmc *bmc);                   /* NULL is fine; ends what ask
 /* Adds what it said last, if that is not old, and sees to it that it is asked again. Never blocks.
  */
 void bmc_read(struct bmc *bmc, struct sensor_list *list);
+/* Returns a new message if the temperatures are missing because of a fault, and otherwise NULL. */
+Skein__BmcStatus *bmc_get_failure(const struct bmc *bmc);
 /* Returns the monotonic time of the response that bmc_read() has used. */
 msec bmc_get_response_time(const struct bmc *bmc);
 /* Waits until it has answered once, or did not, at most so long. */

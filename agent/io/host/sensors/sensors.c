@@ -16,7 +16,7 @@
 
 #define POWERCAP "/sys/class/powercap"
 #define RAPL_TIME 500       /* ms between its two readings where nobody reads again and again */
-#define BMC_PATIENCE 60000  /* ms, of a person */
+#define BMC_PATIENCE 170000 /* ms, of a person */
 #define CHIPS_PATIENCE 1000 /* ms, of an agent */
 #define CHIPS_FRESH 30000
 #define REMEMBER 900000     /* ms between two copies of the power curve */
@@ -253,6 +253,7 @@ void sensors_read(struct sensors *s, struct sensors_reading *ret)
 void sensors_report_cooling(struct sensors *s, Skein__HostCapability *capability)
 {
     pthread_mutex_lock(&s->lock);
+    capability->bmc_sensors = bmc_get_failure(s->bmc);
     if (s->fan_percent != QUANTITY_UNKNOWN)
         CODEC_SET(capability, fan_percent, (uint32_t)(s->fan_percent / 1000));
     if (s->throttled_percent != QUANTITY_UNKNOWN)

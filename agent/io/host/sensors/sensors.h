@@ -36,7 +36,7 @@ void sensors_tell(const struct sensors_reading *r, Skein__HostSummary *s);
 /* Into its capability: what this host draws at 0, 10 ... 100 % load (curve.h), once that is known.
  * It is learned from the last reading and the load that the summary says. */
 void sensors_tell_curve(struct sensors *sensors, Skein__HostDetail *detail);
-/* Adds the fan speed and the throttling of the last reading. */
+/* Adds the fan speed, the throttling and the BMC's error of the last reading. */
 void sensors_report_cooling(struct sensors *sensors, Skein__HostCapability *capability);
 /* As they are now; all of them, each with what it is taken for and why, are added to list. Waits
  * for what is slow, and asks disks: for a person's one look, not for an agent. */

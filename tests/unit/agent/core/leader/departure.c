@@ -2,9 +2,11 @@
 #include "agent/core/leader/departure.h"
 
 #include "agent/core/leader/voter_safety.h"
+#include "agent/core/sensors/bmc_result.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
+#include "proto/machine.h"
 #include "tests/lib/test.h"
 
 #define HOSTS 4
@@ -91,6 +93,34 @@ static void a_remaining_host_must_have_the_bmc(void **state _unused_)
     expect(&f, DEPARTURE_STANDBY, NULL);
     f.leaving = "hv3";
     expect(&f, DEPARTURE_STANDBY, "no host that stays up can wake it");
+}
+
+static void the_bmc_must_respond_and_belong_to_the_host(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("bmc");
+    Skein__BmcStatus first = SKEIN__BMC_STATUS__INIT, second = first, *checks[] = {&first, &second};
+    _cleanup_(machine_freep) Skein__Machine *own = machine_new(NULL, "SN4711", NULL);
+    _cleanup_(machine_freep) Skein__Machine *other = machine_new(NULL, "SN4712", NULL);
+    f.hosts[3].machine = own;
+    for (size_t i = 0; i < ARRAY_SIZE(checks); i++) {
+        checks[i]->host = f.hosts[3].host;
+        CODEC_SET(checks[i], result, BMC_PENDING);
+        f.hosts[i].bmcs = &checks[i]->host;
+        f.hosts[i].bmc_statuses = &checks[i];
+        f.hosts[i].n_bmcs = f.hosts[i].n_bmc_statuses = 1;
+    }
+    expect(&f, DEPARTURE_STANDBY, "not been checked yet");
+    first.result = BMC_FAILED;
+    expect(&f, DEPARTURE_WAKE_TEST, "the last check has failed");
+    expect(&f, DEPARTURE_UPDATE, NULL);
+    second.result = BMC_OK;
+    expect(&f, DEPARTURE_STANDBY, NULL);
+    CODEC_SET(&second, ambiguous, 1);
+    expect(&f, DEPARTURE_STANDBY, "several systems");
+    second.machine = own;
+    expect(&f, DEPARTURE_STANDBY, NULL);
+    first.machine = other;
+    expect(&f, DEPARTURE_STANDBY, "another machine");
 }
 
 static void expect_wakers(struct cluster_facts *f, const char *finding)
@@ -214,6 +244,7 @@ int main(void)
         cmocka_unit_test(own_work_keeps_a_host_up),
         cmocka_unit_test(a_quorum_in_one_room_matters_if_it_is_avoidable),
         cmocka_unit_test(a_remaining_host_must_have_the_bmc),
+        cmocka_unit_test(the_bmc_must_respond_and_belong_to_the_host),
         cmocka_unit_test(a_voter_without_the_bmc_matters_below_two_wakers),
         cmocka_unit_test(the_issuer_leaves_only_briefly),
         cmocka_unit_test(only_replicated_storage_survives_an_update),

@@ -1,0 +1,89 @@
+#include "agent/core/fleet/bmc_state.h"
+
+#include "proto/base/sorted.h"
+#include "proto/machine.h"
+
+struct bmc_checkers bmc_checkers_list(const struct view *view)
+{
+    struct bmc_checkers checkers = {0};
+    FOR_EACH_VIEW_HOST (h, view) {
+        bool checks = h->capability != NULL && h->capability->n_bmc_statuses > 0;
+        if (checks && (h->own || view_reachable(h)))
+            ARRAY_PUSH(checkers.hosts, checkers.n, h);
+    }
+    return checkers;
+}
+
+void bmc_checkers_done(struct bmc_checkers *checkers)
+{
+    free(checkers->hosts);
+}
+
+static const Skein__BmcStatus *find_status(const Skein__HostCapability *c, const char *host)
+{
+    size_t at =
+        LOWER_BOUND(i, c->n_bmc_statuses, strcmp(or_empty(c->bmc_statuses[i]->host), host) < 0);
+    if (at == c->n_bmc_statuses || !text_is(c->bmc_statuses[at]->host, host))
+        return NULL;
+    return c->bmc_statuses[at];
+}
+
+static struct bmc_state judge(const Skein__BmcStatus *status, const Skein__Machine *machine)
+{
+    struct bmc_state state = {.result = status->result, .lasting = status->lasting};
+    enum machine_match match =
+        machine_check_record(machine, status->machine, status->ambiguous, &state.why);
+    state.verified = match == MACHINE_SAME;
+    if (match == MACHINE_DIFFERENT) {
+        state.result = BMC_MISMATCH;
+        state.lasting = true;
+    } else if (state.result == BMC_PENDING) {
+        err_set(&state.why, ERR_STALE, "it has not been checked yet");
+    } else if (state.result != BMC_OK) {
+        err_set(&state.why, ERR_CONFLICT, "%s",
+                status->message != NULL ? status->message : "the last check has failed");
+    }
+    return state;
+}
+
+/* The result with the highest rank counts. */
+static int rank(const struct bmc_state *state)
+{
+    if (state->result == BMC_MISMATCH) /* even one wrong record could switch another machine */
+        return 5;
+    if (state->result == BMC_OK)
+        return 4;
+    if (state->result == BMC_LOGIN_REFUSED || state->result == BMC_CERTIFICATE)
+        return 3;
+    if (state->result == BMC_PENDING)
+        return 0;
+    /* A host that never reaches the BMC must not turn another's brief outage into a finding. */
+    return state->lasting ? 1 : 2;
+}
+
+struct bmc_state bmc_state_get(const struct bmc_checkers *checkers, const char *host,
+                               const Skein__HostCapability *capability)
+{
+    struct bmc_state best = {0};
+    for (size_t i = 0; i < checkers->n; i++) {
+        const Skein__BmcStatus *status = find_status(checkers->hosts[i]->capability, host);
+        if (status == NULL)
+            continue;
+        struct bmc_state state = judge(status, capability != NULL ? capability->machine : NULL);
+        state.checker = checkers->hosts[i]->name;
+        if (best.checker == NULL || rank(&state) > rank(&best))
+            best = state;
+    }
+    return best;
+}
+
+int bmc_state_check_wake(const struct bmc_checkers *checkers, const struct view_host *host,
+                         struct err *err)
+{
+    if (host->capability == NULL || !text_is(host->capability->power, "bmc"))
+        return 0;
+    struct bmc_state state = bmc_state_get(checkers, host->name, host->capability);
+    if (state.result == BMC_OK)
+        return 0;
+    return err_set(err, state.why.code, "its BMC might not wake it: %s", state.why.msg);
+}

@@ -1,0 +1,37 @@
+/* bmc_state.h - combines the hosts' checks of one BMC into its state. Pure.
+ *
+ * The hosts that store a BMC's record check it, so the state is also known while its own host is in
+ * standby. One successful check suffices, because a wake-up tries these hosts in turn. */
+#ifndef SKEIN_AGENT_CORE_FLEET_BMC_STATE_H
+#define SKEIN_AGENT_CORE_FLEET_BMC_STATE_H
+
+#include "agent/core/fleet/view.h"
+#include "agent/core/sensors/bmc_result.h"
+
+/* The reachable hosts that check BMCs, usually five. Borrows from the view. */
+struct bmc_checkers {
+    const struct view_host **hosts;
+    size_t n;
+};
+
+struct bmc_checkers bmc_checkers_list(const struct view *view);
+void bmc_checkers_done(struct bmc_checkers *checkers);
+
+struct bmc_state {
+    const char *checker;    /* the host whose result this is; NULL: no host checks the BMC */
+    enum bmc_result result; /* BMC_OK without a checker, because older agents do not check */
+    bool lasting;           /* the failure needs an operator */
+    bool verified;          /* the BMC has proved that it belongs to the host */
+    struct err why;         /* unless the result is BMC_OK */
+};
+
+/* `capability` is the last known one of `host`, or NULL. */
+struct bmc_state bmc_state_get(const struct bmc_checkers *checkers, const char *host,
+                               const Skein__HostCapability *capability);
+
+/* ERR_CONFLICT: the host depends on a BMC that could not wake it. ERR_STALE: that is not known yet.
+ */
+int bmc_state_check_wake(const struct bmc_checkers *checkers, const struct view_host *host,
+                         struct err *err);
+
+#endif

@@ -1,0 +1,148 @@
+#include "agent/io/host/bmc_monitor.h"
+
+#include "agent/io/host/bmc_poll.h"
+#include "agent/io/host/device_files.h"
+#include "proto/base/sorted.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "proto/machine.h"
+
+#define INTERVAL_MS 30000
+/* With an observation every 3 s, a round over 1,000 BMCs takes about three minutes. */
+#define RUNS_MAX 16
+/* A failed management network must not fill the host's report with the same error. */
+#define MESSAGES_MAX 100
+
+struct watch {
+    char *host;
+    uint64_t version; /* of the record's file */
+    struct bmc_poll poll;
+    Skein__Machine *machine; /* from the last successful check */
+    bool ambiguous;
+};
+
+struct bmc_monitor {
+    char *program, *directory, *own_host;
+    struct watch *watches; /* sorted by host */
+    size_t n;
+};
+
+struct bmc_monitor *bmc_monitor_new(const char *program, const char *directory,
+                                    const char *own_host)
+{
+    struct bmc_monitor *monitor = xcalloc(1, sizeof *monitor);
+    monitor->program = xstrdup(program);
+    monitor->directory = xstrdup(directory);
+    monitor->own_host = xstrdup(own_host);
+    return monitor;
+}
+
+static void free_watches(struct bmc_monitor *monitor)
+{
+    for (size_t i = 0; i < monitor->n; i++) {
+        free(monitor->watches[i].host);
+        bmc_poll_reset(&monitor->watches[i].poll);
+        machine_free(monitor->watches[i].machine);
+    }
+    free(monitor->watches);
+}
+
+void bmc_monitor_free(struct bmc_monitor *monitor)
+{
+    if (monitor == NULL)
+        return;
+    free_watches(monitor);
+    free(monitor->program);
+    free(monitor->directory);
+    free(monitor->own_host);
+    free(monitor);
+}
+
+/* Moves the results of an unchanged record out of the old list. */
+static struct watch take_watch(struct bmc_monitor *monitor, const char *host)
+{
+    struct watch fresh = {.host = xstrdup(host),
+                          .version = device_files_get_version(monitor->directory, host)};
+    size_t at = LOWER_BOUND(i, monitor->n, strcmp(monitor->watches[i].host, host) < 0);
+    if (at == monitor->n)
+        return fresh;
+    struct watch old = monitor->watches[at];
+    if (strcmp(old.host, host) != 0 || old.version != fresh.version)
+        return fresh;
+    monitor->watches[at] = fresh;
+    return old;
+}
+
+void bmc_monitor_set_hosts(struct bmc_monitor *monitor, char *const *hosts, size_t n)
+{
+    struct watch *watches = xcalloc(n + 1, sizeof *watches);
+    size_t n_watches = 0;
+    /* A host never wakes itself, and often cannot reach a BMC that shares its network port. */
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(hosts[i], monitor->own_host) != 0)
+            watches[n_watches++] = take_watch(monitor, hosts[i]);
+    free_watches(monitor);
+    monitor->watches = watches;
+    monitor->n = n_watches;
+}
+
+static void collect(struct watch *w, msec now)
+{
+    if (!bmc_poll_collect(&w->poll, INTERVAL_MS, now) || w->poll.result != BMC_OK)
+        return;
+    _cleanup_json_ json_t *response = json_loads(or_empty(w->poll.output.data), 0, NULL);
+    Skein__Machine *machine = machine_from_json(json_at(response, "machine"));
+    w->ambiguous = json_path_is_true(response, "ambiguous");
+    /* A response without an identity must not clear a known mismatch. */
+    if (machine != NULL) {
+        machine_free(w->machine);
+        w->machine = machine;
+    }
+}
+
+static struct watch *find_most_overdue(struct bmc_monitor *monitor, msec now)
+{
+    struct watch *found = NULL;
+    for (size_t i = 0; i < monitor->n; i++) {
+        struct watch *w = &monitor->watches[i];
+        if (bmc_poll_is_due(&w->poll, now) &&
+            (found == NULL || w->poll.due_at < found->poll.due_at))
+            found = w;
+    }
+    return found;
+}
+
+static void advance(struct bmc_monitor *monitor, msec now)
+{
+    size_t running = 0;
+    for (size_t i = 0; i < monitor->n; i++) {
+        collect(&monitor->watches[i], now);
+        running += monitor->watches[i].poll.pid != 0;
+    }
+    for (; running < RUNS_MAX; running++) {
+        struct watch *w = find_most_overdue(monitor, now);
+        if (w == NULL)
+            return;
+        const char *const argv[] = {monitor->program, "--status", monitor->directory, w->host,
+                                    NULL};
+        bmc_poll_start(&w->poll, argv, now);
+    }
+}
+
+void bmc_monitor_report(struct bmc_monitor *monitor, msec now, Skein__HostCapability *capability)
+{
+    advance(monitor, now);
+    for (size_t i = 0, messages = 0; i < monitor->n; i++) {
+        const struct watch *w = &monitor->watches[i];
+        Skein__BmcStatus *status = bmc_poll_get_status(&w->poll);
+        status->host = xstrdup(w->host);
+        if (w->machine != NULL)
+            status->machine = CODEC_COPY(w->machine);
+        if (w->ambiguous)
+            CODEC_SET(status, ambiguous, 1);
+        messages += status->message != NULL;
+        if (messages > MESSAGES_MAX)
+            free(TAKE_PTR(status->message));
+        ARRAY_PUSH(capability->bmc_statuses, capability->n_bmc_statuses, status);
+    }
+}

@@ -1,0 +1,50 @@
+/* The schedule of a BMC's checks, in virtual time. A shell stands in for skein-bmc. */
+#include "agent/io/host/bmc_poll.h"
+
+#include <unistd.h>
+
+#include "tests/lib/test.h"
+
+#define INTERVAL 10000
+
+static void expect(struct bmc_poll *poll, enum bmc_result result, msec pause, bool lasting)
+{
+    _cleanup_(freep) char *script = xasprintf("echo skein-bmc: cause; exit %d", result);
+    msec now = poll->due_at + 1;
+    bmc_poll_start(poll, (const char *const[]){"/bin/sh", "-c", script, NULL}, now);
+    while (!bmc_poll_collect(poll, INTERVAL, now))
+        usleep(1000);
+    Skein__BmcStatus *status = bmc_poll_get_status(poll);
+    assert_int_equal(poll->due_at - now, pause);
+    assert_int_equal(status->result, result);
+    assert_int_equal(status->lasting, lasting);
+    assert_string_equal(or_empty(status->message), result == BMC_OK ? "" : "cause");
+    skein__bmc_status__free_unpacked(status, NULL);
+}
+
+static void an_outage_is_reported_after_a_minute(void **state _unused_)
+{
+    _cleanup_(bmc_poll_reset) struct bmc_poll poll = {0};
+    for (int i = 0; i < 5; i++)
+        expect(&poll, BMC_FAILED, 20000, i >= 3);
+    expect(&poll, BMC_OK, INTERVAL, false);
+    expect(&poll, BMC_FAILED, 20000, false);
+}
+
+static void only_a_refused_login_causes_a_long_pause(void **state _unused_)
+{
+    static const msec minutes[] = {5, 10, 20, 40, 40};
+    _cleanup_(bmc_poll_reset) struct bmc_poll poll = {0};
+    expect(&poll, BMC_CERTIFICATE, 20000, true);
+    for (size_t i = 0; i < ARRAY_SIZE(minutes); i++)
+        expect(&poll, BMC_LOGIN_REFUSED, minutes[i] * 60000, true);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_outage_is_reported_after_a_minute),
+        cmocka_unit_test(only_a_refused_login_causes_a_long_pause),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
