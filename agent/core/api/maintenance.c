@@ -87,7 +87,7 @@ static void add_blocked(json_t *blocked, const json_t *refused, const json_t *vm
     }
 }
 
-/* Of the drain's plans: those that have not ended, and what the newest one refused. */
+/* Of the drain's plans: those that have not ended, and what they or the newest one refused. */
 static json_t *plans_json(const struct api_context *c, const char *host, json_t *blocked,
                           const json_t *vms)
 {
@@ -97,9 +97,10 @@ static json_t *plans_json(const struct api_context *c, const char *host, json_t 
         if (strcmp(p->body->policy, leader_get_drain_policy(c->duty)) != 0 ||
             plan_state_ended(p->state))
             continue;
-        if (FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host) != NULL)
+        bool drains_host = FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host) != NULL;
+        if (drains_host)
             json_array_append_new(list, plan_summary(p));
-        if (!read) {
+        if (drains_host || !read) {
             _cleanup_json_ json_t *doc = plan_doc(p);
             const json_t *body = json_object_get(doc, "body");
             add_blocked(blocked, json_object_get(body, "refused"), vms);

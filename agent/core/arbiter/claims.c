@@ -1,6 +1,7 @@
 #include "agent/core/arbiter/claims.h"
 
 #include "agent/core/orders/start_request.h"
+#include "agent/core/state/backoff.h"
 #include "proto/json_write.h"
 
 #define REPORT_DELAY_MS 6000 /* two observation periods of a host */
@@ -10,12 +11,18 @@ static bool voters_lock_plans(const struct arbiter *a)
     return !view_voters_speak(a->view, a->s->conf, VIEW_SPEAKS_CLAIMS);
 }
 
-/* Returns true if the action has not ended, and its plan is going to carry it out. */
-static bool is_open(const struct plan *p, const struct plan_item *item)
+/* Returns false if the plan starts nothing for now, so that other work may use its VMs. */
+static bool can_proceed(const struct arbiter *a, const struct plan *p)
 {
-    if (plan_item_live(item))
-        return true;
-    return p->state == SKEIN__PLAN_STATE__PLAN_ONGOING && !plan_action_ended(plan_item_state(item));
+    struct err ignored;
+    return p->state == SKEIN__PLAN_STATE__PLAN_ONGOING &&
+           state_gate_when(a->state, p, a->s->now.wall, &ignored) == 0 &&
+           breaker_check(a->state, work_kind_of(p->body), a->s->now.wall, &ignored) == 0;
+}
+
+static bool is_unstarted(const struct plan_item *item)
+{
+    return plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_PENDING;
 }
 
 /* The source may still list a VM that has just left it. */
@@ -28,10 +35,11 @@ static bool awaits_source_report(const struct arbiter *a, const struct plan_item
            view_vm_on(a->view, m->from, m->uuid) != NULL;
 }
 
-static bool has_open_action(const struct plan *p, const struct plan_move *subject)
+static bool has_open_action(const struct plan *p, const struct plan_move *subject,
+                            bool counts_unstarted)
 {
     FOR_EACH_ITEM_OF_SUBJECT (item, p, subject)
-        if (is_open(p, item))
+        if (plan_item_live(item) || (counts_unstarted && is_unstarted(item)))
             return true;
     return false;
 }
@@ -46,12 +54,13 @@ struct claim claims_find_against_plan(const struct arbiter *a, const struct plan
     FOR_EACH_PLAN (other, a->state) {
         if (!plan_state_running(other->state))
             continue;
+        bool proceeds = can_proceed(a, other);
         bool goes_first = arbiter_get_priority(a, other->body) <= priority;
         for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
             bool must_wait = goes_first;
             if (plan_move_is_power(m))
                 must_wait = !start_request_may_await_power_action(body, m);
-            if (must_wait && has_open_action(other, m))
+            if (must_wait && has_open_action(other, m, proceeds))
                 return (struct claim){other, m};
         }
     }
@@ -62,7 +71,8 @@ static bool precedes(const struct arbiter *a, const struct plan *other, bool is_
                      const struct plan *p)
 {
     unsigned theirs = arbiter_get_priority(a, other->body), own = arbiter_get_priority(a, p->body);
-    return theirs < own || (theirs == own && is_older);
+    bool goes_first = theirs < own || (theirs == own && is_older);
+    return goes_first && can_proceed(a, other);
 }
 
 struct claim claims_find_against_action(const struct arbiter *a, const struct plan *p,
@@ -79,7 +89,7 @@ struct claim claims_find_against_action(const struct arbiter *a, const struct pl
             continue;
         FOR_EACH_ITEM_OF_SUBJECT (item, other, move) {
             bool is_under_way = plan_item_live(item) || awaits_source_report(a, item);
-            if (is_under_way || (is_open(other, item) && precedes(a, other, is_older, p)))
+            if (is_under_way || (is_unstarted(item) && precedes(a, other, is_older, p)))
                 return (struct claim){other, move};
         }
     }
@@ -110,22 +120,24 @@ void claims_keep_vms(struct fleet_model *fleet, const struct plan *p, json_t *uu
                                            "enforcement", "must", "vms", uuids));
 }
 
+json_t *claims_list_vms(const struct arbiter *a, const struct plan *p, unsigned priority)
+{
+    if (!plan_state_running(p->state))
+        return NULL;
+    bool is_locked = voters_lock_plans(a);
+    bool goes_first = arbiter_get_priority(a, p->body) <= priority && can_proceed(a, p);
+    json_t *uuids = json_array();
+    for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
+        if (plan_move_is_power(m) || plan_body_next_of_subject(p->body, m, NULL) != m)
+            continue;
+        if (is_locked || has_open_action(p, m, goes_first))
+            json_array_append_new(uuids, json_string(m->uuid));
+    }
+    return uuids;
+}
+
 void claims_mark_fleet(const struct arbiter *a, unsigned priority, struct fleet_model *fleet)
 {
-    bool is_locked = voters_lock_plans(a);
-    FOR_EACH_PLAN (p, a->state) {
-        if (!plan_state_running(p->state))
-            continue;
-        if (!is_locked && arbiter_get_priority(a, p->body) > priority)
-            continue; /* the fleet already lists the running migrations as in flight */
-        json_t *uuids = json_array();
-        for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves;
-             m++) {
-            if (plan_move_is_power(m) || plan_body_next_of_subject(p->body, m, NULL) != m)
-                continue;
-            if (is_locked || has_open_action(p, m))
-                json_array_append_new(uuids, json_string(m->uuid));
-        }
-        claims_keep_vms(fleet, p, uuids);
-    }
+    FOR_EACH_PLAN (p, a->state)
+        claims_keep_vms(fleet, p, claims_list_vms(a, p, priority));
 }

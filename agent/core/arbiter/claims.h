@@ -4,10 +4,11 @@
  *   ------------------------------   ------------------------------------------------
  *   ended                            nothing
  *   permitted or running             all work
- *   unstarted, in a paused plan      nothing
+ *   unstarted, in a halted plan      nothing
  *   unstarted standby or wake-up     all new plans
  *   any other unstarted action       less urgent work, and later work of its priority
  *
+ * A plan is halted by a pause, a closed time window or the circuit breaker.
  * An action that gives way stays in its plan, and so keeps its approval. It is skipped if the other
  * plan moves the VM, and runs otherwise. Until all voters support claims, a running plan locks all
  * of its subjects instead (state/exclusion.h). */
@@ -27,6 +28,8 @@ struct claim claims_find_against_action(const struct arbiter *a, const struct pl
 
 /* Returns true if new work of this priority must leave the capacity that p reserves. */
 bool claims_bind_capacity(const struct arbiter *a, const struct plan *p, unsigned priority);
+/* Returns a new list of the VMs that p claims against this priority. NULL is an empty list. */
+json_t *claims_list_vms(const struct arbiter *a, const struct plan *p, unsigned priority);
 /* Makes the claimed VMs immovable, so that new work of this priority is planned around them. */
 void claims_mark_fleet(const struct arbiter *a, unsigned priority, struct fleet_model *fleet);
 /* Makes these VMs immovable on behalf of plan p. Takes ownership of the list. */

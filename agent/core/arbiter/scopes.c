@@ -29,9 +29,6 @@ static bool has_migration(const struct plan_body *body)
 static enum work_scope get_scope(const struct arbiter *a, const struct plan_body *body)
 {
     enum work_scope scope = work_of(body)->scope;
-    /* A policy stops VMs in stages, and each stage depends on the effect of the previous one. */
-    if (scope == SCOPE_HOSTS && body->vm_power)
-        return SCOPE_POLICY;
     /* Only the drain policy answers drain commands, and its wake-ups may serve any of them. */
     if (scope == SCOPE_DRAIN && (!text_is(a->drain_policy, body->policy) || !has_migration(body)))
         return SCOPE_POLICY;
@@ -180,7 +177,7 @@ static bool shares_scope(const struct arbiter *a, const struct plan *p,
         return true;
     if (scope == SCOPE_DRAIN)
         return shares_drain(a, p, body);
-    /* A plan that only switches hosts on or off depends on the outcome of the open plan. */
+    /* A plan that only stops or starts hosts or VMs depends on the outcome of the open plan. */
     if (scope == SCOPE_HOSTS && has_migration(body))
         return uses_relieved_host(p, body);
     return true;

@@ -157,7 +157,8 @@ struct fleet_model *leader_build_fleet(const struct leader *d, const struct step
         limit_plan_size(fleet->terms);
     if (purpose->terms.priority != 0)
         claims_mark_fleet(&a, purpose->terms.priority, fleet);
-    if (purpose->terms.priority != 0 && purpose->policy != NULL)
+    bool previews_drain = purpose->request != NULL && purpose->request->kind == PLAN_KIND_DRAIN;
+    if (purpose->policy != NULL && (purpose->terms.priority != 0 || previews_drain))
         scopes_mark_fleet(&a, purpose->policy, purpose->terms.priority, fleet);
     if (purpose->drains) {
         limit_drain(fleet, state);

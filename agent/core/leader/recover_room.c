@@ -2,6 +2,7 @@
  *
  * The migrations form a separate "make-room" plan. Holds, approval rules and the circuit breaker
  * therefore apply to these migrations as usual, without delaying any other restart. */
+#include "agent/core/arbiter/claims.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/leader/recover_priv.h"
 #include "agent/core/state/backoff.h"
@@ -74,14 +75,18 @@ json_t *recovery_list_unmovable_vms(const struct recovery_round *r)
 {
     if (!may_migrate(r))
         return NULL;
+    const struct arbiter a = leader_get_arbiter(r->d, r->s, r->view, r->state);
     json_t *vms = json_object();
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
+        _cleanup_json_ json_t *claimed = claims_list_vms(&a, p, work_get(WORK_MAKE_ROOM)->priority);
+        JSON_EACH (uuid, claimed)
+            json_object_set_new(vms, json_string_value(uuid), json_true());
         bool has_ended_lately =
             makes_room(p) && plan_state_ended(p->state) &&
             recovery_time_is_recent(r, p->changed_at, timer_timeout(&r->s->now, AVOID_MS));
         for (size_t k = 0; k < p->body->n_moves; k++) {
             bool has_moved = plan_item_state(&p->items[k]) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
-            if (plan_state_running(p->state) || (has_ended_lately && !has_moved))
+            if (has_ended_lately && !has_moved)
                 json_object_set_new(vms, p->body->moves[k].uuid, json_true());
         }
     }

@@ -99,6 +99,8 @@ msec admin_newest_hold(const struct admin *a);
 void admin_expire(struct admin *a, msec at);
 /* A move of this plan has succeeded: who left for a drain is remembered, who came home is not. */
 void admin_moved(struct admin *a, const struct plan *p, const struct plan_move *m);
+/* A VM that other work moves off a draining host also returns, unless a user chose its new host. */
+void admin_note_takeover(struct admin *a, const struct plan *p, const struct plan_move *m);
 /* It is under way while its host is restored: it comes home, too, unless it stays after all. */
 void admin_leaves(struct admin *a, const struct plan *p, const struct plan_move *m);
 void admin_stayed(struct admin *a, const struct plan_move *m);

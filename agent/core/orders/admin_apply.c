@@ -270,12 +270,11 @@ static bool is_away(const struct admin *a, const char *uuid)
     return false;
 }
 
-static void note_departure(struct admin *a, const struct plan *p, const struct plan_move *m,
-                           bool leaving)
+static void note_departure(struct admin *a, const struct plan_move *m, bool leaving)
 {
     Skein__HostAdmin *r = admin_find_host(a, m->from);
     bool leaves = r != NULL && admin_drains(a, m->from) && !is_away(a, m->uuid) &&
-                  strcmp(p->body->class, "drain") == 0 && r->n_departures < ADMIN_DEPARTURES_MAX;
+                  r->n_departures < ADMIN_DEPARTURES_MAX;
     if (!leaves)
         return;
     Skein__Departure d = SKEIN__DEPARTURE__INIT;
@@ -291,12 +290,20 @@ void admin_moved(struct admin *a, const struct plan *p, const struct plan_move *
     size_t i = home != NULL ? find_departure(home, m->uuid) : 0;
     if (home != NULL && i < home->n_departures)
         forget_departure(a, home, i);
-    note_departure(a, p, m, false);
+    if (work_kind_of(p->body) == WORK_DRAIN)
+        note_departure(a, m, false);
+}
+
+void admin_note_takeover(struct admin *a, const struct plan *p, const struct plan_move *m)
+{
+    if (work_of(p->body)->approval != APPROVAL_REQUEST)
+        note_departure(a, m, false);
 }
 
 void admin_leaves(struct admin *a, const struct plan *p, const struct plan_move *m)
 {
-    note_departure(a, p, m, true);
+    if (work_kind_of(p->body) == WORK_DRAIN)
+        note_departure(a, m, true);
 }
 
 void admin_stayed(struct admin *a, const struct plan_move *m)

@@ -215,8 +215,11 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
               r->state == SKEIN__ACTION_STATE__ACTION_CANCELLED) &&
              i->move->type == PLAN_MIGRATE)
         admin_stayed(st->admin, i->move);
-    if (r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED && i->move->type == PLAN_MIGRATE)
+    if (r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED && i->move->type == PLAN_MIGRATE) {
+        if (st->last.with_claims)
+            admin_note_takeover(st->admin, p, i->move);
         state_roll_moved(st, i->move);
+    }
     state_power_reported(st, p->body, i->move, r);
     return 0;
 }

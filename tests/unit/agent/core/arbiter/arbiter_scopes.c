@@ -2,6 +2,7 @@
 #include "tests/unit/agent/core/arbiter/arbiter_fixture.h"
 
 #include "proto/json_read.h"
+#include "tests/lib/rules.h"
 
 static const char *active_policy;
 static enum work_kind active_kind;
@@ -85,12 +86,38 @@ static void a_paused_drain_holds_only_its_own_hosts(void **state _unused_)
     assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
 }
 
+static void a_vm_that_is_taken_from_a_drain_is_skipped_and_returns(void **state _unused_)
+{
+    WITH_CLUSTER(4);
+    order(&w, "drain", "hv1");
+    const struct plan *drain = add_approved_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN,
+                                                 &(struct test_move){0, 0, "hv1", "hv3"}, 1);
+    start_plan(&w, drain);
+    command_plan(&w, "pause", drain);
+    add_approved_plan(&w, "alpha", WORK_EMERGENCY, &(struct test_move){0, 0, "hv1", "hv4"}, 1);
+    run_until(&w, S(SUCCEEDED), 30000);
+    world_run(&w, 2000);
+    assert_int_equal(drain->state, S(SUCCEEDED));
+    assert_int_equal(admin_host(state_admin(leaders_state(&w)), "hv1")->n_departures, 1);
+}
+
+static void a_plan_outside_its_window_claims_no_unstarted_vm(void **state _unused_)
+{
+    WITH_CLUSTER(5);
+    start_slow_plan(&w, "beta", WORK_SAFETY);
+    WITH_RULES(
+        "[{\"name\": \"night\", \"classes\": [\"safety\"], \"windows\": [\"03:00-04:00\"]}]");
+    assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(less_urgent_work_leaves_out_the_claimed_vms),
         cmocka_unit_test(a_relief_leaves_its_hosts_to_the_earlier_one),
         cmocka_unit_test(a_paused_drain_holds_only_its_own_hosts),
+        cmocka_unit_test(a_vm_that_is_taken_from_a_drain_is_skipped_and_returns),
+        cmocka_unit_test(a_plan_outside_its_window_claims_no_unstarted_vm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
