@@ -1,5 +1,6 @@
 #include "agent/core/permits/stopped_vms.h"
 
+#include "planner/core/constraints/fit.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 
@@ -10,6 +11,10 @@ static bool is_stopped(const Skein__VmDetail *vm)
 
 static bool is_held(const struct admin *admin, const Skein__VmDetail *vm, const struct moment *now)
 {
+    /* A host reports a local hold as a backup. */
+    for (size_t i = 0; i < vm->n_blockers; i++)
+        if (fit_blocker_code(vm->blockers[i]) == FIT_BACKUP)
+            return true;
     if (admin != NULL && admin_hold(admin, vm->uuid, now->wall) != NULL)
         return true;
     return admin_get_vm_hold_expiry_times(admin, vm, now->wall).metadata_ms >

@@ -252,6 +252,16 @@ static void print_estimate(const struct enabling *e)
                     "Another user must approve the plans of each test, with skein plan approve.\n");
 }
 
+/* Returns a tested host that the leader keeps up at the moment, as for a backup, or NULL. Power
+ * saving is then worth switching on although no host can enter standby yet. */
+static const struct model_host *find_busy_host(const struct model *m)
+{
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        if (h->voter != TRI_YES && h->can_wake == TRI_YES && h->stays_awake != NULL)
+            return h;
+    return NULL;
+}
+
 static int explain_no_saving(const struct enabling *e)
 {
     _cleanup_(freep) char *why = standby_explain_why_no_host_qualifies(e->model);
@@ -322,7 +332,7 @@ static int apply(const struct enabling *e, json_t *result, struct err *err)
         return -(int)err->code;
     _cleanup_(freep) char *failed = json_join(json_at(result, "failed"), ", ");
     if (json_array_size(json_at(result, "passed")) == 0 &&
-        e->forecast.untested == e->forecast.candidates)
+        e->forecast.untested == e->forecast.candidates && find_busy_host(e->model) == NULL)
         return err_set(err, ERR_CONFLICT,
                        "no host has passed its wake test; try: skein power status");
     if (make_policy_automatic(e, err) < 0)
@@ -357,8 +367,14 @@ static int confirm_and_apply(const struct enabling *e, bool dry_run, json_t *res
             &e->steps,
             "%s stays awake, because %s\nIf that is permanent, let it take over a vote: %s\n", host,
             json_string_value(reason), SHELL("skein host tag %s standby=never", host));
-    if (e->forecast.asleep_idle == 0)
+    const struct model_host *busy = find_busy_host(e->model);
+    if (e->forecast.asleep_idle == 0 && (busy == NULL || e->forecast.candidates > 0))
         return explain_no_saving(e);
+    if (busy != NULL)
+        steps_print(
+            &e->steps,
+            "The estimate omits hosts that must stay up now, such as %s; see: skein power status\n",
+            busy->name);
     print_estimate(e);
     if (dry_run)
         return 0;

@@ -22,6 +22,7 @@ struct cluster_facts {
     const char *leaving;
     bool is_stopped, autostarts; /* of the same VMs */
     uint64_t hold_until_ms;
+    char *blocker;
 };
 
 static struct cluster_facts make_facts(const char *driver)
@@ -50,6 +51,8 @@ static struct view *make_view(struct cluster_facts *f)
                   f->is_stopped ? SKEIN__VM_STATE__VM_STOPPED : SKEIN__VM_STATE__VM_RUNNING);
         CODEC_SET(&vm, autostart, f->autostarts);
         CODEC_SET(&vm, hold_until_ms, f->hold_until_ms);
+        vm.blockers = &f->blocker;
+        vm.n_blockers = f->blocker != NULL;
         CODEC_SET(&vm, cpu_used_millicores, f->millicores);
         summary.host = f->hosts[i].host;
         CODEC_SET(&summary, cores, 10);
@@ -157,6 +160,8 @@ static void own_work_keeps_a_host_up(void **state _unused_)
     f.hold_until_ms = 999;
     expect(&f, DEPARTURE_UPDATE, NULL);
     expect(&f, DEPARTURE_WAKE_TEST, "a wake-up would start");
+    f.blocker = (char *)"BACKUP: the VM has a local hold";
+    expect(&f, DEPARTURE_STANDBY, "is on hold");
     f.hosts[3].own_work = (char *)"a backup runs";
     expect(&f, DEPARTURE_UPDATE, "hv4 must stay up: a backup runs");
 }
