@@ -30,22 +30,22 @@
 #define ALL_CHECKS(X) \
     X(P_LONE_PLAN, "P1", true, "the only open plan proceeds while all hosts are well") \
     X(P_PLAN, "P2", false, "any approved migration starts") \
-    X(P_DRAIN, "P3", false, "VMs leave a draining host") \
+    X(P_DRAIN, "P3", true, "VMs leave a draining host") \
     X(P_EVACUATION, "P4", false, "VMs leave a room that has lost its cooling") \
-    X(P_RESTART, "P5", false, "protected VMs restart") \
-    X(P_REQUEST, "P6", false, "only open work of at least equal priority refuses a request") \
+    X(P_RESTART, "P5", true, "protected VMs restart") \
+    X(P_REQUEST, "P6", true, "only open work of at least equal priority refuses a request") \
     X(P_VOTER, "P7", false, "a dead voter is replaced") \
     X(P_CLUSTER, "P8", false, "a cluster shutdown or start reaches every VM") \
     X(T_STATE, "T1", true, "an accepted command has changed the replicated state") \
     X(T_RESTRICTION, "T2", true, "no migration begins against a freeze or a cordon") \
-    X(T_ACTION, "T3", false, "a successful action has taken place") \
+    X(T_ACTION, "T3", true, "a successful action has taken place") \
     X(T_CANCEL, "T4", false, "a cancelled plan ends") \
-    X(T_CLUSTER, "T5", false, "no VM runs after a cluster shutdown") \
+    X(T_CLUSTER, "T5", true, "no VM runs after a cluster shutdown") \
     X(T_ROLL, "T6", true, "a rolling update runs its program, and only on empty hosts") \
     X(T_HOSTS, "T7", false, "every host is listed, and as in standby only if it is") \
     X(T_HEALTH, "T8", false, "a dead host, a hot room and a VM that is down are findings") \
     X(T_HEAT, "T9", false, "automatic work uses no room that was reported to be failing") \
-    X(T_WAKE, "T10", false, "no wake command is sent during a freeze") \
+    X(T_WAKE, "T10", true, "no wake command is sent during a freeze") \
     X(R_RESTRICTION, "R1", true, "the remedy for a user's restriction lifts it") \
     X(R_REST, "R2", false, "all plans and rolling updates end") \
     X(R_HEALTH, "R3", false, "the health becomes OK")

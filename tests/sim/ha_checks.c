@@ -115,8 +115,10 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
             continue;
         if (record->protect && !record->unverified && record->state == HA_RECORD(RUNNING))
             s->ha->vms[vm].is_outdated = false;
+        /* A VM that was running when the cluster's shutdown began starts with the cluster. */
+        bool starts_with_cluster = record->parking != HA_PARKING(NONE);
         if (s->ha->vms[vm].shut_down && record->state == HA_RECORD(STOPPED) &&
-            record->n_holders == 0)
+            record->n_holders == 0 && !starts_with_cluster)
             s->ha->vms[vm].shutdown_noticed = true;
         struct ha_sim_vm *v = &s->ha->vms[vm];
         /* The limit does not apply during a migration, or before a user's start is reported. */
