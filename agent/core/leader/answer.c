@@ -252,6 +252,8 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
         snprintf(origin.key, sizeof origin.key, "policy %.140s", body->policy);
         leader_put_plan(d, s, view, state, &e->q, answer, body, &origin);
     }
+    if (verdict == PROPOSAL_POSTPONE && !text_is(e->q.outcome, text))
+        effect_trace(s, "duty: %s: %s", e->policy, text);
     leader_outcome(&e->q, s, text);
 }
 
