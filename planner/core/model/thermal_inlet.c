@@ -94,6 +94,21 @@ static bool is_steady_and_safe(const struct thermal_host *h)
                         STEADY_RANGE);
 }
 
+/* After a power cut, the history can begin while the air is already warming. Returns the first
+ * reading, as far as the rise between the next two confirms it, or else the present reading. */
+static milli find_start_of_rise(const struct thermal_host *h, size_t n_samples, milli reading)
+{
+    milli first[] = {reading, reading, reading};
+    size_t n = 0;
+    for (size_t i = 0; i < n_samples && n < ARRAY_SIZE(first); i++)
+        if (h->inlet_past.values[i] != THERMAL_NO_SAMPLE)
+            first[n++] = h->inlet_past.values[i];
+    bool rises = first[0] < first[1] && first[1] < first[2];
+    if (!rises || thermal_range_of(&h->inlet_past, THERMAL_SAMPLES).n >= THERMAL_SETTLE_MINUTES)
+        return reading;
+    return MAX(first[0], first[1] - (first[2] - first[1]));
+}
+
 /* Returns the baseline from the first n_samples of the history, and the reading that follows them.
  */
 static milli find_baseline(const struct thermal_host *h, size_t n_samples, milli reading)
@@ -110,7 +125,7 @@ static milli find_baseline(const struct thermal_host *h, size_t n_samples, milli
             lowest[k] = lowest[k - 1];
         lowest[k] = value;
     }
-    milli baseline = lowest[BASELINE_SAMPLES - 1];
+    milli baseline = MIN(lowest[BASELINE_SAMPLES - 1], find_start_of_rise(h, n_samples, reading));
     return h->earlier_baseline != QUANTITY_UNKNOWN ? MIN(baseline, h->earlier_baseline) : baseline;
 }
 

@@ -232,6 +232,22 @@ static void a_low_reading_is_doubted_and_sets_no_baseline(void **state _unused_)
     assert_int_equal(verdict_of(1).state, THERMAL_SUSPECT);
 }
 
+static void assert_short_history(int32_t first, int32_t second, milli now,
+                                 enum thermal_state expected)
+{
+    for (size_t i = 0; i < N_HOSTS; i++) {
+        hosts[i].inlet = now;
+        hosts[i].inlet_past = (struct thermal_series){.n = 2, .values = {first, second}};
+    }
+    assert_int_equal(verdict_of(0).state, expected);
+}
+
+static void a_rise_is_seen_soon_after_all_agents_have_restarted(void **state _unused_)
+{
+    assert_short_history(5000, 31000, 31200, THERMAL_OK);
+    assert_short_history(26000, 28600, 31200, THERMAL_FAILING);
+}
+
 static void a_frozen_sensor_is_doubted_until_the_room_is_cool(void **state _unused_)
 {
     const struct thermal_host cool = hosts[0];
@@ -285,6 +301,7 @@ int main(void)
         cmocka_unit_test_setup(a_single_host_needs_its_own_witness, set_up),
         cmocka_unit_test_setup(two_stuck_sensors_do_not_confirm_each_other, set_up),
         cmocka_unit_test_setup(a_low_reading_is_doubted_and_sets_no_baseline, set_up),
+        cmocka_unit_test_setup(a_rise_is_seen_soon_after_all_agents_have_restarted, set_up),
         cmocka_unit_test_setup(a_frozen_sensor_is_doubted_until_the_room_is_cool, set_up),
         cmocka_unit_test_setup(a_last_reading_expires_and_can_be_overruled, set_up),
         cmocka_unit_test_setup(the_air_must_stay_cool, set_up),
