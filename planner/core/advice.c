@@ -5,6 +5,7 @@
 #include "planner/core/advice_hosts.h"
 #include "planner/core/constraints/side_effects.h"
 #include "planner/core/model/thermal_model.h"
+#include "proto/base/failure_domain.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -93,8 +94,9 @@ static json_t *zones_at_depth(const struct model *m, int depth, bool *ret_is_cut
     json_t *zones = json_array();
     *ret_is_cut = false;
     for (int h = 0; h < m->n_hosts; h++) {
-        const char *path = host_cooling_zone(&m->hosts[h]);
-        if (path == NULL || path[0] == '\0')
+        _cleanup_(freep) char *path =
+            failure_domain_normalize(or_empty(host_cooling_zone(&m->hosts[h])));
+        if (path[0] == '\0')
             continue;
         size_t len = strcspn(path, "/");
         for (int level = 1; level < depth && path[len] == '/'; level++)

@@ -73,6 +73,9 @@ edit hot-host tied '.vms[0].blockers = ["a transient disk"]'
 "$skein" cooling --snapshot "$tmp/tied.snapshot" -o json >"$tmp/zones.json"
 is zones '[.zones[] | .zone, .fits, .stays[].vm] | @text' '["lab/r1",false,"web1","lab/r2",true,"lab/r3",true]'
 is zones '.zones[1].seconds > 0' true
+edit hot-host slashes '.hosts[0].tags.cooling_zone = "/lab//r1/"'
+"$skein" cooling --snapshot "$tmp/slashes.snapshot" -o json >"$tmp/slashes.json"
+is slashes '[.zones[].zone] | @text' '["lab/r1","lab/r2","lab/r3"]'
 # As in the evacuation, a user's hold keeps a VM, and the hold after a manual migration does not.
 edit hot-host held '.vms[0, 1].hold_until = "2100-01-01T00:00:00Z" | .vms[1].hold_after_move = true'
 "$skein" cooling --snapshot "$tmp/held.snapshot" -o json >"$tmp/held.json"

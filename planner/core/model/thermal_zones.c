@@ -2,6 +2,8 @@
 #include <jansson.h>
 
 #include "planner/core/model/thermal_priv.h"
+#include "proto/base/failure_domain.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 static struct thermal_zone *add_zone(struct thermal_zones *zones, struct thermal_zone *parent)
@@ -16,10 +18,11 @@ static struct thermal_zone *add_zone(struct thermal_zones *zones, struct thermal
 
 /* `index` maps the paths to positions in zones->all. A host without a path is a zone of its own. */
 static struct thermal_zone *find_or_add_zone(struct thermal_zones *zones, json_t *index,
-                                             const char *path)
+                                             const char *typed_path)
 {
+    _cleanup_(freep) char *path = failure_domain_normalize(or_empty(typed_path));
     struct thermal_zone *zone = zones->all[0];
-    if (path == NULL || path[0] == '\0')
+    if (path[0] == '\0')
         return add_zone(zones, zone);
     for (size_t len = 0; path[len] != '\0'; len += path[len] == '/') {
         len += strcspn(path + len, "/");

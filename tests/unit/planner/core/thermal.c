@@ -262,6 +262,14 @@ static void a_frozen_sensor_is_doubted_until_the_room_is_cool(void **state _unus
     assert_int_equal(verdict_of(1).state, THERMAL_OK);
 }
 
+static void stray_slashes_do_not_divide_a_zone(void **state _unused_)
+{
+    warm_room(14);
+    put_into_standby(1);
+    hosts[1].zone = "/dc / a//1/";
+    assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
+}
+
 static void a_last_reading_expires_and_can_be_overruled(void **state _unused_)
 {
     for (size_t i = 0; i < ROOM_B; i++) {
@@ -303,6 +311,7 @@ int main(void)
         cmocka_unit_test_setup(a_low_reading_is_doubted_and_sets_no_baseline, set_up),
         cmocka_unit_test_setup(a_rise_is_seen_soon_after_all_agents_have_restarted, set_up),
         cmocka_unit_test_setup(a_frozen_sensor_is_doubted_until_the_room_is_cool, set_up),
+        cmocka_unit_test_setup(stray_slashes_do_not_divide_a_zone, set_up),
         cmocka_unit_test_setup(a_last_reading_expires_and_can_be_overruled, set_up),
         cmocka_unit_test_setup(the_air_must_stay_cool, set_up),
     };
