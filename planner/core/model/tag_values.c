@@ -94,7 +94,8 @@ static const struct known_tag {
 } known[] = {
     {"standby", TAG_HOST, check_standby},
     {"storage.served", TAG_HOST, check_served},
-    {TAG_COOLING_ZONE, TAG_HOST, NULL},
+    {TAG_COOLING_ZONE, TAG_HOST, check_failure_domain},
+    {TAG_CPU_LIMIT, TAG_HOST, NULL}, /* tag_check() checks the value */
     {TAG_FAILURE_DOMAIN, TAG_HOST, check_failure_domain},
     {TAG_INLET_LIMIT, TAG_HOST, check_inlet_limit},
     {TAG_SENSOR_CPU, TAG_HOST, check_sensor},
@@ -131,17 +132,35 @@ static bool differs_only_in_case_or_separators(const char *a, const char *b)
     }
 }
 
+/* Returns the host tag that `key` resembles, even without its unit; or NULL. */
+static const char *find_similar_host_key(const char *key)
+{
+    _cleanup_(freep) char *with_unit = xasprintf("%s_celsius", key);
+    const char *keys[ARRAY_SIZE(known) + 1] = {0};
+    size_t n = 0;
+    for (const struct known_tag *tag = known; tag < known + ARRAY_SIZE(known); tag++) {
+        if (tag->kind != TAG_HOST)
+            continue;
+        if (differs_only_in_case_or_separators(with_unit, tag->key))
+            return tag->key;
+        keys[n++] = tag->key;
+    }
+    return nearest_word(key, keys);
+}
+
 int tag_key_check_spelling(enum tag_kind kind, const char *key, struct err *err)
 {
+    const char *meant = kind == TAG_HOST ? find_similar_host_key(key) : NULL;
     for (const struct known_tag *tag = known; tag < known + ARRAY_SIZE(known); tag++) {
         if (!differs_only_in_case_or_separators(key, tag->key))
             continue;
         if (tag->kind != kind)
             return err_set(err, ERR_INVALID, "the tag %s has an effect only on a %s", tag->key,
                            kind == TAG_HOST ? "VM, not on a host" : "host, not on a VM");
-        if (strcmp(key, tag->key) != 0)
-            return err_set(err, ERR_INVALID,
-                           "Skein does not interpret the tag %s; did you mean %s?", key, tag->key);
+        meant = tag->key;
     }
+    if (meant != NULL && strcmp(key, meant) != 0)
+        return err_set(err, ERR_INVALID, "Skein does not interpret the tag %s; did you mean %s?",
+                       key, meant);
     return 0;
 }

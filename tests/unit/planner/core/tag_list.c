@@ -2,6 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "planner/core/model/tag_list.h"
+#include "planner/core/model/tag_values.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -38,11 +39,35 @@ static void mistakes_are_named(void **state _unused_)
     }
 }
 
+static void misspelt_host_keys_get_a_suggestion(void **state _unused_)
+{
+    static const char *const cases[][2] = {{"sensor.inlet", "mean sensors.inlet?"},
+                                           {"sensors.ignored", "mean sensors.ignore?"},
+                                           {"inlet-limit", "mean inlet_limit_celsius?"},
+                                           {"cpu_limit_celcius", "mean cpu_limit_celsius?"}};
+    static const char *const accepted[] = {"sensors.outlet", "cpu_limit_celsius", "cpu", "zone",
+                                           "storage"};
+    struct err err = {0};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
+        assert_err(tag_key_check_spelling(TAG_HOST, cases[i][0], &err), &err, ERR_INVALID,
+                   cases[i][1]);
+    for (size_t i = 0; i < ARRAY_SIZE(accepted); i++)
+        assert_ok(tag_key_check_spelling(TAG_HOST, accepted[i], &err), &err);
+}
+
+static void a_cooling_zone_must_be_a_path(void **state _unused_)
+{
+    struct err err = {0};
+    assert_err(tag_value_check(TAG_HOST, "cooling_zone", "/", &err), &err, ERR_INVALID, "a path");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tags_are_read),
         cmocka_unit_test(mistakes_are_named),
+        cmocka_unit_test(misspelt_host_keys_get_a_suggestion),
+        cmocka_unit_test(a_cooling_zone_must_be_a_path),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
