@@ -208,5 +208,8 @@ int bmc_dump(const struct bmc_target *t, json_t *result, struct err *err)
         return -(int)err->code;
     json_object_set_new(result, "redfish", redfish_dump(&r));
     *err = r.failure;
-    return r.is_broken ? -(int)err->code : 0;
+    bool is_empty = json_object_size(json_object_get(result, "redfish")) == 0;
+    if (is_empty && err->code == ERR_OK)
+        return err_set(err, ERR_NOT_FOUND, "there is no Redfish service at this address");
+    return r.is_broken || is_empty ? -(int)err->code : 0;
 }

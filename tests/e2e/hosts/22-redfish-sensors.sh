@@ -61,3 +61,7 @@ check "failed parts are named, but not an empty slot" reads '.failed_parts == "F
 inspect() { jq -Rs "{devices: ., tags: $1}" fence/h.conf | "${SKEIN%/bin/*}/lib/skein/skein-bmc" --inspect | jq -ce "., ($2)"; }
 check "skein bmc add gets the inlet sensor and its limits" inspect '{}' '.inlet | .celsius == 23 and .critical_celsius == 42'
 check "unless the host's tag disables it" inspect '{"sensors.inlet": "none"}' '.inlet == null'
+dump() { jq -Rs '{devices: .}' fence/h.conf | "${SKEIN%/bin/*}/lib/skein/skein-bmc" --dump; }
+check "a dump has the sensors" prints 'Inlet Ambient' dump
+rm -r www/redfish
+check "an empty dump is an error" prints 'no Redfish service' fails dump
