@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/sensors/chips.h"
+#include "planner/core/model/tag_key.h"
 #include "proto/base/names.h"
 #include "proto/base/util.h"
 #include "proto/json_read.h"
@@ -123,6 +124,22 @@ static void borrow_throttle(const struct sensor *sensors, const struct claim *cl
             ret->cpu_throttle = MAX(ret->cpu_throttle, throttle_of(&sensors[i], &claims[i]));
 }
 
+/* A finding offers this list as the value of sensors.ignore, so each item must match its part. */
+static void list_failed_part(const char *label, struct sensors_reading *ret)
+{
+    size_t len = strlen(ret->failed_parts), room = sizeof ret->failed_parts - len;
+    const char *separator = len > 0 ? ", " : "";
+    bool fits = strlen(separator) + strlen(label) < room;
+    if (len > 0 && !fits)
+        return;
+    snprintf(ret->failed_parts + len, room, "%s%s", separator, label);
+    /* Peers refuse a summary with a control character or a truncated UTF-8 sequence, and a comma
+     * would split the item. */
+    for (char *at = ret->failed_parts + len + strlen(separator); *at != '\0'; at++)
+        if (*at < ' ' || *at > '~' || *at == ',')
+            *at = '?';
+}
+
 static void judge_part(struct sensor *s, struct sensors_reading *ret)
 {
     s->place = PLACE_NONE;
@@ -133,13 +150,7 @@ static void judge_part(struct sensor *s, struct sensors_reading *ret)
             ret->fan_percent = MAX(ret->fan_percent, MIN(s->value, (milli)100000));
         return;
     }
-    size_t len = strlen(ret->failed_parts);
-    snprintf(ret->failed_parts + len, sizeof ret->failed_parts - len, "%s%s", len > 0 ? ", " : "",
-             s->label);
-    /* Peers refuse a summary with a control character or a truncated UTF-8 sequence. */
-    for (char *at = ret->failed_parts + len; *at != '\0'; at++)
-        if (*at < ' ' || *at > '~')
-            *at = '?';
+    list_failed_part(s->label, ret);
 }
 
 /* Why a sensor tells nothing now; NULL: it can be believed. */
@@ -211,6 +222,16 @@ static void choose(struct sensor *sensors, const struct claim *claims, size_t n,
         ret->watts_partly = best == RANK_BOARD || best == RANK_LAST;
 }
 
+static const char *explain_unselected(const char *selected, const struct sensor *sensors, size_t n)
+{
+    if (strcasecmp(selected, TAG_NO_SENSOR) == 0)
+        return "the configuration disables this reading";
+    for (size_t i = 0; i < n; i++)
+        if (is_named(selected, &sensors[i]))
+            return "the configuration selects another sensor";
+    return "the configuration selects a sensor that does not exist";
+}
+
 void sensors_judge(struct sensor *sensors, size_t n, const struct sensor_names *names,
                    struct sensors_reading *ret)
 {
@@ -241,7 +262,7 @@ void sensors_judge(struct sensor *sensors, size_t n, const struct sensor_names *
         if (s->place == PLACE_NONE)
             s->why = claims[i].what;
         else if (names != NULL && names->of[s->place] != NULL && claims[i].rank != RANK_NAMED)
-            s->why = "the configuration selects another sensor";
+            s->why = explain_unselected(names->of[s->place], sensors, n);
         else
             s->why = doubt(s, &claims[i]);
     }

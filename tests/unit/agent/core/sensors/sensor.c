@@ -1,6 +1,7 @@
 /* Which sensor tells what: machines as the kernel's drivers show them. */
 #include "agent/core/sensors/sensor.h"
 
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "tests/lib/test.h"
 
@@ -302,6 +303,36 @@ static void ignored_sensors_and_parts_do_not_count(void **state _unused_)
     assert_string_equal(judged.failed_parts, "Fan 10");
 }
 
+static void the_listed_failed_parts_can_be_ignored(void **state _unused_)
+{
+    static const char *const labels[] = {"Fan 5, rear", "System Board Redundant Fan Module 10",
+                                         "System Board Redundant Fan Module 11",
+                                         "System Board Fan 12"};
+    struct sensor parts[ARRAY_SIZE(labels)];
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
+        parts[i] =
+            (struct sensor){.chip = "bmc", .label = labels[i], .kind = SENSOR_PART, .fault = true};
+    struct sensors_reading first;
+    sensors_judge(parts, ARRAY_SIZE(parts), NULL, &first);
+    assert_true(ends_with(first.failed_parts, "Module 11"));
+    const struct sensor_names names = {.ignored = first.failed_parts};
+    sensors_judge(parts, ARRAY_SIZE(parts), &names, &judged);
+    assert_string_equal(judged.failed_parts, "System Board Fan 12");
+}
+
+static void an_unselected_sensor_says_why(void **state _unused_)
+{
+    static const char *const cases[][2] = {
+        {"bmc/Front", "another sensor"}, {"bmc/Frnot", "does not exist"}, {"none", "disables"}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct sensor all[] = {C("bmc", "Inlet Temp", 22000, NONE, NONE),
+                               C("bmc", "Front", 21000, NONE, NONE)};
+        const struct sensor_names names = {.of[PLACE_INLET] = cases[i][0]};
+        sensors_judge(all, ARRAY_SIZE(all), &names, &judged);
+        assert_non_null(strstr(all[0].why, cases[i][1]));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -310,6 +341,8 @@ int main(void)
         cmocka_unit_test(the_throttling_temperature_is_the_critical_limit),
         cmocka_unit_test(the_inlet_keeps_both_thresholds),
         cmocka_unit_test(ignored_sensors_and_parts_do_not_count),
+        cmocka_unit_test(the_listed_failed_parts_can_be_ignored),
+        cmocka_unit_test(an_unselected_sensor_says_why),
         cmocka_unit_test(labels_are_not_mistaken),
         cmocka_unit_test(inputs_that_float_tell_nothing),
         cmocka_unit_test(air_inside_the_case_is_no_inlet),
