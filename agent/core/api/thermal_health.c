@@ -120,12 +120,30 @@ static void check_sensors(const struct view_host *host, const struct view_therma
                                   : TAG_SENSOR_CPU "=" TAG_NO_SENSOR);
 }
 
+/* A mistyped name selects no sensor, which would end the host's protection unnoticed. */
+static void check_selection(const struct settings *settings, const char *host, const char *key,
+                            bool has_reading, json_t *health)
+{
+    const char *selected = tags_get(settings, TAG_HOST, host, key);
+    if (has_reading || selected == NULL || strcasecmp(selected, TAG_NO_SENSOR) == 0)
+        return;
+    _cleanup_(freep) char *text = xasprintf(
+        "%s: the sensor \"%s\", which the tag %s selects, does not exist or has no reading", host,
+        selected, key);
+    api_add_finding(health, CHECK_SENSOR_SUSPECT, host, api_text(text));
+}
+
 static void check_host(const struct settings *settings, const struct view_host *host,
                        const struct view_thermal *t, bool has_incident, json_t *health)
 {
     const char *state = thermal_state_names[t->verdict.state];
-    if (t->presence == THERMAL_RUNNING)
+    if (t->presence == THERMAL_RUNNING) {
         check_parts(settings, host, state, health);
+        check_selection(settings, host->name, TAG_SENSOR_INLET,
+                        host->summary->has_inlet_millicelsius, health);
+        check_selection(settings, host->name, TAG_SENSOR_CPU, host->summary->has_cpu_millicelsius,
+                        health);
+    }
     check_sensors(host, t, health);
     if (t->verdict.air == THERMAL_AIR_HOT && has_incident)
         return;
