@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 
 jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-24T12:00:00Z", seed: 1,
-    hosts: [range(1; 4) | {name: "h\(.)", state: "up", qemu: "\(. + 7).2.0", cpu: {cores: 16, used_cores: 2}, memory: {total_mib: 65536},
+    hosts: [range(1; 4) | {name: "h\(.)", state: "up", qemu: ["9.1.0", "9.2.0", "10.2.0"][. - 1], cpu: {cores: 16, used_cores: 2}, memory: {total_mib: 65536},
         migration_mbps: 10000, tags: {gen: "\(. + 7)"}}],
     vms: [range(6) | {name: "vm\(. + 1)", host: "h\((. / 2 | floor) + 1)", state: "running", vcpus: 2, cpu_used_cores: 1,
         memory_mib: 2048, dirty_mib_s: 1, tags: {app: "a\(. % 3)"}}]}' >"$tmp/fleet.json"
