@@ -63,6 +63,8 @@ static struct voters_host describe(struct leader *d, const struct step *s,
     v.leaves = v.leaves || v.loses_cooling;
     v.witness = h->summary != NULL && h->summary->witness;
     v.may_sleep = !departure_host_stays_awake(state, h);
+    const Skein__HostPower *power = state_power(state, name);
+    v.is_wake_tested = power != NULL && power->proof_ms != 0;
     v.fit = v.there && h->member && !h->suspected && !h->cloned && view_store(h) != 0 &&
             h->summary->state == SKEIN__HOST_STATE__HOST_UP && !voter_safety_is_in_hot_air(h);
     if (v.fit && !votes &&

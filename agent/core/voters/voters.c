@@ -252,10 +252,14 @@ static bool spread(const struct choice *c, struct voters_change *ret)
     for (size_t i = 0; i < c->n && best > 0; i++) {
         const struct voters_host *old = &c->hosts[i];
         const struct voters_host *h = old->votes && !old->self ? find_new(c, old) : NULL;
-        if (h == NULL || (h->domain == NULL && h->site == NULL) || h->settled < c->conf->patience ||
-            crowding(c, h, old) >= best)
+        if (h == NULL || (h->domain == NULL && h->site == NULL) || h->settled < c->conf->patience)
             continue;
-        best = crowding(c, h, old);
+        /* If the spread is the same, the vote leaves the host that can then enter standby. */
+        bool saves_more = remove != NULL && old->is_wake_tested && !remove->is_wake_tested;
+        uint64_t crowd = crowding(c, h, old);
+        if (crowd > best || (crowd == best && !saves_more))
+            continue;
+        best = crowd;
         add = h;
         remove = old;
     }

@@ -28,11 +28,12 @@ struct voters_host {
     msec away;          /* for so long it is not; 0 where it is there */
     bool leaves;        /* people empty it, or it goes to sleep */
     bool loses_cooling; /* it leaves because its room is failing */
-    bool fit;        /* may become a voter: takes guests, is not suspected, can follow a change */
-    bool witness;    /* it runs no VMs */
-    bool may_sleep;  /* it could enter standby if it were not a voter */
-    bool lacks_bmcs; /* it cannot wake some host, because it has no record of that BMC */
-    msec settled;    /* for so long the mesh knows it, in its present life */
+    bool fit;       /* may become a voter: takes guests, is not suspected, can follow a change */
+    bool witness;   /* it runs no VMs */
+    bool may_sleep; /* it could enter standby if it were not a voter */
+    bool is_wake_tested; /* policies put only such hosts into standby */
+    bool lacks_bmcs;     /* it cannot wake some host, because it has no record of that BMC */
+    msec settled;        /* for so long the mesh knows it, in its present life */
 };
 
 struct voters_conf {

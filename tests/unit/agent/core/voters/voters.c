@@ -307,6 +307,10 @@ static void crowded_voters_are_spread_when_all_is_well(void **state _unused_)
     make(&f, "1123", 3);
     lose(&f, 'c', 1000);
     expect(&f, "");
+    make(&f, "1112", 3);
+    expect(&f, "-b+d");
+    host(&f, 'c')->is_wake_tested = true;
+    expect(&f, "-c+d");
     make(&f, "112-", 3); /* not known where it stands */
     expect(&f, "");
 }
