@@ -14,6 +14,7 @@ SPEED=${SPEED:-20}
 
 # Room a has hv1, hv2 and hv4. The hosts with odd numbers vote, and the others are empty for their wake tests.
 # hv2 shares the rack of hv1, which stays up. hv4 is alone in its rack, so it has to wake to measure the air.
+# A vote leaves a failing room, and returns only to an agent that has run for the time of --replace-after.
 jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-24T12:00:00Z",
     hosts: [range(1; 7) | {name: "hv\(.)", state: "up", failure_domain: "dc/\(if IN(1, 2, 4) then "a" else "b" end)/r\(if . == 2 then 1 else . end)",
         cpu: {cores: 16, overcommit: 4}, memory: {total_mib: 32768}, power: {wake_seconds: 20},
@@ -34,7 +35,7 @@ was_woken() { skein plan list -o json | jq -e 'any(.plans[]; .state == "SUCCEEDE
 passes_wake_test() { by approver plan approve --yes --wait=120 "$(by operator drill "$1")"; }
 
 check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet" --speed "$SPEED" --voters 3 --evaluate 3 \
-    --policies thermal_relief --agent-config "$SIM_FOLDER/agents"
+    --replace-after 60 --policies thermal_relief --agent-config "$SIM_FOLDER/agents"
 echo hv3 >"$WORK/eye"
 check "and knows its VMs" wait_until 60 guests_known 9
 for host in hv2 hv4 hv6; do check "$host passes its wake test" passes_wake_test "$host"; done
