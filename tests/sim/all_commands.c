@@ -7,7 +7,7 @@
 #include "tests/sim/all.h"
 
 #define ANY_FEATURE ALL_FEATURE_COUNT
-#define TOTAL_WEIGHT 1000 /* in each step, a type has its weight in so many chances */
+#define TOTAL_WEIGHT 1000 /* a type's probability per step is its weight divided by this */
 #define DEFAULT_WEIGHT 2
 #define SAMPLE_NAME "sample"
 

@@ -2,8 +2,8 @@
  * Unlike those of faults.c, they are rare and long, so that progress can be judged in between. */
 #include "tests/sim/all.h"
 
-#define CALM_WEIGHT 1500 /* in each step, a fault has its weight in so many chances ... */
-#define BUSY_WEIGHT 700  /* ... or in so many while an action runs, when faults do the most harm */
+#define CALM_WEIGHT 1500 /* a fault's probability per step is its weight divided by this */
+#define BUSY_WEIGHT 700  /* the divisor while an action runs, when faults do the most harm */
 
 /* Returns a random action that has a permit, or NULL. */
 static const struct plan_move *draw_live_action(struct sim *s)

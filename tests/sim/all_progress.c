@@ -6,7 +6,7 @@
 #include "agent/core/sites/sites.h"
 #include "tests/sim/all.h"
 
-#define ROOMY_VMS 8 /* a host with at most so many VMs has memory and vCPUs for another */
+#define ROOMY_VMS 8 /* a host with at most this many VMs has memory and vCPUs for another */
 #define ROOMY_MILLICORES (DAYS_HOST_MILLICORES * 60 / 100)
 #define HOURLY_MOVES 10      /* the lowest default of limits.moves_per_hour */
 #define BREAKER_AFTER 5      /* independent failures may stop all but emergencies */

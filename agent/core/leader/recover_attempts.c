@@ -60,7 +60,8 @@ bool recovery_vm_needs_restart(const struct recovery_round *r, const Skein__VmRe
     return true;
 }
 
-/* A request begins anew. For example, a cluster start follows the starts that the shutdown refused.
+/* A request resets the attempts. For example, a cluster start follows the starts that the shutdown
+ * refused.
  */
 static bool precedes_request(const struct recovery_round *r, const struct recovery_attempt *a,
                              const Skein__VmRecord *vm)

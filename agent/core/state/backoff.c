@@ -171,7 +171,7 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
     ret->ended += ret->failed;
     ret->open =
         ret->failed >= BREAKER_FAILURES && ret->failed * 100 >= ret->ended * BREAKER_PERCENT;
-    /* It closes when so many failures have left the window that too few are in it. */
+    /* The breaker closes when fewer than BREAKER_FAILURES remain in the window. */
     if (ret->open)
         ret->until = sat_add((msec)failures[ret->failed - BREAKER_FAILURES].report->ended_at_ms,
                              state_timer(st, BREAKER_WINDOW_MS));

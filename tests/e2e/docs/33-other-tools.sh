@@ -82,7 +82,7 @@ admin ha enable --yes
 wait_until 20 are_protected web1
 fail_host hv4
 check "a failed host is not named" wait_until 10 prints "unreachable" fails current_host
-check "and its VM is not placed anew" prints "exists on hv4, which is unreachable" fails data_source
+check "and its VM is not placed again" prints "exists on hv4, which is unreachable" fails data_source
 wait_until 10 admin ha confirm --yes hv4
 check "the VM restarts" wait_until 30 current_host
 check "and the tools follow it again" tools_change_nothing
