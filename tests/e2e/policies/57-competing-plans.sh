@@ -4,7 +4,6 @@
 #
 # needs: lab
 # duration: 70
-# covers: agent/core/arbiter/ agent/core/plan/work agent/core/state/exclusion
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
