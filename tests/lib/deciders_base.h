@@ -105,6 +105,7 @@ struct world {
     struct buf audit;          /* "event event ..." of the leaders */
     char yielded[HV_NAME_MAX]; /* whom a planner asked last to plan */
     unsigned n_yielded;
+    bool is_settling; /* sources report their unfinished actions as UNKNOWN */
     unsigned starts;
     msec slowness[VMS]; /* added to the duration of the VM's migrations */
     char *asked;        /* the hooks' last questions; owned ... */

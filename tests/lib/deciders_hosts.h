@@ -26,6 +26,8 @@ static void fill_report(const struct world *w, const struct journal *j, Skein__A
     r->state = !j->ended     ? SKEIN__ACTION_STATE__ACTION_RUNNING
                : j->succeeds ? SKEIN__ACTION_STATE__ACTION_SUCCEEDED
                              : SKEIN__ACTION_STATE__ACTION_FAILED;
+    if (!j->ended && w->is_settling)
+        r->state = SKEIN__ACTION_STATE__ACTION_UNKNOWN;
     r->permit = (char *)j->permit;
     if (j->ended && !j->succeeds) {
         r->code = (char *)w->faults.failure_code;

@@ -46,14 +46,25 @@ static bool add_obstacle(const struct leader *d, const struct step *s, const str
     return true;
 }
 
-static bool is_at_work(const struct step *s, const struct plan *p)
+/* A host reports UNKNOWN while it waits for a boot or follows a post-copy migration. That can take
+ * much longer than LEADER_STALLED_MS, and the host applies its own time limits. */
+static bool is_monitored_by_host(const struct step *s, const struct plan_item *item,
+                                 const struct run *run)
+{
+    if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_UNKNOWN || run == NULL)
+        return false;
+    return !run->lost && s->now.mono - run->answered < LEADER_SILENT_MS;
+}
+
+static bool is_at_work(const struct step *s, const struct plan *p, const struct plan_runs *runs)
 {
     for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
         Skein__ActionState state = plan_item_state(item);
         bool has_just_ended =
             plan_action_ended(state) &&
             is_within(s->now.wall, (msec)item->report->ended_at_ms, LEADER_SEEN_MS);
-        if (state == SKEIN__ACTION_STATE__ACTION_RUNNING || has_just_ended)
+        if (state == SKEIN__ACTION_STATE__ACTION_RUNNING || has_just_ended ||
+            is_monitored_by_host(s, item, runs->of_action[item - p->items]))
             return true;
     }
     return false;
@@ -65,7 +76,7 @@ static void watch_for_stalls(struct leader *d, const struct step *s, const struc
     for (struct plan_runs *runs = d->runs; runs < d->runs + d->n_runs; runs++) {
         const struct plan *p = state_plan(state, runs->body->digest);
         struct admission obstacle = {0};
-        bool is_idle = p != NULL && plan_state_running(p->state) && !is_at_work(s, p);
+        bool is_idle = p != NULL && plan_state_running(p->state) && !is_at_work(s, p, runs);
         if (is_idle)
             leader_find_obstacle(d, s, view, state, p, &obstacle);
         if (!is_idle || obstacle.verdict == ADMISSION_WAIT)

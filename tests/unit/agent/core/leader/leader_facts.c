@@ -98,6 +98,19 @@ static void a_plan_stalls_unless_a_user_has_paused_it(void **state _unused_)
     assert_int_equal(count_stalled(&w), 0);
 }
 
+static void a_long_action_stalls_only_if_its_host_stops_responding(void **state _unused_)
+{
+    for (int responds = 0; responds < 2; responds++) {
+        WITH_CLUSTER(5);
+        const struct plan *p = start_endless_migration(&w);
+        w.is_settling = true;
+        w.host_up[1] = responds;
+        world_run(&w, LEADER_STALLED_MS + MINUTE);
+        assert_int_equal(plan_item_state(&p->items[0]), A(UNKNOWN));
+        assert_int_equal(count_stalled(&w), !responds);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -105,6 +118,7 @@ int main(void)
         cmocka_unit_test(a_vm_that_is_deleted_after_its_arrival_has_migrated),
         cmocka_unit_test(a_postdated_permit_delays_neither_a_plan_nor_its_cancellation),
         cmocka_unit_test(a_plan_stalls_unless_a_user_has_paused_it),
+        cmocka_unit_test(a_long_action_stalls_only_if_its_host_stops_responding),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
