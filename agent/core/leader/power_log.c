@@ -1,6 +1,7 @@
 #include "agent/core/leader/power_log.h"
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/state/hosts.h"
 #include "proto/base/sorted.h"
 
 #define MINUTE_MS ((msec)60000)
@@ -84,19 +85,6 @@ static struct power_log_entry *find_or_add_entry(struct power_log *log, const ch
     return ARRAY_INSERT(log->entries, log->n_entries, log->capacity, at, entry);
 }
 
-static bool has_failed(const struct plan_item *item)
-{
-    Skein__ActionState state = plan_item_state(item);
-    if (state == SKEIN__ACTION_STATE__ACTION_CANCELLED) /* no running host could send the command */
-        return item->move->type == PLAN_WAKE &&
-               text_is(item->report->code, err_name(ERR_UNAVAILABLE));
-    /* The loss of the host that sent the command says nothing about the host in standby, unless two
-     * attempts have failed before. */
-    bool has_failed_twice = item->permit != NULL && item->permit->attempt > 2;
-    return state == SKEIN__ACTION_STATE__ACTION_FAILED &&
-           (has_failed_twice || !text_is(item->report->cause, CAUSE_HOST_AWAY));
-}
-
 static bool was_stopped_by_user(const struct plan *p)
 {
     for (size_t i = 0; i < p->n_votes; i++)
@@ -106,19 +94,42 @@ static bool was_stopped_by_user(const struct plan *p)
     return false;
 }
 
-static void add_action(struct power_log *log, const struct step *s, const struct state *state,
-                       const struct plan *p, const struct plan_item *item)
+/* The record has no failures while a voter is older than 0.6.0. */
+static void infer_failures(struct power_log_entry *entry, const struct plan_item *item)
 {
-    struct power_log_entry *entry = find_or_add_entry(log, item->move->to);
-    bool is_wake = item->move->type == PLAN_WAKE;
-    if (has_failed(item)) {
+    if (host_power_action_has_failed(item)) {
+        bool is_wake = item->move->type == PLAN_WAKE;
         struct power_failures *failures = is_wake ? &entry->wakes : &entry->standbys;
         failures->count++;
         failures->last = item->report;
     } else if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED) {
         entry->wakes = entry->standbys = (struct power_failures){0};
     }
-    if (is_wake)
+}
+
+static struct power_failures read_failures(const Skein__PowerFailures *recorded)
+{
+    if (recorded == NULL || recorded->last == NULL)
+        return (struct power_failures){0};
+    return (struct power_failures){recorded->count, recorded->last};
+}
+
+static void add_record(struct power_log *log, const Skein__HostPower *record)
+{
+    if (record->wake_failures == NULL && record->standby_failures == NULL)
+        return;
+    struct power_log_entry *entry = find_or_add_entry(log, record->host);
+    entry->wakes = read_failures(record->wake_failures);
+    entry->standbys = read_failures(record->standby_failures);
+}
+
+static void add_action(struct power_log *log, const struct step *s, const struct state *state,
+                       const struct plan *p, const struct plan_item *item)
+{
+    struct power_log_entry *entry = find_or_add_entry(log, item->move->to);
+    if (state_host_status(state, entry->host) == NULL)
+        infer_failures(entry, item);
+    if (item->move->type == PLAN_WAKE)
         entry->progress = MAX(entry->progress, power_log_get_progress(s, state, p, item));
     if (plan_class_is_wake(p->body->class) && was_stopped_by_user(p))
         entry->wake_cancelled_at = p->changed_at;
@@ -127,6 +138,9 @@ static void add_action(struct power_log *log, const struct step *s, const struct
 void power_log_init(struct power_log *log, const struct step *s, const struct state *state)
 {
     *log = (struct power_log){0};
+    Skein__HostPower *const *records;
+    for (size_t i = 0, n = state_powers(state, &records); i < n; i++)
+        add_record(log, records[i]);
     FOR_EACH_PLAN (p, state)
         for (size_t i = 0; i < p->body->n_moves; i++)
             if (plan_move_is_power(p->items[i].move))

@@ -1,7 +1,7 @@
 /* power_log.h - what became of each host's recent wake-ups and standbys. Pure.
  *
- * The log is derived from the replicated plans, so a new leader continues with the same back-offs.
- * It borrows from the state, and is valid until the next log entry. */
+ * The failures come from the hosts' records, and the wake-ups in progress from the plans.
+ * The log borrows from the state, and is valid until the next log entry. */
 #ifndef SKEIN_AGENT_CORE_LEADER_POWER_LOG_H
 #define SKEIN_AGENT_CORE_LEADER_POWER_LOG_H
 

@@ -221,5 +221,6 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
         state_roll_moved(st, i->move);
     }
     state_power_reported(st, p->body, i->move, r);
+    state_record_power_result(st, i);
     return 0;
 }

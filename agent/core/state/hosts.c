@@ -1,6 +1,7 @@
 #include "agent/core/state/hosts.h"
 
 #include "agent/core/state/state_priv.h"
+#include "proto/base/cause.h"
 
 #define TO(phase) (1u << HOST_PHASE(phase))
 #define OBSERVED (TO(ON) | TO(UNKNOWN) | TO(OFF) | TO(REMOVED))
@@ -131,6 +132,50 @@ int state_check_power_on(const struct state *st, const char *host, const struct 
     return 0;
 }
 
+/* ---- failed power actions ---- */
+
+bool host_power_action_has_failed(const struct plan_item *item)
+{
+    Skein__ActionState state = plan_item_state(item);
+    if (state == SKEIN__ACTION_STATE__ACTION_CANCELLED) /* no running host could send the command */
+        return item->move->type == PLAN_WAKE &&
+               text_is(item->report->code, err_name(ERR_UNAVAILABLE));
+    /* The loss of the host that sent the command says nothing about the host in standby, unless two
+     * attempts have failed before. */
+    bool has_failed_twice = item->permit != NULL && item->permit->attempt > 2;
+    return state == SKEIN__ACTION_STATE__ACTION_FAILED &&
+           (has_failed_twice || !text_is(item->report->cause, CAUSE_HOST_AWAY));
+}
+
+static void forget_failures(Skein__HostPower *record)
+{
+    skein__power_failures__free_unpacked(TAKE_PTR(record->wake_failures), NULL);
+    skein__power_failures__free_unpacked(TAKE_PTR(record->standby_failures), NULL);
+}
+
+static void count_failure(Skein__PowerFailures **failures, const Skein__ActionReport *report)
+{
+    Skein__PowerFailures next = SKEIN__POWER_FAILURES__INIT;
+    CODEC_SET(&next, count, *failures != NULL ? (*failures)->count + 1 : 1);
+    next.last = (Skein__ActionReport *)report;
+    skein__power_failures__free_unpacked(*failures, NULL);
+    *failures = CODEC_COPY(&next);
+}
+
+void state_record_power_result(struct state *st, const struct plan_item *item)
+{
+    if (!plan_move_is_power(item->move))
+        return;
+    Skein__HostPower *record = (Skein__HostPower *)state_power(st, item->move->to);
+    if (record == NULL || record->status == NULL || record->status->phase == HOST_PHASE(REMOVED))
+        return;
+    bool is_wake = item->move->type == PLAN_WAKE;
+    if (host_power_action_has_failed(item))
+        count_failure(is_wake ? &record->wake_failures : &record->standby_failures, item->report);
+    else if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+        forget_failures(record);
+}
+
 /* ---- changes ---- */
 
 /* Another machine may join under the same name, and it must pass its own wake test. */
@@ -139,6 +184,7 @@ static void forget_machine(Skein__HostPower *record)
     skein__host_detail__free_unpacked(TAKE_PTR(record->detail), NULL);
     skein__standby_origin__free_unpacked(TAKE_PTR(record->origin), NULL);
     free(TAKE_PTR(record->wake_failure));
+    forget_failures(record);
     record->has_proof_ms = record->has_wake_ms = record->has_wake_failed_ms = 0;
     record->proof_ms = record->wake_failed_ms = record->wake_ms = 0;
 }

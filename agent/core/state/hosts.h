@@ -43,6 +43,9 @@ bool host_status_predates(const Skein__HostStatus *status, const Skein__HostSumm
 /* Returns the policy that last put the host into standby, "" for a user, or NULL if unknown. */
 const char *state_get_standby_policy(const struct state *st, const char *host);
 
+/* Returns true if the result of this standby or wake-up counts against its host. */
+bool host_power_action_has_failed(const struct plan_item *item);
+
 /* Returns true if the host has failed, and an operator or a fence device has confirmed it. */
 bool state_host_is_confirmed_off(const struct state *st, const char *host);
 /* Decides whether a power-on command may be sent for the plan. With p == NULL, decides whether

@@ -147,6 +147,8 @@ int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err
 /* What an action's report, just taken, says of a host's sleep; others change nothing. */
 void state_power_reported(struct state *st, const struct plan_body *body, const struct plan_move *m,
                           const Skein__ActionReport *r);
+/* Updates the host's failures after a new report of any action. */
+void state_record_power_result(struct state *st, const struct plan_item *item);
 int state_power_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* Returns NULL if the table is full. */
