@@ -3,8 +3,10 @@
 #include "tests/lib/test.h"
 
 #include "agent/core/execution/exec.h"
+#include "agent/core/leader/power_log.h"
 #include "agent/core/leader/wake_proof.h"
 #include "agent/core/model/snapshot.h"
+#include "agent/core/sites/sites.h"
 #include "agent/core/state/hosts.h"
 #include "proto/base/cause.h"
 #include "tests/lib/plans.h"
@@ -390,12 +392,63 @@ static void a_late_report_does_not_bring_a_removed_host_back(void **state _unuse
     state_free(f.st);
 }
 
+static unsigned count_failed_standbys(const struct state *st)
+{
+    const struct step s = {.now = {.mono = 100000, .wall = NOW}, .conf = &state_conf};
+    _cleanup_(power_log_done) struct power_log log;
+    power_log_init(&log, &s, st);
+    return power_log_get(&log, "hv3")->standbys.count;
+}
+
+static void a_failure_counts_once_and_ends_with_the_membership(void **state _unused_)
+{
+    for (int has_status = 0; has_status < 2; has_status++) {
+        struct fixture f;
+        begin(&f);
+        if (has_status)
+            assert_ok(correct(&f, HOST_PHASE(UNKNOWN), HOST_PHASE(ON)), &f.err);
+        assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+        assert_ok(apply(&f, report(&f, "s1-1", A(RUNNING), "hv3")), &f.err);
+        for (int repeat = 0; repeat < 2; repeat++)
+            assert_ok(apply(&f, report(&f, "s1-1", A(FAILED), NULL)), &f.err);
+        const Skein__HostPower *record = state_power(f.st, "hv3");
+        assert_int_equal(record->standby_failures != NULL, has_status);
+        assert_int_equal(count_failed_standbys(f.st), 1);
+        assert_ok(correct(&f, host_record_phase(record), HOST_PHASE(REMOVED)), &f.err);
+        assert_int_equal(count_failed_standbys(f.st), 0);
+        state_free(f.st);
+    }
+}
+
+static void a_site_is_not_empty_until_its_hosts_say_so(void **state _unused_)
+{
+    struct fixture f;
+    struct view *view = view_new();
+    const struct moment now = {.mono = 100000, .wall = NOW};
+    _cleanup_json_ json_t *drain = json_pack("{s:[s]}", "hosts", "hv3");
+    begin(&f);
+    assert_ok(correct(&f, HOST_PHASE(UNKNOWN), HOST_PHASE(ON)), &f.err);
+    assert_int_equal(sites_vms_left(drain, view, f.st, &state_conf), 1);
+    for (unsigned responds = 0; responds < 2; responds++) {
+        Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+        summary.host = (char *)"hv3";
+        CODEC_SET(&summary, sequence, responds + 1);
+        CODEC_SET(&summary, hypervisor_ok, responds != 0);
+        view_summary(view, &summary, now, 0);
+        assert_int_equal(sites_vms_left(drain, view, f.st, &state_conf), !responds);
+    }
+    view_free(view);
+    state_free(f.st);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_an_announcement_leads_to_standby),
         cmocka_unit_test(a_standby_of_an_older_version_ends_with_a_manual_power_on),
         cmocka_unit_test(a_late_report_does_not_bring_a_removed_host_back),
+        cmocka_unit_test(a_failure_counts_once_and_ends_with_the_membership),
+        cmocka_unit_test(a_site_is_not_empty_until_its_hosts_say_so),
         cmocka_unit_test(bodies_have_actions_of_hosts),
         cmocka_unit_test(a_host_is_switched_once_a_step),
         cmocka_unit_test(a_drill_proves_that_a_host_wakes),
