@@ -28,6 +28,12 @@ static bool is_due(const struct plan_item *item)
     return item->move->type != PLAN_STANDBY && !plan_action_ended(plan_item_state(item));
 }
 
+/* Returns true if the action does not keep its hosts up against an emergency power-down. */
+static bool yields_to_emergency(const struct plan *p, const struct plan_item *item)
+{
+    return !plan_item_live(item) && work_of(p->body)->priority > work_get(WORK_EMERGENCY)->priority;
+}
+
 /* Returns true if the action needs its source to stay up although the VM is not running there. */
 static bool needs_source(const struct plan_move *m)
 {
@@ -70,6 +76,15 @@ static void mark(struct fleet_model *fleet, const char *host, const char *job)
         h->needed_for = job;
 }
 
+static void mark_for_action(struct fleet_model *fleet, const char *host, const struct plan *p,
+                            const struct plan_item *item)
+{
+    const struct model_host *h = find_wakeable(fleet, host);
+    bool is_in_emergency = h != NULL && h->thermal.justifies >= THERMAL_POWER_OFF;
+    if (!is_in_emergency || !yields_to_emergency(p, item))
+        mark(fleet, host, "plan");
+}
+
 static void mark_needs(const struct leader *d, const struct step *s, const struct state *state,
                        struct fleet_model *fleet)
 {
@@ -88,9 +103,9 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
              * policy would no longer see a reason for the wake-up, and would drop its plan. */
             bool keeps_mark = m->type == PLAN_WAKE && p->body->policy[0] != '\0';
             if (is_due(&p->items[k]) && !keeps_mark)
-                mark(fleet, m->to, "plan");
+                mark_for_action(fleet, m->to, p, &p->items[k]);
             if (is_due(&p->items[k]) && needs_source(m))
-                mark(fleet, m->from, "plan");
+                mark_for_action(fleet, m->from, p, &p->items[k]);
         }
     for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
         if (awaits_update(roll->hosts[i]))
@@ -164,6 +179,8 @@ int leader_check_standby_conflict(const struct step *s, const struct state *stat
     FOR_EACH_PLAN_NEWEST_FIRST (o, state) {
         for (size_t k = 0; o != p && is_open(o) && k < o->body->n_moves; k++) {
             const struct plan_move *m = o->items[k].move;
+            if (work_kind_of(p->body) == WORK_EMERGENCY && yields_to_emergency(o, &o->items[k]))
+                continue;
             if (is_due(&o->items[k]) && m->type != PLAN_WAKE &&
                 (strcmp(m->to, host) == 0 || (needs_source(m) && strcmp(m->from, host) == 0)))
                 return err_set(err, ERR_CONFLICT,
