@@ -1,5 +1,7 @@
 #include "agent/core/leader/facts.h"
 
+#include "agent/core/state/hosts.h"
+
 bool facts_host_is_off(const struct view *view, const struct state *state, const char *host)
 {
     /* The proof stays in the inventory for a moment after the host has returned. */
@@ -28,17 +30,25 @@ static bool is_off(const struct drive *v, const char *host)
     return facts_host_is_off(v->view, v->state, host);
 }
 
-static bool cancel_if_off(const struct drive *v, const char *host)
+/* Returns why the host will take no further part in any action, to be freed, or NULL. */
+static char *explain_absence(const struct drive *v, const char *host)
 {
-    if (!is_off(v, host))
+    if (state_host_is_removed(v->state, host))
+        return xasprintf("%s has been removed from the cluster", host);
+    return is_off(v, host) ? xasprintf("%s has failed and is powered off", host) : NULL;
+}
+
+static bool cancel_if_absent(const struct drive *v, const char *host)
+{
+    _cleanup_(freep) char *why = explain_absence(v, host);
+    if (why == NULL)
         return false;
-    _cleanup_(freep) char *why = xasprintf("%s has failed and is powered off", host);
     leader_found(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, ERR_UNAVAILABLE, why, "");
     return true;
 }
 
 /* High availability plans a restart only if no host can still be running the VM. */
-static bool was_interrupted_on_source(const struct drive *v)
+static const struct plan *find_recovery_from(const struct drive *v, const char *host)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (newer, v->state) {
         if (newer == v->p)
@@ -46,10 +56,15 @@ static bool was_interrupted_on_source(const struct drive *v)
         if (work_kind_of(newer->body) != WORK_RECOVERY)
             continue;
         FOR_EACH_ITEM_OF_SUBJECT (restart, newer, v->i->move)
-            if (text_is(restart->move->previous, v->i->move->from))
-                return true;
+            if (text_is(restart->move->previous, host))
+                return newer;
     }
-    return false;
+    return NULL;
+}
+
+static bool was_interrupted_on_source(const struct drive *v)
+{
+    return find_recovery_from(v, v->i->move->from) != NULL;
 }
 
 /* Returns why the action of a source that is off cannot have succeeded, or NULL if it may have. */
@@ -105,18 +120,53 @@ static bool succeed_if_removed_after_arrival(const struct drive *v)
     return true;
 }
 
+/* The source cannot confirm the arrival if the destination has failed right after it. */
+static bool succeed_if_interrupted_on_destination(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    bool is_undecided = plan_item_state(v->i) == SKEIN__ACTION_STATE__ACTION_UNKNOWN;
+    if (m->type != PLAN_MIGRATE || !is_undecided || v->i->permit == NULL)
+        return false;
+    const struct plan *recovery = find_recovery_from(v, m->to);
+    if (recovery == NULL || recovery->made_at < (msec)v->i->permit->issued_at_ms)
+        return false;
+    leader_found(v, SKEIN__ACTION_STATE__ACTION_SUCCEEDED, ERR_OK,
+                 "the destination failed after the migration",
+                 "high availability has taken over the VM from the destination");
+    return true;
+}
+
+static bool end_standby_if_absent(const struct drive *v)
+{
+    const char *host = v->i->move->to;
+    if (host_phase_explains_silence(host_record_phase(state_power(v->state, host))))
+        return false;
+    if (plan_item_state(v->i) == SKEIN__ACTION_STATE__ACTION_PENDING)
+        return cancel_if_absent(v, host);
+    _cleanup_(freep) char *why = explain_absence(v, host);
+    if (why != NULL)
+        leader_found_cause(v, SKEIN__ACTION_STATE__ACTION_FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY,
+                           why, "");
+    return why != NULL;
+}
+
 bool facts_settle_action(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
-    /* Being off is normal for a power action, and the inventory decides about a restart. */
+    if (m->type == PLAN_STANDBY)
+        return end_standby_if_absent(v);
+    /* Being off is normal for a wake-up, and the inventory decides about a restart. */
     if (plan_move_is_power(m) || m->definition_digest != NULL)
         return false;
     if (!plan_item_live(v->i))
-        return cancel_if_off(v, m->from) || cancel_if_off(v, m->to);
-    return fail_if_source_is_off(v) || succeed_if_removed_after_arrival(v);
+        return cancel_if_absent(v, m->from) || cancel_if_absent(v, m->to);
+    return fail_if_source_is_off(v) || succeed_if_removed_after_arrival(v) ||
+           succeed_if_interrupted_on_destination(v);
 }
 
 bool facts_settle_late(const struct drive *v)
 {
+    if (v->i->move->type == PLAN_STANDBY)
+        return end_standby_if_absent(v);
     return was_interrupted_on_source(v) && fail_if_source_is_off(v);
 }
