@@ -51,6 +51,15 @@ static bool is_recent(const struct api_context *c, uint64_t wall)
     return sat_sub(c->step->now.wall, (msec)wall) < FAILURE_REPORTED_MS;
 }
 
+/* A host that stays awake from now on needs no wake test, and a voter cannot even take one. */
+static bool needs_wake_test(const struct api_context *c, const char *host, uint64_t failed_at)
+{
+    const struct view_host *h = view_find(c->view, host);
+    bool stays_awake =
+        h != NULL && h->capability != NULL && departure_host_stays_awake(c->state, h);
+    return is_recent(c, failed_at) && !stays_awake && !step_votes(c->step->conf, host);
+}
+
 static void check_wake(const struct api_context *c, const Skein__HostPower *power,
                        const struct power_log_entry *log, bool is_in_standby, json_t *health)
 {
@@ -62,7 +71,8 @@ static void check_wake(const struct api_context *c, const Skein__HostPower *powe
         text = xasprintf("%s has not woken within %lld s, so its capacity is not available",
                          power->host,
                          (long long)power_log_get_wake_timeout(c->state, power->host) / 1000);
-    else if (power->wake_failed_ms != 0 && (is_in_standby || is_recent(c, power->wake_failed_ms)))
+    else if (power->wake_failed_ms != 0 &&
+             (is_in_standby || needs_wake_test(c, power->host, power->wake_failed_ms)))
         text = xasprintf("the last wake-up of %s failed, so the host needs a new wake test: %s",
                          power->host, or_empty(power->wake_failure));
     if (text != NULL)
@@ -94,7 +104,7 @@ static void check_standby(const struct api_context *c, const struct power_log_en
 {
     const Skein__ActionReport *report = log->standbys.last;
     /* A conflict means that the host has found work, for example a VM that a user has started. */
-    if (report == NULL || !is_recent(c, report->ended_at_ms) ||
+    if (report == NULL || !needs_wake_test(c, log->host, report->ended_at_ms) ||
         text_is(report->code, err_name(ERR_CONFLICT)))
         return;
     _cleanup_(freep) char *text =

@@ -98,7 +98,10 @@ static void add_host_status(const struct api_context *c, const struct view_host 
                          (json_int_t)MIN(s->memory_allocated_mib, (uint64_t)INT64_MAX));
     if (s != NULL && s->has_memory_total_mib && host->capability != NULL)
         json_put_integer(memory, "capacity_mib", memory_capacity_mib(s, host->capability));
-    if (s != NULL && s->has_in_flight)
+    /* The last report before a standby counts the standby action itself. */
+    if (json_path_equals(o, "state", "standby"))
+        json_put_integer(o, "in_flight", 0);
+    else if (s != NULL && s->has_in_flight)
         json_put_integer(o, "in_flight", s->in_flight);
     if (s != NULL && s->witness)
         json_object_set_new(o, "witness", json_true());

@@ -145,7 +145,7 @@
     X(WAKER_MISSING, "warning", "too few running hosts can wake a host in standby",                \
       "start a host that can wake @, or give its BMC to the present voters: skein bmc add --help") \
     X(STANDBY_FAILED, "warning", "a host did not enter standby",                                   \
-      "read the agent's log on @, then repeat the wake test: skein host drill @")                  \
+      "read the agent's log on @, then drain it and repeat the wake test: skein host drill @")     \
     X(STANDBY_TOO_LONG, "warning", "a host in standby has missed its regular wake-up",             \
       "let it renew its certificates and install updates: skein host wake @")                      \
     X(DEFINED_TWICE, "warning", "a VM is defined on two hosts",                                    \

@@ -213,6 +213,9 @@ static Skein__ActionState told_state(const struct action *a)
 {
     if (a->state == EXEC_SETTLE && a->type == PLAN_START) /* only this host has to be observed */
         return SKEIN__ACTION_STATE__ACTION_RUNNING;
+    /* Waiting for the shutdown or the boot is the main part of a power action. */
+    if (a->state == EXEC_SETTLE && (a->type == PLAN_STANDBY || a->type == PLAN_WAKE))
+        return SKEIN__ACTION_STATE__ACTION_RUNNING;
     if (a->state != EXEC_UNDONE)
         return states[a->state].told;
     enum err_code code = err_from_name(or_empty(a->record->code));
