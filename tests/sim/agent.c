@@ -474,7 +474,8 @@ void agent_tick(struct sim *s, struct sim_host *h)
 {
     if (h->node == NULL) {
         bool off = s->ha != NULL && s->ha->hosts[h->index].off;
-        if (!off && s->now >= h->up_at && s->now >= h->power_until)
+        bool is_removed = s->all != NULL && all_is_removed(s, h->index);
+        if (!off && !is_removed && s->now >= h->up_at && s->now >= h->power_until)
             agent_up(s, h);
         return;
     }

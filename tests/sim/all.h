@@ -4,6 +4,7 @@
  *
  *   all_world.c     rooms, sites, update programs, and what the agents' shells would do
  *   all_faults.c    the faults, and their end
+ *   all_hosts.c     the removal and return of hosts, and the restart of all agents
  *   all_client.c    requests to the API
  *   all_commands.c  draws commands from the product's command table
  *   all_progress.c  invariant P: approved, feasible work starts within a minute
@@ -34,18 +35,19 @@
     X(P_EVACUATION, "P4", false, "VMs leave a room that has lost its cooling") \
     X(P_RESTART, "P5", true, "protected VMs restart") \
     X(P_REQUEST, "P6", true, "only open work of at least equal priority refuses a request") \
-    X(P_VOTER, "P7", false, "a dead voter is replaced") \
-    X(P_CLUSTER, "P8", false, "a cluster shutdown or start reaches every VM") \
+    X(P_VOTER, "P7", true, "a dead voter is replaced") \
+    X(P_CLUSTER, "P8", true, "a cluster shutdown or start reaches every VM") \
     X(T_STATE, "T1", true, "an accepted command has changed the replicated state") \
     X(T_RESTRICTION, "T2", true, "no migration begins against a freeze or a cordon") \
     X(T_ACTION, "T3", true, "a successful action has taken place") \
     X(T_CANCEL, "T4", false, "a cancelled plan ends") \
     X(T_CLUSTER, "T5", true, "no VM runs after a cluster shutdown") \
     X(T_ROLL, "T6", true, "a rolling update runs its program, and only on empty hosts") \
-    X(T_HOSTS, "T7", false, "every host is listed, and as in standby only if it is") \
-    X(T_HEALTH, "T8", false, "a dead host, a hot room and a VM that is down are findings") \
+    X(T_HOSTS, "T7", true, "exactly the members are listed, each in its true state or as unknown") \
+    X(T_HEALTH, "T8", true, "a dead host, a hot room and a VM that is down are findings") \
     X(T_HEAT, "T9", false, "automatic work uses no room that was reported to be failing") \
-    X(T_WAKE, "T10", true, "no wake command is sent during a freeze") \
+    X(T_WAKE, "T10", true, "no wake command is sent during a freeze, or to a removed host") \
+    X(T_RESTART, "T11", true, "a restart of all agents changes no verdict") \
     X(R_RESTRICTION, "R1", true, "the remedy for a user's restriction lifts it") \
     X(R_REST, "R2", false, "all plans and rolling updates end") \
     X(R_HEALTH, "R3", false, "the health becomes OK")
@@ -62,6 +64,7 @@
     X(WITH_ROOMS, "cooling", 50) \
     X(WITH_HA, "ha", 70) \
     X(WITH_STANDBY, "standby", 70) \
+    X(WITH_REMOVALS, "removals", 40) \
     X(WITH_VOTERS, "voters", 60) \
     X(WITH_ROLLS, "rolls", 40) \
     X(WITH_SITES, "sites", 25) \
@@ -107,6 +110,8 @@ struct all_host {
     msec unwell_at;             /* when it last had a fault or was off */
     msec awake_at, asleep_at;   /* when it last was */
     bool was_seen_awake;        /* it has been well since its last standby */
+    msec removed_at;            /* 0: it is a member */
+    bool is_joining;            /* it has not been well since it was added */
     msec closed_since;          /* 0: it accepts VMs */
     char updated[ROLL_ID_SIZE]; /* the rolling update whose program it last ran */
     msec update_ends_at;
@@ -132,6 +137,7 @@ struct all_room {
 
 struct all_sim {
     bool has[ALL_FEATURE_COUNT];
+    bool is_mostly_asleep; /* two thirds of the hosts begin in standby */
     struct all_host hosts[ALL_HOSTS_MAX];
     struct all_vm vms[SIM_VMS_MAX];
     struct all_room rooms[ALL_ROOMS];
@@ -194,6 +200,15 @@ void all_run_roll_task(struct sim *s, struct sim_host *h, const struct effect *e
 
 void all_draw_fault(struct sim *s);
 void all_heal(struct sim *s);
+
+/* ---- all_hosts.c ---- */
+
+bool all_is_removed(const struct sim *s, int host);
+void all_switch_host_off(struct sim *s);
+void all_remove_host(struct sim *s); /* sends requests; one host at most is removed at a time */
+void all_add_removed_host(struct sim *s);
+void all_spread_revocations(struct sim *s); /* which the shells would do */
+void all_check_restart(struct sim *s);      /* of a cluster at rest; sends requests */
 
 /* ---- all_client.c ---- */
 

@@ -244,7 +244,8 @@ static bool fill_ha_enable(struct sim *s, json_t *command)
 {
     /* By default the voters fence, but the Raft model replays old entries under later voters. */
     json_t *fencers = json_array();
-    for (int i = 0; i < s->n_hosts; i++)
+    int n_fencers = s->all->has[WITH_STANDBY] ? s->n_voters : s->n_hosts; /* they stay awake */
+    for (int i = 0; i < n_fencers; i++)
         json_array_append_new(fencers, json_string(s->hosts[i].name));
     put(command, "fencers", fencers);
     return ha_consent(state_ha(s->witness)) == NULL;

@@ -37,7 +37,7 @@ static msec draw_duration(struct sim *s)
 {
     unsigned percent_long = 70;
     for (int i = 0; i < s->n_hosts; i++)
-        if (!s->hosts[i].asleep && !all_is_well(s, i))
+        if (!s->hosts[i].asleep && !all_is_removed(s, i) && !all_is_well(s, i))
             percent_long = 10;
     if (all_percent(s, percent_long))
         return sim_between(s, 3 * ALL_MINUTE_MS, 10 * ALL_MINUTE_MS);
@@ -194,6 +194,9 @@ static const struct {
     {WITH_HOST_FAULTS, 1, cut_all_power},
     {WITH_HOST_FAULTS, 1, hang_host},
     {WITH_STANDBY, 5, switch_host_on},
+    {WITH_STANDBY, 2, all_switch_host_off},
+    {WITH_REMOVALS, 8, all_remove_host},
+    {WITH_REMOVALS, 14, all_add_removed_host},
     {WITH_AGENT_FAULTS, 3, stop_agent},
     {WITH_AGENT_FAULTS, 2, restart_leader},
     {WITH_AGENT_FAULTS, 3, restart_all_agents},

@@ -79,10 +79,12 @@ static void find_active_hosts(const struct sim *s, bool active[ALL_FEATURE_COUNT
         active[WITH_ROOMS] |= all_room_is_hot(all_get_room(s, i));
         active[WITH_HA] |= ha_is_lost(ha_host(state_ha(s->witness), h->name));
         active[WITH_STANDBY] |= h->asleep;
+        active[WITH_REMOVALS] |= all_is_removed(s, i);
         active[WITH_VOTERS] |= !electors_know(s, h); /* it has missed a change of voters */
         active[WITH_LOAD] |= days_get_demand(s, i) >= DAYS_HOST_MILLICORES;
         active[WITH_HOST_FAULTS] |= s->ha->hosts[i].off || h->hung_until > s->now;
-        active[WITH_AGENT_FAULTS] |= all_is_powered(s, i) && h->node == NULL;
+        active[WITH_AGENT_FAULTS] |=
+            all_is_powered(s, i) && !all_is_removed(s, i) && h->node == NULL;
         active[WITH_JOB_FAULTS] |=
             s->days->hosts[i].bmc != DAYS_BMC_WORKS && s->days->hosts[i].has_failed_today;
     }

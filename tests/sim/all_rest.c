@@ -93,7 +93,7 @@ static void make_manual(struct sim *s, const char *policy)
         all_send(s, json_incref(command));
 }
 
-static void drill_fence_device(struct sim *s, const char *name)
+static void drain_and_drill(struct sim *s, const char *name, const char *type)
 {
     msec until = s->now + DRAIN_LIMIT_MS;
     all_send(s, json_pack("{s:s, s:[s]}", "type", "drain", "hosts", name));
@@ -102,8 +102,21 @@ static void drill_fence_device(struct sim *s, const char *name)
         all_wait(s);
     }
     sim_wait(s, ALL_NOTICED_MS);
-    all_send(s, json_pack("{s:s, s:s}", "type", "ha-drill", "host", name));
+    all_send(s, json_pack("{s:s, s:s}", "type", type, "host", name));
     all_finish_drills(s);
+}
+
+static void drill_fence_device(struct sim *s, const char *name)
+{
+    drain_and_drill(s, name, "ha-drill");
+}
+
+static void repeat_wake_test(struct sim *s, const char *name)
+{
+    if (all_count_vms(s, sim_host_index(s, name)) > 0)
+        drain_and_drill(s, name, "drill");
+    else
+        all_send(s, json_pack("{s:s, s:s}", "type", "drill", "host", name));
 }
 
 /* An operator who cannot log in to a host switches it on. */
@@ -121,7 +134,7 @@ static const struct remedy {
 } remedies[] = {
     {"skein unfreeze", .type = "unfreeze", .member = "freeze"},
     {"skein policy resume", .type = "policy-resume"},
-    {"skein host drill", .type = "drill", .member = "host"},
+    {"skein host drill", .act = repeat_wake_test},
     {"skein host wake", .type = "wake", .member = "host"},
     {"skein fence drill", .act = drill_fence_device},
     {"skein rule remove", .type = "rule-remove", .member = "rule"},
@@ -292,4 +305,6 @@ void all_come_to_rest(struct sim *s)
     }
     if (!s->failed)
         judge_end(s);
+    if (!s->failed && n_rested == RESTED_ROUNDS)
+        all_check_restart(s);
 }

@@ -25,6 +25,10 @@ void all_make(struct sim *s)
         SIM_TRACE(s, "feature %s is %s", features[i].name, s->all->has[i] ? "on" : "off");
     }
     s->n_hosts = s->conf.hosts != 0 ? s->conf.hosts : (int)sim_between(s, LEAST_HOSTS, 7);
+    s->all->is_mostly_asleep =
+        s->all->has[WITH_STANDBY] && s->conf.hosts == 0 && all_percent(s, 25);
+    if (s->all->is_mostly_asleep)
+        s->n_hosts = ALL_HOSTS_MAX;
     s->n_hosts = MIN(MAX(s->n_hosts, LEAST_HOSTS), ALL_HOSTS_MAX);
     s->n_vms = N_VMS;
     s->ha->fences_per_hour = 1; /* the default */
@@ -47,6 +51,7 @@ void all_free(struct all_sim *all)
 static void check_step(struct sim *s, struct later *l)
 {
     all_advance_world(s);
+    all_spread_revocations(s);
     all_check_progress(s);
     all_check_cancellations(s);
     all_note_overlaps(s);
@@ -64,10 +69,17 @@ void all_wait(struct sim *s)
 
 /* ---- the set-up ---- */
 
+static bool is_drill_or_standby(const struct plan_body *body)
+{
+    if (text_is(body->class, "user"))
+        return body->moves[0].type == PLAN_STANDBY;
+    return text_is(body->class, "drill");
+}
+
 static bool has_open_drill(const struct sim *s)
 {
     FOR_EACH_PLAN (p, s->witness)
-        if (!plan_state_ended(p->state) && text_is(p->body->class, "drill"))
+        if (!plan_state_ended(p->state) && is_drill_or_standby(p->body))
             return true;
     return fence_drill_is_open(state_fence_drill(s->witness), all_wall(s));
 }
@@ -115,6 +127,10 @@ static void create_vms(struct sim *s)
     int n_used = (int)sim_between(s, 2, s->n_hosts), first = all_draw(s, s->n_hosts);
     if (s->all->has[WITH_STANDBY] && all_percent(s, 60))
         first = 0; /* the hosts that do not vote are the empty ones */
+    if (s->all->is_mostly_asleep) {
+        first = 0;
+        n_used = s->n_voters;
+    }
     days_set_idle(s);
     for (int vm = 0; vm < s->n_vms; vm++)
         days_start_vm(s, (first + vm % n_used) % s->n_hosts, vm);
@@ -130,6 +146,10 @@ static void set_up(struct sim *s)
     run_drills(s);
     create_vms(s);
     sim_wait(s, 10000);
+    for (int i = s->n_voters; s->all->is_mostly_asleep && i < s->n_hosts; i++)
+        all_send(s, json_pack("{s:s, s:s}", "type", "standby", "host", s->hosts[i].name));
+    if (s->all->is_mostly_asleep)
+        all_finish_drills(s);
     days_skip_to_hour(s, EVENING_HOUR);
     sim_wait(s, 10000);
     for (size_t i = 0; i < s->days->n_policies; i++)

@@ -1,4 +1,5 @@
 /* all_truth.c - invariant T: what Skein reports as done or as well is so on the machines. */
+#include "agent/core/ha/whole.h"
 #include "tests/sim/all.h"
 
 #define IN_FLIGHT_MS 45000 /* a migration that was permitted earlier can begin this late */
@@ -33,6 +34,8 @@ void all_check_wake(struct sim *s, int waker, int host)
     bool is_frozen = all_is_frozen(s) && is_known_to(s, waker, s->all->frozen_since);
     all_require(s, T_WAKE, !is_frozen, "%s wakes %s despite a freeze", s->hosts[waker].name,
                 s->hosts[host].name);
+    all_require(s, T_WAKE, !is_known_to(s, waker, s->all->hosts[host].removed_at),
+                "%s wakes %s, which has been removed", s->hosts[waker].name, s->hosts[host].name);
 }
 
 void all_check_cancellations(struct sim *s)
@@ -117,6 +120,17 @@ static void check_cluster_stage(struct sim *s, const char *stage)
     }
 }
 
+/* A VM that the cluster start has brought up may crash or be shut down like any other. */
+static void note_started_vms(struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms && !state_cluster_is_shut_down(s->witness); vm++) {
+        if (!s->all->vms[vm].is_parked || ha_running_on(s, vm) < 0 || s->ha->vms[vm].is_stopping)
+            continue;
+        const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+        s->all->vms[vm].is_parked = record != NULL && record->parking != HA_PARKING(NONE);
+    }
+}
+
 static void check_roll(struct sim *s, const Skein__Roll *roll)
 {
     for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++) {
@@ -133,6 +147,7 @@ void all_check_committed(struct sim *s, const struct state_change *change)
     keep_since(s, &s->all->frozen_since, all_is_frozen(s));
     for (int i = 0; i < s->n_hosts; i++)
         keep_since(s, &s->all->hosts[i].closed_since, !all_is_open(s, i));
+    note_started_vms(s);
     if (change->kind == STATE_CLUSTER)
         check_cluster_stage(s, change->stage);
     if (change->kind == STATE_HA && change->ha == HA_ACKNOWLEDGE) /* users name one VM */
@@ -167,9 +182,40 @@ static bool has_finding_with(const json_t *health, const char *key, const char *
 
 static const char *describe_power(const struct sim *s, int host)
 {
+    if (all_is_removed(s, host))
+        return "has been removed";
     if (s->hosts[host].asleep)
         return "is in standby";
     return s->ha->hosts[host].off ? "has failed" : "is running";
+}
+
+static bool has_live_action(const struct sim *s, int type, const char *host)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);)
+        if ((int)at.item->move->type == type && plan_item_live(at.item) &&
+            text_is(at.item->move->to, host))
+            return true;
+    return false;
+}
+
+static bool is_listed_truly(const struct sim *s, int index, const json_t *listed)
+{
+    const struct sim_host *h = &s->hosts[index];
+    if (all_is_removed(s, index))
+        return listed == NULL;
+    if (listed == NULL)
+        return s->all->hosts[index].is_joining;
+    const char *state = text_of(listed, "state"), *phase = text_of(listed, "phase");
+    if (text_is(phase, "entering-standby"))
+        return has_live_action(s, PLAN_STANDBY, h->name);
+    if (text_is(phase, "booting") && !has_live_action(s, PLAN_WAKE, h->name))
+        return false;
+    if (all_is_well(s, index))
+        return text_is(phase, "on") && !list_has_word("standby offline", ' ', state);
+    /* Nobody can know of a boot until the host has been in touch. */
+    if (text_is(state, "standby") || text_is(phase, "standby"))
+        return h->asleep || !s->all->hosts[index].was_seen_awake;
+    return all_is_powered(s, index) || (text_is(state, "offline") && !text_is(phase, "on"));
 }
 
 static void check_host(struct sim *s, int index, const json_t *hosts, const json_t *health,
@@ -179,16 +225,15 @@ static void check_host(struct sim *s, int index, const json_t *hosts, const json
     const struct sim_host *h = &s->hosts[index];
     const json_t *listed = json_find_object_by_string(hosts, "name", h->name);
     bool is_reported = has_finding_with(health, "message", h->name);
-    bool is_standby = json_path_equals(listed, "state", "standby");
-    /* Nobody can know of a boot until the host has been in touch. */
-    bool is_false_standby = is_standby && !h->asleep && host->was_seen_awake;
-    if (all_watch(&host->listing_ms, listed == NULL || is_false_standby, elapsed, ALL_MINUTE_MS))
-        all_require(s, T_HOSTS, false, "%s %s, but the host list shows: %s", h->name,
-                    describe_power(s, index), text_or(listed, "state", "nothing"));
+    if (all_watch(&host->listing_ms, !is_listed_truly(s, index, listed), elapsed, ALL_MINUTE_MS))
+        all_require(s, T_HOSTS, false, "%s %s, but the host list shows: %s, in the phase %s",
+                    h->name, describe_power(s, index), text_or(listed, "state", "nothing"),
+                    text_or(listed, "phase", "none"));
 
+    bool is_member = !all_is_removed(s, index) && !host->is_joining;
     bool has_failed = s->ha->hosts[index].off && host->was_seen_awake && all_is_open(s, index) &&
                       !state_cluster_is_shut_down(s->witness);
-    if (all_watch(&host->finding_ms, has_failed && !is_reported, elapsed, REPORTED_MS))
+    if (all_watch(&host->finding_ms, is_member && has_failed && !is_reported, elapsed, REPORTED_MS))
         all_require(s, T_HEALTH, false, "%s has failed, but no finding names it", h->name);
 }
 

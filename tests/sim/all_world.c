@@ -1,4 +1,5 @@
 /* all_world.c - rooms, sites, update programs, and what the agents' shells would do. */
+#include "agent/core/state/hosts.h"
 #include "tests/sim/all.h"
 
 #define COOL_MILLICELSIUS 22000
@@ -66,7 +67,8 @@ void all_make_world(struct sim *s)
         make_approval_rules(s);
     make_policies(s);
     /* With the default of five voters, few hosts could enter standby. */
-    bool keeps_three_voters = s->all->has[WITH_STANDBY] && all_percent(s, 75);
+    bool keeps_three_voters =
+        s->all->is_mostly_asleep || (s->all->has[WITH_STANDBY] && all_percent(s, 75));
     for (int i = 0; i < s->n_hosts; i++) {
         struct sim_host *h = &s->hosts[i];
         skein__host_checks__init(&s->all->hosts[i].checks);
@@ -177,6 +179,13 @@ static bool has_quorum(const struct sim *s)
     return n_reached > n / 2;
 }
 
+/* No agent can tell a standby from a fault that silences the host right after its announcement. */
+static bool has_vanished_after_announcement(const struct sim *s, int host)
+{
+    Skein__HostPhase phase = host_record_phase(state_power(s->witness, s->hosts[host].name));
+    return phase == HOST_PHASE(ENTERING_STANDBY) && !reaches_leader(s, host);
+}
+
 void all_advance_world(struct sim *s)
 {
     struct all_sim *all = s->all;
@@ -194,10 +203,16 @@ void all_advance_world(struct sim *s)
             all->hosts[i].unwell_at = s->now;
         if (s->hosts[i].asleep || all_is_well(s, i))
             all->hosts[i].was_seen_awake = !s->hosts[i].asleep;
+        if (all_is_well(s, i))
+            all->hosts[i].is_joining = false;
         if (all_is_powered(s, i))
             all->hosts[i].awake_at = s->now;
         else
             all->hosts[i].asleep_at = s->now;
+        if (has_vanished_after_announcement(s, i)) {
+            all->hosts[i].asleep_at = s->now;
+            all->hosts[i].was_seen_awake = false;
+        }
     }
 }
 
