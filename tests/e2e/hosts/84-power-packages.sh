@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The guide "Save power at night" on five Debian machines with the packages. After two commands, two hosts shut down, and the real
-# fence_ipmilan and fence_redfish power them on when the load returns.
+# fence_ipmilan and fence_redfish power them on when the load returns. A host's own work keeps it up, and uninstalling strands no host.
 #
 # needs: machines ipmi_sim openssl
 # duration: 900
@@ -15,7 +15,7 @@ set -eu
 hosts=(hv1 hv2 hv3 hv4 hv5)
 terminal() { on desk bash -c "cd /root; $1" 2>&1 | tee -a "$WORK/terminal"; }
 skein() { on desk skein "$@"; }
-open_pages hosts/84-power-packages.sh how-to/power-management.md how-to/fencing.md
+open_pages hosts/84-power-packages.sh how-to/power-management.md how-to/fencing.md how-to/uninstall.md
 
 check "packages are made" packages_of bookworm
 check "machines start" machines up desk "${hosts[@]}"
@@ -65,7 +65,26 @@ hours_from_now() { date -u -d "$1 hours" +%H:%M; }
 
 check "the guide adds the BMCs" step "skein bmc add"
 check "the guide switches power saving on" step "skein power enable"
-check "night falls" skein power enable --yes --zone UTC --from "$(hours_from_now -1)" --to "$(hours_from_now +7)"
+set_night() { skein power enable --yes --zone UTC --from "$(hours_from_now "$1")" --to "$(hours_from_now +7)"; }
+check "it is day" set_night +3
+check "and all hosts run" skein host wake --all --yes --wait=300
+
+read -r busy parked < <(skein hosts -o json | jq -r '[.hosts[] | select(.voter | not).name] | join(" ")')
+is_shut_off() { on "$parked" virsh domstate retired | has "shut off"; }
+names_cause() { sleep 2 && skein power status | has "$1.*$2"; }
+check "a backup starts on $busy" on "$busy" systemd-run systemd-inhibit --who=backup --why="nightly backup" \
+    sh -c 'until [ -e /run/copied ]; do sleep 1; done; touch /root/backup-finished'
+check "$parked has a VM" machines guest "$parked" retired
+check "with autostart, which is shut off" on "$parked" virsh 'autostart retired; destroy retired'
+check "night falls" set_night -1
+check "the status names the backup" wait_until 60 names_cause "$busy" "nightly backup"
+check "and the VM" wait_until 60 names_cause "$parked" "retired.*autostart"
+check "a user's standby is refused too" prints "nightly backup" exits 1 skein host standby --yes --wait=60 "$busy"
+check "no host is off" are_off 0
+check "the backup ends" on "$busy" touch /run/copied
+check "and a host enters standby" wait_until 200 in_standby 1
+check "but not $parked, whose VM stays off" is_shut_off
+check "the VM loses its autostart" on "$parked" virsh autostart --disable retired
 check "two hosts enter standby" wait_until 200 in_standby 2
 check "and are off" wait_until 30 are_off 2
 check "the guide shows the night" step "skein power status"
@@ -91,9 +110,20 @@ check "the load grows" load_running_hosts
 check "and the other host wakes" wait_until 100 in_standby 0
 check "one through IPMI and one through Redfish" test "$(sort -u "$WORK/switched" | xargs)" = "ipmi on redfish on"
 check "all guests run" wait_until 10 shows '[.vms[] | select(.state == "running")] | length == 6' vms
+check "the backup has finished" on "$busy" test -e /root/backup-finished
+check "the shut-off VM is still off" is_shut_off
 
 check "no BMC may fence" shows '.devices == []' fence list
 check "the guide to fencing allows that" step "skein bmc add"
 check "and the fencers use the same record" wait_until 30 shows 'any(.devices[]; .host == "hv5" and .status == "on")' fence list
+
+remove_load() { ! runs "$1" "large-$1" || on "$1" virsh "destroy large-$1; undefine large-$1"; }
+purge() { on "$1" apt-get purge -qq -y skein-agent skein; }
+check "the load ends" together "${hosts[*]}" remove_load
+check "a user puts $busy into standby" wait_until 30 skein host standby --yes --wait=300 "$busy"
+check "and it is off" wait_until 30 fails on "$busy" true
+check "the guide prepares the uninstallation" step "skein power disable"
+check "the packages are purged" together "${hosts[*]}" purge
+check "every host is on" are_off 0
 check "the guides have no further steps" all_steps_run
 sed 's/^/# /' "$WORK/terminal"
