@@ -82,7 +82,7 @@ int rest_curl(const struct rest_request *request, struct rest_answer *ret, struc
     curl_easy_setopt(easy, CURLOPT_URL, request->url);
     curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L); /* this is no main thread */
-    ALLOW_PROTOCOLS(easy, "http,https", CURLPROTO_HTTP | CURLPROTO_HTTPS);
+    allow_protocols(easy, "http,https", CURLPROTO_HTTP | CURLPROTO_HTTPS);
     curl_easy_setopt(easy, CURLOPT_PROXY, "");
     curl_easy_setopt(easy, CURLOPT_USERAGENT, "skein");
     curl_easy_setopt(easy, CURLOPT_ACCEPT_ENCODING, "gzip");
@@ -96,8 +96,9 @@ int rest_curl(const struct rest_request *request, struct rest_answer *ret, struc
         curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca);
         curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
     }
+    bool reports_connection = false;
 #if HAVE_CURL_PREREQ
-    curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_connected);
+    reports_connection = curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_connected) == CURLE_OK;
     curl_easy_setopt(easy, CURLOPT_PREREQDATA, &sent);
 #endif
     curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, buf_sink_write);
@@ -105,11 +106,11 @@ int rest_curl(const struct rest_request *request, struct rest_answer *ret, struc
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, buf_sink_write);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, &body);
     CURLcode rc = curl_easy_perform(easy);
-#if !HAVE_CURL_PREREQ
-    long request_size = 0;
-    curl_easy_getinfo(easy, CURLINFO_REQUEST_SIZE, &request_size);
-    sent = request_size > 0;
-#endif
+    if (!reports_connection) {
+        long request_size = 0;
+        curl_easy_getinfo(easy, CURLINFO_REQUEST_SIZE, &request_size);
+        sent = request_size > 0;
+    }
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &ret->status);
     curl_easy_cleanup(easy);
     curl_slist_free_all(headers);

@@ -50,7 +50,7 @@ int webhook_curl(const struct proxy *proxy, const char *url, const char *body, l
     headers = curl_slist_append(headers, "Expect:");
     curl_easy_setopt(easy, CURLOPT_URL, url);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L); /* this is no main thread */
-    ALLOW_PROTOCOLS(easy, "http,https", CURLPROTO_HTTP | CURLPROTO_HTTPS);
+    allow_protocols(easy, "http,https", CURLPROTO_HTTP | CURLPROTO_HTTPS);
     curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, timeout_ms);
     curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body);
@@ -106,7 +106,7 @@ int webhook_curl_mail(const struct mail *mail, long timeout_ms, struct err *err)
     if (mail->ca_file[0] != '\0')
         curl_easy_setopt(easy, CURLOPT_CAINFO, mail->ca_file);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-    ALLOW_PROTOCOLS(easy, "smtp,smtps", CURLPROTO_SMTP | CURLPROTO_SMTPS);
+    allow_protocols(easy, "smtp,smtps", CURLPROTO_SMTP | CURLPROTO_SMTPS);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, timeout_ms);
     curl_easy_setopt(easy, CURLOPT_USE_SSL, tls_for(mail));
     if (mail->user[0] != '\0') {
