@@ -25,14 +25,19 @@
 #define INSTALL(what)                                                                              \
     "if [ $format = rpm ]; then " DNF_INSTALL(what) "; else " APT_INSTALL(what) "; fi"
 
-/* The subdirectories for single releases, then the directory for all other hosts. */
-static const char *const places[] = {"12",    "bookworm", "13",  "trixie", "24.04", "noble",
-                                     "26.04", "resolute", "el9", "el10",   "."};
+/* The subdirectories for single releases, then those for all other hosts. */
+static const char *const places[] = {"12",    "bookworm", "13",  "trixie", "24.04",    "noble",
+                                     "26.04", "resolute", "el9", "el10",   "portable", "."};
 
-/* The file names of both packages in each format. [!c] excludes skein-*.src.rpm. */
-static const char *const formats[][2] = {
-    {"skein_*.deb", "skein-agent_*.deb"},
-    {"skein-[0-9]*[!c].rpm", "skein-agent-[0-9]*.rpm"},
+/* The file names of both packages in each format, without the ending that names the architecture.
+ */
+static const struct format {
+    const char *packages[2];
+    char separator; /* precedes the architecture */
+    const char *extension;
+} formats[] = {
+    {{"skein_*", "skein-agent_*"}, '_', ".deb"},
+    {{"skein-[0-9]*", "skein-agent-[0-9]*"}, '.', ".rpm"},
 };
 
 static const char from_repositories[] = DETECT INSTALL("skein-agent");
@@ -54,9 +59,11 @@ int fleet_install_fence_agent(const char *package, const char *dependency, struc
 static const char from_archive[] =
     DETECT "[ $format = deb ] || command -v tar >/dev/null || " DNF_INSTALL("tar </dev/null; ") //
     "here=$(mktemp -d) && trap 'rm -rf \"$here\"' EXIT && tar -xf - -C \"$here\" && "
-    "for at in \"$release\" \"${VERSION_CODENAME:-.}\" .; do "
-    "set -- \"$here/$at\"/*.$format; [ ! -e \"$1\" ] || break; done; "
-    "[ -e \"$1\" ] || { echo \"there are no packages for $PRETTY_NAME\" >&2; exit 1; }; " //
+    "if [ $format = rpm ]; then ending=.$(uname -m).rpm; "
+    "else ending=_$(dpkg --print-architecture).deb; fi; "
+    "for at in \"$release\" \"${VERSION_CODENAME:-portable}\" portable .; do "
+    "set -- \"$here/$at\"/*\"$ending\"; [ ! -e \"$1\" ] || break; done; "
+    "[ -e \"$1\" ] || { echo \"there are no packages for $PRETTY_NAME (*$ending)\" >&2; exit 1; }; " //
     INSTALL("\"$@\"");
 
 /* A shell script that adds the apt source on its standard input and installs Skein. The script
@@ -96,13 +103,14 @@ static int read_repository(const struct fleet_options *o, struct buf *ret, struc
     return 0;
 }
 
-/* Appends the names of both packages there, or of none. */
-static int find_at(const char *folder, const char *place, const char *const patterns[2],
-                   struct buf *names, struct err *err)
+/* Appends the names of both packages of one architecture, or of none. */
+static int find_pair(const char *folder, const char *place, const struct format *format,
+                     const char *ending, struct buf *names, struct err *err)
 {
     _cleanup_(buf_done) struct buf both = {0};
     for (size_t i = 0; i < 2; i++) {
-        _cleanup_(freep) char *pattern = xasprintf("%s/%s/%s", folder, place, patterns[i]);
+        _cleanup_(freep) char *pattern =
+            xasprintf("%s/%s/%s%s", folder, place, format->packages[i], ending);
         glob_t found = {0};
         size_t n = glob(pattern, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
         if (n == 1)
@@ -115,6 +123,24 @@ static int find_at(const char *folder, const char *place, const char *const patt
             return 0;
     }
     buf_adds(names, both.data);
+    return 0;
+}
+
+/* Appends the pair of each architecture for which there is an agent's package. */
+static int find_at(const char *folder, const char *place, const struct format *format,
+                   struct buf *names, struct err *err)
+{
+    _cleanup_(freep) char *pattern = xasprintf("%s/%s/%s%c*%s", folder, place, format->packages[1],
+                                               format->separator, format->extension);
+    _cleanup_(globfree) glob_t agents = {0};
+    size_t n = glob(pattern, 0, NULL, &agents) == 0 ? agents.gl_pathc : 0;
+    for (size_t i = 0; i < n; i++) {
+        const char *path = agents.gl_pathv[i];
+        const char *ending =
+            memrchr(path, format->separator, strlen(path) - strlen(format->extension));
+        if (find_pair(folder, place, format, ending, names, err) < 0)
+            return -(int)err->code;
+    }
     return 0;
 }
 
@@ -131,7 +157,7 @@ int fleet_read_packages(const struct fleet_options *o, struct buf *ret, struct e
     size_t len;
     for (size_t i = 0; i < ARRAY_SIZE(places); i++)
         for (size_t k = 0; k < ARRAY_SIZE(formats); k++)
-            if (find_at(folder, places[i], formats[k], &names, err) < 0)
+            if (find_at(folder, places[i], &formats[k], &names, err) < 0)
                 return -(int)err->code;
     if (names.len == 0 && given != NULL)
         return err_set(err, ERR_NOT_FOUND,
@@ -168,5 +194,5 @@ int fleet_install(const struct ssh *ssh, const struct fleet_options *o, const st
         err,
         "cannot install skein (use --packages DIR to specify the directory with the "
         ".deb or .rpm files, %s)",
-        "with subdirectories such as 12/, 13/ and el9/ if the hosts run different releases");
+        "with subdirectories such as 12/, el9/ and portable/ if the hosts run different releases");
 }
