@@ -136,6 +136,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/network/uplink.c
     agent/io/host/probe.c
     agent/io/host/probe_zstd.c
+    agent/io/host/qemu_build.c
     agent/io/host/qemu_log.c
     agent/io/host/sensors/bmc.c
     agent/io/host/sensors/hwmon.c

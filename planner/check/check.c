@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "planner/check/site_pairs.h"
+#include "planner/check/version_pairs.h"
 #include "planner/check/world.h"
 #include "proto/base/format.h"
 #include "proto/base/time_of_day.h"
@@ -192,6 +193,8 @@ static void check_migration(struct checker *c, const char *id, const json_t *a)
     if (c->standby[to])
         find(c, id, FIT_ORDER, "%s is in standby", c->w.hosts[to].name);
     const char *problem = world_incompatible(&c->w, v, vm->at, to, copy[0] != '\0');
+    if (problem == NULL)
+        problem = version_pairs_problem(&c->w, v, vm->at, to);
     if (problem != NULL)
         find(c, id, FIT_COMPATIBILITY, "%s on %s: %s", name, c->w.hosts[to].name, problem);
     check_site(c, id, vm->at, to, false, copy[0] != '\0');

@@ -140,7 +140,7 @@ static int check_postcopy(const struct migration_choice *how, const struct view_
     if (!migrate_is_postcopy(how->mode) || to->capability == NULL)
         return 0;
     const struct defect_host *host = DEFECT_REPORTED_HOST(to->capability);
-    if (!defect_affects(LIBVIRT_POSTCOPY_RECOVERY, host))
+    if (!defect_may_affect(LIBVIRT_POSTCOPY_RECOVERY, host))
         return 0;
     _cleanup_(freep) char *effect = defect_describe(LIBVIRT_POSTCOPY_RECOVERY, host);
     return err_set_cause(err, ERR_INCOMPATIBLE, "VERSION_DEFECT", "VERSION_DEFECT: on %s %s; %s",

@@ -367,6 +367,17 @@ static msec deadline_before(const struct exec *e, const Skein__Permit *permit)
     return f != NULL ? f->deadline_mono : 0;
 }
 
+static bool synchronous_writes_crash(const struct view *view, const char *host, const char *uuid)
+{
+    const struct view_host *own = view_find(view, host);
+    const Skein__VmDetail *vm = view_vm_on(view, host, uuid);
+    if (own == NULL || own->capability == NULL)
+        return false;
+    const struct defect_host running =
+        defect_host_running(DEFECT_REPORTED_HOST(own->capability), vm != NULL ? vm->qemu : NULL);
+    return defect_affects(QEMU_SYNCHRONOUS_MIRROR_CRASHES, &running);
+}
+
 void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
                 const Skein__StartAction *start, bool query_only)
 {
@@ -413,13 +424,10 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     a->record->deadline_mono_ms = (uint64_t)deadline;
     a->order = budget_order_of(&verdict);
     take_parameters(a, move);
-    if (lacks_zstd) /* libvirt does not report whether QEMU was built with zstd */
+    if (lacks_zstd) /* not every host reports whether its QEMU was built with zstd */
         a->move.how.zstd_level = 0;
     a->move.synchronous_writes = synchronous_writes;
-    const struct view_host *own = view_find(e->view, s->conf->host);
-    a->forbids_synchronous_writes =
-        own != NULL && own->capability != NULL &&
-        defect_affects(QEMU_SYNCHRONOUS_MIRROR_CRASHES, DEFECT_REPORTED_HOST(own->capability));
+    a->forbids_synchronous_writes = synchronous_writes_crash(e->view, s->conf->host, move->uuid);
     a->reached_record_budget = reached_record_budget;
     a->move.privileged = verdict.has_threshold;
     if (definition != NULL)

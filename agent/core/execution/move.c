@@ -295,7 +295,7 @@ static bool is_unrecoverable_postcopy(const struct exec *e, const struct action 
     if (to == NULL || to->capability == NULL)
         return false;
     return migrate_is_postcopy(a->move.how.mode) &&
-           defect_affects(LIBVIRT_POSTCOPY_RECOVERY, DEFECT_REPORTED_HOST(to->capability));
+           defect_may_affect(LIBVIRT_POSTCOPY_RECOVERY, DEFECT_REPORTED_HOST(to->capability));
 }
 
 static void choose_connections(const struct exec *e, struct action *a, const struct step *s)

@@ -14,7 +14,8 @@ static struct rekey_vm describe_vm(const Skein__VmDetail *vm)
     if (vm == NULL || !vm->has_memory_mib)
         return (struct rekey_vm){.memory_mib = INT64_MAX};
     return (struct rekey_vm){.memory_mib = (int64_t)MIN(vm->memory_mib, (uint64_t)INT64_MAX),
-                             .machine = vm->machine};
+                             .machine = vm->machine,
+                             .qemu = vm->qemu};
 }
 
 uint32_t rekey_guard_choose_connections(const struct migration_choice *how,

@@ -173,7 +173,8 @@ void doctor_manager(const Skein__Managed *managed, struct hv_findings *f)
 
 static bool is_too_large_for_one_connection(const Skein__VmDetail *vm)
 {
-    const struct rekey_vm size = {.memory_mib = (int64_t)vm->memory_mib, .machine = vm->machine};
+    const struct rekey_vm size = {
+        .memory_mib = (int64_t)vm->memory_mib, .machine = vm->machine, .qemu = vm->qemu};
     return rekey_assess(&(struct migration_choice){0}, &size) == REKEY_LIKELY;
 }
 

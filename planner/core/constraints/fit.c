@@ -468,10 +468,7 @@ static enum fit_code check_versions(const struct model *m, const struct model_vm
 {
     if (from->qemu == NULL)
         return FIT_OK;
-    /* A VM keeps its QEMU through an upgrade of the package, until it migrates or restarts. */
-    bool has_own_version =
-        vm->qemu != NULL && vm->home != MODEL_NONE && from == &m->hosts[vm->home];
-    const char *running = has_own_version ? vm->qemu : from->qemu;
+    const char *running = fit_running_qemu(m, vm, from);
     int64_t have = h->qemu == NULL ? -1 : version_number(h->qemu);
     int64_t want = running == h->qemu ? have : version_number(running);
     if (have < 0 || want < 0)
@@ -678,5 +675,5 @@ enum fit_code fit_compatible(const struct model *m, int vm, int host, bool copy_
 {
     const struct model_vm *v = &m->vms[vm];
     enum fit_code c = fit_within(m, vm, v->host, host, copy_storage, v->reach, ret);
-    return c == FIT_OK ? fit_defects_check(v, &m->hosts[v->host], &m->hosts[host], ret) : c;
+    return c == FIT_OK ? fit_defects_check(m, v, v->host, host, ret) : c;
 }

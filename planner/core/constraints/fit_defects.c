@@ -33,12 +33,12 @@ static bool rejects_topology(const struct model_vm *vm, const struct model_host 
 {
     if (vm->implicit_ht != TRI_YES || is_before(to->qemu, QEMU_REPORTS_HT))
         return false;
-    return defect_affects(LIBVIRT_TOPOLOGY_FLAGS, DEFECT_HOST(to));
+    return defect_may_affect(LIBVIRT_TOPOLOGY_FLAGS, DEFECT_HOST(to));
 }
 
-static bool rejects_multifd(const struct model_host *from, const struct model_host *to)
+static bool rejects_multifd(const char *running, const struct model_host *to)
 {
-    if (from->qemu == to->qemu || !is_before(from->qemu, QEMU_CURRENT_MULTIFD))
+    if (running == to->qemu || !is_before(running, QEMU_CURRENT_MULTIFD))
         return false;
     return defect_affects(QEMU_MULTIFD_FROM_OLDER, DEFECT_HOST(to));
 }
@@ -58,22 +58,26 @@ static enum fit_code check_vmx(const struct model_vm *vm, const struct model_hos
     const enum defect_id id = LIBVIRT_VMX_FLAGS;
     if (from->libvirt == to->libvirt || !has_compared_vmx(vm))
         return FIT_OK;
-    if (!defect_affects(id, DEFECT_HOST(from)))
-        return defect_affects(id, DEFECT_HOST(to)) ? refuse(id, vm, to, ret) : FIT_OK;
-    if (is_before(to->libvirt, defect_get(id)->versions[0].first))
+    if (defect_affects(id, DEFECT_HOST(from)) && defect_affects(id, DEFECT_HOST(to)))
+        return FIT_OK;
+    if (defect_may_affect(id, DEFECT_HOST(to)))
+        return refuse(id, vm, to, ret);
+    bool precedes_defect = is_before(to->libvirt, defect_get(id)->versions[0].first);
+    if (precedes_defect && defect_may_affect(id, DEFECT_HOST(from)))
         return refuse(id, vm, from, ret);
     return FIT_OK;
 }
 
-enum fit_code fit_defects_check(const struct model_vm *vm, const struct model_host *from,
-                                const struct model_host *to, struct fit_refusal *ret)
+enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm, int source,
+                                int destination, struct fit_refusal *ret)
 {
+    const struct model_host *from = &m->hosts[source], *to = &m->hosts[destination];
     /* The source of a restart or a placement has no QEMU version. */
     if (vm->state == VM_STOPPED || from->qemu == NULL)
         return FIT_OK;
     if (rejects_topology(vm, to))
         return refuse(LIBVIRT_TOPOLOGY_FLAGS, vm, to, ret);
-    if (rejects_multifd(from, to))
+    if (rejects_multifd(fit_running_qemu(m, vm, from), to))
         return refuse(QEMU_MULTIFD_FROM_OLDER, vm, to, ret);
     return check_vmx(vm, from, to, ret);
 }

@@ -7,8 +7,18 @@
 
 #include "planner/core/constraints/fit.h"
 
+/* Returns the QEMU version that the VM has while it runs on this host, or NULL. A VM keeps its QEMU
+ * through an upgrade of the package, until it migrates or restarts. */
+static inline const char *fit_running_qemu(const struct model *m, const struct model_vm *vm,
+                                           const struct model_host *host)
+{
+    bool has_own_version =
+        vm->qemu != NULL && vm->home != MODEL_NONE && host == &m->hosts[vm->home];
+    return has_own_version ? vm->qemu : host->qemu;
+}
+
 /* Returns FIT_OK or FIT_VERSION_DEFECT. ret may be NULL. */
-enum fit_code fit_defects_check(const struct model_vm *vm, const struct model_host *from,
-                                const struct model_host *to, struct fit_refusal *ret);
+enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm, int source,
+                                int destination, struct fit_refusal *ret);
 
 #endif

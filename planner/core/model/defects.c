@@ -178,19 +178,42 @@ static const char *version_on(const struct defect *defect, const struct defect_h
     return defect->program == DEFECT_IN_LIBVIRT ? host->libvirt : host->qemu;
 }
 
-bool defect_affects(enum defect_id id, const struct defect_host *host)
+struct defect_host defect_host_running(const struct defect_host *host, const char *qemu)
+{
+    if (qemu == NULL || text_is(qemu, host->qemu))
+        return *host;
+    return (struct defect_host){.qemu = qemu, .libvirt = host->libvirt};
+}
+
+bool defect_may_affect(enum defect_id id, const struct defect_host *host)
 {
     const struct defect *defect = defect_get(id);
-    bool is_declared_fixed =
-        defect->name != NULL && texts_contain_n(host->fixed, host->n_fixed, defect->name);
-    return !is_declared_fixed && defect_is_in_version(id, version_on(defect, host));
+    if (defect->name != NULL && texts_contain_n(host->fixed, host->n_fixed, defect->name))
+        return false;
+    const char *version = version_on(defect, host);
+    return version == NULL || defect_is_in_version(id, version);
+}
+
+bool defect_affects(enum defect_id id, const struct defect_host *host)
+{
+    return version_on(defect_get(id), host) != NULL && defect_may_affect(id, host);
 }
 
 char *defect_describe(enum defect_id id, const struct defect_host *host)
 {
     const struct defect *defect = defect_get(id);
-    return xasprintf("with %s %s, %s", defect->program == DEFECT_IN_LIBVIRT ? "libvirt" : "QEMU",
-                     version_on(defect, host), defect->effect);
+    const char *program = defect->program == DEFECT_IN_LIBVIRT ? "libvirt" : "QEMU";
+    const char *version = version_on(defect, host);
+    if (version == NULL)
+        return xasprintf("the %s version is unknown, and with some versions %s", program,
+                         defect->effect);
+    return xasprintf("with %s %s, %s", program, version, defect->effect);
+}
+
+bool defect_qemu_lacks(const char *const *offers, size_t n_offers, const char *feature)
+{
+    return texts_contain_n(offers, n_offers, QEMU_OFFER_LISTED) &&
+           !texts_contain_n(offers, n_offers, feature);
 }
 
 const char *defect_qemu_of_machine(const char *machine)

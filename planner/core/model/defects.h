@@ -66,9 +66,18 @@ struct defect_host {
 
 const struct defect *defect_get(enum defect_id id);
 
-/* Both return false if the version is unknown, so the caller decides what that means. */
+/* Returns the software of a VM on this host whose process has the version `qemu`, or NULL if that
+ * is unknown. Declared fixes apply only to the installed version. Use it for defects of QEMU. */
+struct defect_host defect_host_running(const struct defect_host *host, const char *qemu);
+
+/* Returns false if the version is unknown, so the caller decides what that means. */
 bool defect_is_in_version(enum defect_id id, const char *version);
+
+/* Returns true if the host reports an affected version, and no fix is declared. */
 bool defect_affects(enum defect_id id, const struct defect_host *host);
+
+/* Also returns true if the version is unknown. Use it before anything that the defect breaks. */
+bool defect_may_affect(enum defect_id id, const struct defect_host *host);
 
 /* Returns "with PROGRAM VERSION, EFFECT" for an affected host. The caller frees it. */
 char *defect_describe(enum defect_id id, const struct defect_host *host);
@@ -76,5 +85,14 @@ char *defect_describe(enum defect_id id, const struct defect_host *host);
 /* Returns the oldest QEMU version that has this machine type. Returns NULL if that is unknown, as
  * it is for the distributions' own types before QEMU 9. The result may point into `machine`. */
 const char *defect_qemu_of_machine(const char *machine);
+
+/* A host that knows the optional features of its QEMU build lists them in its offers. */
+#define QEMU_OFFER_LISTED "qemu:"
+#define QEMU_OFFER_RDMA "qemu:rdma"
+#define QEMU_OFFER_ZSTD "qemu:zstd"
+
+/* Returns false if the host lists no features, as before 0.6.0. QEMU then rejects a missing feature
+ * before the migration starts, which does not harm the VM. */
+bool defect_qemu_lacks(const char *const *offers, size_t n_offers, const char *feature);
 
 #endif

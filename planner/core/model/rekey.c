@@ -18,10 +18,11 @@
 #define BUFFERED_BYTES_PER_RECORD 8192
 
 /* A VM keeps its QEMU process when the host's package is upgraded, so the host's version proves
- * nothing. A machine type such as "pc-q35-10.1" requires at least that version on both hosts. */
-static bool runs_on_fixed_qemu(const char *machine)
+ * nothing. A destination has at least the version of the process, and that of a machine type such
+ * as "pc-q35-10.1". */
+static bool runs_on_fixed_qemu(const struct rekey_vm *vm)
 {
-    const char *qemu = defect_qemu_of_machine(machine);
+    const char *qemu = vm->qemu != NULL ? vm->qemu : defect_qemu_of_machine(vm->machine);
     return qemu != NULL && !defect_is_in_version(QEMU_TLS_KEY_UPDATE, qemu);
 }
 
@@ -29,7 +30,7 @@ enum rekey_risk rekey_assess(const struct migration_choice *how, const struct re
 {
     bool is_postcopy = migrate_is_postcopy(how->mode);
     bool sends_memory = is_postcopy || how->mode == MIGRATE_PRECOPY;
-    if (!sends_memory || how->plain || how->parallel > 1 || runs_on_fixed_qemu(vm->machine))
+    if (!sends_memory || how->plain || how->parallel > 1 || runs_on_fixed_qemu(vm))
         return REKEY_NONE;
 
     int64_t passes = is_postcopy ? POSTCOPY_PASSES : PRECOPY_PASSES;

@@ -5,7 +5,8 @@
  * and its header as two records, so the update comes after 32 GiB, including resent pages.
  *
  * Parallel (multifd) connections are not affected, because each has one thread and one direction.
- * Neither are disk copies, whose NBD connections are served by coroutines of one thread.
+ * Neither are disk copies, whose NBD connections are served by coroutines of one thread, unless
+ * several I/O threads write synchronously (agent/io/libvirt/migration/move.c).
  *
  * The planner, the command line, the leader and both hosts of a migration use these rules. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_REKEY_H
@@ -29,6 +30,7 @@ struct rekey_vm {
     int64_t memory_mib;
     int64_t forecast_mib; /* the predicted transfer without disks; 0 if there is no prediction */
     const char *machine;  /* the machine type, or NULL if it is unknown */
+    const char *qemu;     /* the version of the VM's process, or NULL if it is unknown */
 };
 
 enum rekey_risk {

@@ -243,22 +243,24 @@ static void add_storage(const struct model_vm *vm, int64_t kib_s,
 
 static bool host_supports_zstd(const struct model_host *h)
 {
-    return h->libvirt != NULL && strverscmp(h->libvirt, "9.4") >= 0 && h->qemu != NULL &&
-           !defect_is_in_version(QEMU_ZSTD_ZERO_PAGES, h->qemu);
+    bool libvirt_has_parameter = h->libvirt != NULL && strverscmp(h->libvirt, "9.4") >= 0;
+    return libvirt_has_parameter && !defect_may_affect(QEMU_ZSTD_ZERO_PAGES, DEFECT_HOST(h)) &&
+           !defect_qemu_lacks(h->offers.items, (size_t)h->offers.n, QEMU_OFFER_ZSTD);
 }
 
-/* Returns true if the VM has a QEMU 9 machine type, and so may still run on QEMU 9 after a host
- * upgrade. Older machine types avoid the zstd bug, as they send zero pages differently. */
-static bool has_machine_of_qemu_9(const struct model_vm *vm)
+/* A VM may still run on QEMU 9 after a host upgrade. If its process does not tell, its machine type
+ * decides: older types avoid the defect, as they send zero pages differently. */
+static bool may_run_on_qemu_9(const struct model_vm *vm)
 {
-    return defect_is_in_version(QEMU_ZSTD_ZERO_PAGES, defect_qemu_of_machine(vm->machine));
+    const char *qemu = vm->qemu != NULL ? vm->qemu : defect_qemu_of_machine(vm->machine);
+    return defect_is_in_version(QEMU_ZSTD_ZERO_PAGES, qemu);
 }
 
 bool predict_migration_supports_zstd(const struct model *m, const struct model_vm *vm, int from,
                                      int to)
 {
     return host_supports_zstd(&m->hosts[from]) && host_supports_zstd(&m->hosts[to]) &&
-           !has_machine_of_qemu_9(vm);
+           !may_run_on_qemu_9(vm);
 }
 
 bool predict_vm_has_migration_settings_tag(const struct model_vm *vm)
@@ -406,7 +408,7 @@ static void estimate(const struct model_vm *vm, struct route r, int64_t kib_s,
 static bool avoid_key_update(const struct model_vm *vm, struct route r,
                              struct migration_choice *how)
 {
-    struct rekey_vm size = {.memory_mib = vm->memory_mib, .machine = vm->machine};
+    struct rekey_vm size = {.memory_mib = vm->memory_mib, .machine = vm->machine, .qemu = vm->qemu};
     if (vm->carried || rekey_assess(how, &size) == REKEY_NONE)
         return false;
     struct planner_estimate memory;
@@ -427,7 +429,7 @@ static bool avoid_key_update(const struct model_vm *vm, struct route r,
 static void avoid_unrecoverable_postcopy(struct route r, struct migration_choice *how)
 {
     if (!migrate_is_postcopy(how->mode) ||
-        !defect_affects(LIBVIRT_POSTCOPY_RECOVERY, DEFECT_HOST(&r.m->hosts[r.to])))
+        !defect_may_affect(LIBVIRT_POSTCOPY_RECOVERY, DEFECT_HOST(&r.m->hosts[r.to])))
         return;
     uint32_t mib_s = speed_lower_limit(speed_link_mib_s(r.m, r.from, r.to), how->bandwidth_mib_s);
     rekey_use_connections(how, connections_for(mib_s));
@@ -507,7 +509,8 @@ void predict_action(const struct planner_problem *p, bool copy_storage, int64_t 
 bool predict_replaces_single_connection(const struct model *m, const struct planner_action *a)
 {
     const struct model_vm *vm = &m->vms[a->vm];
-    const struct rekey_vm size = {.memory_mib = vm->memory_mib, .machine = vm->machine};
+    const struct rekey_vm size = {
+        .memory_mib = vm->memory_mib, .machine = vm->machine, .qemu = vm->qemu};
     struct migration_choice tagged = a->how;
     const struct route r = route_of(m, a->from, a->to, 1, 1);
     if (a->has_requested_settings) /* the source replaces them */

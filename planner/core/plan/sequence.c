@@ -95,7 +95,7 @@ bool sequence_may_go_on(const struct lower *l, int block, int from, int to)
         int vm = block_members(l, block)[i];
         if (fit_has_local_disk(&m->vms[vm], &m->hosts[m->vms[vm].host]) ||
             fit_from(m, vm, from, to, false, NULL) != FIT_OK ||
-            fit_defects_check(&m->vms[vm], &m->hosts[from], &m->hosts[to], NULL) != FIT_OK)
+            fit_defects_check(m, &m->vms[vm], from, to, NULL) != FIT_OK)
             return false;
     }
     return true;

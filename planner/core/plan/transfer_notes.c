@@ -1,5 +1,6 @@
 #include "planner/core/plan/transfer_notes.h"
 
+#include "planner/core/constraints/fit_defects.h"
 #include "planner/core/model/defects.h"
 #include "planner/core/model/handover_time.h"
 #include "planner/core/model/rekey.h"
@@ -25,11 +26,13 @@ static json_t *describe_copy_defect(const struct model *m, const struct planner_
     bool copies = a->type == PLAN_COPY_STORAGE || a->how.storage != MIGRATE_STORAGE_NONE;
     if (!copies || m->vms[a->vm].state != VM_RUNNING)
         return NULL;
-    const struct defect_host *source = DEFECT_HOST(&m->hosts[a->from]);
-    if (!defect_affects(QEMU_MIRROR_LOSES_WRITES, source))
+    const struct model_host *host = &m->hosts[a->from];
+    const struct defect_host source =
+        defect_host_running(DEFECT_HOST(host), fit_running_qemu(m, &m->vms[a->vm], host));
+    if (!defect_affects(QEMU_MIRROR_LOSES_WRITES, &source))
         return NULL;
     const struct defect *defect = defect_get(QEMU_MIRROR_LOSES_WRITES);
-    _cleanup_(freep) char *effect = defect_describe(QEMU_MIRROR_LOSES_WRITES, source);
+    _cleanup_(freep) char *effect = defect_describe(QEMU_MIRROR_LOSES_WRITES, &source);
     return json_sprintf("warning: %s (%s); %s", effect, defect->reference, defect->response);
 }
 
@@ -39,7 +42,7 @@ static json_t *describe_replaced_settings(const struct model *m, const struct pl
         return NULL;
     const struct defect_host *destination = DEFECT_HOST(&m->hosts[a->to]);
     if (m->vms[a->vm].postcopy_allowed == TRI_YES &&
-        defect_affects(LIBVIRT_POSTCOPY_RECOVERY, destination)) {
+        defect_may_affect(LIBVIRT_POSTCOPY_RECOVERY, destination)) {
         _cleanup_(freep) char *effect = defect_describe(LIBVIRT_POSTCOPY_RECOVERY, destination);
         return json_sprintf("migrations to %s do not use post-copy: %s", m->hosts[a->to].name,
                             effect);

@@ -14,6 +14,7 @@
 struct situation {
     json_int_t memory_mib, mbps, dirty_mib_s, host_limit_mib_s;
     const char *link_key, *qemu, *libvirt, *machine, *tag, *class;
+    const char *running_qemu, *offer;
     bool allows_postcopy, has_old_agent, crosses_sites;
     const struct migration_choice *request;
 };
@@ -28,26 +29,27 @@ static const struct situation usual = {.memory_mib = 131072,
 
 static json_t *make_host(const struct situation *x, const char *name)
 {
-    return json_pack("{s:s, s:s, s:{s:i, s:i}, s:{s:i}, s:I, s:I, s:s*, s:s, s:[s], s:b, s:s}",
-                     "name", name, "state", "up", "cpu", "cores", 64, "used_cores", 8, "memory",
-                     "total_mib", 1 << 23, x->link_key, x->mbps, "migration_limit_mib_s",
-                     x->host_limit_mib_s, "qemu", x->qemu, "libvirt", x->libvirt, "machines",
-                     x->machine, "counts_tls_records", !x->has_old_agent, "site",
-                     x->crosses_sites ? name : "a");
+    return json_pack(
+        "{s:s, s:s, s:{s:i, s:i}, s:{s:i}, s:I, s:I, s:s*, s:s*, s:[s], s:b, s:s, s:[s*]}", "name",
+        name, "state", "up", "cpu", "cores", 64, "used_cores", 8, "memory", "total_mib", 1 << 23,
+        x->link_key, x->mbps, "migration_limit_mib_s", x->host_limit_mib_s, "qemu", x->qemu,
+        "libvirt", x->libvirt, "machines", x->machine, "counts_tls_records", !x->has_old_agent,
+        "site", x->crosses_sites ? name : "a", "offers", x->offer);
 }
 
 /* Returns the plan that moves the VM from host a to host b. */
 static json_t *plan(const struct situation *x, struct planner_action *ret)
 {
     struct err err = {0};
-    _cleanup_json_ json_t *doc = json_pack(
-        "{s:s, s:s, s:{s:i}, s:[o, o], s:[{s:s, s:s, s:s, s:s, s:i, s:I, s:I, s:s, s:b, "
-        "s:{s:s*}}]}",
-        "schema", "skein.snapshot/1", "taken_at", "2026-11-23T12:00:00Z", "limits",
-        "drain_concurrency", 8, "hosts", make_host(x, "a"), make_host(x, "b"), "vms", "name", "db1",
-        "uuid", "00000000-0000-4000-8000-000000000001", "host", "a", "state", "running", "vcpus", 2,
-        "memory_mib", x->memory_mib, "dirty_mib_s", x->dirty_mib_s, "machine", x->machine,
-        "postcopy_allowed", x->allows_postcopy, "tags", "skein.migration", x->tag);
+    _cleanup_json_ json_t *doc =
+        json_pack("{s:s, s:s, s:{s:i}, s:[o, o], s:[{s:s, s:s, s:s, s:s, s:i, s:I, s:I, s:s, s:b, "
+                  "s:{s:s*}, s:s*}]}",
+                  "schema", "skein.snapshot/1", "taken_at", "2026-11-23T12:00:00Z", "limits",
+                  "drain_concurrency", 8, "hosts", make_host(x, "a"), make_host(x, "b"), "vms",
+                  "name", "db1", "uuid", "00000000-0000-4000-8000-000000000001", "host", "a",
+                  "state", "running", "vcpus", 2, "memory_mib", x->memory_mib, "dirty_mib_s",
+                  x->dirty_mib_s, "machine", x->machine, "postcopy_allowed", x->allows_postcopy,
+                  "tags", "skein.migration", x->tag, "qemu", x->running_qemu);
     _cleanup_(freep) char *text = json_dumps(doc, 0);
     _cleanup_(model_freep) struct model *m = NULL;
     _cleanup_(planner_result_freep) struct planner_result *r = NULL;
@@ -164,6 +166,35 @@ static void postcopy_of_a_large_vm_requires_a_fixed_qemu(void **state _unused_)
     assert_int_equal(plan_with_note(&x, "link").how.mode, MIGRATE_POSTCOPY);
     x.machine = "pc-q35-noble";
     assert_int_equal(plan_with_note(&x, "without post-copy").how.mode, MIGRATE_PRECOPY);
+    x.running_qemu = "10.0.2";
+    assert_int_equal(plan_with_note(&x, "without post-copy").how.mode, MIGRATE_PRECOPY);
+    x.running_qemu = "10.1.0";
+    assert_int_equal(plan_with_note(&x, "link").how.mode, MIGRATE_POSTCOPY);
+}
+
+static void zstd_depends_on_the_process_and_the_build(void **state _unused_)
+{
+    struct situation x = usual;
+    x.tag = "zstd";
+    x.libvirt = "11.3.0";
+    x.machine = "pc-q35-9.1";
+    x.qemu = "10.0.2";
+    x.running_qemu = "9.1.0";
+    assert_int_equal(plan_with_note(&x, "link").how.zstd_level, 0);
+    x.running_qemu = x.qemu;
+    assert_int_equal(plan_with_note(&x, "link").how.zstd_level, 1);
+    x.offer = QEMU_OFFER_LISTED;
+    assert_int_equal(plan_with_note(&x, "link").how.zstd_level, 0);
+}
+
+static void a_declared_fix_does_not_cover_an_older_process(void **state _unused_)
+{
+    const char *const fixed[] = {"mirror-writes"};
+    const struct defect_host host = {.qemu = "9.1.0", .fixed = fixed, .n_fixed = 1};
+    const struct defect_host older = defect_host_running(&host, "8.2.2");
+    const struct defect_host current = defect_host_running(&host, "9.1.0");
+    assert_true(defect_affects(QEMU_MIRROR_LOSES_WRITES, &older));
+    assert_false(defect_affects(QEMU_MIRROR_LOSES_WRITES, &current));
 }
 
 static void the_speed_follows_the_link(void **state _unused_)
@@ -223,6 +254,8 @@ static void postcopy_requires_a_libvirt_that_recovers(void **state _unused_)
     struct planner_action a = plan_with_note(&x, "to b do not use post-copy: with libvirt 11.2.0");
     assert_int_equal(a.how.mode, MIGRATE_PRECOPY);
     assert_true(a.how.auto_converge);
+    x.libvirt = NULL;
+    assert_int_equal(plan_with_note(&x, "version is unknown").how.mode, MIGRATE_PRECOPY);
     x.libvirt = "11.10.0";
     assert_int_equal(plan_with_note(&x, "link").how.mode, MIGRATE_POSTCOPY_AFTER_PRECOPY);
 }
@@ -234,6 +267,8 @@ int main(void)
         cmocka_unit_test(a_hopeless_migration_has_a_warning_and_a_valid_estimate),
         cmocka_unit_test(no_plan_comes_near_the_key_update),
         cmocka_unit_test(postcopy_of_a_large_vm_requires_a_fixed_qemu),
+        cmocka_unit_test(zstd_depends_on_the_process_and_the_build),
+        cmocka_unit_test(a_declared_fix_does_not_cover_an_older_process),
         cmocka_unit_test(the_speed_follows_the_link),
         cmocka_unit_test(a_request_raises_the_limit_up_to_the_cap),
         cmocka_unit_test(defects_follow_the_stable_branches),

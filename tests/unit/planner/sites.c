@@ -30,7 +30,7 @@ static json_t *two_sites(int n_vms)
     for (int i = 0; i < 4; i++) {
         json_t *host =
             parse("{'state':'up','cpu':{'cores':16,'used_cores':1},'migration_mbps':1000,"
-                  "'memory':{'total_mib':8192},'failure_domain':'dc',"
+                  "'memory':{'total_mib':8192},'failure_domain':'dc','libvirt':'9.0.0',"
                   "'storage':[{'name':'local','shared':false,'free_mib':900000}]}");
         json_object_set_new(host, "name", json_sprintf("%c%d", i < 2 ? 'a' : 'b', i % 2 + 1));
         json_object_set_new(host, "site", json_string(i < 2 ? "a" : "b"));

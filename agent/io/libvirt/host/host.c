@@ -8,6 +8,7 @@
 #include "agent/io/definition/networks.h"
 #include "agent/io/host/network/links.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/host/qemu_build.h"
 #include "agent/io/host/storage/mounts.h"
 #include "agent/io/libvirt/host/pool_list.h"
 #include "agent/io/libvirt/libvirt.h"
@@ -121,7 +122,7 @@ static int read_domain_capabilities(virConnectPtr conn, const struct caps_xml *c
     return 0;
 }
 
-int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err)
+int host_capability(virConnectPtr conn, bool is_local, Skein__HostCapability **ret, struct err *err)
 {
     _cleanup_(freep) char *text = virConnectGetCapabilities(conn);
     if (text == NULL)
@@ -133,6 +134,8 @@ int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err 
     int rc = caps_xml_parse(text, page_kib, cap, &c, err);
     if (rc == 0)
         rc = read_domain_capabilities(conn, &c, cap, err);
+    if (rc == 0 && is_local && c.emulator != NULL)
+        qemu_build_offer_features(c.emulator, cap);
     caps_xml_done(&c);
     if (rc < 0)
         return rc;
@@ -179,7 +182,7 @@ int host_recent_capability(virConnectPtr conn, Skein__HostCapability **ret, stru
     _cleanup_(freep) char *uri = virConnectGetURI(conn);
     if (recent_get(uri, ret))
         return 0;
-    if (host_capability(conn, ret, err) < 0)
+    if (host_capability(conn, false, ret, err) < 0)
         return -(int)err->code;
     recent_put(uri, *ret);
     return 0;

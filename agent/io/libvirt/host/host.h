@@ -27,7 +27,8 @@ char *host_follow(const struct host_pools *pools, const char *path);
 
 /* What changes with an upgrade only: architecture, CPU, machine types, sizes of memory, versions.
  * Some 100 ms. The caller frees it. */
-int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err);
+int host_capability(virConnectPtr conn, bool is_local, Skein__HostCapability **ret,
+                    struct err *err);
 /* Like host_capability(), but the checks of concurrent migrations share a result for 5 s. */
 int host_recent_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err);
 /* Returns all features of the guest's CPU, or NULL. Equal CPUs share a result for 5 s. */

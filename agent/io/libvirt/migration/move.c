@@ -161,8 +161,15 @@ static int migrate_params(const struct hv_move *move, const struct libvirt_disks
     return rc < 0 ? libvirt_error(err, "the migration's parameters") : 0;
 }
 
-static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_disks *disks,
-                              int state)
+/* Synchronous writes of several I/O threads would share the copy's TLS session, which a key update
+ * can then corrupt (rekey.h). libvirt breaks the line only in a device's list of threads. */
+static bool shares_tls_session(const struct subject *s, const struct hv_move *move)
+{
+    return !move->how.plain && strstr(or_empty(s->text), "<iothreads>\n") != NULL;
+}
+
+static unsigned migrate_flags(const struct subject *s, const struct hv_move *move,
+                              const struct libvirt_disks *disks, int state)
 {
     bool running = state != VIR_DOMAIN_SHUTOFF;
     unsigned flags = VIR_MIGRATE_PEER2PEER;
@@ -185,7 +192,7 @@ static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_d
         flags |= VIR_MIGRATE_PAUSED;
     if (move->recover)
         flags |= VIR_MIGRATE_POSTCOPY_RESUME;
-    if (disks->n > 0 && move->synchronous_writes)
+    if (disks->n > 0 && move->synchronous_writes && !shares_tls_session(s, move))
         flags |= VIR_MIGRATE_NON_SHARED_SYNCHRONOUS_WRITES;
     /* Set the copy flag only if disks are listed, or libvirt would copy shared disks too. */
     if (disks->n > 0)
@@ -289,7 +296,7 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
         return err_set(err, ERR_CANCELLED, "VM \"%s\": cancelled before the migration began",
                        move->vm);
     if (virDomainMigrateToURI3(dom, uri, params.items, (unsigned)params.n,
-                               migrate_flags(move, &disks, state)) < 0)
+                               migrate_flags(s, move, &disks, state)) < 0)
         return migrate_failed(lv, dom, move, err);
     return 0;
 }

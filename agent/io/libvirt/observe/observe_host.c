@@ -67,7 +67,7 @@ static int refresh_host(struct observer *o, virConnectPtr conn, struct err *err)
     if (o->capability == NULL || o->capability_at == 0 || huge_pools_kib != o->huge_pools_kib ||
         now - o->capability_at >= CAPABILITY_PERIOD) {
         Skein__HostCapability *fresh;
-        if (host_capability(conn, &fresh, err) < 0)
+        if (host_capability(conn, local, &fresh, err) < 0)
             return -(int)err->code;
         if (local) /* measured only once, so that the capability does not keep changing */
             CODEC_SET(fresh, zstd_mib_s,

@@ -104,6 +104,8 @@ static const struct {
     {"", "{'b':{'qemu':'10.0.2','libvirt':'11.3.0'}}"},
     {"VERSION_DEFECT", "{'b':{'qemu':'9.2.0'}}"},
     {"", "{'a':{'qemu':'9.0.0'},'b':{'qemu':'9.2.0'}}"},
+    {"VERSION_DEFECT", "{'v':{'qemu':'8.2.2'},'a':{'qemu':'9.2.0'},'b':{'qemu':'9.2.0'}}"},
+    {"VERSION_DEFECT", TOPOLOGY_TO("'qemu':'10.0.2'")},
     {"VERSION_DEFECT", VMX("9.0.0", "10.0.0")},
     {"VERSION_DEFECT", VMX("10.0.0", "9.0.0")},
     {"VERSION_DEFECT", VMX("10.2.0", "10.0.0")},

@@ -58,7 +58,8 @@ static msec planned(const char *tag, bool postcopy, bool copies, const char *exp
     char words[WAY_SIZE];
     _cleanup_(freep) char *text = xasprintf(
         "{\"schema\":\"skein.snapshot/1\",\"hosts\":[{\"name\":\"a\",\"migration_mbps\":1000},"
-        "{\"name\":\"b\",\"migration_mbps\":1000}],\"vms\":[{\"name\":\"v\",\"host\":\"a\","
+        "{\"name\":\"b\",\"libvirt\":\"9.0.0\","
+        "\"migration_mbps\":1000}],\"vms\":[{\"name\":\"v\",\"host\":\"a\","
         "\"uuid\":\"00000000-0000-4000-8000-000000000001\",\"state\":\"running\",\"vcpus\":2,"
         "\"memory_mib\":4096,\"dirty_mib_s\":1,\"wset_mib\":512,\"max_downtime_ms\":200,"
         "\"postcopy_allowed\":%s,\"tags\":{\"" WAY_TAG "\":\"%s\"}}]}",

@@ -1,0 +1,80 @@
+#include "planner/check/version_pairs.h"
+
+#include <string.h>
+
+#include "proto/base/texts.h"
+#include "proto/json_read.h"
+
+static const char *text(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+/* `end` is not part of the range, and an unknown version is in no range. */
+static bool is_within(const char *version, const char *first, const char *end)
+{
+    return version != NULL && strverscmp(version, first) >= 0 && strverscmp(version, end) < 0;
+}
+
+static bool declares_fix(const json_t *host, const char *defect)
+{
+    return json_list_contains(json_object_get(host, "fixed_defects"), defect);
+}
+
+static bool libvirt_may_have(const json_t *host, const char *defect, const char *first,
+                             const char *fixed)
+{
+    const char *version = text(host, "libvirt");
+    return !declares_fix(host, defect) && (version == NULL || is_within(version, first, fixed));
+}
+
+static bool topology_fails(const json_t *vm, const json_t *to)
+{
+    bool gains_flags =
+        json_is_true(json_object_get(vm, "implicit_ht")) && !is_within(text(to, "qemu"), "0", "10");
+    return gains_flags && libvirt_may_have(to, "topology-flags", "0", "11.10");
+}
+
+static bool multifd_fails(const char *running, const json_t *to)
+{
+    return is_within(running, "0", "9") && is_within(text(to, "qemu"), "9.2", "9.2.1") &&
+           !declares_fix(to, "multifd-from-older");
+}
+
+static bool vmx_fails(const json_t *vm, const json_t *from, const json_t *to)
+{
+    const char *model = text(vm, "cpu_model");
+    const char *sender = text(from, "libvirt"), *receiver = text(to, "libvirt");
+    bool has_host_cpu = text_is(model, "host-passthrough") || text_is(model, "host-model") ||
+                        text_is(model, "maximum");
+    if (has_host_cpu || !json_list_contains(json_object_get(vm, "cpu_features"), "vmx"))
+        return false;
+    if (strcmp(or_empty(sender), or_empty(receiver)) == 0)
+        return false;
+
+    bool sender_may_have = libvirt_may_have(from, "vmx-flags", "9.10", "10.2");
+    if (!libvirt_may_have(to, "vmx-flags", "9.10", "10.2"))
+        return sender_may_have && is_within(receiver, "0", "9.10");
+    bool both_have = sender_may_have && sender != NULL && receiver != NULL;
+    return !both_have;
+}
+
+const char *version_pairs_problem(const struct world *w, int vm, int source, int destination)
+{
+    const json_t *guest = world_describe_vm(w, vm);
+    const json_t *from = w->hosts[source].json, *to = w->hosts[destination].json;
+    const char *running = text(from, "qemu");
+    if (running == NULL || text_is(text(guest, "state"), "stopped"))
+        return NULL;
+    if (source == w->vms[vm].home && text(guest, "qemu") != NULL)
+        running = text(guest, "qemu");
+
+    if (topology_fails(guest, to))
+        return "the destination's libvirt rejects the VM's CPU topology (defect topology-flags)";
+    if (multifd_fails(running, to))
+        return "the destination's QEMU cannot receive from QEMU 8 or older (defect "
+               "multifd-from-older)";
+    if (vmx_fails(guest, from, to))
+        return "the hosts' libvirt versions disagree on the CPU flag vmx (defect vmx-flags)";
+    return NULL;
+}

@@ -1,0 +1,65 @@
+/* The planner and the checker refuse the same pairs of QEMU and libvirt versions. */
+#include "tests/lib/test.h"
+
+#include "planner/check/version_pairs.h"
+#include "planner/core/constraints/fit_defects.h"
+#include "proto/canon.h"
+#include "tests/lib/rng.h"
+
+#define PICK(rng, list) ((list)[rng_below(rng, ARRAY_SIZE(list))])
+
+static const char *const qemus[] = {NULL, "8.2.2", "9.0.0", "9.2.0", "9.2.1", "10.0.2"};
+
+static json_t *draw_host(struct rng *rng, const char *name)
+{
+    static const char *const libvirts[] = {NULL,     "9.9.0",  "9.10.0", "10.1.0",
+                                           "10.2.0", "11.9.0", "11.10.0"};
+    static const char *const fixes[] = {NULL, "topology-flags", "vmx-flags", "multifd-from-older"};
+    const char *qemu = PICK(rng, qemus), *libvirt = PICK(rng, libvirts), *fix = PICK(rng, fixes);
+    return json_pack("{s:s, s:s*, s:s*, s:[s*]}", "name", name, "qemu", qemu, "libvirt", libvirt,
+                     "fixed_defects", fix);
+}
+
+static json_t *draw_vm(struct rng *rng)
+{
+    static const char *const models[] = {NULL, "Haswell", "host-passthrough"};
+    static const char *const states[] = {"running", "paused", "stopped"};
+    static const char *const flags[] = {"vmx", "aes"};
+    const char *model = PICK(rng, models), *state = PICK(rng, states), *flag = PICK(rng, flags);
+    const char *qemu = PICK(rng, qemus);
+    return json_pack("{s:s, s:s, s:s, s:s*, s:s*, s:[s], s:b}", "name", "v", "host", "a", "state",
+                     state, "qemu", qemu, "cpu_model", model, "cpu_features", flag, "implicit_ht",
+                     rng_below(rng, 2) == 0);
+}
+
+static void both_refuse_the_same_pairs(void **state _unused_)
+{
+    struct rng rng = {1};
+    int refused = 0;
+    for (int i = 0; i < 3000; i++) {
+        json_t *a = draw_host(&rng, "a"), *b = draw_host(&rng, "b"), *c = draw_host(&rng, "c");
+        json_t *vm = draw_vm(&rng);
+        _cleanup_json_ json_t *doc = json_pack("{s:s, s:[o, o, o], s:[o]}", "schema",
+                                               "skein.snapshot/1", "hosts", a, b, c, "vms", vm);
+        _cleanup_(freep) char *text = json_dumps(doc, 0);
+        _cleanup_(model_freep) struct model *m = NULL;
+        struct err err = {0};
+        assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+        struct w_host hosts[] = {{.json = a}, {.json = b}, {.json = c}};
+        const struct world w = {.hosts = hosts, .vms = &(struct w_vm){.json = vm}};
+
+        for (int from = 0; from < 2; from++) { /* from its home, and after a stop on the way */
+            bool is_refused = fit_defects_check(m, &m->vms[0], from, 2, NULL) != FIT_OK;
+            if (is_refused != (version_pairs_problem(&w, 0, from, 2) != NULL))
+                fail_msg("the verdicts differ from host %d: %s", from, text);
+            refused += is_refused;
+        }
+    }
+    assert_in_range(refused, 300, 3000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(both_refuse_the_same_pairs)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
