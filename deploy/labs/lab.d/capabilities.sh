@@ -5,7 +5,10 @@
 # libvirtd validates the files, and probes again if QEMU, libvirt, the kernel or the CPU has changed.
 
 shared_capabilities() { # HOST
-    if [ -e "$STATE/hosts/$1/debian13" ]; then echo "$ROOTS/lab-capabilities/13"; else echo "$ROOTS/lab-capabilities/native"; fi
+    local stack=native
+    [ ! -e "$STATE/hosts/$1/debian13" ] || stack=13
+    [ ! -e "$STATE/hosts/$1/backports" ] || stack=13-backports
+    echo "$ROOTS/lab-capabilities/$stack"
 }
 
 own_capabilities() { # HOST

@@ -52,10 +52,16 @@ guest_card_xml() {
 END
 }
 
-# guest_xml NAME UUID MEMORY VCPUS CMDLINE DISK PORT ADDRESS META... (key=value; those that begin with "tag:" are tags)
+# The guest has no agent, so the channel stays unconnected, as it does while a real guest boots.
+guest_channel_xml() { # MACHINE
+    [ "$1" != q35 ] || echo "    <channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>"
+}
+
+# guest_xml NAME UUID MEMORY VCPUS CMDLINE DISK PORT ADDRESS MACHINE META... (key=value; those that begin with "tag:" are tags)
 guest_xml() {
-    local name=$1 uuid=$2 memory=$3 vcpus=$4 cmdline=$5 disk=$6 port=$7 address=$8 meta key
-    shift 8
+    local name=$1 uuid=$2 memory=$3 vcpus=$4 cmdline=$5 disk=$6 port=$7 address=$8 machine=$9 topology="" meta key
+    shift 9
+    [ "$machine" != q35 ] || topology="<topology sockets='1' cores='$vcpus' threads='1'/>"
     cat <<END
 <domain type='qemu'>
   <name>$name</name>
@@ -76,18 +82,18 @@ END
   <memory unit='MiB'>$memory</memory>
   <vcpu>$vcpus</vcpu>
   <os>
-    <type arch='x86_64' machine='pc-i440fx-7.2'>hvm</type>
+    <type arch='x86_64' machine='pc-$machine-7.2'>hvm</type>
     <kernel>/srv/shared/kernel/guest.elf</kernel>
 $([ ! -e "$STATE/shared/kernel/$name.contents" ] || echo "    <initrd>/srv/shared/kernel/$name.contents</initrd>")
     <cmdline>$cmdline</cmdline>
   </os>
   <features><acpi/></features>
-  <cpu mode='custom' match='exact' check='none'><model>qemu64</model></cpu>
+  <cpu mode='custom' match='exact' check='none'><model>qemu64</model>$topology</cpu>
   <on_reboot>restart</on_reboot>
   <on_crash>destroy</on_crash>
   <devices>
 $(guest_disk_xml "$name" "$disk" "$port")
-$(guest_card_xml "$address")
+$(guest_card_xml "$address")$(guest_channel_xml "$machine")
     <controller type='usb' model='none'/>
     <serial type='file'>
       <source path='/srv/shared/console/$name.log' append='on'/>
@@ -116,7 +122,8 @@ guest_serve() {
 }
 
 guest_add() {
-    local name=${1-} host="" memory="" dirty=0 wset="" vcpus=1 disk=shared transient="" metas=() port="" address="" witness="" contents="" cmdline own how
+    local name=${1-} host="" memory="" dirty=0 wset="" vcpus="" disk=shared transient="" metas=() port="" address="" witness="" contents="" cmdline own how
+    local machine=${SKEIN_LAB_MACHINE:-i440fx}
     [[ $name =~ $GUEST_NAME ]] || usage "guest add expects a name of letters, digits, . _ -"
     shift
     while [ $# -gt 0 ]; do
@@ -131,11 +138,12 @@ guest_add() {
             shift
             continue
             ;;
-        --host | --memory | --dirty | --wset | --vcpus | --disk | --address | --tag | --meta | --contents) need $# "$1" ;;
+        --host | --memory | --dirty | --wset | --vcpus | --machine | --disk | --address | --tag | --meta | --contents) need $# "$1" ;;
         *) usage "guest add: unknown argument '$1'" ;;
         esac
         case $1 in
         --host) host=$2 ;;
+        --machine) machine=$2 ;;
         --disk) disk=$2 ;;
         --contents)
             [ -r "$2" ] || die "cannot read $2"
@@ -165,6 +173,11 @@ guest_add() {
     [ -n "$memory" ] || usage "guest add expects --memory"
     [[ $disk =~ ^(shared|network|none)$ ]] || usage "--disk must be shared, network or none, not '$disk'"
     ((${wset:-0} + GUEST_OWN_MIB <= memory)) || usage "--wset leaves less than $GUEST_OWN_MIB MiB of --memory"
+    case $machine in
+    i440fx) vcpus=${vcpus:-1} ;;
+    q35) vcpus=${vcpus:-2} ;;
+    *) usage "--machine must be i440fx or q35, not '$machine'" ;;
+    esac
     need_power "$host"
     own=$STATE/guests/$name
     mkdir "$own" 2>/dev/null || die "guest '$name' already exists"
@@ -178,7 +191,7 @@ guest_add() {
     cmdline="name=$name dirty=$dirty${wset:+ wset=$wset}${address:+ ip=$address}$witness"
     : >"$STATE/shared/console/$name.log"
     [ -z "$contents" ] || cp "$contents" "$STATE/shared/kernel/$name.contents"
-    guest_xml "$name" "$(uuidgen)" "$memory" "$vcpus" "$cmdline" "$disk" "$port" "$address" "${metas[@]}" >"$own/xml"
+    guest_xml "$name" "$(uuidgen)" "$memory" "$vcpus" "$cmdline" "$disk" "$port" "$address" "$machine" "${metas[@]}" >"$own/xml"
     how="define /dev/stdin"
     [ -z "$transient" ] || how="create /dev/stdin"
     # shellcheck disable=SC2086 # a command and its file

@@ -45,12 +45,15 @@ stdio_handler = "file"
 cgroup_controllers = []
 namespaces = []
 clear_emulator_capabilities = 0
-migration_host = "$1"
 migrate_tls_x509_verify = 1
 default_tls_x509_verify = 1
 keepalive_interval = 2
 keepalive_count = 3
 END
+    # If the agents' configuration omits migration.address, libvirt's default must apply too.
+    if ! grep -qs '^migration' "$STATE/agent.extra" || grep -qw address "$STATE/agent.extra"; then
+        echo "migration_host = \"$1\""
+    fi
 }
 
 host_pool() {

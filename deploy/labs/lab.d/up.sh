@@ -57,6 +57,7 @@ start_lab() {
 
 cmd_up() {
     local count="" agents="" witness="" hostd=1 build="" extra="" disk="" debian13=${SKEIN_LAB_DEBIAN13-} all host programs
+    local backports=${SKEIN_LAB_BACKPORTS-}
     while [ $# -gt 0 ]; do
         case $1 in
         --agents)
@@ -79,7 +80,7 @@ cmd_up() {
             shift
             continue
             ;;
-        --hosts | --build | --agent-config | --agent-disk | --debian13) need $# "$1" ;;
+        --hosts | --build | --agent-config | --agent-disk | --debian13 | --backports) need $# "$1" ;;
         *) usage "up: unknown argument '$1'" ;;
         esac
         case $1 in
@@ -88,6 +89,7 @@ cmd_up() {
         --agent-config) extra=$2 ;;
         --agent-disk) disk=$2 ;;
         --debian13) debian13=$2 ;;
+        --backports) backports=$2 ;;
         esac
         shift 2
     done
@@ -116,7 +118,11 @@ cmd_up() {
     each host_files "${all[@]}"
     [ "$debian13" != all ] || debian13=${all[*]}
     for host in ${debian13//,/ }; do
-        debian13_host "$host"
+        debian13_host debian13 "$host"
+    done
+    [ "$backports" != all ] || backports=${all[*]}
+    for host in ${backports//,/ }; do
+        debian13_host backports "$host"
     done
     [ -z "$witness" ] || touch "$STATE/hosts/${all[-1]}/witness"
     wait "$programs"

@@ -62,58 +62,66 @@ check "post-copy over several connections is refused" refused --mode postcopy --
 check "xbzrle over several connections is refused" refused --xbzrle --parallel 4
 check "disks without copying are refused" refused --disks vda
 
-# ---- post-copy: the guest writes faster than the link carries, and is not slowed
-lab link hv1 100mbit --net migration
-check "post-copy is asked for" ask hot hv2 --mode postcopy --no-auto-converge
-check "a guest that writes faster than the link carries moves" ended 120
-check "because it was switched" audited hv1 move.postcopy hot
-lab link hv1 up
-check "hot runs on hv2" guest_is hot hv2
-if [ $firewall = nft ]; then
-    check "which lets its source come back, to recover" eval 'lab exec hv2 nft list set inet skein sources4 | has 10.78.0.1'
+test_postcopy() {
+    # ---- post-copy: the guest writes faster than the link carries, and is not slowed
+    lab link hv1 100mbit --net migration
+    check "post-copy is asked for" ask hot hv2 --mode postcopy --no-auto-converge
+    check "a guest that writes faster than the link carries moves" ended 120
+    check "because it was switched" audited hv1 move.postcopy hot
+    lab link hv1 up
+    check "hot runs on hv2" guest_is hot hv2
+    if [ $firewall = nft ]; then
+        check "which lets its source come back, to recover" eval 'lab exec hv2 nft list set inet skein sources4 | has 10.78.0.1'
+    fi
+    check "it lives, in one copy" beats_on hot
+    check "the report says so" reported '.moves[0] | .mode == "postcopy" and (.virsh | contains("--postcopy"))'
+    note "stood still for $(jq '.moves[0].downtime_ms' "$WORK/report.json") ms"
+
+    # ---- one that does not allow it; or not any more
+    allows_postcopy() {
+        virsh_on hv1 metadata plain https://skein.dev/domain/1 --key skein --live --config \
+            --set "<vm><postcopy_allowed>$1</postcopy_allowed></vm>" >/dev/null
+    }
+    # shellcheck disable=SC2046
+    check "post-copy of a guest that does not allow it is not planned" eval \
+        '{ skein_on hv3 migrate plain hv2 --mode postcopy $(as operator) 2>&1 || :; } | has "does not allow post-copy"'
+    allows_postcopy yes
+    ask_for plain hv2 hv3 --mode postcopy-after-precopy
+    check "one that allows it is asked for" wait_until 20 plan_waits hv3
+    allows_postcopy no
+    sleep 5 # its host has seen that
+    # shellcheck disable=SC2046
+    check "and approved when it does not any more" skein_on hv3 plan approve "$(cat "$WORK/plan")" --yes $(as approver)
+    check "is refused by its host" eval 'wait_until 60 plan_ended "$(cat "$WORK/plan")" hv3 && skein_on hv3 plan show "$(cat "$WORK/plan")" -o json |
+        jq -e "any(.results[]; .code == \"DENIED\" and (.message | contains(\"does not allow post-copy\")))" >/dev/null'
+    check "and plain is where it was" guest_is plain hv1
+
+    # ---- the link is cut after the switch
+    lab link hv2 30mbit --net migration
+    check "another is asked for" ask hot hv1 --mode postcopy-after-precopy
+    # (cut before it runs there, what it was is lost with the destination's QEMU)
+    switched() {
+        virsh_on hv2 domstate hot --reason 2>/dev/null | has "paused (post-copy)" &&
+            virsh_on hv1 domstate hot --reason 2>/dev/null | has "running (post-copy)"
+    }
+    check "it is switched after the first round" wait_until 60 switched
+    lab link hv2 down --net migration
+    broken() { virsh_on hv2 domstate hot --reason 2>/dev/null | has "post-copy failed"; }
+    check "the cut is noticed" wait_until 60 broken
+    health() { { skein_on hv3 status -o json || :; } | jq -en "input | .health | $1"; }
+    check "an error names the stalled VM" wait_until 30 health 'any(.code == "SKEIN_VM_STALLED" and .about == "hot" and .severity == "error")'
+    lab link hv2 up --net migration
+    check "it is recovered" ended 60
+    check "by the source's agent" audited hv2 move.recover hot
+    check "the error ends" wait_until 30 health 'all(.code != "SKEIN_VM_STALLED")'
+    check "hot runs on hv1, in one copy" eval 'guest_is hot hv1 && beats_on hot'
+}
+if [ "${SKEIN_LAB_DEBIAN13-}" = all ]; then
+    check "post-copy to libvirt 11.3 is refused" eval \
+        '{ skein_on hv3 migrate hot hv2 --mode postcopy $(as operator) 2>&1 || :; } | has VERSION_DEFECT'
+else
+    test_postcopy
 fi
-check "it lives, in one copy" beats_on hot
-check "the report says so" reported '.moves[0] | .mode == "postcopy" and (.virsh | contains("--postcopy"))'
-note "stood still for $(jq '.moves[0].downtime_ms' "$WORK/report.json") ms"
-
-# ---- one that does not allow it; or not any more
-allows_postcopy() {
-    virsh_on hv1 metadata plain https://skein.dev/domain/1 --key skein --live --config \
-        --set "<vm><postcopy_allowed>$1</postcopy_allowed></vm>" >/dev/null
-}
-# shellcheck disable=SC2046
-check "post-copy of a guest that does not allow it is not planned" eval \
-    '{ skein_on hv3 migrate plain hv2 --mode postcopy $(as operator) 2>&1 || :; } | has "does not allow post-copy"'
-allows_postcopy yes
-ask_for plain hv2 hv3 --mode postcopy-after-precopy
-check "one that allows it is asked for" wait_until 20 plan_waits hv3
-allows_postcopy no
-sleep 5 # its host has seen that
-# shellcheck disable=SC2046
-check "and approved when it does not any more" skein_on hv3 plan approve "$(cat "$WORK/plan")" --yes $(as approver)
-check "is refused by its host" eval 'wait_until 60 plan_ended "$(cat "$WORK/plan")" hv3 && skein_on hv3 plan show "$(cat "$WORK/plan")" -o json |
-    jq -e "any(.results[]; .code == \"DENIED\" and (.message | contains(\"does not allow post-copy\")))" >/dev/null'
-check "and plain is where it was" guest_is plain hv1
-
-# ---- the link is cut after the switch
-lab link hv2 30mbit --net migration
-check "another is asked for" ask hot hv1 --mode postcopy-after-precopy
-# (cut before it runs there, what it was is lost with the destination's QEMU)
-switched() {
-    virsh_on hv2 domstate hot --reason 2>/dev/null | has "paused (post-copy)" &&
-        virsh_on hv1 domstate hot --reason 2>/dev/null | has "running (post-copy)"
-}
-check "it is switched after the first round" wait_until 60 switched
-lab link hv2 down --net migration
-broken() { virsh_on hv2 domstate hot --reason 2>/dev/null | has "post-copy failed"; }
-check "the cut is noticed" wait_until 60 broken
-health() { { skein_on hv3 status -o json || :; } | jq -en "input | .health | $1"; }
-check "an error names the stalled VM" wait_until 30 health 'any(.code == "SKEIN_VM_STALLED" and .about == "hot" and .severity == "error")'
-lab link hv2 up --net migration
-check "it is recovered" ended 60
-check "by the source's agent" audited hv2 move.recover hot
-check "the error ends" wait_until 30 health 'all(.code != "SKEIN_VM_STALLED")'
-check "hot runs on hv1, in one copy" eval 'guest_is hot hv1 && beats_on hot'
 
 # ---- the others
 check "xbzrle" eval 'ask hot hv2 --xbzrle && ended 90'
