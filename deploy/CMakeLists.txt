@@ -18,7 +18,7 @@ endforeach()
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/policies/ DESTINATION ${CMAKE_INSTALL_DATADIR}/skein/policies)
 install(DIRECTORY selinux DESTINATION ${CMAKE_INSTALL_DATADIR}/skein)
 install(CODE "
-    execute_process(COMMAND \"${CMAKE_CURRENT_SOURCE_DIR}/man/commands\" \"$<TARGET_FILE:skein>\"
+    execute_process(COMMAND \"${CMAKE_CURRENT_SOURCE_DIR}/man/commands\" ${CMAKE_CROSSCOMPILING_EMULATOR} \"$<TARGET_FILE:skein>\"
                     OUTPUT_FILE \"${CMAKE_CURRENT_BINARY_DIR}/skein-commands.1\" RESULT_VARIABLE failed)
     if(failed)
         message(FATAL_ERROR \"cannot make skein-commands.1\")

@@ -5,6 +5,11 @@
 %global units %{_prefix}/lib/systemd/system
 %global dygraphs 2.2.1
 %global dygraphs_sha256 f515549becffeb0912b0dffa963f7d42726818ca7ef5605bdd7707995742b7ec
+%if %{defined skein_staged}
+# deploy/package-portable has stripped the programs, which may be for another architecture.
+%global __strip /bin/true
+%global _build_id_links none
+%endif
 
 Name:           skein
 Version:        0.6.0
@@ -13,8 +18,10 @@ Summary:        Placement and rebalancing of VMs on KVM hosts (commands)
 License:        Apache-2.0
 URL:            https://skein.invalid/
 Source0:        %{url}%{name}-%{version}.tar.gz
+%if %{undefined skein_staged}
 # The console's chart library (MIT), which is compiled into the programs. deploy/package-rpm fetches it with npm.
 Source1:        https://registry.npmjs.org/dygraphs/-/dygraphs-%{dygraphs}.tgz
+%endif
 
 BuildRequires:  cmake >= 3.25
 BuildRequires:  gcc
@@ -79,25 +86,36 @@ or removing the agent does not affect a running VM or a running migration.
 %setup -q
 # The package contains the manual as Markdown, so that the build does not need MkDocs.
 rm -r docs/site
+%if %{defined skein_staged}
+cp %{skein_staged}/usr/share/skein/licences/libjs-dygraphs LICENSE.dygraphs
+%else
 echo "%{dygraphs_sha256}  %{SOURCE1}" | sha256sum --check
 tar -xzOf %{SOURCE1} package/dist/dygraph.min.js >dygraph.min.js
 tar -xzOf %{SOURCE1} package/LICENSE.txt >LICENSE.dygraphs
+%endif
 
 %build
-%if %{undefined skein_built}
+%if %{undefined skein_built} && %{undefined skein_staged}
 %set_build_flags
 cmake -B build -DCMAKE_INSTALL_PREFIX=%{_prefix} -DSKEIN_TESTS=OFF -DSKEIN_DYGRAPHS="$PWD/dygraph.min.js"
 cmake --build build %{?_smp_mflags}
 %endif
 
 %install
+%if %{defined skein_staged}
+mkdir -p %{buildroot}
+cp -a %{skein_staged}/usr %{buildroot}
+%else
 DESTDIR=%{buildroot} cmake --install %{?skein_built}%{!?skein_built:build} --prefix %{_prefix}
+%endif
 install -d %{buildroot}%{_sysconfdir}/skein/hooks
 mv %{buildroot}%{_datadir}/doc/skein/examples .
 gzip -9n %{buildroot}%{_mandir}/man?/*
 
 %check
+%if %{undefined skein_staged}
 %{buildroot}%{_bindir}/skein version
+%endif
 
 %post agent
 systemd-sysusers skein-agent.conf || :
@@ -132,6 +150,7 @@ fi
 %{_bindir}/skein-sim
 %dir %{_prefix}/lib/skein
 %{_prefix}/lib/skein/*.so
+%{?skein_staged:%{_prefix}/lib/skein/private}
 %{_prefix}/lib/skein/skein-image
 %{_datadir}/bash-completion/completions/skein
 %{_datadir}/skein

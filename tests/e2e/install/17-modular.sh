@@ -2,6 +2,8 @@
 # Two Debian machines arranged like Enterprise Linux, with libvirt's modular daemons, the user qemu, firewalld, dnf and Skein's RPMs:
 # survey, setup, migrations, daemon restarts, certificate renewal, a reboot and the undo need no manual repair. Nightly only.
 #
+# With SKEIN_PORTABLE, the directory that deploy/package-portable has filled, it uses the portable RPMs.
+#
 # needs: machines
 # duration: 600
 # timeout: 3600
@@ -15,20 +17,26 @@ HOSTS="hv1 hv2"
 BUILD=${SKEIN_BUILD:-$REPO/build}
 MODULAR=/var/cache/skein/libvirt-modular
 LABEL=system_u:object_r:virt_etc_t:s0
+RPMS=packages/el9
+[ -z "${SKEIN_PORTABLE-}" ] || RPMS=packages/portable
 desk() { on hv1 bash -c "cd /root; $1"; }
 
 # rpm does not know Debian's packages, so an empty RPM provides what they supply. apt installs the libraries.
 make_rpms() {
-    "$REPO/deploy/package-rpm" --built "$BUILD" --out "$WORK/packages/el9"
+    if [ -n "${SKEIN_PORTABLE-}" ]; then
+        install -D -t "$WORK/$RPMS" "$SKEIN_PORTABLE"/*."$(uname -m)".rpm
+    else
+        "$REPO/deploy/package-rpm" --built "$BUILD" --out "$WORK/$RPMS"
+    fi
     {
         printf '%s\n' 'Name: debian-base' 'Version: 1' 'Release: 1' 'Summary: Debian' 'License: none' 'BuildArch: noarch'
-        rpm -qp --requires "$WORK"/packages/el9/*[!c].rpm | grep -vE '^(rpmlib|skein|\()' | sort -u | sed 's/^/Provides: /'
+        rpm -qp --requires "$WORK/$RPMS"/*[!c].rpm | grep -vE '^(rpmlib|skein|\()' | sort -u | sed 's/^/Provides: /'
         printf '%s\n' %description Debian %files
     } >"$WORK/base.spec"
     rpmbuild --define "_topdir $WORK/base" -bb "$WORK/base.spec"
     cp "$WORK"/base/RPMS/noarch/*.rpm "$WORK/base.rpm"
-    objdump -p "$BUILD"/bin/skein{,-agent} "$BUILD"/lib/skein/{*.so,skein-bmc} | awk '$1 == "NEEDED" { print "*-linux-gnu/" $2 }' |
-        sort -u | xargs dpkg -S | cut -d: -f1 | sort -u >"$WORK/libraries"
+    sed -n 's,^Provides: \(lib.*\)()(64bit)$,*-linux-gnu/\1,p' "$WORK/base.spec" | xargs dpkg -S | grep -v -e -cross: |
+        cut -d: -f1 | sort -u >"$WORK/libraries"
 }
 
 prepare() {
@@ -63,7 +71,7 @@ on hv2 sh -c 'systemctl --quiet disable virtnwfilterd.socket virtnwfilterd-ro.so
 on hv1 bash -c 'systemctl start virtqemud virt{network,storage,secret,nwfilter,interface}d{,-ro}.socket'
 check "a guest runs on hv1" machines guest hv1 web1
 check "as the user qemu" on hv1 pgrep -u qemu qemu-system
-check "the command line is installed" desk 'dnf -q -y install packages/el9/skein-[0-9]*[!c].rpm'
+check "the command line is installed" desk 'dnf -q -y install packages/*/skein-[0-9]*[!c].rpm'
 check "the survey finds the guest" prints web1 desk 'skein survey hv1 -o json'
 
 # hv2 has its own zone for the cluster, in which an operator has opened some of the ports.
@@ -113,7 +121,7 @@ on hv1 virsh -q pool-destroy spare
 
 reinstall() {
     on hv2 sh -ec 'old=$(systemctl show -P MainPID skein-agent)
-        dnf -q -y reinstall /root/packages/el9/*[!c].rpm
+        dnf -q -y reinstall /root/packages/*/*[!c].rpm
         systemctl is-enabled skein-agent; systemctl is-active skein-agent
         [ "$(systemctl show -P MainPID skein-agent)" != "$old" ]'
 }
