@@ -88,7 +88,8 @@ cmd_snapshot() {
     [ $# -eq 0 ] || usage "snapshot takes no arguments"
     servers=$(servers_json)
     call compute GET /os-hypervisors/detail | jq --argjson servers "$servers" '{schema: "skein.snapshot/1", taken_at: (now | todate),
-        hosts: [.hypervisors[] | {name: .service.host, state: "up", cpu: {cores: .vcpus}, memory: {total_mib: .memory_mb}}] | sort_by(.name),
+        hosts: [.hypervisors[] | {name: .service.host, state: "up", libvirt: "9.0.0",
+            cpu: {cores: .vcpus}, memory: {total_mib: .memory_mb}}] | sort_by(.name),
         vms: [$servers[] | select(.host) | {name: .domain, uuid, host, vcpus, memory_mib, cpu_used_cores: (.vcpus / 2),
             state: (if .status == "SHUTOFF" then "stopped" else "running" end), manager: "OpenStack Nova"}]}'
 }

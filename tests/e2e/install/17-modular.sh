@@ -72,7 +72,7 @@ on hv1 bash -c 'systemctl start virtqemud virt{network,storage,secret,nwfilter,i
 check "a guest runs on hv1" machines guest hv1 web1
 check "as the user qemu" on hv1 pgrep -u qemu qemu-system
 check "the command line is installed" desk 'dnf -q -y install packages/*/skein-[0-9]*[!c].rpm'
-check "the survey finds the guest" prints web1 desk 'skein survey hv1 -o json'
+check "the survey finds the guest" prints web1 desk 'skein survey --timeout 60 hv1 -o json'
 
 # hv2 has its own zone for the cluster, in which an operator has opened some of the ports.
 own_zone() {
