@@ -28,7 +28,7 @@ char *summary_describe_saving(const json_t *summary)
                  currency != NULL ? " " : "", or_empty(currency));
     buf_addf(&text, ", from %s power", power);
     if (real_at(summary, "saving.hours_without_power") > 0)
-        buf_addf(&text, ", not counting %.1f host hours without power readings",
+        buf_addf(&text, ", because %.1f host hours have no power readings",
                  real_at(summary, "saving.hours_without_power"));
     return buf_take(&text);
 }

@@ -67,7 +67,7 @@ function footnote({ from, until, recorded_seconds: recorded, saving: { kwh, powe
   const gap = Date.parse(until) - Date.parse(from) - recorded * 1000
   const hasSaving = power !== null && kwh !== null
   return h('p', { class: 'small' }, hasSaving && `The saving is based on ${power} power. The baseline is ${baseline}. `,
-    unrated > 0 && `It omits ${duration(unrated * HOUR)} in standby of hosts without power readings. `,
+    unrated > 0 && `Hosts without power readings were in standby for ${duration(unrated * HOUR)}. `,
     hasSaving && money === null && 'To see the saving in money, set energy.price. ', gap >= GAP_MIN && `Measurements are missing for ${duration(gap)}.`)
 }
 

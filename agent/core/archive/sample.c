@@ -65,7 +65,7 @@ static void read_host(const struct archive_host *host, const struct host_saving 
     values[ARCHIVE_IDLE_WATTS] = saving->idle_watts;
     if (host->presence == PRESENCE_STANDBY) {
         values[ARCHIVE_ESTIMATED] = in_thousandths(saving->source == SAVING_ESTIMATED);
-        values[ARCHIVE_UNRATED] = in_thousandths(saving->source == SAVING_UNKNOWN);
+        values[ARCHIVE_UNRATED] = in_thousandths(saving->source == SAVING_ASSUMED);
     }
 }
 

@@ -1,28 +1,47 @@
 #include "agent/core/archive/saving.h"
 
-#include "agent/core/sensors/curve.h"
+#include <math.h>
+
+#include "planner/core/energy.h"
 #include "proto/json_write.h"
 
 static bool has_curve(const struct archive_host *host)
 {
-    return host->capability != NULL && host->capability->n_curve_milliwatts == CURVE_LOADS &&
+    return host->capability != NULL && host->capability->n_curve_milliwatts == ENERGY_POINTS &&
            host->summary != NULL && host->summary->cores > 0;
+}
+
+static bool has_cores(const struct archive_host *host)
+{
+    return host->summary != NULL && host->summary->cores > 0;
+}
+
+static struct energy_model find_model(const struct archive_host *host)
+{
+    if (has_curve(host)) {
+        struct energy_model model = {.source = ENERGY_FROM_CURVE};
+        for (size_t i = 0; i < ENERGY_POINTS; i++)
+            model.watts[i] = host->capability->curve_milliwatts[i] / 1000.0;
+        return model;
+    }
+    double watts = host->summary != NULL ? host->summary->power_milliwatts / 1000.0 : 0;
+    double utilisation = 0; /* a host in standby was empty at its last reading */
+    if (host->presence == PRESENCE_RUNNING && has_cores(host))
+        utilisation = host->summary->used_millicores / 1000.0 / host->summary->cores;
+    return energy_model_from_reading(watts, utilisation);
 }
 
 /* Returns milliwatts at a CPU utilisation from 0 to 1. */
 static double power_at(const struct archive_host *host, double utilisation)
 {
-    const uint32_t *curve = host->capability->curve_milliwatts;
-    double position = MIN(MAX(utilisation, 0.0), 1.0) * (CURVE_LOADS - 1);
-    size_t below = MIN((size_t)position, (size_t)CURVE_LOADS - 2);
-    double fraction = position - (double)below;
-    return curve[below] * (1 - fraction) + curve[below + 1] * fraction;
+    const struct energy_model model = find_model(host);
+    return 1000 * energy_watts_at(&model, utilisation);
 }
 
 /* A cordoned or drained host would not take a share of the load in the baseline either. */
 static bool shares_load(const struct archive_host *host)
 {
-    if (!has_curve(host))
+    if (!has_cores(host))
         return false;
     return host->presence == PRESENCE_STANDBY ||
            (host->presence == PRESENCE_RUNNING && host->summary->has_used_millicores &&
@@ -108,19 +127,19 @@ static double power_of_placement(const struct archive_host *hosts, size_t n, con
 /* The VMs do not return when a host wakes, so their placement also counts between two nights. */
 static bool is_credited_for_placement(const struct archive_host *host)
 {
-    return has_curve(host) && (host->presence == PRESENCE_STANDBY || host->woke_recently);
+    return has_cores(host) && (host->presence == PRESENCE_STANDBY || host->woke_recently);
 }
 
 static struct host_saving find_idle_power(const struct archive_host *host)
 {
-    struct host_saving saving = {.source = SAVING_UNKNOWN, .idle_watts = QUANTITY_UNKNOWN};
+    struct host_saving saving = {.source = SAVING_ASSUMED, .idle_watts = QUANTITY_UNKNOWN};
     bool has_sensor = host->summary != NULL && host->summary->power_milliwatts > 0;
-    if (has_curve(host))
-        saving.idle_watts = host->capability->curve_milliwatts[0];
-    else if (has_sensor && host->presence == PRESENCE_STANDBY)
-        saving.idle_watts = host->summary->power_milliwatts;
-    if (saving.idle_watts > 0)
-        saving.source = has_sensor && has_curve(host) ? SAVING_MEASURED : SAVING_ESTIMATED;
+    if (has_curve(host) || host->presence == PRESENCE_STANDBY)
+        saving.idle_watts = llround(power_at(host, 0));
+    if (has_sensor && has_curve(host))
+        saving.source = SAVING_MEASURED;
+    else if (has_sensor || has_curve(host))
+        saving.source = SAVING_ESTIMATED;
     return saving;
 }
 
@@ -135,8 +154,7 @@ struct host_saving *saving_compute(const struct archive_host *hosts, size_t n,
     double per_core = cores > 0 ? power_of_placement(hosts, n, origins) / cores : 0;
     for (size_t i = 0; i < n; i++) {
         savings[i] = find_idle_power(&hosts[i]);
-        if (hosts[i].presence == PRESENCE_STANDBY && !hosts[i].is_booting &&
-            savings[i].source != SAVING_UNKNOWN)
+        if (hosts[i].presence == PRESENCE_STANDBY && !hosts[i].is_booting)
             savings[i].watts = savings[i].idle_watts - standby_watts;
         if (is_credited_for_placement(&hosts[i]))
             savings[i].watts += (milli)(per_core * hosts[i].summary->cores);

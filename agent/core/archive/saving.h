@@ -6,7 +6,7 @@
  *
  * Both the baseline and the actual power come from the hosts' power curves, so that the error of a
  * curve largely cancels out. The saving therefore includes the extra power of the hosts that took
- * over the load. A host without a curve counts with its last reading, when it was already empty. */
+ * over the load. planner/core/energy.h supplies a curve for a host that has none. */
 #ifndef SKEIN_AGENT_CORE_ARCHIVE_SAVING_H
 #define SKEIN_AGENT_CORE_ARCHIVE_SAVING_H
 
@@ -15,7 +15,7 @@
 #define SAVING_BASELINE "no host in standby, and each VM where it ran before power saving"
 
 enum saving_source {
-    SAVING_UNKNOWN,   /* the host has neither a power sensor nor a curve, and is not counted */
+    SAVING_ASSUMED,   /* the host has neither a power sensor nor a curve */
     SAVING_ESTIMATED, /* it has only one of the two */
     SAVING_MEASURED,  /* it has a power sensor, and a curve from its readings */
 };

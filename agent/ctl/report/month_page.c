@@ -251,7 +251,8 @@ static void put_saved(FILE *to, const json_t *doc)
         fputs("</tr>\n", to);
     }
     fputs("</tbody>\n</table></div>\n<p><small>The baseline is no host in standby, and each VM "
-          "where it ran before power saving. Hosts of unknown power are left out.</small></p>\n",
+          "where it ran before power saving. A host without power readings counts with an assumed "
+          "idle power.</small></p>\n",
           to);
 }
 

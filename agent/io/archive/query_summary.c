@@ -157,6 +157,8 @@ static const char *power_source(const struct summary *s)
         return NULL;
     if (s->cluster[ARCHIVE_SAVED_WATTS].sum == 0 && s->cluster[ARCHIVE_SAVED_WATTS].max == 0)
         return "unknown";
+    if (s->cluster[ARCHIVE_UNRATED].sum > 0)
+        return "assumed";
     return s->cluster[ARCHIVE_ESTIMATED].sum > 0 ? "estimated" : "measured";
 }
 

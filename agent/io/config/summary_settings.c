@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/settings.h"
+#include "planner/core/energy.h"
 #include "planner/worker/api/tzdata.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
@@ -10,7 +11,6 @@
 
 #define DAY_SECONDS 86400
 #define EVERY_DAY 0x7f
-#define PRICE_MAX 1e6
 #define STANDBY_WATTS_MAX 1000
 
 static bool parse_zone(const char *name, struct zone_rule *ret)
@@ -48,21 +48,17 @@ static bool parse_send(const char *text, struct summary_settings *s)
     return false;
 }
 
-/* Accepts "0.30", "0.30 EUR", "0.30 €/kWh" and "$0.12". */
 static bool parse_price(const char *text, struct summary_settings *s)
 {
-    const char *number = text + strcspn(text, DIGITS ".");
-    char *end = NULL;
-    s->price = strtod(number, &end);
-    _cleanup_(freep) char *currency = xasprintf("%.*s%s", (int)(number - text), text, end);
-    char *unit = strchr(currency, '/');
-    if (unit != NULL && strcasecmp(unit, "/kWh") == 0)
-        *unit = '\0';
-    text_trim(currency);
-    snprintf(s->currency, sizeof s->currency, "%s", currency);
-    return end != number && s->price <= PRICE_MAX && strlen(currency) < sizeof s->currency &&
-           strpbrk(currency, DIGITS "-,/ ") == NULL && !text_tidy(currency);
+    struct energy_price price;
+    if (!energy_parse_price(text, &price))
+        return false;
+    s->price = price.per_kwh;
+    snprintf(s->currency, sizeof s->currency, "%s", price.currency);
+    return true;
 }
+
+_Static_assert(ENERGY_STANDBY_WATTS == 5, "ENERGY_STANDBY_DEFAULT is the same number as text");
 
 static bool parse_standby_watts(const char *text, struct summary_settings *s)
 {
@@ -83,8 +79,7 @@ static const struct setting {
     {SUMMARY_NIGHT_KEY, SUMMARY_NIGHT_DEFAULT, parse_night,
      "two times and an optional time zone, such as \"20:00-07:00 Europe/Berlin\""},
     {SUMMARY_SEND_KEY, SUMMARY_SEND_DEFAULT, parse_send, "yes or no"},
-    {ENERGY_PRICE_KEY, "0", parse_price,
-     "the price of one kWh with a decimal point, such as \"0.30 EUR\""},
+    {ENERGY_PRICE_KEY, "0", parse_price, "the price of one kWh, such as \"0.30 EUR\""},
     {ENERGY_STANDBY_KEY, ENERGY_STANDBY_DEFAULT, parse_standby_watts, "0 to 1000 watts"},
 };
 

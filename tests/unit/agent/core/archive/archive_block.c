@@ -129,8 +129,9 @@ static void the_saving_includes_the_extra_power_of_the_other_hosts(void **state 
     _cleanup_(archive_sample_done) struct archive_sample sample = {
         .standby_watts = 5000, .has_all_reports = true, .origins = origins};
     archive_sample_add_hosts(&sample, hosts, ARRAY_SIZE(hosts));
-    /* The baseline is 120 W + 140 W, and the hosts use 200 W + 5 W. */
-    assert_int_equal(sample.saved_watts, 55000);
+    /* The baseline is 120 W + 140 W, and the hosts use 200 W + 5 W. hv3 has no readings, and
+     * saves the assumed 120 W, less 5 W. */
+    assert_int_equal(sample.saved_watts, 55000 + 115000);
     const struct buf *zones = &sample.shards[SHARD_ZONES];
     assert_int_equal(find_cell(zones, "dc", ARCHIVE_STANDBY).max, 2000);
     assert_int_equal(find_cell(zones, "dc/b", ARCHIVE_ESTIMATED).max, 1000);

@@ -340,7 +340,7 @@ static void invalid_input_is_refused(void **state _unused_)
     static const char *const queries[] = {"seconds=0",      "from=soon",        "vm=web1",
                                           "from=9&until=5", "host=hv1&zone=dc", "host=a b"};
     static const char *const settings[][3] = {
-        {ENERGY_PRICE_KEY, "0.30 €/kWh", "0,30 EUR"},
+        {ENERGY_PRICE_KEY, "0,30 €/kWh", "1,500 IDR"},
         {ENERGY_PRICE_KEY, "$0.12", "-1"},
         {ENERGY_STANDBY_KEY, "8 W", "nan"},
         {SUMMARY_SEND_KEY, "True", "daily"},
