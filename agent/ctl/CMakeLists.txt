@@ -4,7 +4,7 @@ list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
 add_library(skein_agent_ctl STATIC ${sources})
 target_link_libraries(skein_agent_ctl PUBLIC skein_proto skein_tls skein_agent_setup skein_planner_worker
                                              skein_planner_check skein_planner_trace skein_planner_core
-                                             skein_console skein_agent_survey PkgConfig::libmicrohttpd PkgConfig::libcurl PkgConfig::smartcols PkgConfig::libzstd skein_agent_inventory)
+                                             skein_console skein_agent_survey PkgConfig::libmicrohttpd PkgConfig::libcurl PkgConfig::smartcols PkgConfig::libzstd PkgConfig::yajl skein_agent_inventory)
 
 add_executable(skein main.c)
 target_link_libraries(skein PRIVATE skein_agent_ctl skein_version)

@@ -1,371 +1,366 @@
 #include "planner/trace/csv.h"
 
 #include <math.h>
-#include <stdio.h>
 
-#include "planner/core/model/model.h"
-#include "proto/base/quantity.h"
-#include "proto/canon.h"
+#include "planner/trace/csv_parts.h"
+#include "proto/json_read.h"
 
-#define STEP_MIN_MS 60000   /* finer samples are averaged; policies act on minutes */
-#define VALUES_MAX 50000000 /* samples times VMs */
-#define SAMPLES_MAX 200000
+#define STEP_MIN_SECONDS 60 /* finer samples are averaged; policies act on minutes */
 #define LOAD_MAX 1e6
-#define EPOCH_SECONDS_MAX 1e11 /* a larger number counts milliseconds */
 #define CORES_PER_VCPU_MAX 1.5 /* with QEMU's own threads, a VM uses more than its vCPUs */
+#define CONFLICTS_MAX 0.1      /* share of the readings; a clock change also repeats some times */
 
-struct row {
-    char **fields;
-    size_t n, cap;
-};
-
-struct reading {
-    msec at;
+/* A month of a large fleet has millions of these. */
+struct csv_reading {
+    uint32_t at; /* seconds since 1970 */
     int vm;
-    double load;
+    float load, memory_mib; /* the memory is NAN if unknown */
 };
 
-struct reader {
-    char *at, separator;
-    int line;
-    struct row header, row;
-    int time_column, vm_column, load_column; /* without a VM column, each column is a VM */
-    enum load_unit unit;
-    const json_t *vms;
-    json_t *vm_index, *unknown_vms; /* {name or UUID: index}, {name: true} */
-    struct reading *readings;
-    size_t n, cap;
+struct table {
+    struct csv_import *csv;
+    struct csv_columns columns;
+    struct csv_row row;
+    enum time_format time_format;
+    char *file_vm;   /* the file's name without its directory and extension */
+    char *last_time; /* the text of `at`, which many rows repeat */
+    uint32_t at;
+    bool has_memory;
 };
 
-static void reader_done(struct reader *r)
+static void table_done(struct table *t)
 {
-    free(r->header.fields);
-    free(r->row.fields);
-    free(r->readings);
-    json_decref(r->vm_index);
-    json_decref(r->unknown_vms);
+    csv_columns_done(&t->columns);
+    csv_row_done(&t->row);
+    free(t->file_vm);
+    free(t->last_time);
 }
 
-/* ---- fields ---- */
-
-/* Unquotes the next field in place. Returns the character that ended it. */
-static char read_field(struct reader *r)
+void csv_import_done(struct csv_import *csv)
 {
-    char *start = r->at += strspn(r->at, " "), *to = start;
-    bool is_quoted = false;
-    for (; *r->at != '\0' && *r->at != '\n' && (is_quoted || *r->at != r->separator); r->at++) {
-        if (*r->at != '"')
-            *to++ = *r->at;
-        else if (is_quoted && r->at[1] == '"')
-            *to++ = *r->at++;
-        else
-            is_quoted = !is_quoted;
-    }
-    char end = *r->at;
-    r->at += end != '\0';
-    while (to > start && (to[-1] == ' ' || to[-1] == '\r'))
-        to--;
-    *to = '\0';
-    ARRAY_RESERVE(r->row.fields, r->row.cap, r->row.n + 1);
-    r->row.fields[r->row.n++] = start;
-    return end;
+    free(csv->readings);
 }
 
-static char find_separator(const char *line, size_t len)
+static int refuse_value(const char *option, const char *value, const char *valid, struct err *err)
 {
-    if (memchr(line, '\t', len) != NULL)
-        return '\t';
-    return memchr(line, ';', len) != NULL ? ';' : ',';
+    return err_set(err, ERR_INVALID, "%s \"%.40s\" is not known; use %s", option, value, valid);
 }
 
-/* Skips empty lines, comments and Excel's "sep=" line. Returns false at the end. */
-static bool read_row(struct reader *r)
+int csv_check_options(const struct csv_options *o, struct err *err)
 {
-    while (*r->at != '\0') {
-        size_t len = strcspn(r->at, "\n");
-        r->line++;
-        if (strspn(r->at, " \t\r,;") == len || r->at[0] == '#' || starts_with(r->at, "sep=")) {
-            r->at += len + (r->at[len] != '\0');
-            continue;
-        }
-        if (r->separator == '\0')
-            r->separator = find_separator(r->at, len);
-        r->row.n = 0;
-        while (read_field(r) == r->separator)
-            continue;
-        return true;
-    }
+    if (o->load_unit != NULL && csv_find_load_unit(o->load_unit) == LOAD_UNKNOWN)
+        return refuse_value("--load-unit", o->load_unit, "cores or percent", err);
+    if (o->memory_unit != NULL && csv_find_memory_unit(o->memory_unit) == 0)
+        return refuse_value("--memory-unit", o->memory_unit, "bytes, KiB, MiB, GiB or percent",
+                            err);
+    if (o->time_format != NULL && csv_find_time_format(o->time_format) == TIME_DETECT)
+        return refuse_value("--time-format", o->time_format, "dmy, mdy, seconds or days", err);
+    if (o->time_zone != NULL && !o->zone_offset(o->time_zone, 0, &(int64_t){0}))
+        return refuse_value("--time-zone", o->time_zone, "a name such as Europe/Berlin", err);
+    return 0;
+}
+
+/* ---- one table ---- */
+
+static bool is_missing(const char *value)
+{
+    static const char *const words[] = {"",   "-",   "null", "none",     "nan",
+                                        "na", "n/a", "#n/a", "undefined"};
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+        if (strcasecmp(value, words[i]) == 0)
+            return true;
     return false;
 }
 
-static bool parse_time(const char *text, msec *ret)
+static int take_load_unit(struct csv_import *csv, enum load_unit unit, struct err *err)
 {
-    char *end;
-    double number = strtod(text, &end);
-    if (end == text || *end != '\0')
-        return quantity_parse_time(text, (struct time_rules){0}, ret, &(struct err){0}) == 0;
-    if (!(number >= 0 && number < EPOCH_SECONDS_MAX * 1000))
-        return false;
-    *ret = llround(number < EPOCH_SECONDS_MAX ? number * 1000 : number);
-    return true;
-}
-
-/* ---- columns ---- */
-
-/* Returns the first free column whose title contains one of the words, in their order, or -1. */
-static int find_column(const struct reader *r, const char *const *words)
-{
-    for (; *words != NULL; words++)
-        for (int i = 0; i < (int)r->header.n; i++)
-            if (i != r->time_column && i != r->vm_column &&
-                strcasestr(r->header.fields[i], *words) != NULL)
-                return i;
-    return -1;
-}
-
-#define FIND_COLUMN(r, ...) find_column(r, (const char *const[]){__VA_ARGS__, NULL})
-
-static int take_header(struct reader *r, struct err *err)
-{
-    r->header = r->row;
-    r->row = (struct row){0};
-    r->time_column = r->vm_column = -1;
-    for (size_t i = 1; i < r->header.n; i++)
-        if (json_object_get(r->vm_index, r->header.fields[i]) != NULL) {
-            r->time_column = 0;
-            return 0;
-        }
-    int time_column = FIND_COLUMN(r, "time", "date");
-    r->time_column = MAX(time_column, 0);
-    r->vm_column = FIND_COLUMN(r, "vm", "domain", "guest", "uuid", "name", "instance");
-    r->load_column =
-        FIND_COLUMN(r, "load", "usage", "used", "util", "percent", "cpu", "cores", "value");
-    if (r->header.n == 3 && r->time_column == 0 && (r->vm_column < 0 || r->load_column < 0)) {
-        r->vm_column = 1;
-        r->load_column = 2;
-    }
-    if (r->vm_column < 0 || r->load_column < 0)
-        return err_set(err, ERR_INVALID,
-                       "expected the columns time, vm and load, or a time and one column for each "
-                       "VM of the snapshot");
-    const char *title = r->header.fields[r->load_column];
-    if (strcasestr(title, "hz") != NULL)
-        return err_set(err, ERR_INVALID,
-                       "the load is a frequency; export it in percent or in cores");
-    if (strchr(title, '%') != NULL || strcasestr(title, "percent") != NULL ||
-        strcasestr(title, "pct") != NULL)
-        r->unit = LOAD_PERCENT;
-    else if (strcasestr(title, "cores") != NULL)
-        r->unit = LOAD_CORES;
-    return 0;
-}
-
-/* ---- rows ---- */
-
-static int add_reading(struct reader *r, msec at, const char *vm, char *load, struct err *err)
-{
-    static const char *const missing[] = {"",    "-",  "null", "NULL",      "NaN",
-                                          "nan", "NA", "N/A",  "undefined", NULL};
-    const json_t *index = json_object_get(r->vm_index, vm);
-    if (index == NULL)
-        json_object_set_new(r->unknown_vms, vm, json_true());
-    if (index == NULL || texts_contain(missing, load))
+    if (unit == LOAD_UNKNOWN || csv->options->load_unit != NULL)
         return 0;
-    char *comma = strchr(load, ','), *end;
-    if (comma != NULL)
-        *comma = '.';
-    double value = strtod(load, &end);
-    if (end == load || end[strspn(end, " %")] != '\0' || !(value >= 0 && value <= LOAD_MAX))
-        return err_set(err, ERR_INVALID, "the load of %.64s is not a number such as 1.5 or 40%%",
-                       vm);
-    if (strchr(end, '%') != NULL)
-        r->unit = LOAD_PERCENT;
-    ARRAY_APPEND(r->readings, r->n, r->cap,
-                 (struct reading){at, (int)json_integer_value(index), value});
-    return 0;
-}
-
-static int take_row(struct reader *r, struct err *err)
-{
-    char **fields = r->row.fields;
-    size_t expected = r->header.n > 0 ? r->header.n : 3;
-    msec at;
-    while (r->row.n > expected && fields[r->row.n - 1][0] == '\0')
-        r->row.n--;
-    if (r->row.n != expected)
-        return err_set(err, ERR_INVALID, "expected %zu fields, but found %zu", expected, r->row.n);
-    if (!parse_time(fields[r->time_column], &at))
+    if (csv->load_unit != LOAD_UNKNOWN && csv->load_unit != (int)unit)
         return err_set(
             err, ERR_INVALID,
-            "cannot read the time; use a form such as 2026-11-24 23:05:00, or seconds since 1970");
-    if (r->vm_column >= 0)
-        return add_reading(r, at, fields[r->vm_column], fields[r->load_column], err);
-    for (size_t i = 1; i < expected; i++)
-        if (add_reading(r, at, r->header.fields[i], fields[i], err) < 0)
-            return -(int)err->code;
+            "the load is given both in cores and in percent; choose one with --load-unit");
+    csv->load_unit = (int)unit;
     return 0;
 }
 
-static int read_rows(struct reader *r, const char *name, struct err *err)
+/* A fraction of a MiB is unusual, so "2,048" may well be a whole number. */
+static bool may_group_thousands(const char *text, double unit)
 {
-    for (bool is_first = true; read_row(r); is_first = false) {
-        bool is_header = is_first && strspn(r->row.fields[0], DIGITS) == 0;
-        if ((is_header ? take_header(r, err) : take_row(r, err)) < 0)
-            return err_wrap(err, "%s:%d", name, r->line);
+    size_t digits = strspn(text, DIGITS);
+    bool has_one_group =
+        digits <= 3 && text[digits] == ',' && strspn(text + digits + 1, DIGITS ".,") == 3;
+    return has_one_group && text[0] != '0' && unit > 0 && unit <= 1;
+}
+
+static int read_memory(struct table *t, struct csv_reading *reading, struct err *err)
+{
+    const char *text = csv_field(&t->row, t->columns.memory), *suffix;
+    double value;
+    if (is_missing(text))
+        return 0;
+    bool is_number = csv_parse_number(text, &value, &suffix);
+    if (!is_number || (*suffix != '\0' && csv_find_memory_unit(suffix) == 0))
+        return err_set(
+            err, ERR_INVALID,
+            "the memory \"%.40s\" is not a number; to ignore it, add --memory-column none", text);
+    double unit = *suffix != '\0' ? csv_find_memory_unit(suffix) : t->columns.memory_unit;
+    if (unit == 0)
+        return 0; /* describe_table() reports this */
+    if (may_group_thousands(text, unit))
+        return err_set(
+            err, ERR_INVALID,
+            "the comma in the memory \"%.40s\" is ambiguous; export plain numbers, or add "
+            "--memory-column none",
+            text);
+    if (unit == CSV_PERCENT)
+        unit =
+            json_number_value(json_at(import_get_vm(t->csv->import, reading->vm), "memory_mib")) /
+            100;
+    reading->memory_mib = (float)fmin(value * unit, IMPORT_VALUE_MAX);
+    t->has_memory = true;
+    return 0;
+}
+
+static int add_reading(struct table *t, int vm, const char *name, const char *load, struct err *err)
+{
+    struct csv_import *csv = t->csv;
+    const char *suffix;
+    double value;
+    if (is_missing(load))
+        return 0;
+    if (vm == IMPORT_AMBIGUOUS_VM)
+        return err_set(
+            err, ERR_INVALID,
+            "several VMs are named %.64s; write HOST/NAME, or choose a --vm-column with UUIDs",
+            name);
+    if (vm == IMPORT_UNKNOWN_VM) {
+        import_add_unmatched(csv->import, name);
+        return 0;
     }
-    if (r->n == 0)
+    bool is_number = csv_parse_number(load, &value, &suffix) && value <= LOAD_MAX;
+    if (!is_number || (*suffix != '\0' && csv_find_load_unit(suffix) == LOAD_UNKNOWN))
         return err_set(err, ERR_INVALID,
-                       "%s has no load for any VM of the snapshot; the names or UUIDs must match",
-                       name);
+                       "the load of %.64s is not a number such as 1.5 or 40%%: \"%.40s\"", name,
+                       load);
+    struct csv_reading reading = {t->at, vm, (float)value, NAN};
+    if (*suffix != '\0' && take_load_unit(csv, csv_find_load_unit(suffix), err) < 0)
+        return -(int)err->code;
+    if (read_memory(t, &reading, err) < 0)
+        return -(int)err->code;
+    ARRAY_APPEND(csv->readings, csv->n, csv->cap, reading);
     return 0;
 }
 
-/* ---- the trace ---- */
-
-static double vcpus_of(const struct reader *r, int vm)
+static int read_time(struct table *t, struct err *err)
 {
-    return fmax(json_number_value(json_at(json_array_get(r->vms, (size_t)vm), "vcpus")), 1);
+    const char *text = csv_field(&t->row, t->columns.time);
+    _cleanup_(freep) char *joined = NULL;
+    if (t->columns.date != CSV_NONE)
+        text = joined = xasprintf("%s %s", csv_field(&t->row, t->columns.date), text);
+    if (text_is(text, t->last_time))
+        return 0;
+    replace_copy(&t->last_time, text);
+    return csv_parse_time(text, t->time_format, t->csv->options, &t->at, err);
 }
 
-static enum load_unit guess_unit(const struct reader *r, json_t *warnings)
+static int take_row(struct table *t, struct err *err)
 {
-    bool is_percent = false;
-    for (size_t i = 0; i < r->n && !is_percent; i++)
-        is_percent = r->readings[i].load > CORES_PER_VCPU_MAX * vcpus_of(r, r->readings[i].vm);
-    json_array_append_new(
-        warnings,
-        json_sprintf("the load has no unit, and is read as %s; to change that, use --load-unit",
-                     is_percent ? "a percentage of each VM's vCPUs" : "cores"));
-    return is_percent ? LOAD_PERCENT : LOAD_CORES;
+    const struct csv_columns *c = &t->columns;
+    struct csv_row *row = &t->row;
+    while (row->n > c->header.n && row->fields[row->n - 1][0] == '\0')
+        row->n--;
+    if (row->n != c->header.n)
+        return err_set(err, ERR_INVALID, "expected %d fields, but found %d", c->header.n, row->n);
+    if (text_is(row->fields[c->time], c->header.fields[c->time]))
+        return 0; /* joined files repeat the header */
+    if (read_time(t, err) < 0)
+        return -(int)err->code;
+    if (c->vms == NULL) {
+        const char *name = c->vm != CSV_NONE ? row->fields[c->vm] : t->file_vm;
+        return add_reading(t, csv_find_vm(t->csv->import, name), name, row->fields[c->load], err);
+    }
+    for (int i = 0; i < row->n; i++) {
+        bool is_time = i == c->time || i == c->date;
+        if (!is_time && add_reading(t, c->vms[i], c->header.fields[i], row->fields[i], err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+static int take_units_of_titles(struct table *t, struct err *err)
+{
+    const struct csv_columns *c = &t->columns;
+    for (int i = 0; c->vms != NULL && i < c->header.n; i++) {
+        const char *title = c->header.fields[i], *unit = strpbrk(title, "([%");
+        bool is_more_than_name = c->vms[i] >= 0 && import_find_vm(t->csv->import, title, NULL) < 0;
+        if (is_more_than_name &&
+            take_load_unit(t->csv, csv_find_load_unit(or_empty(unit)), err) < 0)
+            return -(int)err->code;
+    }
+    return take_load_unit(t->csv, c->load_unit, err);
+}
+
+static void describe_table(const struct table *t)
+{
+    const struct csv_columns *c = &t->columns;
+    const char *zone = t->csv->options->time_zone;
+    _cleanup_(buf_done) struct buf text = {0};
+    buf_addf(&text, "time from \"%.60s\" (%s", c->header.fields[c->time],
+             csv_describe_time_format(t->time_format));
+    if (t->time_format != TIME_SECONDS)
+        buf_addf(&text, ", by default in %s", zone != NULL ? zone : "UTC");
+    if (c->vms != NULL)
+        buf_adds(&text, "), CPU load from one column for each VM");
+    else if (c->vm != CSV_NONE)
+        buf_addf(&text, "), VM from \"%.60s\"", c->header.fields[c->vm]);
+    else
+        buf_adds(&text, "), VM from the file name");
+    if (c->load != CSV_NONE)
+        buf_addf(&text, ", CPU load from \"%.60s\"", c->header.fields[c->load]);
+    if (t->has_memory)
+        buf_addf(&text, ", memory from \"%.60s\"", c->header.fields[c->memory]);
+    else if (c->memory != CSV_NONE && c->memory_unit == 0)
+        buf_addf(&text, "; to replay \"%.60s\" too, add --memory-unit",
+                 c->header.fields[c->memory]);
+    import_add_note(t->csv->import, "Columns: %s.", text.data);
+}
+
+static int read_table(struct table *t, struct csv_cursor *cursor, struct err *err)
+{
+    struct csv_columns *c = &t->columns;
+    size_t n_before = t->csv->n;
+    if (csv_read_columns(t->csv, cursor, c, err) < 0 || take_units_of_titles(t, err) < 0)
+        return -(int)err->code;
+    t->time_format = csv_find_time_format(t->csv->options->time_format);
+    if (t->time_format == TIME_DETECT)
+        t->time_format = csv_detect_time_format(*cursor, c->date != CSV_NONE ? c->date : c->time);
+    while (csv_read_row(cursor, &t->row))
+        if (take_row(t, err) < 0)
+            return -(int)err->code;
+    if (t->csv->n > n_before)
+        describe_table(t);
+    return 0;
+}
+
+int csv_add_table(struct csv_import *csv, const char *path, const char *text, struct err *err)
+{
+    const char *slash = strrchr(path, '/');
+    struct csv_cursor cursor = {.at = text};
+    _cleanup_(table_done) struct table t = {.csv = csv,
+                                            .file_vm = xstrdup(slash != NULL ? slash + 1 : path)};
+    char *extension = strrchr(t.file_vm, '.');
+    if (extension != NULL)
+        *extension = '\0';
+    return read_table(&t, &cursor, err) < 0 ? err_wrap(err, "%s:%d", path, cursor.line) : 0;
+}
+
+/* ---- all readings ---- */
+
+static double vcpus_of(const struct csv_import *csv, int vm)
+{
+    return fmax(json_number_value(json_object_get(import_get_vm(csv->import, vm), "vcpus")), 1);
+}
+
+static int settle_load_unit(struct csv_import *csv, struct err *err)
+{
+    size_t n_above_vcpus = 0;
+    if (csv->options->load_unit != NULL)
+        csv->load_unit = (int)csv_find_load_unit(csv->options->load_unit);
+    if (csv->load_unit != LOAD_UNKNOWN)
+        return 0;
+    for (const struct csv_reading *x = csv->readings; x < csv->readings + csv->n; x++)
+        n_above_vcpus += x->load > CORES_PER_VCPU_MAX * vcpus_of(csv, x->vm);
+    /* A few such values can be glitches, or come from a VM that has been made smaller. */
+    if ((double)n_above_vcpus <= CONFLICTS_MAX * (double)csv->n)
+        return err_set(
+            err, ERR_INVALID,
+            "the load has no unit, and could be cores or a percentage of each VM's vCPUs; "
+            "add --load-unit cores or --load-unit percent");
+    csv->load_unit = LOAD_PERCENT;
+    return 0;
 }
 
 static int compare_times(const void *a, const void *b)
 {
-    const msec *x = a, *y = b;
+    const uint32_t *x = a, *y = b;
     return (*x > *y) - (*x < *y);
 }
 
 static int compare_readings(const void *a, const void *b)
 {
-    const struct reading *x = a, *y = b;
+    const struct csv_reading *x = a, *y = b;
     return x->vm != y->vm ? x->vm - y->vm : compare_times(&x->at, &y->at);
 }
 
-/* Returns the median time between two readings of a VM. The readings must be sorted. */
-static msec find_step(const struct reader *r)
+/* Such rows usually belong to different metrics, whose mean would be meaningless. */
+static int refuse_conflicts(const struct csv_import *csv, struct err *err)
 {
-    _cleanup_(freep) msec *gaps = xcalloc(r->n, sizeof *gaps);
     size_t n = 0;
-    for (const struct reading *x = r->readings + 1; x < r->readings + r->n; x++)
-        if (x->vm == x[-1].vm && x->at > x[-1].at)
-            gaps[n++] = x->at - x[-1].at;
-    qsort(gaps, n, sizeof *gaps, compare_times);
-    return MAX(gaps[n > 0 ? (n - 1) / 2 : 0], (msec)STEP_MIN_MS);
-}
-
-/* Fills in a VM's loads from its readings, which begin at *next. Returns false if it has none. */
-static bool fill_vm(const struct reader *r, struct trace *t, int vm, size_t *next)
-{
-    const json_t *doc = json_array_get(r->vms, (size_t)vm);
-    double factor = r->unit == LOAD_PERCENT ? 10 * vcpus_of(r, vm) : 1000;
-    bool has_readings = *next < r->n && r->readings[*next].vm == vm;
-    milli load =
-        has_readings ? llround(r->readings[*next].load * factor) : milli_at(doc, "cpu_used_cores");
-    for (int s = 0; s < t->n_samples; s++) {
-        double sum = 0;
-        int n = 0;
-        for (; *next < r->n && r->readings[*next].vm == vm &&
-               r->readings[*next].at + t->last / 2 < t->at[s] + t->last;
-             n++)
-            sum += r->readings[(*next)++].load;
-        if (n > 0)
-            load = llround(sum / n * factor);
-        t->used[(size_t)s * (size_t)t->n_vms + (size_t)vm] =
-            json_path_equals(doc, "state", "running") ? load : QUANTITY_UNKNOWN;
+    for (const struct csv_reading *x = csv->readings + 1; x < csv->readings + csv->n; x++) {
+        n += compare_readings(x, x - 1) == 0 && x->load != x[-1].load;
+        if ((double)n > CONFLICTS_MAX * (double)csv->n)
+            return err_set(
+                err, ERR_INVALID,
+                "%.64s has different loads for the same time, such as %s; export only the "
+                "CPU load, or choose another --time-column or --vm-column",
+                text_of(import_get_vm(csv->import, x->vm), "name"), TIME_TEXT((msec)x->at * 1000));
     }
-    return has_readings;
-}
-
-static int fill_trace(struct reader *r, struct trace *t, json_t *warnings, struct err *err)
-{
-    msec first = INT64_MAX, last = 0;
-    for (size_t i = 0; i < r->n; i++) {
-        first = MIN(first, r->readings[i].at);
-        last = MAX(last, r->readings[i].at);
-    }
-    qsort(r->readings, r->n, sizeof *r->readings, compare_readings);
-    t->last = find_step(r);
-    int64_t n_samples = (last - first + t->last / 2) / t->last + 1;
-    if (n_samples > SAMPLES_MAX || n_samples * t->n_vms > VALUES_MAX)
-        return err_set(err, ERR_LIMIT,
-                       "the times from %s to %s make too many samples; export a shorter period or "
-                       "a longer interval",
-                       TIME_TEXT(first), TIME_TEXT(last));
-    t->n_samples = (int)n_samples;
-    t->at = xcalloc((size_t)n_samples, sizeof *t->at);
-    t->used = xcalloc((size_t)n_samples * (size_t)t->n_vms, sizeof *t->used);
-    for (int s = 0; s < t->n_samples; s++)
-        t->at[s] = first + s * t->last;
-    size_t next = 0;
-    int n_constant = 0;
-    for (int v = 0; v < t->n_vms; v++)
-        n_constant += !fill_vm(r, t, v, &next);
-    if (n_constant > 0)
-        json_array_append_new(
-            warnings, json_sprintf("%d of the snapshot's VMs have no row, and keep a constant load",
-                                   n_constant));
-    if (json_object_size(r->unknown_vms) > 0)
-        json_array_append_new(
-            warnings,
-            json_sprintf("the snapshot lacks %zu of the table's VMs, such as %s; they are left out",
-                         json_object_size(r->unknown_vms),
-                         json_object_iter_key(json_object_iter(r->unknown_vms))));
     return 0;
 }
 
-/* The snapshot is usually newer than the table, so its cooldowns and holds would never end. */
-static void forget_recent_events(json_t *snapshot)
+/* Returns the median time between two readings of a VM. The readings must be sorted. */
+static int64_t find_step(const struct csv_import *csv)
 {
-    json_object_del(snapshot, "history");
-    json_object_del(snapshot, "decision_state");
-    JSON_EACH (host, json_object_get(snapshot, "hosts"))
-        json_object_del(json_object_get(host, "power"), "woken_at");
-    JSON_EACH (vm, json_object_get(snapshot, "vms")) {
-        json_object_del(vm, "last_move");
-        json_object_del(vm, "moves_24h");
-        json_object_del(vm, "hold_until");
+    _cleanup_(freep) uint32_t *gaps = xcalloc(csv->n, sizeof *gaps);
+    size_t n = 0;
+    for (const struct csv_reading *x = csv->readings + 1; x < csv->readings + csv->n; x++)
+        if (x->vm == x[-1].vm && x->at > x[-1].at)
+            gaps[n++] = x->at - x[-1].at;
+    qsort(gaps, n, sizeof *gaps, compare_times);
+    return MAX((int64_t)gaps[n > 0 ? (n - 1) / 2 : 0], STEP_MIN_SECONDS);
+}
+
+static int find_sample(int64_t at, int64_t first, int64_t step)
+{
+    return (int)((at - first + step / 2) / step);
+}
+
+static void add_means(const struct csv_import *csv, int64_t first, int64_t step)
+{
+    for (const struct csv_reading *x = csv->readings, *end = x + csv->n; x < end;) {
+        int vm = x->vm, sample = find_sample(x->at, first, step), n = 0;
+        double sum = 0;
+        for (; x < end && x->vm == vm && find_sample(x->at, first, step) == sample; x++, n++) {
+            sum += x->load;
+            if (!isnan(x->memory_mib))
+                import_set_memory(csv->import, sample, vm, x->memory_mib);
+        }
+        double factor = csv->load_unit == LOAD_PERCENT ? vcpus_of(csv, vm) / 100 : 1;
+        import_add_load(csv->import, sample, vm, sum / n * factor);
     }
 }
 
-int trace_from_csv(const struct load_table *table, const char *snapshot, size_t len,
-                   json_t *warnings, struct trace **ret, struct err *err)
+int csv_finish(struct csv_import *csv, struct err *err)
 {
-    _cleanup_(model_freep) struct model *validated = NULL;
-    _cleanup_(trace_freep) struct trace *t = xcalloc(1, sizeof *t);
-    if (model_parse(snapshot, len, &validated, err) < 0 ||
-        canon_parse(snapshot, len, "snapshot", &t->base, err) < 0)
-        return -(int)err->code;
-    forget_recent_events(t->base);
-    _cleanup_(reader_done) struct reader r = {.at = table->text,
-                                              .vm_column = 1,
-                                              .load_column = 2,
-                                              .vms = json_object_get(t->base, "vms"),
-                                              .vm_index = json_object(),
-                                              .unknown_vms = json_object()};
-    t->n_hosts = (int)json_array_size(json_object_get(t->base, "hosts"));
-    t->n_vms = (int)json_array_size(r.vms);
-    JSON_EACH_AT (i, vm, r.vms) {
-        json_object_set_new(r.vm_index, text_at(vm, "name"), json_integer((json_int_t)i));
-        json_object_set_new(r.vm_index, text_at(vm, "uuid"), json_integer((json_int_t)i));
+    int64_t first = INT64_MAX, last = 0;
+    if (csv->n == 0)
+        return 0; /* import_finish() explains this */
+    for (size_t i = 0; i < csv->n; i++) {
+        first = MIN(first, (int64_t)csv->readings[i].at);
+        last = MAX(last, (int64_t)csv->readings[i].at);
     }
-    if (read_rows(&r, table->name, err) < 0)
+    if (last > first && last - first < STEP_MIN_SECONDS)
+        return err_set(err, ERR_INVALID,
+                       "all times lie within one minute; check --time-column and --time-format");
+    qsort(csv->readings, csv->n, sizeof *csv->readings, compare_readings);
+    int64_t step = find_step(csv);
+    if (refuse_conflicts(csv, err) < 0 || settle_load_unit(csv, err) < 0 ||
+        import_set_period(csv->import, first * 1000, step * 1000,
+                          find_sample(last, first, step) + 1, err) < 0)
         return -(int)err->code;
-    if (table->unit != LOAD_UNKNOWN)
-        r.unit = table->unit;
-    if (r.unit == LOAD_UNKNOWN)
-        r.unit = guess_unit(&r, warnings);
-    if (fill_trace(&r, t, warnings, err) < 0)
-        return err_wrap(err, "%s", table->name);
-    *ret = TAKE_PTR(t);
+    import_add_note(csv->import, "The CPU load is read as %s.",
+                    csv->load_unit == LOAD_PERCENT ? "a percentage of each VM's vCPUs" : "cores");
+    add_means(csv, first, step);
     return 0;
 }

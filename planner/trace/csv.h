@@ -1,26 +1,35 @@
-/* csv.h - a trace from a table of CPU loads, as spreadsheets and monitoring tools export it. Pure.
+/* csv.h - imports tables of VM load, as spreadsheets and monitoring tools export them. Pure.
  *
- * The table has the columns time, VM and load, or else a time and one column for each VM. Rows may
- * come in any order. A VM keeps its load until its next row. */
+ * A table has the columns time, VM and load, or a time and one column for each VM, or a time and
+ * the load of the VM after which its file is named. Rows and columns may come in any order. */
 #ifndef SKEIN_PLANNER_TRACE_CSV_H
 #define SKEIN_PLANNER_TRACE_CSV_H
 
-#include "planner/trace/trace.h"
+#include "planner/trace/import.h"
 
-enum load_unit {
-    LOAD_UNKNOWN, /* follows from the header or the values */
-    LOAD_CORES,
-    LOAD_PERCENT, /* of the VM's vCPUs */
+/* Each text is the value of the option with that name, or NULL to detect it. */
+struct csv_options {
+    const char *time_column, *vm_column, *load_column, *memory_column;
+    const char *time_format, *time_zone, *load_unit, *memory_unit;
+    bool (*zone_offset)(const char *zone, int64_t at, int64_t *ret); /* see struct time_rules */
 };
 
-struct load_table {
-    char *text;       /* NUL-terminated; is modified */
-    const char *name; /* for messages */
-    enum load_unit unit;
+int csv_check_options(const struct csv_options *options, struct err *err);
+
+struct csv_reading;
+
+/* Begins as {.import = ..., .options = ...}. */
+struct csv_import {
+    struct import *import;
+    const struct csv_options *options;
+    struct csv_reading *readings;
+    size_t n, cap;
+    int load_unit; /* private: that of the readings so far */
 };
 
-/* The snapshot provides the hosts and VMs. Assumptions and omissions are appended to warnings. */
-int trace_from_csv(const struct load_table *table, const char *snapshot, size_t len,
-                   json_t *warnings, struct trace **ret, struct err *err);
+void csv_import_done(struct csv_import *csv);
+int csv_add_table(struct csv_import *csv, const char *path, const char *text, struct err *err);
+/* Passes the readings of all tables to the import. */
+int csv_finish(struct csv_import *csv, struct err *err);
 
 #endif

@@ -4,10 +4,10 @@
 
 #include <math.h>
 
+#include "planner/core/energy.h"
 #include "proto/json_read.h"
 
 #define HEAT_USUAL_INLET_CELSIUS 25.0
-#define HEAT_IDLE_SHARE 0.4
 
 /* `host` is from the trace's first snapshot, which decides for all samples. */
 static inline bool heat_follows_watts(const json_t *host)
@@ -27,7 +27,7 @@ static inline double heat_relative_power(double used_cores, double cores)
 {
     if (used_cores < 0 || cores <= 0)
         return NAN;
-    return HEAT_IDLE_SHARE + (1 - HEAT_IDLE_SHARE) * fmin(used_cores / cores, 1);
+    return ENERGY_IDLE_SHARE + (1 - ENERGY_IDLE_SHARE) * fmin(used_cores / cores, 1);
 }
 
 #endif

@@ -26,6 +26,7 @@ struct measured {
     /* [metric][sample][host or VM]; NAN is unknown. Weeks of samples make memory matter, so these
      * are floats, and a row without any known value is NULL. */
     float **rows[ARRAY_SIZE(metrics)];
+    int *n_vms; /* [sample] the length of its rows, which grows as VMs appear */
     int n_samples;
 };
 
@@ -68,7 +69,8 @@ void measured_add_sample(struct trace *t, const struct model *m)
     }
     if (t->measured == NULL)
         t->measured = xcalloc(1, sizeof *t->measured);
-    int sample = t->measured->n_samples++;
+    int sample = t->measured->n_samples;
+    ARRAY_PUSH(t->measured->n_vms, t->measured->n_samples, t->n_vms);
     for (size_t k = 0; k < ARRAY_SIZE(metrics); k++) {
         float **rows = xrealloc(t->measured->rows[k], (size_t)sample + 1, sizeof *rows);
         t->measured->rows[k] = rows;
@@ -88,6 +90,8 @@ void measured_free(struct measured *measured)
             free(measured->rows[k][s]);
         free(measured->rows[k]);
     }
+    if (measured != NULL)
+        free(measured->n_vms);
     free(measured);
 }
 
@@ -119,16 +123,13 @@ void measured_apply(struct replay *r)
     for (size_t k = 0; k < ARRAY_SIZE(metrics); k++) {
         const float *row = t->measured->rows[k][r->sample];
         bool is_of_vms = metrics[k].is_of_vms;
-        for (int i = 0; row != NULL && i < (is_of_vms ? t->n_vms : t->n_hosts); i++)
+        int n = is_of_vms ? t->measured->n_vms[r->sample] : t->n_hosts;
+        for (int i = 0; row != NULL && i < n; i++)
             write_value(is_of_vms ? r->vms[i].doc : r->hosts[i].doc, &metrics[k], row[i]);
     }
     /* The replay's own models depend on these two. */
     for (struct fleet_host *h = r->hosts; h < r->hosts + t->n_hosts; h++)
         h->inlet = number_or(h->doc, "temperature.inlet_celsius", h->inlet);
-    for (struct fleet_vm *vm = r->vms; vm < r->vms + t->n_vms; vm++) {
-        double used_mib = number_or(vm->doc, "memory_used_mib", vm->used_mib);
-        if (vm->host >= 0)
-            r->hosts[vm->host].used_mib += used_mib - vm->used_mib;
-        vm->used_mib = used_mib;
-    }
+    for (struct fleet_vm *vm = r->vms; vm < r->vms + t->n_vms; vm++)
+        fleet_set_vm_memory(r, vm, number_or(vm->doc, "memory_used_mib", vm->used_mib));
 }

@@ -1,30 +1,17 @@
 #include <math.h>
 #include <string.h>
 
+#include "planner/core/constraints/lower.h"
 #include "planner/core/model/model.h"
 #include "planner/trace/heat.h"
 #include "planner/trace/measured.h"
 #include "planner/trace/trace.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 /* Temperature lags behind power, so smaller changes of their ratio say nothing about the fans. */
 #define COOLING_TOLERANCE 0.2
-
-void trace_free(struct trace *t)
-{
-    if (t == NULL)
-        return;
-    json_decref(t->base);
-    json_decref(t->external);
-    measured_free(t->measured);
-    free(t->at);
-    free(t->used);
-    free(t->warming);
-    free(t->ordered);
-    free(t->first_celsius_per_watt);
-    free(t);
-}
 
 static const char *vm_key(const json_t *vm)
 {
@@ -47,19 +34,65 @@ static int begin(struct trace **ret, const char *text, size_t len, const char *w
     return 0;
 }
 
-/* The sample's VMs by the first snapshot's order; those that are gone ask for nothing. */
-static int take_sample(struct trace *t, const struct model *m)
+static void widen_samples(struct trace *t, int n_vms)
 {
-    milli *used = t->used + (size_t)(t->n_samples - 1) * (size_t)t->n_vms;
-    int found = 0;
-    for (int v = 0; v < t->n_vms; v++) {
-        int at =
-            model_find_vm(m, vm_key(json_array_get(json_object_get(t->base, "vms"), (size_t)v)));
-        bool runs = at != MODEL_NONE && m->vms[at].state == VM_RUNNING;
-        used[v] = runs ? m->vms[at].cpu_used_cores : QUANTITY_UNKNOWN;
-        found += at != MODEL_NONE;
+    milli *used = xcalloc((size_t)t->n_samples * (size_t)n_vms + 1, sizeof *used), *to = used;
+    for (int s = 0; s < t->n_samples; s++)
+        for (int v = 0; v < n_vms; v++)
+            *to++ = v < t->n_vms ? t->used[trace_cell(t, s, v)] : QUANTITY_UNKNOWN;
+    free(t->used);
+    t->used = used;
+    t->n_vms = n_vms;
+}
+
+/* Adds the snapshot's new VMs to the first snapshot, as stopped. Returns their number. */
+static int add_new_vms(struct trace *t, const struct model *m, const char *text, size_t len)
+{
+    _cleanup_(freep) bool *is_known = xcalloc((size_t)m->n_vms + 1, sizeof *is_known);
+    json_t *vms = json_put_array(t->base, "vms");
+    int n_before = t->n_vms;
+    JSON_EACH (vm, vms) {
+        int at = model_find_vm(m, vm_key(vm));
+        if (at != MODEL_NONE)
+            is_known[at] = true;
     }
-    return m->n_vms - found;
+    if (!ARRAY_CONTAINS(is_known, m->n_vms, false))
+        return 0;
+    _cleanup_json_ json_t *snapshot = json_loadb(text, len, 0, NULL);
+    JSON_EACH (vm, json_at(snapshot, "vms")) {
+        int at = model_find_vm(m, vm_key(vm));
+        if (at == MODEL_NONE || is_known[at])
+            continue;
+        json_put_string(vm, "state", "stopped");
+        if (json_find_object_by_string(json_at(t->base, "hosts"), "name", text_at(vm, "host")) ==
+            NULL)
+            json_object_del(vm, "host");
+        json_array_append(vms, vm);
+    }
+    widen_samples(t, (int)json_array_size(vms));
+    return t->n_vms - n_before;
+}
+
+static void take_sample(struct trace *t, const struct model *m)
+{
+    int sample = t->n_samples - 1;
+    JSON_EACH_AT (v, doc, json_at(t->base, "vms")) {
+        milli *used = &t->used[trace_cell(t, sample, (int)v)];
+        int at = model_find_vm(m, vm_key(doc));
+        enum vm_state state = VM_STOPPED;
+        if (at != MODEL_NONE)
+            state = m->vms[at].state;
+        else if (text_at(doc, "host") != NULL &&
+                 model_find_host(m, text_of(doc, "host")) == MODEL_NONE)
+            state = VM_UNKNOWN; /* its host has not answered this survey */
+        bool was_active = sample > 0 && used[-t->n_vms] != QUANTITY_UNKNOWN;
+        if (state == VM_RUNNING)
+            *used = known_or_zero(m->vms[at].cpu_used_cores);
+        else if (state == VM_PAUSED || (state == VM_UNKNOWN && was_active))
+            *used = 0; /* it keeps its memory */
+        else
+            *used = QUANTITY_UNKNOWN;
+    }
 }
 
 static double celsius_per_watt(const struct model_host *h, const json_t *first)
@@ -130,7 +163,7 @@ static void take_external(struct trace *t, const struct model *m)
 }
 
 int trace_recorded_add(struct trace **t, const char *text, size_t len, const char *what,
-                       int *ret_left_out, struct err *err)
+                       int *ret_added, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = NULL;
     int rc = model_parse(text, len, &m, err);
@@ -142,6 +175,7 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
     if (*t == NULL && (rc = begin(t, text, len, what, err)) < 0)
         return rc;
     struct trace *trace = *t;
+    *ret_added = add_new_vms(trace, m, text, len);
     size_t n = (size_t)++trace->n_samples;
     trace->at = xrealloc(trace->at, n, sizeof *trace->at);
     trace->used =
@@ -151,6 +185,6 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
     take_hosts(trace, m);
     take_external(trace, m);
     measured_add_sample(trace, m);
-    *ret_left_out = take_sample(trace, m);
+    take_sample(trace, m);
     return 0;
 }

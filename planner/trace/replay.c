@@ -10,9 +10,8 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-#define MOVING_COSTS 0.1  /* of a VM's processor, while it is copied (CloudSim's figure) */
-#define STANDBY_WATTS 4.0 /* memory is kept alive */
-#define WAKE_SECONDS 180  /* where the host does not say */
+#define MOVING_COSTS 0.1 /* of a VM's processor, while it is copied (CloudSim's figure) */
+#define WAKE_SECONDS 180 /* where the host does not say */
 #define USUAL_THROTTLE_CELSIUS 95.0
 #define THROTTLE_MARGIN 1.0 /* throttling holds a CPU at its limit, and not above it */
 #define HEAT_SECONDS 180.0  /* a processor with its heat sink and fan follows the power drawn */
@@ -27,10 +26,9 @@ static void host_init(struct fleet_host *h, json_t *doc)
 {
     h->doc = doc;
     h->cores = number_in(doc, "cpu", "cores", 0);
-    const json_t *curve = json_object_get(json_object_get(doc, "power"), "curve_watts");
-    h->has_curve = json_array_size(curve) == CURVE_POINTS;
-    for (size_t i = 0; i < CURVE_POINTS && h->has_curve; i++)
-        h->curve[i] = json_number_value(json_array_get(curve, i));
+    h->energy = energy_model_from_host(doc);
+    h->has_curve = h->energy.source == ENERGY_FROM_CURVE;
+    h->capacity_vcpus = h->cores * number_in(doc, "cpu", "overcommit", INFINITY);
     h->wake_ms = (msec)(1000 * number_in(doc, "power", "wake_seconds", WAKE_SECONDS));
     h->power = json_path_equals(doc, "state", "standby") ? FLEET_STANDBY : FLEET_ON;
     h->celsius = number_in(doc, "temperature", "cpu_celsius", NAN);
@@ -91,6 +89,7 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
         return err_set(err, ERR_INVALID, "the trace is empty");
     struct replay *r = xcalloc(1, sizeof *r);
     r->t = t;
+    r->standby_watts = ENERGY_STANDBY_WATTS;
     r->doc = json_deep_copy(t->base);
     r->movers = json_array();
     r->hosts = xcalloc((size_t)MAX(t->n_hosts, 1), sizeof *r->hosts);
@@ -108,6 +107,8 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
         vm->doc = json_array_get(json_object_get(r->doc, "vms"), (size_t)v);
         vm->host = fleet_host_named(r, json_string_value(json_object_get(vm->doc, "host")));
         vm->left = -1;
+        vm->is_active = trace_vm_is_active(vm->doc);
+        vm->vcpus = number_in(vm->doc, NULL, "vcpus", 0);
         vm->memory_mib = number_in(vm->doc, NULL, "memory_mib", 0);
         vm->used_mib = number_in(vm->doc, NULL, "memory_used_mib", vm->memory_mib);
         vm->last_move = QUANTITY_UNKNOWN;
@@ -116,6 +117,7 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
     }
     qsort(r->keys, r->n_keys, sizeof *r->keys, by_key);
     r->now = t->at[0];
+    fleet_follow_vms(r);
     profile_init(&r->profile);
     profile_take(&r->profile, json_object_get(json_object_get(r->doc, "history"), "week"));
     if (t->cloudsim)
@@ -136,6 +138,7 @@ void replay_free(struct replay *r)
     free(r->past);
     free(r->acts);
     free(r->log);
+    free(r->standbys);
     json_decref(r->movers);
     free(r);
 }
@@ -148,6 +151,27 @@ msec replay_now(const struct replay *r)
 bool replay_ended(const struct replay *r)
 {
     return r->sample >= r->t->n_samples;
+}
+
+void replay_set_standby_watts(struct replay *r, double watts)
+{
+    r->standby_watts = watts;
+}
+
+bool replay_is_in_gap(const struct replay *r)
+{
+    return r->t->is_gap != NULL && r->t->is_gap[r->sample];
+}
+
+const struct replay_standby *replay_standbys(const struct replay *r, int *ret_n)
+{
+    *ret_n = (int)r->n_standbys;
+    return r->standbys;
+}
+
+void replay_update_hosts(struct replay *r)
+{
+    fleet_count(r);
 }
 
 bool replay_busy(const struct replay *r)
@@ -216,12 +240,10 @@ double replay_vm_asked(const struct replay *r, int vm)
 static double watts_of(const struct replay *r, const struct fleet_host *h)
 {
     if (h->power == FLEET_STANDBY)
-        return STANDBY_WATTS;
-    if (!h->has_curve || (r->t->empty_takes_off && h->n_vms == 0))
+        return r->standby_watts;
+    if (r->t->empty_takes_off && h->n_vms == 0)
         return 0;
-    double load = h->cores > 0 ? MIN(h->asked / h->cores, 1.0) * (CURVE_POINTS - 1) : 0;
-    size_t at = MIN((size_t)load, (size_t)CURVE_POINTS - 2);
-    return h->curve[at] + (h->curve[at + 1] - h->curve[at]) * (load - (double)at);
+    return energy_watts_at(&h->energy, h->cores > 0 ? h->asked / h->cores : 0);
 }
 
 void fleet_count(struct replay *r)
@@ -231,7 +253,7 @@ void fleet_count(struct replay *r)
         r->hosts[h].n_vms = 0;
     }
     for (int v = 0; v < r->t->n_vms; v++)
-        if (r->vms[v].host >= 0) {
+        if (r->vms[v].host >= 0 && r->vms[v].is_active) {
             r->hosts[r->vms[v].host].asked += replay_vm_asked(r, v);
             r->hosts[r->vms[v].host].n_vms++;
         }
@@ -269,6 +291,8 @@ static void heat(struct replay *r, int host, double seconds)
 static void pass(struct replay *r, double seconds)
 {
     struct replay_totals *sum = &r->totals;
+    if (replay_is_in_gap(r))
+        return;
     fleet_count(r);
     for (int h = 0; h < r->t->n_hosts; h++) {
         struct fleet_host *host = &r->hosts[h];
@@ -375,11 +399,14 @@ void replay_advance(struct replay *r)
     msec began = t->at[r->sample];
     row_add(r);
     past_note(r);
-    profile_add(&r->profile, (milli)llround(1000 * r->rows[r->sample].asked), r->now);
+    if (!replay_is_in_gap(r))
+        profile_add(&r->profile, (milli)llround(1000 * r->rows[r->sample].asked), r->now);
     run_until(r, sample_end(r));
     if (t->cloudsim && r->sample + 1 < t->n_samples)
         cloudsim_end_idle(r);
-    r->sample++;
+    r->rows[r->sample++].joules = r->totals.joules;
+    if (!replay_ended(r))
+        fleet_follow_vms(r);
     measured_apply(r);
     note_trends(r, r->now - began);
 }

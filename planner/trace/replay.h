@@ -1,7 +1,7 @@
 /* replay.h - a trace lived through again, with somebody deciding what moves.
  * Pure. The fleet's state between samples follows from the plans that are handed in: migrations
  * take the time that their plan predicts and cost the VM 10 % of its processor meanwhile (as in
- * CloudSim), hosts draw power by their curve, and where the first snapshot shows how warm a host is
+ * CloudSim), hosts draw power as in energy.h, and where the first snapshot shows how warm a host is
  * at how many watts, its processor follows the power drawn with one lag.
  *
  * Measures (Beloglazov and Buyya, CCPE 24(13), 2012): SLATAH is the share of active host time in
@@ -20,8 +20,12 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err);
 void replay_free(struct replay *r);
 DEFINE_CLEANUP(struct replay, replay_free)
 
+void replay_set_standby_watts(struct replay *r, double watts);
+
 msec replay_now(const struct replay *r);
 bool replay_ended(const struct replay *r);
+/* Returns true if the trace has no measurements now, so that nothing should be decided. */
+bool replay_is_in_gap(const struct replay *r);
 /* Is a plan being carried out? Of this policy? A policy is not evaluated while its plan runs. */
 bool replay_busy(const struct replay *r);
 bool replay_runs_plan_of(const struct replay *r, const char *policy);
@@ -71,6 +75,8 @@ struct replay_host {
 };
 
 void replay_host(const struct replay *r, int host, struct replay_host *ret);
+/* Updates what replay_host() returns, for the current sample and placement. */
+void replay_update_hosts(struct replay *r);
 int replay_vm_host(const struct replay *r, int vm);     /* or -1 */
 double replay_vm_asked(const struct replay *r, int vm); /* cores, now */
 
@@ -86,6 +92,14 @@ struct replay_move {
 
 const struct replay_move *replay_moves(const struct replay *r, int *ret_n);
 
+/* Every standby that a plan has begun, in order. */
+struct replay_standby {
+    int host;
+    msec from, until; /* until is 0 while it lasts */
+};
+
+const struct replay_standby *replay_standbys(const struct replay *r, int *ret_n);
+
 /* Begin these moves (vm, to) all at once, without a plan; in a trace of trace_cloudsim(). */
 void replay_begin_moves(struct replay *r, const struct replay_move *moves, size_t n);
 
@@ -97,6 +111,7 @@ struct replay_row {
     double imbalance;    /* mean absolute deviation of the use of hosts that are awake, percent */
     int busiest;         /* the host whose VMs ask for the largest share of its CPU, or -1 */
     double busiest_pct;
+    double joules; /* from the start of the replay to the end of this sample */
 };
 
 const struct replay_row *replay_rows(const struct replay *r, int *ret_n);

@@ -2,10 +2,9 @@
 #ifndef SKEIN_PLANNER_TRACE_REPLAY_PARTS_H
 #define SKEIN_PLANNER_TRACE_REPLAY_PARTS_H
 
+#include "planner/core/energy.h"
 #include "planner/core/model/profile.h"
 #include "planner/trace/replay.h"
-
-#define CURVE_POINTS 11
 
 enum fleet_power { FLEET_ON, FLEET_STANDBY, FLEET_WAKING };
 
@@ -18,8 +17,9 @@ struct fleet_host {
     json_t *doc; /* within replay.doc */
     const char *name;
     enum fleet_power power;
-    double cores, curve[CURVE_POINTS];
-    bool has_curve;
+    double cores;
+    struct energy_model energy;
+    bool has_curve; /* policies see the power only if it was measured */
     msec wake_ms;
     msec woken_at;     /* wall time of the last wake-up; 0: none during the replay */
     msec woken_before; /* time of the wake-up before woken_at */
@@ -34,7 +34,8 @@ struct fleet_host {
     int n_vms;
     struct fleet_look look;
     double capacity_mib; /* for VMs; 0: not known */
-    double used_mib;     /* follows the moves; NAN: not known */
+    double capacity_vcpus;
+    double used_mib; /* follows the moves; NAN: not known */
 };
 
 struct fleet_vm {
@@ -42,10 +43,11 @@ struct fleet_vm {
     int host;    /* -1: nowhere */
     int left;    /* the host before, or -1 */
     bool moving;
+    bool is_active; /* running or paused */
     bool gone;      /* for good: no snapshot has it any more */
     msec last_move; /* wall, or QUANTITY_UNKNOWN */
     int moves_24h;
-    double memory_mib, used_mib;
+    double vcpus, memory_mib, used_mib;
 };
 
 /* A host during one sample; NAN: not known. */
@@ -84,12 +86,15 @@ struct replay {
     struct profile
         profile;     /* learned since the beginning, and what the first snapshot had learned */
     json_t *movers;  /* [{policy, class}] of all that have begun a plan; owned */
-    bool overlapped; /* the plans under way were made without knowing each other */
+    bool overlapped; /* the plans under way were made without knowing a later change */
     struct replay_totals totals;
     struct replay_totals rates; /* what a second adds to them since CloudSim's last look */
     struct replay_row *rows;
     struct replay_move *log;
     size_t n_log, cap_log;
+    struct replay_standby *standbys;
+    size_t n_standbys, cap_standbys;
+    double standby_watts;
 };
 
 void fleet_count(struct replay *r); /* what each host is asked for */
@@ -97,6 +102,11 @@ void fleet_count(struct replay *r); /* what each host is asked for */
 int fleet_host_named(const struct replay *r, const char *name); /* or -1 */
 int fleet_vm_named(const struct replay *r, const char *uuid, const char *name);
 const char *fleet_vm_id(const struct replay *r, int vm); /* its UUID, or else its name */
+
+/* Starts and stops the VMs, and sets their memory use, as in the current sample. */
+void fleet_follow_vms(struct replay *r);
+void fleet_set_vm_memory(struct replay *r, struct fleet_vm *vm, double used_mib);
+void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power power);
 
 /* End the actions that are due, and begin the steps that follow them. */
 void fleet_end_due(struct replay *r);

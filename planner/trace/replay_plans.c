@@ -65,7 +65,7 @@ static double committed_mib(const struct replay *r, int host)
     return sum;
 }
 
-/* The agents' own check before an action. Only another plan can have made it fail. */
+/* The agents' own check before an action. Only a change since the plan can make it fail. */
 static bool is_admitted(const struct replay *r, const struct fleet_act *a)
 {
     const struct fleet_host *to = &r->hosts[a->to];
@@ -74,11 +74,26 @@ static bool is_admitted(const struct replay *r, const struct fleet_act *a)
     if (a->type == PLAN_STANDBY)
         return committed_mib(r, a->to) == 0;
     const struct fleet_vm *vm = &r->vms[a->vm];
-    return !vm->moving && vm->host == a->from && to->power == FLEET_ON &&
+    return vm->is_active && !vm->moving && vm->host == a->from && to->power == FLEET_ON &&
            committed_mib(r, a->to) + vm->memory_mib <= to->capacity_mib;
 }
 
-static void change_power(struct replay *r, struct fleet_host *h, enum fleet_power power)
+static void log_standby(struct replay *r, int host, bool begins)
+{
+    if (begins) {
+        ARRAY_APPEND(r->standbys, r->n_standbys, r->cap_standbys,
+                     (struct replay_standby){.host = host, .from = r->now});
+        return;
+    }
+    for (size_t i = r->n_standbys; i-- > 0;) {
+        if (r->standbys[i].host == host) {
+            r->standbys[i].until = r->now;
+            return;
+        }
+    }
+}
+
+void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power power)
 {
     if (h->power == power || (power == FLEET_WAKING && h->power == FLEET_ON))
         return; /* another plan has already made this change */
@@ -87,6 +102,7 @@ static void change_power(struct replay *r, struct fleet_host *h, enum fleet_powe
     h->power_day = r->now / DAY;
     h->power_changes++;
     h->power = power;
+    log_standby(r, (int)(h - r->hosts), power == FLEET_STANDBY);
     if (power == FLEET_WAKING) {
         h->woken_before = h->woken_at;
         h->woken_at = r->now;
@@ -101,9 +117,9 @@ static void act_begin(struct replay *r, struct fleet_act *a)
         a->takes = (msec)planetlab_vm(a->vm, r->t->n_vms)->mb * PLANETLAB_MS_PER_MB;
     a->ends = r->now + a->takes;
     if (a->type == PLAN_STANDBY)
-        change_power(r, &r->hosts[a->to], FLEET_STANDBY);
+        fleet_change_power(r, &r->hosts[a->to], FLEET_STANDBY);
     else if (a->type == PLAN_WAKE)
-        change_power(r, &r->hosts[a->to], FLEET_WAKING);
+        fleet_change_power(r, &r->hosts[a->to], FLEET_WAKING);
     else
         r->vms[a->vm].moving = true;
 }
@@ -124,9 +140,10 @@ static void vm_arrived(struct replay *r, const struct fleet_act *a)
                                               .mib = vm->memory_mib,
                                               .reverses = back,
                                               .mover = a->mover};
+    double used_mib = vm->is_active ? vm->used_mib : 0;
     if (vm->host >= 0)
-        r->hosts[vm->host].used_mib -= vm->used_mib;
-    r->hosts[to].used_mib += vm->used_mib;
+        r->hosts[vm->host].used_mib -= used_mib;
+    r->hosts[to].used_mib += used_mib;
     r->totals.moved_mib += vm->memory_mib;
     r->totals.pingpongs += back;
     r->totals.migrations++;

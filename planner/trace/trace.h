@@ -1,10 +1,10 @@
 /* trace.h - what a fleet's VMs asked for over time, to run policies over again (skein policy
  * backtest). Pure: whoever reads the files hands their texts in.
  *
- * Two sources: recorded snapshots (skein.snapshot/1, one after the other), and the CPU traces of
- * PlanetLab with the hosts of CloudSim's power model (Beloglazov and Buyya, CCPE 24(13), 2012;
- * CloudSim 3.0.3), on which published consolidation heuristics are compared. There, a core is
- * 1,000 MIPS, and 500 with CloudSim's own accounting. */
+ * The sources: imports (import.h), recorded snapshots (skein.snapshot/1, one after the other), and
+ * the CPU traces of PlanetLab with the hosts of CloudSim's power model (Beloglazov and Buyya, CCPE
+ * 24(13), 2012; CloudSim 3.0.3), on which published consolidation heuristics are compared. There, a
+ * core is 1,000 MIPS, and 500 with CloudSim's own accounting. */
 #ifndef SKEIN_PLANNER_TRACE_TRACE_H
 #define SKEIN_PLANNER_TRACE_TRACE_H
 
@@ -18,9 +18,11 @@
 struct trace {
     json_t *base; /* the fleet at the start, skein.snapshot/1; owned */
     int n_hosts, n_vms, n_samples;
-    msec *at;    /* [n_samples] wall clock, ascending; a sample holds until the next */
-    milli *used; /* [n_samples * n_vms] cores asked for; QUANTITY_UNKNOWN: not running */
-    msec last;   /* how long the last sample holds */
+    msec *at;          /* [n_samples] wall clock, ascending; a sample holds until the next */
+    milli *used;       /* [n_samples * n_vms] cores asked for; QUANTITY_UNKNOWN: not running */
+    float *memory_mib; /* [n_samples * n_vms] in use, or 0 if unchanged; owned, or NULL */
+    bool *is_gap;      /* [n_samples] nothing was measured, so it does not count; owned, or NULL */
+    msec last;         /* how long the last sample holds */
     /* [n_samples * n_hosts] how much warmer a watt makes the processor than at the start (1000: no
      * warmer): a fan that fails. NULL: never. Owned. */
     milli *warming;
@@ -35,14 +37,27 @@ struct trace {
     bool cloudsim;                  /* replays count as CloudSim does (replay_cloudsim.c) */
 };
 
+/* Returns the index into `used` and `memory_mib`. */
+static inline size_t trace_cell(const struct trace *t, int sample, int vm)
+{
+    return (size_t)sample * (size_t)t->n_vms + (size_t)vm;
+}
+
+/* Returns true if this VM of a snapshot is running or paused. */
+bool trace_vm_is_active(const json_t *vm);
+/* Gives a trace evenly spaced samples, in which no VM runs yet. */
+void trace_allocate_samples(struct trace *t, msec first, msec step, int n_samples);
+/* Gives the VM the state and the load of the first snapshot in all samples. */
+void trace_hold_load(struct trace *t, int vm);
+
 /* ---- recorded */
 
-/* Snapshots come in the order of their taken_at; VMs that the first does not know are left out
- * (counted in *ret_left_out). Later snapshots give the measurements, the hosts that are cordoned,
+/* Snapshots come in the order of their taken_at; a new VM starts when it first appears
+ * (counted in *ret_added). Later snapshots give the measurements, the hosts that are cordoned,
  * draining, in maintenance or in quarantine, and large changes of a host's cooling.
  * what names the text in messages. */
 int trace_recorded_add(struct trace **t, const char *text, size_t len, const char *what,
-                       int *ret_left_out, struct err *err);
+                       int *ret_added, struct err *err);
 
 /* ---- PlanetLab */
 

@@ -15,15 +15,37 @@ same_moves busy balance balance
 
 fleet 8 night >"$tmp/night.snapshot"
 advise night
-same_moves night night consolidation
+is night '.night | .name == "night_consolidation" and .hosts - [.moves[].from] == []' true
 is night '.balance.moves | length' 0
 is night '.night.hosts | length > 0 and all(. > "hv00002")' true # the first three vote
-is night '.night | .host_hours == 8 * (.hosts | length) and .kwh == .watts * 8 / 1000 and .bound >= .wake_ups and .bound <= 5' true
+is night '.night | .host_hours == 7.5 * (.hosts | length) and (.kwh - .watts * 7.5 / 1000 | fabs) < 0.001 and .bound >= .wake_ups and .bound <= 5' true
 
-# Hosts without agents name no voters, and do not say whether they can wake.
-jq '.hosts[] |= del(.voter, .power)' "$tmp/night.snapshot" >"$tmp/bare.snapshot"
+# Hosts without agents name no voters, and do not say whether they can wake. Equal hosts save their idle power, less 5 W.
+jq '.hosts[] |= del(.voter, .power) | .hosts[].cpu.cores = 64' "$tmp/night.snapshot" >"$tmp/bare.snapshot"
 advise bare
-is bare '.night | .voters == 3 and .assumed and .watts == 120 * (.hosts | length) and .watts > 0' true
+is bare '.night | .voters == 3 and .assumed and .watts == 115 * (.hosts | length) and .watts > 0' true
+
+# Six equal hosts at a constant, low load for one night, from one file for each VM. Three can sleep, and each saves 115 W.
+jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-25T12:00:00Z",
+    hosts: [range(6) | {name: "h\(.)", state: "up", cpu: {cores: 16, used_cores: 1}, memory: {total_mib: 65536}, migration_mbps: 10000}],
+    vms: [range(6) | {name: "<v\(.)>", host: "h\(.)", state: "running", vcpus: 2, memory_mib: 1024, cpu_used_cores: 1}]}' >"$tmp/six.snapshot"
+mkdir "$tmp/load"
+for i in 0 1 2 3 4 5; do jq -nr '"time,cpu %", (range(15) | "\(1795471200 + 1800 * .),50")' >"$tmp/load/<v$i>.csv"; done
+replay() { # NAME FILTER OPTION...
+    jq "$2" "$tmp/six.snapshot" | "$skein" survey --snapshot - --trace "$tmp/load" --page "$tmp/$1.html" -o advice "${@:3}" >"$tmp/$1.json" ||
+        fail "$1: replay"
+}
+replay six . --zone UTC
+is six '[.night.kwh, .history.kwh, .history.nights[0].kwh] | map(. * 10 | round) | @text' '[26,26,26]'
+is six '.history | [.nights[].date, .nights[].migrations, .power.assumed, .limit.kind] | @text' '["2026-11-23",3,6,"voters"]'
+"$skein" policy backtest night_consolidation --snapshot "$tmp/six.snapshot" --trace "$tmp/load" -o json >"$tmp/backtest.json"
+is backtest '(.no_moves.kwh - .kwh) * 10 | round' 26
+replay pinned '.rules = [{name: "pin", type: "run-on", vms: ["<v4>"], hosts: ["h4"]}]' --zone UTC
+is pinned '.history | [(.kwh, .limit.kwh | . * 10 | round), .limit.names[]] | @text' '[17,9,"<v4>"]'
+grep -qF 'cannot move: &lt;v4&gt;' "$tmp/pinned.html" && ! grep -qF '<v4>' "$tmp/pinned.html" || fail "the page does not name the VM as text"
+replay tokyo . --zone Asia/Tokyo # where these hours are daytime
+grep -q "saved little or nothing" "$tmp/tokyo.html" || fail "the page does not say that there is no saving"
+[[ $("$skein" survey --snapshot "$tmp/six.snapshot") == *"saw only one moment"* ]] || fail "a survey without history does not say so"
 
 # Local disks and disks without locks move once the storage settings allow it.
 fleet 8 calm | jq '.hosts[].storage += [{name: "own", shared: false, free_mib: 900000}]

@@ -34,9 +34,14 @@ void curve_learn(struct curve *c, milli used, milli cores, milli watts, msec now
     c->before[1] = last;
     if (first || c->before[0] <= 0 || fabs(load - before) > STEADY_LOAD)
         return;
+    curve_add_mean(c, load, w);
+}
+
+void curve_add_mean(struct curve *c, double load, double watts)
+{
     struct curve_mean *m = &c->means[(size_t)lround(load * (CURVE_LOADS - 1))];
     m->readings = fmin(m->readings + 1, MEMORY);
-    double off = w - m->watts;
+    double off = watts - m->watts;
     if (m->readings > TRUSTED)
         off = fmax(fmin(off, OUTLIER * m->watts), -OUTLIER * m->watts);
     m->watts += off / m->readings;

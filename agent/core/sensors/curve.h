@@ -31,6 +31,8 @@ bool curve_takes(struct curve *curve, bool partly);
 /* A reading: used of cores (in thousandths) and milliwatts. Those under a load that changes teach
  * nothing. */
 void curve_learn(struct curve *curve, milli used, milli cores, milli watts, msec now);
+/* Adds a load from 0 to 1 and the watts, both averaged over the same interval. */
+void curve_add_mean(struct curve *curve, double load, double watts);
 /* Milliwatts at each load, never falling; NULL while too little was seen. It changes only when it
  * was wrong by more than noise: it is told to the whole fleet. */
 const milli *curve_tell(struct curve *curve);

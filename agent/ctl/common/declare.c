@@ -9,7 +9,7 @@
 #include "agent/ctl/common/rename.h"
 #include "proto/base/texts.h"
 
-#define OPTIONS_MAX 32
+#define OPTIONS_MAX 64
 #define FLAG_SIZE 32
 /* If a command accepts more operands than this, the error for too many states only the limit. */
 #define OPERANDS_NAMED_MAX 4

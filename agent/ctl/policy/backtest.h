@@ -12,7 +12,7 @@ struct backtest_options {
     int n_paths;
     const char *trace, *svg;
     const char *snapshot; /* for a CSV file; NULL: the running cluster */
-    enum load_unit load_unit;
+    struct csv_options table;
     bool csv;
     bool planetlab, cloudsim, memory_counts, json, list_moves, has_seed;
     uint64_t seed;
@@ -37,6 +37,9 @@ struct backtest {
     struct fork_server *stem;
     struct backtest_policy *policies; /* the most urgent class first */
     int n_policies;
+    json_t *plans;  /* borrowed; receives the body of each plan that begins, unless it is NULL */
+    json_t *import; /* borrowed; the report of import_finish(), or NULL */
+    bool assumes_installation;
 };
 
 void backtest_done(struct backtest *b);
@@ -46,6 +49,12 @@ int backtest_load(struct backtest *b, struct err *err);
 
 /* Replay the whole trace. A policy that fails loses that evaluation, as it does in an agent. */
 int backtest_run(struct backtest *b, struct replay *r, int n_samples, struct err *err);
+
+/* The steps of backtest_run(), for a caller that chooses when to evaluate. The second function
+ * returns 1 if a plan has begun. */
+void backtest_add_guards(const struct backtest *b, struct replay *r);
+int backtest_decide(const struct backtest *b, struct backtest_policy *p, struct replay *r,
+                    const char *snapshot, size_t len, struct err *err);
 
 /* r was replayed with the policies, and idle without any move. */
 int backtest_report(const struct backtest *b, const struct trace *t, const struct replay *r,

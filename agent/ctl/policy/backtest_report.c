@@ -6,6 +6,7 @@
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/policy/backtest.h"
+#include "agent/ctl/policy/estimate.h"
 #include "agent/ctl/show/text.h"
 #include "planner/trace/lr_mmt.h"
 #include "planner/trace/picture.h"
@@ -205,6 +206,13 @@ static void print_saving(const json_t *results)
                "saved %.2f kWh.\n",
                hours, bound, share(hours, bound),
                value_at(results, "no_moves.kwh") - value_at(results, "kwh"));
+    if (bound > 0 && json_path_is_true(results, "installation_assumed"))
+        puts("The hosts have no agents, so the replay assumes the voters and wake tests of skein "
+             "power enable.");
+    if (value_at(results, "power.assumed") > 0)
+        printf("The power of %.0f of the hosts was not measured, and is assumed to be %d W when "
+               "idle.\n",
+               value_at(results, "power.assumed"), ENERGY_ASSUMED_IDLE_WATTS);
 }
 
 static void print_lists(const json_t *results)
@@ -242,6 +250,8 @@ static void print_text(const struct trace *t, const json_t *results)
 {
     printf("%s: %d hosts, %d VMs, %d samples\n", text_or(results, "day", "?"), t->n_hosts, t->n_vms,
            t->n_samples);
+    JSON_EACH (note, json_at(results, "import.notes"))
+        puts(json_string_value(note));
     print_measures(results);
     print_saving(results);
     if (json_at(results, "lr_mmt") != NULL) {
@@ -321,6 +331,9 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
                                      t->n_hosts, "vms", t->n_vms, "cpu_seconds", cpu_seconds(),
                                      "policy_errors", warn_of_errors(b), "no_moves", figures(idle),
                                      "policies", policies_json(b, r)));
+    json_object_update_new(results, json_pack("{s:O*, s:o, s:b}", "import", b->import, "power",
+                                              estimate_count_power_sources(t->base),
+                                              "installation_assumed", b->assumes_installation));
     if (o->json) {
         _cleanup_(freep) char *text =
             json_dumps(results, JSON_COMPACT | JSON_SORT_KEYS | JSON_REAL_PRECISION(6));

@@ -129,7 +129,7 @@ int backtest_load(struct backtest *b, struct err *err)
 /* ---- running ---- */
 
 /* As the leader does, put each policy that may guard into the snapshot, with its parameters. */
-static void add_guards(const struct backtest *b, struct replay *r)
+void backtest_add_guards(const struct backtest *b, struct replay *r)
 {
     for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
         if (b->n_policies == 1 || !policy_text_is_shared(p->source, p->len))
@@ -142,9 +142,8 @@ static void add_guards(const struct backtest *b, struct replay *r)
     }
 }
 
-/* Returns 1 if a plan has begun. */
-static int decide(const struct backtest *b, struct backtest_policy *p, struct replay *r,
-                  const char *snapshot, size_t len, struct err *err)
+int backtest_decide(const struct backtest *b, struct backtest_policy *p, struct replay *r,
+                    const char *snapshot, size_t len, struct err *err)
 {
     struct worker_request req = request_for(b, p, WORKER_PLAN);
     req.snapshot = snapshot;
@@ -161,7 +160,10 @@ static int decide(const struct backtest *b, struct backtest_policy *p, struct re
         return rc;
     replay_set_memory(r, text_of(result.manifest, "digest"), json_at(result.health, "memory"));
     rc = plan_doc_from_json(result.body, &plan, err);
-    return rc < 0 ? rc : replay_begin(r, plan);
+    if (rc < 0 || !replay_begin(r, plan))
+        return rc;
+    json_array_append(b->plans, result.body);
+    return 1;
 }
 
 /* Each policy sees the migrations that the policies before it have begun. */
@@ -173,7 +175,7 @@ static int decide_all(struct backtest *b, struct replay *r, struct err *err)
         if (replay_runs_plan_of(r, p->name))
             continue;
         int rc = snapshot == NULL ? replay_snapshot(r, &snapshot, &len, err) : 0;
-        if (rc < 0 || (rc = decide(b, p, r, snapshot, len, err)) < 0)
+        if (rc < 0 || (rc = backtest_decide(b, p, r, snapshot, len, err)) < 0)
             return rc;
         if (rc > 0)
             free(TAKE_PTR(snapshot));
@@ -187,9 +189,9 @@ int backtest_run(struct backtest *b, struct replay *r, int n_samples, struct err
     bool reads_day = false;
     for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++)
         reads_day = reads_day || policy_text_reads_day(p->source, p->len);
-    add_guards(b, r);
+    backtest_add_guards(b, r);
     for (int i = 0; !replay_ended(r); i++) {
-        int rc = decide_all(b, r, err);
+        int rc = replay_is_in_gap(r) ? 0 : decide_all(b, r, err);
         if (rc < 0)
             return rc;
         if (reads_day)

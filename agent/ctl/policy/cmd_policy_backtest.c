@@ -1,6 +1,4 @@
 /* skein policy backtest: what policies would have done over a recorded time. */
-#include <dirent.h>
-#include <errno.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
@@ -8,9 +6,10 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/policy/estimate.h"
+#include "agent/ctl/policy/load_files.h"
 #include "agent/ctl/policy/policy_prompt.h"
 #include "agent/ctl/show/text.h"
-#include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -24,55 +23,18 @@ static void options_done(struct backtest_options *o)
 
 /* ---- reading the trace */
 
-struct names {
-    char **items;
-    size_t n, cap;
-};
-
-static void names_done(struct names *names)
-{
-    texts_free(names->items, names->n);
-}
-
-/* Files of the folder, those that end so, in the byte order of their names. */
-static int list_files(const char *dir, const char *ending, struct names *ret, struct err *err)
-{
-    DIR *d = opendir(dir);
-    if (d == NULL && errno == ENOTDIR)
-        return err_set(err, ERR_INVALID,
-                       "%s is a file, but a trace is a directory from skein policy record or in "
-                       "the PlanetLab format; CSV is not supported",
-                       dir);
-    if (d == NULL)
-        return err_set(err, ERR_NOT_FOUND, "%s: %m", dir);
-    for (const struct dirent *e; (e = readdir(d)) != NULL;)
-        if (e->d_name[0] != '.' && ends_with(e->d_name, ending))
-            ARRAY_APPEND(ret->items, ret->n, ret->cap, xasprintf("%s/%s", dir, e->d_name));
-    closedir(d);
-    if (ret->n == 0)
-        return err_set(err, ERR_NOT_FOUND, "%s contains no file named NAME%s", dir, ending);
-    qsort(ret->items, ret->n, sizeof *ret->items, compare_texts);
-    return 0;
-}
-
 /* Reads the recorded snapshots into a trace. The caller frees *ret, even after a failure. */
 static int read_recorded(const struct backtest_options *o, struct trace **ret, struct err *err)
 {
-    _cleanup_(names_done) struct names names = {0};
-    int rc = list_files(o->trace, ".json", &names, err), left_out = 0;
+    _cleanup_(load_files_done) struct load_files names = {0};
+    int rc = load_files_list(o->trace, ".json", &names, err);
     for (size_t i = 0; i < names.n && rc == 0; i++) {
         _cleanup_(freep) char *text = NULL;
         size_t len;
-        int more = 0;
         rc = file_read_text(names.items[i], SNAPSHOT_MAX, &text, &len, err);
         if (rc == 0)
-            rc = trace_recorded_add(ret, text, len, names.items[i], &more, err);
-        left_out = MAX(left_out, more);
+            rc = trace_recorded_add(ret, text, len, names.items[i], &(int){0}, err);
     }
-    if (rc == 0 && left_out > 0)
-        fprintf(stderr,
-                "warning: %d VMs are not in the first snapshot, and are left out of the replay\n",
-                left_out);
     return rc;
 }
 
@@ -94,8 +56,8 @@ static msec day_of(const char *dir)
 static int read_planetlab(const struct backtest_options *o, struct trace **ret,
                           struct trace **ret_unmoved, struct err *err)
 {
-    _cleanup_(names_done) struct names names = {0};
-    int rc = list_files(o->trace, "", &names, err);
+    _cleanup_(load_files_done) struct load_files names = {0};
+    int rc = load_files_list(o->trace, "", &names, err);
     if (rc < 0)
         return rc;
     _cleanup_(freep) int(*percent)[PLANETLAB_SAMPLES] = xcalloc(names.n, sizeof *percent);
@@ -127,19 +89,31 @@ static int read_planetlab(const struct backtest_options *o, struct trace **ret,
 }
 
 static int read_csv(const struct cli *cli, const struct backtest_options *o, struct trace **ret,
-                    struct err *err)
+                    json_t **ret_report, struct err *err)
 {
-    _cleanup_(freep) char *text = NULL, *snapshot = NULL;
-    _cleanup_json_ json_t *warnings = json_array();
+    _cleanup_(freep) char *snapshot = NULL;
+    _cleanup_(import_done) struct import im = {0};
     size_t len;
-    if (file_read_text(o->trace, SNAPSHOT_MAX, &text, NULL, err) < 0 ||
-        policy_read_snapshot(cli, o->snapshot, &snapshot, &len, err) < 0 ||
-        trace_from_csv(&(struct load_table){text, o->trace, o->load_unit}, snapshot, len, warnings,
-                       ret, err) < 0)
+    if (policy_read_snapshot(cli, o->snapshot, &snapshot, &len, err) < 0 ||
+        import_init(&im, snapshot, len, err) < 0 ||
+        load_files_import(&im, o->trace, &o->table, err) < 0)
         return -(int)err->code;
-    text_tidy_json(&warnings);
-    JSON_EACH (warning, warnings)
-        fprintf(stderr, "warning: %s\n", json_string_value(warning));
+    return import_finish(&im, ret, ret_report, err) < 0 ? err_wrap(err, "%s", o->trace) : 0;
+}
+
+/* Only agents report votes and wake tests, so a snapshot without either comes from a survey. */
+static int assume_installation(struct backtest *b, struct trace *t, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_(model_freep) struct model *m = NULL;
+    size_t len;
+    JSON_EACH (host, json_at(t->base, "hosts"))
+        if (json_path_is_true(host, "voter") || json_is_boolean(json_at(host, "power.can_wake")))
+            return 0;
+    if (canon_dump(t->base, &text, &len, err) < 0 || model_parse(text, len, &m, err) < 0)
+        return -(int)err->code;
+    estimate_assume_installed(t->base, m, &(struct installation){.adds_bmcs = true});
+    b->assumes_installation = true;
     return 0;
 }
 
@@ -148,11 +122,15 @@ static int backtest(const struct cli *cli, const struct backtest_options *o, str
     _cleanup_(backtest_done) struct backtest b = {.o = o};
     _cleanup_(trace_freep) struct trace *t = NULL, *unmoved = NULL;
     _cleanup_(replay_freep) struct replay *r = NULL, *idle = NULL;
+    _cleanup_json_ json_t *report = NULL;
     int rc = backtest_load(&b, err);
     if (rc == 0 && o->csv)
-        rc = read_csv(cli, o, &t, err);
+        rc = read_csv(cli, o, &t, &report, err);
     else if (rc == 0)
         rc = o->planetlab ? read_planetlab(o, &t, &unmoved, err) : read_recorded(o, &t, err);
+    b.import = report;
+    if (rc == 0 && !o->planetlab)
+        rc = assume_installation(&b, t, err);
     if (rc == 0)
         rc = replay_new(t, &r, err);
     if (rc == 0)
@@ -177,7 +155,7 @@ static int one_of(const struct cli *cli, const char *option, const char *text, c
 
 struct backtest_args {
     struct backtest_options options;
-    const char *format, *memory, *seed, *load_unit;
+    const char *format, *memory, *seed;
 };
 
 CLI_COMMAND(
@@ -192,13 +170,13 @@ CLI_COMMAND(
     OPTION("--trace DIR", a.options.trace,
            "Read the load from DIR: snapshots named NAME.json (recorded), or one\n"
            "file of 288 percentages per VM (planetlab). A CSV file has the columns\n"
-           "time, VM and load, or a time and one column per VM"),
+           "time, VM and load, or a time and one column per VM. DIR can also have\n"
+           "a file VM.csv for each VM"),
     OPTION("--format FORMAT", a.format,
            "recorded (default), planetlab, or csv (default for FILE.csv)"),
     OPTION("--snapshot FILE", a.options.snapshot,
            "For csv: take the hosts and VMs from FILE (default: the running cluster)"),
-    OPTION("--load-unit UNIT", a.load_unit,
-           "For csv: cores, or percent of a VM's vCPUs (default: detected)"),
+    CSV_OPTIONS(a.options.table),
     OPTION("--memory MODE", a.memory,
            "For planetlab: ignore memory as the published model does (ignore, the\n"
            "default), or count it on hosts that are large enough (count)"),
@@ -224,19 +202,21 @@ CLI_COMMAND(
 {
     _cleanup_(options_done) struct backtest_options o = a.options;
     int rc;
-    bool is_percent;
-    const char *suffix = or_empty(strrchr(or_empty(o.trace), '.'));
-    o.csv = strcasecmp(suffix, ".csv") == 0 || strcasecmp(suffix, ".tsv") == 0;
+    o.csv = o.snapshot != NULL || load_files_are_tables(or_empty(o.trace));
     if (a.format != NULL)
         o.csv = text_is(a.format, "csv");
     o.planetlab = text_is(a.format, "planetlab");
     if (a.format != NULL && !o.csv && !o.planetlab && !text_is(a.format, "recorded"))
         return cli_usage(cli, "--format \"%.20s\" is not known; use csv, recorded or planetlab",
                          a.format);
-    if (!o.csv && (o.snapshot != NULL || a.load_unit != NULL))
-        return cli_usage(cli, "--snapshot and --load-unit are for --format csv");
-    if ((rc = one_of(cli, "--load-unit", a.load_unit, "percent", "cores", &is_percent)) != 0 ||
-        (rc = one_of(cli, "--memory", a.memory, "count", "ignore", &o.memory_counts)) != 0 ||
+    bool has_csv_options =
+        o.snapshot != NULL || o.table.load_unit != NULL || load_files_has_column_options(&o.table);
+    if (!o.csv && has_csv_options)
+        return cli_usage(cli,
+                         "--snapshot and the options for columns and units are for --format csv");
+    if (load_files_prepare_options(&o.table, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if ((rc = one_of(cli, "--memory", a.memory, "count", "ignore", &o.memory_counts)) != 0 ||
         (rc = cli_seed(cli, a.seed, &o.has_seed, &o.seed)) != 0)
         return rc;
     for (size_t i = 0; o.typed_params[i] != NULL; i++)
@@ -246,8 +226,6 @@ CLI_COMMAND(
         return cli_usage(cli, "name at least one policy");
     if (o.trace == NULL)
         return cli_usage(cli, "--trace is missing");
-    if (a.load_unit != NULL)
-        o.load_unit = is_percent ? LOAD_PERCENT : LOAD_CORES;
     if (o.cloudsim && a.format == NULL && !o.csv)
         o.planetlab = true;
     if (o.cloudsim && (!o.planetlab || o.memory_counts))

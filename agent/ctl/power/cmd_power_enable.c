@@ -1,5 +1,4 @@
 /* skein power enable: the estimate, the voters, the wake tests and the policy, in one command. */
-#include <limits.h>
 #include <unistd.h>
 
 #include "agent/ctl/common/declare.h"
@@ -7,6 +6,7 @@
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/policy/estimate.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/power/commands.h"
 #include "agent/ctl/power/forecast.h"
@@ -14,15 +14,12 @@
 #include "agent/ctl/show/text.h"
 #include "proto/base/clock.h"
 #include "proto/base/shell.h"
-#include "proto/base/time_of_day.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
-#define FEWEST_SAFE_VOTERS 3
 #define VOTERS_TIMEOUT_MS 180000
 #define REPORTS_MS 8000 /* for each host to observe itself and report to the leader */
 #define PREVIEWS_MAX 32 /* each takes a planning run; the other tests count as the mean */
-#define DAY_MINUTES 1440
 
 struct enable_args {
     struct sign_args sign;
@@ -39,7 +36,10 @@ struct enabling {
     struct model *model;
     int voters_now, voters;
     struct power_forecast forecast;
-    json_t *pinned;                     /* {HOST: why it cannot be emptied} */
+    json_t *night; /* from estimate_night(); NULL if that has failed */
+    struct energy_price price;
+    bool lacks_bmcs; /* no host could enter standby without further BMCs, which `night` assumes */
+    json_t *pinned;  /* {HOST: why it cannot be emptied} */
     struct wake_test_preview previewed; /* the sum over n_previewed hosts */
     int n_previewed;
 };
@@ -50,22 +50,11 @@ static void enabling_done(struct enabling *e)
     json_decref(e->settings);
     json_decref(e->params);
     json_decref(e->pinned);
+    json_decref(e->night);
     model_free(e->model);
 }
 
 /* ---- the policy's parameters ---- */
-
-/* Returns the name of this machine's time zone, or NULL. To be freed. */
-static char *find_local_zone(void)
-{
-    char path[PATH_MAX] = "";
-    const char *variable = or_empty(getenv("TZ"));
-    if (consists_of(variable, LETTERS "/_-", PATH_MAX))
-        return xstrdup(variable);
-    const char *name =
-        readlink("/etc/localtime", path, sizeof path - 1) > 0 ? strstr(path, "zoneinfo/") : NULL;
-    return name != NULL && !ends_with(name, "UTC") ? xstrdup(name + strlen("zoneinfo/")) : NULL;
-}
 
 static void add_setting(struct enabling *e, const char *name, const char *value)
 {
@@ -80,7 +69,7 @@ static int prepare_policy(struct enabling *e, const struct enable_args *a, struc
     _cleanup_json_ json_t *record = NULL;
     _cleanup_(policy_params_done) struct policy_params params = {0};
     _cleanup_(policy_version_done) struct policy_version version = {0};
-    _cleanup_(freep) char *local_zone = find_local_zone();
+    _cleanup_(freep) char *local_zone = estimate_find_local_zone();
     if (order_limits_record(e->steps.cli, POWER_POLICY, &record, err) < 0)
         return cli_failed(err);
     e->params = json_pack("{s:s, s:s, s:s}", "from", "22:00", "to", "05:30", "zone", "UTC");
@@ -105,20 +94,6 @@ static int prepare_policy(struct enabling *e, const struct enable_args *a, struc
     json_object_update(e->params, params.all);
     text_tidy_json(&e->params);
     return 0;
-}
-
-static long minute_of_day(const char *time)
-{
-    _cleanup_(freep) char *text = time_of_day_to_24h(time);
-    char *rest;
-    long hours = strtol(text, &rest, 10);
-    return hours * 60 + (*rest == ':' ? strtol(rest + 1, NULL, 10) : 0);
-}
-
-static double night_hours(const json_t *params)
-{
-    long minutes = minute_of_day(text_of(params, "to")) - minute_of_day(text_of(params, "from"));
-    return (double)(minutes > 0 ? minutes : minutes + DAY_MINUTES) / 60;
 }
 
 /* ---- the estimate ---- */
@@ -155,7 +130,7 @@ static int fetch_cluster(struct enabling *e, struct err *err)
 /* Keeps the hosts that cannot be emptied out of the estimate. */
 static void preview_tests(struct enabling *e)
 {
-    bool may_release_voters = json_array_size(json_at(e->status, "voters")) > FEWEST_SAFE_VOTERS;
+    bool may_release_voters = json_array_size(json_at(e->status, "voters")) > INSTALLED_VOTERS;
     /* A host that an earlier run has left drained takes no VMs yet, which can block the others. */
     _cleanup_json_ json_t *interrupted = wake_tests_list_interrupted(e->steps.cli);
     e->pinned = json_object();
@@ -164,7 +139,7 @@ static void preview_tests(struct enabling *e)
         struct wake_test_preview one = {0};
         struct err why;
         bool keeps_vote = h->voter == TRI_YES && !may_release_voters;
-        if (keeps_vote || h->can_wake == TRI_YES || !power_forecast_host_may_sleep(h))
+        if (keeps_vote || h->can_wake == TRI_YES || !installed_host_may_sleep(h))
             continue;
         if (wake_tests_preview(e->steps.cli, h->name, &one, &why) == 0) {
             e->previewed.migrations += one.migrations;
@@ -182,13 +157,27 @@ static int64_t scale_to_all_tests(const struct enabling *e, int64_t previewed)
     return sat_mul(previewed, e->forecast.untested) / MAX(e->n_previewed, 1);
 }
 
+static struct installation plan_installation(const struct enabling *e, int voters)
+{
+    return (struct installation){.voters = voters,
+                                 .witnesses =
+                                     MAX(e->voters_now - installed_count_voters(e->model), 0),
+                                 .repeats_tests = true};
+}
+
+static struct power_forecast forecast_with_voters(const struct enabling *e, int voters)
+{
+    const struct installation how = plan_installation(e, voters);
+    return power_forecast_compute(e->model, &how);
+}
+
 /* More voters survive more failures, so their number falls only if that saves power. */
 static void choose_voters(struct enabling *e, const char *option)
 {
     e->voters = e->voters_now = (int)json_array_size(json_at(e->status, "voters"));
-    e->forecast = power_forecast_compute(e->model, 0);
-    int wanted = option != NULL ? option[0] - '0' : MIN(e->voters_now, FEWEST_SAFE_VOTERS);
-    struct power_forecast fewer = power_forecast_compute(e->model, e->voters_now - wanted);
+    e->forecast = forecast_with_voters(e, e->voters_now);
+    int wanted = option != NULL ? option[0] - '0' : MIN(e->voters_now, INSTALLED_VOTERS);
+    struct power_forecast fewer = forecast_with_voters(e, wanted);
     bool is_changing = e->voters_now % 2 == 0; /* an earlier run was interrupted */
     if (option != NULL || is_changing || fewer.asleep_idle > e->forecast.asleep_idle) {
         e->voters = wanted;
@@ -201,32 +190,64 @@ static bool runs_every_night(const json_t *params)
     return text_is(text_or(params, "days", "mon-sun"), "mon-sun");
 }
 
-static void print_energy(const struct steps *s, double kwh, bool is_every_night)
+static const char *find_setting(const json_t *config, const char *key)
 {
-    _cleanup_json_ json_t *config = fetch_optional(s->cli, "/v1/config");
-    char *currency;
-    text_tidy_json(&config);
-    const json_t *setting =
-        json_find_object_by_string(json_at(config, "settings"), "key", "energy.price");
-    double price = strtod(text_of(setting, "value"), &currency);
-    steps_print(s, ", or %.1f kWh each night", kwh);
-    if (is_every_night && price > 0 && currency[0] != ',')
-        steps_print(s, " (%.0f%s a year)", kwh * 365 * price, currency);
+    return text_of(json_find_object_by_string(json_at(config, "settings"), "key", key), "value");
+}
+
+/* The estimate only informs, so its failure does not stop the command. */
+static void estimate_saving(struct enabling *e, const struct enable_args *a)
+{
+    static const char *const policies[] = {POWER_POLICY, NULL};
+    _cleanup_json_ json_t *config = fetch_optional(e->steps.cli, "/v1/config"), *snapshot = NULL;
+    const char *standby = find_setting(config, "energy.standby_watts");
+    const struct estimate_request request = {
+        .policies = policies,
+        .params = e->params,
+        .typed_params = a->typed.texts,
+        .standby_watts = standby[0] != '\0' ? strtod(standby, NULL) : ENERGY_STANDBY_WATTS};
+    struct installation how = plan_installation(e, e->voters);
+    struct err err = {0};
+    energy_parse_price(find_setting(config, "energy.price"), &e->price);
+    e->lacks_bmcs = how.adds_bmcs =
+        e->forecast.candidates == 0 && has_host_without_driver(e->model);
+    if (e->lacks_bmcs && a->voters == NULL)
+        how.voters = MIN(e->voters, INSTALLED_VOTERS);
+    if (cli_call(e->steps.cli, "/v1/snapshot", NULL, &snapshot, &err) == 0) {
+        estimate_assume_installed(snapshot, e->model, &how);
+        estimate_night(snapshot, &request, &e->night, &err);
+    }
+    if (e->night == NULL)
+        fprintf(stderr, "warning: cannot estimate the saving: %s\n", err.msg);
+}
+
+static void print_saving(const struct enabling *e)
+{
+    const struct steps *s = &e->steps;
+    double kwh = json_number_value(json_at(e->night, "kwh"));
+    bool is_nightly = runs_every_night(e->params) && !is_nonempty(text_at(e->params, "windows"));
+    if (e->night == NULL)
+        return;
+    steps_print(s, "Expected saving at the %s load: %lld W, or %.1f kWh each night",
+                json_path_is_true(e->night, "usual_load") ? "usual night" : "present",
+                (long long)number_at(e->night, "watts"), kwh);
+    if (is_nightly && e->price.per_kwh > 0)
+        steps_print(s, " (%.0f%s%s a year)", kwh * 365 * e->price.per_kwh,
+                    e->price.currency[0] != '\0' ? " " : "", e->price.currency);
+    if (json_path_is_true(e->night, "assumed"))
+        steps_print(s, ", assuming %d W for a host without a power sensor",
+                    ENERGY_ASSUMED_IDLE_WATTS);
+    steps_print(s, ".\n");
 }
 
 static void print_estimate(const struct enabling *e)
 {
     const struct power_forecast *f = &e->forecast;
     const struct steps *s = &e->steps;
-    long long watts = f->watts * f->asleep_idle;
     steps_print(s, "Up to %d of %d hosts can be in standby at night, and %d at the present load.\n",
                 f->asleep_idle, e->model->n_hosts, f->asleep_now);
-    steps_print(s, "Expected saving: up to %lld W", watts);
-    if (!is_nonempty(text_at(e->params, "windows")))
-        print_energy(s, (double)watts * night_hours(e->params) / 1000, runs_every_night(e->params));
-    if (f->watts_assumed)
-        steps_print(s, ", assuming %d W for a host without a power sensor", FORECAST_ASSUMED_WATTS);
-    steps_print(s, ".\n\nChanges:\n");
+    print_saving(e);
+    steps_print(s, "\nChanges:\n");
     if (e->voters != e->voters_now)
         steps_print(s,
                     "  - Use %d voters instead of %d, because voters stay awake. %d of them may "
@@ -264,6 +285,13 @@ static const struct model_host *find_busy_host(const struct model *m)
 
 static int explain_no_saving(const struct enabling *e)
 {
+    if (e->lacks_bmcs && json_array_size(json_at(e->night, "hosts")) > 0) {
+        print_saving(e);
+        fputs("error: no host can enter standby yet, because the hosts have no BMC; see: skein bmc "
+              "add --help\n",
+              stderr);
+        return 1;
+    }
     _cleanup_(freep) char *why = standby_explain_why_no_host_qualifies(e->model);
     if (e->forecast.candidates > 0)
         fprintf(
@@ -349,11 +377,12 @@ static json_t *describe(const struct enabling *e, bool dry_run)
 {
     const struct power_forecast *f = &e->forecast;
     return json_pack(
-        "{s:b, s:b, s:i, s:i, s:i, s:i, s:i, s:I, s:b, s:O, s:O, s:I, s:I, s:[], s:[]}", "dry_run",
-        dry_run, "enabled", false, "voters_before", e->voters_now, "voters", e->voters,
+        "{s:b, s:b, s:i, s:i, s:i, s:i, s:i, s:I, s:b, s:O?, s:O, s:O, s:I, s:I, s:[], s:[]}",
+        "dry_run", dry_run, "enabled", false, "voters_before", e->voters_now, "voters", e->voters,
         "wake_tests", f->untested, "standby_hosts", f->asleep_idle, "standby_hosts_now",
-        f->asleep_now, "saving_watts", (json_int_t)f->watts * f->asleep_idle, "watts_assumed",
-        f->watts_assumed, "params", e->params, "pinned_hosts", e->pinned, "test_migrations",
+        f->asleep_now, "saving_watts", (json_int_t)json_integer_at_path(e->night, "watts"),
+        "watts_assumed", json_path_is_true(e->night, "assumed"), "night_kwh",
+        json_at(e->night, "kwh"), "params", e->params, "pinned_hosts", e->pinned, "test_migrations",
         (json_int_t)scale_to_all_tests(e, e->previewed.migrations), "test_seconds",
         (json_int_t)scale_to_all_tests(e, e->previewed.duration) / 1000, "passed", "failed");
 }
@@ -424,6 +453,7 @@ CLI_COMMAND(
         return cli_usage(cli,
                          "the cluster has %d voters; to add more, use skein config set raft.wanted",
                          e.voters_now);
+    estimate_saving(&e, &a);
     _cleanup_json_ json_t *result = describe(&e, a.dry_run);
     status = confirm_and_apply(&e, a.dry_run, result, err);
     if (cli->format == CLI_JSON)

@@ -10,6 +10,7 @@
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/common/recorded.h"
 #include "agent/ctl/show/text.h"
+#include "agent/ctl/survey/history.h"
 #include "agent/ctl/survey/survey_hosts.h"
 #include "agent/ctl/survey/survey_page.h"
 #include "agent/ctl/survey/survey_policy.h"
@@ -31,6 +32,8 @@ struct options {
     const char *timeout_text;
     int timeout;
     struct survey_hosts of;
+    struct history_args past;
+    const struct history_options *history;
 };
 
 /* ---- a fleet ---- */
@@ -126,7 +129,8 @@ static int evaluate_all(const struct options *o, const struct survey_input *in, 
                         struct err *err)
 {
     const struct advice_hooks hooks = {.plan = survey_make_drain_plan, .progress = show_assessed};
-    _cleanup_json_ json_t *advice = NULL, *balance = NULL, *night = NULL, *own = NULL;
+    _cleanup_json_ json_t *advice = NULL, *balance = NULL, *night = NULL, *own = NULL,
+                          *history = NULL;
     int rc;
     show_stage("Simulating host failures and drains");
     if ((rc = advice_make(in->model, &hooks, &advice, err)) < 0)
@@ -134,14 +138,17 @@ static int evaluate_all(const struct options *o, const struct survey_input *in, 
     show_stage("Evaluating the policy balance");
     if ((rc = survey_balance(in, &balance, err)) < 0)
         return rc;
-    show_stage("Evaluating the policy consolidation");
-    if ((rc = survey_night(in, &night, err)) < 0)
+    show_stage("Estimating the saving");
+    if ((rc = survey_night(in, &o->history->installation, &o->history->request, &night, err)) < 0)
         return rc;
     show_stage("Evaluating your policy");
     if (o->policy != NULL && (rc = survey_policy(o->policy, in, &own, err)) < 0)
         return rc;
-    json_object_update_new(
-        advice, json_pack("{s:O, s:O, s:O*}", "balance", balance, "night", night, "policy", own));
+    if (history_is_requested(&o->past) &&
+        history_replay(o->history, in, json_at(advice, "stuck"), &history, err) < 0)
+        return -(int)err->code;
+    json_object_update_new(advice, json_pack("{s:O, s:O, s:O*, s:O*}", "balance", balance, "night",
+                                             night, "policy", own, "history", history));
     *ret = TAKE_PTR(advice);
     return 0;
 }
@@ -162,6 +169,23 @@ static int make_advice(const struct options *o, const struct survey_input *given
     json_object_update_new(
         *ret, json_pack("{s:o*}", "common_cpu", common_cpu_recommend_baseline_model(given->model)));
     return 0;
+}
+
+static void print_history(const json_t *history)
+{
+    if (history == NULL) {
+        puts(SURVEY_ONE_MOMENT);
+        return;
+    }
+    _cleanup_json_ json_t *lines = json_pack("[s]", "");
+    json_array_extend(lines, json_at(history, "import.notes"));
+    history_say_power(history, lines);
+    json_array_append_new(lines, json_string(""));
+    history_say_verdict(history, lines);
+    history_say_effects(history, lines);
+    history_say_limit(history, lines);
+    JSON_EACH (line, lines)
+        puts(json_string_value(line));
 }
 
 static int advise(const struct cli *cli, const struct options *o, const char *text, size_t len,
@@ -188,6 +212,7 @@ static int advise(const struct cli *cli, const struct options *o, const char *te
             puts(json_string_value(one));
         if (o->snapshot == NULL)
             puts(SURVEY_UNSEEN);
+        print_history(json_object_get(advice, "history"));
     }
     const struct survey s = {.model = m,
                              .advice = advice,
@@ -278,6 +303,11 @@ static int check_usage(const struct cli *cli, const struct options *o)
         return cli_usage(cli, "--every and --to must be given together, with at least one host");
     if (o->every != NULL && (o->page != NULL || o->save != NULL || o->policy != NULL))
         return cli_usage(cli, "--every cannot be combined with --page, --save or --policy");
+    if (history_is_requested(&o->past) && o->every != NULL)
+        return cli_usage(cli, "--every cannot be combined with --prometheus or --trace");
+    if (history_is_requested(&o->past) && cli->format == CLI_JSON && o->page == NULL)
+        return cli_usage(
+            cli, "-o json prints only the snapshot; to get the saving as JSON, use -o advice");
     if (o->policy != NULL && cli->format == CLI_JSON && o->page == NULL)
         return cli_usage(cli, "-o json prints only the snapshot; to get the result of --policy as "
                               "JSON, use -o advice");
@@ -296,7 +326,8 @@ CLI_COMMAND(
     "move\n"
     "and why, and how long a drain takes. Show the moves that the shipped policy balance would "
     "make,\n"
-    "and the power that the shipped policy consolidation would save.\n\n"
+    "and the energy that skein power enable would save. With --prometheus or --trace, replay the\n"
+    "fleet's own history to find that saving.\n\n"
     "  HOST                hv1, anna@hv1:2222, or a libvirt URI; your ssh configuration applies\n",
     OPTION("--hosts FILE", o.hosts,
            "Read hosts from FILE, one or more per line: [user@]host[:port]"),
@@ -312,10 +343,51 @@ CLI_COMMAND(
     OPTION("--to DIR", o.to, "With --every: save the snapshots in DIR, for skein policy backtest"),
     OPTION("--snapshot FILE", o.snapshot,
            "Survey this snapshot instead of hosts; - is standard input"),
+    OPTION("--prometheus URL", o.past.access.url,
+           "Replay the load that this server has from a libvirt exporter"),
+    OPTION("--since TIME", o.past.since,
+           "Start the replay this long ago, or at this date (default: 30d)"),
+    OPTION("--until TIME", o.past.until,
+           "End the replay this long ago, or at this date (default: now)"),
+    OPTION("--step TIME", o.past.step, "Average the load over this interval (default: 5m)"),
+    OPTION("--match LABELS", o.past.load.match,
+           "Read only the libvirt series with these labels, such as dc=\"a\""),
+    OPTION("--query PROMQL", o.past.load.cpu_query,
+           "Use this query for each VM's CPU load, by default in cores"),
+    OPTION("--memory-query PROMQL", o.past.load.memory_query,
+           "Use this query for each VM's memory use, in bytes"),
+    OPTION("--power-query PROMQL", o.past.load.power_query,
+           "Use this query for each host's power, in watts"),
+    OPTION("--prometheus-user NAME", o.past.access.user, "Log in as this user"),
+    OPTION("--prometheus-password-file FILE", o.past.access.password_file,
+           "Read the user's password from FILE"),
+    OPTION("--prometheus-token-file FILE", o.past.access.token_file,
+           "Log in with the bearer token in FILE"),
+    OPTION("--prometheus-header HEADER", o.past.access.headers,
+           "Send this HTTP header; may be repeated"),
+    OPTION("--prometheus-ca FILE", o.past.access.ca, "Trust this CA certificate"),
+    OPTION("--prometheus-cert FILE", o.past.access.cert, "Log in with this client certificate"),
+    OPTION("--prometheus-key FILE", o.past.access.key, "Read the certificate's key from FILE"),
+    OPTION("--trace PATH", o.past.trace,
+           "Replay the load in a CSV file, or in a directory of them"),
+    CSV_OPTIONS(o.past.csv),
+    OPTION("--price PRICE", o.past.price, "The price of one kWh (default: \"0.25 EUR\")"),
+    OPTION("--zone ZONE", o.past.zone, "The time zone of the night (default: this machine's)"),
+    OPTION("--voters N", o.past.voters,
+           "Assume 3, 5 or 7 voters (default: the snapshot's, or else 3)"),
+    OPTION("--standby-watts N", o.past.standby_watts,
+           "The power of a host in standby (default: 5)"),
+    OPTION("--replay POLICY", o.past.policies,
+           "Estimate with this policy; may be repeated\n"
+           "(default: night_consolidation and balance)"),
+    OPTION("--param NAME=VALUE", o.past.params,
+           "Set a parameter of those policies, such as from=20:00"),
     HELP_ENTRY("-o json", "Print the snapshot, which all offline commands accept"),
     HELP_ENTRY("-o advice", "Print the report as JSON"),
     EXAMPLES(
         "  skein survey hv1 hv2 hv3 --page fleet.html\n"
+        "  skein survey hv1 hv2 hv3 hv4 --prometheus http://prometheus:9090 --page saving.html\n"
+        "  skein survey --snapshot fleet.json --trace load.csv --price \"0.30 EUR\"\n"
         "  skein survey --inventory /etc/ansible/hosts --limit hypervisors --save fleet.json\n"
         "  skein survey --snapshot fleet.json -o advice\n"
         "  skein survey --snapshot fleet.json --policy policies/spread_ha.lua\n"
@@ -326,6 +398,10 @@ CLI_COMMAND(
     int rc = cli_quantity(cli, "--timeout", o.timeout_text, UNIT_SECONDS, TIMEOUT_MAX, &o.timeout);
     if (rc != 0 || (rc = check_usage(cli, &o)) != 0)
         return rc;
+    _cleanup_(history_options_done) struct history_options history = {0};
+    if ((rc = history_read_options(cli, &o.past, &history)) != 0)
+        return rc;
+    o.history = &history;
     int64_t every = 0;
     rc = o.every != NULL ? duration_parse("--every", o.every, EVERY_MAX, &every, err) : 0;
     if (rc == 0)

@@ -2,6 +2,7 @@
 
 #include "agent/ctl/show/html.h"
 #include "agent/ctl/show/text.h"
+#include "agent/ctl/survey/history.h"
 #include "agent/ctl/survey/survey_picture.h"
 #include "agent/ctl/survey/survey_policy.h"
 #include "agent/ctl/survey/survey_text.h"
@@ -101,14 +102,13 @@ static void put_night(FILE *to, const struct survey *s)
     html_printf(to, "<p>%s", names);
     fprintf(to,
             " could enter standby. That saves about <strong>%lld&nbsp;W, or %s&nbsp;kWh per "
-            "night</strong>. "
-            "The estimate assumes %d hours at the current load, and that a host in standby saves "
-            "its idle power",
-            (long long)watts, MILLI_TEXT(watts * SURVEY_NIGHT_HOURS), SURVEY_NIGHT_HOURS);
+            "night</strong>. The estimate assumes a constant load",
+            (long long)watts, MILLI_TEXT(milli_at(night, "kwh")));
     if (json_is_true(json_at(night, "assumed")))
-        fprintf(to, " (%d&nbsp;W if not measured)", SURVEY_IDLE_WATTS);
+        fprintf(to, ", and %d&nbsp;W for an idle host without a power sensor",
+                ENERGY_ASSUMED_IDLE_WATTS);
     _cleanup_(freep) char *hours = survey_format_nightly_power_saving(night);
-    fprintf(to, ". %s</p>\n", hours);
+    html_printf(to, ". %s</p>\n", hours);
     put_moves(to, s, night);
 }
 
@@ -144,7 +144,7 @@ static void put_differences(FILE *to, const struct survey *s)
 static void put_next(FILE *to, const struct survey *s)
 {
     if (s->silent != NULL)
-        fputs("<p>A survey is a single read-only measurement. " SURVEY_UNSEEN "</p>\n", to);
+        fputs("<p>" SURVEY_UNSEEN "</p>\n", to);
     fputs("<p>With Skein installed, agents monitor temperature and load, propose such moves, and "
           "run them "
           "once an authorised user has approved them. One command drains a host for maintenance. "
@@ -182,19 +182,30 @@ static const struct section {
 
 static bool is_shown(const struct section *section, const struct survey *s)
 {
+    if (section->put == put_night)
+        return json_object_get(s->advice, "history") == NULL;
     return section->put != put_policy || json_object_get(s->advice, "policy") != NULL;
 }
 
 void survey_page(FILE *to, const struct survey *s)
 {
     const char *at = TIME_TEXT(s->model->taken_at);
-    _cleanup_(freep) char *styles = xasprintf("%s%s", survey_picture_style, style);
+    _cleanup_(freep) char *styles =
+        xasprintf("%s%s%s", survey_picture_style, style, history_page_style);
+    const json_t *history = json_object_get(s->advice, "history");
     const struct section *end = sections + ARRAY_SIZE(sections);
     html_begin(to, "Fleet survey", styles);
     fprintf(to,
-            "<main>\n<h1>Your fleet</h1>\n<p class=\"why\">Surveyed on %.10s at %.5s UTC. Nothing "
+            "<main>\n<h1>%s</h1>\n<p class=\"why\">Surveyed on %.10s at %.5s UTC. Nothing "
             "was changed on any host.</p>\n",
-            at, at + strcspn(at, "T") + (strchr(at, 'T') != NULL));
+            history != NULL ? "What Skein would have saved" : "Your fleet", at,
+            at + strcspn(at, "T") + (strchr(at, 'T') != NULL));
+    if (history != NULL) {
+        history_put_page(to, history);
+        fputs("<h2>The fleet today</h2>\n", to);
+    } else {
+        fputs("<p>" SURVEY_ONE_MOMENT "</p>\n", to);
+    }
     put_said(to, s);
     fputs("<nav aria-label=\"Sections\">", to);
     for (const struct section *one = sections; one < end; one++)

@@ -114,69 +114,44 @@ int survey_balance(const struct survey_input *in, json_t **ret, struct err *err)
 
 /* ---- standby ---- */
 
-/* Returns the number of voters. A fleet without any gets the hosts with the most VMs. */
-static int assume_installed(struct model *m)
+/* Returns one body with the steps and predictions of consecutive plans. */
+static json_t *join_plans(const json_t *plans)
 {
-    int voters = 0;
-    for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
-        voters += h->voter == TRI_YES;
-        h->can_wake = h->can_wake == TRI_NO ? TRI_NO : TRI_YES;
-        h->standby_allowed = h->standby_allowed == TRI_NO ? TRI_NO : TRI_YES;
+    const json_t *first = json_array_get(plans, 0);
+    json_t *steps = json_array(), *hosts = json_array();
+    json_int_t ms = 0;
+    JSON_EACH (body, plans) {
+        json_array_extend(steps, json_at(body, "steps"));
+        json_array_extend(hosts, json_at(body, "predicted.hosts"));
+        ms += json_integer_at_path(body, "predicted.makespan_ms");
     }
-    for (int wanted = voters > 0 ? 0 : SURVEY_VOTERS; voters < wanted; voters++) {
-        struct model_host *most = NULL;
-        for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
-            if (h->voter != TRI_YES && h->state == HOST_UP &&
-                (most == NULL || h->n_vms > most->n_vms))
-                most = h;
-        if (most == NULL)
-            break;
-        most->voter = TRI_YES;
-    }
-    return voters;
+    return json_pack("{s:{s:s}, s:s, s:o, s:{s:o, s:I}}", "policy", "name",
+                     text_or(first, "policy.name", ESTIMATE_POLICY), "reason",
+                     text_or(first, "reason", "no host can be spared"), "steps", steps, "predicted",
+                     "hosts", hosts, "makespan_ms", ms);
 }
 
-/* A host in standby saves what it draws when idle. */
-static void add_savings(const struct model *m, const json_t *body, json_t *night)
+int survey_night(const struct survey_input *in, const struct installation *installation,
+                 const struct estimate_request *request, json_t **ret, struct err *err)
 {
-    json_t *names = json_array();
-    int64_t watts = 0;
-    bool assumed = false;
-    JSON_EACH (step, json_at(body, "steps")) {
-        JSON_EACH (a, json_object_get(step, "actions")) {
-            int host = model_find_host(m, text_or(a, "host", ""));
-            if (strcmp(text_or(a, "type", ""), "standby") != 0 || host == MODEL_NONE)
-                continue;
-            milli idle = m->hosts[host].curve_watts[0];
-            assumed |= idle == QUANTITY_UNKNOWN;
-            watts += idle != QUANTITY_UNKNOWN ? idle / 1000 : SURVEY_IDLE_WATTS;
-            json_array_append_new(names, json_string(m->hosts[host].name));
-        }
-    }
-    json_int_t n = (json_int_t)json_array_size(names);
-    json_object_update_new(night, json_pack("{s:I, s:I, s:o}", "host_hours", n * SURVEY_NIGHT_HOURS,
-                                            "wake_ups", n, "kwh",
-                                            canon_milli(watts * SURVEY_NIGHT_HOURS)));
-    json_object_update_new(night, json_pack("{s:o, s:I, s:b}", "hosts", names, "watts",
-                                            (json_int_t)watts, "assumed", assumed));
-}
-
-int survey_night(const struct survey_input *in, json_t **ret, struct err *err)
-{
-    _cleanup_json_ json_t *body = NULL, *night = NULL;
-    int voters = assume_installed(in->model);
-    int rc = run_shipped("consolidation", in, &body, err);
-    if (rc < 0 || (rc = as_advice(in->model, body, &night, err)) < 0)
-        return rc;
-    add_savings(in->model, body, night);
-    json_object_set_new(night, "voters", json_integer(voters));
-    json_object_set_new(
-        night, "bound",
-        json_integer(standby_compute_max_standby_hosts(in->model, QUANTITY_UNKNOWN)));
-    if (json_array_size(json_object_get(night, "hosts")) ==
-        0) /* its moves relieve overloaded hosts */
-        json_object_update_new(night, json_pack("{s:[], s:i, s:o}", "moves", "ms", 0, "after",
-                                                hosts_after(in->model, NULL)));
-    *ret = TAKE_PTR(night);
+    _cleanup_json_ json_t *snapshot = NULL, *estimate = NULL;
+    if (canon_parse(in->text, in->len, "snapshot", &snapshot, err) < 0)
+        return -(int)err->code;
+    installed_assume(in->model, installation);
+    estimate_assume_installed(snapshot, in->model, installation);
+    if (estimate_night(snapshot, request, &estimate, err) < 0)
+        return -(int)err->code;
+    size_t n = json_array_size(json_at(estimate, "hosts"));
+    /* Without a standby, the moves only relieve overloaded hosts. */
+    _cleanup_json_ json_t *body = join_plans(n > 0 ? json_at(estimate, "plans") : NULL);
+    if (as_advice(in->model, body, ret, err) < 0)
+        return -(int)err->code;
+    json_object_del(estimate, "plans");
+    json_object_update(*ret, estimate);
+    json_object_update_new(
+        *ret,
+        json_pack("{s:i, s:i, s:o, s:i}", "voters", installed_count_voters(in->model), "bound",
+                  standby_compute_max_standby_hosts(in->model, QUANTITY_UNKNOWN), "host_hours",
+                  canon_milli((milli)n * milli_at(estimate, "hours")), "wake_ups", (int)n));
     return 0;
 }

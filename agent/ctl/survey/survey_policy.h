@@ -7,14 +7,9 @@
 
 #include <jansson.h>
 
+#include "agent/ctl/policy/estimate.h"
 #include "planner/core/constraints/problem.h"
 #include "planner/core/plan_request.h"
-
-/* Of a host whose power curve is not known. The survey says if it uses this. */
-#define SURVEY_NIGHT_HOURS 8
-#define SURVEY_IDLE_WATTS 120
-/* This many hosts are assumed to become voters if the snapshot names none. */
-#define SURVEY_VOTERS 3
 
 /* A snapshot as text, and parsed. */
 struct survey_input {
@@ -29,11 +24,10 @@ int survey_policy(const char *path, const struct survey_input *in, json_t **ret,
 /* The plan of the shipped policy balance. */
 int survey_balance(const struct survey_input *in, json_t **ret, struct err *err);
 
-/* Estimates one night's saving. Returns the shipped consolidation policy's plan, plus "hosts"
- * (those entering standby), "watts", "assumed" (true if SURVEY_IDLE_WATTS was used), "voters" (a
- * count), "bound" (standby_bound.h), "host_hours", "kwh" and "wake_ups". Typical values are assumed
- * where the model does not say which hosts are voters or can enter standby. */
-int survey_night(const struct survey_input *in, json_t **ret, struct err *err);
+/* The moves and the result of estimate_night(), plus "voters" (a count), "bound" (standby_bound.h),
+ * "host_hours" and "wake_ups". Applies the installation to the model. */
+int survey_night(const struct survey_input *in, const struct installation *installation,
+                 const struct estimate_request *request, json_t **ret, struct err *err);
 
 /* Makes a plan with the shipped policy maintenance_drain, as the callback advice_hooks.plan. */
 int survey_make_drain_plan(const struct model *m, const struct plan_request *request, json_t **ret,

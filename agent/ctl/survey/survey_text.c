@@ -296,11 +296,11 @@ const char *survey_no_standby(const json_t *advice)
 char *survey_format_nightly_power_saving(const json_t *night)
 {
     int64_t wakes = number_at(night, "wake_ups");
-    return xasprintf("A night of %d hours saves %lld of at most %lld host hours and %s kWh, with "
-                     "up to %lld wake-up%s.",
-                     SURVEY_NIGHT_HOURS, (long long)number_at(night, "host_hours"),
-                     (long long)MAX(number_at(night, "bound"), wakes) * SURVEY_NIGHT_HOURS,
-                     MILLI_TEXT(milli_at(night, "kwh")), (long long)wakes, plural((size_t)wakes));
+    milli bound = MAX(number_at(night, "bound"), wakes) * milli_at(night, "hours");
+    return xasprintf(
+        "A night from %s saves %s of at most %s host hours and %s kWh, with up to %lld wake-up%s.",
+        text_of(night, "window"), MILLI_TEXT(milli_at(night, "host_hours")), MILLI_TEXT(bound),
+        MILLI_TEXT(milli_at(night, "kwh")), (long long)wakes, plural((size_t)wakes));
 }
 
 static void say_night(const json_t *advice, json_t *to)
@@ -313,9 +313,10 @@ static void say_night(const json_t *advice, json_t *to)
     }
     _cleanup_(freep) char *names = survey_names(asleep, 3);
     _cleanup_(freep) char *assumed =
-        xasprintf(", assuming %d W for an idle host", SURVEY_IDLE_WATTS);
-    say(to, "At this load, %s could enter standby after %zu move%s, which saves about %lld W%s.",
-        names, n, plural(n), (long long)number_at(night, "watts"),
+        xasprintf(", assuming %d W for an idle host", ENERGY_ASSUMED_IDLE_WATTS);
+    say(to, "At %s, %s could enter standby after %zu move%s, which saves about %lld W%s.",
+        json_path_is_true(night, "usual_load") ? "the usual night load" : "this load", names, n,
+        plural(n), (long long)number_at(night, "watts"),
         json_is_true(json_object_get(night, "assumed")) ? assumed : "");
     say_text(to, survey_format_nightly_power_saving(night));
 }
@@ -375,7 +376,8 @@ json_t *survey_sentences(const json_t *advice)
     say_storage(json_object_get(advice, "storage"), out);
     say_local_networks(json_object_get(advice, "local_networks"), out);
     say_balance(advice, out);
-    say_night(advice, out);
+    if (json_object_get(advice, "history") == NULL)
+        say_night(advice, out);
     say_works(hosts, out);
     say_policy(json_object_get(advice, "policy"), out);
     if (differences > 0)

@@ -12,6 +12,10 @@
     "Without agents, a survey cannot see memory write rates, QEMU's CPU models, shared block "     \
     "devices, or which VMs Pacemaker manages."
 
+#define SURVEY_ONE_MOMENT                                                                          \
+    "This survey saw only one moment. To replay your history, add --prometheus URL or --trace "    \
+    "FILE.csv."
+
 /* advice: planner/core/advice.h, tidy (text.h). A list of strings, new reference; what matters most
  * comes first. */
 json_t *survey_sentences(const json_t *advice);

@@ -206,10 +206,10 @@ static void standby_and_wake(void **state)
     struct plan_action wake = {.type = PLAN_WAKE, .host = (char *)"h2"};
     replay_begin(r, &(struct plan_doc){.actions = &sleep, .n_actions = 1, .n_steps = 1});
     replay_advance(r);
-    assert_true(near(replay_totals(r)->joules, (150 + 4) * 600.0));
+    assert_true(near(replay_totals(r)->joules, (150 + 5) * 600.0));
     replay_begin(r, &(struct plan_doc){.actions = &wake, .n_actions = 1, .n_steps = 1});
     replay_advance(r);
-    assert_true(near(replay_totals(r)->joules, (150 + 4) * 600.0 + (150 + 50) * 600.0));
+    assert_true(near(replay_totals(r)->joules, (150 + 5) * 600.0 + (150 + 50) * 600.0));
     assert_false(replay_busy(r));
 }
 

@@ -1,0 +1,176 @@
+/* estimate.c - the assumptions and the policies of an estimate. */
+#include <limits.h>
+#include <unistd.h>
+
+#include "agent/ctl/policy/estimate_parts.h"
+#include "planner/worker/api/tzdata.h"
+#include "planner/worker/api/zone.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+#define BALANCER "balance"
+
+/* ---- the fleet ---- */
+
+void estimate_assume_installed(json_t *snapshot, const struct model *m,
+                               const struct installation *how)
+{
+    struct model after = *m;
+    if (m->n_hosts == 0)
+        return;
+    _cleanup_(freep) struct model_host *hosts =
+        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
+    after.hosts = hosts;
+    installed_assume(&after, how);
+    JSON_EACH (doc, json_at(snapshot, "hosts")) {
+        int h = model_find_host(m, text_of(doc, "name"));
+        if (h == MODEL_NONE)
+            continue;
+        _cleanup_json_ json_t *update =
+            json_pack("{s:s, s:b, s:{s:b, s:b}}", "state", host_state_name(hosts[h].state), "voter",
+                      hosts[h].voter == TRI_YES, "power", "can_wake", hosts[h].can_wake == TRI_YES,
+                      "standby_allowed", hosts[h].standby_allowed == TRI_YES);
+        json_object_update_recursive(doc, update);
+    }
+}
+
+void estimate_make_baseline(json_t *snapshot)
+{
+    import_forget_recent_events(snapshot);
+    json_object_del(snapshot, "in_flight");
+    JSON_EACH (host, json_at(snapshot, "hosts")) {
+        if (json_path_equals(host, "state", "standby"))
+            json_put_string(host, "state", "up");
+        json_object_del(host, "temperature");
+        json_object_del(host, "pressure");
+        json_object_del(json_at(host, "power"), "needed_for");
+    }
+}
+
+json_t *estimate_count_power_sources(const json_t *snapshot)
+{
+    int counts[ENERGY_SOURCES] = {0};
+    JSON_EACH (host, json_at(snapshot, "hosts"))
+        counts[energy_model_from_host(host).source]++;
+    return json_pack("{s:i, s:i, s:i}", "measured", counts[ENERGY_FROM_CURVE], "estimated",
+                     counts[ENERGY_FROM_READING], "assumed", counts[ENERGY_ASSUMED]);
+}
+
+/* ---- the night ---- */
+
+char *estimate_find_local_zone(void)
+{
+    char path[PATH_MAX] = "";
+    const char *variable = or_empty(getenv("TZ"));
+    if (consists_of(variable, LETTERS "/_-", PATH_MAX))
+        return xstrdup(variable);
+    const char *name =
+        readlink("/etc/localtime", path, sizeof path - 1) > 0 ? strstr(path, "zoneinfo/") : NULL;
+    return name != NULL && !ends_with(name, "UTC") ? xstrdup(name + strlen("zoneinfo/")) : NULL;
+}
+
+msec estimator_to_local_time(const struct estimator *e, msec at)
+{
+    int64_t offset = 0;
+    zone_offset(e->zone, at / 1000, &offset);
+    return at + offset * 1000;
+}
+
+bool estimator_is_night(const struct estimator *e, msec at)
+{
+    return window_open(&e->night, 1, e->night.has_zone ? at : estimator_to_local_time(e, at));
+}
+
+json_t *estimator_describe_night(const struct estimator *e)
+{
+    return json_sprintf("%02d:%02d to %02d:%02d (%s)", e->night.from / 60, e->night.from % 60,
+                        e->night.to / 60, e->night.to % 60, e->zone);
+}
+
+/* ---- the policies ---- */
+
+/* Steals the value. */
+static void set_default(json_t *params, const char *name, json_t *value)
+{
+    _cleanup_(freep) char *qualified = xasprintf(ESTIMATE_POLICY ".%s", name);
+    if (json_object_get(params, name) == NULL && json_object_get(params, qualified) == NULL)
+        json_object_set(params, qualified, value);
+    json_decref(value);
+}
+
+int estimator_load(struct estimator *e, int max_moves, struct err *err)
+{
+    static const char *const usual[] = {ESTIMATE_POLICY, BALANCER, NULL};
+    const char *const *paths = e->request->policies != NULL ? e->request->policies : usual;
+    struct backtest_options *o = &e->options;
+    struct backtest *b = &e->backtest;
+    e->zone = e->request->zone != NULL ? e->request->zone : "UTC";
+    o->params = json_object();
+    json_object_update(o->params, json_unconst(e->request->params));
+    for (size_t i = 0; e->request->typed_params != NULL && e->request->typed_params[i] != NULL; i++)
+        o->typed_params[i] = e->request->typed_params[i];
+    for (const char *const *path = paths; *path != NULL; path++)
+        ARRAY_PUSH(o->paths, o->n_paths, xstrdup(*path));
+    if (texts_contain(paths, ESTIMATE_POLICY)) {
+        set_default(o->params, "zone", json_string(e->zone));
+        if (max_moves > 0)
+            set_default(o->params, "max_moves", json_integer(MIN(max_moves, ESTIMATE_MOVES_MAX)));
+    }
+    b->o = o;
+    if (backtest_load(b, err) < 0)
+        return -(int)err->code;
+    if (paths == usual)
+        e->balancer = FIND_BY_TEXT(b->policies, b->n_policies, name, BALANCER);
+    const struct backtest_policy *p =
+        FIND_BY_TEXT(b->policies, b->n_policies, name, ESTIMATE_POLICY);
+    const json_t *params = p != NULL ? json_at(p->manifest, "params") : NULL;
+    e->night = energy_find_night(params);
+    e->zone = text_or(params, "zone", e->zone);
+    tzdata_refresh();
+    if (!zone_offset(e->zone, 0, &(int64_t){0}))
+        return err_set(err, ERR_INVALID,
+                       "the time zone \"%.64s\" is not known; use a name such as Europe/Berlin",
+                       e->zone);
+    return 0;
+}
+
+int estimator_start(struct estimator *e, const struct trace *t, struct err *err)
+{
+    if (replay_new(t, &e->replay, err) < 0)
+        return -(int)err->code;
+    replay_set_standby_watts(e->replay, e->request->standby_watts);
+    backtest_add_guards(&e->backtest, e->replay);
+    return 0;
+}
+
+void estimator_done(struct estimator *e)
+{
+    replay_free(e->replay);
+    backtest_done(&e->backtest);
+    texts_free(e->options.paths, (size_t)e->options.n_paths);
+    json_decref(e->options.params);
+}
+
+int estimator_ask(struct estimator *e, struct backtest_policy *p, struct err *err)
+{
+    _cleanup_(freep) char *snapshot = NULL;
+    size_t len;
+    if (replay_runs_plan_of(e->replay, p->name))
+        return 0;
+    if (replay_snapshot(e->replay, &snapshot, &len, err) < 0)
+        return -(int)err->code;
+    return backtest_decide(&e->backtest, p, e->replay, snapshot, len, err);
+}
+
+int estimator_ask_all(struct estimator *e, struct err *err)
+{
+    bool has_begun = false;
+    for (int i = 0; i < e->backtest.n_policies; i++) {
+        struct backtest_policy *p = &e->backtest.policies[i];
+        int rc = p != e->balancer ? estimator_ask(e, p, err) : 0;
+        if (rc < 0)
+            return rc;
+        has_begun |= rc > 0;
+    }
+    return has_begun;
+}

@@ -1,0 +1,45 @@
+/* estimate.h - the estimator of energy savings, for skein survey and skein power enable.
+ *
+ * An estimate is a backtest of the policy that skein power enable switches on. Like the morning
+ * summary, it takes the power and the night from planner/core/energy.h, and compares with a
+ * baseline in which all hosts run and no VM moves. */
+#ifndef SKEIN_AGENT_CTL_POLICY_ESTIMATE_H
+#define SKEIN_AGENT_CTL_POLICY_ESTIMATE_H
+
+#include "agent/survey/installed.h"
+#include "planner/core/energy.h"
+#include "planner/trace/trace.h"
+
+#define ESTIMATE_POLICY "night_consolidation"
+
+struct estimate_request {
+    const char *const *policies;     /* NULL-terminated; NULL: ESTIMATE_POLICY and balance */
+    const json_t *params;            /* as in struct backtest_options, or NULL */
+    const char *const *typed_params; /* likewise */
+    const char *zone;                /* unless params has one; NULL: UTC */
+    double standby_watts;
+    const char *stage; /* shown with the progress on a terminal, or NULL */
+};
+
+/* Returns the name of this machine's time zone, or NULL. To be freed. */
+char *estimate_find_local_zone(void);
+
+/* Writes the hosts of its model into the snapshot, as they would be after the installation. */
+void estimate_assume_installed(json_t *snapshot, const struct model *m,
+                               const struct installation *how);
+/* Wakes all hosts, and removes what held only at the snapshot's moment, such as temperatures. */
+void estimate_make_baseline(json_t *snapshot);
+/* Returns {"measured", "estimated", "assumed"}, the number of hosts with each energy_source. */
+json_t *estimate_count_power_sources(const json_t *snapshot);
+
+/* Estimates a night at the snapshot's load, or at the usual load of its nights if it has learned
+ * that. *ret is a new reference: {"hosts": [NAME] in standby, "watts", "hours", "kwh", "assumed",
+ * "usual_load", "window", "plans": [BODY]}. */
+int estimate_night(const json_t *snapshot, const struct estimate_request *request, json_t **ret,
+                   struct err *err);
+
+/* Replays the trace. *ret is a new reference, which docs/reference/survey.md describes. */
+int estimate_history(const struct trace *t, const struct estimate_request *request, json_t **ret,
+                     struct err *err);
+
+#endif

@@ -1,0 +1,117 @@
+#include "agent/survey/installed.h"
+
+#include <math.h>
+
+#include "agent/core/sensors/curve.h"
+#include "agent/core/voters/voters.h"
+#include "planner/core/standby_bound.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+#define CHANGES_MAX (4 * VOTERS_MAX)
+/* A BMC reports a few watts for a host that is off, and nonsense after an error. */
+#define RUNNING_WATTS_MIN 15
+#define RUNNING_WATTS_MAX 20000
+
+int installed_count_voters(const struct model *m)
+{
+    int n = 0;
+    for (int h = 0; h < m->n_hosts; h++)
+        n += m->hosts[h].voter == TRI_YES;
+    return n;
+}
+
+bool installed_host_may_sleep(const struct model_host *h)
+{
+    struct model_host ready = *h;
+    ready.voter = TRI_NO;
+    ready.can_wake = TRI_YES;
+    return standby_find_obstacle(&ready) == STANDBY_POSSIBLE;
+}
+
+static struct voters_host describe_host(const struct model_host *h)
+{
+    return (struct voters_host){.name = h->name,
+                                .site = h->site,
+                                .domain = h->failure_domain,
+                                .votes = h->voter == TRI_YES,
+                                .there = true,
+                                .fit = h->state == HOST_UP,
+                                .may_sleep = installed_host_may_sleep(h)};
+}
+
+static void choose_first_voter(struct voters_host *hosts, size_t n)
+{
+    struct voters_host *best = NULL;
+    for (struct voters_host *h = hosts; h < hosts + n; h++) {
+        if (h->votes)
+            return;
+        bool is_better = best == NULL || (best->may_sleep && !h->may_sleep);
+        if (h->fit && is_better)
+            best = h;
+    }
+    if (best != NULL)
+        best->votes = true;
+}
+
+static void choose_voters(struct model *m, int wanted, int witnesses)
+{
+    const struct voters_conf conf = {.wanted = (unsigned)wanted};
+    const struct voters_host witness = {.name = "", .votes = true, .there = true, .witness = true};
+    size_t n = (size_t)m->n_hosts + (size_t)witnesses;
+    _cleanup_(freep) struct voters_host *hosts = xcalloc(n + 1, sizeof *hosts);
+    struct voters_change change;
+    for (size_t i = 0; i < n; i++)
+        hosts[i] = i < (size_t)m->n_hosts ? describe_host(&m->hosts[i]) : witness;
+    choose_first_voter(hosts, n);
+    for (int round = 0; round < CHANGES_MAX && voters_choose(&conf, hosts, n, &change); round++)
+        for (struct voters_host *h = hosts; h < hosts + n; h++)
+            if (h->name == change.add || h->name == change.remove)
+                h->votes = h->name == change.add;
+    for (int h = 0; h < m->n_hosts; h++)
+        m->hosts[h].voter = hosts[h].votes ? TRI_YES : TRI_NO;
+}
+
+void installed_assume(struct model *m, const struct installation *how)
+{
+    for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        if (how->adds_bmcs && h->standby_allowed == TRI_UNKNOWN)
+            h->standby_allowed = TRI_YES;
+        bool is_tested = h->can_wake == TRI_UNKNOWN || how->repeats_tests;
+        if (is_tested && installed_host_may_sleep(h))
+            h->can_wake = TRI_YES;
+    }
+    int present = installed_count_voters(m) + how->witnesses, wanted = how->voters;
+    if (wanted == 0)
+        wanted = present > 0 ? present : INSTALLED_VOTERS;
+    if (wanted != present)
+        choose_voters(m, wanted, how->witnesses);
+}
+
+bool installed_learn_power(json_t *host, const float *used_cores, const float *watts, size_t n)
+{
+    double cores = json_number_value(json_at(host, "cpu.cores"));
+    double sum_cores = 0, sum_watts = 0, count = 0;
+    struct curve curve = {0};
+    for (size_t i = 0; i < n && cores > 0; i++) {
+        bool is_running = watts[i] >= RUNNING_WATTS_MIN && watts[i] <= RUNNING_WATTS_MAX;
+        if (!is_running || isnan(used_cores[i]))
+            continue;
+        double used = fmin(used_cores[i], cores);
+        curve_add_mean(&curve, used / cores, watts[i]);
+        sum_cores += used;
+        sum_watts += watts[i];
+        count++;
+    }
+    if (count == 0)
+        return false;
+    const milli *learned = curve_tell(&curve);
+    json_t *points = learned != NULL ? json_array() : NULL;
+    for (int i = 0; learned != NULL && i < CURVE_LOADS; i++)
+        json_array_append_new(points, canon_milli(learned[i]));
+    _cleanup_json_ json_t *update =
+        json_pack("{s:{s:f}, s:{s:f, s:o*}}", "cpu", "used_cores", sum_cores / count, "power",
+                  "watts", sum_watts / count, "curve_watts", points);
+    json_object_update_recursive(host, update);
+    return true;
+}

@@ -1,0 +1,28 @@
+/* installed.h - predicts what agents would decide and learn, with the agents' own code. Pure. */
+#ifndef SKEIN_AGENT_SURVEY_INSTALLED_H
+#define SKEIN_AGENT_SURVEY_INSTALLED_H
+
+#include <jansson.h>
+
+#include "planner/core/model/model.h"
+
+#define INSTALLED_VOTERS 3 /* the fewest that survive a failure */
+
+struct installation {
+    int voters;         /* 0: the present ones, or INSTALLED_VOTERS if there are none */
+    int witnesses;      /* present voters that are not hosts of the model */
+    bool adds_bmcs;     /* a host without a power driver gets one */
+    bool repeats_tests; /* a host that is known not to wake also passes its test */
+};
+
+int installed_count_voters(const struct model *m);
+/* Returns true if only a vote or a missing wake test can keep the host awake. */
+bool installed_host_may_sleep(const struct model_host *h);
+/* Gives the hosts the votes and the wake tests that skein power enable would bring. */
+void installed_assume(struct model *m, const struct installation *how);
+
+/* Stores a power curve in this host of a snapshot, or its mean power if the load has varied too
+ * little. The arrays have the means of n intervals, or NAN. Returns false without a usable pair. */
+bool installed_learn_power(json_t *host, const float *used_cores, const float *watts, size_t n);
+
+#endif

@@ -1,0 +1,120 @@
+/* replay_vms.c - VMs that start, stop and change their memory use during a replay. */
+#include <math.h>
+
+#include "planner/trace/replay_parts.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+/* What a host has left for further VMs. */
+struct capacity {
+    double mib, vcpus;
+};
+
+static void subtract_vm(struct capacity *left, const struct fleet_vm *vm)
+{
+    left->mib -= vm->memory_mib;
+    left->vcpus -= vm->vcpus;
+}
+
+static struct capacity *find_capacities(const struct replay *r)
+{
+    struct capacity *left = xcalloc((size_t)r->t->n_hosts + 1, sizeof *left);
+    for (int h = 0; h < r->t->n_hosts; h++)
+        left[h] = (struct capacity){r->hosts[h].capacity_mib, r->hosts[h].capacity_vcpus};
+    for (const struct fleet_vm *vm = r->vms; vm < r->vms + r->t->n_vms; vm++)
+        if (vm->is_active && vm->host >= 0)
+            subtract_vm(&left[vm->host], vm);
+    for (const struct fleet_act *a = r->acts; a < r->acts + r->n_acts; a++)
+        if (a->type == PLAN_MIGRATE)
+            subtract_vm(&left[a->to], &r->vms[a->vm]);
+    return left;
+}
+
+static bool can_start(const struct fleet_vm *vm, const struct fleet_host *h, struct capacity left)
+{
+    bool is_in_service =
+        json_path_equals(h->doc, "state", "up") || json_path_equals(h->doc, "state", "standby");
+    return is_in_service && left.mib >= vm->memory_mib && left.vcpus >= vm->vcpus;
+}
+
+static bool is_tied_to_host(const struct fleet_vm *vm)
+{
+    return json_array_size(json_at(vm->doc, "blockers")) > 0 ||
+           json_array_size(json_at(vm->doc, "devices")) > 0 ||
+           number_at(vm->doc, "local_disk_mib") > 0;
+}
+
+/* Prefers running hosts. Among equals, it prefers the VM's last host, and then free memory. */
+static int choose_host(const struct replay *r, const struct fleet_vm *vm,
+                       const struct capacity *left)
+{
+    static const enum fleet_power order[] = {FLEET_ON, FLEET_WAKING, FLEET_STANDBY};
+
+    if (vm->host >= 0 && is_tied_to_host(vm))
+        return vm->host;
+    for (size_t i = 0; i < ARRAY_SIZE(order); i++) {
+        int best = -1;
+        for (int h = 0; h < r->t->n_hosts; h++) {
+            if (r->hosts[h].power != order[i] || !can_start(vm, &r->hosts[h], left[h]))
+                continue;
+            if (h == vm->host)
+                return h;
+            if (best < 0 || left[h].mib > left[best].mib)
+                best = h;
+        }
+        if (best >= 0)
+            return best;
+    }
+    return vm->host; /* the trace shows that it did run */
+}
+
+static void set_active(struct replay *r, struct fleet_vm *vm, bool is_active)
+{
+    vm->is_active = is_active;
+    json_put_string(vm->doc, "state", is_active ? "running" : "stopped");
+    if (vm->host >= 0)
+        r->hosts[vm->host].used_mib += is_active ? vm->used_mib : -vm->used_mib;
+    r->overlapped = true;
+}
+
+static void start_vm(struct replay *r, struct fleet_vm *vm, struct capacity *left)
+{
+    vm->host = choose_host(r, vm, left);
+    if (vm->host < 0)
+        return;
+    /* The trace fixes the time of the start, so the host has booted just before. */
+    fleet_change_power(r, &r->hosts[vm->host], FLEET_WAKING);
+    r->hosts[vm->host].power = FLEET_ON;
+    subtract_vm(&left[vm->host], vm);
+    set_active(r, vm, true);
+}
+
+void fleet_set_vm_memory(struct replay *r, struct fleet_vm *vm, double used_mib)
+{
+    if (vm->is_active && vm->host >= 0)
+        r->hosts[vm->host].used_mib += used_mib - vm->used_mib;
+    vm->used_mib = used_mib;
+}
+
+void fleet_follow_vms(struct replay *r)
+{
+    const struct trace *t = r->t;
+    _cleanup_(freep) struct capacity *left = NULL;
+    for (int v = 0; v < t->n_vms; v++) {
+        struct fleet_vm *vm = &r->vms[v];
+        size_t cell = trace_cell(t, r->sample, v);
+        if (vm->is_active && t->used[cell] == QUANTITY_UNKNOWN)
+            set_active(r, vm, false);
+        if (t->memory_mib != NULL && t->memory_mib[cell] > 0) {
+            fleet_set_vm_memory(r, vm, t->memory_mib[cell]);
+            json_put_integer(vm->doc, "memory_used_mib", llround(vm->used_mib));
+        }
+    }
+    for (int v = 0; v < t->n_vms; v++) {
+        if (r->vms[v].is_active || t->used[trace_cell(t, r->sample, v)] == QUANTITY_UNKNOWN)
+            continue;
+        if (left == NULL)
+            left = find_capacities(r);
+        start_vm(r, &r->vms[v], left);
+    }
+}
