@@ -48,6 +48,7 @@
 ---@class skein.Policy
 ---@field name string
 ---@field params table<string, any>
+---@field is_set fun(name: string): boolean returns true if an operator has set the parameter, even to its default
 ---@field allow? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any, ...: any decides whether the VM may run on the host, in every decision
 ---@field prefer? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any rates the host in points, in every decision
 ---@field limits? fun(c: skein.Context): skein.Sum|skein.Sum[]|nil returns the sums that every decision keeps
@@ -205,8 +206,9 @@ function Context:survives(n) end
 ---If there is no data for that weekday, the result is the highest value at that time on any day.
 ---With no data at all, the result is nil.
 ---@param ahead? seconds|string such as "45m" (default: now)
+---@param only_measured? boolean return nil if there is no data for that weekday
 ---@return number?
-function Context:usual(ahead) end
+function Context:usual(ahead, only_measured) end
 
 ---Return the lowest and the highest usual CPU load of the week, in cores, or nil if there is no data.
 ---@return number?, number?
@@ -551,6 +553,7 @@ function List:all(spec) end
 ---@field host_tier? fun(host: skein.Host): number? sources of higher tiers get moves and capacity first (goal "relieve")
 ---@field urgent? skein.Host|skein.Host[]|skein.Hosts sources whose VMs ignore cooldowns, moves_per_hour and `comfort` limits
 ---@field no_return? number seconds in which a VM does not return to its previous host, like duration("6h"); gives way as `comfort` limits do
+---@field max_pressure? integer CPU or memory pressure, in percent, from which a host is not a fit destination
 ---@field empty_spares? boolean a plan that puts hosts in standby also empties the hosts that stay awake for `n_plus`
 ---@field make_room? boolean VMs on hosts that are not sources may move to make room
 ---@field exchange? boolean sources may receive VMs from other sources (goal "drain")

@@ -61,7 +61,8 @@ test("a hot, overloaded or pressured host is used only for a must rule that leav
         end
         apart("must", { cpu = { used_cores = 10 } }):with{ vms = { vm2 = { blockers = { "device" } } } }:run()
         expect.move("vm1"):to("h3")
-        apart("must", { state = "cordoned" }):run()
+        local tied = { blockers = { "device" } } -- or they would make room
+        apart("must", { state = "cordoned" }):with{ vms = { vm3 = tied, vm4 = tied } }:run()
         expect.moves(1)
         apart("should", { state = "cordoned" }):run()
         expect.no_moves()

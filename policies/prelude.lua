@@ -432,6 +432,7 @@ globals.policy = function(decl)
     return setmetatable({}, {
         __index = function(_, k)
             if d.hooks[k] then return d.hooks[k] end
+            if k == "is_set" then return function(param) return native.settings(name)[param] ~= nil end end
             if k == "name" or k == "class" or k == "goal" or k == "params" or k == "api" then
                 return d[k]
             end

@@ -23,7 +23,9 @@
 struct candidate {
     int host;
     int64_t must_violations; /* in the whole cluster: a placement may repair a violation */
-    int objections;          /* of policies that do not guard */
+    int harm;                /* see harm_of() */
+    enum fitness_level fitness;
+    int objections; /* of policies that do not guard */
     int64_t should_cost;
     milli preference; /* of the policies */
     double cost;
@@ -106,19 +108,27 @@ static void set_allowed_violations(struct search *q)
 
 /* ---- the ranking ---- */
 
-/* Poor cooling outweighs the objections of all policies together. */
-#define OBJECTIONS_PER_THERMAL_RANK 1000
+/* Ranks what outweighs the objections of all policies: a host in hot air is the worst, then a
+ * harmed host, and then a poorly cooled one. */
+static int harm_of(const struct model_host *h, enum fitness_level fitness)
+{
+    return host_thermal_rank(h) + (fitness == FITNESS_HARMED ? 2 : 0);
+}
 
 static struct candidate assess(struct placing *x, int vm, int host)
 {
     const struct place_job *job = x->job;
+    const struct figures after = place_figures_after(x, vm, host);
     struct candidate c = {
         .host = host,
-        .objections = place_terms_object(x, vm, host, NULL) +
-                      OBJECTIONS_PER_THERMAL_RANK * host_thermal_rank(&x->m->hosts[host]),
+        .fitness = fitness_of_host(&x->m->hosts[host], &after),
+        .objections = place_terms_object(x, vm, host, NULL),
         .cost = place_cost(x, vm, host),
         .repeated = job->previous_host[job->kind == PLACE_MIGRATE ? 0 : vm - job->first] == host};
-    if (x->policies->prefer != NULL)
+    c.harm = harm_of(&x->m->hosts[host], c.fitness);
+    if (c.fitness > FITNESS_TIGHT) /* points must not pile VMs onto one of the overloaded hosts */
+        c.preference = 0;
+    else if (x->policies->prefer != NULL)
         c.preference = x->policies->prefer(x->policies->ctx, vm, host);
     else if (x->preferences != NULL)
         c.preference = x->preferences[host];
@@ -138,10 +148,14 @@ static int by_rank(const void *a, const void *b)
         return p->must_violations < q->must_violations ? -1 : 1;
     if (p->repeated != q->repeated)
         return p->repeated ? -1 : 1;
+    if (p->harm != q->harm)
+        return p->harm - q->harm;
     if (p->objections != q->objections)
         return p->objections - q->objections;
     if (p->should_cost != q->should_cost)
         return p->should_cost < q->should_cost ? -1 : 1;
+    if (p->fitness != q->fitness)
+        return p->fitness < q->fitness ? -1 : 1;
     if (p->preference != q->preference)
         return p->preference > q->preference ? -1 : 1;
     if (p->cost != q->cost)
@@ -266,6 +280,25 @@ static const char *broken_should_rule(struct placing *x, int vm, int host)
     return name;
 }
 
+/* Says why the host would need relief with the VM on it; a new reference. */
+static json_t *describe_unfit_host(const struct placing *x, int vm, int host)
+{
+    const struct model_host *h = &x->m->hosts[host];
+    const struct fitness_bounds *tight = &fitness_bounds[FITNESS_TIGHT];
+    const struct figures after = place_figures_after(x, vm, host);
+    char message[FIT_TEXT_MAX];
+    if (fitness_check_condition(h, tight, message, sizeof message) != NULL)
+        return text_json(message);
+    if (known_or_zero(fitness_room(h, &after, tight, FITNESS_CPU)) < 0)
+        return json_sprintf("%s would exceed its CPU limit of %d %%", h->name,
+                            (int)tight->cpu / 1000);
+    if (known_or_zero(fitness_room(h, &after, tight, FITNESS_MEMORY)) < 0)
+        return json_sprintf("%s would exceed its memory limit of %d %%", h->name,
+                            (int)tight->memory / 1000);
+    return json_sprintf("%s is too warm for another VM: its CPU is at %.1f °C", h->name,
+                        (double)h->cpu_celsius / 1000);
+}
+
 /* Why the host is a poor choice; a new reference, or NULL. */
 static json_t *drawback_of(struct placing *x, int vm, const struct candidate *c, int64_t cost_now)
 {
@@ -278,6 +311,8 @@ static json_t *drawback_of(struct placing *x, int vm, const struct candidate *c,
     }
     if (c->objections > 0 && place_terms_object(x, vm, c->host, &v) > 0)
         return text_json(v.message);
+    if (c->fitness > FITNESS_TIGHT)
+        return describe_unfit_host(x, vm, c->host);
     const char *rule = c->should_cost > cost_now ? broken_should_rule(x, vm, c->host) : NULL;
     return rule != NULL ? json_sprintf("the should rule %s would be broken", rule) : NULL;
 }

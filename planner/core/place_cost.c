@@ -66,6 +66,26 @@ double place_memory_after(const struct placing *x, int vm, int host)
     return 1 - (double)after / (double)capacity(x, host, LOWER_MEMORY);
 }
 
+struct figures place_figures_after(const struct placing *x, int vm, int host)
+{
+    const struct model_host *h = &x->m->hosts[host];
+    const struct model_vm *v = &x->m->vms[vm];
+    milli cores = sat_add(x->added_cores[host], known_or_zero(v->cpu_used_cores));
+    int64_t mib = sat_add(x->added_mib[host], known_or_zero(v->memory_mib));
+    const struct model_vm arrivals = {.cpu_used_cores = cores, .memory_used_mib = mib};
+    milli heat = sat_mul(cores, known_or_zero(figures_heat_per_core(h))) / 1000;
+    struct figures f = {.used_cores = h->used_cores,
+                        .memory_needed_mib = h->used_mib,
+                        .cpu_celsius = h->cpu_celsius};
+    figures_move(&f, &arrivals, heat, 1);
+    /* Telling caches apart reads all VMs of the host, so it is done only if memory seems short. */
+    if (known_or_zero(fitness_room(h, &f, &fitness_bounds[FITNESS_FIT], FITNESS_MEMORY)) < 0) {
+        figures_of_host(x->m, host, &f);
+        figures_move(&f, &arrivals, heat, 1);
+    }
+    return f;
+}
+
 /* Of two healthy hosts, the one that is further from overheating is better. Ten degrees cost one
  * unit. */
 static double strain_cost(const struct model_host *h)

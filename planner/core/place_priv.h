@@ -60,6 +60,8 @@ void place_costs_init(struct placing *x);
 void place_costs_update(struct placing *x);
 /* The cost of putting the VM, which is on no host, on this host. Lower is better. */
 double place_cost(const struct placing *x, int vm, int host);
+/* Returns the host's load and temperature with the VM on it. */
+struct figures place_figures_after(const struct placing *x, int vm, int host);
 /* The host's CPU use and committed memory with the VM on it; 1 is full. */
 double place_cpu_after(const struct placing *x, int vm, int host);
 double place_memory_after(const struct placing *x, int vm, int host);

@@ -6,6 +6,8 @@
 #include "planner/core/alternatives.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/survive.h"
+#include "planner/core/even_out.h"
+#include "planner/core/least_harm.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/plan/sequence.h"
@@ -480,6 +482,19 @@ static void free_spare_hosts(struct run *run, const struct planner_result *r)
     drop_refusals_of_moved(run);
 }
 
+/* Evens out the hosts that cannot sleep, unless the N+k reserve would then need another host. */
+static void even_out(struct run *run, const struct planner_result *r)
+{
+    _cleanup_(freep) int *reached = copy_at(run->s);
+    if (!even_out_packed_hosts(&run->x))
+        return;
+    _cleanup_(freep) int *target = copy_at(run->s);
+    int n_standbys = power_count_standbys(&run->x, r);
+    state_assign(run->s, reached);
+    if (n_standbys >= power_count_standbys(&run->x, r) && merge(run, target, reached, true))
+        run->refined.cheapest = run->refined.settled = false;
+}
+
 static void take_result(struct run *run, struct planner_result *r)
 {
     if (run->p->mode == PLANNER_RESTART)
@@ -537,6 +552,9 @@ static struct planner_result *run_once(const struct planner_problem *p, struct v
     solve_rounds(&run);
     if (p->power && p->mode == PLANNER_CONSOLIDATE && !p->empty_spares)
         free_spare_hosts(&run, r);
+    /* A plan that has a successor leaves the large gaps for it. */
+    if (p->power && p->mode == PLANNER_CONSOLIDATE && p->awake != NULL && !run.x.limited)
+        even_out(&run, r);
     take_result(&run, r);
     if (ret_awake != NULL && p->power && p->mode == PLANNER_CONSOLIDATE)
         *ret_awake = power_in_vain(&run.x, r);
@@ -653,6 +671,11 @@ int planner_run(const struct planner_problem *p, struct planner_result **ret, st
     int rc;
     if ((rc = check_indices(p, err)) < 0 || (rc = check_loads(p, err)) < 0)
         return rc;
+    if (p->fitness.need != NEED_UNCHECKED)
+        return least_harm_plan(p, ret, err);
+    _cleanup_(freep) bool *awake = power_list_hosts_to_fill(p);
+    if (awake != NULL)
+        with.awake = awake;
     _cleanup_(freep) uint8_t *extra_moves = count_extra_moves(p);
     with.extra_moves = extra_moves;
     if (p->should == PLANNER_SHOULD_AUTO)

@@ -151,6 +151,35 @@ void power_add_standby(const struct solve *x, struct planner_result *r)
     survive_free(survive);
 }
 
+int power_count_standbys(const struct solve *x, const struct planner_result *r)
+{
+    struct planner_result trial = {.before = r->before, .n_plus = r->n_plus};
+    power_add_standby(x, &trial);
+    free(trial.actions);
+    return trial.n_actions;
+}
+
+bool power_host_cannot_sleep(const struct model_host *h)
+{
+    return h->voter == TRI_YES || h->standby_allowed == TRI_NO || h->can_wake == TRI_NO ||
+           text_is(model_tag(&h->tags, "standby"), "never");
+}
+
+bool *power_list_hosts_to_fill(const struct planner_problem *p)
+{
+    const struct model *m = p->model;
+    if (!p->power || p->mode != PLANNER_CONSOLIDATE)
+        return NULL;
+    _cleanup_(freep) bool *awake = xcalloc((size_t)m->n_hosts + 1, sizeof *awake);
+    bool any_can_sleep = false;
+    for (int h = 0; h < m->n_hosts; h++) {
+        bool cannot_sleep = power_host_cannot_sleep(&m->hosts[h]);
+        awake[h] = cannot_sleep || (p->awake != NULL && p->awake[h]);
+        any_can_sleep = any_can_sleep || (!cannot_sleep && m->hosts[h].can_wake == TRI_YES);
+    }
+    return any_can_sleep ? TAKE_PTR(awake) : NULL;
+}
+
 bool power_repack_vms_to_free_spare_hosts(struct solve *x, const struct planner_result *r)
 {
     const struct model *m = x->l->m;

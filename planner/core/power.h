@@ -8,6 +8,16 @@
  * spare room the loss of hosts would need stay up. */
 void power_add_standby(const struct solve *x, struct planner_result *r);
 
+/* Returns the number of standbys that power_add_standby() would add. */
+int power_count_standbys(const struct solve *x, const struct planner_result *r);
+
+/* Returns true if the host would stay up even if it were empty for hours. */
+bool power_host_cannot_sleep(const struct model_host *h);
+
+/* For a consolidation in which some host can sleep, returns p->awake together with the hosts that
+ * cannot. Otherwise, returns NULL. The caller frees the array. */
+bool *power_list_hosts_to_fill(const struct planner_problem *p);
+
 /* Powers down those of the wanted hosts that r leaves empty and that can wake again. Neither the
  * reserve nor the minimum uptime keeps a host up in a zone without cooling. */
 void power_add_emergency_standby(const struct model *m, const bool *wanted,

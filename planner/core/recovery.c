@@ -134,6 +134,7 @@ static struct planner_problem restart_problem(const struct search *x)
 {
     return (struct planner_problem){.model = x->m,
                                     .mode = PLANNER_RESTART,
+                                    .fitness.need = NEED_EMERGENCY,
                                     .now = x->m->taken_at,
                                     .sources = x->p->sources,
                                     .n_sources = x->p->n_sources,

@@ -6,6 +6,7 @@
  * is made anew. */
 #include <stdio.h>
 
+#include "planner/core/calm_vms.h"
 #include "planner/core/room.h"
 #include "planner/core/tiers.h"
 #include "planner/core/wake.h"
@@ -160,8 +161,8 @@ static int64_t placed_load(const struct relief *r)
     return sum;
 }
 
-/* Before waking a host for a VM that fits nowhere, tries to make room by moving other VMs between
- * running hosts. Returns the load that this removes from the source. */
+/* Before waking a host for a VM that fits nowhere, and in a shortage, tries to make room by moving
+ * other VMs between running hosts. Returns the load that this removes from the source. */
 static int64_t place_by_making_room(struct relief *r, int64_t need)
 {
     struct solve *x = r->x;
@@ -171,11 +172,16 @@ static int64_t place_by_making_room(struct relief *r, int64_t need)
         takes[h] = !x->l->in.closed[h];
     for (int i = 0; i < x->p->n_sources; i++)
         takes[x->p->sources[i]] = false;
-    for (struct offer *o = r->offers; o < r->offers + r->n && placed < need; o++)
-        if (o->out && solve_may_move(x, o->vm) && room_make(x, takes, o->vm, ROOM_EACH, &budget)) {
-            o->out = false;
+    for (struct offer *o = r->offers; o < r->offers + r->n && placed < need; o++) {
+        if (!o->out || !solve_may_move(x, o->vm))
+            continue;
+        if (x->p->trades_calm_vms != NULL)
+            o->out = !calm_vms_make_room(x, takes, o->vm, &budget);
+        else
+            o->out = !room_make(x, takes, o->vm, ROOM_EACH, &budget);
+        if (!o->out)
             placed = sat_add(placed, o->load);
-        }
+    }
     return placed;
 }
 
@@ -278,7 +284,7 @@ static void relieve_one(struct solve *x, int source, int64_t need)
         keep_to_limit(&r);
     } while (!place_chosen(&r));
     int64_t placed = placed_load(&r);
-    if (placed < need && wake_any_host_may_be_woken(x->l->m))
+    if (placed < need && (x->p->trades_calm_vms != NULL || wake_any_host_may_be_woken(x->l->m)))
         placed = sat_add(placed, place_by_making_room(&r, need - placed));
     if (placed < need)
         say_missing(&r, need - placed);

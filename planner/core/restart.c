@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/destinations.h"
 #include "planner/core/constraints/survive.h"
 #include "planner/core/search/kinds.h"
 #include "planner/core/solve.h"
@@ -159,7 +160,8 @@ static int64_t cost_with_scores(const struct restart *r, int first, int n)
         if (host >= 0 && has_scores)
             cost += s->in->pair_cost(s->in->pair_ctx, vm, host);
         else if (host >= 0)
-            cost += lower_thermal_cost(r->x->l, vm, host);
+            cost += lower_thermal_cost(r->x->l, vm, host) +
+                    destinations_condition_cost(r->x->p->fitness_costs, host);
     }
     return cost;
 }

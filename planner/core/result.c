@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/copy_rule.h"
+#include "planner/core/constraints/destinations.h"
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/plan/tuning.h"
@@ -120,7 +121,7 @@ static int64_t of_the_way(const struct solve *x)
         if (in->initial[v] >= 0 && at != in->initial[v])
             sum = sat_add(sum, state_away_cost(in, v, at) - lower_wish_cost(x->l, v, at));
     }
-    return sum;
+    return sat_add(sum, destinations_added_cost(x->l, x->s));
 }
 
 static int64_t worth_of_wish(const struct solve *x)

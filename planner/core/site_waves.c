@@ -489,6 +489,7 @@ int site_waves_next(struct site_waves *w, msec now, struct planner_result **ret,
                                       .sources = w->sources,
                                       .n_sources = w->n_sources,
                                       .candidate = candidate,
+                                      .fitness.need = NEED_NECESSARY,
                                       .destination = w->is_destination,
                                       .judge =
                                           json_object_size(w->refusals) > 0 ? judge_pair : NULL,

@@ -289,6 +289,9 @@ static struct recheck_action *recheck(const struct leader *d, const struct step 
     reservations_put(d->reservations, view, s->now.mono, fleet->terms);
     for (size_t i = 0; i < p->body->n_moves; i++)
         list[i].veto = json_string_value(json_object_get(vetoes, p->body->moves[i].id));
+    enum work_approval approval = work_of(p->body)->approval;
+    if (approval == APPROVAL_USER && work_kind_of(p->body) != WORK_EMERGENCY)
+        fleet_veto_hot_destinations(fleet, list, p->body->n_moves);
     fleet_recheck(fleet, options, list, n);
     return list;
 }

@@ -1,7 +1,9 @@
 #include "agent/core/model/fleet_check.h"
 
 #include "planner/check/rule_states.h"
+#include "planner/core/model/fitness.h"
 #include "planner/core/model/fleet_json.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 static struct vm_outline outline_vm(const void *ctx, int i)
@@ -52,6 +54,17 @@ void fleet_recheck(const struct fleet_model *fleet, struct recheck_options optio
     options.vms = &vms;
     int rc = plan_recheck(snapshot, &options, actions, n, &err);
     REQUIRE(rc == 0); /* it fails only if the hosts or the VMs are missing */
+}
+
+void fleet_veto_hot_destinations(const struct fleet_model *fleet, struct recheck_action *actions,
+                                 size_t n)
+{
+    if (!fitness_has_cool_host(fleet->hosts, fleet->n_hosts))
+        return;
+    for (const struct model_host *h = fleet->hosts; h < fleet->hosts + fleet->n_hosts; h++)
+        for (size_t i = 0; fitness_is_in_hot_air(h) && i < n; i++)
+            if (actions[i].veto == NULL && text_is(actions[i].to, h->name))
+                actions[i].veto = "the destination is losing its cooling (HOT_INLET)";
 }
 
 json_t *fleet_rule_states(const struct fleet_model *fleet)

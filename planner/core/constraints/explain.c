@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/copy_rule.h"
+#include "planner/core/constraints/destinations.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "proto/base/util.h"
@@ -154,7 +155,7 @@ static enum fit_code explain_core(struct lower *l, const struct state *s, int vm
     c = copy_rule_check_host_compatibility(l->p, vm, host, ret);
     if (c != FIT_OK)
         return c;
-    if (l->in.closed[host])
+    if (l->in.closed[host] || destinations_source_refuses(l, vm, host))
         return explain_closed(l, host, ret);
     int rule = lower_place_rule(l, vm, host), r;
     if (rule == MODEL_NONE)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/destinations.h"
 #include "planner/core/constraints/lower_classes.h"
 #include "planner/core/constraints/lower_pools.h"
 #include "planner/core/constraints/physical_memory.h"
@@ -183,11 +184,6 @@ static int64_t load_room(const struct planner_problem *p, int host)
     return gain == QUANTITY_UNKNOWN || gain <= 0 ? 0 : sat_mul(room, 1000) / gain;
 }
 
-static int64_t safety_pct(const struct planner_problem *p)
-{
-    return p->safety_pct > 0 ? p->safety_pct : 85;
-}
-
 static void set_capacity(struct lower *l, int host)
 {
     const struct model_host *h = &l->m->hosts[host];
@@ -202,7 +198,7 @@ static void set_capacity(struct lower *l, int host)
         MIN(physical_memory_get_host_capacity_mib(h, l->resident_at_home[host]), LOWER_PLENTY);
     c[LOWER_VCPUS] = known_or_zero(host_vcpus(h));
     c[LOWER_CPU] = l->p->mode == PLANNER_CONSOLIDATE
-                       ? known_or_zero(h->cores) * safety_pct(l->p) / 100
+                       ? known_or_zero(h->cores) * lower_safety_pct(l->p) / 100
                        : LOWER_PLENTY;
     c[LOWER_LOAD] = sat_add(load_room(l->p, host), there[LOWER_LOAD]);
     c[LOWER_DISK] = sat_add(free_disk(l, h), there[LOWER_DISK]);
@@ -241,7 +237,7 @@ static void subtract_promises(struct lower *l)
 static void set_safety(struct lower *l, const struct planner_weights *w)
 {
     struct instance *in = &l->in;
-    int64_t pct = safety_pct(l->p);
+    int64_t pct = lower_safety_pct(l->p);
     for (int h = 0; h < in->n_hosts; h++) {
         size_t base = (size_t)h * (size_t)in->n_resources;
         for (int r = 0; r < in->n_resources; r++)
@@ -454,6 +450,8 @@ static bool allowed(void *ctx, int vm, int host)
         !lower_class_allows(l, vm, host) || lower_unknown_limit(l->p, vm, host) != NULL ||
         lower_kept_wish(l, vm, host) != MODEL_NONE || lower_is_return(l, vm, host))
         return false;
+    if (l->p->trades_calm_vms != NULL && destinations_source_refuses(l, vm, host))
+        return false;
     const struct planner_verdict *v = verdicts_ask(l->verdicts, vm, host);
     return v == NULL || !v->reject;
 }
@@ -518,7 +516,8 @@ static void close_hosts(struct lower *l)
     bool leaves = p->mode == PLANNER_RELIEVE || (p->mode == PLANNER_DRAIN && !p->exchange) ||
                   p->mode == PLANNER_RESTART;
     for (int i = 0; leaves && i < p->n_sources; i++)
-        l->in.closed[p->sources[i]] = true;
+        if (p->trades_calm_vms == NULL || !p->trades_calm_vms[p->sources[i]])
+            l->in.closed[p->sources[i]] = true;
 }
 
 static void allocate(struct lower *l)
@@ -550,7 +549,9 @@ struct lower *lower_new(const struct planner_problem *p, struct verdicts *verdic
     allocate(l);
     struct instance *in = &l->in;
     struct planner_weights w = lower_weights(p);
-    if (p->should == PLANNER_SHOULD_LAST_RESORT)
+    /* A restart has a single search, in which a should rule must outweigh a host's comfort. */
+    bool weighs_comfort = p->mode == PLANNER_RESTART && p->fitness_costs != NULL;
+    if (p->should == PLANNER_SHOULD_LAST_RESORT || weighs_comfort)
         w.soft_rule = lower_default_weights(p->mode).soft_rule * LAST_RESORT;
     for (int h = 0; h < in->n_hosts; h++)
         set_capacity(l, h);

@@ -118,6 +118,11 @@ static inline int64_t lower_n_plus(const struct planner_problem *p)
     return p->n_plus == QUANTITY_UNKNOWN ? p->model->limits.n_plus : p->n_plus;
 }
 
+static inline int64_t lower_safety_pct(const struct planner_problem *p)
+{
+    return p->safety_pct > 0 ? p->safety_pct : 85;
+}
+
 /* Weights of one mode where the caller gave none. */
 struct planner_weights lower_default_weights(enum planner_mode mode);
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/destinations.h"
 #include "planner/core/model/thermal_model.h"
 #include "proto/base/util.h"
 
@@ -320,6 +321,7 @@ static int64_t pair_cost(void *ctx, int vm, int host)
     int home = l->m->vms[vm].host;
     int64_t cost = w->distance != 0 ? w->distance * levels_apart(l, home, host) : 0;
     cost += lower_wish_cost(l, vm, host) + lower_thermal_cost(l, vm, host);
+    cost += destinations_condition_cost(l->p->fitness_costs, host);
     if (l->p->judge != NULL && l->p->judge_only_filters)
         return l->p->judge_adds_no_cost ? cost : cost + w->score * 100;
     const struct planner_verdict *v = w->score != 0 ? verdicts_ask(l->verdicts, vm, host) : NULL;
@@ -333,6 +335,7 @@ void lower_terms(struct lower *l, const struct planner_weights *w)
     l->weights = *w;
     set_evenness(l, w->imbalance);
     lower_curves(l);
+    destinations_add_cost_curves(l);
     set_ratio(l, w->ratio);
     set_open_costs(l);
     set_move_costs(l, w);

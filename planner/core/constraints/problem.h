@@ -4,6 +4,7 @@
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_PROBLEM_H
 
 #include "planner/core/constraints/fit.h"
+#include "planner/core/model/fitness.h"
 #include "planner/core/model/migration.h"
 #include "planner/core/model/model.h"
 
@@ -83,6 +84,24 @@ enum planner_should {
     PLANNER_SHOULD_WEIGH        /* a violation costs weights.soft_rule */
 };
 
+/* How much a plan is needed, and so the worst fitness level at which it may leave a destination. */
+enum planner_need {
+    NEED_UNCHECKED, /* any: a user has chosen the destinations */
+    NEED_OPTIONAL,  /* fit: balancing, consolidation, preferences and returns */
+    NEED_RELIEF,    /* tight: the plan prevents harm, or repairs a should rule */
+    NEED_SHORTAGE,  /* full, but only for the urgent sources whose VMs are harmed already */
+    NEED_NECESSARY, /* harmed, if no wake-up or further migration avoids that; not in hot air */
+    NEED_EMERGENCY  /* any, with a single search: the VMs are down, or about to be */
+};
+
+/* A policy with a limit of its own raises the planner's bound. A field that is 0 has no effect. */
+struct planner_fitness {
+    enum planner_need need;
+    milli cpu, memory, pressure; /* percent */
+    bool has_heat_limit;
+    bool accepts_cpu_pressure; /* such a host is then only the last choice */
+};
+
 struct planner_problem {
     const struct model *model;
     enum planner_mode mode;
@@ -126,6 +145,10 @@ struct planner_problem {
     const bool
         *awake; /* [n_hosts] hosts that are neither emptied nor put on standby; NULL = none */
     const char *load_unit; /* of what the thousandths are of, for messages: "°C" */
+
+    struct planner_fitness fitness;
+    const struct destinations *fitness_costs; /* planner_run() sets it */
+    const bool *trades_calm_vms; /* [n_hosts] relieve: sources that take calm VMs; likewise */
 
     const struct planner_limit *limits;
     int n_limits;
@@ -252,6 +275,7 @@ struct planner_result {
     int64_t relief_missing; /* relieve: how much could not leave, over all sources */
     bool proven;   /* no plan reaches more of the goal, or as much by fewer moves (refine.h) ... */
     bool cheapest; /* ... nor by as many at less cost */
+    enum fitness_level fitness; /* of the worst destination, unless the need is unchecked */
     int64_t makespan_ms;
     int64_t effort;            /* evaluations used: give it as problem.effort to replay */
     const char *stopped_by;    /* "done", "effort", "clock" */

@@ -83,6 +83,11 @@ milli profile_at(const struct profile *p, msec wall)
     return most;
 }
 
+milli profile_measured_at(const struct profile *p, msec wall)
+{
+    return p->used[of_week(slot_at(wall))];
+}
+
 bool profile_range(const struct profile *p, milli *ret_least, milli *ret_most)
 {
     milli least = QUANTITY_UNKNOWN, most = QUANTITY_UNKNOWN;

@@ -35,6 +35,9 @@ void profile_take(struct profile *p, const json_t *doc);
  * of any day: who wakes hosts by it had rather be early. QUANTITY_UNKNOWN where no day is known. */
 milli profile_at(const struct profile *p, msec wall);
 
+/* Like profile_at(), but QUANTITY_UNKNOWN if that time of the week has not been measured. */
+milli profile_measured_at(const struct profile *p, msec wall);
+
 /* The least and the most of the whole week; false: nothing is known. */
 bool profile_range(const struct profile *p, milli *ret_least, milli *ret_most);
 

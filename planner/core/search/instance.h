@@ -96,7 +96,7 @@ struct instance {
     int n_balances;
     struct inst_even even[INSTANCE_EVEN_MAX];
     int n_even;
-    struct inst_curve curves[2];
+    struct inst_curve curves[6]; /* two of a policy, and one for each resource of fitness */
     int n_curves;
     int64_t *open_cost; /* [host] for being in use; NULL: none */
     int64_t *move_cost; /* [vm]; NULL: none */

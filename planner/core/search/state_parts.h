@@ -87,7 +87,10 @@ static inline int64_t curve_cost(const struct inst_curve *c, int host, const int
 {
     if (c->base[host] <= 0)
         return 0;
-    int64_t at = MAX(use[c->resource] + c->offset[host], (int64_t)0) * 100 * 256 / c->base[host];
+    int64_t load = use[c->resource] + c->offset[host];
+    if (load <= 0)
+        return c->cost[0];
+    int64_t at = load * 100 * 256 / c->base[host];
     int64_t point = at / 256;
     if (point >= c->n_points - 1)
         return c->cost[c->n_points - 1];

@@ -132,6 +132,19 @@ void api_lift(struct api *a, int vm)
     forget_vm_list(a);
 }
 
+void api_mark_failed(struct api *a, int host)
+{
+    a->has_failed[host] = true;
+    recount(a, host);
+    forget_vm_list(a);
+}
+
+void api_show_woken(struct api *a, int host, bool is_woken)
+{
+    recount(a, host);
+    a->views[API_SNAPSHOT].figures[host].is_woken = is_woken;
+}
+
 void api_set_why(struct api *a, const char *why)
 {
     a->why = why;
@@ -261,6 +274,7 @@ int policy_api_new(struct policy *p, const struct model *m, msec now, uint64_t s
                       .seed = seed,
                       .heat = xcalloc((size_t)m->n_vms, sizeof *a->heat),
                       .movable = xcalloc((size_t)m->n_vms, sizeof *a->movable),
+                      .has_failed = xcalloc((size_t)m->n_hosts, sizeof *a->has_failed),
                       .first_arrival = xcalloc((size_t)m->n_hosts, sizeof *a->first_arrival),
                       .next_arrival = xcalloc((size_t)m->n_vms, sizeof *a->next_arrival),
                       .last = {.which = PROJECTION_NONE},
@@ -300,6 +314,8 @@ void policy_api_free(struct api *a)
     free(a->first_arrival);
     free(a->next_arrival);
     free(a->movable);
+    free(a->has_failed);
+    free(a->past_moves);
     free(a->refusals);
     for (int k = KIND_HOST; k <= KIND_CONTEXT; k++)
         json_decref(a->reads[k]);

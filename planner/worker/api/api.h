@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "planner/worker/api/figures.h"
+#include "planner/core/model/figures.h"
 #include "planner/worker/api/policy.h"
 
 struct api;
@@ -39,6 +39,10 @@ void api_place(struct api *a, int vm, int host);
 /* Hides the VM from all lists and from its host's figures, until another VM is lifted. A hook can
  * then judge the VM's present host just as it judges any other host. Never raises. */
 void api_lift(struct api *a, int vm);
+/* Leaves the VMs that are on this host out of all lists, until they are placed elsewhere. */
+void api_mark_failed(struct api *a, int host);
+/* Shows the power that a host in standby would draw if it woke, or its real power again. */
+void api_show_woken(struct api *a, int host, bool is_woken);
 
 /* Sets c.why, which is static, and makes c.memory read-only. Call this before any hook. */
 void api_set_why(struct api *a, const char *why);

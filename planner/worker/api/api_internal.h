@@ -60,9 +60,11 @@ struct api {
     uint64_t seed;
     milli *heat;
     bool *movable;
-    int *first_arrival; /* [host] by api_place(): a VM, or MODEL_NONE */
-    int *next_arrival;  /* [vm] the next one on its host, in the model's order */
-    int ref_keys;       /* the names of the fields that api_place() changes, in a Lua table */
+    bool *has_failed;             /* [host] see api_mark_failed() */
+    struct past_move *past_moves; /* see history.c; listed at their first use */
+    int *first_arrival;           /* [host] by api_place(): a VM, or MODEL_NONE */
+    int *next_arrival;            /* [vm] the next one on its host, in the model's order */
+    int ref_keys; /* the names of the fields that api_place() changes, in a Lua table */
     struct view views[API_PROJECTED + 1];
     int n_views;
     int ref_class[KIND_CONTEXT + 1]; /* metatable of the values behind an object */

@@ -10,6 +10,7 @@
 #include "planner/worker/api/api_internal.h"
 
 #include <lauxlib.h>
+#include <math.h>
 
 #include "planner/core/model/json_scan.h"
 #include "proto/base/texts.h"
@@ -109,6 +110,100 @@ static void l_begin_series(struct api *a, const json_t *samples, const json_t *e
     lua_setfield(L, -2, "day");
 }
 
+/* ---- A mean lags behind migrations, so VMs would rush to a host that only seems calm. The basic
+ * hooks therefore see a host's load as if it had always run the VMs that the plan gives it. */
+
+/* The first n_hosts entries are the heads of the hosts' lists. */
+struct past_move {
+    int vm, sign; /* 1: the VM has arrived; -1: it has left */
+    int next;     /* 0 ends a list */
+};
+
+static void list_past_moves(struct api *a)
+{
+    const struct model *m = a->model;
+    struct past_move *list = xcalloc((size_t)m->n_hosts + 2 * (size_t)m->n_vms, sizeof *list);
+    int n = m->n_hosts;
+    for (int v = 0; v < m->n_vms; v++) {
+        const struct model_vm *vm = &m->vms[v];
+        if (vm->last_move < a->now - (msec)API_DAY_HISTORY_S * 1000 || !vm_takes_resources(vm))
+            continue;
+        const int ends[] = {vm->host, model_find_host(m, or_empty(vm->previous_host))};
+        for (int i = 0; i < 2 && ends[i] >= 0; i++) {
+            list[n] = (struct past_move){v, i == 0 ? 1 : -1, list[ends[i]].next};
+            list[ends[i]].next = n++;
+        }
+    }
+    a->past_moves = list;
+}
+
+/* Returns the value of a series for these figures. NAN means that it does not follow the load. */
+static double value_of(const struct model_host *h, const struct figures *f, const char *key)
+{
+    if (text_is(key, "cpu.util") && f->used_cores != QUANTITY_UNKNOWN && h->cores > 0)
+        return 100 * (double)f->used_cores / (double)h->cores;
+    if (text_is(key, "mem.used") && f->memory_used_mib != QUANTITY_UNKNOWN)
+        return (double)f->memory_used_mib;
+    if (text_is(key, "power.watts") && figures_watts(h, f) != QUANTITY_UNKNOWN)
+        return (double)figures_watts(h, f) / 1000;
+    if (text_is(key, "temp.cpu") && f->cpu_celsius != QUANTITY_UNKNOWN)
+        return (double)f->cpu_celsius / 1000;
+    return NAN;
+}
+
+/* Adds an amount to the samples of the series on top of the stack that are older than age_s. */
+static void l_shift_samples(lua_State *L, double amount, double age_s)
+{
+    if (isnan(amount) || amount == 0)
+        return;
+    lua_getfield(L, -1, "every");
+    lua_getfield(L, -2, "ended");
+    double newer = fmax(age_s - lua_tonumber(L, -1), 0) / lua_tonumber(L, -2);
+    lua_pop(L, 2);
+    double older = (double)lua_rawlen(L, -1) - newer;
+    for (int i = 0; i < older; i++) {
+        if (lua_rawgeti(L, -1, i + 1) == LUA_TNUMBER) {
+            lua_pushnumber(L, fmax(lua_tonumber(L, -1) + amount * fmin(older - i, 1), 0));
+            lua_rawseti(L, -3, i + 1);
+        }
+        lua_pop(L, 1);
+    }
+}
+
+static void l_shift_by_past_moves(struct api *a, int host, const struct figures *measured,
+                                  const char *key, int sign)
+{
+    const struct model_host *h = &a->model->hosts[host];
+    for (int i = a->past_moves[host].next; i != 0; i = a->past_moves[i].next) {
+        int vm = a->past_moves[i].vm;
+        if (a->past_moves[i].sign != sign)
+            continue;
+        struct figures with = *measured;
+        api_move_figures(a, &with, vm, host, 1);
+        l_shift_samples(a->L, sign * (value_of(h, &with, key) - value_of(h, measured, key)),
+                        (double)sat_sub(a->now, a->model->vms[vm].last_move) / 1000);
+    }
+}
+
+static void l_follow_plan(struct api *a, struct object o, const char *key)
+{
+    bool is_basic_hook = a->policy->api >= 2 && (a->why != NULL || a->mover != NULL);
+    if (o.kind != KIND_HOST || !is_basic_hook)
+        return;
+    const struct model_host *h = &a->model->hosts[o.index];
+    struct figures measured;
+    figures_of_host(a->model, o.index, &measured);
+    if (a->past_moves == NULL)
+        list_past_moves(a);
+    /* Arrivals come first, because a sample never falls below 0. */
+    l_shift_by_past_moves(a, o.index, &measured, key, 1);
+    l_shift_samples(a->L, value_of(h, api_figures(a, o.index), key) - value_of(h, &measured, key),
+                    0);
+    l_shift_by_past_moves(a, o.index, &measured, key, -1);
+}
+
+/* ---- series */
+
 static void l_end_series(struct api *a)
 {
     lua_rawgeti(a->L, LUA_REGISTRYINDEX, a->policy->ref_series_meta);
@@ -125,6 +220,7 @@ static void l_push_day_series(struct api *a, struct object o, const char *key)
         owner = member_of(a, owner, a->model->hosts[o.index].name, false);
     l_begin_series(a, member_of(a, owner, key, true), member_of(a, day, "every_s", true),
                    json_string_value(member_of(a, day, "until", true)), API_DAY_HISTORY_S);
+    l_follow_plan(a, o, key);
     l_end_series(a);
 }
 
@@ -158,6 +254,7 @@ int l_history(lua_State *L)
     const char *until = json_string_value(member_of(a, all, "until", true));
     l_begin_series(a, member_of(a, one, key, true), every, until,
                    host ? API_HOST_HISTORY_S : API_VM_HISTORY_S);
+    l_follow_plan(a, o, key);
     if (has_day && texts_contain(api_day_series, key)) {
         l_push_day_series(a, o, key);
         lua_setfield(L, -2, "day");
@@ -203,12 +300,15 @@ static lua_Number l_seconds(lua_State *L, struct api *a, int idx)
 int l_usual(lua_State *L)
 {
     struct api *a = api_of(L);
+    bool only_measured = lua_toboolean(L, 3);
     lua_settop(L, 2);
     l_check_context(L, "usual");
     lua_Number ahead = lua_isnil(L, 2) ? 0 : l_seconds(L, a, 2);
     if (!(ahead >= 0 && ahead <= 7 * 86400))
         return luaL_error(L, "c:usual requires a duration of at most 7 days, such as \"45m\"");
-    api_push_milli(L, profile_at(week_of(a), a->now + (msec)(ahead * 1000)));
+    msec at = a->now + (msec)(ahead * 1000);
+    api_push_milli(L, only_measured ? profile_measured_at(week_of(a), at)
+                                    : profile_at(week_of(a), at));
     return 1;
 }
 

@@ -302,12 +302,13 @@ static void l_take_evenness(lua_State *L, struct call *c)
 static int l_objective(lua_State *L)
 {
     static const char *const names[] = {
-        "weights",      "resource",  "max_moves",    "min_gain",  "safety", "effort",
-        "copy_storage", "deadline",  "n_plus",       "wake",      "awake",  "goal",
-        "move_cost",    "order",     "at_once",      "among",     "even",   "limits",
-        "host_cost",    "exclude",   "tier",         "host_tier", "urgent", "make_room",
-        "exchange",     "no_return", "empty_spares", "stop",      "start",  "emergency",
-        "standby",      NULL};
+        "weights",   "resource",     "max_moves", "min_gain",  "safety",
+        "effort",    "copy_storage", "deadline",  "n_plus",    "wake",
+        "awake",     "goal",         "move_cost", "order",     "at_once",
+        "among",     "even",         "limits",    "host_cost", "exclude",
+        "tier",      "host_tier",    "urgent",    "make_room", "exchange",
+        "no_return", "empty_spares", "stop",      "start",     "emergency",
+        "standby",   "max_pressure", NULL};
     struct call *c = lua_touserdata(L, 1);
     struct objective *o = c->objective;
     l_hook_begin(L, c);
@@ -329,6 +330,7 @@ static int l_objective(lua_State *L)
     o->exchange = l_hook_flag(L, "exchange");
     l_take_number(L, "no_return", 1e8, &o->no_return_s);
     o->empty_spares = l_hook_flag(L, "empty_spares");
+    l_take_number(L, "max_pressure", 100, &o->max_pressure_pct);
     l_take_limits(L, o);
     l_take_host_cost(L, o);
     l_take_hosts(L, c, "urgent", &o->urgent);

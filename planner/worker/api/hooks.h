@@ -66,6 +66,7 @@ struct objective {
     int64_t *cpu_cost, *memory_cost; /* [PLANNER_CURVE_POINTS]; owned, or NULL */
     bool *urgent;                    /* [n_hosts] likewise */
     int64_t no_return_s;
+    int64_t max_pressure_pct; /* 0: that of a fit destination */
     bool empty_spares, make_room, exchange;
 };
 

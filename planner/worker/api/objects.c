@@ -24,6 +24,8 @@ static bool is_listed(const struct api *a, const struct view *v, int vm, int hos
     bool is_unplaced = a->staging != MODEL_NONE && v->place[vm] == a->staging;
     if (vm == a->lifted || (is_unplaced && host == MODEL_NONE))
         return false;
+    if (v->place[vm] != MODEL_NONE && a->has_failed[v->place[vm]])
+        return false;
     return a->policy->api < 2 || vm_takes_resources(&a->model->vms[vm]);
 }
 

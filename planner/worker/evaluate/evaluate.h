@@ -51,6 +51,7 @@ struct evaluation {
     int n_sources;
     int64_t *vm_load, *host_room, *host_relief, *host_gain, *vm_cost, *vm_order;
     int64_t *vm_tier, *host_tier;
+    struct destinations *destinations; /* for explanations; made at its first use */
     struct planner_limit
         limits[PLANNER_LIMITS_MAX]; /* comfort limits last; their arrays are owned */
     int n_limits, n_firm_limits;

@@ -33,6 +33,11 @@ void evaluation_objective_done(struct evaluation *e);
 bool evaluation_objective_refuses(struct evaluation *e, int vm, int host,
                                   struct planner_verdict *ret);
 
+/* Returns how far the next search may fill a destination (need.c). */
+struct planner_fitness evaluation_fitness_terms(const struct evaluation *e);
+/* Returns true, and sets ret, if this one move in the snapshot would fill the host further. */
+bool evaluation_host_is_unfit(struct evaluation *e, int vm, int host, struct planner_verdict *ret);
+
 /* Show Lua the VM on this host; and show it the placement `at` (NULL: the snapshot). */
 void evaluation_place(struct evaluation *e, int vm, int host);
 void evaluation_show(struct evaluation *e, const int *at);

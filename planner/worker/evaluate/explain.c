@@ -103,7 +103,7 @@ static void explain_pair(struct evaluation *e, struct places *places, int vm, in
     else if (!evaluation_objective_refuses(e, vm, host, &v))
         hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_REASON, &v);
     if (v.reject || guards_refuse(e->guards, API_SNAPSHOT, vm, host, &v) ||
-        shared_hooks_refuse(e, vm, host, &v)) {
+        shared_hooks_refuse(e, vm, host, &v) || evaluation_host_is_unfit(e, vm, host, &v)) {
         add_refusal(list, answer_of(e, vm, host, e->policy.name), v.code, v.message);
     } else if (e->unguarded[0] != '\0') {
         add_refusal(list, answer_of(e, vm, host, e->policy.name), fit_code_name(FIT_GUARD_BROKEN),

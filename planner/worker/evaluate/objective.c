@@ -1,10 +1,10 @@
 /* evaluate/objective.c - a policy's objective as the numbers and rules that the search reads. */
 #include <stdio.h>
 
+#include "planner/core/constraints/destinations.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
-#include "planner/worker/evaluate/thermal.h"
 
 static void limit_done(struct planner_limit *limit)
 {
@@ -24,6 +24,7 @@ void evaluation_objective_done(struct evaluation *e)
         free(owned[i]);
     for (int i = 0; i < e->n_limits; i++)
         limit_done(&e->limits[i]);
+    destinations_free(e->destinations);
 }
 
 static int64_t *numbers(int n)
@@ -157,7 +158,6 @@ int evaluation_numbers(struct evaluation *e, const bool *wanted, struct err *err
                                                 &e->host_tier, err)) < 0 ||
         (rc = add_limits(e, false, wanted, err)) < 0)
         return rc;
-    evaluation_limit_refills(e);
     e->n_firm_limits = e->n_limits;
     if ((rc = add_limits(e, true, wanted, err)) < 0)
         return rc;
@@ -165,7 +165,6 @@ int evaluation_numbers(struct evaluation *e, const bool *wanted, struct err *err
         e->excluded = xcalloc((size_t)e->model->n_hosts, sizeof *e->excluded);
         rc = hook_exclude(k, o->ref_exclude, e->excluded, err);
     }
-    evaluation_exclude_hot_hosts(e);
     return rc;
 }
 
@@ -211,7 +210,6 @@ int evaluation_prepare_may_move(struct evaluation *e, const bool *wanted, struct
     if ((rc = hook_objective(&e->hooks, &e->objective, err)) == 0 &&
         e->objective.n_limits + (e->objective.ref_exclude >= 0) > 0)
         rc = evaluation_numbers(e, wanted, err);
-    evaluation_exclude_hot_hosts(e); /* also if the objective has no limits */
     if (rc < 0 && !e->triggered) {
         e->objective.n_limits = 0;
         for (; e->n_limits > 0; e->n_limits--)

@@ -236,6 +236,7 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
                                   .vm_cost = e->vm_cost,
                                   .vm_order = e->vm_order,
                                   .awake = o->awake,
+                                  .fitness = evaluation_fitness_terms(e),
                                   .limits = e->limits,
                                   .n_limits = e->emergency ? e->n_firm_limits : e->n_limits,
                                   .excluded = e->excluded,
@@ -456,7 +457,8 @@ static int keep_waiting(struct evaluation *e, struct err *err)
     evaluation_show(e, NULL);
     if (rc < 0)
         return rc;
-    if (old->n_actions == n && waiting_is_as_good(e, &p, old, found)) {
+    bool is_as_fit = old->fitness <= FITNESS_TIGHT || old->fitness <= found->fitness;
+    if (old->n_actions == n && is_as_fit && waiting_is_as_good(e, &p, old, found)) {
         e->result = old;
         old = found;
         rc = accepts_states(e, err);

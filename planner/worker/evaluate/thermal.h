@@ -4,11 +4,6 @@
 
 #include "planner/worker/evaluate/evaluate.h"
 
-/* These add to the objective's own exclusions and limits, so that no policy has to remember them.
- */
-void evaluation_exclude_hot_hosts(struct evaluation *e);
-void evaluation_limit_refills(struct evaluation *e);
-
 /* Removes the hosts from the objective's `wake` that have measured hot air too recently. */
 void evaluation_delay_probes(struct evaluation *e);
 

@@ -6,6 +6,7 @@
 #include "planner/core/plan/rule_changes.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/need.h"
 #include "planner/worker/evaluate/restart_tag_rules.h"
 #include "planner/worker/evaluate/restart_verdicts.h"
 #include "proto/canon.h"
@@ -58,6 +59,7 @@ static void shared_hooks_refuse(struct evaluation *e, const struct planner_move 
 /* The objective's limits hold for all arrivals on a host together. */
 static void take_room(struct evaluation *e, struct planner_move m)
 {
+    evaluation_count_move(e, m.vm, m.to);
     for (const struct planner_limit *l = e->limits; l < e->limits + e->n_limits; l++)
         if (l->room[m.to] != QUANTITY_UNKNOWN && l->load[m.vm] != QUANTITY_UNKNOWN)
             l->room[m.to] = MAX(l->room[m.to] - l->load[m.vm], 0);
@@ -153,6 +155,8 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
         bool alone = json_is_true(json_object_get(item, "alone"));
         if (alone && !v.reject)
             continue;
+        if (judged && !v.reject)
+            evaluation_host_is_unfit(&e, moves[n].vm, moves[n].to, &v);
         if (judged && !v.reject)
             shared_hooks_refuse(&e, moves, n, &v);
         if (action != NULL && !v.reject)

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "planner/worker/api/figures.h"
+#include "planner/core/model/figures.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"

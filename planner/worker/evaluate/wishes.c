@@ -2,6 +2,7 @@
 
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/need.h"
 #include "planner/worker/shared/shared.h"
 
 static void drop_wish(struct wishes *w, int vm)
@@ -21,6 +22,7 @@ void wishes_free(struct wishes *w)
         drop_wish(w, v);
     search_state_freep(&w->solve.s);
     lower_freep(&w->solve.l);
+    destinations_free(w->destinations);
     free(w->waiting);
     free(w->of);
     free(w);
@@ -35,6 +37,7 @@ static void prepare_solve(struct wishes *w)
     evaluation_problem(w->e, &w->problem);
     w->problem.judge = NULL;
     w->problem.candidate = NULL;
+    w->destinations = destinations_new(&w->problem);
     w->solve.p = &w->problem;
     w->solve.l = lower_new(&w->problem, NULL);
     w->solve.s = search_state_new(&w->solve.l->in);
@@ -79,8 +82,7 @@ static milli block_preference(struct wishes *w, int vm, int host)
     return sum;
 }
 
-static bool policies_refuse(struct wishes *w, int vm, int host, enum wish_strength strength,
-                            struct planner_verdict *ret)
+static bool policies_refuse(struct wishes *w, int vm, int host, struct planner_verdict *ret)
 {
     struct shared *s = w->e->shared;
     struct shared_objections objections;
@@ -90,8 +92,6 @@ static bool policies_refuse(struct wishes *w, int vm, int host, enum wish_streng
     for (int i = 0; i < n && !ret->reject; i++) {
         if (shared_objects(s, vms[i], host, &objections))
             *ret = objections.first;
-        else if (strength == WISH_PREFER && shared_host_is_busy(s, vms[i], host))
-            verdict_refuse(ret, FIT_LOAD, "the preferred host would be too busy");
         else if (!guards_refuse(w->e->guards, API_SNAPSHOT, vms[i], host, ret) && i + 1 < n)
             shared_place(s, vms[i], host);
     }
@@ -100,12 +100,34 @@ static bool policies_refuse(struct wishes *w, int vm, int host, enum wish_streng
     return ret->reject;
 }
 
-static int choose_host(struct wishes *w, int vm, const bool *hosts, enum wish_strength strength)
+#define UNFIT INT64_MAX
+
+/* Returns the cost of the block's arrival for the host's fitness, or UNFIT if the host would be
+ * worse than `level`. ret may be NULL. */
+static int64_t block_harm(struct wishes *w, int vm, int host, enum fitness_level level,
+                          struct planner_verdict *ret)
+{
+    int n, moved = 0, from = w->solve.s->at[vm];
+    const int *vms = solve_block(w->solve.l, vm, &n);
+    int64_t cost = 0;
+    for (; moved < n && !destinations_refuse(w->destinations, vms[moved], host, level, ret);
+         moved++) {
+        cost += destinations_arrival_cost(w->destinations, vms[moved], host);
+        destinations_move(w->destinations, vms[moved], from, host);
+    }
+    for (int i = 0; i < moved; i++)
+        destinations_move(w->destinations, vms[i], host, from);
+    return moved == n ? cost : UNFIT;
+}
+
+/* Returns the least harmful host. Points decide between hosts that are equal in that. */
+static int choose_host(struct wishes *w, int vm, const bool *hosts, const struct wish *wish)
 {
     _cleanup_(freep) struct host_value *list = xcalloc((size_t)w->e->model->n_hosts, sizeof *list);
     int n = list_hosts(w, vm, hosts, list), best = MODEL_NONE;
-    milli needed = QUANTITY_UNKNOWN; /* is lower than any preference */
-    if (strength == WISH_PREFER) {
+    milli needed = QUANTITY_UNKNOWN, most_points = QUANTITY_UNKNOWN; /* lower than any preference */
+    int64_t least_harm = UNFIT;
+    if (wish->strength == WISH_PREFER) {
         needed = block_preference(w, vm, w->solve.s->at[vm]);
         if (needed == QUANTITY_UNKNOWN)
             return MODEL_NONE;
@@ -113,13 +135,28 @@ static int choose_host(struct wishes *w, int vm, const bool *hosts, enum wish_st
     }
     for (int i = 0; i < n; i++) {
         struct planner_verdict verdict;
-        milli preference = block_preference(w, vm, list[i].host);
-        if (preference < needed || policies_refuse(w, vm, list[i].host, strength, &verdict))
+        int host = list[i].host;
+        int64_t harm = block_harm(w, vm, host, destinations_worst_level(wish->need), NULL);
+        if (harm == UNFIT || harm > least_harm)
             continue;
-        best = list[i].host;
-        needed = preference + 1;
+        milli points = block_preference(w, vm, host);
+        bool is_better = harm < least_harm || points > most_points;
+        if (points < needed || !is_better || policies_refuse(w, vm, host, &verdict))
+            continue;
+        best = host;
+        least_harm = harm;
+        most_points = points;
     }
     return best;
+}
+
+static enum planner_need need_of_wish(struct wishes *w, int vm, enum wish_strength strength)
+{
+    if (strength == WISH_PREFER)
+        return NEED_OPTIONAL;
+    if (strength == WISH_TRY) /* only allow and limits make such wishes */
+        return NEED_NECESSARY;
+    return evaluation_need_of_move(w->e, w->destinations, vm);
 }
 
 /* ---- collecting ---- */
@@ -134,9 +171,11 @@ static void record_wish(struct wishes *w, int vm, struct wish wish, const bool *
     sandbox_text(wish.why, sizeof wish.why, "%s", why);
     w->of[vm] = xmemdup(&wish, sizeof wish);
     w->n_wishes++;
+    w->need = MAX(w->need, wish.need);
     if (wish.to == MODEL_NONE)
         return;
     w->n_moves++;
+    destinations_move(w->destinations, vm, e->model->vms[vm].host, wish.to);
     shared_place(e->shared, vm, wish.to);
     evaluation_place(e, vm, wish.to);
 }
@@ -151,7 +190,8 @@ static void explain_preference(struct wishes *w, int vm, const bool *hosts)
         pair.host++;
     if (lower_explain(w->solve.l, w->solve.s, vm, pair.host, NULL, &why) != FIT_OK)
         verdict_refuse(&pair.verdict, why.code, why.message);
-    else if (!policies_refuse(w, vm, pair.host, WISH_PREFER, &pair.verdict))
+    else if (!policies_refuse(w, vm, pair.host, &pair.verdict) &&
+             block_harm(w, vm, pair.host, FITNESS_FIT, &pair.verdict) != UNFIT)
         verdict_refuse(&pair.verdict, FIT_POLICY,
                        "other preferences or rules keep the VM on its host");
     evaluation_refuse(w->e, &pair);
@@ -167,8 +207,10 @@ int wishes_add(struct wishes *w, int vm, const bool *hosts, enum wish_strength s
         (w->of[vm] != NULL && w->of[vm]->to != MODEL_NONE))
         return MODEL_NONE;
     prepare_solve(w);
-    const struct wish wish = {.strength = strength, .to = choose_host(w, vm, hosts, strength)};
+    struct wish wish = {.strength = strength, .need = need_of_wish(w, vm, strength)};
+    wish.to = choose_host(w, vm, hosts, &wish);
     if (wish.to != MODEL_NONE) {
+        wish.is_provisional = block_harm(w, vm, wish.to, FITNESS_TIGHT, NULL) == UNFIT;
         solve_move_block(&w->solve, vm, wish.to);
     } else if (strength == WISH_TRY || w->of[vm] != NULL || w->n_stuck++ >= WISHES_STUCK_MAX) {
         return MODEL_NONE;
@@ -260,8 +302,6 @@ int wishes_collect(struct evaluation *e, struct err *err)
     e->objective.copy_storage = e->policy.copies_storage;
     e->allowance.left = INT64_MAX;
     guards_load(e);
-    if (rc == 0) /* excludes the hosts that are too hot */
-        rc = evaluation_numbers(e, NULL, err);
 
     const struct shared_policy *own = e->shared->own;
     if (own != NULL && own->failure.code != ERR_OK)
@@ -291,7 +331,9 @@ void wishes_judge(const struct wishes *w, int vm, int host, struct planner_verdi
     const struct wish *wish = w->of[vm];
     if (wish == NULL || (wish->hosts != NULL && !wish->hosts[host]))
         verdict_refuse(ret, FIT_NOT_DESTINATION, "the policy does not offer this host to the VM");
-    else if (wish->to != MODEL_NONE && wish->to != host)
+    else if (wish->to == MODEL_NONE && wish->need < w->need) /* this search may overfill hosts */
+        verdict_refuse(ret, FIT_NOT_DESTINATION, "the VM waits for moves that are more urgent");
+    else if (wish->to != MODEL_NONE && wish->to != host && !wish->is_provisional)
         verdict_refuse(ret, FIT_NOT_DESTINATION, "another host suits the VM at least as well");
     else
         *ret = (struct planner_verdict){0};

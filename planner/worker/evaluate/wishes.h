@@ -21,8 +21,10 @@ enum wish_strength {
 
 struct wish {
     enum wish_strength strength;
-    bool *hosts; /* [n_hosts] the possible destinations; NULL: all */
-    int to;      /* the chosen destination, or MODEL_NONE */
+    enum planner_need need;
+    bool is_provisional; /* `to` would need relief, so the planner may wake a better host */
+    bool *hosts;         /* [n_hosts] the possible destinations; NULL: all */
+    int to;              /* the chosen destination, or MODEL_NONE */
     char why[FIT_TEXT_MAX];
 };
 
@@ -30,7 +32,9 @@ struct wishes {
     struct evaluation *e;
     struct wish **of; /* [n_vms] or NULL */
     int n_moves, n_stuck, n_wishes;
-    int n_requests; /* calls of c:move() */
+    int n_requests;                    /* calls of c:move() */
+    enum planner_need need;            /* the highest need of a wish */
+    struct destinations *destinations; /* follows `solve` */
     struct planner_problem problem;
     struct solve solve;           /* the placement after the wishes so far; made at its first use */
     struct planner_move *waiting; /* the policy's plan that awaits approval */

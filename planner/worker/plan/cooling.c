@@ -92,6 +92,7 @@ int planning_handle_cooling_request(const struct planning *p, json_t **ret, stru
                                             .mode = PLANNER_DRAIN,
                                             .now = planning_get_time(p),
                                             .job_class = "thermal",
+                                            .fitness.need = NEED_EMERGENCY,
                                             .power = true,
                                             .sources = sources,
                                             .n_sources = n_sources,

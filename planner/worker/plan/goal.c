@@ -1,4 +1,5 @@
 /* goal.c - makes a plan for a built-in planner goal, under the hooks of the active policies. */
+#include "planner/core/constraints/destinations.h"
 #include "planner/worker/plan/planning_priv.h"
 #include "planner/worker/shared/search.h"
 
@@ -98,6 +99,7 @@ int planning_handle_goal_request(const struct planning *p, json_t **ret, struct 
     const struct planner_problem problem = {
         .model = m,
         .mode = mode,
+        .fitness.need = destinations_need_of_goal(mode),
         .now = planning_get_time(p),
         .sources = n > 0 ? sources : NULL,
         .n_sources = n,

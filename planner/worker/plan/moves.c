@@ -167,6 +167,28 @@ static json_t *explain_nothing(const struct planner_result *r)
     return refused_answer(why, refused);
 }
 
+/* A return is optional, unless it relieves the hosts that the drain has filled. */
+static struct planner_fitness fitness_of_return(const struct named_moves *x)
+{
+    static const enum planner_need needs[] = {[FITNESS_FIT] = NEED_OPTIONAL,
+                                              [FITNESS_TIGHT] = NEED_RELIEF,
+                                              [FITNESS_FULL] = NEED_RELIEF,
+                                              [FITNESS_HARMED] = NEED_SHORTAGE};
+    struct planner_fitness terms = {.need = NEED_OPTIONAL};
+    for (int i = 0; i < x->n; i++) {
+        int source = x->model->vms[x->moves[i].vm].host;
+        if (source == MODEL_NONE)
+            continue;
+        const struct model_host *h = &x->model->hosts[source];
+        struct figures f;
+        figures_of_host(x->model, source, &f);
+        terms.need = MAX(terms.need, needs[fitness_of_host(h, &f)]);
+        if (h->pressure_cpu >= fitness_bounds[FITNESS_FIT].cpu_pressure)
+            terms.accepts_cpu_pressure = true;
+    }
+    return terms;
+}
+
 static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
 {
     const struct planning *p = x->p;
@@ -185,6 +207,7 @@ static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
         .now = planning_get_time(p),
         /* A restore must respect holds, or the checker would refuse the whole plan. */
         .override_holds = !is_restore,
+        .fitness = is_restore ? fitness_of_return(x) : (struct planner_fitness){0},
         .moves = x->moves,
         .n_moves = x->n,
         .n_plus = QUANTITY_UNKNOWN,

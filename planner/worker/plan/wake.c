@@ -4,9 +4,9 @@
  * placement rules decide which hosts can help. The plan keeps only the wake-ups of that relief. */
 #include "planner/core/wake.h"
 #include "planner/core/constraints/lower.h"
+#include "planner/core/model/fitness.h"
 #include "planner/core/model/thermal_model.h"
 #include "planner/core/planner.h"
-#include "planner/worker/api/figures.h"
 #include "planner/worker/plan/planning_priv.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
@@ -16,34 +16,12 @@
  * relief would leave unused. */
 #define RELIEVED_PERCENT 90
 #define FILLED_PERCENT 85
-#define MARGIN_MILLICELSIUS 8000 /* the shipped policies stay this far below overheating */
-#define PRESSURE_MAX 50000 /* in thousandths of a percent; more says little about the demand */
-#define EFFORT 200000      /* the migrations are discarded, so they need not be the best ones */
+#define EFFORT 200000 /* the migrations are discarded, so they need not be the best ones */
 
-/* Estimates the CPU demand from the use on a saturated host. */
-static milli estimate_demand(const struct model_host *host, milli used)
-{
-    milli pressure = MIN(known_or_zero(host->pressure_cpu), (milli)PRESSURE_MAX);
-    return sat_mul(known_or_zero(used), 100000) / (100000 - pressure);
-}
-
-/* Returns the cores that a relief can use. Idle cores do not count if they would overheat. */
 static milli estimate_room(const struct model_host *host)
 {
     milli room =
         known_or_zero(host->cores) * FILLED_PERCENT / 100 - known_or_zero(host->used_cores);
-    if (host->state != HOST_UP)
-        return MAX(room, (milli)0);
-    if (host->thermal.state == THERMAL_OVERHEATING || host->thermal.state == THERMAL_FAILING ||
-        host->thermal.air == THERMAL_AIR_HOT)
-        return 0;
-    if (host->thermal.state != THERMAL_OK && host->thermal.refill_cores != QUANTITY_UNKNOWN)
-        room = MIN(room, host->thermal.refill_cores);
-    milli per_core = figures_heat_per_core(host);
-    if (per_core > 0 && host->cpu_celsius != QUANTITY_UNKNOWN) {
-        milli headroom = host_cpu_limit(host) - MARGIN_MILLICELSIUS - host->cpu_celsius;
-        room = MIN(room, sat_mul(headroom, 1000) / per_core);
-    }
     return MAX(room, (milli)0);
 }
 
@@ -66,13 +44,14 @@ static int choose_for_relief(const struct planning *p, struct model *m, const js
         bool is_saturated = json_list_contains(p->request->saturated, host->name);
         for (int i = 0; i < host->n_vms; i++) {
             milli used = known_or_zero(m->vms[host->vms[i]].cpu_used_cores);
-            load[host->vms[i]] = is_saturated ? estimate_demand(host, used) : used;
+            load[host->vms[i]] = is_saturated ? fitness_estimate_demand(host, used) : used;
         }
         if (!is_saturated)
             continue;
         sources[n_sources++] = h;
-        relief[h] =
-            MAX(estimate_demand(host, host->used_cores) - cores * RELIEVED_PERCENT / 100, (milli)0);
+        relief[h] = MAX(fitness_estimate_demand(host, known_or_zero(host->used_cores)) -
+                            cores * RELIEVED_PERCENT / 100,
+                        (milli)0);
     }
     JSON_EACH (name, p->request->ignored) {
         int host = model_find_host(m, json_string_value(name));
@@ -88,6 +67,7 @@ static int choose_for_relief(const struct planning *p, struct model *m, const js
                                             .mode = PLANNER_RELIEVE,
                                             .now = planning_get_time(p),
                                             .job_class = "optimise",
+                                            .fitness.need = NEED_RELIEF,
                                             .power = true,
                                             .sources = sources,
                                             .n_sources = n_sources,

@@ -5,7 +5,9 @@
 #include "planner/core/constraints/lower.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/planner.h"
+#include "planner/core/power.h"
 #include "planner/core/tiers.h"
+#include "planner/worker/shared/groups.h"
 #include "planner/worker/shared/scale.h"
 #include "proto/base/texts.h"
 
@@ -35,6 +37,7 @@ struct search {
     struct shared_terms terms;
     bool ranks, overrides;
     struct vm_notes *vms;
+    const struct groups *groups; /* the VMs that move together in this search, or NULL */
     const int *at; /* the placement that the planner asks about; NULL: that of the model */
     bool is_shown;
     struct refused_pair *bans; /* moves that were refused in an earlier result */
@@ -71,18 +74,22 @@ static bool may_pass(const struct search *x, int vm, const struct shared_objecti
     return x->vms[vm].may_override || (is_only_broken && leaves_urgent_host(x->given, vm));
 }
 
+static milli preference(struct search *x, int vm, int host)
+{
+    return groups_preference(x->groups, x->shared, vm, host);
+}
+
 static bool is_less_preferred(struct search *x, int vm, int host, struct planner_verdict *ret)
 {
     const struct model *m = x->given->model;
     int home = m->vms[vm].host;
     if (!x->terms.is_optional || !x->shared->prefers || leaves_urgent_host(x->given, vm))
         return false;
-    milli here = shared_preference(x->shared, NULL, vm, home),
-          there = shared_preference(x->shared, NULL, vm, host);
+    milli here = preference(x, vm, home), there = preference(x, vm, host);
     bool is_known = here != QUANTITY_UNKNOWN && there != QUANTITY_UNKNOWN;
     if (is_known ? here - there < SHARED_POINT : !x->shared->is_exhausted)
         return false;
-    if (shared_host_is_busy(x->shared, vm, home))
+    if (shared_host_is_unfit(x->shared, vm, home))
         return false;
     struct shared_policy *p = x->shared->policies;
     while (p->next != NULL &&
@@ -104,9 +111,9 @@ static milli preference_score(struct search *x, int vm, int host)
         *scale = xcalloc(1, sizeof **scale);
         for (int h = 0; h < m->n_hosts; h += 1 + (m->n_hosts - 1) / SCALE_SAMPLES)
             if (m->hosts[h].state == HOST_UP && h != m->vms[vm].host)
-                scale_add_sample(*scale, shared_preference(x->shared, NULL, vm, h));
+                scale_add_sample(*scale, preference(x, vm, h));
     }
-    return scale_score(*scale, shared_preference(x->shared, NULL, vm, host));
+    return scale_score(*scale, preference(x, vm, host));
 }
 
 static bool is_banned(const struct search *x, int vm, int host, struct planner_verdict *ret)
@@ -429,6 +436,109 @@ static int try_overrides(struct search *x, struct planner_result **best, struct 
     return 0;
 }
 
+/* ---- related VMs ---- */
+
+static bool is_better_with_groups(const struct planner_problem *p,
+                                  const struct planner_result *with,
+                                  const struct planner_result *without)
+{
+    if (p->mode == PLANNER_CONSOLIDATE)
+        return !power_plan_saves_at_least_as_much(without, with);
+    if (with->fitness > without->fitness)
+        return false;
+    if (p->mode == PLANNER_BALANCE)
+        return with->n_actions > 0 && with->cost_after < without->cost_after;
+    return unmet_goal(p, with) <= unmet_goal(p, without);
+}
+
+/* The VMs of an affinity rule share a step, even beyond the limits on concurrent migrations. A
+ * group has no such right, so its moves are ordered again without the rule. *r becomes NULL if they
+ * are not all possible then. */
+static int order_without_groups(struct search *x, struct planner_result **r, struct err *err)
+{
+    const struct model *m = x->given->model;
+    _cleanup_(planner_result_freep) struct planner_result *grouped = TAKE_PTR(*r), *ordered = NULL;
+    _cleanup_(freep) struct planner_move *moves = xcalloc((size_t)m->n_vms, sizeof *moves);
+    _cleanup_(freep) bool *wake = xcalloc((size_t)m->n_hosts, sizeof *wake);
+    struct planner_problem p = *x->given;
+    p.packed = p.mode == PLANNER_CONSOLIDATE;
+    p.mode = PLANNER_MOVES;
+    p.moves = moves;
+    check_result(x, grouped, moves, &p.n_moves);
+    for (int i = 0; i < grouped->n_actions; i++)
+        if (grouped->actions[i].type == PLAN_WAKE) {
+            wake[grouped->actions[i].to] = true;
+            p.wake = wake;
+        }
+    judge_state(x, NULL);
+    if (planner_run(&p, &ordered, err) < 0)
+        return -(int)err->code;
+    int n_passed;
+    if (!check_result(x, ordered, moves, &n_passed) || n_passed < p.n_moves)
+        return 0;
+    copy_reasons(ordered, grouped);
+    const struct planner_result old = *grouped;
+    grouped->actions = ordered->actions;
+    grouped->n_actions = ordered->n_actions;
+    grouped->n_steps = ordered->n_steps;
+    grouped->makespan_ms = ordered->makespan_ms;
+    ordered->actions = old.actions;
+    ordered->n_actions = old.n_actions;
+    *r = TAKE_PTR(grouped);
+    return 0;
+}
+
+/* Gives r the refusals of `from` for all that r does not move. They name no rule of a group. */
+static void inherit_refusals(struct planner_result *r, struct planner_result *from)
+{
+    free(r->refusals);
+    r->refusals = TAKE_PTR(from->refusals);
+    r->n_refusals = 0;
+    for (int i = 0; i < from->n_refusals; i++) {
+        int refused = r->refusals[i].vm;
+        if (refused == MODEL_NONE || FIND_BY_VALUE(r->actions, r->n_actions, vm, refused) == NULL)
+            r->refusals[r->n_refusals++] = r->refusals[i];
+    }
+}
+
+/* Replaces *best if it is better to move related VMs together. */
+static int try_groups(struct search *x, struct planner_result **best, struct err *err)
+{
+    const struct planner_problem *p = x->given;
+    bool has_chosen_hosts = p->mode == PLANNER_MOVES || p->exchange;
+    bool may_improve = x->terms.is_optional ? x->n_noted > 0 : (*best)->n_actions > 0;
+    if (!x->shared->prefers || x->shared->is_exhausted || has_chosen_hosts || !may_improve)
+        return 0;
+    _cleanup_(groups_freep) struct groups *groups = groups_find(x->shared, p);
+    if (groups == NULL || (!x->terms.is_optional && !groups_are_split(groups, *best)))
+        return 0;
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    _cleanup_(search_done) struct search grouped = {
+        .shared = x->shared,
+        .given = p,
+        .problem = x->problem,
+        .terms = x->terms,
+        .ranks = x->ranks,
+        .groups = groups,
+        .vms = xcalloc((size_t)p->model->n_vms + 1, sizeof *grouped.vms)};
+    grouped.problem.model = &groups->model;
+    grouped.problem.judge_ctx = &grouped;
+    if (find_checked_result(&grouped, &r, err) < 0)
+        return -(int)err->code;
+    if (p->mode != PLANNER_RESTART && order_without_groups(&grouped, &r, err) < 0)
+        return -(int)err->code;
+    if (r == NULL || !is_better_with_groups(p, r, *best))
+        return 0;
+    inherit_refusals(r, *best);
+    r->proven = r->cheapest = false;
+    r->effort = MAX(r->effort, (*best)->effort);
+    planner_result_free(*best);
+    *best = TAKE_PTR(r);
+    x->n_noted = grouped.n_noted;
+    memcpy(x->noted, grouped.noted, sizeof x->noted);
+    return 0;
+}
+
 /* ---- the whole ---- */
 
 /* A search in which every VM may stay does not report refusals, but they may explain its result. */
@@ -469,6 +579,8 @@ int shared_search(struct shared *s, const struct planner_problem *p, struct shar
         .ranks = s->prefers && !terms.is_optional && p->mode != PLANNER_MOVES,
         .vms = xcalloc((size_t)p->model->n_vms + 1, sizeof *x.vms)};
     s->is_exhausted = false;
+    for (int i = 0; p->mode == PLANNER_RESTART && i < p->n_sources; i++)
+        shared_mark_failed(s, p->sources[i]);
     if (constrains_search(s, terms)) {
         x.problem.judge = judge;
         x.problem.judge_state = judge_state;
@@ -478,7 +590,7 @@ int shared_search(struct shared *s, const struct planner_problem *p, struct shar
     }
     if (x.ranks)
         enable_scores(&x);
-    if (find_checked_result(&x, &r, err) < 0 ||
+    if (find_checked_result(&x, &r, err) < 0 || try_groups(&x, &r, err) < 0 ||
         (terms.authority == SHARED_LAST_RESORT && x.n_noted > 0 && try_overrides(&x, &r, err) < 0))
         return -(int)err->code;
     report_refusals(&x, r);

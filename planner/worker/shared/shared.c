@@ -329,7 +329,7 @@ milli shared_preference(struct shared *s, struct shared_policy *only, int vm, in
     return sum;
 }
 
-bool shared_host_is_busy(struct shared *s, int vm, int host)
+bool shared_host_is_unfit(struct shared *s, int vm, int host)
 {
     const struct model *m = s->conf.model;
     struct shared_policy *p = s->policies;
@@ -338,9 +338,19 @@ bool shared_host_is_busy(struct shared *s, int vm, int host)
     if (p == NULL || m->hosts[host].cores <= 0)
         return false;
     api_lift(p->api, vm);
-    milli used = MAX(api_figures(p->api, host)->used_cores, (milli)0) +
-                 MAX(m->vms[vm].cpu_used_cores, (milli)0);
-    return sat_mul(used, 100) > sat_mul(m->hosts[host].cores, SHARED_BUSY_PERCENT);
+    struct figures f = *api_figures(p->api, host);
+    figures_move(&f, &m->vms[vm], figures_heat_on(m, vm, api_heat(p->api, vm), host), 1);
+    return fitness_of_host(&m->hosts[host], &f) != FITNESS_FIT;
+}
+
+void shared_mark_failed(struct shared *s, int host)
+{
+    for (struct shared_policy *p = s->policies; p != NULL; p = p->next) {
+        for (int i = 0; i < p->n_tallies; i++)
+            tally_drop_host(&p->tallies[i], host);
+        if (p->api != NULL)
+            api_mark_failed(p->api, host);
+    }
 }
 
 void shared_list_errors(const struct shared *s, json_t *errors)

@@ -28,8 +28,6 @@ enum shared_why {
 
 /* A smaller difference between two preferences neither causes nor prevents a move. */
 #define SHARED_POINT 1000
-/* Above this CPU use, a preference neither draws a VM to a host nor keeps it there. */
-#define SHARED_BUSY_PERCENT 80
 
 struct shared_conf {
     const struct model *model;
@@ -102,8 +100,12 @@ bool shared_own_evicts(struct shared *s, int vm, char ret_why[FIT_TEXT_MAX]);
  * Returns QUANTITY_UNKNOWN if a hook fails. */
 milli shared_preference(struct shared *s, struct shared_policy *only, int vm, int host);
 
-/* Returns true if the host, with the VM on it, uses more than SHARED_BUSY_PERCENT of its CPU. */
-bool shared_host_is_busy(struct shared *s, int vm, int host);
+/* Returns true if the host is not fit with the VM on it. A preference keeps no VM on such a host.
+ */
+bool shared_host_is_unfit(struct shared *s, int vm, int host);
+
+/* From now on, the VMs on this failed host count neither for a limit nor in the host's `vms`. */
+void shared_mark_failed(struct shared *s, int host);
 
 /* Adds {policy: message} for each policy that has failed. */
 void shared_list_errors(const struct shared *s, json_t *errors);

@@ -45,6 +45,25 @@ static struct tally_item read_host(struct tally *t, struct hooks *k, int host)
     return item;
 }
 
+/* If a woken host's `used` is unknown, it counts like the running host with the highest base. */
+static void read_wake_amounts(struct tally *t, struct hooks *k)
+{
+    const struct model *m = k->model;
+    milli highest = 0;
+    for (int h = 0; h < m->n_hosts; h++)
+        highest = MAX(highest, t->hosts[h].amount);
+    for (int h = 0; h < m->n_hosts; h++) {
+        if (m->hosts[h].state != HOST_STANDBY || t->hosts[h].group == MODEL_NONE)
+            continue;
+        api_show_woken(k->api, h, true);
+        milli woken = read_item(t, k, OF_HOSTS, h).amount;
+        api_show_woken(k->api, h, false);
+        if (woken == QUANTITY_UNKNOWN)
+            woken = highest;
+        t->hosts[h].wake_amount = MAX(sat_sub(woken, t->hosts[h].amount), (milli)0);
+    }
+}
+
 void tally_init(struct tally *t, struct hooks *k, const struct hook_limit *limit, const int *at)
 {
     const struct model *m = k->model;
@@ -73,6 +92,7 @@ void tally_init(struct tally *t, struct hooks *k, const struct hook_limit *limit
     }
     for (int h = 0; h < m->n_hosts; h++)
         t->hosts[h] = read_host(t, k, h);
+    read_wake_amounts(t, k);
 }
 
 void tally_release(struct tally *t)
@@ -112,8 +132,30 @@ static milli max_of(const struct tally *t, int vm, int host)
     return MIN(t->vms[vm].max, t->hosts[host].max);
 }
 
+/* A host in standby wakes for its first VM. */
+static void count_arrival(struct tally *t, int host, int change)
+{
+    if (host == MODEL_NONE || t->hosts[host].wake_amount == 0)
+        return;
+    struct tally_item *h = &t->hosts[host];
+    bool was_woken = h->n_arrivals > 0;
+    h->n_arrivals += change;
+    if (was_woken == (h->n_arrivals > 0))
+        return;
+    h->amount = sat_add(h->amount, change * h->wake_amount);
+    add_to_sum(t, host, change * h->wake_amount);
+}
+
+void tally_drop_host(struct tally *t, int host)
+{
+    t->hosts[host] = uncovered;
+    t->summed_group = MODEL_NONE;
+}
+
 void tally_move(struct tally *t, int vm, int to)
 {
+    count_arrival(t, t->at[vm], -1);
+    count_arrival(t, to, 1);
     if (t->vms[vm].group == MODEL_NONE || t->vms[vm].group != t->summed_group)
         return;
     add_to_sum(t, t->at[vm], -t->vms[vm].amount);
@@ -138,9 +180,14 @@ bool tally_refuses(struct tally *t, int vm, int host, struct planner_verdict *re
                      t->hooks->policy->health[HOOK_LIMITS].last_error);
         return true;
     }
-    if (v->group == MODEL_NONE || h->group == MODEL_NONE || h->group == t->hosts[t->at[vm]].group)
+    if (v->group == MODEL_NONE || h->group == MODEL_NONE)
         return false;
-    milli sum = sat_add(sum_of(t, vm, host), v->amount);
+    milli added = h->n_arrivals == 0 ? h->wake_amount : 0;
+    if (h->group != t->hosts[t->at[vm]].group)
+        added = sat_add(added, v->amount);
+    if (added == 0)
+        return false;
+    milli sum = sat_add(sum_of(t, vm, host), added);
     if (sum <= max_of(t, vm, host))
         return false;
     snprintf(ret->code, sizeof ret->code, "%s", fit_code_name(FIT_POLICY));

@@ -9,10 +9,12 @@
 
 /* A host or a VM. Amounts are thousandths. */
 struct tally_item {
-    int group;        /* MODEL_NONE: the limit does not cover the item */
-    const char *name; /* of the group */
-    milli max;        /* INT64_MAX: none */
-    milli amount;     /* a VM's load, or the part of a host's `used` that is not from its VMs */
+    int group;         /* MODEL_NONE: the limit does not cover the item */
+    const char *name;  /* of the group */
+    milli max;         /* INT64_MAX: none */
+    milli amount;      /* a VM's load, or the part of a host's `used` that is not from its VMs */
+    milli wake_amount; /* what a host in standby adds to `used` by waking */
+    int n_arrivals;    /* VMs that the plan has put on a host in standby */
     bool has_failed;
 };
 
@@ -33,6 +35,9 @@ void tally_release(struct tally *t);
 
 /* Call this before at[vm] changes. */
 void tally_move(struct tally *t, int vm, int to);
+
+/* Takes a failed host, and the VMs that are still on it, out of all sums. */
+void tally_drop_host(struct tally *t, int host);
 
 /* Returns true if moving the VM to the host would raise a sum above its maximum. */
 bool tally_refuses(struct tally *t, int vm, int host, struct planner_verdict *ret);

@@ -283,12 +283,13 @@ static void woken_and_needed_hosts_stay_up(void **state _unused_)
     FLEET(f);
     add_empty_hosts(&f);
     plan(&f, MODE(CONSOLIDATE));
-    assert_string_equal(subjects(&f, PLAN_STANDBY), "idle long-up once");
+    assert_string_equal(subjects(&f, PLAN_STANDBY),
+                        "idle long-up once used"); /* "never" takes its VM */
     FLEET(shorter);
     shorter.limits = "'min_up_seconds':600";
     add_empty_hosts(&shorter);
     plan(&shorter, MODE(CONSOLIDATE));
-    assert_string_equal(subjects(&shorter, PLAN_STANDBY), "idle long-up once woken");
+    assert_string_equal(subjects(&shorter, PLAN_STANDBY), "idle long-up once woken used");
 }
 
 /* Each host in use has 12 GiB free, which suffices in sum, but not for the VM with 20 GiB.

@@ -518,6 +518,36 @@ static void validation_checks_tag_rules(void **state)
     }
 }
 
+#define BUSY_HOST(name)                                                                            \
+    "{\"name\":\"" name "\",\"cpu\":{\"cores\":10,\"used_cores\":6},"                              \
+    "\"memory\":{\"total_mib\":8192}}"
+#define BUSY_VM(name)                                                                              \
+    "{\"name\":\"" name "\",\"host\":\"a\",\"vcpus\":2,\"cpu_used_cores\":2,\"memory_mib\":512}"
+
+/* The first move takes b to 80 % CPU, and the second to 100 %. */
+static void validation_refuses_only_optional_moves_to_unfit_hosts(void **state _unused_)
+{
+    static const char busy[] = "{\"schema\":\"skein.snapshot/1\",\"hosts\":[" BUSY_HOST(
+        "a") "," BUSY_HOST("b") "],"
+                                "\"vms\":[" BUSY_VM("x") "," BUSY_VM("y") "]}";
+    static const char *const hooks[] = {"allow", "prefer"};
+    for (size_t refused = 0; refused < ARRAY_SIZE(hooks); refused++) {
+        _cleanup_(freep) char *policy =
+            xasprintf("local P = policy { name = 'p', api = 2 }\n"
+                      "function P.%s(c, vm, host) return host.name == 'b' end\n",
+                      hooks[refused]);
+        struct worker_request req = request(policy);
+        _cleanup_(worker_result_done) struct worker_result r = {0};
+        struct err err = {0};
+        req.task = WORKER_VALIDATE;
+        req.snapshot = busy;
+        req.snapshot_len = strlen(busy);
+        req.moves = "[" MOVE("x", "b") "," MOVE("y", "b") "]";
+        assert_ok(worker_run(&req, &r, &err), &err);
+        assert_int_equal(json_array_size(r.pairs), refused);
+    }
+}
+
 int main(int argc, char **argv)
 {
     worker_main_if_asked(argc, argv);
@@ -538,6 +568,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(parameters_come_with_the_version),
         cmocka_unit_test(a_policy_says_how_strict_it_is),
         cmocka_unit_test(validation_checks_tag_rules),
+        cmocka_unit_test(validation_refuses_only_optional_moves_to_unfit_hosts),
         cmocka_unit_test(a_large_snapshot_gets_more_time_than_budget),
         cmocka_unit_test(false_answers_are_refused),
         cmocka_unit_test(too_many_values_are_refused),

@@ -1,7 +1,7 @@
 /* figures.h - what policies ask about hosts beside what was observed: sums over their VMs, and the
  * same after a move. Pure; unknown parts make unknown sums. */
-#ifndef SKEIN_PLANNER_WORKER_API_FIGURES_H
-#define SKEIN_PLANNER_WORKER_API_FIGURES_H
+#ifndef SKEIN_PLANNER_CORE_MODEL_FIGURES_H
+#define SKEIN_PLANNER_CORE_MODEL_FIGURES_H
 
 #include "planner/core/model/model.h"
 
@@ -13,9 +13,13 @@ struct figures {
     int64_t memory_needed_mib; /* of it: what is no cache that the host would give back */
     int64_t vcpus;             /* committed */
     milli cpu_celsius;
+    bool is_woken; /* a host in standby counts as running, even without VMs */
 };
 
 void figures_of_host(const struct model *m, int host, struct figures *ret);
+
+/* Returns the host's memory use without caches, if its VMs use vms_mib. */
+int64_t figures_memory_needed(const struct model_host *h, int64_t vms_mib);
 
 /* sign +1: the VM arrives, -1: it leaves. heat: what it adds to this host's CPU temperature, milli
  * degrees. */

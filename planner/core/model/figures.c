@@ -1,4 +1,4 @@
-#include "planner/worker/api/figures.h"
+#include "planner/core/model/figures.h"
 
 #include "proto/base/util.h"
 
@@ -29,19 +29,25 @@ static int64_t move(int64_t a, int64_t b, int sign)
 
 /* Of what is in use beyond what VMs use and what is reserved, most is cache (of files, of ZFS): the
  * host gives it back. It does while nothing waits for memory; where something does, all counts. */
-static int64_t memory_in_use(const struct model *m, const struct model_host *h)
+int64_t figures_memory_needed(const struct model_host *h, int64_t vms_mib)
 {
-    int64_t needed = h->reserved_mib;
-    if (h->used_mib == QUANTITY_UNKNOWN || h->pressure_memory == QUANTITY_UNKNOWN ||
+    int64_t needed = add(h->reserved_mib, vms_mib);
+    if (needed == QUANTITY_UNKNOWN || h->pressure_memory == QUANTITY_UNKNOWN ||
         h->pressure_memory >= WAITS_MILLI)
         return h->used_mib;
+    return MIN(h->used_mib, needed);
+}
+
+static int64_t memory_in_use(const struct model *m, const struct model_host *h)
+{
+    int64_t needed = 0;
     for (int i = 0; i < h->n_vms; i++) {
         const struct model_vm *vm = &m->vms[h->vms[i]];
         if (vm_takes_resources(vm))
             needed = add(needed, vm->memory_used_mib != QUANTITY_UNKNOWN ? vm->memory_used_mib
                                                                          : vm->memory_mib);
     }
-    return needed == QUANTITY_UNKNOWN ? h->used_mib : MIN(h->used_mib, needed);
+    return figures_memory_needed(h, needed);
 }
 
 void figures_of_host(const struct model *m, int host, struct figures *ret)
@@ -86,6 +92,8 @@ static int64_t power_share(const struct model_host *h, milli used_cores)
 
 milli figures_watts(const struct model_host *h, const struct figures *f)
 {
+    if (h->state == HOST_STANDBY && (f->is_woken || f->vcpus > 0))
+        return host_watts_at(h, MAX(f->used_cores, (milli)0));
     if (f->used_cores == h->used_cores || h->watts == QUANTITY_UNKNOWN)
         return h->watts;
     if (f->used_cores == QUANTITY_UNKNOWN || h->cores == QUANTITY_UNKNOWN || h->cores <= 0)
