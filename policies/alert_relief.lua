@@ -1,8 +1,6 @@
 -- alert_relief: while an Alertmanager alert fires for a host, its busiest VM leaves. The next one waits for the effect.
 -- Alertmanager's routing decides which alerts arrive, and a standing order admits them.
 
-local thermal = require "skein.thermal.state"
-
 local P = policy {
     name = "alert_relief", api = 1, goal = "relieve", class = "thermal", cooldown = "30m",
     description = "moves the busiest VM off a host for which an alert fires",
@@ -51,9 +49,6 @@ function P.objective(c)
         resource = { unit = "VM", load = one, relief = one }, no_return = duration("6h"),
         move_cost = function(vm) return 1e6 / (1 + (vm.cpu.used or 0)) end,
         host_cost = { cpu = function(percent) return percent * percent / 20 end },
-        limits = { { of = "cpu", max = 90, code = "CPU_LIMIT", optional = true },
-                   { of = "temp", max = function(h) return h.temp.cpu_max and thermal.ceiling(h) end,
-                     code = "NO_HEADROOM", optional = true } },
         exclude = function(host)
             local alert = alert_of(c, host)
             return alert and reject("ALERT_FIRES", "alert %s fires for %s", alert.name, host.name)

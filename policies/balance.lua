@@ -1,9 +1,9 @@
--- balance: first relieves contention, starting with the worst host. A host has contention if it is nearly out of CPU or
--- memory, or if its VMs wait for either. Contention overrides the cooldown of the host's VMs. Without contention, the
--- policy evens out CPU use only if the difference is large and persistent. I/O pressure causes no migration, because a
--- VM would use the same shared storage on any host.
+-- balance: relieves hosts that are short of CPU or memory, the worst first. It evens out CPU use only if the difference
+-- is large and has lasted. The planner decides which hosts are fit to take a VM.
+-- I/O pressure causes no migration, because a VM would use the same shared storage on any host.
 
-local thermal = require "skein.thermal.state"
+local destinations = require "skein.destinations"
+local shortage = require "skein.shortage"
 
 local P = policy {
     name = "balance", api = 1, goal = "balance", class = "optimise", cooldown = "6h",
@@ -20,9 +20,9 @@ local P = policy {
         gain = { type = "percent", default = 10, min = 1, max = 100,
                  doc = "share of the imbalance that evening out must remove; less if max_moves is small for the fleet" },
         cpu_limit = { type = "percent", default = 80, min = 20, max = 100,
-                      doc = "highest CPU use of a destination" },
+                      doc = "highest CPU use of a destination; unless you set it, a relief may exceed it" },
         memory_limit = { type = "percent", default = 85, min = 20, max = 100,
-                         doc = "highest memory use of a destination, when another host is short of memory" },
+                         doc = "highest memory use of a destination, when another host is short of memory; unless you set it, an urgent relief may exceed it" },
         temperature = { type = "celsius", default = 110, min = 40, max = 110,
                         doc = "highest CPU temperature of a destination; 110: only its thermal state counts" },
         temperature_margin = { type = "celsius", default = 8, min = 0, max = 40,
@@ -34,157 +34,144 @@ local P = policy {
     needs = { "host.cpu.util" },
 }
 
--- what: "cpu" or "mem". Pressure counts only if it has lasted, as far as the history shows.
-local function waits(c, host, what)
-    local limit = c.params.pressure
-    if (host[what].psi or 0) < limit then return false end
-    local past = host:history(what .. ".psi")
-    return (past:avg("5m") or limit) >= limit and (past:avg("15m") or limit) >= limit
+local UNEVEN <const> = 4 -- the busiest host is this many thresholds above the others
+local EVEN_ENOUGH <const> = 5 -- evening out stops at this many thresholds of CPU use
+local HOSTS_PER_MOVE <const> = 4 -- one move can be expected to even out this many hosts
+local RESTLESS <const> = 5 -- a VM with this many moves in a day probably causes the shortage itself
+local MEASURED_AFTER <const> = 300 -- seconds until a migration shows in the measurements
+local IDLE <const>, IDLE_IF_STARVED <const> = 0.01, 0.001 -- an idle VM uses less than this share of its host,
+local FAR_BELOW_AVERAGE <const> = 0.25 -- and less than this share of what the host's average VM uses
+local DOUBLING <const>, STEEP_RANGE <const> = 2, 54 -- percent of CPU use; see host_cost()
+
+-- The trigger sets these.
+local hosts, short_hosts -- the hosts with a known load, and those that need relief
+local lacks = {} -- each host's shortage, by name
+local level -- the CPU use down to which hosts are evened out, or nil
+
+local function is_usable(host) return host.state == "up" and host.cpu.util ~= nil end
+
+local function any_shortage(test)
+    return short_hosts:any(function(host) return test(lacks[host.name]) end)
 end
 
-local function memory_use(host)
-    return host.mem.needed and host.mem.total and 100 * host.mem.needed / host.mem.total or 0
+local function level_if_uneven(p)
+    if hosts:deviation("cpu.util") < p.threshold then return nil end
+    local mean = hosts:mean("cpu.util")
+    local others = (mean * #hosts - hosts:max("cpu.util")) / (#hosts - 1)
+    local lasting = hosts:max(function(host) return shortage.lasting_cpu(host, "1h") end)
+    if lasting < others + UNEVEN * p.threshold then return nil end
+    local even_enough = math.max(mean + p.threshold, EVEN_ENOUGH * p.threshold)
+    return math.min(even_enough, math.max(p.cpu_limit, mean))
 end
 
--- The CPU use that the host has had throughout that time.
-local function lasting(host, time) return math.min(host.cpu.util, host:history("cpu.util"):min(time) or 100) end
-
-local function memory_limit(p, what) return what == "mem" and p.memory_limit or p.memory_high end
-
-local function excluded(p, host)
-    if math.max(host.cpu.psi or 0, host.mem.psi or 0) >= p.pressure then
-        return reject("PRESSURE", "%s is under CPU or memory pressure itself", host.name)
+local function describe_shortages()
+    local parts = {}
+    for _, name in ipairs{ "short of memory", "short of CPU", "under pressure" } do
+        local affected = short_hosts:where(function(host) return lacks[host.name].name == name end)
+        if #affected > 0 then table.insert(parts, name .. ": " .. affected:names()) end
     end
-    return thermal.recovering(p, host)
-end
-
--- A VM keeps its cooldown if its last migration is too recent to show in the measurements, or if it has migrated so
--- often that it probably causes the contention itself.
-local function keeps_cooldown(c, vm)
-    return not vm.movable and vm.last_move ~= nil and (c.now - vm.last_move < duration("5m") or (vm.moves_24h or 0) >= 5)
-end
-
-local function only_rests(c, vm)
-    return not vm.movable and vm.last_move ~= nil and c.now - vm.last_move < duration("24h") and not keeps_cooldown(c, vm)
-        and vm.state == "running" and #(vm.blockers or {}) == 0 and (vm.hold_until or 0) <= c.now
-end
-
--- Can any VM leave these hosts within the limits? After 50,000 pairs of a VM and a host, the answer is assumed to be yes.
-local function can_relieve(c, hosts, what, urgent)
-    local p, pairs_left = c.params, 50000
-    local function can_leave(vm)
-        local rests = urgent and only_rests(c, vm)
-        if not (vm.movable or rests) or not vm.cpu.used or what ~= "mem" and vm.cpu.used == 0 then return false end
-        pairs_left = pairs_left - #c.hosts
-        return pairs_left < 0 or (rests and c.hosts:where{ state = "up" } or vm:destinations{ n_plus = false }):any(function(host)
-            if host == vm.host or excluded(p, host) then return false end
-            local after = host:after(vm)
-            return (after.cpu.util or math.huge) <= p.cpu_limit and memory_use(after) <= memory_limit(p, what)
-                and (after.temp.cpu or 0) <= thermal.warmest(p, host)
-        end)
-    end
-    return hosts:any(function(host) return host.vms:any(can_leave) end)
-end
-
--- The most urgent task that can make progress, and its reason. If none can, the most urgent one explains why.
-local task
-local function assess(c)
-    local p, tasks = c.params, {}
-    local hosts = c.hosts:where(function(h) return h.state == "up" and h.cpu.util ~= nil end)
-    if #hosts < 2 then return nil, "fewer than two hosts with a known load" end
-    local short = hosts:where(function(h) return waits(c, h, "mem") or memory_use(h) > p.memory_high end)
-    local full = hosts:where(function(h) return h.cpu.util > p.cpu_high and lasting(h, "3m") > p.cpu_high end)
-    local waiting = hosts:where(function(h) return waits(c, h, "cpu") end)
-    local mean, deviation = hosts:mean("cpu.util"), hosts:deviation("cpu.util")
-    c:note("deviation", deviation)
-    local most, busiest = hosts:max("cpu.util")
-    local others = (mean * #hosts - most) / (#hosts - 1)
-    local uneven = deviation >= p.threshold and hosts:max(function(h) return lasting(h, "1h") end) >= others + 4 * p.threshold
-    local spread = ("the hosts' CPU use differs by %.1f %% on average; %s is the busiest at %.0f %%"):format(deviation, busiest.name, most)
-    -- Hosts are relieved down to this level. Evening out stops at five times the threshold: 60 % by default.
-    local level = math.min(uneven and math.max(mean + p.threshold, 5 * p.threshold) or 100, math.max(p.cpu_limit, mean))
-    if #full > 0 then
-        tasks[1] = { level = level, hosts = hosts, cause = full, contended = true, why = "short of CPU: " .. full:names() }
-    end
-    if #short > 0 and #short < #hosts and hosts:min(memory_use) < p.memory_limit then
-        local first = #full == 0 or short:any(function(h) return waits(c, h, "mem") end) or short:max(memory_use) >= full:max("cpu.util")
-        table.insert(tasks, first and 1 or 2, { relieve = "mem", hosts = short, why = "short of memory: " .. short:names() })
-    end
-    if uneven then
-        tasks[#tasks + 1] = { level = level, hosts = hosts, cause = hosts:where(function(h) return h.cpu.util > level end), why = spread }
-    end
-    if #waiting > 0 and #waiting < #hosts then
-        tasks[#tasks + 1] = { relieve = "cpu", hosts = waiting, why = "under pressure: " .. waiting:names() }
-    end
-    for _, t in ipairs(tasks) do
-        if #tasks == 1 or can_relieve(c, t.cause or t.hosts, t.relieve, t.relieve or t.contended) then return t, t.why end
-    end
-    return tasks[1], tasks[1] and tasks[1].why or spread
+    return table.concat(parts, "; ")
 end
 
 function P.trigger(c)
-    local why
-    task, why = assess(c)
-    return task ~= nil, why
+    hosts = c.hosts:where(is_usable)
+    for _, host in ipairs(hosts) do lacks[host.name] = shortage.of(c.params, host) end
+    short_hosts = hosts:where(function(host) return lacks[host.name] end)
+    if #hosts < 2 then return false, "fewer than two hosts with a known load" end
+
+    local deviation = hosts:deviation("cpu.util")
+    c:note("deviation", deviation)
+    -- Evening out also relieves a host whose CPU is full, but any other shortage comes first.
+    if not any_shortage(function(lack) return not lack.is_full end) then level = level_if_uneven(c.params) end
+    if #short_hosts > 0 then return true, describe_shortages() end
+    local highest, busiest = hosts:max("cpu.util")
+    local reason = "the hosts' CPU use differs by %.1f %% on average; %s is the busiest at %.0f %%"
+    return level ~= nil, reason:format(deviation, busiest.name, highest)
 end
 
-function P.sources() return task and task.hosts end
+function P.sources() return level and hosts or short_hosts end
 
--- A nearly idle VM does not relieve a busy host, so its move would not pay.
+-- A shortage overrides the cooldown of all other VMs.
+local function keeps_cooldown(c, vm)
+    if vm.movable or not vm.last_move then return false end
+    return c.now - vm.last_move < MEASURED_AFTER or (vm.moves_24h or 0) >= RESTLESS
+end
+
+-- A nearly idle VM does not relieve a busy host. If it has to wait there, it gains by leaving, though.
+local function is_too_idle(c, vm, host)
+    local lack = lacks[host.name]
+    if host.cpu.util <= c.params.cpu_limit or (lack and lack.resource == "mem") then return false end
+    local share = lack and lack.is_starved and IDLE_IF_STARVED or IDLE
+    local average = host.cpu.used / #host.vms
+    return vm.cpu.used and vm.cpu.used < math.min(share * host.cpu.cores, FAR_BELOW_AVERAGE * average)
+end
+
 function P.select(c, host)
-    local vms = host.vms:where(function(vm) return not keeps_cooldown(c, vm) end)
-    if not task or task.relieve == "mem" or host.cpu.util <= c.params.cpu_limit then return vms end
-    local least = math.min(host.cpu.cores / 100, host.cpu.used / #host.vms / 4)
-    return vms:where(function(vm) return (vm.cpu.used or least) >= least end)
+    return host.vms:where(function(vm) return not keeps_cooldown(c, vm) and not is_too_idle(c, vm, host) end)
 end
 
 function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
 
--- A host loses as much of its use as the share of time in which its VMs wait, and any memory above memory_limit.
-local function relief(c, what)
-    return {
-        unit = what == "mem" and "MiB" or "cores",
-        load = function(vm) return what == "cpu" and vm.cpu.used or what == "mem" and (vm.mem.used or vm.mem.max) or nil end,
-        relief = function(host)
-            local excess = what == "mem" and (memory_use(host) - c.params.memory_limit) * (host.mem.total or 0) / 100 or 0
-            return math.max(excess, waits(c, host, what) and (host[what].used or 0) * host[what].psi / 100 or 0)
-        end,
+-- The cost doubles with every 2 % above the level, so the busiest host dominates. Below the level, no move pays.
+local function host_cost(percent)
+    local above = percent - level
+    if above <= 0 then return 0 end
+    local steep = math.min(above, STEEP_RANGE)
+    return 1000 * 2 ^ (steep / DOUBLING) * (1 + above - steep)
+end
+
+local function add_relief(objective)
+    local function lack_of(host) return host and lacks[host.name] end
+    objective.urgent = short_hosts
+    objective.no_return = duration("1h")
+    objective.make_room = any_shortage(function(lack) return lack.vms_wait end)
+    objective.host_tier = function(host) return lack_of(host) and lack_of(host).severity or 0 end
+    objective.resource = {
+        unit = "%",
+        load = function(vm) return lack_of(vm.host) and lack_of(vm.host).share(vm) or 0 end,
+        relief = function(host) return lack_of(host) and lack_of(host).excess or 0 end,
     }
+end
+
+local function add_limits(objective)
+    local lacks_memory = any_shortage(function(lack) return lack.resource == "mem" end)
+    local can_wait = not any_shortage(function(lack) return lack.vms_wait or lack.resource == "cpu" end)
+    -- This limit refuses only the VMs and hosts whose load is unknown.
+    objective.limits = { { load = function(vm) return vm.cpu.used end,
+                           room = function(host) return is_usable(host) and math.huge or nil end } }
+    destinations.limit_cpu(P, objective, "cpu_limit")
+    if lacks_memory and (can_wait or destinations.is_set(P, "memory_limit")) then
+        destinations.add(objective, { of = "mem.used", max = P.params.memory_limit, advice = "raise the parameter memory_limit" })
+    end
+    -- A destination must not need relief itself.
+    if #short_hosts > 0 then destinations.limit_cpu(P, objective, "cpu_high") end
+    destinations.limit_memory_use(P, objective, "memory_high")
+    destinations.limit_pressure(P, objective, "pressure")
+    destinations.limit_temperature(P, objective)
 end
 
 function P.objective(c)
-    local p, what = c.params, task and task.relieve
-    local urgent = task and (what and task.hosts or task.contended and task.cause) or nil
-    local o = {
-        max_moves = p.max_moves, urgent = urgent, no_return = duration(urgent and "1h" or "6h"),
-        limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT", advice = "raise the parameter cpu_limit" },
-                   { of = "mem.used", max = memory_limit(p, what), optional = true,
-                     advice = "raise the parameter " .. (what == "mem" and "memory_limit" or "memory_high") },
-                   { of = "temp", max = function(host) return thermal.warmest(p, host) end, code = "NO_HEADROOM", optional = true,
-                     advice = "change the parameters temperature and temperature_margin" } },
-        exclude = function(host) return excluded(p, host) end,
-    }
-    if what then
-        o.goal, o.resource = "relieve", relief(c, what)
-        o.host_tier = function(host) return (host[what].psi or 0) + (what == "mem" and memory_use(host) or host.cpu.util) end
-    elseif task then
-        -- The cost doubles with every 2 % above the level, so the busiest host dominates. Below the level, no move pays.
-        o.host_cost = { cpu = function(percent)
-            local above = percent - task.level
-            return above <= 0 and 0 or 1000 * 2 ^ (math.min(above, 54) / 2) * math.max(above - 53, 1)
-        end }
-        o.even, o.weights = "cpu", { move = 500, move_gib = 20 }
+    local objective = { max_moves = c.params.max_moves, no_return = duration("6h") }
+    if not hosts then return objective end -- the policy abstains
+    if #short_hosts > 0 then add_relief(objective) end
+    if level then
+        objective.even = "cpu"
+        objective.host_cost = { cpu = host_cost }
+        objective.weights = { move = 500, move_gib = 20 }
+    elseif #short_hosts > 0 then
+        objective.goal = "relieve"
     end
-    return o
+    add_limits(objective)
+    return objective
 end
 
--- A plan that uses all its moves is the first of several, and answers for four hosts per move.
 function P.accept(c, plan)
-    if not task or task.relieve or task.contended then return true end
-    local before, after = plan.imbalance_before, plan.imbalance_after
-    local reach = #plan.moves >= c.params.max_moves and math.min(4 * #plan.moves / #task.hosts, 1) or 1
-    if after <= before * (1 - c.params.gain * reach / 100) then return true end
-    local why = ("imbalance would only fall from %.1f to %.1f %%"):format(before, after)
+    if #short_hosts > 0 then return true end
+    local gain = c.params.gain
+    -- A plan that uses all its moves is the first of several.
+    if #plan.moves >= c.params.max_moves then gain = gain * math.min(HOSTS_PER_MOVE * #plan.moves / #hosts, 1) end
+    if plan.imbalance_after <= plan.imbalance_before * (1 - gain / 100) then return true end
+    local why = ("imbalance would only fall from %.1f to %.1f %%"):format(plan.imbalance_before, plan.imbalance_after)
     c:refuse(plan.moves:first().from, reject("NO_GAIN", "%s", why))
     return false, why
 end

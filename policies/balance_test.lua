@@ -84,7 +84,7 @@ local function sudden(what)
     local samples = {}
     for i = 1, 15 do samples[i] = i > 13 and 25 or 1 end
     return { every_s = 60, ["until"] = "2026-11-22T01:30:00Z",
-             hosts = { h1 = { [what] = samples }, h3 = { [what] = samples } } }
+             hosts = { h1 = { [what] = samples }, h2 = { ["cpu.psi"] = samples }, h3 = { [what] = samples } } }
 end
 
 test("a host under pressure takes nothing", function()
@@ -128,7 +128,7 @@ test("memory that was short for a moment only is no reason", function()
 end)
 
 test("memory goes before evenness, and to where there is some", function()
-    uneven{ hosts = { h1 = { pressure = { memory = 20 } }, h2 = { memory = { used_mib = 60000 }, pressure = { memory = 3 } } } }:run()
+    uneven{ hosts = { h1 = { pressure = { memory = 20 } }, h2 = { memory = { used_mib = 62000 }, pressure = { memory = 3 } } } }:run()
     expect.reason("short of memory: h1")
     expect.rejected("vm11", "h2", "LOAD")
     expect.healthy()
@@ -209,7 +209,7 @@ test("a host that cannot be relieved does not delay the others", function()
     end
     given(fleet(4, 2)):with{
         hosts = { h1 = { cpu = { used_cores = 16 } }, h2 = { memory = { used_mib = 62000 } } },
-        vms = { vm1 = { vcpus = 16, cpu_used_cores = 15 }, vm2 = gpu, vm3 = large, vm4 = large },
+        vms = { vm1 = { vcpus = 16, cpu_used_cores = 15.8 }, vm2 = gpu, vm3 = large, vm4 = large },
     }:run()
     expect.reason("short of memory: h2")
     expect.moves(1)
@@ -237,4 +237,34 @@ test("VMs that take the contention with them keep their cooldown", function()
     just_arrived(8, "2026-11-24T11:30:00Z", 5):run()
     expect.no_moves()
     expect.reason("the cooldown holds back 2 VMs")
+end)
+
+-- h1 has just become saturated, and one of its VMs would take h2 to 94 %.
+local function saturated()
+    local busy = { vcpus = 8, cpu_used_cores = 8 }
+    return given(fleet(2, 2)):with{ hosts = { h1 = { cpu = { used_cores = 16 } }, h2 = { cpu = { used_cores = 7 } } },
+                                    vms = { vm1 = busy, vm2 = busy },
+                                    history = { every_s = 60, hosts = { h1 = { ["cpu.util"] = { 40, 40, 40 } } } } }
+end
+
+test("a real shortage outranks the default of cpu_limit at once", function()
+    saturated():run()
+    expect.moves(1)
+end)
+
+test("a cpu_limit that is set holds even in a shortage", function()
+    saturated():params{ cpu_limit = 80 }:run()
+    expect.no_moves()
+    expect.rejected("vm1", "h2", "CPU_LIMIT")
+end)
+
+test("on an overcommitted host, a calm VM makes room before the busy VM can follow", function()
+    local function sized(cores, mib) return { vcpus = 8, cpu_used_cores = cores, memory_mib = mib, memory_used_mib = mib } end
+    local function host(cores, mib) return { cpu = { used_cores = cores, overcommit = 4 }, memory = { used_mib = mib, overcommit = 1.5 } } end
+    given(fleet(2, 2)):with{
+        hosts = { h1 = host(16, 42000), h2 = host(0.2, 52000) },
+        vms = { vm1 = sized(8, 20000), vm2 = sized(8, 20000), vm3 = sized(0.1, 35000), vm4 = sized(0.1, 15000) },
+    }:run()
+    expect.moves(1)
+    expect.move("vm4"):to("h1")
 end)

@@ -168,3 +168,22 @@ test("a host that has woken twice within a day is filled, not emptied", function
     expect.standby("h1")
     expect.standby("h2")
 end)
+
+-- On the first `days` days of the week, the load doubles at 07:00. It is now 06:30 on Monday.
+local function before_a_rise(days)
+    local cores = steady(8, 336)
+    for day = 0, days - 1 do cores[48 * day + 15] = 16 end
+    return loaded({ 4.5, 0.1, 0.1 }, { history = { week = { every_s = 1800, used_cores = cores } } })
+        :with{ history = { every_s = 60, vms = { [uuid(1)] = { ["cpu.used"] = steady(4.5, 15) } } } }:at("2026-11-23T06:30:00Z")
+end
+
+test("a rise that came only once is no forecast", function()
+    before_a_rise(1):run()
+    expect.reason("candidates for standby")
+end)
+
+test("a rise that has repeated is reported as a forecast", function()
+    before_a_rise(5):run()
+    expect.reason("the load usually rises by 100 % soon, which would be too much for h1")
+    expect.moves(1)
+end)

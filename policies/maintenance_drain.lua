@@ -1,6 +1,7 @@
 -- maintenance_drain: empties hosts that are draining or in maintenance, and spreads their VMs over the other hosts.
 -- If a VM fits nowhere, other VMs move to make room. If that fails too, the VM stays and the plan says why.
 
+local destinations = require "skein.destinations"
 local thermal = require "skein.thermal.state"
 
 local P = policy {
@@ -8,7 +9,7 @@ local P = policy {
     description = "empties hosts that are draining or in maintenance",
     params = {
         cpu_limit = { type = "percent", default = 90, min = 20, max = 100,
-                      doc = "highest CPU use of a destination" },
+                      doc = "highest CPU use of a destination; unless you set it, a drain exceeds it if it must" },
         temperature_margin = { type = "celsius", default = 3, min = 0, max = 40,
                                doc = "a destination's CPU stays this far below overheating" },
         temperature = { type = "celsius", default = 110, min = 40, max = 110,
@@ -36,27 +37,25 @@ end
 
 function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
 
--- The limits are optional: an unknown load or temperature must not stop a drain.
--- Comfort limits keep VMs off unhealthy hosts, and give way if the sources cannot be emptied otherwise.
+-- The planner takes the least harmful hosts. Maintenance can wait, though, so it never overheats one.
 function P.objective(c)
-    local p = c.params
+    local p, sources = c.params, P.sources(c)
+    local objective = { make_room = true }
     local function warmest(host) return host.temp.cpu_max and thermal.ceiling(host, p.temperature_margin) end
-    local function is_short(host) return host.state == "up" and (host.mem.psi or 0) >= p.memory_pressure end
-    local limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT", optional = true,
-                       advice = "raise the parameter cpu_limit" },
-                     { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true,
-                       advice = "lower the parameter temperature_margin" } }
+    destinations.limit_cpu(P, objective, "cpu_limit", 90)
+    destinations.add(objective, { of = "temp", max = warmest, code = "NO_HEADROOM", advice = "lower the parameter temperature_margin" })
+    if P.is_set then destinations.limit_pressure(P, objective, "memory_pressure") end
+
+    -- A comfort limit and no_return give way if urgent hosts cannot be emptied otherwise.
     if p.temperature < thermal.NO_LIMIT then
-        limits[#limits + 1] = { of = "temp", max = p.temperature, code = "NO_HEADROOM", optional = true, comfort = true }
-    end
-    if c.hosts:any(is_short) then
-        limits[#limits + 1] = { of = "mem", max = function(host) return is_short(host) and 0 or nil end,
-                                code = "PRESSURE", optional = true, comfort = true }
+        destinations.add(objective, { of = "temp", max = p.temperature, code = "NO_HEADROOM", comfort = true })
+        objective.urgent = sources
     end
     local function has_just_come(vm) return c.now ~= nil and c.now - (vm.last_move or 0) < NO_RETURN end
-    local no_return = P.sources(c):any(function(host) return host.vms:any(has_just_come) end) and NO_RETURN or nil
-    return { make_room = true, limits = limits, no_return = no_return,
-             urgent = (#limits > 2 or no_return) and P.sources(c) or nil }
+    if sources:any(function(host) return host.vms:any(has_just_come) end) then
+        objective.no_return, objective.urgent = NO_RETURN, sources
+    end
+    return objective
 end
 
 return P

@@ -40,9 +40,11 @@ test("a hot host takes none of them", function()
 end)
 
 test("a busy host takes none of them", function()
-    given("three-hosts"):with{ hosts = {
-        h2 = { state = "draining" }, h1 = { cpu = { used_cores = 15 } },
-    } }:run()
+    local world = given("three-hosts"):with{ hosts = { h2 = { state = "draining" }, h1 = { cpu = { used_cores = 15 } } } }
+    world:run()
+    expect.move("vm3"):to("h3")
+    expect.move("vm4"):to("h3")
+    world:params{ cpu_limit = 90 }:run()
     expect.rejected("vm3", "h1", "CPU_LIMIT")
     expect.move("vm3"):to("h3")
 end)

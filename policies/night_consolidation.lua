@@ -4,10 +4,10 @@
 -- out before the window ends or the daytime load begins.
 
 local cpu_limits = require "skein.night.cpu_limits"
+local destinations = require "skein.destinations"
 local energy = require "skein.night.energy"
 local hosts = require "skein.night.hosts"
 local phases = require "skein.night.phases"
-local thermal = require "skein.thermal.state"
 
 local P = policy {
     name = "night_consolidation", api = 1, goal = "consolidate", class = "optimise",
@@ -80,22 +80,13 @@ end
 
 function P.objective(c)
     local p = c.params
-    local function warmest(host) return thermal.warmest(p, host) end
-    local o = {
-        n_plus = p.n_plus, max_moves = p.max_moves, no_return = NO_RETURN,
-        limits = { { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true,
-                     advice = "raise the parameter memory_target" },
-                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true,
-                     advice = "change the parameters temperature and temperature_margin" } },
-        exclude = function(host)
-            if (host.mem.psi or 0) >= p.memory_pressure then return reject("PRESSURE", "%s is under memory pressure", host.name) end
-            return thermal.recovering(p, host)
-        end,
-    }
+    local o = { n_plus = p.n_plus, max_moves = p.max_moves, no_return = NO_RETURN, limits = {} }
+    destinations.limit_pressure(P, o, "memory_pressure")
+    destinations.limit_temperature(P, o)
     if phase.name == "strain" then
         o.goal, o.resource = "relieve", cpu_limits.for_relief(c, phase.ahead, phase.strained)
         o.urgent = phase.strained:where(function(h) return hosts.is_overloaded(p, h) end)
-        table.remove(o.limits, 1) -- drop memory_target, which applies only to packing
+        destinations.limit_cpu(P, o, "wake_above")
         o.make_room = #hosts.asleep(c) > 0
         o.host_tier = function(host) return host.cpu.util end
         -- Prefer large hosts, whose CPU percentage a VM raises the least. A burst is less likely to saturate them.
@@ -106,6 +97,7 @@ function P.objective(c)
     local cpu = phase.name == "night" and cpu_limits.for_packing(p, phase.ahead) or { of = "cpu", max = p.cpu_target }
     cpu.code, cpu.advice = "CPU_TARGET", "raise the parameter cpu_target"
     table.insert(o.limits, 1, cpu)
+    destinations.add(o, { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", advice = "raise the parameter memory_target" })
     o.deadline = c.window.ends_in
     if phase.name == "night" then
         o.safety, o.awake = p.cpu_target, c.hosts:where(hosts.stays_awake)

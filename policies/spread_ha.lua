@@ -1,8 +1,6 @@
 -- spread_ha: VMs with the same value of a tag are replicas of one service. This policy spreads them evenly over the hosts,
 -- and the other policies keep them apart. If the fleet could not survive the loss of a host, it also makes room for that.
 
-local thermal = require "skein.thermal.state"
-
 local P = policy {
     name = "spread_ha", api = 1, goal = "enforce", class = "optimise", cooldown = "1h", guards = "rules",
     description = "keeps the replicas of a service on different hosts, and capacity for the loss of a host",
@@ -103,13 +101,6 @@ function P.objective(c)
     return {
         n_plus = c.params.n_plus, goal = makes_room and "secure" or nil, host_cost = { cpu = square, mem = square },
         no_return = duration("6h"),
-        limits = { { of = "cpu", max = 90, code = "CPU_LIMIT", optional = true },
-                   { of = "temp", max = function(h) return h.temp.cpu_max and thermal.ceiling(h) end,
-                     code = "NO_HEADROOM", optional = true } },
-        exclude = function(h)
-            if math.max(h.cpu.psi or 0, h.mem.psi or 0) < 10 then return nil end
-            return reject("PRESSURE", "%s is under CPU or memory pressure", h.name)
-        end,
         move_cost = function(vm) return stays[vm] and 100 or 0 end,
     }
 end

@@ -39,7 +39,6 @@ local P = policy {
 }
 
 local WOKEN_CELSIUS <const> = 45 -- assumed for a host in standby, which reports no temperature
-local CPU_LIMIT <const>, PRESSURE_LIMIT <const> = 90, 10 -- percent, of a destination
 
 -- Heat estimates are rough, and a throttling CPU hides how hot it would get. A plan therefore moves a large share of
 -- the load, and the next plan sees the result.
@@ -147,7 +146,6 @@ local function heat_limits(c)
           room = function(h) return h.state == "standby" and room(h, hottest(h)) or nil end },
         { of = "temp", code = "NO_HEADROOM", optional = true, advice = "lower the parameter margin",
           max = function(h) return math.max(hottest(h) - c.params.margin - math.max(rise(c, h), 0), 0) end },
-        { of = "cpu", max = CPU_LIMIT, code = "CPU_LIMIT", optional = true, comfort = true },
     }
 end
 
@@ -195,9 +193,6 @@ end
 local function discomfort(c, vm, host)
     local p, limit = c.params, limit_of(c, host)
     if hot_inlet(c, host) then return reject("HOT_INLET", hot_inlet(c, host)) end
-    if (host.mem.psi or 0) >= PRESSURE_LIMIT then
-        return reject("PRESSURE", "%s is under memory pressure", host.name)
-    end
     if limit == overheats_at(c, host) then return nil end -- the thermal state covers the rest
     if not settled(host, "temp.cpu", limit - p.margin, limit - p.recover_below, p.recover_for) then
         return reject("RECOVERING", "%s was too warm, and has not yet stayed %.0f °C below its limit for long enough",
@@ -225,14 +220,13 @@ function P.filter(c, vm, host)
 end
 
 -- The coolest destination is the best. One beside a hot neighbour comes later, and a poor one comes last.
--- CPU pressure only lowers the rank, because a busy fleet must still relieve its hot hosts.
 function P.score(c, vm, host)
     if zone_task then return 100 end
     local after = host.state == "standby" and WOKEN_CELSIUS or host:after(vm).temp.cpu or 100
     local cool = math.max(30 - after / 4, 0)
     local n = warmest_neighbour(vm, host)
     local beside = n and n.celsius > n.limit - c.params.hot_neighbour
-    local poor = (host.cpu.psi or 0) >= PRESSURE_LIMIT or is_critical(vm.host) and discomfort(c, vm, host)
+    local poor = is_critical(vm.host) and discomfort(c, vm, host)
     local rank = poor and 0 or beside and 35 or 70
     return rank + cool, "%.0f °C after the move%s", after, beside and ", beside a hot neighbour" or ""
 end

@@ -17,7 +17,7 @@ add_test(NAME lua.longrun
 set_tests_properties(lua.longrun PROPERTIES LABELS "lua;slow" TIMEOUT 7200 COST 60)
 
 # Each script gets the program and this folder.
-foreach(script determinism thermal cli guide waiting guards backtest whatif schedule bounds promised answers
+foreach(script determinism fitness thermal cli guide waiting guards backtest whatif schedule bounds promised answers
                survey week objectives vm_power modules hooks)
     add_test(NAME lua.${script}
              COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:skein>
