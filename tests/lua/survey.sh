@@ -65,7 +65,7 @@ is local '.stuck == [] and all(.hosts[]; (.loss.vms | length) == .vms and .works
 
 said=$(fleet 8 calm | jq '.hosts[5].temperature.cpu_celsius = 92' | "$skein" survey --snapshot -)
 [[ $said == *"hv00005 (92 °C, maximum 90 °C) is above the maximum"* ]] || fail "no warning of heat: $said"
-said=$(fleet 2 night | "$skein" survey --snapshot -)
+said=$(fleet 2 night | jq 'del(.taken_at)' | "$skein" survey --snapshot -)
 [[ $said == *"every host would be a voter"* ]] || fail "two hosts: $said"
 said=$(fails "$skein" survey "test://$tmp/a.xml" "test://$tmp/b.xml" 2>&1) || fail "a survey of missing hosts succeeded"
 [[ $said == *"no host answered"*"raise --timeout"* && $said == *a.xml* && $said == *b.xml* ]] || fail "no host answers: $said"

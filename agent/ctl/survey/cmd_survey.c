@@ -132,6 +132,8 @@ static int evaluate_all(const struct options *o, const struct survey_input *in, 
     _cleanup_json_ json_t *advice = NULL, *balance = NULL, *night = NULL, *own = NULL,
                           *history = NULL;
     int rc;
+    if (in->model->taken_at == QUANTITY_UNKNOWN) /* the policies need a date */
+        in->model->taken_at = (msec)time(NULL) * 1000;
     show_stage("Simulating host failures and drains");
     if ((rc = advice_make(in->model, &hooks, &advice, err)) < 0)
         return rc;
