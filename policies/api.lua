@@ -50,9 +50,9 @@
 ---@field params table<string, any>
 ---@field is_set fun(name: string): boolean returns true if an operator has set the parameter, even to its default
 ---@field allow? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any, ...: any decides whether the VM may run on the host, in every decision
----@field prefer? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any rates the host in points, in every decision
+---@field prefer? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any rates the host in points, or as "unknown", in every decision
 ---@field limits? fun(c: skein.Context): skein.Sum|skein.Sum[]|nil returns the sums that every decision keeps
----@field plan? fun(c: skein.Context) requests migrations with `c:move`
+---@field plan? fun(c: skein.Context) requests actions with `c:move`, `c:standby` and `c:wake`
 ---@field trigger? fun(c: skein.Context): boolean, string? returns whether to make a plan, and the reason
 ---@field sources? fun(c: skein.Context): skein.Host|skein.Host[]|skein.Hosts the hosts that VMs may leave (default: all)
 ---@field select? fun(c: skein.Context, host: skein.Host): skein.Vm|skein.Vm[]|skein.Vms the VMs that may leave this host (default: all)
@@ -148,6 +148,7 @@ function print(...) end
 ---@field vms skein.Vms all VMs; with api 2, without those that are shut off
 ---@field stopped_vms skein.Vms the VMs that are shut off or crashed
 ---@field why "placement"|"policy"|"return"|"request"|"drain"|"emergency"|"restart" the decision for which `allow`, `prefer` or `limits` is called
+---@field goal string? if `why` is "policy": the goal of the policy that asks, such as "consolidate" or "balance"
 ---@field memory table with api 2: lasts between evaluations
 ---@field window { open: boolean, ends_in?: seconds, starts_in?: seconds, ended_ago?: seconds } `ended_ago` is set for one day after a window
 ---@field utc skein.Date
@@ -171,6 +172,18 @@ function Context:date(zone, time) end
 ---@param why? string a format for string.format
 ---@return skein.Host? # the chosen destination
 function Context:move(vm, hosts, why, ...) end
+
+---In `plan`, request that hosts are emptied and enter standby.
+---@param hosts skein.Host|skein.Hosts|string|table a host, a host's name, or a list of these
+---@param why? string a format for string.format
+---@return boolean # whether any of the hosts qualifies
+function Context:standby(hosts, why, ...) end
+
+---In `plan`, request that hosts in standby wake.
+---@param hosts skein.Host|skein.Hosts|string|table a host, a host's name, or a list of these
+---@param why? string a format for string.format
+---@return boolean # whether any of the hosts qualifies
+function Context:wake(hosts, why, ...) end
 
 ---With api 2, return a day of an external value, such as "external.price".
 ---@param what string
@@ -656,6 +669,8 @@ function World:memory(values) end
 function World:run() end
 ---Plan a drain of the named hosts.
 function World:drain(...) end
+---Plan the restart of the VMs of the named hosts.
+function World:fail(...) end
 ---@param request? table a new VM, with `vcpus`, `memory_mib`, `tags`, `owner`, `name` or `count`
 function World:place(request) end
 
@@ -699,6 +714,7 @@ function expect.offered(vm, what) end
 ---Assert that the plan shuts the VM down.
 function expect.shutdown(vm) end
 ---Assert that the plan starts the VM.
+---@return { to: function, from: function }
 function expect.start(vm) end
 ---Assert that the plan has this number of actions of all types.
 function expect.actions(n) end

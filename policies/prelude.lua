@@ -429,7 +429,7 @@ globals.policy = function(decl)
         lists.use_api_2(d.version)
     end
     declared = d
-    return setmetatable({}, {
+    d.handle = setmetatable({}, {
         __index = function(_, k)
             if d.hooks[k] then return d.hooks[k] end
             if k == "is_set" then return function(param) return native.settings(name)[param] ~= nil end end
@@ -440,6 +440,7 @@ globals.policy = function(decl)
         __newindex = function(_, k, v) set_hook(d.hooks, k, v) end,
         __metatable = false,
     })
+    return d.handle
 end
 
 -- Returns why a part of the policy could have no effect, or nil.

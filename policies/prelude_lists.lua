@@ -46,6 +46,13 @@ local function is_object(value)
     return kind == "host" or kind == "vm" or kind == "version"
 end
 
+local NEGATIONS <const> = { ["false"] = true, no = true, off = true }
+
+local function is_set(value)
+    if type(value) == "string" then return not NEGATIONS[value:lower()] end
+    return value ~= nil and value ~= false
+end
+
 -- Tags are text, and hosts and versions can be given by name. A list means any of its items.
 local function equals_leniently(have, want)
     if type(want) == "table" and not is_object(want) then
@@ -54,7 +61,7 @@ local function equals_leniently(have, want)
         end
         return false
     end
-    if type(want) == "boolean" then return want == (have ~= nil and have ~= false and have ~= "false") end
+    if type(want) == "boolean" then return want == is_set(have) end
     if version and native.kind(have) == "version" then return have == version(want) end
     if is_object(have) then return have.name == want end
     return type(have) ~= type(want) and have ~= nil and tonumber(want) ~= nil and tonumber(have) == tonumber(want)

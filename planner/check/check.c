@@ -237,6 +237,8 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
     check_placement_rules(c, id, v, to);
     /* Which rules count for the reserve depends on how many VMs run, and a restart changes that. */
     c->n_plus_with_rules = c->n_plus_with_rules && strcmp(state, "crashed") != 0;
+    if (strcmp(state, "crashed") == 0 && !c->promises_n_plus) /* a restart may use the reserve */
+        c->asks_n_plus = false;
     vm->at = -1;
     vm->counts = vm->started = true;
     c->movers[c->n_movers++] = v;

@@ -2,6 +2,9 @@
 -- Needs the external value external.host.carbon, in g/kWh.
 local P = policy { name = "follow_carbon", api = 2, scope = { kind = "batch" } }
 
-function P.prefer(c, vm, host) return -(host.external.carbon or 1000) / 50 end
+function P.prefer(c, vm, host)
+    if not host.external.carbon then return "unknown" end
+    return -host.external.carbon / 50
+end
 
 return P

@@ -11,12 +11,6 @@ jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-24T12:00:00Z", seed: 1,
 moves='[.body.steps[].actions[] | .vm + ">" + .to] | sort | join(" ")'
 
 write() { printf 'local P = policy { name = "p", api = %s }\n%s\n' "${2:-2}" "$1" >"$tmp/p.lua"; }
-# says TEXT ARGUMENT...: the output of skein has the text
-says() {
-    local said
-    said=$("$skein" "${@:2}" 2>&1)
-    [[ $said == *"$1"* ]] || fail "expected '$1' from ${*:2}, got: $said"
-}
 # drain: h1 is drained while p is active
 drain() {
     jq --rawfile p "$tmp/p.lua" '.guards = [{name: "p", source: $p}] | .hosts[0].state = "draining"' "$tmp/fleet.json" >"$tmp/drain.snapshot"
@@ -80,6 +74,11 @@ done <<'END'
 2|function P.prefer(c, vm, host) return host.tags.gen == 9 end|a tag is always text
 2|function P.prefer(c, vm, host) return host.qemu == "9.2.0" end|never equals a text
 2|function P.prefer(c, vm, host) c.memory.x = host.name end|c.memory is read-only
+2|function P.prefer(c, vm, host) return c.goal == "consolidation" and #host.vms end|c.goal never has this value
+2|function P.prefer(c, vm, host) return c.utc.weekday == "Tue" and #host.vms end|weekday never has this value
+2|function P.prefer(c, vm, host) return host.mem.free end|8192 points apart
+2|local function first(c) return c.hosts:first() end function P.allow(c, vm, host) return host == first(c) end|in a large cluster
+2|function P.allow(c, vm, host) return c:wake(host) end|only from the hook plan
 2|function P.plan(c) return c.vms end|never calls c:move
 2|function P.plan(c) c.vms[1]:history("cpu.used"):avg("1h") end|covers only 15 minutes
 2|function P.plan(c) c.memory.vm = c.vms[1] end|store its name

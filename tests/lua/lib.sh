@@ -17,6 +17,13 @@ fails() {
     ((status > 0 && status < 126))
 }
 
+# says TEXT ARGUMENT...: the output of skein has the text
+says() {
+    local said
+    said=$("$skein" "${@:2}" 2>&1)
+    [[ $said == *"$1"* ]] || fail "expected '$1' from ${*:2}, got: $said"
+}
+
 # make NAME POLICY SNAPSHOT [OPTION]...: the plan in $tmp/NAME.json
 make() {
     local name=$1 policy=$2 snapshot=$3

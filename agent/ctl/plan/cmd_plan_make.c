@@ -282,7 +282,8 @@ CLI_COMMAND(
     OPTION("--copy-storage", given.copy_storage, "Allow local disks to be copied"),
     OPTION("--standby", given.standby, "Allow waking hosts, and putting empty hosts into standby"),
     OPTION("--n-plus K", given.texts.n_plus,
-           "Keep capacity for the loss of K hosts (default: from the snapshot)"),
+           "Keep capacity for the loss of K hosts (default: from the snapshot,\n"
+           "or 0 with --fail)"),
     OPTION("--max-moves N", given.texts.max_moves, "Move at most N VMs"),
     OPTION("--deadline TIME", given.texts.deadline,
            "Plan only migrations that finish within TIME (90s, 30m, 2h)"),

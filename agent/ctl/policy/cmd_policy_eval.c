@@ -69,6 +69,8 @@ static void print_moves(const json_t *body)
             if (json_path_equals(a, "type", "migrate"))
                 printf("move     %s: %s -> %s: %s\n", text_of(a, "vm"), text_of(a, "from"),
                        text_of(a, "to"), text_of(a, "reason"));
+            else if (text_at(a, "vm") == NULL)
+                printf("%-8s %s\n", text_of(a, "type"), text_of(a, "reason"));
 }
 
 static void print_text(const struct worker_result *r)
@@ -132,7 +134,7 @@ CLI_COMMAND(
     "To see the plan, use skein plan make. To ask about one VM, use skein policy explain.\n\n",
     OPTION("-e, --expression LUA", given.expressions, "Evaluate this Lua code; may be repeated"),
     OPTION("-i, --interactive", given.is_interactive,
-           "Open the prompt with the parameters and modules of POLICY"),
+           "Open the prompt with POLICY as the variable P"),
     OPTION("--policy FILE", given.run.policy, "Give POLICY as an option, as in skein plan make"),
     POLICY_RUN_OPTIONS(given.run),
     EXAMPLES(

@@ -18,6 +18,14 @@ int policy_read_snapshot(const struct cli *cli, const char *path, char **ret, si
     return canon_dump(snapshot, ret, ret_len, err);
 }
 
+static const char help[] =
+    "Enter a Lua expression or statement. c is the cluster, and P is the policy.\n"
+    "  c.hosts[1]                                Show a host with all its fields\n"
+    "  c.vms:where{ host = \"hv1\" }:map(\"name\")   Query a list\n"
+    "  vm = c:vm(\"web1\")                         Keep a value for later inputs\n"
+    "  P.allow(c, vm, c:host(\"hv2\"))             Call a hook; the VM still counts on its host\n"
+    "  exit                                      Leave the prompt\n";
+
 struct prompt {
     struct plan_args args;
     const char *snapshot;
@@ -56,13 +64,17 @@ static int read_inputs(struct prompt *p)
     size_t size = 0;
     int status = 0;
     if (is_terminal)
-        fputs("Enter Lua, such as c.hosts[1]. Press Ctrl-D to leave.\n", stderr);
+        fputs("Enter Lua, such as c.hosts[1], or help. Press Ctrl-D to leave.\n", stderr);
     for (;;) {
         fflush(stdout);
         if (is_terminal)
             fputs(input.len == 0 ? "> " : ">> ", stderr);
         if (getline(&line, &size, stdin) < 0 || text_is(line, "exit\n") || text_is(line, "quit\n"))
             break;
+        if (input.len == 0 && (text_is(line, "help\n") || text_is(line, "help"))) {
+            fputs(help, stdout);
+            continue;
+        }
         buf_adds(&input, line);
         int rc = evaluate(p, input.data, &err);
         bool is_incomplete = rc < 0 && ends_with(err.msg, "<eof>") && line[0] != '\n';

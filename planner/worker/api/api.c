@@ -145,8 +145,9 @@ void api_show_woken(struct api *a, int host, bool is_woken)
     a->views[API_SNAPSHOT].figures[host].is_woken = is_woken;
 }
 
-void api_set_why(struct api *a, const char *why)
+void api_set_why(struct api *a, const char *why, const char *goal)
 {
+    a->goal = goal;
     a->why = why;
 }
 

@@ -44,11 +44,15 @@ void api_mark_failed(struct api *a, int host);
 /* Shows the power that a host in standby would draw if it woke, or its real power again. */
 void api_show_woken(struct api *a, int host, bool is_woken);
 
-/* Sets c.why, which is static, and makes c.memory read-only. Call this before any hook. */
-void api_set_why(struct api *a, const char *why);
+/* Sets c.why and c.goal, which are static, and makes c.memory read-only. Call this first. */
+void api_set_why(struct api *a, const char *why, const char *goal);
 
 /* Adds the fields that a policy with api = 2 has read, as in planner/core/model/traits.h. */
 void api_add_reads(const struct api *a, json_t *of_hosts, json_t *of_vms);
+
+/* Returns true if the answers so far cannot depend on any host but the one asked about, nor on a
+ * projection of the VM. */
+bool api_reads_one_host(const struct api *a);
 
 /* Returns c.memory as a new reference, or NULL if the policy has none. */
 int api_save_memory(struct api *a, json_t **ret, struct err *err);
@@ -60,8 +64,16 @@ struct api_move {
     char unknown_host[64], why[FIT_TEXT_MAX];
 };
 
+/* A call of c:standby() or c:wake(). */
+struct api_power {
+    bool wakes;
+    const bool *hosts;              /* [n_hosts] */
+    const char *unknown_host, *why; /* may be empty */
+};
+
 struct api_mover {
-    int (*move)(void *ctx, const struct api_move *move); /* returns a host, or MODEL_NONE */
+    int (*move)(void *ctx, const struct api_move *move);       /* returns a host, or MODEL_NONE */
+    bool (*power)(void *ctx, const struct api_power *request); /* true if any host qualifies */
     void *ctx;
 };
 

@@ -87,6 +87,7 @@ struct api {
     int staging;                     /* the host on which new VMs wait, or MODEL_NONE */
     int lifted;                      /* see api_lift() */
     const char *why;                 /* see api_set_why(); NULL in a policy's own evaluation */
+    const char *goal;                /* likewise */
     const struct api_mover *mover;   /* only while the hook plan runs */
     json_t *reads[KIND_CONTEXT + 1]; /* {field: true}; NULL with api = 1 */
     json_t *memory;                  /* as the snapshot has it, once it was asked for */
@@ -183,6 +184,8 @@ int l_seconds_to(lua_State *L);
 /* ---- api/hooks_shared.c, api/memory.c, api/reads.c */
 
 int l_request_move(lua_State *L);
+int l_request_standby(lua_State *L);
+int l_request_wake(lua_State *L);
 void l_push_memory(struct api *a);
 void api_note_read(struct api *a, enum kind kind, const char *field);
 void l_push_tags(struct api *a, struct object o); /* the table is not frozen yet */

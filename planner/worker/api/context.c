@@ -255,7 +255,7 @@ static void l_new_context(struct api *a, int view)
 {
     lua_State *L = a->L;
     struct object o = {KIND_CONTEXT, view, 0};
-    l_new_values(a, o, 23);
+    l_new_values(a, o, 26);
     l_put_seconds(L, "now", a->now);
     l_put_seconds(L, "taken_at", a->model->taken_at);
     l_put_text(L, "cluster", a->model->cluster);
@@ -274,6 +274,9 @@ static void l_new_context(struct api *a, int view)
     l_add_finder(a, "vm", false);
     l_add_method(a, "note", l_note);
     l_add_method(a, "move", l_request_move);
+    l_add_method(a, "standby", l_request_standby);
+    l_add_method(a, "wake", l_request_wake);
+    l_put_text(L, "goal", a->goal);
     l_add_method(a, "history", l_history);
     l_put_text(L, "why", a->why != NULL ? a->why : "policy");
     l_add_method(a, "refuse", l_refuse);

@@ -6,6 +6,19 @@
 
 #include "proto/base/texts.h"
 
+void hooks_note_failure(const struct call *c, struct err *err)
+{
+    const struct model *m = c->k->model;
+    /* Once the sandbox has reached a limit, every call fails, whichever VM it is about. */
+    bool has_subject = (c->names_vm || c->names_host) && c->k->policy->spent.code == ERR_OK;
+    if (has_subject)
+        sandbox_text(err->msg, sizeof err->msg, "%.300s (for %s%s%s)", err->msg,
+                     c->names_vm ? vm_label(&m->vms[c->vm]) : "",
+                     c->names_vm && c->names_host ? " on " : "",
+                     c->names_host ? m->hosts[c->host].name : "");
+    policy_failed(c->k->policy, c->hook, err);
+}
+
 /* Run f(call) protected; a failure goes into the hook's health. */
 int hooks_run(struct call *c, lua_CFunction f, struct err *err)
 {
@@ -13,7 +26,7 @@ int hooks_run(struct call *c, lua_CFunction f, struct err *err)
     err = err != NULL ? err : &mine;
     int rc = sandbox_call_c_function(c->k->policy->sb, f, c, 0, err);
     if (rc < 0)
-        policy_failed(c->k->policy, c->hook, err);
+        hooks_note_failure(c, err);
     return rc;
 }
 

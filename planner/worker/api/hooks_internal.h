@@ -9,7 +9,8 @@ struct call {
     struct hooks *k;
     enum policy_hook hook;
     int view, vm, host, ref;
-    bool *marks; /* sources, candidates */
+    bool names_vm, names_host; /* an error names `vm`, `host` or both */
+    bool *marks;               /* sources, candidates */
     const bool *want;
     bool of_vms; /* `want` and `numbers` are indexed by VM, not by host */
     int64_t *numbers;
@@ -30,6 +31,9 @@ struct call {
 
 /* Run f(call) protected; a failure goes into the hook's health. err may be NULL. */
 int hooks_run(struct call *c, lua_CFunction f, struct err *err);
+
+/* Adds the call's VM and host to the error, and notes it in the hook's health. */
+void hooks_note_failure(const struct call *c, struct err *err);
 
 /* Push the call's hook and its context. */
 void l_hook_begin(lua_State *L, struct call *c);

@@ -254,7 +254,8 @@ void hook_judge(struct hooks *k, int view, int vm, int host, enum judge_depth de
     lua_settop(k->L, k->judge_base + N_SLOTS - 1);
     if (rc == 0)
         return;
-    policy_failed(k->policy, c.hook, &err);
+    c.names_vm = c.names_host = true;
+    hooks_note_failure(&c, &err);
     if (c.hook == HOOK_SCORE) {
         ret->score = 0;
         sandbox_text(ret->reason, sizeof ret->reason, "ranked last: score failed: %.200s", err.msg);

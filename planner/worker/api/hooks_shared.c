@@ -43,6 +43,7 @@ static void l_take_reason(lua_State *L, const struct policy *p, int idx, char to
 
 static void l_call_with_pair(lua_State *L, struct call *c, int n_results)
 {
+    c->names_vm = c->names_host = true;
     l_hook_begin(L, c);
     l_push_vm(c->k->api, API_SNAPSHOT, c->vm);
     l_push_host(c->k->api, API_SNAPSHOT, c->host);
@@ -85,6 +86,10 @@ static int l_prefer(lua_State *L)
 {
     struct call *c = lua_touserdata(L, 1);
     l_call_with_pair(L, c, 1);
+    if (lua_type(L, 2) == LUA_TSTRING && strcmp(lua_tostring(L, 2), "unknown") == 0) {
+        *c->numbers = QUANTITY_UNKNOWN;
+        return 0;
+    }
     if (luaL_getmetafield(L, 2, "__name") == LUA_TSTRING &&
         strcmp(lua_tostring(L, -1), "version") == 0) {
         lua_getfield(L, 2, "number");
@@ -92,7 +97,7 @@ static int l_prefer(lua_State *L)
     }
     double points = lua_isboolean(L, 2) ? lua_toboolean(L, 2) : lua_tonumber(L, 2);
     if (isnan(points) || !(lua_isnumber(L, 2) || lua_isboolean(L, 2) || lua_isnil(L, 2)))
-        return luaL_error(L, "'prefer' returned '%s'; return a number, true or false",
+        return luaL_error(L, "'prefer' returned '%s'; return a number, true, false or \"unknown\"",
                           l_tostring(L, 2, NULL));
     *c->numbers = llround(fmin(fmax(points, -PREFERENCE_MAX), PREFERENCE_MAX) * 1000);
     return 0;
@@ -176,6 +181,8 @@ int hook_limit_entry(struct hooks *k, const struct hook_limit *limit, enum numbe
                                      .hook = HOOK_LIMITS,
                                      .vm = index,
                                      .host = index,
+                                     .names_vm = of == OF_VMS,
+                                     .names_host = of == OF_HOSTS,
                                      .of_vms = of == OF_VMS,
                                      .ref = of == OF_VMS ? limit->ref_of_vm : limit->ref_of_host},
                             .entry = ret};
@@ -186,20 +193,37 @@ int hook_limit_entry(struct hooks *k, const struct hook_limit *limit, enum numbe
 
 /* Marks the host, or the host's name, on top of the stack. An unknown name marks nothing, because
  * one wrong tag must not stop the policy for all other VMs. */
-static void l_mark_destination(lua_State *L, struct api *a, struct api_move *move)
+static void l_mark_host(lua_State *L, struct api *a, const char *argument, struct api_move *move)
 {
     int host = api_host_at(a, -1);
     if (lua_type(L, -1) == LUA_TSTRING)
         host = model_find_host(a->model, lua_tostring(L, -1));
     else if (host == MODEL_NONE)
-        luaL_error(L,
-                   "c:move: the destination is %s; give a host, a host's name, a list of these, "
-                   "or c.hosts for any other host",
+        luaL_error(L, "%s is %s; give a host, a host's name, a list of these, or c.hosts", argument,
                    lua_isnil(L, -1) ? "nil" : "not a host");
     if (host != MODEL_NONE)
         move->hosts[host] = true;
     else
         l_hook_text(L, -1, move->unknown_host, sizeof move->unknown_host);
+}
+
+/* Sets move->hosts, which the stack owns. `argument` describes the value at idx in an error. */
+static void l_take_hosts(lua_State *L, int idx, const char *argument, struct api_move *move)
+{
+    struct api *a = api_of(L);
+    size_t size = (size_t)a->model->n_hosts * sizeof *move->hosts;
+    move->hosts = memset(lua_newuserdatauv(L, size, 0), 0, size);
+    if (lua_istable(L, idx) && sandbox_identity(L, idx) == 0) {
+        for (lua_Integer i = 1, n = luaL_len(L, idx); i <= n; i++) {
+            if (lua_geti(L, idx, i) != LUA_TNIL)
+                l_mark_host(L, a, argument, move);
+            lua_pop(L, 1);
+        }
+    } else {
+        lua_pushvalue(L, idx);
+        l_mark_host(L, a, argument, move);
+    }
+    luaL_checkstack(L, LUA_MINSTACK, NULL);
 }
 
 /* c:move(vm, hosts, why, ...) */
@@ -214,25 +238,40 @@ int l_request_move(lua_State *L)
                           lua_isnil(L, 2) ? "nil" : "not a VM");
     lua_settop(L, MAX(lua_gettop(L), 4));
     l_take_reason(L, a->policy, 4, move.why);
-    size_t size = (size_t)a->model->n_hosts * sizeof *move.hosts;
-    move.hosts = memset(lua_newuserdatauv(L, size, 0), 0, size);
-    if (lua_istable(L, 3) && sandbox_identity(L, 3) == 0) {
-        for (lua_Integer i = 1, n = luaL_len(L, 3); i <= n; i++) {
-            if (lua_geti(L, 3, i) != LUA_TNIL)
-                l_mark_destination(L, a, &move);
-            lua_pop(L, 1);
-        }
-    } else {
-        lua_pushvalue(L, 3);
-        l_mark_destination(L, a, &move);
-    }
-    luaL_checkstack(L, LUA_MINSTACK, NULL);
+    l_take_hosts(L, 3, "c:move: the destination", &move);
     int host = a->mover->move(a->mover->ctx, &move);
     if (host == MODEL_NONE)
         lua_pushnil(L);
     else
         l_push_host(a, API_SNAPSHOT, host);
     return 1;
+}
+
+/* (c, hosts, why, ...) */
+static int l_request_power(lua_State *L, bool wakes)
+{
+    struct api *a = api_of(L);
+    struct api_move given = {0};
+    if (a->mover == NULL)
+        return luaL_error(L, "c:standby and c:wake can be called only from the hook plan");
+    if (object_of(sandbox_identity(L, 1)).kind != KIND_CONTEXT)
+        return luaL_error(L, "write c:%s(hosts, why), with a colon", wakes ? "wake" : "standby");
+    lua_settop(L, MAX(lua_gettop(L), 3));
+    l_take_reason(L, a->policy, 3, given.why);
+    l_take_hosts(L, 2, wakes ? "c:wake: the host" : "c:standby: the host", &given);
+    const struct api_power request = {wakes, given.hosts, given.unknown_host, given.why};
+    lua_pushboolean(L, a->mover->power(a->mover->ctx, &request));
+    return 1;
+}
+
+int l_request_standby(lua_State *L)
+{
+    return l_request_power(L, false);
+}
+
+int l_request_wake(lua_State *L)
+{
+    return l_request_power(L, true);
 }
 
 static int l_plan(lua_State *L)

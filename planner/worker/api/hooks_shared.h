@@ -13,7 +13,7 @@ bool hooks_are_scheduled(struct hooks *k);
 /* Sets ret->reject, and for a refusal also the code and the message. */
 int hook_allow(struct hooks *k, int vm, int host, struct planner_verdict *ret, struct err *err);
 
-/* *ret is in thousandths of a point. */
+/* *ret is in thousandths of a point, or QUANTITY_UNKNOWN if the hook returns "unknown". */
 int hook_prefer(struct hooks *k, int vm, int host, milli *ret, struct err *err);
 
 struct hook_limit {
@@ -36,7 +36,7 @@ struct hook_limit_entry {
 int hook_limit_entry(struct hooks *k, const struct hook_limit *limit, enum numbers_of of, int index,
                      struct hook_limit_entry *ret, struct err *err);
 
-/* Calls plan, and passes each c:move() to the mover. */
+/* Calls plan, and passes its requests to the mover. */
 int hook_plan(struct hooks *k, const struct api_mover *mover, struct err *err);
 
 #endif

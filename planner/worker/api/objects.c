@@ -422,14 +422,22 @@ const char *const api_vm_fields[] = {"name",       "uuid",
                                      "starting",   "stopped_by",
                                      "history",    "destinations",
                                      "seconds_to", VM_METRICS(NAME_METRIC) NULL};
-const char *const api_context_fields[] = {
-    "now",      "taken_at",        "cluster",     "seed",
-    "params",   "hosts",           "vms",         "window",
-    "utc",      "limits",          "host",        "vm",
-    "note",     "refuse",          "survives",    "policy",
-    "usual",    "usual_range",     "date",        "recent_moves",
-    "external", "recent_failures", "why",         "move",
-    "memory",   "history",         "stopped_vms", NULL};
+const char *const api_context_fields[] = {"now",         "taken_at",
+                                          "cluster",     "seed",
+                                          "params",      "hosts",
+                                          "vms",         "window",
+                                          "utc",         "limits",
+                                          "host",        "vm",
+                                          "note",        "refuse",
+                                          "survives",    "policy",
+                                          "usual",       "usual_range",
+                                          "date",        "recent_moves",
+                                          "external",    "recent_failures",
+                                          "why",         "move",
+                                          "memory",      "history",
+                                          "stopped_vms", "goal",
+                                          "standby",     "wake",
+                                          NULL};
 
 static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_fields,
                                                   api_context_fields};

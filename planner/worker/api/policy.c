@@ -79,6 +79,8 @@ static int l_take_declaration(lua_State *L)
     lua_pop(L, 2);
     p->ref_version = l_hook_function(L, "version");
     p->ref_compile_limits = l_hook_function(L, "compile_limits");
+    lua_getfield(L, -1, "handle");
+    p->ref_handle = luaL_ref(L, LUA_REGISTRYINDEX);
     p->copies_storage = l_hook_flag(L, "copy_storage");
     l_take_scope(L, p);
     p->guards = l_hook_flag(L, "guards");

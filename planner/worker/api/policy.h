@@ -66,7 +66,7 @@ struct policy {
     int line[HOOK_COUNT];     /* of its file, where the hook begins */
     int ref_params, ref_schedule, ref_window_at, ref_unmet, ref_format, ref_list_meta, ref_reject,
         ref_wait, ref_allow, ref_judge, ref_series_meta, ref_fallback, ref_told, ref_version,
-        ref_compile_limits;
+        ref_compile_limits, ref_handle;
     struct hook_health health[HOOK_COUNT];
     struct err spent;                     /* what ended its time, once that is over */
     int64_t pairs_asked, pairs_not_asked; /* by the search; the budget was used up */

@@ -35,6 +35,15 @@ void api_add_reads(const struct api *a, json_t *of_hosts, json_t *of_vms)
         json_object_set_new(of_hosts, "name", json_true());
 }
 
+bool api_reads_one_host(const struct api *a)
+{
+    static const char *const wider[] = {"neighbours", "after", "without", ANYTHING};
+    for (size_t i = 0; i < ARRAY_SIZE(wider); i++)
+        if (json_object_get(a->reads[KIND_HOST], wider[i]) != NULL)
+            return false;
+    return a->cluster_reads == 0 && json_object_get(a->reads[KIND_CONTEXT], "host") == NULL;
+}
+
 static const struct model_tags *tags_of(const struct api *a, struct object o)
 {
     return o.kind == KIND_HOST ? &a->model->hosts[o.index].tags : &a->model->vms[o.index].tags;

@@ -210,7 +210,7 @@ static void word_action(struct evaluation *e, struct planner_action *a)
     if (a->parking)
         return;
     if (e->wishes != NULL) {
-        sandbox_text(a->reason, sizeof a->reason, "%s", e->wishes->of[a->vm]->why);
+        sandbox_text(a->reason, sizeof a->reason, "%s", wishes_explain_move(e->wishes, a->vm));
         return;
     }
     if (e->policy.has[HOOK_SCORE]) {
@@ -397,9 +397,9 @@ static int describe_search(struct evaluation *e, struct err *err)
     if (rc < 0)
         return rc;
     guards_load(e);
-    evaluation_load_shared(e);
     if ((rc = take_sources(e, err)) < 0 || (rc = take_objective(e, err)) < 0)
         return rc;
+    evaluation_load_shared(e); /* after the objective, which can change the goal */
     return evaluation_numbers(e, e->candidate, err);
 }
 

@@ -108,6 +108,7 @@ struct shared_conf evaluation_shared_conf(const struct worker_request *req, cons
 /* Loads the policies of the model's list "guards". */
 struct shared *evaluation_new_shared(const struct worker_request *req, const struct model *m,
                                      enum shared_why why);
+struct shared *evaluation_new_shared_from(const struct shared_conf *conf);
 /* Sets e->shared, with the policy itself and those of the snapshot, unless that has been done. */
 void evaluation_load_shared(struct evaluation *e);
 

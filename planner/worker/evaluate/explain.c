@@ -3,6 +3,7 @@
 #include "planner/core/constraints/places.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/shared/points.h"
 #include "proto/canon.h"
 
 static void set_text(json_t *o, const char *key, const char *text)
@@ -84,6 +85,29 @@ static bool shared_hooks_refuse(struct evaluation *e, int vm, int host, struct p
     return false;
 }
 
+static void add_points(struct buf *text, const json_t *points)
+{
+    if (json_is_number(points))
+        buf_addf(text, "%.12g", json_number_value(points));
+    else
+        buf_adds(text, "unknown");
+}
+
+static void add_shares(struct evaluation *e, int vm, int host, json_t *answer)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    json_t *shares = points_list_shares(e->shared, vm, host);
+    buf_adds(&text, text_of(answer, "reason"));
+    JSON_EACH (share, shares) {
+        buf_addf(&text, "; %s: ", text_of(share, "policy"));
+        add_points(&text, json_object_get(share, "host"));
+        buf_adds(&text, " against ");
+        add_points(&text, json_object_get(share, "present_host"));
+    }
+    set_text(answer, "reason", text.data);
+    json_object_set_new(answer, "points", shares);
+}
+
 /* Where the planner refuses, the policy may have words of its own for it. */
 static void explain_pair(struct evaluation *e, struct places *places, int vm, int host,
                          json_t *list)
@@ -112,6 +136,8 @@ static void explain_pair(struct evaluation *e, struct places *places, int vm, in
         json_t *o = answer_of(e, vm, host, e->policy.name);
         json_object_set_new(o, "score", canon_milli(v.score));
         set_reason(e, vm, v.reason, o);
+        if (e->shared->prefers && e->req->explain_vm != NULL)
+            add_shares(e, vm, host, o);
         json_array_append_new(list, o);
     }
 }

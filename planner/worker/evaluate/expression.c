@@ -10,13 +10,14 @@ static const char *without_local(const char *input)
     return starts_with(input, "local ") ? input + strlen("local ") : input;
 }
 
-/* (chunk, api) */
+/* (chunk, evaluation) */
 static int l_run_chunk(lua_State *L)
 {
-    struct api *api = lua_touserdata(L, 2);
+    const struct evaluation *e = lua_touserdata(L, 2);
     lua_settop(L, 1);
-    l_push_context(api, API_SNAPSHOT);
-    lua_call(L, 1, 0);
+    l_push_context(e->api, API_SNAPSHOT);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, e->policy.ref_handle);
+    lua_call(L, 2, 0);
     return 0;
 }
 
@@ -24,15 +25,15 @@ static int run_input(struct evaluation *e, const char *input, struct err *err)
 {
     lua_State *L = sandbox_lua(e->sandbox);
     _cleanup_(freep) char *expression = xasprintf(
-        "local c = ...; (function(...) if select('#', ...) > 0 then print(...) end end)(%s\n)",
+        "local c, P = ...; (function(...) if select('#', ...) > 0 then print(...) end end)(%s\n)",
         input);
-    _cleanup_(freep) char *statement = xasprintf("local c = ...; %s", without_local(input));
+    _cleanup_(freep) char *statement = xasprintf("local c, P = ...; %s", without_local(input));
     if (sandbox_load(e->sandbox, expression, strlen(expression), "input", false, err) < 0 &&
         sandbox_load(e->sandbox, statement, strlen(statement), "input", false, err) < 0)
         return -(int)err->code;
     lua_pushcfunction(L, l_run_chunk);
     lua_insert(L, -2);
-    lua_pushlightuserdata(L, e->api);
+    lua_pushlightuserdata(L, e);
     return sandbox_call(e->sandbox, 2, 0, err);
 }
 

@@ -7,6 +7,7 @@
 #include "planner/worker/evaluate/effects.h"
 #include "proto/base/quantity.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 
 #define AMONG(t, ...) token_among(t, (const char *const[]){__VA_ARGS__, NULL})
 #define IS_CODE(t, ...) ((t)->kind != TOKEN_TEXT && AMONG(t, __VA_ARGS__))
@@ -16,6 +17,7 @@ struct scan {
     json_t *warnings;
     const char *file;
     int selector_depth; /* of braces within where{ ... } */
+    json_t *scanners;   /* {name: true} of the functions so far that read c.hosts or c.vms */
 };
 
 static void warn(const struct scan *s, const struct token *t, const char *text)
@@ -42,9 +44,26 @@ static void check_why(const struct scan *s, const struct token *value)
     static const char *const whys[] = {SHARED_WHYS(X) NULL};
 #undef X
 #define X(name, text) " " text
-    if (!token_among(value, whys))
+    if (AMONG(value, "consolidate", "consolidation"))
+        warn(s, value, "c.why never has this value; write c.goal == \"consolidate\"");
+    else if (!token_among(value, whys))
         warn(s, value, "c.why never has this value; its values are:" SHARED_WHYS(X));
 #undef X
+}
+
+static void check_goal(const struct scan *s, const struct token *value)
+{
+    if (!AMONG(value, "balance", "consolidate", "drain", "enforce", "relieve", "secure"))
+        warn(s, value,
+             "c.goal never has this value; its values are: balance consolidate drain enforce "
+             "relieve secure");
+}
+
+static void check_weekday(const struct scan *s, const struct token *value)
+{
+    bool is_literal = value->kind == TOKEN_TEXT || is_number_or_boolean(value);
+    if (is_literal && !AMONG(value, "mon", "tue", "wed", "thu", "fri", "sat", "sun"))
+        warn(s, value, "weekday never has this value; its values are: mon tue wed thu fri sat sun");
 }
 
 /* t is a field that stands before an operator. */
@@ -70,6 +89,10 @@ static void check_comparison(const struct scan *s, const struct token *t)
         warn(s, t, "vm.host is a host and never equals a text; use vm.host.name");
     } else if (token_is(t, "why") && token_is(t - 2, "c") && equates && is_literal) {
         check_why(s, t + 2);
+    } else if (token_is(t, "goal") && token_is(t - 2, "c") && equates && is_literal) {
+        check_goal(s, t + 2);
+    } else if (token_is(t, "weekday") && equates && !IS_CODE(t - 2, "params", "external")) {
+        check_weekday(s, t + 2);
     }
 }
 
@@ -140,6 +163,7 @@ struct body {
     const struct token *source_field;     /* vm.host.FIELD */
     const struct token *ambiguous_return; /* return nil, or return "text" */
     const struct token *text_comparison;  /* host == "name" */
+    const struct token *end;
 };
 
 /* `name` is the hook's name in: function P.name(c, vm, host) */
@@ -174,7 +198,22 @@ static struct body read_body(const struct token *name)
         else if (reads_source || IS_CODE(t, "why", "starting"))
             b.expects_new_vms = true;
     }
+    b.end = t;
     return b;
+}
+
+/* Returns where the function reads c.hosts or c.vms, or calls a function that does, or NULL. */
+static const struct token *find_cluster_scan(const struct scan *s, const struct token *name)
+{
+    const struct token *end = read_body(name).end;
+    for (const struct token *t = name + 1; t < end; t++) {
+        bool is_list = token_is(t, "c") && token_is(t + 1, ".") && IS_CODE(t + 2, "hosts", "vms");
+        bool is_scanner =
+            token_is(t + 1, "(") && json_object_getn(s->scanners, t->at, (size_t)t->len) != NULL;
+        if ((is_list && !token_is(t - 1, "#")) || is_scanner)
+            return t;
+    }
+    return NULL;
 }
 
 static void check_hook(const struct scan *s, const struct token *name)
@@ -193,6 +232,13 @@ static void check_hook(const struct scan *s, const struct token *name)
         warn(s, b.ambiguous_return,
              "in allow, nil refuses and a text allows; write `return true` or `return false, "
              "\"reason\"`");
+    const struct token *scan = is_filter ? NULL : find_cluster_scan(s, name);
+    if (scan != NULL)
+        effects_say(s->warnings,
+                    "%s:%d: %.*s reads c.hosts or c.vms for each VM and host; in a large cluster, "
+                    "that is so slow that a drain may override the policy; use host.vms, limits "
+                    "or a placement rule",
+                    s->file, scan->line, name->len, name->at);
     if (b.text_comparison != NULL)
         warn(s, b.text_comparison, "a host never equals a text; use its field name");
     if (b.source_field != NULL && !b.expects_new_vms)
@@ -207,6 +253,8 @@ static void check_function(const struct scan *s, const struct token *t)
     static const enum policy_hook hooks[] = {HOOK_ALLOW, HOOK_PREFER, HOOK_LIMITS, HOOK_PLAN,
                                              HOOK_FILTER};
 
+    if (t[1].kind == TOKEN_NAME && token_is(t + 2, "(") && find_cluster_scan(s, t + 1) != NULL)
+        json_object_setn_new(s->scanners, t[1].at, (size_t)t[1].len, json_true());
     for (size_t i = 0; i < ARRAY_SIZE(hooks); i++) {
         const char *name = policy_hook_name(hooks[i]);
         bool is_defined = s->policy->has[hooks[i]];
@@ -236,5 +284,7 @@ static void check_token(void *ctx, const char *file, const struct token *t)
 
 void effects_find_pitfalls(const struct policy *p, json_t *warnings)
 {
-    effects_visit_tokens(p, check_token, &(struct scan){.policy = p, .warnings = warnings});
+    _cleanup_json_ json_t *scanners = json_object();
+    struct scan scan = {.policy = p, .warnings = warnings, .scanners = scanners};
+    effects_visit_tokens(p, check_token, &scan);
 }

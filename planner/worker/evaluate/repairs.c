@@ -8,7 +8,7 @@
  * VM after this time, which is long enough for a plan to stay the same while it is reviewed. */
 #define ROTATION_MS 600000
 #define ROTATION_VMS_MIN 500
-#define CLASSES_MAX 256
+#define CLASSES_MAX 2048
 #define SUMS_STUCK_MAX 100 /* bounds the work if a limit is too low for the whole cluster */
 
 /* Returns the i-th VM of a scan, or MODEL_NONE if the scan skips it. */
@@ -33,8 +33,10 @@ static int add_evictions(struct wishes *w, enum wish_strength strength)
     for (int i = 0; i < w->e->model->n_vms; i++) {
         char why[FIT_TEXT_MAX];
         int vm = scanned_vm(w, i);
-        if (vm != MODEL_NONE && shared_own_evicts(w->e->shared, vm, why))
-            n_left += wishes_add(w, vm, NULL, strength, why) == MODEL_NONE;
+        if (vm == MODEL_NONE || !shared_own_evicts(w->e->shared, vm, why))
+            continue;
+        w->has_misplaced_vms = true;
+        n_left += wishes_add(w, vm, NULL, strength, why) == MODEL_NONE;
         if (strength == WISH_MUST && n_left == WISHES_STUCK_MAX)
             break;
     }
@@ -93,6 +95,7 @@ static void relieve_sum(struct wishes *w, struct tally *t, struct contributor *l
         sandbox_text(w->remark, sizeof w->remark, "%s; no migration can change that", why);
         return;
     }
+    w->has_misplaced_vms = true;
     for (struct contributor *c; (c = next_to_leave(t, list, n)) != NULL; c->is_tried = true)
         if (wishes_add(w, c->vm, outside, WISH_TRY, why) == MODEL_NONE && stuck == MODEL_NONE)
             stuck = c->vm;
@@ -124,16 +127,20 @@ static void relieve_limit(struct wishes *w, struct tally *t)
 /* ---- prefer ---- */
 
 /* The highest preference of each class of VMs, so that a VM that has it is not asked about every
- * host. This works only as long as the policy has read nothing but traits. */
+ * host. This works only as long as the policy has read nothing but traits of VMs. If it has read
+ * more than traits of the rated host, the entries hold only until a VM moves. */
 struct best_preferences {
     json_t *host_reads, *vm_reads;
 
     struct best_preference {
         uint64_t vm_class;
-        milli best;
+        milli best; /* of all hosts but `home` */
+        int home;   /* was rated without the examined VM, so other VMs may rate it differently */
     } items[CLASSES_MAX];
 
     int n;
+    int n_moves;                /* of the wishes, when the entries were last known to hold */
+    char sleeper[FIT_TEXT_MAX]; /* describes a preference for a host in standby */
 };
 
 /* Returns the VM's class under all that the policy has read so far, or 0. */
@@ -144,9 +151,37 @@ static uint64_t classify(const struct wishes *w, struct best_preferences *known,
     api_add_reads(w->e->shared->own->api, known->host_reads, known->vm_reads);
     if (json_object_size(known->vm_reads) != before)
         known->n = 0;
-    if (traits_host_class(&m->hosts[0], known->host_reads) == 0)
+    bool reads_state = traits_host_class(&m->hosts[0], known->host_reads) == 0;
+    if (reads_state && !api_reads_one_host(w->e->shared->own->api))
         return 0;
+    if (reads_state && known->n_moves != w->n_moves)
+        known->n = 0;
+    known->n_moves = w->n_moves;
     return traits_vm_class(&m->vms[vm], known->vm_reads);
+}
+
+static milli rate_if_up(struct shared *s, int vm, int host)
+{
+    bool is_up = s->conf.model->hosts[host].state == HOST_UP;
+    return is_up ? shared_preference(s, s->own, vm, host) : QUANTITY_UNKNOWN;
+}
+
+/* A preference wakes no host, because it would undo every consolidation. */
+static void find_preferred_sleeper(struct shared *s, int vm, milli here, char ret[FIT_TEXT_MAX])
+{
+    const struct model *m = s->conf.model;
+    /* A host in standby has no measurements, so an error is not the policy's fault. */
+    const struct hook_health health = s->own->policy.health[HOOK_PREFER];
+    for (int h = 0; h < m->n_hosts && ret[0] == '\0'; h++) {
+        if (m->hosts[h].state != HOST_STANDBY)
+            continue;
+        if (shared_preference(s, s->own, vm, h) >= here + SHARED_POINT)
+            sandbox_text(ret, FIT_TEXT_MAX,
+                         "%s prefers %s, which is in standby; a preference wakes no host, but the "
+                         "hook plan can call c:wake",
+                         vm_label(&m->vms[vm]), m->hosts[h].name);
+    }
+    s->own->policy.health[HOOK_PREFER] = health;
 }
 
 static void add_preference(struct wishes *w, struct best_preferences *known, int vm, bool *better)
@@ -156,17 +191,19 @@ static void add_preference(struct wishes *w, struct best_preferences *known, int
     milli here = shared_preference(s, s->own, vm, s->at[vm]), best = QUANTITY_UNKNOWN;
     uint64_t class = classify(w, known, vm);
     const struct best_preference *same = FIND_BY_VALUE(known->items, known->n, vm_class, class);
-    if (here == QUANTITY_UNKNOWN || (same != NULL && same->best <= here))
+    if (here == QUANTITY_UNKNOWN)
         return;
+    if (same != NULL && same->best <= here && rate_if_up(s, vm, same->home) <= here)
+        return;
+    find_preferred_sleeper(s, vm, here, known->sleeper);
     for (int h = 0; h < m->n_hosts; h++) {
-        milli there =
-            m->hosts[h].state == HOST_UP ? shared_preference(s, s->own, vm, h) : QUANTITY_UNKNOWN;
+        milli there = h != s->at[vm] ? rate_if_up(s, vm, h) : QUANTITY_UNKNOWN;
         better[h] = there >= here + SHARED_POINT;
         best = MAX(best, there);
     }
     class = classify(w, known, vm);
     if (class != 0 && same == NULL && known->n < CLASSES_MAX)
-        known->items[known->n++] = (struct best_preference){class, best};
+        known->items[known->n++] = (struct best_preference){class, best, s->at[vm]};
 
     char why[FIT_TEXT_MAX];
     if (best >= here + SHARED_POINT) {
@@ -190,6 +227,9 @@ static void add_preferences(struct wishes *w)
         if (vm != MODEL_NONE)
             add_preference(w, &known, vm, better);
     }
+    if (known.sleeper[0] != '\0')
+        sandbox_text(w->remark, sizeof w->remark, "%s%s%s", known.sleeper,
+                     w->remark[0] != '\0' ? "; " : "", w->remark);
 }
 
 void wishes_add_repairs(struct wishes *w)

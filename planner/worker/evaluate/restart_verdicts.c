@@ -64,8 +64,8 @@ static json_t *list_verdicts(struct shared *s, const struct recovery *r, const b
     return j.list;
 }
 
-int restart_verdicts_run(const struct worker_request *req, const json_t *uuids, json_t **ret,
-                         struct err *err)
+int restart_verdicts_run(const struct worker_request *req, const json_t *uuids,
+                         const struct restart_test *test, json_t **ret, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = NULL;
     _cleanup_(recovery_done) struct recovery r = {0};
@@ -87,8 +87,10 @@ int restart_verdicts_run(const struct worker_request *req, const json_t *uuids, 
         if (m->hosts[host].state == HOST_MAINTENANCE && !ARRAY_CONTAINS(sources, n_sources, host))
             sources[n_sources++] = host;
     }
-    _cleanup_(shared_freep) struct shared *s = evaluation_new_shared(req, m, WHY_RESTART);
-    if (s->policies == NULL) {
+    struct shared_conf conf = evaluation_shared_conf(req, m, WHY_RESTART);
+    conf.sandbox.coverage = test != NULL ? test->coverage : NULL;
+    _cleanup_(shared_freep) struct shared *s = evaluation_new_shared_from(&conf);
+    if (s->policies == NULL && test == NULL) {
         *ret = json_pack("{s:[]}", "pairs");
         return 0;
     }
@@ -102,5 +104,7 @@ int restart_verdicts_run(const struct worker_request *req, const json_t *uuids, 
     if (n_sources > 0 && recovery_plan_restarts(&problem, &r, err) < 0)
         return -(int)err->code;
     *ret = json_pack("{s:o}", "pairs", list_verdicts(s, &r, is_asked));
+    if (test != NULL)
+        shared_list_errors(s, test->errors);
     return 0;
 }

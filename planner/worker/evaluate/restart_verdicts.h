@@ -8,11 +8,17 @@
 #include "planner/worker/evaluate/task.h"
 #include "proto/base/err.h"
 
+/* Only for a policy's tests. */
+struct restart_test {
+    struct sandbox_coverage *coverage;
+    json_t *errors; /* receives {policy: message} */
+};
+
 /* Plans the restart of the VMs with these UUIDs, under the policies of the snapshot. *ret is
  * {"pairs": [{"uuid", "wanted": HOST, "unwanted": {HOST: objections}}]}. Each VM is judged after
  * the VMs before it have started on their wanted hosts. If capacity is short, running VMs
- * get verdicts too, and those that should make room have a wanted host. */
-int restart_verdicts_run(const struct worker_request *req, const json_t *uuids, json_t **ret,
-                         struct err *err);
+ * get verdicts too, and those that should make room have a wanted host. test may be NULL. */
+int restart_verdicts_run(const struct worker_request *req, const json_t *uuids,
+                         const struct restart_test *test, json_t **ret, struct err *err);
 
 #endif

@@ -260,6 +260,8 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
                                   .stop = stop_search,
                                   .stop_ctx = e};
     set_bounds(e, p);
+    /* With c:standby(), a host that the policy's own moves leave empty may enter standby. */
+    p->packed = e->wishes != NULL && o->goal == PLANNER_DRAIN && o->awake != NULL;
     /* If a wish broke a should rule, enforce_rules would move the VM back. */
     if (comfort_gives_way_first(e) || e->wishes != NULL)
         p->should = tiers_first_pass(p);

@@ -10,6 +10,7 @@
 #include "planner/core/plan/plan_doc.h"
 #include "planner/worker/api/hooks_internal.h"
 #include "planner/worker/evaluate/evaluate.h"
+#include "planner/worker/evaluate/restart_verdicts.h"
 #include "planner/worker/evaluate/testkit_lua.h" /* generated from testkit.lua */
 #include "planner/worker/evaluate/variations.h"
 #include "proto/canon.h"
@@ -330,6 +331,37 @@ static int l_place(lua_State *L)
     return 1;
 }
 
+/* Raises nothing. */
+static json_t *restart_once(lua_State *L, struct testing *t)
+{
+    _cleanup_json_ json_t *snapshot = to_json(L, t, 1, 0), *vms = to_json(L, t, 3, 0);
+    _cleanup_json_ json_t *errors = json_object();
+    _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT | JSON_REAL_PRECISION(15));
+    const struct restart_test test = {&t->coverage, errors};
+    struct worker_request req = t->run;
+    struct err err = {0};
+    json_t *answer = NULL;
+    req.snapshot = text;
+    req.snapshot_len = text != NULL ? strlen(text) : 0;
+    req.limits.lua_ms = POLICY_MS;
+    t->runs++;
+    if (restart_verdicts_run(&req, vms, &test, &answer, &err) < 0)
+        return error_answer(&err);
+    json_object_set(answer, "errors", errors);
+    return answer;
+}
+
+/* restart(snapshot, options, VMs) */
+static int l_restart(lua_State *L)
+{
+    struct testing *t = testing_of(L);
+    l_take_options(L, t);
+    json_decref(t->answer);
+    t->answer = restart_once(L, t);
+    l_push_json(L, t, t->answer);
+    return 1;
+}
+
 static int l_run(lua_State *L)
 {
     struct testing *t = testing_of(L);
@@ -368,9 +400,9 @@ static int l_kit(lua_State *L)
     t->ref_array = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_pushvalue(L, 1);
     lua_newtable(L);
-    static const luaL_Reg natives[] = {{"run", l_run},     {"fixture", l_fixture},
-                                       {"own", l_own},     {"shipped", l_shipped},
-                                       {"place", l_place}, {NULL, NULL}};
+    static const luaL_Reg natives[] = {
+        {"run", l_run},     {"fixture", l_fixture}, {"own", l_own}, {"shipped", l_shipped},
+        {"place", l_place}, {"restart", l_restart}, {NULL, NULL}};
     lua_pushlightuserdata(L, t);
     luaL_setfuncs(L, natives, 1);
     lua_pushcfunction(L, l_native_nearest);

@@ -273,6 +273,52 @@ function World:drain(...)
     return current
 end
 
+-- Presents the verdicts about a restart as a plan, so that the usual expectations apply.
+local function restart_plan(snapshot, failed, verdicts)
+    local actions, woken = {}, {}
+    local body = { steps = { { actions = actions } }, refused = {}, cautions = {}, reason = "a restart" }
+    for _, verdict in ipairs(verdicts) do
+        local guest, to = snapshot.vms[place_of(snapshot.vms, verdict.uuid)], verdict.wanted
+        for name, why in native.pairs(verdict.unwanted) do
+            table.insert(body.refused, { vm = guest.name, host = name, code = "POLICY", message = why })
+            if name == to then table.insert(body.cautions, { text = "this plan overrides " .. why, vms = { guest.name } }) end
+        end
+        if to then
+            if snapshot.hosts[place_of(snapshot.hosts, to)].state == "standby" and not woken[to] then
+                woken[to] = true
+                table.insert(actions, { type = "wake", host = to })
+            end
+            table.insert(actions, { type = failed[guest.host] and "start" or "migrate", vm = guest.name, from = guest.host,
+                                    to = to, reason = body.reason, parameters = {} })
+        elseif failed[guest.host] then
+            table.insert(body.refused, { vm = guest.name, code = "NO_HOST", message = "no host can restart the VM" })
+        end
+    end
+    return body
+end
+
+-- The hosts fail, and all their running VMs restart.
+function World:fail(...)
+    if select("#", ...) == 0 then error("fail takes the names of hosts", 2) end
+    evaluate(self) -- reports mistakes in the snapshot and in the policy
+    if current.error then return current end
+    local snapshot, failed, lost = with_policies(self, true), {}, array()
+    for _, name in ipairs{ ... } do
+        local at = place_of(snapshot.hosts, name)
+        if not at then error(("fail: there is no host %s"):format(tostring(name)), 2) end
+        snapshot.hosts[at].state = "maintenance" -- as the leader presents a fenced host
+        failed[name] = true
+    end
+    for _, guest in ipairs(snapshot.vms) do
+        if failed[guest.host] and guest.state ~= "stopped" then table.insert(lost, guest.uuid or guest.name) end
+    end
+    local result = native.restart(snapshot, self.options, lost)
+    current.error, current.pairs = result.error, {}
+    current.body = restart_plan(snapshot, failed, result.pairs or {})
+    for _, message in native.pairs(result.errors or {}) do current.error = { message = message } end
+    return current
+end
+
 -- Takes the members of a placement request, such as vcpus, memory_mib, tags, owner and count.
 function World:place(request)
     request = copy(request or {})
@@ -495,14 +541,14 @@ local function expect_action(type, name)
     check_name("vms", name, 3)
     for _, step in ipairs(current.body.steps) do
         for _, a in ipairs(step.actions) do
-            if a.type == type and a.vm == name then return end
+            if a.type == type and a.vm == name then return a end
         end
     end
     error(("expected a %s of %s; the plan has: %s%s"):format(type, name, all_actions(), stays_because(name)), 3)
 end
 
 function expect.shutdown(name) expect_action("shutdown", name) end
-function expect.start(name) expect_action("start", name) end
+function expect.start(name) return setmetatable({ move = expect_action("start", name) }, Move) end
 
 function expect.actions(n)
     answer(2)

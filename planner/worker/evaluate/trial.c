@@ -10,7 +10,10 @@
 #include "proto/canon.h"
 
 /* The move that the hooks are shown. */
-enum { TRIAL_VM = 0, TRIAL_FROM = 0, TRIAL_TO = 2 };
+enum { TRIAL_VM = 0, TRIAL_FROM = 0, TRIAL_TO = 2, TRIAL_EMPTY = 3 };
+
+/* A larger difference between two similar hosts suggests a raw measurement, such as MiB. */
+#define POINTS_APART_MAX ((milli)1000 * SHARED_POINT)
 
 #define WHICH_FLEET                                                                                \
     " (the check calls each hook once on a small cluster without tags, even if the trigger "       \
@@ -54,8 +57,31 @@ static int ignore_move(void *ctx _unused_, const struct api_move *move _unused_)
     return MODEL_NONE;
 }
 
+static bool ignore_power(void *ctx _unused_, const struct api_power *request _unused_)
+{
+    return false;
+}
+
+static void try_prefer(struct evaluation *e, json_t *warnings)
+{
+    milli used, empty;
+    if (hook_prefer(&e->hooks, TRIAL_VM, TRIAL_TO, &used, NULL) < 0 || used == QUANTITY_UNKNOWN)
+        return;
+    /* This call only compares, and must not fail a policy that is already in use. */
+    const struct hook_health health = e->policy.health[HOOK_PREFER];
+    int rc = hook_prefer(&e->hooks, TRIAL_VM, TRIAL_EMPTY, &empty, NULL);
+    e->policy.health[HOOK_PREFER] = health;
+    if (rc == 0 && empty != QUANTITY_UNKNOWN && llabs(used - empty) > POINTS_APART_MAX)
+        effects_say(warnings,
+                    "%s:%d: prefer rates two similar hosts %lld points apart, which outweighs "
+                    "other policies; divide the result so that 1 point is worth a migration",
+                    e->policy.file, e->policy.line[HOOK_PREFER],
+                    llabs(used - empty) / SHARED_POINT);
+}
+
 /* Calls allow, prefer and limits whatever the policy's scope and schedule are. */
-static void try_shared_hooks(struct evaluation *e, const char *why)
+static void try_shared_hooks(struct evaluation *e, const char *why, const char *goal,
+                             json_t *warnings)
 {
     if (!policy_has_shared_hooks(&e->policy))
         return;
@@ -64,11 +90,10 @@ static void try_shared_hooks(struct evaluation *e, const char *why)
     struct hook_limit limits[HOOK_LIMITS_MAX];
     struct hook_limit_entry entry;
     struct planner_verdict verdict;
-    milli preference;
     int n;
     if (evaluation_load(&other, &(struct err){0}) < 0)
         return;
-    api_set_why(other.api, why);
+    api_set_why(other.api, why, goal);
     hook_limits(&other.hooks, limits, &n, NULL);
     for (int i = 0; i < n; i++) {
         hook_limit_entry(&other.hooks, &limits[i], OF_HOSTS, TRIAL_TO, &entry, NULL);
@@ -76,7 +101,7 @@ static void try_shared_hooks(struct evaluation *e, const char *why)
     }
     api_lift(other.api, TRIAL_VM);
     hook_allow(&other.hooks, TRIAL_VM, TRIAL_TO, &verdict, NULL);
-    hook_prefer(&other.hooks, TRIAL_VM, TRIAL_TO, &preference, NULL);
+    try_prefer(&other, warnings);
     for (int h = 0; h < HOOK_COUNT; h++)
         if (other.policy.health[h].errors > 0)
             e->policy.health[h] = other.policy.health[h];
@@ -115,7 +140,7 @@ static int try_plan(struct evaluation *e, struct err *err)
  * that is called: functions are no data. */
 static bool is_perhaps_nil(const char *message)
 {
-    if (strstr(message, "c:move: ") != NULL)
+    if (strstr(message, "c:move: ") != NULL || strstr(message, ": the host is ") != NULL)
         return strstr(message, " is nil;") != NULL;
     if (strstr(message, ": attempt to ") != NULL)
         return strstr(message, "nil") != NULL && strstr(message, ": attempt to call ") == NULL;
@@ -163,15 +188,18 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
         return rc;
     complete_metrics(e.model);
     try_choice(&e);
-    hook_plan(&e.hooks, &(struct api_mover){.move = ignore_move}, NULL);
+    hook_plan(&e.hooks, &(struct api_mover){.move = ignore_move, .power = ignore_power}, NULL);
     if (!sandbox_is_spent(e.sandbox) && (rc = api_save_memory(e.api, &e.memory, err)) < 0)
         return rc;
-#define X(name, text) try_shared_hooks(&e, text);
+    _cleanup_json_ json_t *of_hooks = json_array();
+    try_shared_hooks(&e, "policy", "consolidate", of_hooks);
+#define X(name, text) try_shared_hooks(&e, text, NULL, of_hooks);
     SHARED_WHYS(X)
 #undef X
     if ((rc = try_plan(&e, err)) < 0)
         return rc;
     _cleanup_json_ json_t *warnings = evaluation_warnings(&e);
+    json_array_extend(warnings, of_hooks);
     for (int h = 0; h < HOOK_COUNT; h++) {
         const char *message = e.policy.health[h].last_error;
         if (message[0] == '\0')

@@ -130,7 +130,7 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
         return err_set(err, ERR_INVALID, "the request names no migrations to validate");
     int rc = canon_parse(req->moves, strlen(req->moves), "moves", &list, err), n = 0;
     if (json_object_get(list, "restarts") != NULL)
-        return restart_verdicts_run(req, json_object_get(list, "restarts"), ret, err);
+        return restart_verdicts_run(req, json_object_get(list, "restarts"), NULL, ret, err);
     if (rc < 0 || (rc = evaluation_load(&e, err)) < 0)
         return rc;
     int first_tag_rule = e.model->n_rules;

@@ -3,7 +3,10 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/need.h"
+#include "planner/worker/evaluate/power_wishes.h"
+#include "planner/worker/shared/points.h"
 #include "planner/worker/shared/shared.h"
+#include "proto/base/texts.h"
 
 static void drop_wish(struct wishes *w, int vm)
 {
@@ -23,6 +26,9 @@ void wishes_free(struct wishes *w)
     search_state_freep(&w->solve.s);
     lower_freep(&w->solve.l);
     destinations_free(w->destinations);
+    for (int h = 0; h < w->e->model->n_hosts; h++)
+        free(w->power_why[h]);
+    free(w->power_why);
     free(w->waiting);
     free(w->of);
     free(w);
@@ -180,6 +186,18 @@ static void record_wish(struct wishes *w, int vm, struct wish wish, const bool *
     evaluation_place(e, vm, wish.to);
 }
 
+static void name_opponent(struct wishes *w, struct pair *pair)
+{
+    milli loss;
+    const char *policy = points_find_opponent(w->e->shared, pair->vm, pair->host, &loss);
+    verdict_refuse(&pair->verdict, FIT_POLICY,
+                   "other preferences or rules keep the VM on its host");
+    if (policy != NULL)
+        sandbox_text(pair->verdict.message, sizeof pair->verdict.message,
+                     "policy %s prefers the present host by %.12g points", policy,
+                     (double)loss / 1000);
+}
+
 /* A mere preference wakes no host, so the planner is not asked, and cannot explain the obstacle. */
 static void explain_preference(struct wishes *w, int vm, const bool *hosts)
 {
@@ -192,8 +210,7 @@ static void explain_preference(struct wishes *w, int vm, const bool *hosts)
         verdict_refuse(&pair.verdict, why.code, why.message);
     else if (!policies_refuse(w, vm, pair.host, &pair.verdict) &&
              block_harm(w, vm, pair.host, FITNESS_FIT, &pair.verdict) != UNFIT)
-        verdict_refuse(&pair.verdict, FIT_POLICY,
-                       "other preferences or rules keep the VM on its host");
+        name_opponent(w, &pair);
     evaluation_refuse(w->e, &pair);
     sandbox_text(w->remark, sizeof w->remark, "%s cannot move to its preferred host %s: %s",
                  vm_label(&m->vms[vm]), m->hosts[pair.host].name, pair.verdict.message);
@@ -250,6 +267,7 @@ static int on_move(void *ctx, const struct api_move *move)
             evaluation_refuse(e, &pair);
         return MODEL_NONE;
     }
+    power_wishes_spare_hosts(w, at, move->hosts);
     /* Choosing a host is not the policy's work. The exclusion is bounded, so a loop still ends. */
     int64_t before = sandbox_get_cpu_time_ns(e->sandbox);
     int host = wishes_add(w, move->vm, move->hosts, WISH_MUST,
@@ -266,10 +284,12 @@ static void describe_wishes(struct wishes *w)
     for (int v = e->model->n_vms - 1; v >= 0; v--)
         if (w->of[v] != NULL && (w->of[v]->to != MODEL_NONE || w->n_moves == 0))
             first = v;
-    e->triggered = first != MODEL_NONE;
+    e->triggered = first != MODEL_NONE || power_wishes_reason(w) != NULL;
     if (!e->triggered)
         sandbox_text(e->reason, sizeof e->reason, "%s",
                      w->remark[0] != '\0' ? w->remark : "no VM needs to move");
+    else if (first == MODEL_NONE)
+        sandbox_text(e->reason, sizeof e->reason, "%s", power_wishes_reason(w));
     else if (w->n_wishes == 1)
         sandbox_text(e->reason, sizeof e->reason, "%s", w->of[first]->why);
     else
@@ -295,6 +315,7 @@ int wishes_collect(struct evaluation *e, struct err *err)
     struct wishes *w = e->wishes = xcalloc(1, sizeof *w);
     w->e = e;
     w->of = xcalloc((size_t)e->model->n_vms + 1, sizeof(struct wish *));
+    w->power_why = xcalloc((size_t)e->model->n_hosts + 1, sizeof(char *));
     evaluation_allocate_sources(e);
     memset(e->candidate, true, (size_t)e->model->n_vms * sizeof *e->candidate);
     int rc = hook_objective(&e->hooks, &e->objective, err); /* only sets the defaults */
@@ -310,7 +331,7 @@ int wishes_collect(struct evaluation *e, struct err *err)
         sandbox_text(w->remark, sizeof w->remark, "the policy is outside its schedule");
     } else if (rc == 0) {
         evaluation_show(e, e->shared->at);
-        rc = hook_plan(&e->hooks, &(struct api_mover){on_move, w}, err);
+        rc = hook_plan(&e->hooks, &(struct api_mover){on_move, power_wishes_add, w}, err);
     }
     if (rc == 0 && own != NULL)
         wishes_add_repairs(w);
@@ -329,17 +350,18 @@ int wishes_collect(struct evaluation *e, struct err *err)
 void wishes_judge(const struct wishes *w, int vm, int host, struct planner_verdict *ret)
 {
     const struct wish *wish = w->of[vm];
+    *ret = (struct planner_verdict){0};
+    if (w->is_power_only)
+        return;
     if (wish == NULL || (wish->hosts != NULL && !wish->hosts[host]))
         verdict_refuse(ret, FIT_NOT_DESTINATION, "the policy does not offer this host to the VM");
     else if (wish->to == MODEL_NONE && wish->need < w->need) /* this search may overfill hosts */
         verdict_refuse(ret, FIT_NOT_DESTINATION, "the VM waits for moves that are more urgent");
     else if (wish->to != MODEL_NONE && wish->to != host && !wish->is_provisional)
         verdict_refuse(ret, FIT_NOT_DESTINATION, "another host suits the VM at least as well");
-    else
-        *ret = (struct planner_verdict){0};
 }
 
-int wishes_plan(struct wishes *w, struct err *err)
+static int plan_moves(struct wishes *w, struct err *err)
 {
     struct evaluation *e = w->e;
     bool has_other_choices = false;
@@ -356,4 +378,18 @@ int wishes_plan(struct wishes *w, struct err *err)
         has_other_choices = true;
     }
     return has_other_choices ? evaluation_plan(e, err) : 0;
+}
+
+int wishes_plan(struct wishes *w, struct err *err)
+{
+    if (w->n_wishes > 0 && plan_moves(w, err) < 0)
+        return -(int)err->code;
+    return power_wishes_plan(w, err);
+}
+
+const char *wishes_explain_move(const struct wishes *w, int vm)
+{
+    if (w->is_power_only)
+        return or_empty(w->power_why[w->e->model->vms[vm].host]);
+    return w->of[vm]->why;
 }

@@ -39,6 +39,9 @@ struct wishes {
     struct solve solve;           /* the placement after the wishes so far; made at its first use */
     struct planner_move *waiting; /* the policy's plan that awaits approval */
     int n_waiting;
+    char **power_why;          /* [n_hosts] why the host should wake or enter standby, or NULL */
+    bool is_power_only;        /* the search serves only those requests (power_wishes.h) */
+    bool has_misplaced_vms;    /* a VM is on a refused host, or a sum is above its limit */
     char remark[FIT_TEXT_MAX]; /* something that the policy wants, but that is not a wish */
 };
 
@@ -55,6 +58,9 @@ void wishes_add_repairs(struct wishes *w);
 
 /* Sets e->result. */
 int wishes_plan(struct wishes *w, struct err *err);
+
+/* Returns the reason for a VM's move in e->result. */
+const char *wishes_explain_move(const struct wishes *w, int vm);
 
 /* The search's filter. */
 void wishes_judge(const struct wishes *w, int vm, int host, struct planner_verdict *ret);

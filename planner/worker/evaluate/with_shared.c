@@ -2,6 +2,7 @@
 #include "planner/worker/evaluate/effects.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/wishes.h"
 #include "proto/canon.h"
 
 #define PRINTED_KEPT 20 /* lines of output that the leader keeps */
@@ -26,13 +27,18 @@ static void add_active_policies(struct shared *s, const char *except)
     shared_add_list(s, list, except, s->conf.why == WHY_DRAIN || s->conf.why == WHY_EMERGENCY);
 }
 
+struct shared *evaluation_new_shared_from(const struct shared_conf *conf)
+{
+    struct shared *s = shared_new(conf);
+    add_active_policies(s, NULL);
+    return s;
+}
+
 struct shared *evaluation_new_shared(const struct worker_request *req, const struct model *m,
                                      enum shared_why why)
 {
     const struct shared_conf conf = evaluation_shared_conf(req, m, why);
-    struct shared *s = shared_new(&conf);
-    add_active_policies(s, NULL);
-    return s;
+    return evaluation_new_shared_from(&conf);
 }
 
 static enum shared_why why_of(const struct policy *p)
@@ -44,11 +50,22 @@ static enum shared_why why_of(const struct policy *p)
     return strcmp(p->class, "drain") == 0 ? WHY_DRAIN : WHY_EMERGENCY;
 }
 
+/* Returns c.goal. A basic policy has one only while it empties hosts for c:standby(). */
+static const char *goal_of(const struct evaluation *e)
+{
+    if (why_of(&e->policy) != WHY_POLICY)
+        return NULL;
+    if (!e->policy.has[HOOK_TRIGGER] && e->objective.goal != PLANNER_CONSOLIDATE)
+        return NULL;
+    return planner_mode_name(e->triggered ? e->objective.goal : e->policy.goal);
+}
+
 void evaluation_load_shared(struct evaluation *e)
 {
     if (e->shared != NULL)
         return;
     struct shared_conf conf = evaluation_shared_conf(e->req, e->model, why_of(&e->policy));
+    conf.goal = goal_of(e);
     conf.sandbox.clock = e->clock;
     conf.sandbox.coverage = e->coverage;
     e->shared = shared_new(&conf);
@@ -109,5 +126,7 @@ json_t *evaluation_health(struct evaluation *e)
     put_unless_empty(health, "printed", printed);
     put_unless_empty(health, "hints", hints);
     put_unless_empty(health, "memory", e->memory);
+    if (e->wishes != NULL && e->wishes->has_misplaced_vms)
+        json_object_set_new(health, "misplaced", json_true());
     return health;
 }

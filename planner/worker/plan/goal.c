@@ -69,7 +69,9 @@ static int search_under_hooks(const struct planning *p, const struct planner_pro
     const struct shared_terms terms = {
         .authority = why == WHY_POLICY ? SHARED_OBEY : SHARED_LAST_RESORT,
         .is_optional = problem->mode == PLANNER_BALANCE || problem->mode == PLANNER_CONSOLIDATE};
-    _cleanup_(shared_freep) struct shared *s = evaluation_new_shared(p->task, problem->model, why);
+    struct shared_conf conf = evaluation_shared_conf(p->task, problem->model, why);
+    conf.goal = why == WHY_POLICY ? planner_mode_name(problem->mode) : NULL;
+    _cleanup_(shared_freep) struct shared *s = evaluation_new_shared_from(&conf);
     return shared_search(s, problem, terms, ret, err);
 }
 
@@ -96,6 +98,8 @@ int planning_handle_goal_request(const struct planning *p, json_t **ret, struct 
         if (mode == PLANNER_RESTART)
             assume_restart(m, &m->hosts[sources[i]]);
     }
+    /* The reserve exists for restarts, so they keep one only on request. */
+    bool uses_reserve = mode == PLANNER_RESTART && request->goal->n_plus == QUANTITY_UNKNOWN;
     const struct planner_problem problem = {
         .model = m,
         .mode = mode,
@@ -110,7 +114,7 @@ int planning_handle_goal_request(const struct planning *p, json_t **ret, struct 
         .max_moves = request->goal->max_moves,
         .busiest_first = mode == PLANNER_BALANCE && request->goal->max_moves > 0,
         .deadline_ms = request->goal->deadline,
-        .n_plus = request->goal->n_plus,
+        .n_plus = uses_reserve ? 0 : request->goal->n_plus,
         .seed = planning_get_random_seed(p)};
     if ((p->task->policy_len > 0 && activate_task_policy(p, m, err) < 0) ||
         search_under_hooks(p, &problem, &result, err) < 0)

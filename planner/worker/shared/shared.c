@@ -33,6 +33,7 @@ static void free_policy(struct shared_policy *p)
     policy_api_free(p->api);
     policy_done(&p->policy);
     sandbox_free(p->sandbox);
+    free(p->lowest_points);
     free(p->file);
     free(p->source);
     free(p);
@@ -79,7 +80,7 @@ static int load_policy(struct shared *s, struct shared_policy *p, size_t len, js
         policy_api_new(&p->policy, conf->model, conf->now, sandbox.seed, 0, &p->api, err) < 0)
         return -(int)err->code;
     memcpy(p->name, p->policy.name, sizeof p->name);
-    api_set_why(p->api, whys[conf->why]);
+    api_set_why(p->api, whys[conf->why], conf->goal);
     if (conf->is_partial)
         api_set_partial(p->api, conf->whole_racks);
     hooks_init(&p->hooks, &p->policy, p->api, conf->model);
@@ -200,7 +201,7 @@ enum answer {
     ANSWER_NONE, /* the policy has failed, or has used up its budget */
 };
 
-static bool has_budget(struct shared *s, const struct shared_policy *p)
+bool shared_count_question(struct shared *s, const struct shared_policy *p)
 {
     bool has = s->n_questions < s->conf.questions_max &&
                p->used_ns / 1000000 < s->conf.sandbox.lua_ms * TOTAL_TIME_FACTOR;
@@ -227,7 +228,7 @@ static enum answer ask_allow(struct shared *s, struct shared_policy *p, int vm, 
         return no_answer(ret, FIT_POLICY_ERROR, p->failure.msg);
     if (!p->policy.has[HOOK_ALLOW])
         return ANSWER_YES;
-    if (!has_budget(s, p))
+    if (!shared_count_question(s, p))
         return no_answer(ret, FIT_NOT_ASKED, "the limit of hook calls for one decision is reached");
     int64_t before = sandbox_get_cpu_time_ns(p->sandbox);
     api_lift(p->api, vm);
@@ -306,27 +307,6 @@ bool shared_own_evicts(struct shared *s, int vm, char ret_why[FIT_TEXT_MAX])
         return false;
     sandbox_text(ret_why, FIT_TEXT_MAX, "%s", v.message);
     return true;
-}
-
-milli shared_preference(struct shared *s, struct shared_policy *only, int vm, int host)
-{
-    milli sum = 0;
-    for (struct shared_policy *p = s->policies; p != NULL; p = p->next) {
-        if ((only != NULL && p != only) || p->api == NULL || !p->policy.has[HOOK_PREFER] ||
-            !policy_in_scope(&p->policy, &s->conf.model->vms[vm]))
-            continue;
-        if (!has_budget(s, p))
-            return QUANTITY_UNKNOWN;
-        milli points;
-        int64_t before = sandbox_get_cpu_time_ns(p->sandbox);
-        api_lift(p->api, vm);
-        int rc = hook_prefer(&p->hooks, vm, host, &points, NULL);
-        p->used_ns += sandbox_exclude_cpu_time_from_limit(p->sandbox, before);
-        if (rc < 0)
-            return QUANTITY_UNKNOWN;
-        sum = sat_add(sum, points);
-    }
-    return sum;
 }
 
 bool shared_host_is_unfit(struct shared *s, int vm, int host)

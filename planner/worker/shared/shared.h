@@ -32,6 +32,7 @@ enum shared_why {
 struct shared_conf {
     const struct model *model;
     enum shared_why why;
+    const char *goal; /* c.goal; static, or NULL */
     msec now;
     /* lua_ms applies to each question. Only the policy that is being evaluated uses the clock. */
     struct sandbox_conf sandbox;
@@ -51,7 +52,8 @@ struct shared_policy {
     struct tally tallies[HOOK_LIMITS_MAX];
     int n_tallies;
     int64_t used_ns;
-    struct err failure; /* of the policy as a whole */
+    milli *lowest_points; /* [n_vms] a cache of points.c, or NULL */
+    struct err failure;   /* of the policy as a whole */
 };
 
 struct shared {
@@ -81,6 +83,9 @@ void shared_place(struct shared *s, int vm, int host);
 /* Shows the placement `at`. If that is NULL, shows the placement of the model m. */
 void shared_show(struct shared *s, const struct model *m, const int *at);
 
+/* Returns false if the decision or the policy has used up its budget. */
+bool shared_count_question(struct shared *s, const struct shared_policy *p);
+
 struct shared_objections {
     int refusals, failures;       /* numbers of policies */
     bool is_own;                  /* the policy that is being evaluated is among them */
@@ -97,7 +102,7 @@ bool shared_describe_objections(struct shared *s, int vm, int host, char ret[FIT
 bool shared_own_evicts(struct shared *s, int vm, char ret_why[FIT_TEXT_MAX]);
 
 /* Returns the sum of the preferences of all policies, or only that of one policy, in thousandths.
- * Returns QUANTITY_UNKNOWN if a hook fails. */
+ * Returns QUANTITY_UNKNOWN if the budget is used up, or if that one policy cannot rate the host. */
 milli shared_preference(struct shared *s, struct shared_policy *only, int vm, int host);
 
 /* Returns true if the host is not fit with the VM on it. A preference keeps no VM on such a host.

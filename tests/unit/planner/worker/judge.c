@@ -161,10 +161,10 @@ static void failures_are_local(void **state)
     assert_int_equal(t.v.score, 1000);
     ask(&t, VM_B, HV2, JUDGE_SCORE);
     assert_true(t.v.reject);
-    assert_string_equal(t.v.message, "x.lua:3: f");
+    assert_string_equal(t.v.message, "x.lua:3: f (for b on hv2)");
     ask(&t, VM_A, HV2, JUDGE_SCORE);
     assert_false(t.v.reject);
-    assert_string_equal(t.v.reason, "ranked last: score failed: x.lua:4: s");
+    assert_string_equal(t.v.reason, "ranked last: score failed: x.lua:4: s (for a on hv2)");
     ask(&t, VM_B, HV2, JUDGE_SCORE);
     assert_int_equal(t.v.score, 4000);
     assert_int_equal(t.p.health[HOOK_FILTER].calls, 4);

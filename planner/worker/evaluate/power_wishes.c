@@ -1,0 +1,171 @@
+#include "planner/worker/evaluate/power_wishes.h"
+
+#include "planner/core/standby_bound.h"
+#include "planner/core/wake.h"
+#include "planner/worker/evaluate/evaluate_priv.h"
+
+/* ---- collecting ---- */
+
+static const char *explain_no_standby(const struct evaluation *e, int host)
+{
+    static const char *const causes[STANDBY_OBSTACLES] = {
+        [STANDBY_OUT_OF_SERVICE] = "it is not in service",
+        [STANDBY_VOTER] = "it is a voter",
+        [STANDBY_NOT_ALLOWED] = "its settings or duties forbid that; see skein power status",
+        [STANDBY_UNTESTED] = "it has not passed a wake test",
+    };
+    const char *cause = causes[standby_find_obstacle(&e->model->hosts[host])];
+    if (cause == NULL && wake_host_must_stay_up(e->model, host, e->now))
+        return "it has woken recently or twice within a day, or other work needs it";
+    return cause;
+}
+
+static const char *explain_no_wake(const struct model *m, int host)
+{
+    if (wake_host_may_be_woken(m, host))
+        return NULL;
+    if (m->hosts[host].state != HOST_STANDBY)
+        return "it is not in standby";
+    if (m->hosts[host].can_wake != TRI_YES)
+        return "it has not passed a wake test";
+    return "it has the tag standby=keep, is in hot air, or reports implausible data";
+}
+
+static void add_to_objective(struct evaluation *e, int host, bool wakes)
+{
+    struct objective *o = &e->objective;
+    size_t size = (size_t)e->model->n_hosts * sizeof(bool);
+    if (wakes) {
+        if (o->wake == NULL)
+            o->wake = xcalloc(1, size);
+        o->wake[host] = true;
+    } else {
+        if (o->awake == NULL)
+            o->awake = memset(xmalloc(size), true, size);
+        o->awake[host] = false;
+    }
+}
+
+static bool add_host(struct wishes *w, int host, const struct api_power *request)
+{
+    struct evaluation *e = w->e;
+    const struct model_host *h = &e->model->hosts[host];
+    const char *verb = request->wakes ? "wake" : "enter standby";
+    if (h->state == (request->wakes ? HOST_UP : HOST_STANDBY))
+        return false;
+    const char *obstacle =
+        request->wakes ? explain_no_wake(e->model, host) : explain_no_standby(e, host);
+    if (obstacle != NULL) {
+        sandbox_text(w->remark, sizeof w->remark, "%s cannot %s, because %s", h->name, verb,
+                     obstacle);
+        return false;
+    }
+    add_to_objective(e, host, request->wakes);
+    free(w->power_why[host]);
+    w->power_why[host] = xasprintf("%s should %s%s%s", h->name, verb,
+                                   request->why[0] != '\0' ? ": " : "", request->why);
+    return true;
+}
+
+bool power_wishes_add(void *wishes, const struct api_power *request)
+{
+    struct wishes *w = wishes;
+    bool is_accepted = false;
+    if (request->unknown_host[0] != '\0')
+        sandbox_text(w->remark, sizeof w->remark, "there is no host named \"%s\"",
+                     request->unknown_host);
+    for (int h = 0; h < w->e->model->n_hosts; h++)
+        if (request->hosts[h])
+            is_accepted |= add_host(w, h, request);
+    return is_accepted;
+}
+
+const char *power_wishes_reason(const struct wishes *w)
+{
+    for (int h = 0; h < w->e->model->n_hosts; h++)
+        if (w->power_why[h] != NULL)
+            return w->power_why[h];
+    return NULL;
+}
+
+void power_wishes_spare_hosts(const struct wishes *w, int from, bool *hosts)
+{
+    const struct model *m = w->e->model;
+    const bool *awake = w->e->objective.awake;
+    bool has_other = false;
+    for (int h = 0; awake != NULL && h < m->n_hosts; h++)
+        has_other |= hosts[h] && awake[h] && h != from && m->hosts[h].state == HOST_UP;
+    for (int h = 0; has_other && h < m->n_hosts; h++)
+        hosts[h] = hosts[h] && awake[h];
+}
+
+/* ---- planning ---- */
+
+static void select_hosts_to_empty(struct evaluation *e)
+{
+    const struct model *m = e->model;
+    e->n_sources = 0;
+    for (int h = 0; h < m->n_hosts; h++) {
+        e->is_source[h] = e->objective.awake != NULL && !e->objective.awake[h];
+        if (e->is_source[h])
+            e->sources[e->n_sources++] = h;
+    }
+    for (int v = 0; v < m->n_vms; v++) {
+        const struct model_vm *vm = &m->vms[v];
+        e->candidate[v] =
+            vm->host != MODEL_NONE && e->is_source[vm->host] && policy_in_scope(&e->policy, vm);
+    }
+}
+
+static int plan_power_only(struct wishes *w, struct err *err)
+{
+    struct evaluation *e = w->e;
+    w->is_power_only = true;
+    w->need = NEED_OPTIONAL;
+    select_hosts_to_empty(e);
+    e->objective.goal = e->n_sources > 0 ? PLANNER_CONSOLIDATE : PLANNER_MOVES;
+    e->objective.max_moves = WISHES_MOVES_MAX;
+    /* The hooks are loaded again, because they may answer differently for this c.goal. */
+    struct shared *first = TAKE_PTR(e->shared);
+    evaluation_load_shared(e);
+    int rc = evaluation_plan(e, err);
+    if (e->guard_errors == NULL)
+        e->guard_errors = json_object();
+    shared_list_errors(e->shared, e->guard_errors);
+    shared_free(e->shared);
+    e->shared = first;
+    return rc;
+}
+
+/* A host that wakes only because the plan needs it keeps the planner's reason. */
+static void copy_reasons(const struct wishes *w)
+{
+    struct evaluation *e = w->e;
+    for (int i = e->result->n_actions - 1; i >= 0; i--) {
+        struct planner_action *a = &e->result->actions[i];
+        if (is_move(a) || w->power_why[a->to] == NULL)
+            continue;
+        sandbox_text(a->reason, sizeof a->reason, "%s", w->power_why[a->to]);
+        if (w->is_power_only)
+            sandbox_text(e->reason, sizeof e->reason, "%s", a->reason);
+    }
+}
+
+int power_wishes_plan(struct wishes *w, struct err *err)
+{
+    struct evaluation *e = w->e;
+    if (power_wishes_reason(w) == NULL)
+        return 0;
+    if (e->result == NULL || e->result->n_actions == 0) {
+        _cleanup_(planner_result_freep) struct planner_result *stuck = TAKE_PTR(e->result);
+        if (plan_power_only(w, err) < 0)
+            return -(int)err->code;
+        /* Without any action, the refusals of the VMs that must move matter most. */
+        if (stuck != NULL && e->result->n_actions == 0) {
+            planner_result_free(e->result);
+            e->result = TAKE_PTR(stuck);
+        }
+    }
+    copy_reasons(w);
+    return 0;
+}
