@@ -1,12 +1,16 @@
 #include "agent/core/api/policy_conflicts.h"
 
+#include "proto/canon.h"
 #include "proto/json_read.h"
-#include "proto/json_write.h"
 
 #define HOUR_MS ((msec)3600000)
 /* Longer than the shipped cooldowns, but too short for a morning to count as undoing the night. */
 #define UNDONE_WITHIN_MS (3 * HOUR_MS)
+/* A VM's cooldown doubles with each move of a day, up to six hours, which must hide no conflict. */
+#define BACKED_OFF_WITHIN_MS (7 * HOUR_MS)
+#define BACKED_OFF_MOVES 3
 #define REPORTED_MS (24 * HOUR_MS) /* a conflict of every night stays visible by day */
+#define EXAMINED_MS (48 * HOUR_MS) /* such a conflict repeats only after a day */
 #define RETURNS_REPORTED 3         /* fewer VMs can return by chance */
 
 /* An action that has run. */
@@ -39,18 +43,18 @@ static size_t list_changes(const struct api_context *c, struct change **ret)
             if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
                 continue;
             msec at = hv_clock_at(&now->clock, (msec)item->report->ended_at_ms);
-            if (sat_sub(moment_world(now), at) < REPORTED_MS)
+            if (sat_sub(moment_world(now), at) < EXAMINED_MS)
                 ARRAY_APPEND(*ret, n, capacity, (struct change){p, item->move, at});
         }
     ARRAY_SORT(*ret, n, by_subject_and_time);
     return n;
 }
 
-/* Returns true if the plan shows what a policy still prefers. Drains, heat and overload are events,
- * for which undoing earlier work is correct. A new version of a policy starts afresh. */
+/* Returns true if the plan shows what a policy still prefers. The drain policy only follows an
+ * operator's orders. A new version of a policy starts afresh. */
 static bool shows_preference(const struct api_context *c, const struct plan_body *body)
 {
-    if (body->urgent || text_is(body->class, "drain") || text_is(body->class, "thermal"))
+    if (text_is(body->policy, leader_get_drain_policy(c->duty)))
         return false;
     const Skein__PolicyRecord *policy = library_find(state_library(c->state), body->policy);
     if (policy == NULL)
@@ -59,16 +63,27 @@ static bool shows_preference(const struct api_context *c, const struct plan_body
            strcmp(policy->active->digest, body->policy_digest) == 0;
 }
 
+/* Returns true if changes[i] comes soon enough after its predecessor to count as undoing it. */
+static bool follows_soon(const struct change *changes, size_t i)
+{
+    const struct change *last = &changes[i];
+    bool has_backed_off = i >= BACKED_OFF_MOVES && last->move->type == PLAN_MIGRATE &&
+                          plan_move_same_subject(last[-BACKED_OFF_MOVES].move, last->move) &&
+                          last->at - last[-BACKED_OFF_MOVES].at < 24 * HOUR_MS;
+    return last->at - last[-1].at < (has_backed_off ? BACKED_OFF_WITHIN_MS : UNDONE_WITHIN_MS);
+}
+
 static bool undoes(const struct api_context *c, const struct change *first,
                    const struct change *second)
 {
     const struct plan_body *earlier = first->plan->body, *later = second->plan->body;
-    if (!plan_move_same_subject(first->move, second->move) ||
-        second->at - first->at >= UNDONE_WITHIN_MS || strcmp(earlier->policy, later->policy) == 0 ||
-        !shows_preference(c, earlier) || !shows_preference(c, later))
+    if (!plan_move_same_subject(first->move, second->move) || !shows_preference(c, earlier) ||
+        !shows_preference(c, later))
         return false;
-    if (second->move->type == PLAN_WAKE) /* without migrations, it serves a placement or N+1 */
-        return first->move->type == PLAN_STANDBY && later->n_steps > 1;
+    if (first->plan == second->plan) /* the VM has only made way for another one */
+        return false;
+    if (second->move->type == PLAN_WAKE) /* a policy wakes its own hosts whenever demand rises */
+        return first->move->type == PLAN_STANDBY && strcmp(earlier->policy, later->policy) != 0;
     return first->move->type == PLAN_MIGRATE && second->move->type == PLAN_MIGRATE &&
            strcmp(first->move->from, second->move->to) == 0;
 }
@@ -78,32 +93,87 @@ static json_t *describe(const struct change *first, const struct change *second)
     const struct plan_body *earlier = first->plan->body, *later = second->plan->body;
     long long minutes = (second->at - first->at) / 60000;
     if (second->move->type == PLAN_WAKE)
-        return json_sprintf("policy %s undoes %s: plan %s woke %s only %lld min after plan %s had "
-                            "put it into standby",
-                            later->policy, earlier->policy, later->id, second->move->to, minutes,
-                            earlier->id);
+        return json_sprintf(
+            "policy %s repeatedly undoes %s: plan %s woke %s only %lld min after plan %s had "
+            "put it into standby",
+            later->policy, earlier->policy, later->id, second->move->to, minutes, earlier->id);
     return json_sprintf("policy %s repeatedly undoes %s: for example, plan %s returned %s to %s "
                         "only %lld min after plan %s had moved it away",
-                        later->policy, earlier->policy, later->id, second->move->vm,
-                        second->move->to, minutes, earlier->id);
+                        later->policy,
+                        text_is(earlier->policy, later->policy) ? "itself" : earlier->policy,
+                        later->id, second->move->vm, second->move->to, minutes, earlier->id);
+}
+
+struct reversal {
+    const struct change *first, *second;
+    char *dispute; /* equal for the reversals that may form one conflict; owned */
+};
+
+/* In a large cluster, unrelated reversals are common. Two policies must therefore disagree about
+ * one host, and a single policy must contradict itself about one VM. */
+static char *name_dispute(const struct change *first, const struct change *second)
+{
+    const char *earlier = first->plan->body->policy, *later = second->plan->body->policy;
+    return xasprintf("%s %s %d %s %s", earlier, later, (int)second->move->type, second->move->to,
+                     strcmp(earlier, later) == 0 ? get_subject(second) : "");
+}
+
+static int by_dispute_and_time(const void *a, const void *b)
+{
+    const struct reversal *x = a, *y = b;
+    int order = strcmp(x->dispute, y->dispute);
+    if (order != 0)
+        return order;
+    return (x->second->at > y->second->at) - (x->second->at < y->second->at);
+}
+
+/* One repair can return many VMs. In a conflict, the work is done again, and undone again. */
+static bool is_conflict(const struct reversal *list, size_t n)
+{
+    if (list->second->move->type == PLAN_MIGRATE && n < RETURNS_REPORTED)
+        return false;
+    for (size_t i = 1; i < n; i++)
+        if (list[i].first->at > list->second->at)
+            return true;
+    return false;
+}
+
+static bool is_optional(const struct plan_body *body)
+{
+    return text_is(body->class, "optimise") && !body->urgent;
+}
+
+/* The remedy is to stop this policy, so it should not be the one that protects the cluster. */
+static const char *choose_policy_to_stop(const struct reversal *r)
+{
+    const struct plan_body *earlier = r->first->plan->body, *later = r->second->plan->body;
+    return is_optional(earlier) && !is_optional(later) ? earlier->policy : later->policy;
 }
 
 void api_add_policy_conflict_findings(const struct api_context *c, json_t *health)
 {
     _cleanup_(freep) struct change *changes = NULL;
-    _cleanup_json_ json_t *counts = json_object(), *messages = json_object();
-    size_t n = list_changes(c, &changes);
-    for (size_t i = 1; i < n; i++) {
+    _cleanup_(freep) struct reversal *list = NULL;
+    _cleanup_json_ json_t *messages = json_object();
+    size_t n_changes = list_changes(c, &changes), n = 0, capacity = 0;
+    for (size_t i = 1; i < n_changes; i++) {
         const struct change *first = &changes[i - 1], *second = &changes[i];
-        if (!undoes(c, first, second))
-            continue;
-        const char *policy = second->plan->body->policy;
-        _cleanup_(freep) char *pair = xasprintf("%s %s", policy, first->plan->body->policy);
-        json_count_up(counts, pair);
-        if (second->move->type == PLAN_WAKE ||
-            json_integer_value(json_object_get(counts, pair)) == RETURNS_REPORTED)
-            json_object_set_new(messages, policy, describe(first, second));
+        if (follows_soon(changes, i) && undoes(c, first, second))
+            ARRAY_APPEND(list, n, capacity,
+                         (struct reversal){first, second, name_dispute(first, second)});
     }
+    ARRAY_SORT(list, n, by_dispute_and_time);
+    for (size_t begin = 0, end = 0; begin < n; begin = end) {
+        while (end < n && strcmp(list[end].dispute, list[begin].dispute) == 0)
+            end++;
+        const struct reversal *oldest = &list[begin], *newest = &list[end - 1];
+        bool is_recent = sat_sub(moment_world(&c->step->now), newest->second->at) < REPORTED_MS;
+        if (is_recent && is_conflict(oldest, end - begin))
+            json_object_set_new(messages, choose_policy_to_stop(oldest),
+                                describe(oldest->first, oldest->second));
+    }
+    for (size_t i = 0; i < n; i++)
+        free(list[i].dispute);
     JSON_EACH_MEMBER (policy, message, messages)
         api_add_finding(health, CHECK_POLICIES_CONFLICT, policy, json_incref(message));
 }

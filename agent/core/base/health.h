@@ -167,9 +167,9 @@
       "fix the policy, or run: skein policy revert @")                                             \
     X(GUARD_FAILS, "warning", "a guard policy fails when it checks migrations",                    \
       "fix the policy, or run: skein policy off @")                                                \
-    X(POLICIES_CONFLICT, "warning", "two policies undo each other's plans",                        \
+    X(POLICIES_CONFLICT, "warning", "policies repeatedly undo each other's plans",                 \
       "give both policies the same limits, or run: skein policy manual @")                         \
-    X(POLICY_BLOCKED, "warning", "a thermal or safety policy cannot move any VM",                  \
+    X(POLICY_BLOCKED, "warning", "a policy cannot move a VM that must move",                       \
       "for a VM that should move, run: skein policy explain VM")                                   \
     X(ORDER_EXPIRES, "warning", "a standing order expires soon",                                   \
       "add a new standing order, or make the policy automatic without expiry: skein policy auto "  \

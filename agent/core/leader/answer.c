@@ -409,11 +409,18 @@ static bool is_blocked(const json_t *body)
            strstr(why, "rule holds") == NULL && strstr(why, "there are no rules") == NULL;
 }
 
-/* Detects a thermal or safety policy that is triggered but cannot move any VM. `empty` is the
+/* Returns true if a VM violates the policy's allow or limits. */
+static bool has_misplaced_vms(const struct evaluator *e)
+{
+    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
+    return json_path_is_true(health, "misplaced");
+}
+
+/* Detects a policy that has necessary work but cannot move any VM. `empty` is the
  * answer's body if it has no moves, or NULL. The delays are real time, also in a simulation. */
 static void track_blocked(struct evaluator *e, const struct step *s, const json_t *empty)
 {
-    if (!is_blocked(empty)) {
+    if (empty == NULL || !(is_blocked(empty) || has_misplaced_vms(e))) {
         e->blocked = false;
         e->blocked_since = 0;
         return;

@@ -317,15 +317,16 @@ static json_t *find_conflicts(struct world *w)
 {
     struct step s = {.now = {.mono = w->now, .wall = wall(w)}};
     json_t *health = json_array();
-    api_add_policy_conflict_findings(&(struct api_context){.step = &s, .state = leaders_state(w)},
-                                     health);
+    api_add_policy_conflict_findings(
+        &(struct api_context){.step = &s, .state = leaders_state(w), .duty = w->voters[0].d},
+        health);
     return health;
 }
 
-static void the_third_return_of_a_vm_is_a_conflict(void **state _unused_)
+static void return_three_times(const char *class, const char *policy_to_stop)
 {
     struct world w __attribute__((cleanup(world_close)));
-    open_two(&w, "optimise", "optimise");
+    open_two(&w, "optimise", class);
     wish(0, 0, "hv1", "hv3");
     wish(1, 0, "hv3", "hv1");
     for (int i = 0; i < 6; i++) {
@@ -338,6 +339,30 @@ static void the_third_return_of_a_vm_is_a_conflict(void **state _unused_)
     assert_int_equal(json_array_size(health), 1);
     assert_non_null(
         strstr(text_of(json_array_get(health, 0), "message"), "beta repeatedly undoes alpha"));
+    assert_string_equal(text_of(json_array_get(health, 0), "about"), policy_to_stop);
+}
+
+static void the_third_return_of_a_vm_is_a_conflict(void **state _unused_)
+{
+    return_three_times("optimise", "beta");
+    return_three_times("thermal", "alpha");
+}
+
+static void one_repair_of_three_vms_is_no_conflict(void **state _unused_)
+{
+    struct world w __attribute__((cleanup(world_close)));
+    open_two(&w, "optimise", "optimise");
+    w.vm_at[1] = w.vm_at[2] = 0;
+    for (int i = 0; i < 6; i++) {
+        bool returns = i >= 3;
+        wishes[0].n = 0;
+        wish(returns, i % 3, returns ? "hv3" : "hv1", returns ? "hv1" : "hv3");
+        approve_next_plan(&w, returns ? "beta" : "alpha");
+        world_run(&w, 60000);
+        assert_int_equal(w.vm_at[i % 3], returns ? 0 : 2);
+    }
+    _cleanup_json_ json_t *health = find_conflicts(&w);
+    assert_int_equal(json_array_size(health), 0);
 }
 
 /* Such a plan needs no approval, so a dishonest leader must gain nothing else from its class. */
@@ -373,6 +398,7 @@ int main(void)
         cmocka_unit_test(a_relief_ignores_a_waiting_plan),
         cmocka_unit_test(a_relief_interrupts_the_running_plan_of_its_policy),
         cmocka_unit_test(no_vm_moves_to_a_host_that_has_become_saturated),
+        cmocka_unit_test(one_repair_of_three_vms_is_no_conflict),
         cmocka_unit_test(the_third_return_of_a_vm_is_a_conflict),
         cmocka_unit_test(a_wake_plan_can_only_end_a_standby),
     };
