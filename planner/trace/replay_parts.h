@@ -21,10 +21,17 @@ struct fleet_host {
     struct energy_model energy;
     bool has_curve; /* policies see the power only if it was measured */
     msec wake_ms;
-    msec woken_at;     /* wall time of the last wake-up; 0: none during the replay */
-    msec woken_before; /* time of the wake-up before woken_at */
-    int64_t power_day; /* day of the last power state change, in days since 1970 */
-    int power_changes; /* number of power state changes on that day */
+    msec woken_at;          /* wall time of the last wake-up; 0: none during the replay */
+    msec woken_before;      /* time of the wake-up before woken_at */
+    int64_t power_day;      /* day of the last power state change, in days since 1970 */
+    int power_changes;      /* number of power state changes on that day */
+    msec standby_at;        /* wall time of the last standby; 0: none during the replay */
+    const char *standby_by; /* its policy; within replay.movers */
+
+    struct {
+        const char *of, *by;
+    } undone; /* the policies of a standby, and of a wake-up that soon ended it; or NULL */
+
     double celsius, inlet, limit, celsius_per_watt; /* NAN: not known */
     double throttle_celsius;
     bool follows_watts;           /* if false, celsius_per_watt refers to heat_relative_power() */

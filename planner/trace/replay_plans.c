@@ -7,6 +7,7 @@
 #include "proto/canon.h"
 
 #define DAY 86400000
+#define SHORT_STANDBY_MS 3600000
 
 static const char *mover_text(const struct replay *r, int mover, const char *key)
 {
@@ -111,11 +112,34 @@ void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power
     r->totals.most_power_changes = MAX(r->totals.most_power_changes, h->power_changes);
 }
 
+static void note_power_policy(struct replay *r, const struct fleet_act *a)
+{
+    struct fleet_host *h = &r->hosts[a->to];
+    const char *policy = or_empty(mover_text(r, a->mover, "policy"));
+    json_t *power = json_object_get(h->doc, "power");
+    if (a->type == PLAN_STANDBY) {
+        h->standby_at = r->now;
+        h->standby_by = policy;
+        json_object_set_new(power, "standby_by", json_string(policy));
+        return;
+    }
+    json_object_del(power, "standby_by");
+    bool is_short = h->standby_at > 0 && r->now - h->standby_at <= SHORT_STANDBY_MS;
+    /* The replay may have begun just before the policy's own window closes. */
+    bool ends_own_window = text_is(h->standby_by, policy) && h->woken_at == 0;
+    if (h->power == FLEET_STANDBY && is_short && !ends_own_window) {
+        h->undone.of = h->standby_by;
+        h->undone.by = policy;
+    }
+}
+
 static void act_begin(struct replay *r, struct fleet_act *a)
 {
     if (r->t->cloudsim && a->type == PLAN_MIGRATE) /* however many share the link */
         a->takes = (msec)planetlab_vm(a->vm, r->t->n_vms)->mb * PLANETLAB_MS_PER_MB;
     a->ends = r->now + a->takes;
+    if (a->type != PLAN_MIGRATE)
+        note_power_policy(r, a);
     if (a->type == PLAN_STANDBY)
         fleet_change_power(r, &r->hosts[a->to], FLEET_STANDBY);
     else if (a->type == PLAN_WAKE)

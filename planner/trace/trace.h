@@ -59,6 +59,10 @@ void trace_hold_load(struct trace *t, int vm);
 int trace_recorded_add(struct trace **t, const char *text, size_t len, const char *what,
                        int *ret_added, struct err *err);
 
+/* Repeats the snapshot's load and host states in n_samples samples. */
+int trace_constant(const char *snapshot, size_t len, int n_samples, msec interval,
+                   struct trace **ret, struct err *err);
+
 /* ---- PlanetLab */
 
 #define PLANETLAB_SAMPLES 288 /* of five minutes */

@@ -18,12 +18,14 @@ set_tests_properties(lua.longrun PROPERTIES LABELS "lua;slow" TIMEOUT 7200 COST 
 
 # Each script gets the program and this folder.
 foreach(script determinism fitness thermal cli guide waiting guards backtest whatif schedule bounds promised answers
-               survey week objectives vm_power modules hooks)
+               survey week objectives vm_power modules hooks together)
     add_test(NAME lua.${script}
              COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:skein>
                      ${CMAKE_SOURCE_DIR})
     list(APPEND lua_tests lua.${script})
 endforeach()
+add_test(NAME lua.settling COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/settling.py $<TARGET_FILE:skein>)
+set_tests_properties(lua.settling PROPERTIES LABELS "lua;slow")
 # The shipped policies' own tests.
 file(GLOB policy_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/policies/*_test.lua)
 foreach(file ${policy_tests})

@@ -14,6 +14,7 @@
 #include "agent/core/state/state.h"
 #include "planner/core/model/network.h"
 #include "planner/core/model/policy_text.h"
+#include "planner/core/model/settings.h"
 #include "proto/base/names.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -148,6 +149,25 @@ static json_t *guards_list(const struct state *state)
     return list;
 }
 
+/* Lets skein policy check run the same policies on a saved snapshot. */
+static json_t *active_list(const struct state *state)
+{
+    json_t *list = json_array();
+    Skein__PolicyRecord *const *records;
+    size_t n = state != NULL ? library_records(state_library(state), &records) : 0;
+    for (size_t i = 0; i < n; i++) {
+        const Skein__PolicyVersion *v = records[i]->active;
+        json_t *params = NULL;
+        struct err ignored;
+        if (v == NULL || records[i]->switched_to != NULL)
+            continue;
+        settings_read((const char *)v->source.data, v->source.len, &params, NULL, &ignored);
+        json_array_append_new(list,
+                              json_pack("{s:s, s:o*}", "name", records[i]->name, "params", params));
+    }
+    return list;
+}
+
 static json_t *limits_part(const struct view *view, const struct node_conf *conf)
 {
     json_t *o = json_pack("{s:i, s:i, s:i, s:i}", "total", (int)conf->limit_total,
@@ -222,6 +242,7 @@ static void add_terms(struct fleet_model *fleet, const struct view *view, const 
                         json_pack("{s:o, s:o}", "waiting", waiting_list(state), "moves",
                                   moves_list(state, &s->now)));
     put_list(json_object_get(o, "decision_state"), "failures", failures_list(state, &s->now));
+    put_list(json_object_get(o, "decision_state"), "active", active_list(state));
     if (json_array_size(conf->policy_params) > 0)
         json_object_set_new(o, "policies", json_deep_copy(conf->policy_params));
     put_list(o, "guards", guards_list(state));

@@ -11,6 +11,11 @@ struct model *standby_fetch_cluster_snapshot(const struct cli *cli);
 /* Returns why no host can enter standby and how to fix that, or else NULL. The caller frees it. */
 char *standby_explain_why_no_host_qualifies(const struct model *m);
 
+/* Returns how the snapshot's policies prevent all saving, or else NULL. The caller frees it. */
+char *standby_explain_policy_veto(json_t *snapshot);
+/* The same for the running cluster. */
+char *standby_fetch_policy_veto(const struct cli *cli);
+
 /* Returns the cause of STANDBY_NOT_ALLOWED, as a clause. */
 const char *standby_explain_why_not_allowed(const struct model_host *h);
 

@@ -10,6 +10,7 @@
 struct backtest_options {
     char **paths; /* of the policies */
     int n_paths;
+    const json_t *active; /* [{"name", "source"}] that run too, unless a path has that policy */
     const char *trace, *svg;
     const char *snapshot; /* for a CSV file; NULL: the running cluster */
     struct csv_options table;
@@ -26,9 +27,10 @@ struct backtest_policy {
     size_t len;
     json_t *manifest, *params;
     char *params_text;
-    const char *name; /* within the manifest */
-    int errors;       /* evaluations that failed */
-    char last_error[sizeof((struct err *)NULL)->msg];
+    const char *name;                                 /* within the manifest */
+    int errors;                                       /* evaluations that failed */
+    char last_error[sizeof((struct err *)NULL)->msg]; /* also of a single hook call */
+    char *blocked_why; /* why its last evaluation left a VM misplaced; owned, or NULL */
 };
 
 /* Begins as {.o = ...}. */

@@ -14,14 +14,19 @@
 
 #define RUN_MS 600000 /* of one evaluation: a busy machine shall not cut a search short */
 
+static void release_policy(struct backtest_policy *p)
+{
+    free(p->source);
+    free(p->params_text);
+    free(p->blocked_why);
+    json_decref(p->manifest);
+    json_decref(p->params);
+}
+
 void backtest_done(struct backtest *b)
 {
-    for (struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
-        free(p->source);
-        free(p->params_text);
-        json_decref(p->manifest);
-        json_decref(p->params);
-    }
+    for (int i = 0; i < b->n_policies; i++)
+        release_policy(&b->policies[i]);
     free(b->policies);
     fork_server_free(b->stem);
 }
@@ -107,13 +112,32 @@ static int add_policy(struct backtest *b, const char *path, struct err *err)
     return rc;
 }
 
+static int add_active_policy(struct backtest *b, const json_t *item, struct err *err)
+{
+    const char *given = text_of(item, "name"), *source = text_of(item, "source");
+    if (FIND_BY_TEXT(b->policies, b->n_policies, name, given) != NULL)
+        return 0;
+    struct backtest_policy p = {
+        .path = given, .source = xstrdup(source), .len = strlen(source), .params = json_object()};
+    int rc = check(b, &p, err);
+    if (rc == 0 && FIND_BY_TEXT(b->policies, b->n_policies, name, p.name) == NULL)
+        b->policies[b->n_policies++] = p;
+    else
+        release_policy(&p);
+    return rc < 0 ? err_wrap(err, "the active policy %s", given) : 0;
+}
+
 int backtest_load(struct backtest *b, struct err *err)
 {
     int rc = 0;
     b->stem = fork_server_new();
-    b->policies = xcalloc((size_t)b->o->n_paths, sizeof *b->policies);
+    b->policies =
+        xcalloc((size_t)b->o->n_paths + json_array_size(b->o->active), sizeof *b->policies);
     for (int i = 0; i < b->o->n_paths && rc == 0; i++)
         rc = add_policy(b, b->o->paths[i], err);
+    JSON_EACH (item, b->o->active)
+        if (rc == 0)
+            rc = add_active_policy(b, item, err);
     JSON_EACH_MEMBER (key, value, b->o->params)
         if (rc == 0)
             rc = give_param(b, key, value, err);
@@ -142,6 +166,17 @@ void backtest_add_guards(const struct backtest *b, struct replay *r)
     }
 }
 
+static void note_health(struct backtest_policy *p, const struct worker_result *result)
+{
+    JSON_EACH_MEMBER (name, hook, json_at(result->health, "hooks"))
+        if (p->errors == 0 && text_at(hook, "last_error") != NULL)
+            snprintf(p->last_error, sizeof p->last_error, "%s", text_at(hook, "last_error"));
+    free(TAKE_PTR(p->blocked_why));
+    bool has_plan = json_array_size(json_at(result->body, "steps")) > 0;
+    if (json_path_is_true(result->health, "misplaced") && !has_plan)
+        p->blocked_why = xstrdup(text_of(result->body, "reason"));
+}
+
 int backtest_decide(const struct backtest *b, struct backtest_policy *p, struct replay *r,
                     const char *snapshot, size_t len, struct err *err)
 {
@@ -158,6 +193,7 @@ int backtest_decide(const struct backtest *b, struct backtest_policy *p, struct 
     }
     if (rc < 0)
         return rc;
+    note_health(p, &result);
     replay_set_memory(r, text_of(result.manifest, "digest"), json_at(result.health, "memory"));
     rc = plan_doc_from_json(result.body, &plan, err);
     if (rc < 0 || !replay_begin(r, plan))

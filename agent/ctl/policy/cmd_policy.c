@@ -8,6 +8,7 @@
 #include "agent/ctl/common/rename.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/policy_spelling.h"
+#include "agent/ctl/policy/settling.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/worker/worker.h"
@@ -110,14 +111,38 @@ static void print_manifest(const char *path, const json_t *m, bool with_paramete
     print_parameters(json_object_get(m, "parameters"));
 }
 
-static int check_all(int n, char **paths, const char *roster, bool json)
+struct check_args {
+    const char *roster, *snapshot, *duration;
+    bool uses_cluster;
+    int hours;
+};
+
+/* Returns the exit status. */
+static int check_settling(const struct cli *cli, const struct check_args *a, json_t *manifests)
 {
+    _cleanup_json_ json_t *report = NULL;
+    struct err err = {0};
+    fflush(stdout);
+    if (settling_run(cli, a->snapshot, a->hours, &report, &err) < 0)
+        return cli_failed(&err);
+    JSON_EACH (manifest, manifests)
+        json_object_set(manifest, "settling", report);
+    if (cli->format != CLI_JSON)
+        settling_print(report);
+    return json_path_is_true(report, "settles") ? 0 : 1;
+}
+
+static int check_all(const struct cli *cli, const struct check_args *a)
+{
+    char **paths = cli->operands;
+    int n = cli->n_operands;
+    bool json = cli->format == CLI_JSON;
     _cleanup_json_ json_t *manifests = json_array();
     int status = 0;
     for (int i = 0; i < n; i++) {
         struct err err = {0};
         json_t *m = NULL;
-        int rc = check_file(paths[i], roster, &m, &err);
+        int rc = check_file(paths[i], a->roster, &m, &err);
         const char *same = rc == 0 ? earlier(manifests, paths, m) : NULL;
         if (same != NULL)
             rc = err_set(&err, ERR_EXISTS, "%s: the policy name \"%s\" is already used by %s",
@@ -128,6 +153,8 @@ static int check_all(int n, char **paths, const char *roster, bool json)
             print_manifest(paths[i], m, n == 1);
         json_array_append_new(manifests, m != NULL ? m : json_null());
     }
+    if (status == 0 && (a->snapshot != NULL || a->uses_cluster))
+        status = check_settling(cli, a, manifests);
     struct err err = {0};
     if (json && print_canonical_json(manifests, &err) < 0)
         return cli_failed(&err);
@@ -135,23 +162,41 @@ static int check_all(int n, char **paths, const char *roster, bool json)
 }
 
 static CLI_COMMAND(
-    cmd_check, const char *, roster,
+    cmd_check, struct check_args, a,
     (.name = "policy check", .formats = CLI_JSON, .min = 1, .max = INT_MAX),
-    "usage: skein policy check [-o json] POLICY...\n\n"
+    "usage: skein policy check [OPTION]... POLICY...\n\n"
     "Load each policy in the sandbox, and call each hook once on a small fleet.\n"
     "Report errors in the syntax, declaration, parameters and hook results, and misspelt fields,\n"
     "states and approvers, including those in branches that do not run.\n"
     "Warn about hooks, selectors and history windows that can have no effect.\n"
     "Two policies with the same name are an error.\n"
-    "For a single policy, list the decisions that it affects, and its parameters.\n\n",
-    OPTION("--roster FILE", roster,
+    "For a single policy, list the decisions that it affects, and its parameters.\n\n"
+    "With --cluster or --snapshot, also simulate the policies beside the active ones at a "
+    "constant\n"
+    "load. Exit with status 1 if they do not settle. Nothing in the cluster is changed.\n\n",
+    OPTION("--cluster", a.uses_cluster, "Simulate the running cluster"),
+    OPTION("--snapshot FILE", a.snapshot, "Simulate this snapshot; - is standard input"),
+    OPTION("--duration TIME", a.duration, "Simulate this long, from 8h to 24h (default: 24h)"),
+    OPTION("--roster FILE", a.roster,
            "Check approvers against this roster.json or its directory (default on a\n"
            "host: " POLICY_HOST_ROSTER ")"),
-    HELP_ENTRY("-o json", "Print the declarations as JSON"),
+    HELP_ENTRY("-o json", "Print the declarations and results as JSON"),
     EXAMPLES("  skein policy check policies/thermal_relief.lua\n"
+             "  skein policy check --cluster mine.lua\n"
+             "  skein policy check --snapshot now.json mine.lua balance\n"
              "  skein policy check -o json policies/night_consolidation.lua mine.lua\n"))
 {
-    return check_all(cli->n_operands, cli->operands, roster, cli->format == CLI_JSON);
+    int seconds = SETTLING_HOURS_MAX * 3600;
+    if (cli_quantity(cli, "--duration", a.duration, UNIT_SECONDS, seconds, &seconds) != 0)
+        return 2;
+    a.hours = (seconds + 3599) / 3600;
+    if (a.hours < SETTLING_HOURS_MIN)
+        return cli_usage(cli, "--duration must be at least %dh", SETTLING_HOURS_MIN);
+    if (a.uses_cluster && a.snapshot != NULL)
+        return cli_usage(cli, "give either --cluster or --snapshot");
+    if (a.duration != NULL && !a.uses_cluster && a.snapshot == NULL)
+        return cli_usage(cli, "--duration needs --cluster or --snapshot");
+    return check_all(cli, &a);
 }
 
 RENAMED(policy_why, cmd_why, "why", "policy why")

@@ -86,12 +86,17 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
                       host_state_name(h->state), "vms", h->n_vms, "last_wake_proof",
                       h->last_wake_proof > 0 ? canon_time((uint64_t)h->last_wake_proof) : NULL,
                       "stays_awake", describe_obstacle(h, in_test)));
+    _cleanup_(freep) char *veto = standby_fetch_policy_veto(cli);
+    if (veto != NULL)
+        json_put_string(doc, "policy_veto", veto);
     cli_print_result(cli, doc, "Power saving is %s\n",
                      enabled ? "on." : "off. To switch it on, run: skein power enable");
     if (cli->format == CLI_JSON)
         return 0;
     JSON_EACH_MEMBER (name, mode, policies)
         printf("Policy %s: %s\n", name, json_string_value(mode));
+    if (veto != NULL)
+        printf("At present, %s.\n", veto);
     putchar('\n');
     text_tidy_json(&doc);
     table_print_all(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "hosts"), false);

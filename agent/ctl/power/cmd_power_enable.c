@@ -404,6 +404,9 @@ static int confirm_and_apply(const struct enabling *e, bool dry_run, json_t *res
             &e->steps,
             "The estimate omits hosts that must stay up now, such as %s; see: skein power status\n",
             busy->name);
+    _cleanup_(freep) char *veto = standby_fetch_policy_veto(e->steps.cli);
+    if (veto != NULL)
+        steps_print(&e->steps, "The estimate ignores policies. At present, %s.\n", veto);
     print_estimate(e);
     if (dry_run)
         return 0;

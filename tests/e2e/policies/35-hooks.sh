@@ -39,6 +39,11 @@ function P.trigger(c) return false end
 function P.filter(c, vm, host) return vm.name ~= "old" or host.name == "hv3" end
 return P
 END
+cat >"$SIM_FOLDER/nowhere.lua" <<'END'
+local P = policy { name = "nowhere", api = 2 }
+function P.allow(c, vm, host) return c.why ~= "policy" or vm.name ~= "big2", "no host suits big2" end
+return P
+END
 chmod 644 "$SIM_FOLDER"/*.lua
 
 admin() { skein "$@" $(as admin); }
@@ -60,6 +65,9 @@ check "the policy is activated" admin policy promote "$SIM_FOLDER/site.lua"
 check "its memory lasts, and its output is shown" wait_until 20 prints "round 3" skein policy show site
 check "the cluster's snapshot has the memory" prints "round 3" eval 'skein policy eval "$SIM_FOLDER/site.lua" 2>&1'
 
+check "a check runs beside the active policy" prints "nowhere, site" skein policy check --cluster --duration 8h "$SIM_FOLDER/nowhere.lua"
+check "a policy that refuses every host is activated" admin policy promote "$SIM_FOLDER/nowhere.lua"
+
 check "a placement obeys allow" prints hv2 place on=hv2
 check "a placement obeys prefer" prints hv3 place likes=hv3
 check "a placement without a host is refused" prints "no licence" fails place on=hv9
@@ -78,3 +86,4 @@ check "its VMs restart" wait_until 30 eval 'plan_is "$(plan_of recovery)" SUCCEE
 check "the restart follows the hooks" follows_hooks recovery
 check "the restart follows the filter" prints hv3 eval 'skein plan show "$(plan_of recovery)" -o json | jq ".body.steps[].actions[] | select(.vm == \"old\").to"'
 check "the restart names the override" prints "overrides policy site" skein plan show "$(plan_of recovery)"
+check "a VM on a refused host is a finding" wait_until 90 prints SKEIN_POLICY_BLOCKED eval 'skein status -o json || true'

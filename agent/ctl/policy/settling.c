@@ -1,0 +1,180 @@
+#include "agent/ctl/policy/settling.h"
+
+#include <stdio.h>
+
+#include "agent/ctl/common/saving.h"
+#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/policy/backtest.h"
+#include "agent/ctl/policy/policy_held.h"
+#include "agent/ctl/policy/policy_prompt.h"
+#include "agent/ctl/show/text.h"
+#include "planner/core/model/settings.h"
+#include "planner/trace/unrest.h"
+#include "planner/worker/worker.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+
+#define SAMPLES_PER_HOUR 6 /* several in each cooldown, and at least one in a VM's history */
+
+/* ---- the active policies, as [{"name", "source"}] ---- */
+
+static void add_source(json_t *list, const char *name, const char *source, size_t len)
+{
+    json_array_append_new(list, json_pack("{s:s, s:s%}", "name", name, "source", source, len));
+}
+
+static int add_from_cluster(const struct cli *cli, const char *name, json_t *list, struct err *err)
+{
+    _cleanup_json_ json_t *record = NULL;
+    size_t len;
+    if (cli_http_get_json(cli, &record, err, "/v1/policies/%s", name) < 0)
+        return -(int)err->code;
+    const char *digest = text_or(record, "run.digest", text_of(record, "active.digest"));
+    _cleanup_(freep) char *source = policy_held(record, digest, &len);
+    if (source == NULL)
+        return err_set(err, ERR_NOT_FOUND, "policy %s changed during the request; try again", name);
+    add_source(list, name, source, len);
+    return 0;
+}
+
+static int list_from_cluster(const struct cli *cli, json_t *list, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (cli_call(cli, "/v1/policies", NULL, &doc, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (p, json_at(doc, "policies")) {
+        bool is_on = text_at(p, "active.digest") != NULL && text_at(p, "switched.person") == NULL;
+        if (is_on && add_from_cluster(cli, text_of(p, "name"), list, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+/* A snapshot has the sources of the policies that bind others, and only the names of the rest. */
+static int list_from_snapshot(const json_t *snapshot, json_t *list, struct err *err)
+{
+    json_array_extend(list, json_at(snapshot, "guards"));
+    JSON_EACH (p, json_at(snapshot, "decision_state.active")) {
+        _cleanup_(freep) char *source = NULL;
+        const char *name = text_of(p, "name");
+        size_t len;
+        const char *shipped = shipped_policy(name, &len);
+        if (shipped == NULL || json_find_object_by_string(list, "name", name) != NULL)
+            continue;
+        const json_t *params = json_at(p, "params");
+        if (json_object_size(params) > 0 &&
+            settings_write(shipped, len, params, &source, &len, err) < 0)
+            return err_wrap(err, "policy %s", name);
+        add_source(list, name, source != NULL ? source : shipped, len);
+    }
+    return 0;
+}
+
+/* ---- the report ---- */
+
+static void report_policies(const struct backtest *b, const json_t *snapshot, json_t *report)
+{
+    json_t *names = json_at(report, "policies"), *warnings = json_at(report, "warnings");
+    for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
+        json_array_append_new(names, json_string(p->name));
+        if (p->last_error[0] != '\0')
+            json_array_append_new(warnings,
+                                  json_sprintf("policy %s fails: %s", p->name, p->last_error));
+        if (p->blocked_why != NULL)
+            json_array_append_new(
+                warnings, json_sprintf("policy %s is blocked: %s", p->name, p->blocked_why));
+    }
+    JSON_EACH (p, json_at(snapshot, "decision_state.active"))
+        if (!json_list_contains(names, text_of(p, "name")))
+            json_array_append_new(
+                warnings, json_sprintf("the snapshot lacks the source of the active policy %s; "
+                                       "name its file too, or use --cluster",
+                                       text_of(p, "name")));
+}
+
+static void report_moves(const struct trace *t, const struct replay *r, json_t *list)
+{
+    int n;
+    const struct replay_move *moves = replay_moves(r, &n);
+    for (int i = 0; i < n; i++) {
+        struct replay_host from, to;
+        replay_host(r, moves[i].from, &from);
+        replay_host(r, moves[i].to, &to);
+        json_array_append_new(list, json_pack("{s:i, s:s?, s:s, s:s, s:s}", "minute",
+                                              (int)((moves[i].at - t->at[0]) / 60000), "policy",
+                                              moves[i].policy, "vm", moves[i].vm_name, "from",
+                                              from.name, "to", to.name));
+    }
+}
+
+static int report_lost_saving(const struct backtest *b, struct replay *r, json_t *warnings,
+                              struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    bool consolidates = false;
+    size_t len;
+    for (int i = 0; i < b->n_policies; i++)
+        consolidates |= json_path_equals(b->policies[i].manifest, "goal", "consolidate");
+    if (!consolidates || replay_totals(r)->standby_s > 0)
+        return 0;
+    if (replay_snapshot(r, &text, &len, err) < 0)
+        return -(int)err->code;
+    _cleanup_json_ json_t *snapshot = json_loadb(text, len, 0, NULL);
+    _cleanup_(freep) char *why = standby_explain_policy_veto(snapshot);
+    if (why != NULL)
+        json_array_append_new(warnings, json_string(why));
+    return 0;
+}
+
+int settling_run(const struct cli *cli, const char *snapshot_path, int hours, json_t **ret,
+                 struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_json_ json_t *active = json_array();
+    const struct backtest_options options = {
+        .paths = cli->operands, .n_paths = cli->n_operands, .active = active};
+    _cleanup_(backtest_done) struct backtest b = {.o = &options};
+    _cleanup_(trace_freep) struct trace *t = NULL;
+    _cleanup_(replay_freep) struct replay *r = NULL;
+    size_t len;
+    if (policy_read_snapshot(cli, snapshot_path, &text, &len, err) < 0 ||
+        trace_constant(text, len, hours * SAMPLES_PER_HOUR, 3600000 / SAMPLES_PER_HOUR, &t, err) <
+            0)
+        return -(int)err->code;
+    int rc = snapshot_path != NULL ? list_from_snapshot(t->base, active, err)
+                                   : list_from_cluster(cli, active, err);
+    json_object_del(t->base, "guards"); /* the backtest adds the versions that it runs */
+    if (rc < 0 || backtest_load(&b, err) < 0 || replay_new(t, &r, err) < 0 ||
+        backtest_run(&b, r, t->n_samples, err) < 0)
+        return -(int)err->code;
+
+    json_t *conflicts = unrest_find(r);
+    _cleanup_json_ json_t *report =
+        json_pack("{s:b, s:i, s:o, s:[], s:[], s:[]}", "settles", json_array_size(conflicts) == 0,
+                  "hours", hours, "conflicts", conflicts, "policies", "warnings", "moves");
+    report_policies(&b, t->base, report);
+    report_moves(t, r, json_at(report, "moves"));
+    if (report_lost_saving(&b, r, json_at(report, "warnings"), err) < 0)
+        return -(int)err->code;
+    *ret = TAKE_PTR(report);
+    return 0;
+}
+
+void settling_print(const json_t *report)
+{
+    _cleanup_json_ json_t *clean = text_sanitize_json_copy(report);
+    _cleanup_(freep) char *names = json_join(json_at(clean, "policies"), ", ");
+    size_t n = json_array_size(json_at(clean, "moves"));
+    bool settles = json_path_is_true(clean, "settles");
+    JSON_EACH (warning, json_at(clean, "warnings"))
+        fprintf(stderr, "warning: %s\n", json_string_value(warning));
+    printf("\nSimulated for %d hours at a constant load: %s\n",
+           (int)json_integer_at_path(clean, "hours"), names);
+    printf("The policies %s, and make %zu migration%s.\n", settles ? "settle" : "do not settle", n,
+           n == 1 ? "" : "s");
+    JSON_EACH (conflict, json_at(clean, "conflicts"))
+        printf("  %s\n", json_string_value(conflict));
+    if (!settles)
+        puts("Put a lasting requirement into allow, limits or a placement rule, which all policies "
+             "obey.\nTo list the migrations, add -o json.");
+}
