@@ -9,10 +9,15 @@
 #define RETURNS_MAX 2
 #define BUSY_HOURS_PERCENT 75
 
+/* Keeps the names sorted, so that equal sets read alike. */
 static void add_policy(json_t *names, const struct replay_move *move)
 {
-    if (!json_list_contains(names, or_empty(move->policy)))
-        json_array_append_new(names, json_string(or_empty(move->policy)));
+    const char *policy = or_empty(move->policy);
+    size_t at = 0;
+    JSON_EACH (name, names)
+        at += strcmp(json_string_value(name), policy) < 0;
+    if (!json_list_contains(names, policy))
+        json_array_insert_new(names, at, json_string(policy));
 }
 
 /* Counts the VM's moves to any host that it has left before, which also finds longer cycles. */

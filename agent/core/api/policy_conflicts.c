@@ -127,14 +127,28 @@ static int by_dispute_and_time(const void *a, const void *b)
     return (x->second->at > y->second->at) - (x->second->at < y->second->at);
 }
 
-/* One repair can return many VMs. In a conflict, the work is done again, and undone again. */
-static bool is_conflict(const struct reversal *list, size_t n)
+/* Returns true if one policy has twice taken a VM off the same host, or put it into standby. */
+static bool repeats(const struct change *a, const struct change *b)
 {
-    if (list->second->move->type == PLAN_MIGRATE && n < RETURNS_REPORTED)
+    if (a->move->type != b->move->type || !text_is(a->plan->body->policy, b->plan->body->policy))
         return false;
-    for (size_t i = 1; i < n; i++)
-        if (list[i].first->at > list->second->at)
+    if (plan_move_is_power(a->move))
+        return text_is(a->move->to, b->move->to);
+    return text_is(a->move->from, b->move->from);
+}
+
+/* One repair can return many VMs. In a conflict, the work is done again between two reversals,
+ * often with other VMs, because the returned ones are in their cooldown. */
+static bool is_conflict(const struct reversal *oldest, const struct reversal *newest,
+                        const struct change *changes, size_t n_changes)
+{
+    if (oldest->second->move->type == PLAN_MIGRATE && newest - oldest + 1 < RETURNS_REPORTED)
+        return false;
+    for (size_t i = 0; i < n_changes; i++) {
+        bool is_between = changes[i].at > oldest->second->at && changes[i].at < newest->second->at;
+        if (is_between && repeats(oldest->first, &changes[i]))
             return true;
+    }
     return false;
 }
 
@@ -168,7 +182,7 @@ void api_add_policy_conflict_findings(const struct api_context *c, json_t *healt
             end++;
         const struct reversal *oldest = &list[begin], *newest = &list[end - 1];
         bool is_recent = sat_sub(moment_world(&c->step->now), newest->second->at) < REPORTED_MS;
-        if (is_recent && is_conflict(oldest, end - begin))
+        if (is_recent && is_conflict(oldest, newest, changes, n_changes))
             json_object_set_new(messages, choose_policy_to_stop(oldest),
                                 describe(oldest->first, oldest->second));
     }
