@@ -258,6 +258,18 @@ enum refusal_by {
     X(PORT_BUSY, OF_MOVE, PASSES, BY_ALL,                                                          \
       "the VM listens on a fixed port that is in use on the destination",                          \
       "give the VM another port, or let libvirt choose one")                                       \
+    X(TAP_BUSY, OF_MOVE, PASSES, BY_ALL,                                                           \
+      "the fixed name of the VM's tap device is in use on the destination",                        \
+      "give the device another name, or let libvirt choose one")                                   \
+    X(CANNOT_RECEIVE, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                     \
+      "the destination reports that it cannot receive migrations",                                 \
+      "run skein doctor on the destination")                                                       \
+    X(MAY_NOT_RECEIVE, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                    \
+      "migrations to the destination have failed, or its libvirt is set to reject them",           \
+      "run skein doctor on the destination")                                                       \
+    X(HOOKS_DIFFER, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                       \
+      "a libvirt hook of the source is missing or different on the destination",                   \
+      "install the same hooks on both hosts, and reload libvirt")                                  \
     X(MEDIUM, OF_MOVE, FINAL, BY_ALL,                                                              \
       "a medium in one of the VM's drives is missing on the destination", "eject the medium")      \
     X(FILE, OF_MOVE, FINAL, BY_ALL, "a file that the VM uses is missing on the destination",       \

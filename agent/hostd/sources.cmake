@@ -31,6 +31,7 @@ take_sources(skein_hostd_shared skein_planner_core
     planner/core/model/inventory.c
     planner/core/model/migration.c
     planner/core/model/network.c
+    planner/core/model/cpu_list.c
     planner/core/model/defects.c
     planner/core/model/rekey.c
     planner/core/model/site_map.c
@@ -131,6 +132,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/load/host_load.c
     agent/io/host/network/links.c
     agent/io/host/network/listener.c
+    agent/io/host/network/ovs.c
     agent/io/host/network/reach.c
     agent/io/host/network/shaper.c
     agent/io/host/network/uplink.c
@@ -190,6 +192,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/definition/xml_metadata.c
     agent/io/definition/xml_needs.c
     agent/io/definition/xml_paths.c
+    agent/io/definition/xml_pins.c
     agent/io/definition/xml_placement.c
     agent/io/definition/xml_privileges.c
     agent/io/definition/xml_rbd.c
@@ -201,6 +204,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/host/offers.c
     agent/io/libvirt/host/pacemaker.c
     agent/io/libvirt/host/pool_list.c
+    agent/io/libvirt/host/reception.c
     agent/io/libvirt/libvirt.c
     agent/io/libvirt/migration/admit.c
     agent/io/libvirt/migration/baseline.c
@@ -210,7 +214,6 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/migration/handover.c
     agent/io/libvirt/migration/move.c
     agent/io/libvirt/migration/paused.c
-    agent/io/libvirt/migration/pins.c
     agent/io/libvirt/migration/site_link.c
     agent/io/libvirt/migration/site_move.c
     agent/io/libvirt/migration/transfer.c

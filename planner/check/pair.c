@@ -7,6 +7,7 @@
 #include "planner/check/connectivity.h"
 #include "planner/check/site_pairs.h"
 #include "planner/check/world.h"
+#include "proto/base/names.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/json_read.h"
@@ -164,6 +165,16 @@ static bool has_volume_in(const json_t *vm, const char *pool)
     return false;
 }
 
+/* Finds the same export under another name of its server. */
+static const json_t *find_by_address(const json_t *host, const json_t *own)
+{
+    const char *address = text_or(own, "mount_by_address", text(own, "mount"));
+    JSON_EACH (storage, json_object_get(host, "storage"))
+        if (text_is(text_or(storage, "mount_by_address", text(storage, "mount")), address))
+            return storage;
+    return NULL;
+}
+
 /* What a host has of another's storage: by the file system that is mounted, else by its name. A
  * volume is always opened in the pool of that name. */
 static const json_t *find_same(const json_t *vm, const json_t *host, const json_t *from,
@@ -175,6 +186,8 @@ static const json_t *find_same(const json_t *vm, const json_t *host, const json_
         return same;
     const json_t *mounted =
         json_find_object_by_string(json_object_get(host, "storage"), "mount", mount);
+    if (mounted == NULL && texts_equal(text(host, "site"), text(from, "site")))
+        mounted = find_by_address(host, find_storage(from, name));
     if (same != NULL && there == NULL && (mounted == NULL || has_volume_in(vm, name)))
         return same;
     return mounted;
@@ -330,6 +343,25 @@ static bool digest_agrees(const json_t *offers, const char *need)
     return true;
 }
 
+static bool hook_creates(const json_t *host, const char *network)
+{
+    JSON_EACH (pattern, json_object_get(host, "on_demand_networks"))
+        if (host_pattern_matches(or_empty(json_string_value(pattern)), network))
+            return !json_list_contains(json_object_get(host, "networks"), network);
+    return false;
+}
+
+static bool has_networks(const json_t *host, const json_t *vm)
+{
+    JSON_EACH (network, json_object_get(vm, "networks")) {
+        const char *name = or_empty(json_string_value(network));
+        if (!json_list_contains(json_object_get(host, "networks"), name) &&
+            !hook_creates(host, name))
+            return false;
+    }
+    return true;
+}
+
 static bool need_met(const struct w_vm *vm, const json_t *host, const char *need)
 {
     const json_t *offers = json_object_get(host, "offers");
@@ -347,6 +379,11 @@ static bool need_met(const struct w_vm *vm, const json_t *host, const char *need
                digest_agrees(offers, need);
     if (starts_with(need, "value"))
         return digest_agrees(offers, need);
+    if (colon != NULL && (starts_with(need, "mtu") || starts_with(need, "port"))) {
+        _cleanup_(freep) char *network = xasprintf("%.*s", (int)strcspn(colon + 1, " "), colon + 1);
+        if (hook_creates(host, network))
+            return true;
+    }
     return is_offered(offers, need);
 }
 
@@ -497,7 +534,7 @@ static const char *lasting_problem(const struct world *w, const struct w_vm *vm,
     if (!alike && !cpu_runs(o, there, from, vm->home >= 0 ? w->hosts[vm->home].json : from))
         return "the host's CPU cannot run the VM's CPU model";
     bool stopped = is_stopped(vm);
-    if (!stopped && !has_all(json_object_get(there, "networks"), json_object_get(o, "networks")))
+    if (!stopped && !has_networks(there, o))
         return "the destination lacks a network that the VM needs";
     const char *machine = text(o, "machine");
     if (machine != NULL && !json_list_contains(json_object_get(there, "machines"), machine))

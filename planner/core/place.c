@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "planner/core/constraints/drawbacks.h"
 #include "planner/core/constraints/survive.h"
 #include "planner/core/model/thermal_model.h"
 #include "planner/core/place_priv.h"
@@ -125,6 +126,7 @@ static struct candidate assess(struct placing *x, int vm, int host)
         .objections = place_terms_object(x, vm, host, NULL),
         .cost = place_cost(x, vm, host),
         .repeated = job->previous_host[job->kind == PLACE_MIGRATE ? 0 : vm - job->first] == host};
+    c.objections += drawbacks_rank(x->m, vm, host, true);
     c.harm = harm_of(&x->m->hosts[host], c.fitness);
     if (c.fitness > FITNESS_TIGHT) /* points must not pile VMs onto one of the overloaded hosts */
         c.preference = 0;

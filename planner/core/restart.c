@@ -160,7 +160,7 @@ static int64_t cost_with_scores(const struct restart *r, int first, int n)
         if (host >= 0 && has_scores)
             cost += s->in->pair_cost(s->in->pair_ctx, vm, host);
         else if (host >= 0)
-            cost += lower_thermal_cost(r->x->l, vm, host) +
+            cost += lower_thermal_cost(r->x->l, vm, host) + lower_drawback_cost(r->x->l, vm, host) +
                     destinations_condition_cost(r->x->p->fitness_costs, host);
     }
     return cost;

@@ -9,6 +9,7 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/api/network_health.h"
 #include "agent/core/api/policy_conflicts.h"
+#include "agent/core/api/reception_health.h"
 #include "agent/core/api/status_definitions.h"
 #include "agent/core/api/thermal_health.h"
 #include "agent/core/findings/duplicate_vm.h"
@@ -415,9 +416,9 @@ static void check_failures(const struct api_context *c, json_t *health)
     size_t n = setbacks(c->state, c->step->now.wall, &items);
     for (size_t i = 0; i < n; i++) {
         add_health(health, CHECK_BACKING_OFF, items[i].vm,
-                   "VM %s: %u move%s failed; no policy moves it until %s", items[i].vm,
-                   items[i].failures, items[i].failures == 1 ? "" : "s in a row",
-                   TIME_TEXT(items[i].until));
+                   "VM %s: %u move%s failed; no policy moves it until %s (last destination: %s)",
+                   items[i].vm, items[i].failures, items[i].failures == 1 ? "" : "s in a row",
+                   TIME_TEXT(items[i].until), items[i].to);
     }
     free(items);
 }
@@ -511,6 +512,7 @@ void api_check_all_vms(const struct api_context *c, json_t *status, json_t *heal
     check_copies(c, health);
     api_add_definition_findings(c, health);
     api_check_networks(c, health);
+    api_check_reception(c, health);
     put_managed(c, status);
 }
 

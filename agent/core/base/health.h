@@ -82,6 +82,12 @@
       "check the file server, and the network path to it from @")                                  \
     X(UPLINK_DOWN, "warning", "the uplink of a guest network is down",                             \
       "on @, check the device (ip link), its cable and its switch port")                           \
+    X(CANNOT_RECEIVE, "warning", "a host cannot receive migrations", "run skein doctor @")         \
+    X(HOOK_MISSING, "info", "some hosts lack a libvirt hook that others have",                     \
+      "install /etc/libvirt/hooks/@ on all hosts; a script that does nothing is enough if a host " \
+      "does not need it")                                                                          \
+    X(CPUS_SHARED, "info", "two VMs are pinned to the same dedicated CPU",                         \
+      "migrate VM @, or pin it to other CPUs (virsh vcpupin)")                                     \
     X(GUEST_SILENT, "error", "a guest has not answered since its migration",                       \
       "check the VLANs and the switch port of the new host, or migrate @ back")                    \
     X(LOCAL_NETWORK, "info", "policies do not move the VMs of a network that ends at its host",    \

@@ -125,6 +125,12 @@ static bool checks_differ(const Skein__HostCapability *a, const Skein__HostCapab
            !codec_equal(&a->checks->base, &b->checks->base);
 }
 
+static bool reception_differs(const Skein__HostCapability *a, const Skein__HostCapability *b)
+{
+    return a != NULL && b != NULL && a->reception != NULL && b->reception != NULL &&
+           !codec_equal(&a->reception->base, &b->reception->base);
+}
+
 static bool bmc_statuses_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
 {
     if (a->n_bmc_statuses != b->n_bmc_statuses)
@@ -149,6 +155,7 @@ static bool detail_differs(const Skein__HostDetail *a, const Skein__HostDetail *
         managed_differs(a->capability, b->capability) ||
         checks_differ(a->capability, b->capability) ||
         power_facts_differ(a->capability, b->capability) ||
+        reception_differs(a->capability, b->capability) ||
         connectivity_differs(a->capability, b->capability) ||
         disk_facts_differ(a->capability, b->capability))
         return true;

@@ -5,6 +5,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/sites.h"
+#include "planner/core/model/network.h"
 #include "proto/base/sorted.h"
 #include "proto/canon.h"
 #include "proto/plan_classes.h"
@@ -146,12 +147,13 @@ static void scan_settings(struct placement_model *pm, const struct settings *set
     pm->settings_at = settings_changed_at(settings);
 }
 
-/* Sites change rarely, and a change may affect any host. */
+/* Sites and on-demand networks change rarely, and a change may affect any host. */
 static void scan_sites(struct placement_model *pm, const struct placement_source *from)
 {
     const struct settings *settings = state_settings(from->state);
-    json_t *sites = json_pack("[o, o, o]", sites_read(settings), sites_links(settings),
-                              sites_drains(from->state, from->step->now.wall));
+    json_t *sites = json_pack("[o, o, o, s?]", sites_read(settings), sites_links(settings),
+                              sites_drains(from->state, from->step->now.wall),
+                              settings_get(settings, NETWORK_ON_DEMAND_KEY));
     bool differs = !json_equal(sites, pm->sites);
     for (size_t i = 0; differs && i < pm->n_hosts; i++)
         pm->hosts[i].changed = true;

@@ -263,6 +263,16 @@ static void add_terms(struct fleet_model *fleet, const struct view *view, const 
                           storage_get_local_disk_rule(state_settings(state), NULL)));
 }
 
+static void add_failed_arrivals(struct fleet_model *fleet, const struct state *state, msec wall)
+{
+    _cleanup_json_ json_t *counts = backoff_count_failed_arrivals(state, wall);
+    JSON_EACH_MEMBER (name, count, counts) {
+        struct model_host *host = fleet_find_host(fleet, name);
+        if (host != NULL)
+            host->failed_arrivals = json_integer_value(count);
+    }
+}
+
 struct fleet_model *fleet_build(const struct view *view, const struct state *state,
                                 const struct step *s, uint64_t seed)
 {
@@ -273,6 +283,8 @@ struct fleet_model *fleet_build(const struct view *view, const struct state *sta
     add_terms(fleet, view, state, s);
     learn_put(state, &s->now, fleet);
     connectivity_put_silent_guests(fleet, view, s->now.wall);
+    if (state != NULL)
+        add_failed_arrivals(fleet, state, s->now.wall);
     external_put(fleet, s->conf->external, s->now.mono);
     fleet_add_files(fleet, view);
     if (json_object_get(fleet->terms, "site_links") != NULL)

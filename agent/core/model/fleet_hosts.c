@@ -8,6 +8,7 @@
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/hosts.h"
 #include "agent/core/state/state.h"
+#include "planner/core/model/network.h"
 #include "proto/canon.h"
 
 /* ---- states ---- */
@@ -187,7 +188,11 @@ static void set_sites(struct fleet_model *fleet, const struct settings *settings
 void fleet_apply_host_settings(struct fleet_model *fleet, const struct settings *settings,
                                const struct state *state, msec wall)
 {
+    struct model_strings on_demand =
+        fleet_split_names(fleet, settings_get(settings, NETWORK_ON_DEMAND_KEY));
     FOR_EACH_FLEET_HOST (h, fleet) {
+        if (h->hooks.n > 0)
+            h->on_demand_networks = on_demand;
         fleet_set_signed_tags(fleet, &h->tags, settings, TAG_HOST, h->name);
         _cleanup_(freep) char *domain = tags_copy_failure_domain(settings, h->name);
         if (domain != NULL)

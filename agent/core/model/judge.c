@@ -15,6 +15,7 @@ static void add_hosts(struct fleet_model *fleet, const struct judge_pair *pair)
     struct model_host *to = fleet_put_host(fleet, pair->to_name), *from = &fleet->hosts[0];
     from->state = to->state = HOST_UP;
     fleet_set_capability(fleet, to, pair->to);
+    to->on_demand_networks = fleet_split_names(fleet, pair->on_demand);
     if (pair->from != NULL) {
         fleet_set_capability(fleet, from, pair->from);
     } else {

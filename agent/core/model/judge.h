@@ -20,6 +20,7 @@ struct judge_pair {
     bool offline;               /* only its definition goes */
     inventory_set accepted;     /* refusals that these accepted losses lift are not reported */
     const struct site_map *map; /* may be NULL */
+    const char *on_demand;      /* the setting network.on_demand, or NULL */
 };
 
 /* One thing that the other host lacks; all text is borrowed for the call. */

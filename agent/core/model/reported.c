@@ -5,7 +5,10 @@
 #include "planner/core/model/model_fields.h"
 #include "planner/core/model/network.h"
 #include "planner/core/model/rekey.h"
+#include "proto/base/names.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* ---- tags ---- */
 
@@ -107,6 +110,7 @@ static void set_storage(struct fleet_model *fleet, struct model_host *h,
         pool->free_mib = METRIC_GET(p, free_mib);
         pool->total_mib = METRIC_GET(p, total_mib);
         pool->mount = reported_text(p->mount);
+        pool->mount_by_address = reported_text(p->mount_by_address);
     }
     if (h->n_storage > 0 || is_observed(c))
         h->storage = pools;
@@ -136,6 +140,18 @@ static void set_connectivity(struct fleet_model *fleet, struct model_host *h,
         network->port = reported_text(report->port);
         network->gateways = reported_texts(report->gateways, report->n_gateways);
     }
+}
+
+struct model_strings fleet_split_names(struct fleet_model *fleet, const char *setting)
+{
+    struct model_strings list = {0};
+    _cleanup_json_ json_t *names = names_split(setting, NAMES_WORDS);
+    JSON_EACH (name, names) {
+        list.items = fleet_grow(fleet, list.items, list.n, sizeof *list.items);
+        list.items[list.n++] = fleet_copy_text(fleet, json_string_value(name));
+    }
+    list.known = list.n > 0;
+    return list;
 }
 
 void fleet_set_capability(struct fleet_model *fleet, struct model_host *h,
@@ -174,6 +190,12 @@ void fleet_set_capability(struct fleet_model *fleet, struct model_host *h,
     h->host_uuid = reported_text(c->hypervisor_uuid);
     h->lock_manager = reported_text(c->lock_manager);
     h->saved_images = reported_texts(c->saved_images, c->n_saved_images);
+    if (c->reception != NULL) {
+        h->cannot_receive = reported_text(c->reception->obstacle);
+        h->may_not_receive = reported_text(c->reception->doubt);
+        h->hooks = reported_texts(c->reception->hooks, c->reception->n_hooks);
+        h->hooks.known = true;
+    }
 }
 
 /* ---- VMs ---- */
@@ -208,6 +230,7 @@ void fleet_set_needs(struct fleet_model *fleet, struct model_vm *vm, const Skein
     vm->implicit_ht = tri_if(detail->implicit_ht);
     vm->hugepages_kib = METRIC_GET(detail, hugepages_kib);
     vm->memory_growth_mib = METRIC_GET(detail, memory_growth_mib);
+    vm->dedicated_cpus = reported_text(detail->dedicated_cpus);
     vm->qemu = reported_text(detail->qemu);
     set_devices(fleet, vm, detail);
     vm->max_downtime_ms = METRIC_GET(detail, max_downtime_ms);

@@ -61,4 +61,7 @@ struct model_network *fleet_add_network(struct fleet_model *fleet, struct model_
 /* Sets what a VM requires of a host, apart from CPUs and memory. */
 void fleet_set_needs(struct fleet_model *fleet, struct model_vm *vm, const Skein__VmDetail *detail);
 
+/* Splits the value of a setting, which may be NULL, into names that the fleet owns. */
+struct model_strings fleet_split_names(struct fleet_model *fleet, const char *setting);
+
 #endif

@@ -5,6 +5,7 @@
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
+#include "proto/json_write.h"
 
 #define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
@@ -43,7 +44,6 @@ static size_t collect(const struct state *st, msec wall, struct ending **ret)
                 continue; /* the failure of a host says nothing about the VM */
             ARRAY_APPEND(*ret, n, cap, (struct ending){p->items[k].move, r});
         }
-    ARRAY_SORT(*ret, n, by_vm_and_time);
     return n;
 }
 
@@ -63,6 +63,7 @@ static void note(const struct state *st, struct backoff *s, const struct ending 
     }
     s->failures++;
     s->vm = e->move->vm;
+    s->to = e->move->to;
     s->failed_at = (msec)e->report->ended_at_ms;
     s->until = sat_add(s->failed_at, state_timer(st, rest_time(s->failures)));
 }
@@ -71,6 +72,7 @@ size_t setbacks(const struct state *st, msec wall, struct backoff **ret)
 {
     struct ending *endings;
     size_t n = collect(st, wall, &endings), kept = 0;
+    ARRAY_SORT(endings, n, by_vm_and_time);
     *ret = xcalloc(n, sizeof **ret);
     for (size_t i = 0, end; i < n; i = end) {
         struct backoff s = {.uuid = endings[i].move->uuid};
@@ -86,18 +88,40 @@ size_t setbacks(const struct state *st, msec wall, struct backoff **ret)
     return kept;
 }
 
-/* ---- the breaker ---- */
-
-static bool had_begun(const Skein__ActionReport *r)
-{
-    return r->has_started_at_ms && r->started_at_ms != 0;
-}
+/* ---- destinations ---- */
 
 static int by_end(const void *a, const void *b)
 {
     const struct ending *x = a, *y = b;
     return (x->report->ended_at_ms > y->report->ended_at_ms) -
            (x->report->ended_at_ms < y->report->ended_at_ms);
+}
+
+json_t *backoff_count_failed_arrivals(const struct state *st, msec wall)
+{
+    /* A failure must still count when the longest back-off of its VM has ended. */
+    msec since = sat_sub(wall, state_timer(st, 2 * (msec)BACKOFF_LONGEST_MS));
+    _cleanup_(freep) struct ending *endings = NULL;
+    size_t n = collect(st, wall, &endings);
+    json_t *counts = json_object();
+    ARRAY_SORT(endings, n, by_end);
+    for (size_t i = 0; i < n; i++) {
+        const struct ending *e = &endings[i];
+        if (e->move->type != PLAN_MIGRATE || (msec)e->report->ended_at_ms < since)
+            continue;
+        if (e->report->state == SUCCEEDED)
+            json_object_del(counts, e->move->to);
+        else if (!text_is(e->report->cause, CAUSE_NO_LONGER_VALID)) /* it was never tried */
+            json_count_up(counts, e->move->to);
+    }
+    return counts;
+}
+
+/* ---- the breaker ---- */
+
+static bool had_begun(const Skein__ActionReport *r)
+{
+    return r->has_started_at_ms && r->started_at_ms != 0;
 }
 
 static bool uses_host(const struct plan_move *m, const char *host)

@@ -23,12 +23,17 @@
 /* A VM that is in back-off. Strings are borrowed from the state's plans. */
 struct backoff {
     const char *uuid, *vm;
+    const char *to;    /* the destination of the last failure */
     unsigned failures; /* in a row */
     msec failed_at, until;
 };
 
 /* Sorted by UUID; the caller frees the array. */
 size_t setbacks(const struct state *st, msec wall, struct backoff **ret);
+
+/* Returns a new object that maps hosts to the number of recent migrations to them that have failed
+ * since the last successful one. */
+json_t *backoff_count_failed_arrivals(const struct state *st, msec wall);
 
 struct breaker {
     bool open;

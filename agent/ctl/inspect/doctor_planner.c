@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent/ctl/common/preview.h"
+#include "planner/core/constraints/drawbacks.h"
 #include "planner/core/constraints/problem.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -39,6 +40,11 @@ static void add_lacks(const struct model *m, const struct planner_move *move, js
     for (enum fit_code c; (c = fit_next(m, move->vm, from, move->to, copies, &at, &why)) != FIT_OK;)
         if (strncmp(fit_code_name(c), "UNKNOWN_", 8) != 0 && !is_refused(told, fit_code_name(c)))
             append(findings, fit_code_name(c), why.message, why.relax, false);
+}
+
+static void add_drawback(void *findings, enum fit_code code, const char *text)
+{
+    append(findings, fit_code_name(code), text, refusal_get(code)->remedy, true);
 }
 
 /* The snapshot without the rests of VMs whose moves failed: a person's request does not wait for
@@ -121,6 +127,7 @@ int doctor_add_planners(const struct cli *cli, const json_t *snapshot, const cha
     if ((rc = add_refusals(cli, doc, &m->vms[move.vm], to, findings, err)) < 0)
         return rc;
     add_lacks(m, &move, findings);
+    drawbacks_list(m, move.vm, move.to, add_drawback, findings);
     if (rest != NULL && json_find_object_by_string(findings, "code", "BACK_OFF") == NULL)
         append(findings, "BACK_OFF", rest,
                "run skein report to see why the migrations failed; policies skip the VM until the "

@@ -361,6 +361,7 @@ static const struct {
     {ENERGY_PRICE_KEY, "", summary_validate_setting},
     {ENERGY_STANDBY_KEY, ENERGY_STANDBY_DEFAULT, summary_validate_setting},
     {NETWORK_MOVABLE_KEY, "", network_validate_movable_setting},
+    {NETWORK_ON_DEMAND_KEY, "", network_validate_on_demand_setting},
     {HA_CRASH_RESTARTS_KEY, HA_CRASH_RESTARTS_DEFAULT, ha_validate_failure_setting},
     {HA_ON_PANIC_KEY, HA_ON_PANIC_DEFAULT, ha_validate_failure_setting},
 };

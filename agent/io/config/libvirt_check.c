@@ -267,6 +267,15 @@ char *libvirt_server_certificate(const struct libvirt_host *host)
                : xasprintf("%s/libvirt/servercert.pem", host->pki);
 }
 
+void libvirt_check_access(const struct libvirt_host *host, struct hv_findings *f)
+{
+    struct check c = {.host = host, .daemons = libvirt_daemons(host->kind), .f = f};
+    read_conf(&c, c.daemons->tls_conf, c.daemons->restart, &c.serves);
+    check_list(&c);
+    check_service(&c);
+    virconf_done(&c.serves);
+}
+
 void libvirt_check(const struct libvirt_host *host, struct hv_findings *f)
 {
     struct check c = {.host = host, .daemons = libvirt_daemons(host->kind), .f = f};

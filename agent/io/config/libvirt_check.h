@@ -18,5 +18,7 @@ struct libvirt_host {
 char *libvirt_server_certificate(const struct libvirt_host *host);
 
 void libvirt_check(const struct libvirt_host *host, struct hv_findings *f);
+/* Checks only which clients libvirt admits. */
+void libvirt_check_access(const struct libvirt_host *host, struct hv_findings *f);
 
 #endif

@@ -89,6 +89,8 @@ static void tell_line(const char *line, bool active, const Skein__HostCapability
     static const char *const of_host[] = {"emulator", "address", "vendor", "accelerator", "device"};
     static const char *const amounts[] = {"processors", "nodes"};
     const char *value = strchr(line, ':') + 1;
+    if (vm->manager != NULL && starts_with(line, "vacant/tap"))
+        return; /* a manager chooses unique names */
     for (size_t i = 0; i < ARRAY_SIZE(of_host); i++)
         if (need_has_kind(line, of_host[i]) && !lists(home, of_host[i], value))
             return;

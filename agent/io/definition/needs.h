@@ -64,6 +64,9 @@ void needs_drop_files_of(struct vm_needs *n, const char *target);
 bool needs_may_be_chosen(const struct vm_needs *n);
 void needs_drop_chosen(struct vm_needs *n, const struct vm_needs *travels);
 
+/* Returns false for a name that libvirt generates again on each host, such as vnet0. */
+bool needs_is_fixed_tap_name(const char *name);
+
 /* Cuts name to how hosts list their own: "HV1.example.org" is "hv1". */
 char *needs_host_name(char *name);
 

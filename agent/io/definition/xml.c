@@ -327,6 +327,7 @@ static int read_domain(struct domain_xml *d, node_t root, struct err *err)
     vm->machine = xml_clean_attr(type, "machine");
     vm->arch = xml_clean_attr(type, "arch");
     read_cpu(d, root);
+    vm->dedicated_cpus = xml_read_dedicated_cpus(root, vm->vcpus);
     vm->hugepages_kib = xml_hugepages_kib(root);
     vm->has_hugepages_kib = vm->hugepages_kib > 0;
     vm->has_small_pages = vm->small_pages = vm->hugepages_kib == 0 && has_shared_memory(root);

@@ -288,6 +288,21 @@ static void read_nic(struct vm_needs *n, node_t nic)
                (struct need_nic){name, xml_attr_number(xml_child(nic, "mtu"), "size")});
 }
 
+bool needs_is_fixed_tap_name(const char *name)
+{
+    return !starts_with(name, "vnet") && !starts_with(name, "macvtap") &&
+           !starts_with(name, "macvlan");
+}
+
+static void read_tap(struct vm_needs *n, node_t nic)
+{
+    _cleanup_(freep) char *name = xml_clean_attr(xml_child(nic, "target"), "dev");
+    bool libvirt_creates_it = !xml_attr_is(nic, "type", "vhostuser") &&
+                              !xml_attr_is(xml_child(nic, "target"), "managed", "no");
+    if (name != NULL && libvirt_creates_it && needs_is_fixed_tap_name(name))
+        add_line(n, "vacant/tap", "", name);
+}
+
 char *needs_host_name(char *name)
 {
     name[strcspn(name, ".")] = '\0';
@@ -451,6 +466,7 @@ int needs_xml_parse(const char *text, struct vm_needs *ret, struct err *err)
         read_disk(&n, disk);
     foreach (nic, devices, "interface") {
         read_nic(&n, nic);
+        read_tap(&n, nic);
         read_socket(&n, nic);
         read_device(&n, "interface", nic);
     }

@@ -52,6 +52,8 @@ bool xml_kib(node_t n, uint64_t *ret);
 /* The size of the huge pages that a <domain>'s memory is in, 2048 where none is named; 0: in none.
  */
 uint32_t xml_hugepages_kib(node_t domain);
+/* Returns a new list as in planner/core/model/cpu_list.h, or NULL if the VM has no such CPUs. */
+char *xml_read_dedicated_cpus(node_t domain, uint32_t vcpus);
 
 /* A copy, or NULL when there is no text or it may not stand in a message. */
 char *xml_clean(const char *text);

@@ -164,13 +164,27 @@ static bool is_below(const char *path, const char *target)
     return strncmp(path, target, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
+static void read_server_address(const char *options, struct probe_mount *m)
+{
+    static const char key[] = ",addr=";
+    m->address[0] = '\0';
+    if (strncmp(m->type, "nfs", 3) != 0)
+        return;
+    const char *option = memmem(options, strcspn(options, " \n"), key, strlen(key));
+    if (option == NULL)
+        return;
+    const char *value = option + strlen(key);
+    snprintf(m->address, sizeof m->address, "%.*s", (int)strcspn(value, ", \n"), value);
+}
+
 bool probe_mount_next(const char **at, struct probe_mount *ret)
 {
     if (**at == '\0')
         return false;
     const char *s = mount_field(*at, ret->source, sizeof ret->source);
     s = mount_field(s, ret->target, sizeof ret->target);
-    mount_field(s, ret->type, sizeof ret->type);
+    s = mount_field(s, ret->type, sizeof ret->type);
+    read_server_address(s, ret);
     ret->shared = type_is_shared(ret->type);
     *at = skip_line(*at);
     return true;
@@ -256,6 +270,22 @@ void probe_mount_identity(const struct probe_mount *m, char *ret, size_t size)
     int len = snprintf(ret, size, "%s %.*s on %s", kind, (int)n, name, m->target);
     if (len < 0 || (size_t)len >= size)
         ret[0] = '\0';
+}
+
+bool probe_mount_identity_by_address(const struct probe_mount *m, char *ret, size_t size)
+{
+    const char *export = strstr(m->source, ":/");
+    /* A loopback address stands for another server on each host. */
+    bool is_loopback = strncmp(m->address, "127.", 4) == 0 || strcmp(m->address, "::1") == 0;
+    if (m->address[0] == '\0' || is_loopback || export == NULL)
+        return false;
+    struct probe_mount numeric = *m;
+    int len = snprintf(numeric.source, sizeof numeric.source,
+                       strchr(m->address, ':') != NULL ? "[%s]%s" : "%s%s", m->address, export);
+    if ((size_t)len >= sizeof numeric.source || strcmp(numeric.source, m->source) == 0)
+        return false;
+    probe_mount_identity(&numeric, ret, size);
+    return ret[0] != '\0';
 }
 
 static bool starts_with(const char *file, const char *start)

@@ -34,7 +34,8 @@ struct probe_mount {
     char source[512]; /* "filer:/export/vms" */
     char type[64];
     char target[256];
-    bool shared; /* of a kind that other hosts mount too */
+    char address[64]; /* of an NFS server, as the kernel uses it; otherwise "" */
+    bool shared;      /* of a kind that other hosts mount too */
 };
 
 /* The table's next line; *mounts advances. False: there is none. */
@@ -51,6 +52,8 @@ bool probe_is_shared(const char *mounts, const char *path); /* where it leads */
 /* Which shared file system stands where, the same on all hosts that have it there: "nfs
  * filer:/export/vms on /srv/vms". "" where it is too long. */
 void probe_mount_identity(const struct probe_mount *m, char *ret, size_t size);
+/* The same with the server's address instead of its name. Returns false if that adds nothing. */
+bool probe_mount_identity_by_address(const struct probe_mount *m, char *ret, size_t size);
 
 /* The paths of a device of several ("mpath-" of the device mapper's): all, and those that work, as
  * sysfs (mostly "/sys") says. False: path is no such device. */

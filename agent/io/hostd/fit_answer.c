@@ -1,8 +1,8 @@
 #include "agent/io/hostd/fit_answer.h"
 
-#include "agent/core/model/judge.h"
 #include "agent/io/hostd/job_codec.h"
 #include "agent/io/hypervisor/hypervisor.h"
+#include "agent/io/hypervisor/job_judge.h"
 #include "proto/codec.h"
 
 static void add_refusal(void *refusals, const char *code, const char *message, const char *remedy)
@@ -25,7 +25,7 @@ static bool send_answer(int fd, const Skein__Hostd__FitQuestion *question)
                                     .map = &map};
     Skein__Hostd__FitAnswer *answer = codec_new_message(&skein__hostd__fit_answer__descriptor);
     if (binding_read(hostd_site_map_binding, &question->map->base, &map, &err) < 0 ||
-        judge_pair(&pair, add_refusal, &refusals, &err) < 0)
+        job_judge_pair(&pair, add_refusal, &refusals, &err) < 0)
         answer->error = hostd_encode_error(&err);
     answer->refusals = hostd_encode_findings(&refusals);
     bool is_sent = hostd_send(fd, &answer->base, -1);

@@ -2,6 +2,7 @@
  * them. */
 
 #include "agent/io/hypervisor/hypervisor.h"
+#include "agent/io/hypervisor/job_judge.h"
 #include "agent/io/hypervisor/none.h"
 #include "agent/io/hypervisor/pods/local.h"
 #include "agent/io/hypervisor/sim.h"
@@ -66,7 +67,7 @@ static int call_outside(struct hypervisor *hv, const struct hv_job *job, struct 
 }
 
 const struct hypervisor_program hypervisor_in_agent = {
-    .find_ops = find_ops, .judge = judge_pair, .call_outside = call_outside};
+    .find_ops = find_ops, .judge = job_judge_pair, .call_outside = call_outside};
 
 int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)
 {

@@ -156,10 +156,6 @@ void libvirt_peer_end(struct libvirt_peer *peer);
 int libvirt_compare(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
                     const struct hv_move *move, struct hv_findings *f, struct err *err);
 
-/* Advice where two VMs would have a processor for themselves. */
-void libvirt_compare_pins(virDomainPtr dom, const char *to, virConnectPtr there,
-                          struct hv_findings *f);
-
 /* A domain's state and reason in our words. incoming decides between the two ends of a migration.
  */
 Skein__VmState libvirt_vm_state(int state, int reason, bool incoming);

@@ -6,6 +6,7 @@
 
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/destinations.h"
+#include "planner/core/constraints/drawbacks.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "proto/base/util.h"
@@ -34,6 +35,8 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
     enum fit_code c;
     if (r >= l->first_limit)
         return lower_refuse_limit(l->m, &l->p->limits[r - l->first_limit], vm, host, room, ret);
+    if (r == l->arrival_resource)
+        r = LOWER_RESIDENT;
     switch (r >= l->first_pool ? LOWER_DISK : r) {
     case LOWER_MEMORY:
         if (need > whole)
@@ -168,6 +171,8 @@ static enum fit_code explain_core(struct lower *l, const struct state *s, int vm
                           vm_label(&l->m->vms[vm]), l->m->hosts[host].name,
                           (l->p->now - l->m->vms[vm].last_move) / 60000,
                           l->p->no_return_ms / 60000);
+    if (lower_drawback_forbids(l, vm, host))
+        return drawbacks_check_optional_move(l->m, vm, host, ret);
     c = explain_load(l, vm, host, ret);
     if (c != FIT_OK)
         return c;

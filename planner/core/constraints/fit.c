@@ -12,6 +12,7 @@
 #include "planner/core/model/handover_time.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/model/model_extend.h"
+#include "planner/core/model/network.h"
 #include "proto/base/format.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -345,10 +346,14 @@ static enum fit_code check_networks(const struct model_vm *vm, const struct mode
     }
     while (*item < vm->networks.n) {
         const char *net = vm->networks.items[(*item)++];
-        if (model_list_has(&h->networks, net))
+        if (model_list_has(&h->networks, net) || network_is_on_demand(h, net))
             continue;
         enum fit_code c = fit_refuse(ret, FIT_NETWORK, "%s lacks network %s, which %s needs",
                                      h->name, net, vm_label(vm));
+        if (h->hooks.n > 0)
+            return fit_relax(ret, c, "network", QUANTITY_UNKNOWN, net,
+                             "attach %s to %s or, if a hook creates it, add it to the setting %s",
+                             net, h->name, NETWORK_ON_DEMAND_KEY);
         return fit_relax(ret, c, "network", QUANTITY_UNKNOWN, net, "attach %s to %s", net, h->name);
     }
     return FIT_OK;
@@ -670,10 +675,22 @@ enum fit_code fit_from(const struct model *m, int v, int source, int host, bool 
     return fit_within(m, v, source, host, copy_storage, REACH_FAILOVER_SITE, ret);
 }
 
+/* A start needs no listener, and a manager has its own connections. */
+static enum fit_code check_reception(const struct model_vm *vm, const struct model_host *from,
+                                     const struct model_host *h, struct fit_refusal *ret)
+{
+    if (h->cannot_receive == NULL || vm->carried || fit_network_source_is_absent(from))
+        return FIT_OK;
+    return fit_refuse(ret, FIT_CANNOT_RECEIVE, "no VM can migrate to %s: %s", h->name,
+                      h->cannot_receive);
+}
+
 enum fit_code fit_compatible(const struct model *m, int vm, int host, bool copy_storage,
                              struct fit_refusal *ret)
 {
     const struct model_vm *v = &m->vms[vm];
     enum fit_code c = fit_within(m, vm, v->host, host, copy_storage, v->reach, ret);
+    if (c == FIT_OK)
+        c = check_reception(v, &m->hosts[v->host], &m->hosts[host], ret);
     return c == FIT_OK ? fit_defects_check(m, v, v->host, host, ret) : c;
 }

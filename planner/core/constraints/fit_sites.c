@@ -1,6 +1,7 @@
 #include "planner/core/constraints/fit_sites.h"
 
 #include "planner/core/constraints/needs.h"
+#include "planner/core/model/network.h"
 #include "proto/base/texts.h"
 
 static const char *find_string(const struct model_strings *list, const char *text)
@@ -88,7 +89,8 @@ static enum fit_code check_networks(const struct fit_crossing *x, const struct s
         if (!x->to->networks.known)
             return fit_refuse(ret, FIT_UNKNOWN_NETWORKS, "the networks of %s are not known",
                               x->to->name);
-        if (find_string(&x->to->networks, is_mapped ? mapped : name) != NULL)
+        const char *there = is_mapped ? mapped : name;
+        if (find_string(&x->to->networks, there) != NULL || network_is_on_demand(x->to, there))
             continue;
         if (is_mapped)
             fit_refuse(ret, FIT_NETWORK, "%s lacks network %s, to which network %s of %s is mapped",

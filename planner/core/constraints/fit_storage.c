@@ -16,6 +16,17 @@ const char *fit_mount(const struct model_host *h, const char *storage)
     return s != NULL ? s->mount : NULL;
 }
 
+static const char *get_address(const struct model_storage *s)
+{
+    return s->mount_by_address != NULL ? s->mount_by_address : s->mount;
+}
+
+const char *fit_storage_get_address(const struct model_host *h, const char *storage)
+{
+    const struct model_storage *s = find_storage(h, storage);
+    return s != NULL ? get_address(s) : NULL;
+}
+
 bool fit_storage_is_local(const struct model_host *h, const char *name)
 {
     const struct model_storage *s = find_storage(h, name);
@@ -109,6 +120,13 @@ static bool refers_to_pool_by_name(const struct model_vm *vm, const char *name)
     return false;
 }
 
+/* One name can have several addresses, and one address several names. Sites can reuse addresses. */
+static bool is_same_mount(const struct model_storage *a, const struct model_storage *b,
+                          bool in_same_site)
+{
+    return a->mount == b->mount || (in_same_site && get_address(a) == get_address(b));
+}
+
 /* Returns the storage of h that corresponds to the storage `name` of `from`, or NULL. A file is
  * identified by its mount, because virt-install names pools after their directories, and unrelated
  * pools therefore share names. Only for a volume does libvirt look up the pool by its name. */
@@ -116,10 +134,15 @@ static const struct model_storage *find_same(const struct model_vm *vm, const st
                                              const struct model_host *from, const char *name)
 {
     const struct model_storage *namesake = find_storage(h, name);
-    const char *mount = fit_mount(from, name);
-    if (mount == NULL || (namesake != NULL && namesake->mount == mount))
+    const struct model_storage *own = find_storage(from, name), *mounted = NULL;
+    bool in_same_site = h->site == from->site;
+    if (own == NULL || own->mount == NULL)
         return namesake;
-    const struct model_storage *mounted = FIND_BY_VALUE(h->storage, h->n_storage, mount, mount);
+    if (namesake != NULL && is_same_mount(own, namesake, in_same_site))
+        return namesake;
+    for (int i = 0; i < h->n_storage && mounted == NULL; i++)
+        if (is_same_mount(own, &h->storage[i], in_same_site))
+            mounted = &h->storage[i];
     if (namesake == NULL)
         return mounted;
     if (mounted != NULL && !refers_to_pool_by_name(vm, name))

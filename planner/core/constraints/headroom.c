@@ -99,12 +99,17 @@ static int64_t spread(struct counting *c, int64_t n, bool *ret_kept)
         c->ask->n_plus == 0 || survive_n_plus_k_holds_for_all_vms(l, s, (int)c->ask->n_plus);
     for (int h = 0; h < m->n_hosts; h++) {
         int r = -1;
-        c->answer->full[h] = !c->suits[h] ? "the host cannot run VMs of this kind"
-                             : n == 0 || state_has_room(s, m->n_vms - 1, h, &r) ? ""
-                             : r == LOWER_MEMORY || r == LOWER_RESIDENT         ? "memory"
-                             : r == LOWER_VCPUS                                 ? "vcpus"
-                             : r == LOWER_DISK || r >= l->first_pool            ? "disk"
-                                                                                : "huge pages";
+        const char **full = &c->answer->full[h];
+        if (!c->suits[h])
+            *full = "the host cannot run VMs of this kind";
+        else if (n == 0 || state_has_room(s, m->n_vms - 1, h, &r))
+            *full = "";
+        else if (r == LOWER_MEMORY || r == LOWER_RESIDENT || r == l->arrival_resource)
+            *full = "memory";
+        else if (r == LOWER_VCPUS)
+            *full = "vcpus";
+        else
+            *full = r == LOWER_DISK || r >= l->first_pool ? "disk" : "huge pages";
     }
     return placed;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/destinations.h"
+#include "planner/core/constraints/drawbacks.h"
 #include "planner/core/constraints/lower_classes.h"
 #include "planner/core/constraints/lower_pools.h"
 #include "planner/core/constraints/physical_memory.h"
@@ -93,6 +94,35 @@ static bool is_lost(const struct planner_problem *p, int vm)
            ARRAY_CONTAINS(p->sources, p->n_sources, p->model->vms[vm].host);
 }
 
+/* LOWER_RESIDENT counts what VMs occupy now, but they take more on arrival (arrival_memory.h).
+ * This resource sums that over a plan. A VM that grows frees less than its demand when it leaves,
+ * so departures then make no room. */
+static void add_arrival_resource(struct lower *l)
+{
+    struct instance *in = &l->in;
+    int64_t most_growth_mib = -1;
+    for (int v = 0; v < in->n_vms; v++)
+        if (l->runs[v])
+            most_growth_mib = MAX(most_growth_mib, l->m->vms[v].memory_growth_mib);
+    if (most_growth_mib < 0 || in->n_resources + l->p->n_limits == INSTANCE_RESOURCES_MAX)
+        return;
+    l->arrival_resource = in->n_resources++;
+    in->resource[l->arrival_resource].transient = most_growth_mib > 0;
+}
+
+/* Only the VMs that earlier rounds of the plan have moved to the host have grown. */
+static int64_t get_arrival_capacity(const struct lower *l, int host)
+{
+    const struct model_host *h = &l->m->hosts[host];
+    int64_t capacity = inst_capacity(&l->in, host)[LOWER_RESIDENT];
+    for (int i = 0; i < h->n_vms; i++) {
+        const int64_t *demand = inst_demand(&l->in, h->vms[i]);
+        if (l->m->vms[h->vms[i]].home == host)
+            capacity += demand[l->arrival_resource] - demand[LOWER_RESIDENT];
+    }
+    return capacity;
+}
+
 /* Extends the demand array to all resources, and sets the demands for huge pages and pools. */
 static void widen_demands(struct lower *l)
 {
@@ -105,6 +135,8 @@ static void widen_demands(struct lower *l)
         int64_t *d = &in->demand[(size_t)v * n];
         memcpy(d, &narrow[(size_t)v * LOWER_PAGES], LOWER_PAGES * sizeof *d);
         lower_set_vm_storage_pool_demand(l, vm, d);
+        if (l->runs[v] && l->arrival_resource >= 0)
+            d[l->arrival_resource] = physical_memory_get_vm_arrival_mib(vm);
         if (!l->runs[v] || d[LOWER_MEMORY] != 0 || fit_hugepages(vm) <= 0)
             continue;
         int pages = page_resource(l, vm->hugepages_kib);
@@ -129,6 +161,7 @@ static void survey_vms(struct lower *l)
     l->disk_kinds = arena_array(&l->arena, n, sizeof *l->disk_kinds);
     l->numa_vms = arena_array(&l->arena, n, sizeof *l->numa_vms);
     l->resident_at_home = arena_array(&l->arena, (size_t)m->n_hosts + 1, sizeof(int64_t));
+    l->has_drawbacks = drawbacks_are_possible(m);
     lower_classes_begin(l, &classes);
     for (int v = 0; v < m->n_vms; v++) {
         const struct model_vm *vm = &m->vms[v];
@@ -145,12 +178,16 @@ static void survey_vms(struct lower *l)
                 physical_memory_get_vm_resident_mib(vm);
             l->resident_at_home[vm->home] += physical_memory_get_vm_resident_mib(vm);
         }
+        l->has_drawbacks |= vm->dedicated_cpus != NULL;
         add_disk_kind(l, v);
         lower_classes_add(l, &classes, v);
         if (vm->numa_nodes > 0)
             l->numa_vms[l->n_numa_vms++] = v;
     }
     lower_classes_end(l, &classes);
+    l->arrival_resource = -1;
+    if (overcommits && l->p->mode != PLANNER_RESTART)
+        add_arrival_resource(l);
     lower_add_storage_pool_resources(l);
     l->first_limit = in->n_resources;
     in->n_resources += l->p->n_limits;
@@ -204,6 +241,8 @@ static void set_capacity(struct lower *l, int host)
     c[LOWER_DISK] = sat_add(free_disk(l, h), there[LOWER_DISK]);
     for (int r = LOWER_PAGES; r < l->first_pool; r++)
         c[r] = free_pages(h, l->page_kib[r]) + there[r];
+    if (l->arrival_resource >= 0)
+        c[l->arrival_resource] = get_arrival_capacity(l, host);
     for (int r = l->first_pool; r < l->first_limit; r++)
         c[r] = sat_add(lower_get_storage_pool_free_mib(l, h, r), there[r]);
 }
@@ -451,6 +490,8 @@ static bool allowed(void *ctx, int vm, int host)
         lower_kept_wish(l, vm, host) != MODEL_NONE || lower_is_return(l, vm, host))
         return false;
     if (l->p->trades_calm_vms != NULL && destinations_source_refuses(l, vm, host))
+        return false;
+    if (l->has_drawbacks && lower_drawback_forbids(l, vm, host))
         return false;
     const struct planner_verdict *v = verdicts_ask(l->verdicts, vm, host);
     return v == NULL || !v->reject;

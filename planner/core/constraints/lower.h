@@ -37,12 +37,14 @@ struct lower {
     struct arena arena; /* owns the instance's arrays */
 
     struct planner_weights weights;
-    int deepest; /* components of the longest failure domain */
+    int deepest;        /* components of the longest failure domain */
+    bool has_drawbacks; /* false: drawbacks_rank() is 0 for all pairs */
 
     int64_t page_kib[INSTANCE_RESOURCES_MAX]; /* [resource] size, 0 where it is no page pool */
     /* [resource] Only the entries from first_pool up to first_limit are set. */
     struct lower_pool pools[INSTANCE_RESOURCES_MAX];
     int first_pool;
+    int arrival_resource;      /* see add_arrival_resource(); -1: none */
     int first_limit;           /* the resource of p->limits[0] */
     int64_t *promised;         /* [host * R + r] of the capacity, to moves under way: taken off */
     int64_t *resident_at_home; /* [host] MiB that the host's VMs occupy in the snapshot */
@@ -151,6 +153,9 @@ int64_t lower_wishes(const struct lower *l, int vm, int host);
 /* What should rules of placement cost more (or less) where the VM is on host, not at home. */
 int64_t lower_wish_cost(const struct lower *l, int vm, int host);
 int64_t lower_thermal_cost(const struct lower *l, int vm, int host);
+int64_t lower_drawback_cost(const struct lower *l, int vm, int host);
+/* Returns true if the move only optimises, and the host has a drawback for the VM. */
+bool lower_drawback_forbids(const struct lower *l, int vm, int host);
 
 /* ---- lower_objective.c: the parts of a policy's objective that are data ---- */
 

@@ -53,7 +53,6 @@ static void add_connectivity(struct class_key *key, const struct model_vm *vm,
     if (vm->networks.n == 0)
         return;
     add_number(key, vm->accepts_network_loss);
-    add_number(key, fit_network_source_is_absent(from));
     for (int i = 0; i < vm->networks.n; i++) {
         const struct model_network *network = network_find(from, vm->networks.items[i]);
         if (network == NULL)
@@ -88,6 +87,7 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     add_strings(b, &from->fixed_defects);
     add_strings(b, &vm->storage);
     add_strings(b, &vm->networks);
+    add_number(b, fit_network_source_is_absent(from));
     add_connectivity(b, vm, from);
     for (int i = 0; i < vm->n_needs; i++)
         add_pointer(b, vm->needs[i].offer);
@@ -118,8 +118,10 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
         add_pointer(b, from->name); /* the target of a copy depends on the source's pools */
     for (int i = 0; has_local_disk && i < vm->storage.n; i++)
         add_number(b, fit_storage_is_local(from, vm->storage.items[i]));
-    for (int i = 0; i < vm->storage.n; i++)
+    for (int i = 0; i < vm->storage.n; i++) {
         add_pointer(b, fit_mount(from, vm->storage.items[i]));
+        add_pointer(b, fit_storage_get_address(from, vm->storage.items[i]));
+    }
     for (int i = l->place_rule_first[v]; i < l->place_rule_first[v + 1]; i++)
         add_number(b, l->place_rule[i]);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/destinations.h"
+#include "planner/core/constraints/drawbacks.h"
 #include "planner/core/model/thermal_model.h"
 #include "proto/base/util.h"
 
@@ -280,6 +281,24 @@ static void find_deepest(struct lower *l)
             l->deepest = MAX(l->deepest, depth(l->m->hosts[h].failure_domain));
 }
 
+/* More than the whole range of a policy's score. */
+#define DRAWBACK_RANK_COST 110000
+
+int64_t lower_drawback_cost(const struct lower *l, int vm, int host)
+{
+    if (!l->has_drawbacks)
+        return 0;
+    enum planner_mode mode = l->p->mode;
+    bool must_leave = mode == PLANNER_DRAIN || mode == PLANNER_RELIEVE || mode == PLANNER_RESTART;
+    return (int64_t)DRAWBACK_RANK_COST * drawbacks_rank(l->m, vm, host, must_leave);
+}
+
+bool lower_drawback_forbids(const struct lower *l, int vm, int host)
+{
+    bool optimises = l->p->mode == PLANNER_BALANCE || l->p->mode == PLANNER_CONSOLIDATE;
+    return optimises && lower_drawback_cost(l, vm, host) > 0;
+}
+
 int64_t lower_wishes(const struct lower *l, int vm, int host)
 {
     int64_t n = 0;
@@ -322,6 +341,7 @@ static int64_t pair_cost(void *ctx, int vm, int host)
     int64_t cost = w->distance != 0 ? w->distance * levels_apart(l, home, host) : 0;
     cost += lower_wish_cost(l, vm, host) + lower_thermal_cost(l, vm, host);
     cost += destinations_condition_cost(l->p->fitness_costs, host);
+    cost += lower_drawback_cost(l, vm, host);
     if (l->p->judge != NULL && l->p->judge_only_filters)
         return l->p->judge_adds_no_cost ? cost : cost + w->score * 100;
     const struct planner_verdict *v = w->score != 0 ? verdicts_ask(l->verdicts, vm, host) : NULL;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/physical_memory.h"
+#include "planner/core/model/network.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 
@@ -121,6 +122,17 @@ static enum fit_code compare_file(const struct model_need *need, const struct mo
     return FIT_OK;
 }
 
+/* The host cannot report the properties of a network that its hook has not created yet. */
+static bool is_met_on_demand(const struct model_need *need, const struct model_host *h)
+{
+    static const char *const of_network[] = {"network", "mtu", "port", "portgroup", NULL};
+    if (h->on_demand_networks.n == 0 || !texts_contain(of_network, need->kind))
+        return false;
+    const char *value = need->offer + strcspn(need->offer, ":") + 1;
+    _cleanup_(freep) char *name = xasprintf("%.*s", (int)strcspn(value, " "), value);
+    return network_is_on_demand(h, name);
+}
+
 /* Is it there, or does the host not say anything of the kind? */
 static bool is_met(const struct model_need *need, const struct model_host *h)
 {
@@ -143,7 +155,7 @@ static bool is_met(const struct model_need *need, const struct model_host *h)
     }
     if (is_same_file(need))
         return compare_file(need, h) == FIT_OK;
-    if (strcmp(need->kind, "vacant") == 0)
+    if (starts_with(need->kind, "vacant"))
         return !lists(h, "busy:", need->offer + kind);
     if (strcmp(need->kind, "present") == 0)
         return !lists(h, "absent:", need->offer + kind);
@@ -240,7 +252,7 @@ enum fit_code needs_check(const struct model_vm *vm, const struct model_host *h,
         const struct model_need *need = &vm->needs[(*item)++];
         if (physical_check_node_pages(vm, h, need, ret) != FIT_OK)
             return FIT_HUGEPAGES;
-        if (!is_met(need, h))
+        if (!is_met(need, h) && !is_met_on_demand(need, h))
             return refuse(vm, h, need, ret);
     }
     return FIT_OK;

@@ -35,6 +35,8 @@
       "--live")                                                                                    \
     X("vacant", PORT_BUSY, "{vm} listens on port {value} ({of}), which is in use on {host}",       \
       "set another port or autoport='yes' (virsh edit {vm}), and restart the VM")                  \
+    X("vacant/tap", TAP_BUSY, "the name of tap device {value} of {vm} is in use on {host}",        \
+      "change or remove the interface's <target> (virsh edit {vm}), and restart the VM")           \
     X("device", NEED, "{host} lacks device {value}, which {vm} uses ({of})",                       \
       "create a device of that name on {host}, or detach the device from the VM (virsh "           \
       "detach-device {vm})")                                                                       \

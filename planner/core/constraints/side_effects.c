@@ -1,6 +1,8 @@
 #include "planner/core/constraints/side_effects.h"
 
+#include "planner/core/constraints/drawbacks.h"
 #include "planner/core/constraints/fit_network.h"
+#include "planner/core/model/cpu_list.h"
 #include "planner/core/model/network.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -91,6 +93,40 @@ void side_effects_add_cautions(json_t *doc, const struct model_vm *vm,
     }
 }
 
+struct caution_target {
+    json_t *doc;
+    const struct model_vm *vm;
+};
+
+static void add_drawback(void *arg, enum fit_code code _unused_, const char *text)
+{
+    const struct caution_target *target = arg;
+    add_caution(target->doc, target->vm, text);
+}
+
+/* Adds the drawbacks of a migration's destination, including those that the plan itself causes. */
+static void add_drawbacks(json_t *doc, const struct model *m, const struct planner_result *r,
+                          const struct planner_action *a)
+{
+    const struct model_vm *vm = &m->vms[a->vm];
+    drawbacks_list(m, a->vm, a->to, add_drawback, &(struct caution_target){doc, vm});
+    if (vm->dedicated_cpus == NULL || vm->carried)
+        return;
+    for (const struct planner_action *earlier = r->actions; earlier < a; earlier++) {
+        if (earlier->type != PLAN_MIGRATE || earlier->to != a->to || earlier->from == a->from)
+            continue;
+        const struct model_vm *other = &m->vms[earlier->vm];
+        long cpu = cpu_list_find_common(other->dedicated_cpus, vm->dedicated_cpus);
+        if (cpu < 0)
+            continue;
+        _cleanup_(freep) char *text =
+            xasprintf("VM %s also moves to %s, and both are pinned to CPU %ld", vm_label(other),
+                      m->hosts[a->to].name, cpu);
+        add_caution(doc, vm, text);
+        return;
+    }
+}
+
 void side_effects_put_cautions(json_t *doc, const struct model *m, const struct planner_result *r)
 {
     for (int i = 0; i < r->n_actions; i++) {
@@ -101,6 +137,8 @@ void side_effects_put_cautions(json_t *doc, const struct model *m, const struct 
         }
         if (a->type == PLAN_MIGRATE && a->from == m->vms[a->vm].host)
             side_effects_add_cautions(doc, &m->vms[a->vm], &m->hosts[a->from]);
+        if (a->type == PLAN_MIGRATE)
+            add_drawbacks(doc, m, r, a);
     }
 }
 

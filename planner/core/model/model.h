@@ -114,7 +114,8 @@ struct model_numa {
 
 struct model_storage {
     const char *name;
-    const char *mount; /* which shared file system, and where; or NULL */
+    const char *mount;            /* which shared file system, and where; or NULL */
+    const char *mount_by_address; /* the same with the server's address for its name; or NULL */
     enum tri shared;
     int64_t free_mib, total_mib;
     int64_t planned_mib; /* the space that applied_new() has subtracted from free_mib */
@@ -196,6 +197,12 @@ struct model_host {
     const char *host_uuid, *lock_manager; /* as libvirt has them; NULL: unknown */
     struct model_strings saved_images;    /* names of VMs that have a managed save image here */
 
+    const char *cannot_receive;              /* why every migration to it fails, or NULL */
+    const char *may_not_receive;             /* why migrations to it probably fail, or NULL */
+    int64_t failed_arrivals;                 /* recent migrations to it that failed in a row */
+    struct model_strings hooks;              /* libvirt's hook scripts: "NAME DIGEST" */
+    struct model_strings on_demand_networks; /* patterns of the networks that its hooks create */
+
     int *vms; /* indices of the VMs on it (stopped ones too), in the model's order */
     int n_vms;
 };
@@ -264,6 +271,7 @@ struct model_vm {
     int64_t hugepages_kib;            /* 0 or unknown: none */
     int64_t numa_nodes;               /* nodes it is bound to, 0 or unknown: none */
     int64_t memory_growth_mib;        /* see arrival_memory.h */
+    const char *dedicated_cpus;       /* see cpu_list.h; NULL: none */
     const char *qemu;                 /* the version of its process; NULL: that of its host */
     struct model_device *devices;
     int n_devices;

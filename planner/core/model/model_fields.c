@@ -127,6 +127,7 @@ static const struct field storage_fields[] = {
     {"free_mib", FIELD_FLOOR, offsetof(struct model_storage, free_mib), NULL},
     {"total_mib", FIELD_FLOOR, offsetof(struct model_storage, total_mib), NULL},
     {"mount", FIELD_STRING, offsetof(struct model_storage, mount), NULL},
+    {"mount_by_address", FIELD_STRING, offsetof(struct model_storage, mount_by_address), NULL},
     {0},
 };
 
@@ -259,6 +260,11 @@ static const struct field host_fields[] = {
     {"host_uuid", FIELD_STRING, HOST(host_uuid), NULL},
     {"lock_manager", FIELD_STRING, HOST(lock_manager), NULL},
     {"saved_images", FIELD_STRINGS, HOST(saved_images), NULL},
+    {"cannot_receive", FIELD_STRING, HOST(cannot_receive), NULL},
+    {"may_not_receive", FIELD_STRING, HOST(may_not_receive), NULL},
+    {"failed_arrivals", FIELD_CEIL, HOST(failed_arrivals), NULL},
+    {"hooks", FIELD_STRINGS, HOST(hooks), NULL},
+    {"on_demand_networks", FIELD_STRINGS, HOST(on_demand_networks), NULL},
     HOST_METRICS(HOST_TOP){0},
 };
 
@@ -493,6 +499,7 @@ static const struct field vm_fields[] = {
     {"paused_handover", FIELD_BOOL, VM(paused_handover), NULL},
     {"small_pages", FIELD_BOOL, VM(small_pages), NULL},
     {"memory_growth_mib", FIELD_CEIL, VM(memory_growth_mib), NULL},
+    {"dedicated_cpus", FIELD_STRING, VM(dedicated_cpus), NULL},
     {"qemu", FIELD_STRING, VM(qemu), NULL},
     {"postcopy_allowed", FIELD_BOOL, VM(postcopy_allowed), NULL},
     {"last_move", FIELD_TIME, VM(last_move), NULL},

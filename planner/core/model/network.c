@@ -1,5 +1,6 @@
 #include "planner/core/model/network.h"
 
+#include "proto/base/names.h"
 #include "proto/base/texts.h"
 
 const char *const network_uplink_names[] = {"none", "down", "unknown", "up", NULL};
@@ -77,4 +78,22 @@ int network_validate_movable_setting(const char *key, const char *text, struct e
         return err_set(err, ERR_INVALID,
                        "%s: must be all, none, or network names separated by commas", key);
     return 0;
+}
+
+bool network_is_on_demand(const struct model_host *host, const char *name)
+{
+    for (int i = 0; i < host->on_demand_networks.n; i++)
+        if (host_pattern_matches(host->on_demand_networks.items[i], name))
+            return !texts_contain_n(host->networks.items, host->networks.n, name);
+    return false;
+}
+
+int network_validate_on_demand_setting(const char *key, const char *text, struct err *err)
+{
+    static const char *const switches[] = {"",   "yes", "no",  "true", "false",
+                                           "on", "off", "all", NULL};
+    if (texts_contain(switches, text) || strpbrk(text, "/\"") != NULL)
+        return err_set(err, ERR_INVALID,
+                       "%s: must be network names or patterns, such as br774,tenant*", key);
+    return host_patterns_check(text, err) < 0 ? err_wrap(err, "%s", key) : 0;
 }

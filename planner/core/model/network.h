@@ -7,12 +7,14 @@
 /* The cluster setting that lists the host-local networks whose VMs policies may move. */
 #define NETWORK_MOVABLE_KEY "network.movable"
 #define NETWORK_MOVABLE_ALL "all"
+/* The cluster setting that lists the networks which a libvirt hook creates for an arriving VM. */
+#define NETWORK_ON_DEMAND_KEY "network.on_demand"
 
 /* The values are ordered so that a bridge or bond has the highest state of any of its ports. */
 enum network_uplink {
     UPLINK_NONE,    /* only guests are attached */
     UPLINK_DOWN,    /* no port that leaves the host has a carrier */
-    UPLINK_UNKNOWN, /* for example with Open vSwitch; never causes a refusal */
+    UPLINK_UNKNOWN, /* for example with a VPN; never causes a refusal */
     UPLINK_UP
 };
 
@@ -50,11 +52,15 @@ const struct model_network *network_find_local(const struct model_host *host, co
 /* Returns true if network.movable includes the network. */
 bool network_is_movable(const struct model *m, const char *name);
 
+/* Returns true if the host lacks the network now, but its hooks create it. */
+bool network_is_on_demand(const struct model_host *host, const char *name);
+
 /* Returns "NAT", "routed", "isolated" or "bridged". */
 const char *network_describe_kind(enum network_forward forward);
 /* Returns a clause that says what a migration changes for the guest. */
 const char *network_describe_change(enum network_forward forward);
 
 int network_validate_movable_setting(const char *key, const char *text, struct err *err);
+int network_validate_on_demand_setting(const char *key, const char *text, struct err *err);
 
 #endif

@@ -18,8 +18,10 @@
 #include "agent/io/daemon/node_conf.h"
 #include "agent/io/http/json.h"
 #include "agent/io/http/later.h"
+#include "agent/io/hypervisor/job_judge.h"
 #include "agent/io/integrations/exporter.h"
 #include "agent/io/integrations/notifier.h"
+#include "planner/core/model/network.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/canon.h"
@@ -85,6 +87,7 @@ static bool compute(struct agent *a)
     effective_free(s->effective);
     s->effective = effective_new(a->config, values, &s->invalid);
     node_conf_shared(a->node_conf, effective_config(s->effective));
+    job_judge_set_on_demand(settings_get(s->held, NETWORK_ON_DEMAND_KEY));
     free(s->shown);
     a->node_conf->shown_settings = s->shown = json_dumps(shown(s), JSON_COMPACT);
     json_array_clear(effective_shown(s->effective));

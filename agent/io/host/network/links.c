@@ -13,6 +13,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "agent/io/host/network/ovs.h"
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
 #include "proto/interfaces.h"
@@ -187,6 +188,8 @@ static uint32_t device_mbps(struct link *l, struct link *all, size_t n, int dept
     bool is_stacked =
         l->parent != 0 || strcmp(l->kind, "bridge") == 0 || strcmp(l->kind, "bond") == 0;
     uint32_t mbps = is_stacked ? 0 : reported_mbps(l);
+    if (l->is_switched)
+        mbps = l->uplink.mbps;
     for (struct link *below = all; is_stacked && depth < DEPTH_MAX && below < all + n; below++) {
         bool is_guest = strcmp(below->kind, "tun") == 0 || strcmp(below->kind, "veth") == 0;
         if (below->index == l->parent || (below->master == l->index && !is_guest))
@@ -202,6 +205,7 @@ uint32_t links_mbps(const char *address)
     size_t n;
     _cleanup_json_ json_t *interfaces = interfaces_by_address();
     _cleanup_(freep) struct link *links = links_read(&n);
+    ovs_read_uplinks(links, n);
     for (size_t i = 0; i < n; i++)
         if (strcmp(json_string_by_key(interfaces, address), links[i].name) == 0 &&
             dump(RTM_GETQDISC, 0, &links, &n))

@@ -8,6 +8,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "planner/core/model/network.h"
+
+/* The best uplink of an Open vSwitch bridge (ovs.h). */
+struct switch_uplink {
+    enum network_uplink state;
+    char port[IF_NAMESIZE]; /* UPLINK_DOWN: the device that is down */
+    uint32_t mbps;          /* 0: unknown */
+};
+
 struct link {
     char name[IF_NAMESIZE];
     char kind[16]; /* "bridge", "openvswitch", "vlan", "tun"; "": a card */
@@ -22,6 +31,8 @@ struct link {
     bool is_guest;          /* the host's end of an interface of a VM or container */
     bool has_default_class; /* its root qdisc is htb, and also shapes unclassified traffic */
     uint32_t shaped_mbps;   /* the rate of its root qdisc; 0: no limit, or not read */
+    bool is_switched;       /* it is an internal port of Open vSwitch, and `uplink` is set */
+    struct switch_uplink uplink;
 };
 
 #define LINKS_MAX 4096

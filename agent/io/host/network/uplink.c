@@ -13,7 +13,7 @@ static enum network_uplink state_of_leaf(const struct link *link)
 {
     if (link->is_guest || has_kind(link, "dummy"))
         return UPLINK_NONE;
-    if (link_is_bridge(link)) /* Open vSwitch does not show the kernel its topology */
+    if (link_is_bridge(link)) /* Open vSwitch's database has not been read */
         return UPLINK_UNKNOWN;
     if (has_kind(link, "tun")) /* a VPN, or a guest that libvirt does not manage */
         return link->has_carrier ? UPLINK_UNKNOWN : UPLINK_NONE;
@@ -26,6 +26,8 @@ static struct uplink follow(const struct link *link, const struct link *all, siz
 {
     struct uplink best = {.state = UPLINK_NONE};
     bool is_bridge = has_kind(link, "bridge");
+    if (link->is_switched)
+        return (struct uplink){link->uplink.state, null_if_empty(link->uplink.port)};
     if (depth > DEPTH_MAX)
         return (struct uplink){.state = UPLINK_UNKNOWN};
     if (is_bridge || has_kind(link, "bond") || has_kind(link, "team") || link->parent != 0) {

@@ -7,6 +7,7 @@
 
 #include "agent/io/definition/networks.h"
 #include "agent/io/host/network/links.h"
+#include "agent/io/host/network/ovs.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/qemu_build.h"
 #include "agent/io/host/storage/mounts.h"
@@ -218,19 +219,11 @@ char *host_follow(const struct host_pools *pools, const char *path)
     return probe_follow(pools->mounts, path);
 }
 
-/* ret: which shared file system it is on, and where; "": on none. */
-static bool pool_is_shared(const struct host_pools *pools, const struct pool_xml *p, char *ret,
-                           size_t size)
+static bool find_shared_mount(const struct host_pools *pools, const struct pool_xml *p,
+                              struct probe_mount *ret)
 {
-    static const char *const types[] = {"netfs", "rbd", "gluster", "iscsi", "iscsi-direct", NULL};
-    struct probe_mount m;
-    ret[0] = '\0';
     _cleanup_(freep) char *real = host_follow(pools, p->path);
-    if (p->path[0] == '/' && probe_mount_of(pools->mounts, real, &m) && m.shared) {
-        probe_mount_identity(&m, ret, size);
-        return true;
-    }
-    return texts_contain(types, p->type);
+    return p->path[0] == '/' && probe_mount_of(pools->mounts, real, ret) && ret->shared;
 }
 
 /* Free space: of local directories from the file system itself (libvirt's number is as old as the
@@ -252,34 +245,46 @@ static void pool_space(const struct listed_pool *pool, const struct host_pool *p
     out->has_free_mib = out->has_total_mib = out->free_mib <= out->total_mib;
 }
 
+/* mount is the shared file system that holds the storage, or NULL. */
 static Skein__Pool *add_storage(Skein__HostCapability *cap, const char *name, bool shared,
-                                const char *mount)
+                                const struct probe_mount *mount)
 {
+    char identity[CODEC_NAME_MAX + 1];
     Skein__Pool *p =
         ARRAY_PUSH(cap->storage, cap->n_storage, codec_new_message(&skein__pool__descriptor));
     p->name = xstrdup(name);
     CODEC_SET(p, shared, shared);
-    if (mount[0] != '\0' && codec_text_ok(mount, CODEC_NAME_MAX))
-        p->mount = xstrdup(mount);
+    if (mount == NULL)
+        return p;
+    probe_mount_identity(mount, identity, sizeof identity);
+    if (identity[0] == '\0' || !codec_text_ok(identity, CODEC_NAME_MAX))
+        return p;
+    p->mount = xstrdup(identity);
+    if (probe_mount_identity_by_address(mount, identity, sizeof identity) &&
+        codec_text_ok(identity, CODEC_NAME_MAX))
+        p->mount_by_address = xstrdup(identity);
     return p;
 }
 
 static void add_pool(const struct listed_pool *pool, Skein__HostCapability *cap,
                      struct host_pools *pools)
 {
-    char mount[CODEC_NAME_MAX + 1];
+    static const char *const shared_types[] = {"netfs", "rbd",          "gluster",
+                                               "iscsi", "iscsi-direct", NULL};
+    struct probe_mount mount;
     struct err err = {0};
     struct host_pool p = {0};
     if (pool_xml_parse(pool->xml, &p.xml, &err) < 0) {
         log_warn("%s", err.msg);
         return;
     }
-    p.shared = pool_is_shared(pools, &p.xml, mount, sizeof mount);
+    bool is_mounted = find_shared_mount(pools, &p.xml, &mount);
+    p.shared = is_mounted || texts_contain(shared_types, p.xml.type);
     ARRAY_PUSH(pools->items, pools->n, p);
-    Skein__Pool *out = add_storage(cap, p.xml.name, p.shared, mount);
+    Skein__Pool *out = add_storage(cap, p.xml.name, p.shared, is_mounted ? &mount : NULL);
     pool_space(pool, &p, !pools->far && !mounts_is_on_hung_fuse(pools->mounts, p.xml.path), out);
     out->has_no_holes = out->no_holes =
-        !pools->far && mount[0] != '\0' && !mounts_punch_holes(pools->mounts, p.xml.path);
+        !pools->far && is_mounted && !mounts_punch_holes(pools->mounts, p.xml.path);
 }
 
 /* Shared file systems that VMs' files may be on, with or without a pool. They are named by where
@@ -288,7 +293,6 @@ void host_add_mounts(const char *mounts, Skein__HostCapability *cap)
 {
     static const char *const of_containers[] = {"/var/lib/kubelet/", "/var/lib/docker/",
                                                 "/var/lib/containers/", "/run/"};
-    char mount[CODEC_NAME_MAX + 1];
     size_t n = 0;
     const char *at = mounts;
     for (struct probe_mount m, top; n < MOUNTS_MAX && probe_mount_next(&at, &m);) {
@@ -300,8 +304,7 @@ void host_add_mounts(const char *mounts, Skein__HostCapability *cap)
             wanted = strcmp(cap->storage[i]->name, m.target) != 0;
         if (!wanted)
             continue;
-        probe_mount_identity(&m, mount, sizeof mount);
-        add_storage(cap, m.target, true, mount);
+        add_storage(cap, m.target, true, &m);
         n++;
     }
 }
@@ -346,6 +349,7 @@ static void add_own_links(Skein__HostCapability *cap)
     for (size_t i = 0; i < n; i++)
         if (link_is_bridge(&links[i]) || link_is_card(&links[i]))
             add_network(cap, links[i].name);
+    ovs_read_uplinks(links, n);
     networks_add_links(cap, links, n);
 }
 

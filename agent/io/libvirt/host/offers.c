@@ -20,6 +20,7 @@
 
 #define ADDRESSES_MAX 128
 #define PORTS_MAX 512
+#define TAPS_MAX 512
 #define FUNCTIONS_MAX 256
 
 static void offer_amount(Skein__HostCapability *cap, const char *kind, size_t n)
@@ -190,10 +191,26 @@ static void offer_links(Skein__HostCapability *cap)
     }
 }
 
+/* A tap device without a carrier is not open, and may have been created for the arriving VM. */
+static void offer_busy_taps(Skein__HostCapability *cap)
+{
+    size_t n, n_busy = 0;
+    _cleanup_(freep) struct link *links = links_read(&n);
+    for (size_t i = 0; i < n && n_busy < TAPS_MAX; i++) {
+        const struct link *link = &links[i];
+        bool is_tap = text_is(link->kind, "tun") || text_is(link->kind, "macvtap");
+        if (!is_tap || !link->has_carrier || !needs_is_fixed_tap_name(link->name))
+            continue;
+        xml_add_host_feature(cap, "busy", link->name);
+        n_busy++;
+    }
+}
+
 void host_offer_busy_ports(const Skein__VmDetail *vm, Skein__HostCapability *cap)
 {
     if (!may_need(vm, "vacant"))
         return;
+    offer_busy_taps(cap);
     unsigned ports[PORTS_MAX];
     size_t n = listener_ports(NEEDS_PORT_FIRST, NEEDS_PORT_LAST, ports, PORTS_MAX);
     for (size_t i = 0; i < n; i++)

@@ -184,10 +184,8 @@ static int find_there(struct libvirt *lv, virDomainPtr dom, const struct subject
     state_find_stale_definition(dom, move->to, peer.conn, f);
     contents_compare_secrets(virDomainGetConnect(dom), s->d.vm, move->to, peer.conn, f);
     needs_advise(s->host, move->to, there, f);
-    if (s->d.active) {
+    if (s->d.active)
         find_ports(move, peer.conn, f);
-        libvirt_compare_pins(dom, move->to, peer.conn, f);
-    }
     skein__host_capability__free_unpacked(there, NULL);
     return rc;
 }

@@ -1,7 +1,9 @@
 /* observe_host.c - the host's own part of an observation: its capability, load and files. */
+#include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/network/links.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host/pool_list.h"
+#include "agent/io/libvirt/host/reception.h"
 #include "agent/io/libvirt/migration/edits.h"
 #include "agent/io/libvirt/observe/observer.h"
 #include "agent/io/libvirt/vm/state.h"
@@ -57,6 +59,16 @@ static bool have_shared_mounts_changed(const struct host_facts *facts)
     return strcmp(now, before) != 0;
 }
 
+/* An obstacle refuses migrations, so its end must not wait for the next period. */
+static bool has_obstacle_ended(const struct host_facts *facts)
+{
+    const Skein__Reception *before = facts != NULL ? facts->capability->reception : NULL;
+    if (before == NULL || before->obstacle == NULL)
+        return false;
+    _cleanup_(freep) char *obstacle = reception_find_obstacle(LIBVIRT_CONF_DIRECTORY);
+    return obstacle == NULL;
+}
+
 static int refresh_host(struct observer *o, virConnectPtr conn, struct err *err)
 {
     const struct libvirt *lv = o->lv;
@@ -79,7 +91,7 @@ static int refresh_host(struct observer *o, virConnectPtr conn, struct err *err)
         o->facts_at = 0;
     }
     uint64_t stamp = far_mounts == NULL && o->facts != NULL ? contents_stamp(&o->facts->pools) : 0;
-    if (stamp != o->contents_stamp)
+    if (stamp != o->contents_stamp || has_obstacle_ended(o->facts))
         o->facts_at = 0;
     o->contents_stamp = stamp;
     if (have_shared_mounts_changed(o->facts)) {
@@ -92,6 +104,8 @@ static int refresh_host(struct observer *o, virConnectPtr conn, struct err *err)
     struct host_pools pools = {0};
     if (far_mounts == NULL)
         host_offer_busy_ports(NULL, cap);
+    if (local) /* before the next call, which fails if the listener is gone with its daemon */
+        cap->reception = reception_read(LIBVIRT_CONF_DIRECTORY);
     if (host_resources(conn, far_mounts, cap, &pools, err) < 0)
         return -(int)err->code;
     if (far_mounts == NULL) {

@@ -183,7 +183,7 @@ void observer_note_ports(struct observer *o, const struct known_domain *k)
 {
     const Skein__VmDetail *vm = k->description.xml.vm;
     for (size_t i = 0; vm != NULL && i < vm->n_needs; i++)
-        if (starts_with(vm->needs[i], "vacant@"))
+        if (starts_with(vm->needs[i], "vacant"))
             o->facts_at = 0;
 }
 

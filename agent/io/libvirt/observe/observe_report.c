@@ -6,6 +6,7 @@
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/model/arrival_memory.h"
+#include "planner/core/model/cpu_list.h"
 #include "proto/base/clock.h"
 #include "proto/base/tidy.h"
 
@@ -238,6 +239,27 @@ static bool is_in_broken_postcopy(const struct known_domain *k)
     return k->state == VIR_DOMAIN_RUNNING && k->reason == VIR_DOMAIN_RUNNING_POSTCOPY_FAILED;
 }
 
+static const char *get_occupied_cpus(const Skein__VmDetail *vm)
+{
+    return vm->state == SKEIN__VM_STATE__VM_RUNNING ? vm->dedicated_cpus : NULL;
+}
+
+/* Reports the VM if it shares a dedicated CPU with an earlier VM of the list. */
+static void report_shared_cpu(Skein__HostDetail *detail, size_t index)
+{
+    const char *cpus = get_occupied_cpus(detail->vms[index]);
+    for (size_t i = 0; cpus != NULL && i < index; i++) {
+        long cpu = cpu_list_find_common(get_occupied_cpus(detail->vms[i]), cpus);
+        if (cpu < 0)
+            continue;
+        _cleanup_(freep) char *problem =
+            xasprintf("and VM %s are both pinned to CPU %ld", detail->vms[i]->name, cpu);
+        add_finding(detail->capability, health_check(CHECK_CPUS_SHARED), "VM",
+                    detail->vms[index]->name, problem);
+        return;
+    }
+}
+
 void observer_report(const struct observer *o, Skein__HostDetail *detail)
 {
     Skein__HostCapability *cap = detail->capability = CODEC_COPY(o->facts->capability);
@@ -260,6 +282,8 @@ void observer_report(const struct observer *o, Skein__HostDetail *detail)
             add_finding(cap, health_check(CHECK_VM_UNRESPONSIVE), "the QEMU process of VM", k->name,
                         "does not respond");
     }
+    for (size_t i = 0; i < detail->n_vms; i++)
+        report_shared_cpu(detail, i);
     sum_up(detail);
     detail->has_partial = detail->partial = o->partial_since != 0;
     if (detail->partial && clock_mono() - o->partial_since >= BUSY_AFTER_MS)

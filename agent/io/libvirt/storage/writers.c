@@ -62,6 +62,8 @@ static void add_path(const struct named_disk *d, const char *path)
     if (probe_mount_of(d->host->mounts, real, &mount) && mount.shared) {
         probe_mount_identity(&mount, identity, sizeof identity);
         add_key(d, DISK_SCOPE_SITE, identity, real);
+        if (probe_mount_identity_by_address(&mount, identity, sizeof identity))
+            add_key(d, DISK_SCOPE_SITE, identity, real);
         return;
     }
     bool is_device = starts_with(real, "/dev/") && device_find("/sys", real, &device);

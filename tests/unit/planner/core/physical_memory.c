@@ -6,7 +6,7 @@
 #include "proto/base/util.h"
 
 /* Can the VM "big" be drained from h1 to h2? "small" is like it, but uses little. */
-static void expect(const char *host, const char *vm, const char *refusal)
+static int count_moves(const char *host, const char *vm, const char *refusal)
 {
     struct err err;
     _cleanup_(model_freep) struct model *m = NULL;
@@ -29,11 +29,16 @@ static void expect(const char *host, const char *vm, const char *refusal)
                                       .n_sources = 1,
                                       .n_plus = QUANTITY_UNKNOWN};
     assert_ok(planner_run(&p, &r, &err), &err);
-    assert_int_equal(r->n_actions, refusal == NULL ? 2 : 1);
     bool said = refusal == NULL;
     for (int i = 0; i < r->n_refusals && !said; i++)
         said = strstr(r->refusals[i].why.message, refusal) != NULL;
     assert_true(said);
+    return r->n_actions;
+}
+
+static void expect(const char *host, const char *vm, const char *refusal)
+{
+    assert_int_equal(count_moves(host, vm, refusal), refusal == NULL ? 2 : 1);
 }
 
 #define OVERCOMMITS "'memory':{'total_mib':8192,'used_mib':6192,'overcommit':4}"
@@ -77,9 +82,21 @@ static void huge_pages_must_be_free_on_the_bound_nodes(void **state _unused_)
     expect(POOL, BOUND("1"), NULL); /* an older agent */
 }
 
+#define SHARED(mib) "'memory_mib':" mib ",'memory_used_mib':9,'memory_growth_mib':" mib
+#define TWO_SHARED(mib)                                                                            \
+    SHARED(mib) "},{'name':'twin','host':'h1','state':'running','vcpus':1," SHARED(mib)
+
+static void growth_adds_up_over_a_plan(void **state _unused_)
+{
+    /* Each VM takes its size and 40 MiB on arrival. With the small VM, 1992 MiB are left. */
+    assert_int_equal(count_moves(OVERCOMMITS, TWO_SHARED("956"), NULL), 3);
+    assert_int_equal(count_moves(OVERCOMMITS, TWO_SHARED("1024"), "would use 1064 MiB"), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(growth_adds_up_over_a_plan),
         cmocka_unit_test(under_overcommit_the_used_memory_must_be_available),
         cmocka_unit_test(a_vm_counts_with_its_growth_and_its_qemu),
         cmocka_unit_test(the_hosts_reserve_stays_free),

@@ -22,6 +22,9 @@ static const char good[] =
 
 #define RULE(rest) "'rules':[{'name':'r'," rest "}]}"
 #define TOPOLOGY_TO(b) "{'v':{'implicit_ht':true},'b':{" b "}}"
+#define NFS(name, address)                                                                         \
+    "{'storage':[{'name':'san','mount':'nfs " name ":/a on /s','mount_by_address':'nfs " address   \
+    ":/a on /s'}]}"
 #define VMX(a, b)                                                                                  \
     "{'v':{'cpu_model':'EPYC','cpu_features':['vmx']},'a':{'libvirt':'" a "'},'b':{'libvirt':'" b  \
     "'}}"
@@ -41,6 +44,18 @@ static const struct {
     {"SAME_HOST_UUID", "{'a':{'host_uuid':'1'},'b':{'host_uuid':'1'}}"},
     {"", "{'a':{'host_uuid':'1','lock_manager':'lockd'},'b':{'host_uuid':'2'}}"},
     {"LOCK_MANAGER", "{'a':{'lock_manager':'lockd'},'b':{'lock_manager':'none'}}"},
+    {"CANNOT_RECEIVE", "{'b':{'cannot_receive':'no listener'}}"},
+    {"", "{'b':{'may_not_receive':'a setting','failed_arrivals':3}}"},
+    {"TAP_BUSY", "{'v':{'needs':['vacant/tap:tap0']},'b':{'offers':['busy:tap0']}}"},
+    {"", "{'v':{'needs':['vacant/tap:tap0']},'b':{'offers':['busy:tap01']}}"},
+    {"NETWORK", "{'v':{'networks':['br8']},'b':{'on_demand_networks':['br7*']}}"},
+    {"", "{'v':{'networks':['br74'],'needs':['mtu:br74 9000']},"
+         "'b':{'on_demand_networks':['br7*'],'offers':['mtu:lan 1500']}}"},
+    {"MTU", "{'v':{'needs':['mtu:lan 9000']},"
+            "'b':{'on_demand_networks':['lan'],'offers':['mtu:lan 1500']}}"},
+    {"", "{'a':" NFS("nas", "192.0.2.1") ",'b':" NFS("nas.example", "192.0.2.1") "}"},
+    {"", "{'a':" NFS("nas", "192.0.2.1") ",'b':" NFS("nas", "192.0.2.2") "}"},
+    {"STORAGE", "{'a':" NFS("nas", "192.0.2.1") ",'b':" NFS("other", "192.0.2.2") "}"},
     {"STALE_STATE", "{'b':{'saved_images':['v']}}"},
     {"", "{'b':{'saved_images':['w']}}"},
     {"STALE_DEFINITION", "{'v':{'needs':['stale/name@+old:b']}}"},

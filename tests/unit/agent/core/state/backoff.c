@@ -352,9 +352,33 @@ static void what_was_not_moved_or_not_signed_is_refused(void **state)
     assert_ok(put_back(&f, "olga", back, 1), &f.err); /* a part is a plan too */
 }
 
+static json_int_t failed_arrivals(const struct fixture *f, const char *host)
+{
+    _cleanup_json_ json_t *counts = backoff_count_failed_arrivals(f->st, f->now);
+    return json_integer_value(json_object_get(counts, host));
+}
+
+static void failures_count_against_the_destination(void **state _unused_)
+{
+    WITH_STATE;
+    moved(&f, 1, A(FAILED));
+    moved(&f, 2, A(FAILED));
+    f.now += BACKOFF_LONGEST_MS;
+    assert_int_equal(failed_arrivals(&f, "hv2"), 2);
+    assert_int_equal(failed_arrivals(&f, "hv1"), 0);
+    moved(&f, 3, A(SUCCEEDED));
+    assert_int_equal(failed_arrivals(&f, "hv2"), 0);
+    f.now += MINUTE;
+    moved(&f, 1, A(FAILED));
+    assert_int_equal(failed_arrivals(&f, "hv2"), 1);
+    f.now += 121 * MINUTE;
+    assert_int_equal(failed_arrivals(&f, "hv2"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(failures_count_against_the_destination),
         cmocka_unit_test(a_failed_move_rests_twice_as_long_each_time),
         cmocka_unit_test(migrations_that_fail_together_count_once),
         cmocka_unit_test(a_reset_closes_the_breaker_only_for_past_failures),

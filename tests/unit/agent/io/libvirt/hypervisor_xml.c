@@ -641,9 +641,54 @@ static void links_are_understood(void **state)
     free(links);
 }
 
+static void an_nfs_export_is_also_known_by_its_address(void **state _unused_)
+{
+    static const char *const cases[][2] = {
+        {"nas:/vms/ /s nfs4 rw,clientaddr=192.0.2.9,addr=192.0.2.1 0 0",
+         "nfs 192.0.2.1:/vms on /s"},
+        {"nas:/vms /s nfs rw,addr=2001:db8::1,hard 0 0", "nfs [2001:db8::1]:/vms on /s"},
+        {"192.0.2.1:/vms /s nfs rw,addr=192.0.2.1 0 0", NULL},
+        {"hv1:/vms /s nfs rw,addr=127.0.1.1 0 0", NULL},
+        {"nas:/vms /s nfs rw\nother:/vms /t nfs rw,addr=192.0.2.1 0 0", NULL},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct probe_mount m;
+        char name[256];
+        const char *at = cases[i][0];
+        assert_true(probe_mount_next(&at, &m));
+        assert_int_equal(probe_mount_identity_by_address(&m, name, sizeof name),
+                         cases[i][1] != NULL);
+        if (cases[i][1] != NULL)
+            assert_string_equal(name, cases[i][1]);
+    }
+}
+
+static void only_narrow_pins_dedicate_cpus(void **state _unused_)
+{
+    static const char *const cases[][3] = {
+        {"", "", ""},
+        {"cpuset='2-5,^4'", "", "2-3,5"},
+        {"cpuset='0-7'", "", ""},
+        {"", "<vcpupin vcpu='0' cpuset='9'/><emulatorpin cpuset='0'/>", "9"},
+        {"cpuset='0-1'", "<vcpupin vcpu='0' cpuset='9'/>", "0-1,9"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct err err;
+        _cleanup_(domain_xml_done) struct domain_xml d = {0};
+        _cleanup_(freep) char *text = xasprintf(
+            "<domain type='kvm'><name>a</name><uuid>00000000-0000-4000-8000-000000000001</uuid>"
+            "<memory>1024</memory><vcpu %s>3</vcpu><cputune>%s</cputune></domain>",
+            cases[i][0], cases[i][1]);
+        assert_ok(domain_xml_parse(text, &d, &err), &err);
+        assert_string_equal(or_empty(d.vm->dedicated_cpus), cases[i][2]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_narrow_pins_dedicate_cpus),
+        cmocka_unit_test(an_nfs_export_is_also_known_by_its_address),
         cmocka_unit_test(recorded_domain_is_understood),
         cmocka_unit_test(rich_domain_is_understood),
         cmocka_unit_test(baseline_is_read),

@@ -3,8 +3,10 @@
 
 #include "agent/core/model/connectivity.h"
 #include "agent/io/definition/networks.h"
+#include "agent/io/host/network/ovs.h"
 #include "agent/io/host/network/uplink.h"
 #include "agent/io/libvirt/host/host.h"
+#include "proto/canon.h"
 #include "proto/codec.h"
 
 enum { LO, ETH0, ETH1, BOND, VLAN, BRIDGE, TAP, VIRBR, OVS, LINKS };
@@ -93,9 +95,50 @@ static void a_libvirt_network_has_the_uplink_of_its_device(void **state _unused_
     }
 }
 
+/* br-int is patched to br-ex, which has this device. */
+static void switch_to(struct server *s, const char *fail_mode, const char *device)
+{
+    _cleanup_(freep) char *text = xasprintf(
+        "{'result':[{'rows':["
+        "{'name':'br-int','fail_mode':'%s','ports':['set',[['uuid','p1'],['uuid','p2']]]},"
+        "{'name':'br-ex','ports':['set',[['uuid','p3'],['uuid','p4']]]}]},{'rows':["
+        "{'_uuid':['uuid','p1'],'interfaces':['uuid','1']},"
+        "{'_uuid':['uuid','p2'],'interfaces':['uuid','2']},"
+        "{'_uuid':['uuid','p3'],'interfaces':['uuid','3']},"
+        "{'_uuid':['uuid','p4'],'interfaces':['uuid','4']}]},{'rows':["
+        "{'_uuid':['uuid','1'],'name':'br-int','type':'internal'},"
+        "{'_uuid':['uuid','2'],'name':'a','type':'patch','options':['map',[['peer','b']]]},"
+        "{'_uuid':['uuid','3'],'name':'b','type':'patch','options':['map',[['peer','a']]]},"
+        "{'_uuid':['uuid','4'],'name':'%s','type':'','link_speed':25000000000}]}]}",
+        fail_mode, device);
+    for (char *c = text; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    _cleanup_json_ json_t *reply = json_loads(text, 0, NULL);
+    ovs_apply_reply(reply, s->links, LINKS);
+}
+
+static void open_vswitch_is_followed_through_patch_ports(void **state _unused_)
+{
+    struct server s = healthy;
+    switch_to(&s, "standalone", "bond0");
+    assert_int_equal(uplink(&s, OVS).state, UPLINK_UP);
+    assert_int_equal(s.links[OVS].uplink.mbps, 25000);
+    s.links[ETH0].has_carrier = s.links[ETH1].has_carrier = false;
+    switch_to(&s, "standalone", "bond0");
+    assert_int_equal(uplink(&s, OVS).state, UPLINK_DOWN);
+    assert_string_equal(uplink(&s, OVS).port, "bond0");
+    switch_to(&s, "standalone", "vnet0");
+    assert_int_equal(uplink(&s, OVS).state, UPLINK_NONE);
+    switch_to(&s, "standalone", "deleted0");
+    assert_int_equal(uplink(&s, OVS).state, UPLINK_NONE);
+    switch_to(&s, "secure", "vnet0");
+    assert_int_equal(uplink(&s, OVS).state, UPLINK_UNKNOWN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(open_vswitch_is_followed_through_patch_ports),
         cmocka_unit_test(a_bridge_follows_its_vlan_and_bond),
         cmocka_unit_test(what_may_work_is_unknown),
         cmocka_unit_test(a_libvirt_network_has_the_uplink_of_its_device),

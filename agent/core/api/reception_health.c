@@ -1,0 +1,79 @@
+#include "agent/core/api/reception_health.h"
+
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+/* Returns NULL for a host that is not expected to receive Skein's own migrations now. */
+static const Skein__Reception *get_reception(const struct api_context *c,
+                                             const struct view_host *host)
+{
+    if (host->capability == NULL || host->capability->managed != NULL)
+        return NULL;
+    if (!view_fresh(host, c->step->now, c->step->conf->stale_after))
+        return NULL;
+    if (admin_host_state(state_admin(c->state), host->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        return NULL;
+    return host->capability->reception;
+}
+
+static void check_host(const char *host, const Skein__Reception *reception, json_t *health)
+{
+    if (reception->obstacle != NULL)
+        api_add_finding(health, CHECK_CANNOT_RECEIVE, host,
+                        json_sprintf("no VM can migrate to %s: %s", host, reception->obstacle));
+    else if (reception->doubt != NULL)
+        api_add_finding(health, CHECK_CANNOT_RECEIVE, host,
+                        json_sprintf("migrations to %s may fail: %s", host, reception->doubt));
+}
+
+/* hooks maps the name of each hook to the set of hosts that have it. */
+static void collect_hooks(const char *host, const Skein__Reception *reception, json_t *hooks)
+{
+    for (size_t i = 0; i < reception->n_hooks; i++) {
+        const char *hook = reception->hooks[i], *digest = strrchr(hook, ' ');
+        if (digest == NULL)
+            continue;
+        _cleanup_(freep) char *name = xasprintf("%.*s", (int)(digest - hook), hook);
+        json_object_set_new(json_put_object(hooks, name), host, json_true());
+    }
+}
+
+static void check_hook(const struct api_context *c, const char *name, json_t *owners,
+                       json_t *health)
+{
+    const char *first = NULL;
+    size_t n = 0;
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        if (get_reception(c, host) == NULL || json_object_get(owners, host->name) != NULL)
+            continue;
+        if (first == NULL)
+            first = host->name;
+        n++;
+    }
+    if (first == NULL)
+        return;
+    _cleanup_(freep) char *more = n > 1 ? xasprintf(" and %zu more", n - 1) : xstrdup("");
+    api_add_finding(
+        health, CHECK_HOOK_MISSING, name,
+        json_sprintf("the libvirt hook %s of %s is missing on %s%s, so drains move VMs there "
+                     "only as a last resort",
+                     name, json_object_iter_key(json_object_iter(owners)), first, more));
+}
+
+void api_check_reception(const struct api_context *c, json_t *health)
+{
+    /* Only the leader has current reports, and a single host receives no migrations. */
+    if (!api_leads(c) || view_count(c->view) < 2)
+        return;
+    _cleanup_json_ json_t *hooks = json_object();
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        const Skein__Reception *reception = get_reception(c, host);
+        if (reception == NULL)
+            continue;
+        check_host(host->name, reception, health);
+        collect_hooks(host->name, reception, hooks);
+    }
+    JSON_EACH_MEMBER (name, owners, hooks)
+        check_hook(c, name, owners, health);
+}

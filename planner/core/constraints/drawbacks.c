@@ -1,0 +1,164 @@
+#include "planner/core/constraints/drawbacks.h"
+
+#include "planner/core/constraints/fit_network.h"
+#include "planner/core/model/cpu_list.h"
+#include "proto/base/format.h"
+#include "proto/base/util.h"
+
+/* A missing hook can cut a guest off, whereas a failed migration only costs time. */
+enum {
+    RANK_HOOK_DIFFERS = 1,
+    RANK_FAILURE = 2, /* for each one, so that a drain tries all hosts in turn */
+    RANK_SHARED_CPU = 3,
+    RANK_DOUBT = 3,
+    RANK_HOOK_MISSING = 5,
+    FAILURES_COUNTED = 8
+};
+
+#define NEIGHBOURS_COMPARED 16 /* on each side, to avoid a quadratic cost in a large fleet */
+
+struct review {
+    const struct model *m;
+    const struct model_vm *vm;
+    const struct model_host *from, *to;
+    bool must_leave;
+    drawback_found found; /* NULL: only the rank is needed */
+    void *arg;
+    int rank;
+};
+
+__attribute__((format(printf, 4, 5))) static void add(struct review *r, int rank,
+                                                      enum fit_code code, const char *fmt, ...)
+{
+    r->rank += rank;
+    if (r->found == NULL)
+        return;
+    char text[4 * FIT_TEXT_MAX]; /* three names fit, so that no character is cut in half */
+    FORMAT_ARGS(text, sizeof text, fmt);
+    r->found(r->arg, code, text);
+}
+
+static int get_name_length(const char *hook)
+{
+    const char *digest = strrchr(hook, ' ');
+    return digest != NULL ? (int)(digest - hook) : (int)strlen(hook);
+}
+
+static bool has_hook_of_same_name(const struct model_host *host, const char *hook)
+{
+    int length = get_name_length(hook);
+    for (int i = 0; i < host->hooks.n; i++) {
+        const char *own = host->hooks.items[i];
+        if (get_name_length(own) == length && strncmp(own, hook, (size_t)length) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A hook that only one host has is for that host, and must not keep its VMs there for ever. */
+static bool is_common_hook(const struct review *r, const char *hook)
+{
+    int source = r->vm->host, last = MIN(source + NEIGHBOURS_COMPARED, r->m->n_hosts - 1);
+    for (int h = MAX(source - NEIGHBOURS_COMPARED, 0); h <= last; h++)
+        if (h != source && has_hook_of_same_name(&r->m->hosts[h], hook))
+            return true;
+    return false;
+}
+
+static void review_hooks(struct review *r)
+{
+    for (int i = 0; i < r->from->hooks.n && r->to->hooks.known; i++) {
+        const char *hook = r->from->hooks.items[i];
+        if (model_list_has(&r->to->hooks, hook))
+            continue;
+        bool is_missing = !has_hook_of_same_name(r->to, hook);
+        if (is_missing && (r->must_leave || is_common_hook(r, hook)))
+            add(r, RANK_HOOK_MISSING, FIT_HOOKS_DIFFER,
+                "%s lacks the libvirt hook %.*s of %s, which the guest's network may need",
+                r->to->name, get_name_length(hook), hook, r->from->name);
+        else if (r->must_leave) /* a script often contains its host's name or address */
+            add(r, RANK_HOOK_DIFFERS, FIT_HOOKS_DIFFER,
+                "the libvirt hook %.*s differs between %s and %s", get_name_length(hook), hook,
+                r->from->name, r->to->name);
+    }
+}
+
+static void review_pins(struct review *r)
+{
+    for (int i = 0; r->vm->dedicated_cpus != NULL && i < r->to->n_vms; i++) {
+        const struct model_vm *other = &r->m->vms[r->to->vms[i]];
+        long cpu = cpu_list_find_common(other->dedicated_cpus, r->vm->dedicated_cpus);
+        if (cpu < 0 || other->id == r->vm->id || !vm_takes_resources(other))
+            continue;
+        add(r, RANK_SHARED_CPU, FIT_PINNING,
+            "CPU %ld of host %s is dedicated to VM %s, and this VM is pinned to the same CPU", cpu,
+            r->to->name, vm_label(other));
+        return;
+    }
+}
+
+static void review_failures(struct review *r)
+{
+    int64_t n = r->to->failed_arrivals;
+    if (n > 0 && r->must_leave)
+        add(r, RANK_FAILURE * (int)MIN(n, (int64_t)FAILURES_COUNTED), FIT_MAY_NOT_RECEIVE,
+            "the last migration to %s failed", r->to->name);
+}
+
+static int review(struct review r)
+{
+    if (r.vm->host == MODEL_NONE || r.to == &r.m->hosts[r.vm->host])
+        return 0;
+    r.from = &r.m->hosts[r.vm->host];
+    bool is_migration = !fit_network_source_is_absent(r.from);
+    if (is_migration)
+        review_failures(&r);
+    if (r.vm->carried) /* a manager connects, wires and pins its VMs itself */
+        return r.rank;
+    if (is_migration && r.to->may_not_receive != NULL)
+        add(&r, RANK_DOUBT, FIT_MAY_NOT_RECEIVE, "migrations to %s may fail: %s", r.to->name,
+            r.to->may_not_receive);
+    review_hooks(&r);
+    review_pins(&r);
+    return r.rank;
+}
+
+int drawbacks_rank(const struct model *m, int vm, int host, bool must_leave)
+{
+    return review((struct review){
+        .m = m, .vm = &m->vms[vm], .to = &m->hosts[host], .must_leave = must_leave});
+}
+
+void drawbacks_list(const struct model *m, int vm, int host, drawback_found found, void *arg)
+{
+    review((struct review){.m = m,
+                           .vm = &m->vms[vm],
+                           .to = &m->hosts[host],
+                           .must_leave = true,
+                           .found = found,
+                           .arg = arg});
+}
+
+static void refuse(void *ret, enum fit_code code, const char *text)
+{
+    fit_refuse(ret, code, "%s", text);
+}
+
+enum fit_code drawbacks_check_optional_move(const struct model *m, int vm, int host,
+                                            struct fit_refusal *ret)
+{
+    struct fit_refusal why = {.code = FIT_OK};
+    review((struct review){
+        .m = m, .vm = &m->vms[vm], .to = &m->hosts[host], .found = refuse, .arg = &why});
+    if (ret != NULL && why.code != FIT_OK)
+        *ret = why;
+    return why.code;
+}
+
+bool drawbacks_are_possible(const struct model *m)
+{
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        if (h->hooks.n > 0 || h->may_not_receive != NULL || h->failed_arrivals > 0)
+            return true;
+    return false;
+}

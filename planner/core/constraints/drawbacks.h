@@ -1,0 +1,32 @@
+/* drawbacks.h - reasons to prefer another destination. Pure.
+ *
+ * The VM may well run there, so only balancing and consolidation refuse the host. Other searches
+ * avoid it, and a plan that still uses it says so.
+ *
+ *   drawback                                     counts for
+ *   a hook that other hosts have is missing      all moves and restarts
+ *   another VM has one of its dedicated CPUs     all moves and restarts
+ *   libvirt is set to reject the other hosts     all migrations
+ *   any other difference in hooks                VMs that must leave their host
+ *   the last migrations to the host have failed  VMs that must migrate */
+#ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_DRAWBACKS_H
+#define SKEIN_PLANNER_CORE_CONSTRAINTS_DRAWBACKS_H
+
+#include "planner/core/constraints/fit.h"
+
+/* Returns 0 if the host has no drawback for the VM, and a higher number for a worse host. */
+int drawbacks_rank(const struct model *m, int vm, int host, bool must_leave);
+
+/* Refuses a host that has a rank for a VM that could also stay. */
+enum fit_code drawbacks_check_optional_move(const struct model *m, int vm, int host,
+                                            struct fit_refusal *ret);
+
+/* Returns false if only VMs with dedicated CPUs can have a rank, which saves the search a call. */
+bool drawbacks_are_possible(const struct model *m);
+
+typedef void (*drawback_found)(void *arg, enum fit_code code, const char *text);
+
+/* Calls found() for each drawback. The text does not name the VM, so that VMs can share it. */
+void drawbacks_list(const struct model *m, int vm, int host, drawback_found found, void *arg);
+
+#endif
