@@ -109,7 +109,7 @@ static void verify_device(struct state *st, const Skein__FenceChange *change, co
 bool state_fence_granted(const struct state *st, const char *host, uint64_t loss)
 {
     const Skein__FenceState *f = fence_of(st);
-    for (size_t i = 0; i < f->n_grants; i++)
+    for (size_t i = 0; loss != 0 && i < f->n_grants; i++)
         if (f->grants[i]->about->loss == loss && strcmp(f->grants[i]->about->host, host) == 0)
             return true;
     return false;
@@ -342,12 +342,14 @@ int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *
     return 0;
 }
 
-void state_clear_fence_operations(struct state *st)
+void state_clear_fence_operations(struct state *st, bool keeps_limit)
 {
     if (st->fence == NULL)
         return;
     skein__fence_drill__free_unpacked(TAKE_PTR(st->fence->drill), NULL);
-    while (st->fence->n_grants > 0)
+    for (size_t i = 0; i < st->fence->n_grants; i++)
+        st->fence->grants[i]->about->loss = 0; /* it permits nothing any more */
+    while (!keeps_limit && st->fence->n_grants > 0)
         messages_remove(st->fence->grants, &st->fence->n_grants, 0);
 }
 

@@ -301,10 +301,14 @@ static int restore_file(struct state *st, const json_t *file, const struct clust
     renew_settings(st, image);
     keep_current(st, image);
     struct state_change last = st->last;
+    /* Voters before 0.6.0 restart the hourly limit, and so does a cluster without its state. */
+    Skein__FenceChange *const *devices;
+    bool keeps_fence_limit =
+        state_has_host_statuses(st) && state_fence_devices(st, NULL, &devices) > 0;
     if (state_restore(st, image, err) < 0)
         return -(int)err->code;
     st->last = last;
-    state_clear_fence_operations(st);
+    state_clear_fence_operations(st, keeps_fence_limit);
     ha_import_backup(st->ha, backup->ha, hosts, state_ha_time(st));
     set_text(st->last.about, sizeof st->last.about, text_of(file, "backup.taken_at"));
     return 0;

@@ -139,7 +139,8 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
 int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *err);
 int state_begin_fence_drill(struct state *st, const struct ha_command *c,
                             const ProtobufCBinaryData *envelope, struct err *err);
-void state_clear_fence_operations(struct state *st); /* keeps the device verifications */
+/* Keeps the device verifications. With keeps_limit, past power-offs still count for the hour. */
+void state_clear_fence_operations(struct state *st, bool keeps_limit);
 int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* ---- state/power.c ---- */

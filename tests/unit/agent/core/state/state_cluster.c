@@ -5,7 +5,9 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/fence.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/state/state_priv.h"
 #include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
 
@@ -270,6 +272,31 @@ static void a_restored_standby_yields_only_to_a_newer_report(void **arg _unused_
     }
 }
 
+static void a_restore_voids_a_fence_grant_but_still_counts_it(void **arg _unused_)
+{
+    for (int is_upgraded = 0; is_upgraded <= 1; is_upgraded++) {
+        WITH_EMPTY_STATE;
+        Skein__HostStatus status = SKEIN__HOST_STATUS__INIT;
+        Skein__FenceCase about = SKEIN__FENCE_CASE__INIT;
+        Skein__FenceChange change = SKEIN__FENCE_CHANGE__INIT, *list = &change;
+        Skein__FenceState fence = SKEIN__FENCE_STATE__INIT;
+        set_asleep(&f, false);
+        _cleanup_json_ json_t *file = back_up(&f);
+        if (is_upgraded)
+            ((Skein__HostPower *)state_power(f.st, "hv5"))->status = CODEC_COPY(&status);
+        about.host = (char *)"hv5";
+        CODEC_SET(&about, loss, 7);
+        change.about = &about;
+        change.device = (char *)"bmc";
+        fence.grants = fence.verified = &list;
+        fence.n_grants = fence.n_verified = 1;
+        f.st->fence = CODEC_COPY(&fence);
+        assert_ok(restore(&f, file, "replace"), &f.err);
+        assert_false(state_fence_granted(f.st, "hv5", 7) || state_fence_granted(f.st, "hv5", 0));
+        assert_int_equal(f.st->fence->n_grants, is_upgraded);
+    }
+}
+
 static void the_actions_of_a_plan_stay_in_the_history_once(void **arg _unused_)
 {
     WITH_EMPTY_STATE;
@@ -386,6 +413,7 @@ static void the_history_has_old_and_new_values_but_no_secret(void **arg _unused_
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_restore_voids_a_fence_grant_but_still_counts_it),
         cmocka_unit_test(a_restored_standby_yields_only_to_a_newer_report),
         cmocka_unit_test(the_history_has_old_and_new_values_but_no_secret),
         cmocka_unit_test(the_configuration_returns_but_no_approval),
