@@ -130,6 +130,8 @@ systemd-sysusers skein-agent.conf || :
 # Without the agent, its start gate would refuse every protected VM, and its nftables table every migration.
 %preun agent
 if [ "$1" -eq 0 ]; then
+    # Hosts in standby stay off without the agents.
+    timeout 10 skein setup --undo --dry-run 2>/dev/null | grep '^warning: ' >&2 || :
     systemctl --quiet --no-reload disable skein-agent.service skein-report.timer || :
     [ ! -d /run/systemd/system ] || systemctl stop 'skein-*' || :
     unlink %{_sysconfdir}/libvirt/hooks/qemu.d/50-skein-start-gate 2>/dev/null || :

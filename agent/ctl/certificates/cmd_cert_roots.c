@@ -78,6 +78,7 @@ static int publish(const struct cli *cli, const struct authority *a, int64_t *re
 /* What one look at the hosts shows. */
 struct seen {
     size_t hosts, hold, renewed;
+    bool has_sleepers;       /* that lack the update */
     struct buf lacking, old; /* names, with why */
 };
 
@@ -103,12 +104,16 @@ static int look(const struct args *args, int64_t number, struct seen *s, struct 
         const char *name = text_or(host, "name", "?");
         bool alive = json_path_is_true(host, "alive");
         const char *why = alive ? "" : " (unreachable)";
+        bool is_in_standby = json_path_equals(host, "state", "standby");
+        if (is_in_standby)
+            why = " (in standby)";
         if (texts_contain(args->without, name) ||
             (!alive && (args->reachable_only || is_out(args, name))))
             continue;
         bool holds = number_at(host, "trust.number") >= number;
         bool renewed = holds && json_path_is_true(host, "trust.renewed");
         s->hosts++;
+        s->has_sleepers |= is_in_standby && !holds;
         s->hold += holds;
         s->renewed += renewed;
         if (!holds)
@@ -138,6 +143,10 @@ static int follow(const struct args *args, int64_t number, bool renewal, struct 
         if (!quiet && (said == NULL || strcmp(said, line) != 0))
             fprintf(args->to, "%s%s%s\n", line, missing->len > 0 ? "; waiting for: " : "",
                     missing->len > 0 ? missing->data : "");
+        if (second == 0 && s.has_sleepers)
+            fputs("hosts in standby receive the update when they wake; to wake them now, run: "
+                  "skein host wake --all\n",
+                  args->to);
         fflush(args->to);
         if (missing->len == 0)
             return 0;

@@ -32,6 +32,14 @@ static char *name_cell(const json_t *host)
                      json_path_is_true(host, "planner") ? " *" : "");
 }
 
+/* Policies treat a host as in standby from its announcement until the end of its boot. */
+static char *host_state_cell(const json_t *host)
+{
+    const char *state = text_or(host, "state", "-"), *phase = text_of(host, "phase");
+    bool is_changing = text_is(phase, "entering-standby") || text_is(phase, "booting");
+    return xstrdup(text_is(state, "standby") && is_changing ? phase : state);
+}
+
 static char *votes_cell(const json_t *host)
 {
     return xstrdup(json_path_is_true(host, "voter") ? "yes" : "-");
@@ -45,7 +53,7 @@ static char *seen_cell(const json_t *host)
 
 static const struct table_column host_columns[] = {
     {"HOST", .cell = name_cell},
-    {"STATE", .path = "state", .unit = CELL_STATE},
+    {"STATE", .cell = host_state_cell, .unit = CELL_STATE},
     {"VMS", .path = "vms", .unit = CELL_NUMBER},
     {"MOVES", .path = "in_flight", .unit = CELL_NUMBER},
     {"CPU", .path = "cpu.used_cores", .unit = CELL_MILLI, .other = "cpu.cores", .join = of_total},

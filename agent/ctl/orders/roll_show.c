@@ -165,6 +165,10 @@ int roll_follow(const struct cli *cli, msec limit, struct err *err)
         if (!json_is_object(roll))
             return err_set(err, ERR_NOT_FOUND,
                            "no rolling update has been started; try: skein roll start --help");
+        if (before != NULL && !json_path_equals(roll, "id", text_of(before, "id")))
+            return err_set(err, ERR_CONFLICT,
+                           "another rolling update has replaced this one, so its result is "
+                           "unknown; try: skein history");
         print_news(cli->format == CLI_JSON ? stderr : stdout, before, roll);
         if (json_path_is_true(roll, "over") || json_path_equals(roll, "state", "stopped"))
             return outcome(cli, doc, err);

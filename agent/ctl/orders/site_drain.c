@@ -153,7 +153,9 @@ static bool can_progress(const json_t *rest)
     JSON_EACH (item, json_object_get(rest, "blocked"))
         if (json_path_is_true(item, "temporary"))
             return true;
-    return json_array_size(json_object_get(rest, "waves")) > 0;
+    /* An empty forecast proves nothing, because it lacks the VMs of hosts that do not report. */
+    return json_array_size(json_object_get(rest, "waves")) > 0 ||
+           json_array_size(json_object_get(rest, "blocked")) == 0;
 }
 
 static char *progress_line(const json_t *status, const json_t *drain, const json_t *rest)
@@ -167,6 +169,8 @@ static char *progress_line(const json_t *status, const json_t *drain, const json
         buf_addf(&line, "; %s", text_at(drain, "reason"));
     else if (next != NULL && time_at(next, "starts_at") > time_at(rest, "at"))
         buf_addf(&line, "; the next wave starts at %.16s UTC", text_or(next, "starts_at", "?"));
+    else if (next == NULL && json_array_size(json_at(rest, "blocked")) == 0)
+        buf_adds(&line, "; waiting for all hosts to report that they are empty");
     JSON_EACH (m, moving) {
         buf_addf(&line, "; %s -> %s", text_or(m, "vm", "?"), text_or(m, "to", "?"));
         if (number_at(m, "percent") >= 10)

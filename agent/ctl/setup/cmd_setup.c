@@ -6,10 +6,12 @@
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/hosts_file.h"
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/identity.h"
+#include "agent/ctl/show/text.h"
 #include "agent/setup/settings.h"
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/names.h"
@@ -123,6 +125,21 @@ static int given_order(const char *path, json_t **ret, struct err *err)
         return 0;
     return err_set(err, ERR_INVALID,
                    "--order %s: the input was not written by this version of skein setup", path);
+}
+
+/* The packages' removal scripts print this line too. */
+static void warn_of_hosts_in_standby(const struct cli *cli)
+{
+    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/hosts?fields=name,state");
+    _cleanup_(buf_done) struct buf names = {0};
+    text_tidy_json(&doc);
+    JSON_EACH (host, json_at(doc, "hosts"))
+        if (json_path_equals(host, "state", "standby"))
+            buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_of(host, "name"));
+    if (names.len > 0)
+        printf("warning: these hosts are in standby, and stay off without the voters: %s; before "
+               "you uninstall more hosts, run: skein power disable && skein host wake --all\n",
+               names.data);
 }
 
 static int this_host(const struct setup_args *a, struct err *err)
@@ -331,5 +348,7 @@ CLI_COMMAND(
         cli_print_json(facts);
         return 0;
     }
+    if (a.undo && !many)
+        warn_of_hosts_in_standby(cli);
     return (many ? fleet(cli, &a, err) : this_host(&a, err)) < 0 ? cli_failed(err) : 0;
 }

@@ -65,6 +65,10 @@ static void test_status_stays_short(void **unused _unused_)
 static void test_hosts(void **unused _unused_)
 {
     answer_with("GET", "/v1/hosts", 200,
+                "{\"hosts\":[{\"name\":\"hv3\",\"state\":\"standby\",\"phase\":\"booting\"}]}");
+    assert_int_equal(skein("hosts"), 0);
+    assert_says("hv3  booting");
+    answer_with("GET", "/v1/hosts", 200,
                 "{\"hosts\":[{\"name\":\"hv2\",\"state\":\"up\",\"planner\":true,\"vms\":3,"
                 "\"in_flight\":1,\"cpu\":{\"cores\":16,\"used_cores\":3.25},"
                 "\"memory\":{\"total_mib\":65536,\"used_mib\":1536,"
