@@ -1,49 +1,45 @@
 #!/usr/bin/env bash
 # The hosts' records follow what happens behind Skein's back, on simulated hosts: a manual power-on, a failure and a restart of all
 # voters. Hosts in standby can be removed, and a voter recovers from a damaged Raft file by the printed remedy.
+# The wake tests survive an election, and the cluster names a full state directory.
 #
-# needs: simulated
-# duration: 120
+# needs: simulated root
+# duration: 180
 # covers: agent/core/state/hosts.c agent/core/leader/host_records.c agent/io/daemon/cluster/agent_hosts.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"
+. "$(dirname "$0")/../lib/sleepers.sh"
 
-jq -n '{schema: "skein.snapshot/1", cluster: "records", taken_at: "2026-11-22T23:00:00Z",
-    vms: [{name: "web", uuid: "00000000-0000-4000-8000-000000000001", host: "hv1", state: "running", vcpus: 1, memory_mib: 1024}],
-    hosts: [range(1; 7) | {name: "hv\(.)", state: "up", cpu: {cores: 16}, memory: {total_mib: 8192}, power: {wake_seconds: 2}}]}' \
-    >"$SIM_FOLDER/fleet"
-cat >"$SIM_FOLDER/power" <<END
-#!/bin/sh
-exec "$REPO/deploy/sim" power "\$2" "\$1"
-END
-echo "power = { driver = \"command\"; command = \"$SIM_FOLDER/power\"; };" >"$SIM_FOLDER/agents"
-chmod 755 "$SIM_FOLDER/power"
-chmod 644 "$SIM_FOLDER/fleet" "$SIM_FOLDER/agents"
-check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --agent-config "$SIM_FOLDER/agents"
-echo hv1 >"$WORK/eye" # the voters are hv1, hv3 and hv5
-cluster=$(dirname "$PEOPLE")
+check "a cluster comes up" start_cluster
 
-# The phases of hv2, hv4 and hv6, as far as they are listed.
-phases() { skein hosts -o json | jq -e --arg want "$1" '[.hosts[] | select(.voter | not).phase] | join(" ") | ., . == $want'; }
-on_each() { # VERB: runs it for the three hosts at the same time
-    local host pid pids=()
-    for host in hv2 hv4 hv6; do
-        wait_until 30 skein host "$1" --yes --wait=120 "$host" $(as admin) &
-        pids+=($!)
-    done
-    for pid in "${pids[@]}"; do wait "$pid" || return 1; done
-}
 is_recorded_on() { skein ha status -o json | jq -e --arg host "$1" '.vms[0].host == $host'; }
 remove() { skein host remove --yes --directory "$cluster/pki" "$@" $(as admin); }
 
 check "all hosts are recorded" wait_until 60 phases "on on on"
-check "the admin needs no approver" skein roster set --directory "$cluster/pki" --one-person yes
-check "the roster is published" skein cert publish --directory "$cluster/pki"
-check "the wake tests pass" on_each drill
+check "the admin needs no approver" allow_self_approval
+
+# The night is at another time, so that the policy leaves the hosts alone.
+enable_across_election() {
+    local leader enabling
+    leader=$(planner_now)
+    EYE=$(printf '%s\n' hv1 hv3 | grep -vx "$leader" | sed -n 1p)
+    skein power enable --yes --zone UTC --from 10:00 --to 14:00 $(as admin) >"$WORK/enable" 2>&1 &
+    enabling=$!
+    wait_until 60 grep "Powering off and on" "$WORK/enable"
+    sim agent kill "$leader"
+    wait_until 30 planner_other_than "$leader"
+    sim agent start "$leader"
+    wait "$enabling" || { cat "$WORK/enable" && return 1; }
+    [ "$(grep -c Passed "$WORK/enable")" = 3 ]
+}
+check "the wake tests pass, although the leader dies" enable_across_election
+check "the policy is switched off" skein policy off --yes night_consolidation $(as admin)
 check "standby is requested" on_each standby
 check "and recorded" wait_until 60 phases "standby standby standby"
+check "with no migration in progress" eval 'skein hosts -o json | jq -e "all(.hosts[]; .in_flight == 0)"'
+check "uninstalling warns of them" prints "stay off without the voters: hv2, hv4, hv6" eval 'skein setup --undo --dry-run || true'
 
 sim power hv2 wake
 check "a manual power-on is recorded" wait_until 60 phases "on standby standby"
@@ -56,6 +52,11 @@ sim agent start hv1 hv3 hv5
 check "a restart of all voters changes nothing" wait_until 60 phases "unknown standby standby"
 check "the failed host is reported" wait_until 60 prints "hv2: unreachable" eval 'skein status || true'
 check "and its drain does not succeed" prints "1 VM left" exits 1 skein drain --yes --wait=3 hv2 $(as admin)
+check "it becomes a site" skein config set --yes sites.old.hosts hv2 $(as admin)
+check "beside another one" skein config set --yes sites.new.hosts hv1,hv3,hv5 $(as admin)
+check "with a link" skein config set --yes links.old.new.mbps 1000 $(as admin)
+check "the site's drain does not succeed either" exits 1 skein drain --yes --wait=3 --site old --to-site new $(as admin)
+check "and is paused" skein drain --yes --pause --site old $(as admin)
 
 check "a removal first wakes the host" prints "wake it from standby" remove hv4
 check "unless it is forced" prints "leave it powered off" remove --force hv6
@@ -70,3 +71,22 @@ check "a damaged Raft file names its remedy" wait_until 20 prints "out of that d
 mv "$cluster"/hosts/hv5/state/consensus.db* "$WORK"
 sim agent start hv5
 check "the leader adds the host as a new voter" wait_until 90 prints "it has lost its state" skein audit list
+
+state=$cluster/hosts/hv3/state
+sim agent stop hv3
+cp -a "$state" "$WORK/state"
+mount -t tmpfs -o size=48m tmpfs "$state"
+at_exit umount --lazy "$state"
+cp -a "$WORK/state/." "$state"
+sim agent start hv3
+status() { skein status -o json || true; }
+has_run_out_of_space() {
+    cat /dev/zero >>"$state/ballast" || true
+    skein freeze --yes --for 1m $(as admin) || true # makes the voters write
+    status | has "hv3: .*its state directory was almost full"
+}
+check "little free space is a finding" wait_until 60 prints SKEIN_STATE_DISK_LOW status
+check "which explains why the agent stops" wait_until 60 has_run_out_of_space
+rm "$state/ballast"
+sim agent start hv3
+check "the agent returns when there is space" wait_until 60 omits "hv3: unreachable" status
