@@ -96,13 +96,20 @@ static bool fail_if_source_is_off(const struct drive *v)
     return true;
 }
 
+/* A new leader may still have a host's VMs from an earlier term, beside a fresh summary. */
+static bool has_listed_vms_since_permit(const struct drive *v, const struct view_host *host)
+{
+    return host != NULL && view_fresh(host, v->s->now, LEADER_SEEN_MS) &&
+           host->detail_mono >= v->run->permit_since;
+}
+
 /* A VM that ran on the destination with its definition cannot vanish in a crash. If it is gone, it
  * was deleted or migrated again, which a source that has missed the arrival cannot know. */
 static bool succeed_if_removed_after_arrival(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     const struct view_host *to = view_find(v->view, m->to);
-    if (m->type != PLAN_MIGRATE || to == NULL || !view_fresh(to, v->s->now, LEADER_SEEN_MS))
+    if (m->type != PLAN_MIGRATE || !has_listed_vms_since_permit(v, to))
         return false;
     const Skein__VmDetail *vm = view_vm_on(v->view, m->to, m->uuid);
     if (vm != NULL && vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent && !vm->carried)
@@ -110,8 +117,8 @@ static bool succeed_if_removed_after_arrival(const struct drive *v)
     if (!v->run->has_arrived || to->summary == NULL || !to->summary->hypervisor_ok)
         return false;
     const struct view_host *from = view_find(v->view, m->from);
-    bool is_source_clear = from != NULL && view_fresh(from, v->s->now, LEADER_SEEN_MS) &&
-                           view_vm_on(v->view, m->from, m->uuid) == NULL;
+    bool is_source_clear =
+        has_listed_vms_since_permit(v, from) && view_vm_on(v->view, m->from, m->uuid) == NULL;
     if (vm != NULL || !is_source_clear)
         return false;
     leader_found(v, SKEIN__ACTION_STATE__ACTION_SUCCEEDED, ERR_OK,
