@@ -144,10 +144,22 @@ static void append_zone(struct archive_sample *sample, const char *name, const s
                          ARCHIVE_N_HOST_METRICS);
 }
 
+/* Two hosts report at different moments, so both can list a VM that migrates between them. Counts
+ * the host's VMs that are not yet in the set `counted`, and adds them to it. */
+static milli count_new_vms(const struct archive_host *host, json_t *counted)
+{
+    size_t before = json_object_size(counted);
+    for (size_t i = 0; i < host->n_vms; i++)
+        if (host->vms[i]->uuid != NULL && host->vms[i]->state != SKEIN__VM_STATE__VM_STOPPED)
+            json_object_set_new_nocheck(counted, host->vms[i]->uuid, json_true());
+    return in_thousandths((int64_t)(json_object_size(counted) - before));
+}
+
 void archive_sample_add_hosts(struct archive_sample *sample, const struct archive_host *hosts,
                               size_t n)
 {
     struct zones zones = {.indexes = json_object()};
+    json_t *counted = json_object();
     /* Only the leader receives the power curves of all hosts. */
     _cleanup_(freep) struct host_saving *savings =
         sample->has_all_reports ? saving_compute(hosts, n, sample->origins, sample->standby_watts)
@@ -158,6 +170,13 @@ void archive_sample_add_hosts(struct archive_sample *sample, const struct archiv
         archive_block_append(&sample->shards[SHARD_HOSTS], hosts[i].name, values,
                              archive_host_metrics, ARCHIVE_N_HOST_METRICS);
         values[ARCHIVE_BUSIEST] = values[ARCHIVE_CPU];
+        /* Standby capacity is unused capacity. Without it, a constant load would seem to rise. */
+        if (hosts[i].presence == PRESENCE_STANDBY && hosts[i].summary != NULL)
+            values[ARCHIVE_CPU] = values[ARCHIVE_MEMORY] = 0;
+        if (!sample->has_all_reports) /* only the leader has the lists of VMs */
+            values[ARCHIVE_VMS] = QUANTITY_UNKNOWN;
+        else if (hosts[i].n_vms > 0)
+            values[ARCHIVE_VMS] = count_new_vms(&hosts[i], counted);
         add_to_zones(&zones, &hosts[i], values);
         if (savings != NULL)
             sample->saved_watts += savings[i].watts;
@@ -165,6 +184,7 @@ void archive_sample_add_hosts(struct archive_sample *sample, const struct archiv
     JSON_EACH_MEMBER (name, index, zones.indexes)
         append_zone(sample, name, find_or_add_zone(&zones, name));
     json_decref(zones.indexes);
+    json_decref(counted);
     free(zones.items);
 }
 

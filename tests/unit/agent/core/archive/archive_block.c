@@ -136,6 +136,9 @@ static void the_saving_includes_the_extra_power_of_the_other_hosts(void **state 
     assert_int_equal(find_cell(zones, "dc", ARCHIVE_STANDBY).max, 2000);
     assert_int_equal(find_cell(zones, "dc/b", ARCHIVE_ESTIMATED).max, 1000);
     assert_int_equal(find_cell(zones, "dc/b", ARCHIVE_UNRATED).max, 1000);
+    /* Five of twenty cores are in use, and the host in standby has no reading of its own. */
+    assert_int_equal(find_cell(zones, "dc", ARCHIVE_CPU).max, 250);
+    assert_int_equal(find_cell(&sample.shards[SHARD_HOSTS], "hv2", ARCHIVE_CPU).seconds, 0);
     /* Without hv4, the cluster has a peak but no totals. */
     assert_int_equal(find_cell(zones, "", ARCHIVE_BUSIEST).max, 500);
     assert_int_equal(find_cell(zones, "", ARCHIVE_CPU).seconds, 0);
@@ -153,10 +156,27 @@ static void the_saving_includes_the_extra_power_of_the_other_hosts(void **state 
     json_decref(origins);
 }
 
+static void a_vm_that_two_hosts_report_counts_once(void **state _unused_)
+{
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    Skein__VmDetail moved = {.uuid = (char *)"moved", .state = SKEIN__VM_STATE__VM_RUNNING};
+    Skein__VmDetail stopped = {.uuid = (char *)"stopped", .state = SKEIN__VM_STATE__VM_STOPPED};
+    Skein__VmDetail *const vms[] = {&moved, &stopped};
+    const struct archive_host hosts[] = {
+        {.name = "hv1", .summary = &summary, .vms = vms, .n_vms = 2},
+        {.name = "hv2", .summary = &summary, .vms = vms, .n_vms = 1},
+    };
+    _cleanup_(archive_sample_done) struct archive_sample sample = {.has_all_reports = true};
+    CODEC_SET(&summary, vms, 1);
+    archive_sample_add_hosts(&sample, hosts, ARRAY_SIZE(hosts));
+    assert_int_equal(find_cell(&sample.shards[SHARD_ZONES], "", ARCHIVE_VMS).max, 10); /* tenths */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sums_are_exact_and_weighted_by_time),
+        cmocka_unit_test(a_vm_that_two_hosts_report_counts_once),
         cmocka_unit_test(merges_converge_in_any_order),
         cmocka_unit_test(a_damaged_block_is_rejected_or_merges_into_a_valid_one),
         cmocka_unit_test(the_saving_includes_the_extra_power_of_the_other_hosts),
