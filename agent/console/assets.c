@@ -29,3 +29,8 @@ bool asset_find(const char *path, struct asset *ret)
         }
     return false;
 }
+
+const char *asset_path_at(size_t index)
+{
+    return index < sizeof pages / sizeof pages[0] ? pages[index].path : NULL;
+}

@@ -18,5 +18,7 @@ struct asset {
 
 /* "/" and "/index.html", "/main.js" ...; false: there is none of this path. */
 bool asset_find(const char *path, struct asset *ret);
+/* Returns the path of a file, or NULL after the last one. */
+const char *asset_path_at(size_t index);
 
 #endif

@@ -11,6 +11,7 @@ import { canonical, digest } from './canon.js'
  * @property {'key' | 'passkey'} signs
  * @property {string} cluster
  * @property {string} cluster_uuid
+ * @property {string} [host]         the agent that serves the page
  * @property {string[]} domains      relying parties of the roster's passkeys
  * @property {string} [key]          of `skein console`: what lets this tab in from now on
  * @property {boolean} [changes_users] `skein console` has the identity directory
@@ -19,6 +20,7 @@ import { canonical, digest } from './canon.js'
  */
 
 const ENVELOPE = 'skein.envelope/1'
+const SESSION = 'skein.session/1'
 const NEVER = '9999-12-31T23:59:59Z'
 export const HOUR = 3_600_000
 
@@ -28,16 +30,17 @@ export function base64url(bytes) {
   return btoa(text).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '')
 }
 
-/** @param {string} text */
-function fromHex(text) {
-  return Uint8Array.from(text.match(/../g) ?? [], (byte) => parseInt(byte, 16))
-}
-
-/** The relying party of this page: the nearest that the roster knows, else the domain above this host. @param {Session} session */
+/**
+ * The relying party of this page is the nearest that the roster knows. Otherwise, an agent's own name gives the domain that all agents
+ * share. Any other name, such as skein.example.org, stays whole, so that the site's other web servers cannot use the passkey.
+ * @param {Session} session
+ */
 export function domainOf(session) {
   const host = location.hostname
   const known = session.domains.filter((domain) => host === domain || host.endsWith(`.${domain}`)).sort((a, b) => b.length - a.length)[0]
-  return known ?? (host.split('.').length > 2 ? host.slice(host.indexOf('.') + 1) : host)
+  const [label, ...parent] = host.split('.')
+  const isAgentName = label === session.host?.toLowerCase().split('.')[0]
+  return known ?? (isAgentName && parent.length > 1 ? parent.join('.') : host)
 }
 
 function needPasskeys() {
@@ -68,7 +71,8 @@ async function assertion(challenge, session) {
 /** A challenge lasts five minutes, and the page may have stood longer. */
 export async function signIn() {
   const session = await call('/console/session')
-  return call('/console/session', await assertion(fromHex(session.challenge), session))
+  // Without its own domain, the challenge could be the digest of a command that the agent has chosen.
+  return call('/console/session', await assertion(await digest(SESSION, { challenge: session.challenge }), session))
 }
 
 /** @param {number} at */

@@ -10,9 +10,11 @@
 #include "agent/core/api/bmcs.h"
 #include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/invitations.h"
 #include "agent/core/api/listing.h"
 #include "agent/core/api/timeline.h"
 #include "agent/core/plan/plan.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 
 #define CALLS_MAX 256         /* that wait at once; more are refused */
@@ -47,6 +49,7 @@ void api_free(struct api *api)
     api_placements_free(api->placements);
     api_previews_free(api->previews);
     json_decref(api->vm_findings.last);
+    json_decref(api->invitations);
     free(api->calls);
     free(api);
 }
@@ -292,6 +295,8 @@ static const struct route {
     {"GET", "/v1/doctor/*", .place = SHELL},
     {"GET", "/metrics", .place = SHELL},
     {"GET", "/v1/users", .place = SHELL},
+    {"POST", "/v1/invitations", PLANNER, .post = api_relay_invitation},
+    {"POST", "/v1/invitations/claim", PLANNER, .post = api_relay_invitation},
     {"POST", "/v1/roots", .place = SHELL},
     COMMAND_FAMILIES(SIGNED_ROUTES)
     // clang-format on
@@ -587,7 +592,9 @@ void api_reply(struct api *api, struct api_context *c, const char *from, const S
 static bool is_repeatable(const Skein__ApiCall *call)
 {
     return strcmp(call->method, "GET") == 0 || strcmp(call->path, "/v1/placements") == 0 ||
-           strcmp(call->path, "/v1/previews") == 0 || strcmp(call->path, "/v1/commands/check") == 0;
+           strcmp(call->path, "/v1/previews") == 0 ||
+           strcmp(call->path, "/v1/commands/check") == 0 ||
+           starts_with(call->path, INVITATIONS_PATH);
 }
 
 static void expire(struct api_context *c, const struct call *call)

@@ -65,6 +65,7 @@ struct api {
     struct api_placements *placements; /* NULL until the first request */
     struct api_previews *previews;     /* NULL while no preview exists */
     struct vm_findings vm_findings;
+    json_t *invitations; /* see invitations.h; NULL until the first request */
     struct hush guesses; /* of tokens */
 };
 
@@ -160,6 +161,10 @@ bool api_answer_request(struct api_context *c, const struct call *call);
  * "role"}. The answer is the token, with what an admin signed. Nobody signs this: the proof speaks
  * for itself. */
 api_post api_token_use;
+
+/* ---- api/invitations.c ---- */
+
+api_post api_relay_invitation;
 
 /* ---- api/alerts.c ---- */
 

@@ -105,6 +105,9 @@
     X(USER_CERTIFICATE_EXPIRES, "warning", "a user's certificate expires soon or has expired",     \
       "as an admin, run skein user renew @, then use the new certificate; or run: skein user "     \
       "remove @")                                                                                  \
+    X(CONSOLE_CERTIFICATE, "warning", "the console's certificate is unusable or expires soon",     \
+      "replace console.pem and console.key in /etc/pki/skein, then run: systemctl reload "         \
+      "skein-agent")                                                                               \
     X(CRL_EXPIRES, "warning", "the certificate revocation list expires soon or has expired",       \
       "as the owner of the CA, run skein cert renew-crl, then: skein cert publish")                \
     X(ISSUER_UNAVAILABLE, "warning", "hosts cannot renew their certificates",                      \

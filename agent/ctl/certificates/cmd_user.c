@@ -1,10 +1,12 @@
 /* skein user: changes the roster in the identity directory and publishes it, in one step. */
 
 #include "agent/ctl/certificates/cmd_cert.h"
+#include "agent/ctl/certificates/invitation.h"
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/show/table.h"
 #include "proto/base/shell.h"
@@ -13,11 +15,15 @@
 #include "tls/pki/file.h"
 
 #define PEM_MAX 65536
+#define INVITATION_SECONDS 3600
+#define INVITATION_SECONDS_MAX 86400
 
 struct job {
     struct cli cli;
     struct sign_args sign;
     const char *name, *directory, *roles_text, *out, *days_text, *new_passphrase_file, *public_key;
+    const char *console, *expires_text;
+    int64_t expires_seconds;
     roles roles;
     int days;
     struct authority a;
@@ -256,6 +262,70 @@ static int run_remove(struct job *j, struct err *err)
     return 0;
 }
 
+/* ---- invite ---- */
+
+/* The roster can change while the command waits, so the identity directory is read again. */
+static int reopen_for_invited(struct job *j, struct err *err)
+{
+    const struct roster_person *user = roster_by_name(j->a.roster, j->name), nobody = {0};
+    const struct roster_person before = user != NULL ? *user : nobody;
+    authority_done(&j->a);
+    j->a = (struct authority){0};
+    if (authority_open(j->directory, NULL, args_now(), &j->a, err) < 0 ||
+        cert_check_directory(&j->cli, &j->a, true, err) < 0)
+        return -(int)err->code;
+    user = roster_by_name(j->a.roster, j->name);
+    const struct roster_person after = user != NULL ? *user : nobody;
+    if (after.roles != before.roles || strcmp(after.key, before.key) != 0)
+        return err_set(err, ERR_CONFLICT,
+                       "user %s was changed during the invitation; invite the user again", j->name);
+    return 0;
+}
+
+static int add_invited(struct job *j, const struct invitation *inv, struct err *err)
+{
+    struct roster_person person = {.roles = j->roles};
+    struct roster_change change = {.passkey = inv->passkey};
+    if (reopen_for_invited(j, err) < 0)
+        return -(int)err->code;
+    if (roster_by_name(j->a.roster, j->name) == NULL) {
+        /* The roster requires a unique key digest. No certificate can match this one. */
+        hash_domain_hex("skein.no-key/1", j->name, strlen(j->name), person.key);
+        snprintf(person.name, sizeof person.name, "%s", j->name);
+        change.person = &person;
+    }
+    return authority_roster_change(&j->a, &change, &j->by, args_now(), err);
+}
+
+static int run_invite(struct job *j, struct err *err)
+{
+    _cleanup_(invitation_done) struct invitation inv = {
+        .cli = &j->cli, .user = j->name, .to = j->to};
+    const struct roster_person *old = roster_by_name(j->a.roster, j->name);
+    bool exists = old != NULL;
+    if (exists && j->roles_text != NULL && j->roles != old->roles)
+        return err_set(err, ERR_EXISTS,
+                       "user %s already exists with other roles; omit --roles to add a passkey, or "
+                       "use skein user set",
+                       j->name);
+    if (authority_check_admin(&j->a, &j->by, err) < 0)
+        return -(int)err->code;
+
+    _cleanup_json_ json_t *role_list = roles_json(exists ? old->roles : j->roles);
+    _cleanup_(freep) char *role_names = json_join(role_list, ", ");
+    fprintf(j->to, "Inviting the %s user %s (%s).\n", exists ? "existing" : "new", j->name,
+            role_names);
+    if (invitation_open(&inv, j->console, j->expires_seconds * 1000, err) < 0)
+        return -(int)err->code;
+    if (invitation_confirm(&inv, err) < 0 || add_invited(j, &inv, err) < 0) {
+        invitation_close(&inv, err->code == ERR_EXPIRED ? "expired" : "refused");
+        return -(int)err->code;
+    }
+    int rc = publish(j, exists ? "added a passkey for" : "added user", err);
+    invitation_close(&inv, rc == 0 && !j->a.waits ? "accepted" : "pending");
+    return rc;
+}
+
 /* ---- renew ---- */
 
 static bool certifies_same_key(const char *path, const char *certificate)
@@ -382,6 +452,7 @@ static const struct verb {
     {"list", "user list", NULL, 0, 0, false, true},
     {"show", "user show", NULL, 1, 1, false, true},
     {"add", "user add", run_add, 1, 1, true, true},
+    {"invite", "user invite", run_invite, 1, 1, false, true},
     {"set", "user set", run_set, 1, 1, false, true},
     {"remove", "user remove", run_remove, 1, 1, false, true},
     {"renew", "user renew", run_renew, 0, 1, true, false},
@@ -394,8 +465,18 @@ static int check_options(struct job *j, const struct verb *verb)
     bool add = verb->run == run_add, new_key = add || verb->run == run_recover;
     if (verb->run == run_set && j->roles_text == NULL)
         return cli_usage(&j->cli, "--roles is missing");
-    if (j->roles_text != NULL && !add && verb->run != run_set)
-        return cli_usage(&j->cli, "--roles can only be used with add and set");
+    bool invite = verb->run == run_invite;
+    if (j->roles_text != NULL && !add && !invite && verb->run != run_set)
+        return cli_usage(&j->cli, "--roles can only be used with add, invite and set");
+    if (!invite && (j->console != NULL || j->expires_text != NULL))
+        return cli_usage(&j->cli, "--console and --expires can only be used with invite");
+    if (invite && (j->out != NULL || j->days_text != NULL))
+        return cli_usage(&j->cli, "invite issues no certificate, so --out and --days do not apply");
+    j->expires_seconds = INVITATION_SECONDS;
+    if (j->expires_text != NULL &&
+        duration_parse("--expires", j->expires_text, INVITATION_SECONDS_MAX, &j->expires_seconds,
+                       &err) < 0)
+        return cli_usage(&j->cli, "%s", err.msg);
     if (j->public_key != NULL && (!add || j->new_passphrase_file != NULL))
         return cli_usage(&j->cli, "--public-key can only be used with add, and without "
                                   "--new-passphrase-file");
@@ -480,6 +561,7 @@ static CLI_COMMAND(
      .min = FIND_VERB(argv[0])->min, .max = FIND_VERB(argv[0])->max),
     "usage: skein user list [-o json|name]\n"
     "       skein user show [-o json] NAME\n"
+    "       skein user invite [--roles ROLES] [--console URL] [OPTION]... NAME\n"
     "       skein user add [--roles ROLES] [--out DIR] [OPTION]... NAME\n"
     "       skein user set --roles ROLES [OPTION]... NAME\n"
     "       skein user renew [--out DIR] [OPTION]... [NAME]\n"
@@ -487,6 +569,8 @@ static CLI_COMMAND(
     "       skein user recover [OPTION]... [NAME]\n\n"
     "Manage the users of the cluster. A change takes effect on all reachable hosts before the\n"
     "command returns. A change requires the identity directory.\n\n"
+    "\"invite\" prints a link to the web console, and waits. The user opens the link, creates a\n"
+    "passkey and tells you a code, which you enter. An existing user gets another passkey.\n\n"
     "\"add\" writes a directory with the user's key, certificate and client configuration. The\n"
     "user installs it with skein context import.\n\n"
     "\"renew\" issues a new certificate for the user's existing key, also after the old one has\n"
@@ -496,6 +580,10 @@ static CLI_COMMAND(
     OPTION("--roles ROLES", j.roles_text,
            "one or more of viewer, operator, approver and admin, separated\n"
            "by commas (default: viewer)"),
+    OPTION("--console URL", j.console,
+           "the console's address (default: the setting notices.console)"),
+    OPTION("--expires TIME", j.expires_text,
+           "how long the link is valid (default: 1h, at most 24h)"),
     OPTION("--out DIR", j.out, "write the user's files to DIR (default: ./NAME-CLUSTER)"),
     OPTION("--days N", j.days_text, "the certificate's validity in days (default: 365)"),
     OPTION("--new-passphrase-file FILE", j.new_passphrase_file,
@@ -508,7 +596,8 @@ static CLI_COMMAND(
     OPTION("--passphrase-file FILE", j.sign.passphrase_file,
            "read the passphrase of your key from FILE (default: prompt)"),
     OPTION("--key FILE", j.sign.key, NULL), OPTION("--cert FILE", j.sign.certificate, NULL),
-    EXAMPLES("  skein user add --roles operator,approver bob\n"
+    EXAMPLES("  skein user invite --roles operator,approver carla\n"
+             "  skein user add --roles operator,approver bob\n"
              "  skein user renew\n"
              "  skein user remove bob\n"
              "  skein user recover --directory /media/usb/skein-identity admin\n"))
@@ -537,9 +626,9 @@ static CLI_COMMAND(
 int cmd_user(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"list", NULL, run_verb},    {"show", NULL, run_verb},  {"add", NULL, run_verb},
-        {"set", NULL, run_verb},     {"renew", NULL, run_verb}, {"remove", NULL, run_verb},
-        {"recover", NULL, run_verb},
+        {"list", NULL, run_verb},    {"show", NULL, run_verb},   {"add", NULL, run_verb},
+        {"set", NULL, run_verb},     {"renew", NULL, run_verb},  {"remove", NULL, run_verb},
+        {"recover", NULL, run_verb}, {"invite", NULL, run_verb},
     };
     return commands_run("skein user", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/console/assets.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/context.h"
 #include "agent/ctl/common/declare.h"
@@ -12,6 +13,7 @@
 #include "proto/base/process.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "tls/pki/file.h"
 
 /* Only where somebody sits in front of a desktop, and not as root. */
 static void open_browser(char *address)
@@ -53,15 +55,30 @@ static int reach_agent(struct cli *cli, const char *ssh, struct err *err)
     return rc;
 }
 
+static int export_files(const char *directory, struct err *err)
+{
+    int rc = file_make_directory(directory, 0755, err);
+    for (size_t i = 0; rc == 0 && asset_path_at(i) != NULL; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s%s", directory, asset_path_at(i));
+        struct asset asset;
+        REQUIRE(asset_find(asset_path_at(i), &asset));
+        rc = file_write(path, asset.data, asset.len, FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
+    }
+    if (rc == 0)
+        printf("wrote the console's files to %s; repeat this after each upgrade\n", directory);
+    return rc;
+}
+
 struct console_args {
-    const char *port_text, *ssh, *directory;
+    const char *port_text, *ssh, *directory, *export_to;
     bool no_browser;
     struct sign_args sign;
 };
 
 CLI_COMMAND(
     cmd_console, struct console_args, a, (.name = "console"),
-    "usage: skein console [--ssh HOST] [--port N] [--no-browser] [--key FILE ...]\n\n"
+    "usage: skein console [--ssh HOST] [--port N] [--no-browser] [--key FILE ...]\n"
+    "       skein console --export DIR\n\n"
     "Serve the web console on localhost. The console shows the cluster, and signs your commands,\n"
     "such as approvals, migrations and drains, with your key. Press Ctrl-C to stop it.\n\n",
     OPTION("--ssh HOST", a.ssh,
@@ -72,6 +89,8 @@ CLI_COMMAND(
     OPTION("--directory DIR", a.directory,
            "the identity directory, with which an admin can change users\n"
            "(default: from the context)"),
+    OPTION("--export DIR", a.export_to,
+           "write the console's files to DIR for a reverse proxy, and exit"),
     SIGNING_OPTIONS(a.sign),
     HELP_TEXT("\n"
               "Without a key, the console is read-only. Passkeys that were registered at an "
@@ -86,6 +105,10 @@ CLI_COMMAND(
     struct console_server *server = NULL;
     int port = 0;
     int rc;
+    if (a.export_to != NULL && a.export_to[0] == '\0')
+        return cli_usage(cli, "--export needs a directory");
+    if (a.export_to != NULL)
+        return export_files(a.export_to, err) < 0 ? cli_failed(err) : 0;
     if (a.ssh != NULL && cli->fails_over) /* the URL is only the context's default */
         cli->url = NULL;
     if (a.ssh != NULL && cli->url != NULL)

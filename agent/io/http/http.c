@@ -11,11 +11,15 @@
 #include "agent/io/http/plain.h"
 #include "agent/io/http/socket.h"
 #include "proto/base/hash.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "tls/pki/handles.h"
 
 /* A name that browsers take only over TLS, for this host alone, from this host alone. */
 #define COOKIE "__Host-skein"
+
+/* A site's certificate can have a P-384 key. */
+#define API_PRIORITIES TLS_USER_PRIORITIES ":+SIGN-ECDSA-SECP384R1-SHA384"
 
 /* One request, from its first line to its last byte answered. */
 struct exchange {
@@ -47,6 +51,7 @@ struct door {
     uint8_t shown[HASH_SIZE]; /* digest of what it was opened with */
     bool full;                /* as many connections as are allowed, when MHD had run last */
     struct connection_limit crowd;
+    struct site_certificate *site; /* owned; may be NULL */
 };
 
 struct http {
@@ -250,6 +255,8 @@ static enum MHD_Result queue(struct exchange *x, struct MHD_Response *response)
         MHD_add_response_header(response, "Content-Security-Policy", CONTENT_POLICY);
         MHD_add_response_header(response, "Referrer-Policy", "no-referrer");
     }
+    if (x->follows) /* nginx would otherwise hold the events back */
+        MHD_add_response_header(response, "X-Accel-Buffering", "no");
     if (x->new_cookie[0] != '\0') {
         _cleanup_(freep) char *text =
             xasprintf(COOKIE "=%s; Path=/; Secure; HttpOnly; SameSite=Strict", x->new_cookie);
@@ -269,10 +276,10 @@ static enum MHD_Result send_answer(struct exchange *x)
         x, MHD_create_response_from_buffer(x->answer.len, x->answer.data, MHD_RESPMEM_MUST_COPY));
 }
 
-static void *session_of(const struct exchange *x)
+static void *session_of(struct MHD_Connection *connection)
 {
     const union MHD_ConnectionInfo *info =
-        MHD_get_connection_info(x->connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
     return info != NULL ? info->tls_session : NULL;
 }
 
@@ -308,7 +315,8 @@ static void give_on(struct exchange *x)
     if (is_hosts(x)) {
         char network[HTTP_NETWORK_SIZE];
         http_network(address_of(x->connection), network);
-        x->http->conf.on_host(x->http->conf.arg, x->token, session_of(x), network, &call);
+        x->http->conf.on_host(x->http->conf.arg, x->token, session_of(x->connection), network,
+                              &call);
     } else if (x->open)
         x->http->conf.on_anyone(x->http->conf.arg, x->token, x->guest, &call);
     else
@@ -321,7 +329,7 @@ static int judge(struct exchange *x, struct err *err)
     const struct http *http = x->http;
     if (!x->door->secure || is_hosts(x))
         return 0; /* who can open the socket's file; who brings a token with his request */
-    void *session = session_of(x);
+    void *session = session_of(x->connection);
     if (x->cookie[0] != '\0' && http->conf.admit_cookie != NULL &&
         http->conf.admit_cookie(http->conf.arg, x->cookie, x->guest, err) == 0)
         return 0;
@@ -515,6 +523,7 @@ static void on_guest(void *arg, struct MHD_Connection *connection, void **guest,
         *guest = connection_limit_add(&door->crowd, address_of(connection), info->connect_fd,
                                       now_of(door->http));
         connection_limit_give_way(&door->crowd, HTTP_CROWDED);
+        site_certificate_offer(door->site, session_of(connection));
     } else if (what == MHD_CONNECTION_NOTIFY_CLOSED && *guest != NULL) {
         connection_limit_remove(&door->crowd, *guest);
         *guest = NULL;
@@ -530,7 +539,7 @@ static struct MHD_Daemon *start(struct door *door, int listener, const struct ht
         {MHD_OPTION_HTTPS_MEM_KEY, 0, (void *)(uintptr_t)(tls != NULL ? tls->key : NULL)},
         {MHD_OPTION_HTTPS_MEM_TRUST, 0, (void *)(uintptr_t)(tls != NULL ? tls->people : NULL)},
         {MHD_OPTION_HTTPS_PRIORITIES, 0,
-         (void *)(uintptr_t)(hosts ? TLS_PRIORITIES : TLS_USER_PRIORITIES)},
+         (void *)(uintptr_t)(hosts ? TLS_PRIORITIES : API_PRIORITIES)},
         {MHD_OPTION_END, 0, NULL},
     };
     return MHD_start_daemon(
@@ -556,6 +565,7 @@ static int door_open(struct http *http, struct door *door, int listener, const s
                        door->secure ? door->listen : "api.socket",
                        door->secure ? "; check that the certificate is valid" : "");
     }
+    door->site = tls != NULL ? site_certificate_new(tls) : NULL;
     const union MHD_DaemonInfo *info = MHD_get_daemon_info(door->daemon, MHD_DAEMON_INFO_EPOLL_FD);
     REQUIRE(info != NULL);
     door->poll = xcalloc(1, sizeof *door->poll);
@@ -609,6 +619,12 @@ static void door_close(struct http *http, struct door *door, const char *why)
     door->poll = NULL;
     MHD_stop_daemon(door->daemon); /* closes the listener */
     door->daemon = NULL;
+    site_certificate_free(TAKE_PTR(door->site));
+}
+
+const struct site_certificate *http_site_certificate(const struct http *http)
+{
+    return http->doors[HTTP_PEOPLE].site;
 }
 
 static int open_secure(struct http *http, struct door *door, const struct http_tls *tls,
@@ -623,7 +639,8 @@ static int open_secure(struct http *http, struct door *door, const struct http_t
 static void digest_of(const struct http_tls *tls, uint8_t ret[HASH_SIZE])
 {
     _cleanup_(buf_done) struct buf all = {0};
-    buf_addf(&all, "%s%s%s", tls->certificate, tls->key, tls->people);
+    buf_addf(&all, "%s%s%s%s%s%s", tls->certificate, tls->key, tls->people,
+             or_empty(tls->site_certificate), or_empty(tls->site_key), tls->site_failure.msg);
     hash_domain("skein.http-tls/1", all.data, all.len, ret);
     explicit_bzero(all.data, all.len);
 }

@@ -9,6 +9,7 @@
 
 #include <uv.h>
 
+#include "agent/io/http/site_certificate.h"
 #include "agent/io/http/tls.h"
 #include "proto/base/err.h"
 #include "proto/skein.pb-c.h"
@@ -68,6 +69,8 @@ int http_open(const struct http_conf *conf, struct http **ret, struct err *err);
  * the old one stays in use. Nothing where there is no such door, or nothing changed. */
 int http_renew(struct http *http, enum http_door which, const struct http_tls *tls,
                struct err *err);
+/* Returns the certificate of site_certificate.h that is loaded, or NULL. */
+const struct site_certificate *http_site_certificate(const struct http *http);
 /* JSON. A token whose client is gone is fine. The body is copied. */
 void http_answer(struct http *http, uint64_t token, unsigned status, const void *body, size_t len);
 void http_answer_text(struct http *http, uint64_t token, const char *content_type, const void *body,

@@ -1,9 +1,23 @@
 #include "agent/io/http/tls.h"
 
+#include <sys/stat.h>
+
 #include "tls/pki/file.h"
+#include "tls/pki/handles.h"
 #include "tls/pki/roots.h"
 
 #define PEM_MAX (64 << 10)
+
+static void read_site_files(const char *directory, struct http_tls *tls)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" SITE_CERTIFICATE_FILE, directory);
+    struct stat status;
+    /* A link into a directory that the agent cannot read must be reported, not ignored. */
+    if (lstat(path, &status) < 0)
+        return;
+    if (file_read(path, PEM_MAX, &tls->site_certificate, NULL, &tls->site_failure) == 0)
+        file_read_in_dir(directory, SITE_KEY_FILE, PEM_MAX, &tls->site_key, &tls->site_failure);
+}
 
 int http_tls_read(const char *directory, struct http_tls *ret, struct err *err)
 {
@@ -15,6 +29,7 @@ int http_tls_read(const char *directory, struct http_tls *ret, struct err *err)
         http_tls_done(&tls);
         return rc;
     }
+    read_site_files(directory, &tls);
     *ret = tls;
     return 0;
 }
@@ -39,9 +54,9 @@ int http_tls_read_hosts(const char *directory, struct http_tls *ret, struct err 
 void http_tls_done(struct http_tls *tls)
 {
     free(tls->certificate);
-    if (tls->key != NULL)
-        explicit_bzero(tls->key, strlen(tls->key));
-    free(tls->key);
+    secret_freep(&tls->key);
+    free(tls->site_certificate);
+    secret_freep(&tls->site_key);
     free(tls->people);
     *tls = (struct http_tls){0};
 }

@@ -1,5 +1,6 @@
 /* agent_callers.c - the API: its doors, who may come in, and who answers a call. */
 #include "agent/core/api/api.h"
+#include "agent/core/api/invitations.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/daemon/agent_priv.h"
 #include "agent/io/daemon/api/agent_console.h"
@@ -47,14 +48,22 @@ bool agent_handle_get_snapshot_request(struct agent *a, uint64_t token, const Sk
     return true;
 }
 
-/* A placement is not signed, so the role of a user who connects over HTTPS is checked here. */
+/* Returns the roles that may make a request that is not signed, or 0 if every user may. */
+static roles roles_for_unsigned(const char *path)
+{
+    if (strcmp(path, "/v1/placements") == 0 || strcmp(path, "/v1/reservations/release") == 0)
+        return ROLE_OPERATOR | ROLE_ADMIN;
+    return strcmp(path, INVITATIONS_PATH) == 0 ? ROLE_ADMIN : 0;
+}
+
+/* Without a signature, the role of a user who connects over HTTPS is checked here. */
 static bool may_only_read(const struct agent *a, const Skein__ApiCall *call)
 {
-    if (call->guest == NULL || (strcmp(call->path, "/v1/placements") != 0 &&
-                                strcmp(call->path, "/v1/reservations/release") != 0))
+    roles needed = roles_for_unsigned(call->path);
+    if (call->guest == NULL || needed == 0)
         return false;
     const struct roster_person *user = roster_by_name(trust_roster(a->trust), call->guest);
-    return user == NULL || (user->roles & (ROLE_OPERATOR | ROLE_ADMIN)) == 0;
+    return user == NULL || (user->roles & needed) == 0;
 }
 
 static void api_called(void *arg, uint64_t token, const Skein__ApiCall *call)
@@ -97,10 +106,18 @@ static int admit_cookie(void *arg, const char *cookie, char ret_name[NAME_SIZE],
     return console_admit(a->console, cookie, clock_wall(), ret_name, err);
 }
 
+static bool needs_no_sign_in(const char *path)
+{
+    return console_serves(path) || strcmp(path, INVITATION_CLAIM_PATH) == 0;
+}
+
 static void anyone_called(void *arg, uint64_t token, const char *guest, const Skein__ApiCall *call)
 {
     struct agent *a = arg;
-    console_call(a->console, a->http, token, guest, clock_wall(), call);
+    if (console_serves(call->path))
+        console_call(a->console, a->http, token, guest, clock_wall(), call);
+    else
+        agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
 }
 
 int agent_renew_http(struct agent *a, struct err *err)
@@ -133,7 +150,7 @@ static int start_http(struct agent *a, struct err *err)
         .admit = admit,
         .admit_request = agent_admits_roots,
         .admit_cookie = admit_cookie,
-        .is_open = console_serves,
+        .is_open = needs_no_sign_in,
         .on_anyone = anyone_called,
         .methods = api_methods,
         .on_call = api_called,
@@ -171,7 +188,7 @@ int agent_open_http(struct agent *a, struct err *err)
     _cleanup_(freep) char *directory = xstrdup(a->config->api_socket);
     char *slash = strrchr(directory, '/');
     int rc = 0;
-    a->console = console_new(a->trust);
+    a->console = console_new(a->trust, a->config->host);
     if (slash != NULL && slash != directory) {
         *slash = '\0';
         rc = file_make_directory(directory, 0755, err);

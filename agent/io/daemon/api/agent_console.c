@@ -7,14 +7,15 @@
 #include "proto/canon.h"
 
 #define SESSION "/console/session"
+#define SESSION_DOMAIN "skein.session/1" /* keeps a sign-in from being valid as a command */
 #define SESSIONS_MAX 256
 #define SESSION_MS ((msec)12 * 3600000)
 #define CHALLENGES_MAX 256 /* the oldest makes way: who asks in vain keeps nobody out for long */
 #define CHALLENGE_MS ((msec)300000)
 
 struct challenge {
-    uint8_t bytes[HASH_SIZE];
-    msec until; /* wall; 0: spent */
+    uint8_t bytes[HASH_SIZE]; /* the digest that the passkey signs */
+    msec until;               /* wall; 0: spent */
 };
 
 struct session {
@@ -26,16 +27,18 @@ struct session {
 
 struct console {
     const struct trust_store *trust;
+    char *host;
     struct challenge *challenges; /* both grow to their most, and then are rings */
     struct session *sessions;
     size_t n_challenges, n_sessions;
     unsigned next_challenge, next_session;
 };
 
-struct console *console_new(const struct trust_store *trust)
+struct console *console_new(const struct trust_store *trust, const char *host)
 {
     struct console *c = xcalloc(1, sizeof *c);
     c->trust = trust;
+    c->host = xstrdup(host);
     return c;
 }
 
@@ -45,6 +48,7 @@ void console_free(struct console *c)
         return;
     free(c->challenges);
     free(c->sessions);
+    free(c->host);
     free(c);
 }
 
@@ -109,11 +113,13 @@ static void say_session(struct console *c, struct http *http, uint64_t token, co
     draw(new->bytes);
     new->until = wall + CHALLENGE_MS;
     hash_hex(new->bytes, hex);
+    _cleanup_(freep) char *canonical = xasprintf("{\"challenge\":\"%s\"}", hex);
+    hash_domain(SESSION_DOMAIN, canonical, strlen(canonical), new->bytes);
     http_json_answer(http, token, 200,
-                     json_pack("{s:s?, s:s, s:s, s:s, s:o, s:s}", "person",
+                     json_pack("{s:s?, s:s, s:s, s:s, s:o, s:s, s:s}", "person",
                                guest[0] != '\0' ? guest : NULL, "signs", "passkey", "cluster",
                                cluster->name, "cluster_uuid", cluster->uuid, "domains",
-                               domains(trust_roster(c->trust)), "challenge", hex));
+                               domains(trust_roster(c->trust)), "challenge", hex, "host", c->host));
 }
 
 /* ---- a session begins ---- */

@@ -10,8 +10,8 @@
 
 struct console; /* opaque; belongs to the loop thread */
 
-struct console *console_new(const struct trust_store *trust); /* borrowed */
-void console_free(struct console *c);                         /* NULL is fine */
+struct console *console_new(const struct trust_store *trust, const char *host); /* borrows trust */
+void console_free(struct console *c);                                           /* NULL is fine */
 
 /* Paths that answer everybody: the page's files, and /console/session. */
 bool console_serves(const char *path);

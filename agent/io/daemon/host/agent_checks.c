@@ -15,6 +15,7 @@
 #include "agent/io/daemon/agent_priv.h"
 #include "agent/io/daemon/archive/agent_archive.h"
 #include "agent/io/host/unapplied_edits.h"
+#include "agent/io/http/http.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
 #include "agent/io/integrations/publish.h"
@@ -103,6 +104,15 @@ static void report_crl(const struct agent_checks *c, msec wall, Skein__HostCheck
                         "can start"
                       : "the certificate revocation list expired at %s, so no migration can start",
                   TIME_TEXT(c->crl_expires_at));
+}
+
+static void report_console(const struct agent *a, msec wall, Skein__HostChecks *checks)
+{
+    struct err err;
+    if (a->http == NULL || a->stopping)
+        return;
+    if (site_certificate_check(http_site_certificate(a->http), wall, &err) < 0)
+        health_report(checks, CHECK_CONSOLE_CERTIFICATE, "console", "%s", err.msg);
 }
 
 /* Notes that a host lags in some respect. True once that has lasted too long to be a delay. */
@@ -236,6 +246,7 @@ static void report(struct agent *a)
     poll_prometheus(a, checks);
     renewer_report(a->renewer, checks);
     report_crl(a->checks, wall, checks);
+    report_console(a, wall, checks);
     report_users(a, checks);
     if (a->store != NULL && store_snapshot_problem(a->store) != NULL)
         health_report(checks, CHECK_SNAPSHOT_NOT_STORED, "snapshot", "%s",
