@@ -121,6 +121,23 @@ export async function looks(page, what, judged = true) {
   say(found.length === 0, `${what}: fits${judged ? ', and axe finds nothing' : ''}`, found.join('; '))
 }
 
+/** On a phone and a laptop, these elements are visible without scrolling, and axe finds nothing. @param {Page} page @param {string} what @param {string[]} selectors */
+export async function firstScreenHas(page, what, selectors) {
+  if (!await page.evaluate(() => 'axe' in globalThis)) await page.evaluate(axe)
+  for (const [width, height] of [[390, 740], [1280, 720]]) {
+    await page.setViewportSize({ width, height })
+    await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => setTimeout(done))))
+    const hidden = await page.evaluate((all) => all.filter((selector) => {
+      const box = document.querySelector(selector)?.getBoundingClientRect()
+      return !box || box.bottom + scrollY > innerHeight || document.documentElement.scrollWidth > innerWidth
+    }), selectors)
+    const { violations } = await page.evaluate(() => globalThis.axe.run(document, { resultTypes: ['violations'] }))
+    const found = [...hidden, ...violations.map((one) => `${one.id} ${one.nodes[0]?.target}`)]
+    say(found.length === 0, `${what}: the first screen suffices at ${width} pixels`, found.join('; '))
+    if (process.env.SHOTS) await page.screenshot({ path: `${process.env.SHOTS}/${what.replaceAll(' ', '-')}-${width}.png` })
+  }
+}
+
 /** @param {Page} page */
 export const quiet = (page) => say(page.problems.length === 0, 'no error, no request elsewhere', page.problems.join('; '))
 

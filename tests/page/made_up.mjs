@@ -44,6 +44,7 @@ async function answersOf(n, seed) {
     '/v1/timeline': { total: 1, records: [{ at: ago(2), event: 'migrate', vm: ODD_NAMES[0], uuid: 'u', host: null, to: 'hv1', state: 'SUCCEEDED', cause: 'manual', reason: 'migrated outside Skein' }] },
     '/v1/placements': { ranking: [], rejected: [], warnings: [] },
     '/v1/ha': { enabled: false, consent: null, hosts: [], vms: [], fencing: [] },
+    '/v1/bmcs': { bmcs: [{ host: 'hv1', verified: true, checked_by: 'hv3' }, { host: 'hv2', verified: true, checked_by: 'hv1', error: 'the BMC refuses the password' }] },
     '/v1/tags': { tags: [] },
     '/v1/roll': { roll: { id: 'r1', state: 'stopped', over: false, message: 'hv2 has not come back', program: 'patch', person: 'olga', since: ago(1), moves: 20,
       hosts: ['done', 'working', 'waiting'].map((stage, i) => ({ host: `hv${i + 1}`, stage, failed: i === 1, moves: i < 2 ? 10 : 0, vms: i === 1 ? 0 : 15, message: '' })) } },
@@ -147,10 +148,15 @@ await run({
     await shows(page, '.night', /Last night.*1\.4 kWh0\.42 EUR.*hv2 97 °C.*hv3.*7 h.*too hot.*measured power.*missing for 60 min/)
     await looks(page, 'fleet of 3')
     await go(page, '#/history/168')
-    await shows(page, 'main', /CPU temperature of each host.*hv3.*Hosts in standby.*highest 2.*outside Skein.*1 failed/)
+    await page.click('text=Compare hosts')
+    await page.getByLabel('hv1').check()
+    await page.getByLabel('hv3').check()
+    await shows(page, 'main', /CPU temperature: peak of each hosthv1hv3.*Hosts in standby.*highest 2.*outside Skein.*1 failed/)
     await page.waitForSelector('skein-chart canvas')
     await looks(page, 'week')
+    Object.assign(answers['/v1/hosts'].hosts[0].power, { last_wake_proof: ago(3), wake_seconds: 40 })
     await go(page, '#/work')
+    await shows(page, '#power', /hv1.*checked by hv3.*woke on.*in 40 s.*hv2.*refuses the password.*not tested.*hv3.*none is monitored/)
     await shows(page, 'main', /1 of 3 hosts finished.*hv2 has not come back.*Resume without hv2/)
     await looks(page, 'stopped roll')
     await go(page, '#/policies')
@@ -179,6 +185,10 @@ await run({
     const page = await openConsole()
     await go(page, '#/host/hv2')
     const chart = page.locator('figure', { hasText: 'CPU temperature' }).locator('canvas').last()
+    await page.waitForSelector('#power')
+    await page.locator('figure', { hasText: 'Memory in use' }).locator('skein-chart').hover({ position: { x: 385, y: 60 } })
+    await shows(page, 'skein-chart p', 'mean 8 GiB')
+    say(await page.locator('skein-chart p', { hasText: 'too hot' }).count() === 0, 'a temperature alarm is not marked on the memory chart')
     await chart.scrollIntoViewIfNeeded()
     const { x, y, width } = await chart.boundingBox()
     /** The axis takes about 70 pixels. @param {number} share of the period */
@@ -221,13 +231,14 @@ await run({
         policies: [{ refused: [{ vm: 'web15', message: 'no host has capacity' }] }],
         health: [{ code: 'SKEIN_HOT_CPU', severity: 'warning', message: 'hv2: the CPU is too hot' }, { code: 'SKEIN_HOST_SILENT', severity: 'error', message: 'hv3 is unreachable' }] })
       const page = await openConsole()
-      await shows(page, '#state', /^\s*Error: hv3 is unreachable.*Warning: hv2.*Why nothing is moving/s)
+      await shows(page, '#state', /^\s*Error: hv3 is unreachable.*Warning: hv2/s)
       say(!await page.getByText('no violations').isVisible(), 'policy output is folded')
       for (const measure of ['cpu', 'memory', 'watts', 'heat']) {
         await go(page, `#/fleet/${measure}`)
         await page.waitForSelector(`a[href="#/fleet/${measure}"][aria-current]`)
         const colours = await page.evaluate(() => ['hv2', 'hv3'].map((name) => getComputedStyle(document.getElementById(`host-${name}`)).backgroundColor).join(' '))
         say(colours === 'rgb(179, 38, 30) rgb(22, 25, 28)', `${n} hosts by ${measure}: the hot and the dead host stand out`, colours)
+        await shows(page, '#host-hv2', 'CPU 96 °C')
       }
       if (n === 4) say(await page.locator('.stays a').allTextContents().then(String) === 'build3,web15', 'a refused VM is flagged, and a held one is not')
       await go(page, '#/fleet/cpu')
@@ -235,6 +246,41 @@ await run({
       quiet(page)
       await page.close()
     }
+  },
+  /** The verdict, and the one thing to do in each stage of an incident. first_screen.mjs tests both with real agents. */
+  async incidents() {
+    answers = await answersOf(4)
+    const { '/v1/status': status, '/v1/hosts': { hosts }, '/v1/vms': { vms }, '/v1/ha': ha } = answers
+    status.in_flight.push({ type: 'wake', vm: 'hv4', from: 'hv4', to: 'hv4' })
+    const page = await openConsole()
+    await shows(page, 'body', /from hv2 to hv1Waking: hv4\s+All is well.*1\.4 kWh saved last night/s)
+
+    const cooling = { zone: 'dc1', vms: 10, minutes_left: 9.5, evacuation_minutes: 3.2 }
+    hosts[1].thermal = { state: 'failing', air: 'hot' }
+    Object.assign(answers['/v1/timeline'].records[0], { host: 'hv2', uuid: vms[10].uuid })
+    status.health = [{ code: 'SKEIN_COOLING_FAILURE', severity: 'error', message: 'cooling failure', cooling }]
+    await shows(page, '.incident', /Skein is moving.*limit9 min.*evacuate4 min9 VMs in hot air, 1 safe/)
+    say(await page.locator('.night, .host, #state p').count() === 0, 'the panel replaces the rest')
+    await namesStayText(page)
+    cooling.minutes_left = 2
+    await shows(page, '.next', /shut down the VMs that you can spare.*will not finish/)
+    answers['/v1/plans'].plans.shift()
+    await shows(page, '.next', 'No evacuation is planned')
+    status.health[0].acknowledged = { person: 'anna' }
+    await shows(page, '.verdict', /No new alarms.*1 acknowledged/)
+    await shows(page, '#host-hv2 .name', 'inlet 23 °C')
+
+    Object.assign(hosts[2], { state: 'offline', alive: false })
+    Object.assign(ha, { hosts: [{ host: 'hv3', loss: 1, reachable: false, proven: true, lost_at: ago(0.1) }],
+      vms: [{ ...vms[20], availability: 'down', protected: true, waiting: 'no host has capacity' }, { ...vms[21], host: 'hv1', holders: ['hv3'], availability: 'running' }] })
+    status.health = [{ code: 'SKEIN_VMS_DOWN', about: 'hv3', severity: 'error', message: 'a VM is down' }]
+    await shows(page, '.incident', /hv3 is down.*web20 is not restarting.no host has capacity.*1 VM down, 1 safe/)
+    quiet(page)
+    status.health = []
+    await shows(page, 'h1', 'No alarms, but 1 host is not responding')
+    answers['/v1/status'] = { error: { code: 'UNAVAILABLE', message: 'the agent is stopping' } }
+    await shows(page, 'body', /out of date.*The state of the cluster is unknown/s)
+    await page.close()
   },
   async large() {
     answers = await answersOf(1000)

@@ -34,7 +34,7 @@ function measurements(query) {
 
 /** The responses by path. A function gets the query. @param {string} name appears as a VM's name and in an alarm */
 export function archiveOf(name) {
-  const alarms = [{ host: 'hv2', severity: 'warning', message: `hv2 is too hot for ${name}`, from: text(PEAK - HOUR), until: text(PEAK + HOUR) }]
+  const alarms = [{ code: 'SKEIN_HOT_CPU', host: 'hv2', severity: 'warning', message: `hv2 is too hot for ${name}`, from: text(PEAK - HOUR), until: text(PEAK + HOUR) }]
   const periods = [{ from: text(NOW - 10 * HOUR), until: text(NOW - 3 * HOUR) }]
   return {
     '/v1/measurements': measurements,

@@ -5,7 +5,7 @@ import { chromium } from 'playwright-core'
 
 const [url, directory] = process.argv.slice(2)
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ['--disable-gpu', '--disable-lcd-text'] })
-const page = await browser.newPage({ viewport: { width: 1200, height: 656 }, locale: 'en-GB', timezoneId: 'UTC' })
+const page = await browser.newPage({ viewport: { width: 1200, height: 720 }, locale: 'en-GB', timezoneId: 'UTC' })
 
 await page.goto(url)
 await page.waitForSelector('#arrows .line', { state: 'attached' })

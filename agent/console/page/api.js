@@ -57,6 +57,7 @@ export async function call(path, body) {
   }).catch(unreachable)
   ahead = Date.now() - Date.parse(response.headers.get('Date') ?? '') || 0
   const text = await response.text().catch(unreachable)
+  if (!response.ok && text.startsWith('<')) unreachable() // the error page of a reverse proxy
   const answer = text === '' ? {} : path.startsWith('/v1/plans/') ? parseExactly(text) : JSON.parse(text)
   if (!response.ok) throw new Refused(response.status, answer.error?.code ?? 'FAILED', answer.error?.message ?? response.statusText)
   return path === '/v1/previews' && answer.pending ? call(path, body) : answer

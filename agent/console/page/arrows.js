@@ -1,9 +1,9 @@
-/** Arrows from host to host, over the tiles of the fleet: they need to know where the browser has put those. */
+/** Arrows from host to host, behind the tiles of the fleet: they need to know where the browser has put those. */
 import { patch, s } from './dom.js'
 
 /** @typedef {{from: string, to: string, now: boolean}} Arrow now: under way, not only planned */
 
-const MOST = 40 // more are a tangle; the tiles count all
+const MOST = 8 // more are a tangle; the tiles count all
 const HEAD = 9 // pixels
 
 /** Tiles of one row are joined by an arc below them, others from edge to edge. @param {DOMRect} a @param {DOMRect} b @param {DOMRect} frame */

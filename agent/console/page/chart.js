@@ -4,7 +4,7 @@ import { memory, moment } from './format.js'
 
 /**
  * @typedef {{label: string, style: 'mean' | 'max' | 'limit' | 'bars', colour: string, values: (number | null)[]}} Line colour is a CSS class
- * @typedef {{kind: 'standby' | 'alarm' | 'migration', from: number, until: number, text: string}} Mark
+ * @typedef {{kind: 'standby' | 'alarm' | 'migration', from: number, until: number, text: string, code?: string, host?: string | null}} Mark
  *
  * @typedef {object} Chart Times are in milliseconds.
  * @property {number} from the time of each line's first value
@@ -13,7 +13,7 @@ import { memory, moment } from './format.js'
  * @property {Mark[]} marks
  * @property {(value: number) => string} format
  * @property {boolean} [fromZero] false for temperatures
- * @property {(from: number, until: number) => void} zoom
+ * @property {(from: number, until: number) => void} [zoom]
  */
 
 const MARKS_NAMED = 3
@@ -112,7 +112,7 @@ function optionsOf(chart, Dygraph) {
     },
     axisLabelFontSize: 12, axisLineColor: grid, gridLineColor: grid, gridLineWidth: 1, pointSize: 2, xRangePad: 4,
     // Without the library's touch handlers, a finger still scrolls the page.
-    interactionModel: { mousedown: Dygraph.defaultInteractionModel.mousedown, willDestroyContextMyself: true },
+    interactionModel: { ...(chart.zoom && { mousedown: Dygraph.defaultInteractionModel.mousedown }), willDestroyContextMyself: true },
     underlayCallback: markPainter(chart.marks),
     zoomCallback: chart.zoom,
   }

@@ -1,5 +1,4 @@
-/** The inlet air of each cooling zone, and the incident if a zone loses its cooling. */
-import { h } from './dom.js'
+/** The inlet air of each cooling zone. */
 import { byName, count, quantity } from './format.js'
 import { speaks } from './measures.js'
 import { card, longTable } from './parts.js'
@@ -27,12 +26,7 @@ function zonesOf(hosts) {
 }
 
 /** @param {import('./types.js').Fleet} fleet */
-export const incidentOf = (fleet) => fleet.status.health.find((one) => one.code === 'SKEIN_COOLING_FAILURE')
-
-/** @param {import('./types.js').Fleet} fleet */
 export function coolingCard(fleet) {
-  const incident = incidentOf(fleet)
   const rows = zonesOf(fleet.hosts).map((zone) => [zone.name, count(zone.hosts, 'host'), quantity(zone.inlet, '°C'), STATES[zone.severity]])
-  return card('Inlet air by zone', incident && h('p', { class: 'warning' }, incident.message),
-    longTable(['Zone', 'Size', 'Warmest inlet', 'Worst thermal state'], rows, 'zone'))
+  return card('Inlet air by zone', longTable(['Zone', 'Size', 'Warmest inlet', 'Worst thermal state'], rows, 'zone'))
 }

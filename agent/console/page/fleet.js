@@ -1,12 +1,13 @@
 /** The fleet: hosts by rack, with their VMs in them, and the moves of open plans drawn in. */
 import { vmNames } from './api.js'
-import { coolingCard, incidentOf } from './cooling.js'
+import { coolingCard } from './cooling.js'
 import { h, s } from './dom.js'
 import { byName, count, percent, quantity, share } from './format.js'
 import { FIGURED, fleetMap, vmsPerDot } from './map.js'
-import { actionsOf, alarmOf, keeps, levelOf, measures, overheats, shadeOf, speaks, stateOf } from './measures.js'
-import { summaryCard } from './night.js'
-import { badge, figures, heatBadge, hostAddress, hostLink, planLink, tileInWords, vmLink } from './parts.js'
+import { actionsOf, alarmOf, figureOf, isDown, keeps, levelOf, measures, overheats, shadeOf, speaks, stateOf } from './measures.js'
+import { savingInWords, summaryCard } from './night.js'
+import { badge, figures, hostAddress, hostLink, planLink, tileInWords, vmLink } from './parts.js'
+import { idleDetails, mainAlarms } from './status.js'
 
 /** @typedef {import('./types.js').Host} Host @typedef {import('./types.js').Vm} Vm @typedef {import('./types.js').View} View */
 /** @typedef {import('./types.js').Fleet} Fleet @typedef {import('./measures.js').Measure} Measure */
@@ -76,11 +77,11 @@ function largeTile({ host, vms, count: all, leave, arrive }, measure, moving) {
   const kind = (vm) => (moving.has(vm.uuid) ? 'moves' : keeps(vm) ? 'stays' : vm.state === 'running' ? '' : 'rests')
   const order = ['moves', 'stays', '', 'rests']
   const first = [...vms].sort((a, b) => order.indexOf(kind(a)) - order.indexOf(kind(b)) || byName(a.name, b.name)).slice(0, NAMED)
-  const others = Object.values(measures).filter((one) => one !== measure && one.level(host) !== null)
+  const others = Object.values(measures).filter((one) => (one !== measure || overheats(host)) && one.level(host) !== null)
   return h('li', { class: look(host, measure), id: `host-${host.name}` },
-    h('p', { class: 'name' }, hostLink(host.name), ' ', h('span', {}, speaks(host) && measure.text(host))),
+    h('p', { class: 'name' }, hostLink(host.name), ' ', h('span', {}, speaks(host) && figureOf(host, measure))),
     h('p', { class: 'rest' }, speaks(host) && others.map((one) => `${one === measures.cpu || one === measures.memory ? `${one.label} ` : ''}${one.text(host)}`).join(' · ')),
-    h('p', {}, stateOf(host) !== 'up' && badge(stateOf(host)), ' ', heatBadge(host), ' ', leave > 0 && badge(`${leave} outgoing`), ' ', arrive > 0 && badge(`${arrive} incoming`)),
+    h('p', {}, stateOf(host) !== 'up' && badge(stateOf(host)), ' ', overheats(host) && badge('too hot'), ' ', leave > 0 && badge(`${leave} outgoing`), ' ', arrive > 0 && badge(`${arrive} incoming`)),
     h('ul', { class: 'vms' }, first.map((vm) => h('li', { class: kind(vm) }, vmLink(vm.name, vm.uuid),
       kind(vm) !== '' && h('span', { class: 'hidden' }, moving.has(vm.uuid) ? ' has a migration planned' : keeps(vm) ? ' cannot move' : ` is ${vm.state}`))),
     all > first.length && h('li', { class: 'more' }, count(all - first.length, first.length > 0 ? 'more VM' : 'VM'))))
@@ -93,7 +94,7 @@ const vmsPerSquare = (tiles) => Math.ceil(Math.max(1, ...tiles.map((tile) => til
 function smallTile(tile, measure, perSquare) {
   const { host, stay, leave, arrive } = tile
   const state = stateOf(host)
-  const figure = speaks(host) ? measure.text(host) : state
+  const figure = speaks(host) ? figureOf(host, measure) : state
   const marks = `${overheats(host) ? 'too hot ' : ''}${leave ? `↑${leave} ` : ''}${arrive ? `↓${arrive} ` : ''}${stay ? `⚑${stay} ` : ''}${speaks(host) && state !== 'up' ? state : ''}`
   return h('a', { class: look(host, measure) + (leave || arrive ? ' busy' : ''), id: `host-${host.name}`, href: hostAddress(host.name),
     title: tileInWords(tile), 'data-marks': marks, '--vms': Math.ceil(tile.count / perSquare) }, h('b', {}, host.name), ` ${figure}`)
@@ -109,10 +110,12 @@ function summary(fleet, tiles) {
     const host = awake.reduce((/** @type {Host | null} */ best, one) => ((of(one) ?? -1) > ((best && of(best)) ?? -1) ? one : best), null)
     return host ? [hostLink(host.name), ` ${measure.text(host)}`] : 'unknown'
   }
+  /** Hosts in standby count as unused capacity, as in the charts. @param {(host: Host) => number | undefined} of */
+  const capacity = (of) => fleet.hosts.filter((host) => stateOf(host) === 'standby').reduce((all, host) => all + (of(host) ?? 0), sum(of) ?? 0)
   const watts = sum((host) => host.power?.watts)
   return figures([
-    ['CPU usage', percent(share(sum((host) => host.cpu?.used_cores), sum((host) => host.cpu?.cores)))],
-    ['Memory usage', percent(share(sum((host) => host.memory?.used_mib), sum((host) => host.memory?.total_mib)))],
+    ['CPU usage', percent(share(sum((host) => host.cpu?.used_cores), capacity((host) => host.cpu?.cores)))],
+    ['Memory usage', percent(share(sum((host) => host.memory?.used_mib), capacity((host) => host.memory?.total_mib)))],
     ['Power', watts !== null && watts >= 1000 ? quantity(watts / 1000, 'kW') : quantity(watts && Math.round(watts), 'W')],
     ['Busiest', top(measures.cpu, measures.cpu.level)],
     ['Hottest', top(measures.heat, (host) => host.temperature?.cpu_celsius)],
@@ -185,6 +188,31 @@ function measureOf({ argument, fleet }) {
   return chosen ?? (hot ? measures.heat : measures.cpu)
 }
 
+/** The answer to "is all well?", and its class. @param {Fleet} fleet @returns {[string, string]} */
+function verdictOf({ status, hosts, plans, isOutdated }) {
+  const alarms = mainAlarms(status).length
+  const waiting = plans.filter((plan) => plan.state === 'PENDING_APPROVAL').length
+  const down = hosts.filter(isDown).length
+  if (status.stale || isOutdated) return ['The state of the cluster is unknown', 'warning']
+  if (alarms > 0) return [`${count(alarms, 'alarm needs', 'alarms need')} attention`, 'warning']
+  if (waiting > 0) return [`${count(waiting, 'plan waits', 'plans wait')} for approval`, '']
+  if (status.health.some((one) => one.acknowledged)) return ['No new alarms', '']
+  if (down > 0) return [`No alarms, but ${count(down, 'host is', 'hosts are')} not responding`, '']
+  return ['All is well', 'well']
+}
+
+/** @param {View} view */
+function verdict(view) {
+  const { status, hosts } = view.fleet
+  const [text, tone] = verdictOf(view.fleet)
+  const standby = hosts.filter((host) => host.state === 'standby').length
+  const acknowledged = status.health.filter((one) => one.acknowledged).length
+  const notes = status.health.filter((one) => one.severity === 'info' && !one.acknowledged).length
+  const facts = [`${count(hosts.length, 'host')}, ${count(status.vms, 'VM')}`, standby > 0 && `${count(standby, 'host')} in standby`, savingInWords(view),
+    acknowledged > 0 && h('a', { href: '#/alarms' }, `${acknowledged} acknowledged`), notes > 0 && h('a', { href: '#/alarms' }, count(notes, 'note'))]
+  return h('div', { class: 'verdict' }, h('h1', { class: tone }, text), h('p', {}, facts.filter(Boolean).flatMap((fact, i) => [i > 0 && ' · ', fact])))
+}
+
 /** @param {View} view */
 export async function fleetPage(view) {
   const { fleet } = view
@@ -193,22 +221,23 @@ export async function fleetPage(view) {
   const moving = new Set(moves.map((one) => one.uuid))
   const tiles = tilesOf(fleet, moves)
   const few = tiles.length <= FEW
+  const isMap = tiles.length > MANY
   return [
-    h('h1', {}, `${count(tiles.length, 'host')}, ${count(tiles.reduce((all, tile) => all + tile.count, 0), 'VM')}`),
+    verdict(view),
     h('p', { class: 'small' }, fleet.lacks),
     h('ul', { class: 'open' }, fleet.open.map(openPlan)),
-    h('div', {}, incidentOf(fleet) && coolingCard(fleet)),
-    summary(fleet, tiles),
-    summaryCard(view),
-    notUp(few ? [] : tiles),
+    h('div', {}, isMap && [summary(fleet, tiles), notUp(tiles)]), // a map is several screens long
     choices(view, measure, tiles),
     await found(view),
-    h('div', { class: `fleet ${few ? 'few' : tiles.length > MANY ? 'map' : 'many'}`, id: 'fleet' },
-      tiles.length > MANY ? fleetMap(byRack(tiles), measure, view.room) : h('div', { class: 'racks' }, byRack(tiles).map(([rack, inside]) => h('div', { class: 'rack', '--hosts': inside.length },
+    h('div', { class: `fleet ${few ? 'few' : isMap ? 'map' : 'many'}`, id: 'fleet' },
+      isMap ? fleetMap(byRack(tiles), measure, view.room) : h('div', { class: 'racks' }, byRack(tiles).map(([rack, inside]) => h('div', { class: 'rack', '--hosts': inside.length },
         h('h2', {}, rack || 'Hosts'),
         few ? h('ul', { class: 'tiles' }, inside.map((tile) => largeTile(tile, measure, moving)))
           : h('div', { class: 'tiles' }, inside.map((tile) => smallTile(tile, measure, vmsPerSquare(tiles))))))),
-      s('svg', { id: 'arrows', 'aria-hidden': 'true' })),
-    h('div', {}, measure === measures.heat && !incidentOf(fleet) && coolingCard(fleet)),
+      few && s('svg', { id: 'arrows', 'aria-hidden': 'true' })),
+    !isMap && summary(fleet, tiles),
+    h('div', {}, measure === measures.heat && coolingCard(fleet)),
+    summaryCard(view),
+    idleDetails(fleet.status),
   ]
 }

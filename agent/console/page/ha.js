@@ -14,6 +14,7 @@ import { badge, card, figures, hostLink, listed, longTable, orderButton, pageBut
  * @property {string} uuid
  * @property {string} host
  * @property {string} availability running, stopped, down, panicked, io-error, or unknown if its host is unreachable
+ * @property {string[]} [holders] former hosts that still have its definition
  * @property {boolean} protected
  * @property {boolean | null} [restartable]
  * @property {Obstacle | null} obstacle

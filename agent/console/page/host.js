@@ -6,6 +6,7 @@ import { count, memory, quantity } from './format.js'
 import { downCard, haOfHost, isLost, lossCards, protectionOf } from './ha.js'
 import { isDown, keeps, measures, speaks, stateOf, withRefusals } from './measures.js'
 import { badge, card, figures, heatBadge, longTable, orderButton, pageButton, vmLink } from './parts.js'
+import { powerCard } from './power.js'
 import { hostTags, tagCard, tagText } from './tags.js'
 import { timelineCard } from './timeline.js'
 
@@ -50,6 +51,7 @@ export async function hostPage(view) {
     h('p', { id: 'commands' }, commands(host, view)),
     figures([...Object.values(measures).map(({ label, text }) => /** @type {[string, string]} */ ([label, text(host)])),
       ['Inlet air', quantity(host.temperature?.inlet_celsius, '°C')]]),
+    powerCard(view, host.name),
     charts,
     card(fleet.lacks ? 'VMs' : count(vms.length, 'VM'), h('p', { class: 'small' }, fleet.lacks), vms.length > 0 && vmTable(vms, ha)),
     tagCard(view, 'host', host.name, tags),

@@ -8,6 +8,8 @@ import { arrowsOf, FEW, fleetPage } from './fleet.js'
 import { haPage } from './ha.js'
 import { historyPage, zonePage } from './history.js'
 import { hostPage } from './host.js'
+import { hasIncident, incidentPage } from './incident.js'
+import { followInvitation, isInvitation } from './invite.js'
 import { hasEnded, KEEPERS, withRefusals } from './measures.js'
 import { plansUnread, say } from './parts.js'
 import { placePage } from './place.js'
@@ -18,7 +20,7 @@ import { rulePage } from './rule.js'
 import { rulesPage } from './rules.js'
 import { settingsPage } from './settings.js'
 import { passkeyPage, signInPage } from './signin.js'
-import { drawStatus } from './status.js'
+import { drawStatus, mainAlarms } from './status.js'
 import { vmPage } from './vm.js'
 import { vmsPage } from './vms.js'
 import { workPage } from './work.js'
@@ -29,7 +31,7 @@ const EVERY = 5000 // milliseconds between two looks: loads and temperatures are
 const EVERY_MOVING = 1000
 const AFTER_EVENT = 300 // events come in bursts
 // What is asked of all hosts every few seconds: a tenth of what there is. Older agents send the whole.
-const OF_HOSTS = 'name,state,alive,thermal,tags.cooling_zone,failure_domain,vms,planner,voter,cpu.cores,cpu.used_cores,cpu.model,memory.total_mib,memory.used_mib,memory.allocated_mib,memory.capacity_mib,' +
+const OF_HOSTS = 'name,state,alive,age_seconds,thermal,tags.cooling_zone,failure_domain,vms,planner,voter,cpu.cores,cpu.used_cores,cpu.model,memory.total_mib,memory.used_mib,memory.allocated_mib,memory.capacity_mib,' +
   'temperature.cpu_celsius,temperature.cpu_max_celsius,temperature.inlet_celsius,temperature.inlet_max_celsius,power.watts,power.curve_watts,power.can_wake'
 
 /** Those without `below` stand in the menu. @type {Record<string, {title: string, below?: string, page: (view: View) => Child[] | Promise<Child[]>}>} */
@@ -106,12 +108,11 @@ async function readFleet() {
 /** @param {View} view @param {string} current */
 function drawHeader(view, current) {
   const wait = view.fleet.plans.filter((plan) => plan.state === 'PENDING_APPROVAL').length
-  const alarms = view.fleet.status.health.filter((one) => one.severity !== 'info').length
+  const alarms = mainAlarms(view.fleet.status).length
   /** @type {Record<string, Child>} */
   const badges = { plans: wait > 0 && h('span', { class: 'badge wants' }, `${wait} to approve`), alarms: alarms > 0 && h('span', { class: 'badge bad' }, alarms) }
   patch('nav', Object.entries(pages).filter(([, { below }]) => below === undefined).map(([name, { title }]) =>
     h('a', { href: `#/${name}`, 'aria-current': name === current && 'page' }, title, badges[name] && [' ', badges[name]])))
-  drawStatus(view, current === 'alarms')
 }
 
 function room() {
@@ -131,10 +132,12 @@ async function draw() {
   const now = fleet
   if (now === undefined) return
   const view = { fleet: now, session, argument, room: room(), refresh: () => lookIn(0), redraw: () => void draw() }
-  const body = await Promise.resolve(page(view))
+  const showsIncident = name === 'fleet' && argument === '' && hasIncident(now)
+  const body = await Promise.resolve(showsIncident ? incidentPage(view) : page(view))
     .catch((error) => (error instanceof Refused ? [h('h1', {}, title), h('p', { class: 'warning' }, error.message)] : Promise.reject(error)))
   if (mine !== drawn) return
   drawHeader(view, below ?? name)
+  drawStatus(view, showsIncident ? 'incident' : name)
   patch('main', h('div', { id: `page-${name}${below ? `-${argument}` : ''}` }, body))
   drawArrows(arrowsOf(now))
   document.title = tidy(`${title} – ${now.status.cluster}`)
@@ -167,6 +170,10 @@ async function look() {
     fleet = await readFleet()
     await draw()
   } catch (error) {
+    if (fleet) { // the page must not go on saying that all is well
+      fleet = { ...fleet, isOutdated: true }
+      if (route().name === 'fleet') await draw().catch(() => {})
+    }
     patch('why', h('b', { class: 'warning' }, error instanceof Refused ? error.message : `This page failed: ${String(error)}`), fleet && ' The data on this page is out of date.')
     if (error instanceof Refused && error.status === 401 && session.challenge !== '') await begin().catch(() => {}) // the next look tries again
   }
@@ -220,12 +227,16 @@ document.getElementById('skip')?.addEventListener('click', (event) => {
   event.preventDefault() // its address would be taken for a page's
   document.getElementById('main')?.focus()
 })
-addEventListener('hashchange', () => location.hash.startsWith('#key=') && location.reload())
+const isInvited = isInvitation()
+addEventListener('hashchange', () => (isInvited || isInvitation() || location.hash.startsWith('#key=')) && location.reload())
 try {
-  await begin()
-  addEventListener('hashchange', go)
-  addEventListener('resize', () => route().name === 'fleet' && void draw())
-  document.addEventListener('visibilitychange', listen)
+  if (isInvited) void followInvitation()
+  else {
+    await begin()
+    addEventListener('hashchange', go)
+    addEventListener('resize', () => route().name === 'fleet' && void draw())
+    document.addEventListener('visibilitychange', listen)
+  }
 } catch (error) {
   patch('main', h('div', { class: 'card narrow' }, h('h1', {}, 'Cannot open the console'), h('p', {}, /** @type {Error} */ (error).message)))
 }

@@ -14,7 +14,7 @@ export const FIGURED = 20 // the highest so many show their figure
 
 // In pixels, where a rem has 16; style.css has the same heights and gaps.
 const HEIGHT = 34
-const NARROWEST = 72
+const NARROWEST = 84
 const LETTER = 7.2
 const MARKS = 24 // beside a name
 const BETWEEN = 16 // racks
@@ -47,7 +47,7 @@ function highest(tiles, measure) {
 /** @param {Tile} tile @param {Look} look */
 function link(tile, { measure, label }) {
   const { host, stay, leave, arrive } = tile
-  const state = overheats(host) ? 'too hot' : stateOf(host)
+  const state = overheats(host) || stateOf(host)
   const name = label(host.name)
   const facts = `${speaks(host) ? `${measure.text(host)}, ` : ''}${tileInWords(tile)}`
   const marks = `${leave ? '↑' : ''}${arrive ? '↓' : ''}${stay ? '⚑' : ''}`
@@ -95,7 +95,7 @@ function ground(blocks, { measure, figured, perDot }) {
       const level = levelOf(host, measure)
       shades[level === null ? SHADES : shadeOf(level)] += `M${x} ${y}h${width}v${HEIGHT - 2}H${x}z`
       if (level !== null) bars += `M${x} ${y + HEIGHT - 3}h${Math.round(Math.max(0, Math.min(1, level)) * width)}`
-      if (stateOf(host) !== 'up') return // its state stands in the second line
+      if (stateOf(host) !== 'up' || overheats(host)) return // its state stands in the second line
       if (leave || arrive || figured.has(tile)) figures.push(s('text', { x: x + width - 4, y: y + 26 }, measure.text(host)))
       const n = Math.ceil(count / perDot)
       dots += `M${x + 4} ${y + 20}h${4 * Math.ceil(n / 2)}M${x + 4} ${y + 24}h${4 * Math.floor(n / 2)}`

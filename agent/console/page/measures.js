@@ -51,8 +51,12 @@ export function overheats(host) {
   const { cpu_celsius: cpu, inlet_celsius: inlet } = host.temperature ?? {}
   if (!speaks(host)) return ''
   if (host.thermal?.state === 'overheating') return `CPU ${quantity(cpu, '°C')}`
-  return host.thermal?.state === 'failing' ? `inlet ${quantity(inlet, '°C')}` : ''
+  if (host.thermal?.state !== 'failing') return ''
+  return inlet === undefined ? 'zone air' : `inlet ${quantity(inlet, '°C')}`
 }
+
+/** A red tile shows the value that made it red, whatever the colouring. @param {Host} host @param {Measure} measure */
+export const figureOf = (host, measure) => overheats(host) || measure.text(host)
 
 /** The class that marks a host in trouble, whatever the colouring. @param {Host} host */
 export function alarmOf(host) {

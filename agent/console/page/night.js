@@ -6,7 +6,7 @@ import { badge, hostLink } from './parts.js'
 
 /**
  * @typedef {{from: string, until: string}} Period @typedef {import('./dom.js').Child} Child
- * @typedef {{host: string | null, message: string, severity: string, from: string, until: string | null}} Alarm
+ * @typedef {{code: string, host: string | null, message: string, severity: string, from: string, until: string | null}} Alarm
  * @typedef {{kwh: number | null, money: number | null, currency: string | null, used_kwh: number | null, power: string | null, baseline: string, host_hours: number, hours_without_power: number}} Saving
  * @typedef {{host: string, at: string, celsius?: number, percent?: number}} Peak
  * @typedef {Period & {period: string, recorded_seconds: number, saving: Saving, standby: {host: string, hours: number, periods: Period[]}[], migrations: {succeeded: number, failed: number}, hottest: Peak | null, busiest: Peak | null, alarms: Alarm[]}} Summary
@@ -44,7 +44,8 @@ function standbyTracks(summary) {
   const clock = new Intl.DateTimeFormat(undefined, length > 25 * HOUR ? { day: 'numeric', month: 'short' } : { timeStyle: 'short' })
   /** @param {Period} period */
   const bar = ({ from, until }) => {
-    const text = `${clock.format(Date.parse(from))} to ${clock.format(Date.parse(until))}`
+    const continues = Date.parse(until) >= Date.parse(summary.until) // the end of the period is not a wake-up
+    const text = continues ? `from ${clock.format(Date.parse(from))}` : `${clock.format(Date.parse(from))} to ${clock.format(Date.parse(until))}`
     const share = (Date.parse(until) - Date.parse(from)) / length
     return h('span', { title: text, '--from': (Date.parse(from) - start) / length, '--share': share }, h('span', { class: share < 0.45 && 'hidden' }, text))
   }
@@ -71,10 +72,19 @@ function footnote({ from, until, recorded_seconds: recorded, saving: { kwh, powe
     hasSaving && money === null && 'To see the saving in money, set energy.price. ', gap >= GAP_MIN && `Measurements are missing for ${duration(gap)}.`)
 }
 
-/** The page does not wait for the summary. @param {import('./types.js').View} view @param {string} [query] a period other than the last night */
+/** The page does not wait for the summary. @param {import('./types.js').View} view @param {string} query @returns {Summary | Error | undefined} */
+const readSummary = (view, query) => callBehind(`/v1/summary?${query}`, undefined, view.redraw, 60_000)
+
+/** @param {import('./types.js').View} view */
+export function savingInWords(view) {
+  const summary = readSummary(view, '')
+  if (summary === undefined || summary instanceof Error) return false
+  return (summary.saving.kwh ?? 0) >= 0.05 && `${quantity(summary.saving.kwh, 'kWh')} saved ${summary.period}`
+}
+
+/** @param {import('./types.js').View} view @param {string} [query] a period other than the last night */
 export function summaryCard(view, query = '') {
-  /** @type {Summary | Error | undefined} */
-  const summary = callBehind(`/v1/summary?${query}`, undefined, view.redraw, 60_000)
+  const summary = readSummary(view, query)
   if (summary === undefined || summary instanceof Error) return h('p', { class: 'small' }, summary && `Cannot load the summary: ${summary.message}`)
   const hasTracks = summary.standby.some((host) => host.periods.length > 0)
   return h('section', { class: 'card night' },

@@ -11,7 +11,7 @@ export function signInPage(session, then) {
   return [h('div', { class: 'card narrow' }, h('h1', {}, `Sign in to ${session.cluster}`),
     h('p', {}, 'Use a passkey that an admin has added to the cluster’s roster. You can also use your client certificate.'),
     h('p', {}, h('button', { type: 'button', class: 'approve', click }, 'Sign in with a passkey')),
-    h('p', {}, 'No passkey yet? ', h('a', { href: '#/passkey' }, 'Register a passkey'), '.'))]
+    h('p', {}, 'No passkey yet? Ask an admin for a link from ', h('code', {}, 'skein user invite'), ', or ', h('a', { href: '#/passkey' }, 'register a passkey'), ' manually.'))]
 }
 
 /** @param {Session} session */

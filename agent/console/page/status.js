@@ -1,7 +1,8 @@
 /** The strip above every page: alarms first, then the running migrations or the reason why there are none. */
 import { remedyButton, worstFirst } from './alarms.js'
 import { h, patch } from './dom.js'
-import { count } from './format.js'
+import { count, words } from './format.js'
+import { actionsOf } from './measures.js'
 import { withPlans } from './parts.js'
 
 /** @typedef {import('./types.js').Status} Status */
@@ -9,31 +10,67 @@ import { withPlans } from './parts.js'
 const SHOWN = 3 // findings or migrations that are not folded away
 /** @type {Record<string, string>} */
 const LABELS = { error: 'Error: ', warning: 'Warning: ' }
+/** @type {Record<string, string>} */
+const ACTIVITIES = { migrate: 'Migrating', wake: 'Waking', standby: 'Entering standby', start: 'Starting', restart: 'Restarting', shutdown: 'Shutting down' }
+
+/** The findings that need attention. @param {Status} status */
+export const openAlarms = (status) => worstFirst(status.health).filter((one) => one.severity !== 'info' && !one.acknowledged)
+
+/** One alarm for each cause: the first of its most severe ones. @param {Status} status */
+export function mainAlarms(status) {
+  /** @type {Map<string, import('./types.js').Finding>} */
+  const byCause = new Map()
+  for (const alarm of openAlarms(status)) {
+    const { code, about } = alarm.cause ?? alarm
+    const known = byCause.get(`${code} ${about}`)
+    const isWorse = alarm.severity === 'error' && known?.severity !== 'error'
+    if (!known || isWorse) byCause.set(`${code} ${about}`, alarm)
+  }
+  return [...byCause.values()]
+}
 
 /** @param {import('./types.js').View} view */
 function findings(view) {
-  const all = worstFirst(view.fleet.status.health)
+  const shown = mainAlarms(view.fleet.status).slice(0, SHOWN)
+  const others = openAlarms(view.fleet.status).length - shown.length
   /** @param {import('./types.js').Finding} one */
   const line = (one) => h('p', { class: one.severity }, h('span', {}, LABELS[one.severity], withPlans(one.message)), ' ', remedyButton(one, view))
-  return [...all.slice(0, SHOWN).map(line), all.length > SHOWN && h('a', { href: '#/alarms' }, count(all.length - SHOWN, 'more alarm'))]
+  return [...shown.map(line), others > 0 && h('a', { href: '#/alarms' }, count(others, 'more alarm'))]
 }
 
-/** The policies' results are folded away, except those that name a plan. @param {Status} status */
-function activity({ idle_reason: idle, in_flight: moving, stale }) {
-  if (stale) return h('p', {}, h('b', {}, 'There is no leader. '), 'Nothing can move, and the data on this page may be out of date.')
-  if (moving.length > 0) {
-    return h('p', {}, h('b', {}, 'Migrating: '), moving.slice(0, SHOWN).map((one) => `${one.vm} from ${one.from} to ${one.to}`).join(', '),
-      moving.length > SHOWN && ` and ${moving.length - SHOWN} more`)
+/** The status names the type only of power actions, and the plans name the others. @param {import('./types.js').Fleet} fleet */
+function runningActions({ status, open }) {
+  /** @type {Map<string, string[]>} */
+  const byType = new Map()
+  for (const one of status.in_flight) {
+    const planned = open.filter((plan) => plan.id === one.plan).flatMap(actionsOf).find((action) => action.id === one.action)
+    const type = one.type ?? planned?.type ?? 'migrate'
+    const text = type === 'migrate' ? `${one.vm} from ${one.from} to ${one.to}` : one.vm
+    if (!byType.get(type)?.push(text)) byType.set(type, [text])
   }
-  const reasons = (idle || 'no policy proposes a migration').split(/; (?=\w+: )/)
-  const aboutPlan = reasons.find((reason) => /\bplan [0-9a-f]{12}\b/.test(reason))
-  if (reasons.length === 1 && aboutPlan) return h('p', {}, h('b', {}, 'Why nothing is moving: '), withPlans(aboutPlan))
-  return h('div', {}, h('p', {}, aboutPlan && withPlans(aboutPlan)),
-    h('details', {}, h('summary', {}, 'Why nothing is moving'), h('ul', {}, reasons.map((reason) => h('li', {}, withPlans(reason))))))
+  return h('div', {}, [...byType].map(([type, texts]) => h('p', { class: 'description' }, h('b', {}, `${ACTIVITIES[type] ?? words(type)}: `),
+    texts.slice(0, SHOWN).join(', '), texts.length > SHOWN && ` and ${texts.length - SHOWN} more`)))
 }
 
-/** @param {import('./types.js').View} view @param {boolean} listsAlarms the page itself lists the alarms */
-export function drawStatus(view, listsAlarms) {
-  patch('health', !listsAlarms && findings(view))
-  patch('why', activity(view.fleet.status))
+/** @param {Status} status */
+const idleReasons = (status) => (status.idle_reason || 'no policy proposes a migration').split(/; (?=\w+: )/)
+
+/** @param {Status} status */
+export const idleDetails = (status) => status.in_flight.length === 0 &&
+  h('details', {}, h('summary', {}, 'Why nothing is moving'), h('ul', {}, idleReasons(status).map((reason) => h('li', {}, withPlans(reason)))))
+
+/** An idle cluster needs an explanation only if a plan waits. @param {import('./types.js').Fleet} fleet */
+function activity(fleet) {
+  const { status } = fleet
+  if (status.stale) return h('p', {}, h('b', {}, 'There is no leader. '), 'Nothing can move, and the data on this page may be out of date.')
+  if (status.in_flight.length > 0) return runningActions(fleet)
+  const aboutPlan = idleReasons(status).find((reason) => /\bplan [0-9a-f]{12}\b/.test(reason))
+  return aboutPlan && h('p', {}, h('b', {}, 'Why nothing is moving: '), withPlans(aboutPlan))
+}
+
+/** Omits what the page itself shows. @param {import('./types.js').View} view @param {string} page */
+export function drawStatus(view, page) {
+  patch('health', page !== 'alarms' && page !== 'incident' && findings(view))
+  if (view.fleet.isOutdated) return // the error stays
+  patch('why', page !== 'incident' && activity(view.fleet))
 }

@@ -5,6 +5,7 @@
  * @property {string} name
  * @property {string} state
  * @property {boolean} alive
+ * @property {number | null} [age_seconds] since its last report
  * @property {string} [failure_domain]
  * @property {number} [vms]
  * @property {boolean} [planner]
@@ -12,9 +13,9 @@
  * @property {{cores?: number, used_cores?: number, model?: string}} [cpu]
  * @property {{total_mib?: number, used_mib?: number, allocated_mib?: number, capacity_mib?: number}} [memory]
  * @property {{cpu_celsius?: number, cpu_max_celsius?: number, inlet_celsius?: number, inlet_max_celsius?: number}} [temperature]
- * @property {{state?: string, reason?: string}} [thermal] absent if the state is ok
+ * @property {{state?: string, reason?: string, air?: string}} [thermal] absent if the state is ok
  * @property {Record<string, string>} [tags]
- * @property {{watts?: number, curve_watts?: number[], can_wake?: boolean}} [power]
+ * @property {{watts?: number, curve_watts?: number[], can_wake?: boolean, wake_seconds?: number, last_wake_proof?: string, stays_awake?: string}} [power]
  *
  * @typedef {object} Vm
  * @property {string} name
@@ -111,7 +112,9 @@
  * @property {string} changed_at
  * @property {string} made_at
  *
- * @typedef {{code: string, severity: string, message: string, about?: string, remedy?: string}} Finding
+ * @typedef {{code: string, severity: string, message: string, about?: string, remedy?: string, cause?: {code: string, about: string}, acknowledged?: object, cooling?: Cooling}} Finding
+ *
+ * @typedef {{zone: string, vms: number, minutes_left?: number, evacuation_minutes?: number, inlet_celsius?: number, limit_celsius?: number, celsius_per_minute?: number}} Cooling
  *
  * @typedef {object} Status
  * @property {string} cluster
@@ -120,7 +123,7 @@
  * @property {string | null} [idle_reason]
  * @property {Finding[]} health
  * @property {{at_risk?: number}} [ha]
- * @property {{vm: string, from: string, to: string, plan: string, state: string, percent?: number}[]} in_flight
+ * @property {{vm: string, from: string, to: string, plan: string, action: string, type?: string, state: string, percent?: number}[]} in_flight
  * @property {{host: string} | null} planner
  * @property {{refused?: Refusal[] | null}[]} [policies]
  * @property {boolean} [stale] no leader has answered
@@ -131,6 +134,7 @@
  * @property {Vm[]} vms with what tiles show of them; in a large fleet perhaps only those that cannot move
  * @property {string} unread why there are no plans; '' when they were read
  * @property {string} lacks why not all VMs are there; '' when they are
+ * @property {boolean} [isOutdated] the last refresh has failed
  * @property {PlanSummary[]} plans
  * @property {Plan[]} open those that have not ended
  *

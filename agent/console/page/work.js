@@ -6,6 +6,7 @@ import { count, time } from './format.js'
 import { checkbox, choice, DURATIONS, field, form } from './forms.js'
 import { holdsCard, readHolds } from './holds.js'
 import { card, orderButton, signed, signedBy, table } from './parts.js'
+import { powerCard } from './power.js'
 import { rollCard } from './roll.js'
 
 /** @typedef {import('./types.js').View} View @typedef {{person: string, reason: string, since: string}} Order */
@@ -37,5 +38,5 @@ export async function workPage(view) {
     h('div', {}, roll && rollCard(roll, view)),
     h('div', {}, hosts.length > 0 ? hosts.map((/** @type {import('./drain.js').Drain} */ one) => drainCard(one, view))
       : card('Drains and maintenance', h('p', {}, 'No host is drained, cordoned or in maintenance. To drain a host, open it on the ', h('a', { href: '#/fleet' }, 'Fleet'), ' page.'))),
-    freeze(freezes, view), holdsCard(holds, view), standing(orders)]
+    freeze(freezes, view), holdsCard(holds, view), standing(orders), powerCard(view)]
 }

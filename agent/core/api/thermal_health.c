@@ -4,6 +4,7 @@
 #include "agent/core/orders/tags.h"
 #include "proto/base/failure_domain.h"
 #include "proto/base/shell.h"
+#include "proto/canon.h"
 #include "proto/json_read.h"
 
 /* All hosts in hot air form one incident. Its subject is constant, so that a failure that spreads
@@ -70,6 +71,26 @@ static json_t *describe_incident(const struct incident *incident)
         buf_addf(&text, "; evacuating %zu VM%s takes about %lld min", incident->n_vms, plural,
                  (long long)incident->evacuation_minutes / 1000 + 1);
     return api_text(text.data);
+}
+
+/* Adds the numbers of the message to the last finding, for the console's incident panel. */
+static void attach_figures(const struct incident *incident, json_t *health)
+{
+    json_t *figures = json_pack("{s:s, s:I}", "zone", or_empty(incident->zone.data), "vms",
+                                (json_int_t)incident->n_vms);
+    if (incident->minutes_left != INT64_MAX)
+        json_object_set_new(figures, "minutes_left", canon_milli(incident->minutes_left));
+    if (incident->evacuation_minutes != QUANTITY_UNKNOWN)
+        json_object_set_new(figures, "evacuation_minutes",
+                            canon_milli(incident->evacuation_minutes));
+    if (incident->hottest != NULL) {
+        const struct thermal_air *air = &incident->hottest->air;
+        json_object_set_new(figures, "inlet_celsius", canon_milli(air->celsius));
+        if (air->limit != QUANTITY_UNKNOWN)
+            json_object_set_new(figures, "limit_celsius", canon_milli(air->limit));
+        json_object_set_new(figures, "celsius_per_minute", canon_milli(air->trend));
+    }
+    json_object_set_new(json_array_get(health, json_array_size(health) - 1), "cooling", figures);
 }
 
 static void add_host_finding(json_t *health, enum check check, const struct view_host *host,
@@ -163,9 +184,11 @@ void api_check_thermal(const struct api_context *c, json_t *health)
             add_to_incident(&incident, host, t);
     }
     bool has_incident = incident.n_hosts > 1;
-    if (has_incident)
+    if (has_incident) {
         api_add_finding(health, CHECK_COOLING_FAILURE, INCIDENT_SUBJECT,
                         describe_incident(&incident));
+        attach_figures(&incident, health);
+    }
     buf_done(&incident.zone);
     FOR_EACH_VIEW_HOST (host, c->view) {
         const struct view_thermal *t = view_thermal_of(host, false);

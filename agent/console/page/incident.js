@@ -1,0 +1,205 @@
+/** The panel that replaces the first page during a cooling failure or a host failure. */
+import { remedyButton } from './alarms.js'
+import { callBehind } from './api.js'
+import { recentChart } from './charts.js'
+import { h } from './dom.js'
+import { byName, count, duration, quantity, sentence, time } from './format.js'
+import { isLost } from './ha.js'
+import { actionsOf, isDown, keeps } from './measures.js'
+import { figures, hostLink, listed, pageButton, vmLink } from './parts.js'
+import { openAlarms } from './status.js'
+
+/**
+ * @typedef {import('./types.js').View} View @typedef {import('./types.js').Fleet} Fleet @typedef {import('./dom.js').Child} Child
+ * @typedef {import('./types.js').Cooling} Cooling @typedef {import('./ha.js').Ha} Ha @typedef {import('./ha.js').HaVm} HaVm
+ * @typedef {{name: string, uuid: string}} NamedVm
+ * @typedef {{text: string, detail?: Child, button?: Child}} Step what the operator must do now
+ * @typedef {{title: string, what: Child[], step: Step, times: [string, Child][], tally: Child[], vms: Child[], curve: Child}} Panel
+ */
+
+const HOST_FAILURES = ['SKEIN_HOST_LOST', 'SKEIN_FENCE_BLOCKED', 'SKEIN_VMS_DOWN']
+const PLANNING_OBSTACLES = ['SKEIN_POLICIES_PAUSED', 'SKEIN_FROZEN', 'SKEIN_BREAKER_OPEN']
+const HOSTS_NAMED = 3 // in a title
+const DEPARTURES = '/v1/timeline?seconds=3600&limit=1000'
+/** @type {Step} */
+const NO_LEADER = { text: 'Bring a majority of the voters back.', detail: 'Without a leader, Skein cannot move or restart any VM.' }
+
+/** The panel appears at once, and fills in as the responses arrive. @param {View} view @param {string} path */
+function readBehind(view, path) {
+  const response = callBehind(path, undefined, view.redraw, 2000)
+  return response instanceof Error ? undefined : response
+}
+
+/** @param {string} label @param {NamedVm[]} vms */
+const vmList = (label, vms) => vms.length > 0 &&
+  h('p', { class: 'small' }, h('b', {}, `${label}: `), listed(vms.toSorted((a, b) => byName(a.name, b.name)).map((vm) => vmLink(vm.name, vm.uuid))))
+
+/** @param {number} safe @param {number} remaining @param {string} plight */
+const progress = (safe, remaining, plight) => [h('h2', {}, `${count(remaining, 'VM')} ${plight}, ${safe} safe`),
+  h('progress', { value: safe, max: Math.max(1, safe + remaining), 'aria-label': 'Safe VMs' })]
+
+/** @param {Panel} content @param {string} id */
+function panel({ title, what, step, times, tally, vms, curve }, id) {
+  return h('section', { class: 'incident', id },
+    h('div', { class: 'headline' }, h('h1', {}, title), h('p', {}, what)),
+    h('div', { class: 'next' }, h('div', {}, h('h2', {}, step.text), h('p', {}, step.detail)), step.button),
+    h('div', { class: 'halves' }, h('div', {}, figures(times), tally), h('div', { class: 'charts' }, curve), h('div', {}, vms)))
+}
+
+/* ---- a cooling failure ---- */
+
+/** An older agent sends no figures, so its finding remains an ordinary alarm. @param {Fleet} fleet */
+const coolingOf = (fleet) => openAlarms(fleet.status).find((one) => one.cooling)?.cooling
+
+/** @param {Cooling} cooling */
+const isTooSlow = ({ vms, minutes_left: left = Infinity, evacuation_minutes: needed = 0 }) => vms > 0 && needed > left
+
+/** @param {View} view @param {Cooling} cooling @param {Set<string>} hot @returns {Step} */
+function coolingStep(view, cooling, hot) {
+  const { status, open } = view.fleet
+  const plans = open.filter((plan) => actionsOf(plan).some((one) => one.uuid && hot.has(one.from ?? one.host) && !hot.has(one.to)))
+  const waiting = plans.find((plan) => plan.state === 'PENDING_APPROVAL')
+  const running = plans.find((plan) => plan.state === 'ONGOING')
+  const obstacle = status.health.find((one) => PLANNING_OBSTACLES.includes(one.code))
+  const shedLoad = 'Restore the cooling, or shut down the VMs that you can spare.'
+  if (cooling.vms === 0) return { text: 'Restore the cooling.', detail: 'No VM runs on these hosts any more.' }
+  if (status.stale) return NO_LEADER
+  if (waiting) {
+    const covered = actionsOf(waiting).filter((one) => one.uuid && hot.has(one.from ?? one.host)).length
+    const detail = covered < cooling.vms ? `This plan covers only ${covered} of ${cooling.vms} VMs, so return here afterwards.` : 'Then restore the cooling.'
+    return { text: 'Approve the evacuation.', detail, button: pageButton('Review the plan', 'plan', waiting.id) }
+  }
+  if (running) {
+    const button = pageButton('Show progress', 'plan', running.id)
+    if (isTooSlow(cooling)) return { text: shedLoad, detail: 'Skein is evacuating, but will not finish before the air reaches its limit.', button }
+    return { text: 'Restore the cooling.', detail: 'Skein is moving the VMs to cool hosts.', button }
+  }
+  if (plans[0]) return { text: 'Check why the evacuation is waiting.', detail: sentence(plans[0].state_reason), button: pageButton('Show the plan', 'plan', plans[0].id) }
+  if (cooling.evacuation_minutes === undefined) return { text: shedLoad, detail: 'There is no cool host for them.' }
+  if (obstacle) return { text: 'Let Skein evacuate the hosts.', detail: sentence(obstacle.message), button: remedyButton(obstacle, view) }
+  return { text: 'Restore the cooling.', detail: 'No evacuation is planned. Check that thermal_relief is on, and what it reports.', button: pageButton('Show the policies', 'policies') }
+}
+
+/** Rounds as the alarm's message does. @param {Cooling} cooling @returns {Panel['times']} */
+function coolingTimes(cooling) {
+  const { vms, minutes_left: left, evacuation_minutes: needed } = cooling
+  let leftText = left === undefined ? 'unknown' : `${Math.max(1, Math.floor(left))} min`
+  let neededText = needed === undefined ? 'no cool host' : `${Math.floor(needed) + 1} min`
+  if (left === 0) leftText = 'none'
+  if (vms === 0) neededText = 'done'
+  return [['Time to the limit', h('span', { class: isTooSlow(cooling) && 'warning' }, leftText)], ['Time to evacuate', neededText]]
+}
+
+/** The VMs that have left the hot hosts in the last hour, and have not returned. @param {View} view @param {Set<string>} hot */
+function evacuated(view, hot) {
+  /** @type {Map<string, NamedVm>} */
+  const safe = new Map()
+  for (const { event, state, vm, uuid, host, to } of readBehind(view, DEPARTURES)?.records ?? []) {
+    if (event !== 'migrate' || state !== 'SUCCEEDED') continue
+    if (hot.has(to)) safe.delete(uuid)
+    else if (hot.has(host)) safe.set(uuid, { name: vm, uuid })
+  }
+  return safe
+}
+
+/** @param {View} view @param {Cooling} cooling @returns {Panel} */
+function coolingPanel(view, cooling) {
+  const { zone, inlet_celsius: inlet, limit_celsius: limit, celsius_per_minute: trend = 0 } = cooling
+  const hosts = view.fleet.hosts.filter((host) => host.thermal?.air === 'hot')
+  const hot = new Set(hosts.map((host) => host.name))
+  const safe = evacuated(view, hot)
+  /** @type {import('./types.js').Vm[] | undefined} */
+  const all = readBehind(view, '/v1/vms?fields=name,uuid,host,state')?.vms
+  /** @param {import('./types.js').Vm} vm */
+  const remains = (vm) => hot.has(vm.host) && vm.state !== 'stopped' && !safe.has(vm.uuid)
+  const remaining = all?.filter(remains) ?? []
+  const air = inlet === undefined ? 'No running host measures the air.'
+    : `The inlet air is at ${quantity(inlet, '°C')}${trend >= 0.05 ? ` and rises by ${quantity(trend, '°C')} a minute` : ''}. Its limit is ${quantity(limit, '°C')}.`
+  // The history knows only failure domains, so a zone from the tag cooling_zone gets the curve of the whole cluster.
+  const isDomain = hosts.every((host) => `${host.failure_domain}/`.startsWith(`${zone}/`))
+  return {
+    title: `Cooling failure${zone && ` in ${zone}`}`,
+    what: [air.replaceAll(' °C', '\u00a0°C')],
+    step: coolingStep(view, cooling, hot),
+    times: coolingTimes(cooling),
+    tally: progress(safe.size, all && !view.fleet.lacks ? remaining.length : cooling.vms, 'in hot air'),
+    vms: [vmList('Cannot move', view.fleet.vms.filter((vm) => remains(vm) && keeps(vm))), vmList('Remaining', remaining), vmList('Moved out in the last hour', [...safe.values()]),
+      h('p', { class: 'small' }, h('b', {}, `${count(hot.size, 'host')}: `), listed([...hot].sort(byName).map(hostLink)))],
+    curve: recentChart(view, { kind: 'zone', name: isDomain ? zone : '' }, 'inlet_celsius', limit),
+  }
+}
+
+/* ---- a host failure ---- */
+
+/** An unreachable host without VMs is an ordinary alarm. @param {Fleet} fleet */
+function failedHosts({ status, hosts }) {
+  const alarms = openAlarms(status)
+  /** @param {import('./types.js').Host} host */
+  const hasFailed = (host) => alarms.some(({ code, about }) => about === host.name && (HOST_FAILURES.includes(code) || (code === 'SKEIN_HOST_SILENT' && host.vms)))
+  return hosts.filter((host) => isDown(host) && hasFailed(host))
+}
+
+/** @param {View} view @param {Ha | undefined} ha @param {HaVm[]} remaining @param {string} subject @returns {Step} */
+function failureStep(view, ha, remaining, subject) {
+  const inspect = `Check the power, the network and the agent of ${subject}.`
+  if (view.fleet.status.stale) return NO_LEADER
+  if (!ha) return { text: inspect }
+  const restartable = remaining.filter((vm) => vm.protected)
+  const unproven = ha.hosts.find((one) => isLost(one) && !one.proven && restartable.some((vm) => vm.host === one.host))
+  const blocked = restartable.find((vm) => vm.availability === 'down' && vm.waiting)
+  const button = pageButton('Show the VMs', 'ha')
+  if (unproven) {
+    const { host } = unproven
+    const isFenceBlocked = view.fleet.status.health.some((one) => one.code === 'SKEIN_FENCE_BLOCKED' && one.about === host)
+    const hasFencer = ha.fencing.some((one) => one.host === host && one.fencers.length > 0)
+    const confirm = pageButton(`Confirm that ${host} is off …`, 'host', host)
+    if (unproven.agent_stopped) return { text: `Start the agent on ${host}.`, detail: 'It was stopped, so the host and its VMs may still be running.', button: pageButton(`Open ${host}`, 'host', host) }
+    if (hasFencer && !isFenceBlocked) return { text: `Wait while Skein fences ${host}.`, detail: 'Its VMs then restart. If you know that the host is off, you need not wait.', button: confirm }
+    return { text: `Check that ${host} is powered off, and confirm it.`, detail: 'Skein then restarts its protected VMs on other hosts.', button: confirm }
+  }
+  if (blocked) return { text: `Check why ${blocked.name} is not restarting.`, detail: sentence(blocked.waiting), button }
+  if (restartable.some((vm) => vm.availability === 'down')) return { text: 'Wait while Skein restarts the VMs.', button }
+  if (restartable.length > 0 || remaining.length === 0) return { text: inspect }
+  return { text: inspect, detail: 'High availability does not protect the remaining VMs, so Skein does not restart them.', button }
+}
+
+/** @param {View} view @param {import('./types.js').Host[]} hosts @returns {Panel} */
+function failurePanel(view, hosts) {
+  const names = hosts.map((host) => host.name).sort(byName)
+  const [first = ''] = names
+  const subject = names.length > HOSTS_NAMED ? count(names.length, 'host') : names.join(', ')
+  /** @type {Ha | undefined} */
+  const ha = readBehind(view, names.length === 1 ? `/v1/ha?host=${encodeURIComponent(first)}` : '/v1/ha')
+  const affected = (ha?.vms ?? []).filter((vm) => vm.availability !== 'stopped' && [vm.host, ...vm.holders ?? []].some((host) => names.includes(host)))
+  const safe = affected.filter((vm) => vm.availability === 'running' && !names.includes(vm.host))
+  const remaining = affected.filter((vm) => !safe.includes(vm))
+  const records = (ha?.hosts ?? []).filter((one) => names.includes(one.host) && isLost(one))
+  const since = records.flatMap((one) => one.last_seen_at ?? one.lost_at ?? []).sort()[0]
+  const isOff = records.filter((one) => one.proven).length === names.length
+  const silence = Math.max(...hosts.map((host) => host.age_seconds ?? 0))
+  const lastKnown = hosts.reduce((sum, host) => sum + (host.vms ?? 0), 0)
+  return {
+    title: `${subject} ${names.length === 1 ? 'is' : 'are'} ${isOff ? 'down' : 'unreachable'}`,
+    what: [since && `The last contact was at ${time(since)}. `, isOff ? 'The power is proven to be off.' : 'The VMs there may be down.'],
+    step: failureStep(view, ha, remaining, subject),
+    times: [['No contact for', duration(silence > 0 ? silence * 1000 : null)],
+      ['To restart', ha ? count(remaining.filter((vm) => vm.protected).length, 'VM') : 'unknown']],
+    tally: progress(safe.length, ha ? remaining.length : lastKnown, isOff ? 'down' : 'unreachable'),
+    vms: [vmList('Waiting for a restart', remaining.filter((vm) => vm.protected)), vmList('Not protected', remaining.filter((vm) => !vm.protected)), vmList('Running again', safe),
+      h('p', { class: 'small' }, h('b', {}, `${count(names.length, 'host')}: `), listed(names.map(hostLink)))],
+    curve: recentChart(view, { kind: 'host', name: first }, 'cpu_percent'),
+  }
+}
+
+/* ---- the page ---- */
+
+/** @param {Fleet} fleet */
+export const hasIncident = (fleet) => coolingOf(fleet) !== undefined || failedHosts(fleet).length > 0
+
+/** @param {View} view */
+export function incidentPage(view) {
+  const cooling = coolingOf(view.fleet)
+  const failed = failedHosts(view.fleet)
+  return [cooling && panel(coolingPanel(view, cooling), 'cooling-failure'), failed.length > 0 && panel(failurePanel(view, failed), 'host-failure'),
+    h('p', {}, pageButton('Show all hosts', 'fleet', cooling ? 'heat' : 'cpu'), pageButton(`Show all alarms (${openAlarms(view.fleet.status).length})`, 'alarms'))]
+}
