@@ -21,13 +21,16 @@ foreach(page ${pages})
     get_filename_component(ending ${page} LAST_EXT)
     string(MAKE_C_IDENTIFIER ${name} id)
     set(out ${CMAKE_CURRENT_BINARY_DIR}/${id}.h)
-    add_custom_command(OUTPUT ${out}
+    set(gzip_out ${CMAKE_CURRENT_BINARY_DIR}/${id}_gzip.h)
+    add_custom_command(OUTPUT ${out} ${gzip_out}
         COMMAND sed -E -n -f ${CMAKE_CURRENT_SOURCE_DIR}/comments.sed -e "w ${name}" ${page}
         COMMAND ${CMAKE_COMMAND} -DIN=${name} -DOUT=${out} -DNAME=${id} -P ${CMAKE_SOURCE_DIR}/proto/embed.cmake
+        COMMAND gzip -9 --no-name --keep --force ${name}
+        COMMAND ${CMAKE_COMMAND} -DIN=${name}.gz -DOUT=${gzip_out} -DNAME=${id}_gzip -P ${CMAKE_SOURCE_DIR}/proto/embed.cmake
         DEPENDS ${page} comments.sed ${CMAKE_SOURCE_DIR}/proto/embed.cmake VERBATIM)
-    list(APPEND headers ${out})
-    string(APPEND table "#include \"agent/console/${id}.h\"\n")
-    string(APPEND entries "    {\"/${name}\", \"${ending}\", ${id}, sizeof ${id}},\n")
+    list(APPEND headers ${out} ${gzip_out})
+    string(APPEND table "#include \"agent/console/${id}.h\"\n#include \"agent/console/${id}_gzip.h\"\n")
+    string(APPEND entries "    {\"/${name}\", \"${ending}\", ${id}, sizeof ${id}, ${id}_gzip, sizeof ${id}_gzip},\n")
 endforeach()
 file(CONFIGURE OUTPUT pages.h CONTENT "${table}\nstatic const struct page pages[] = {\n${entries}};\n" @ONLY)
 

@@ -6,6 +6,8 @@ struct page {
     const char *path, *ending;
     const void *data;
     size_t len;
+    const void *gzip;
+    size_t gzip_len;
 };
 
 #include "agent/console/pages.h"
@@ -24,10 +26,17 @@ bool asset_find(const char *path, struct asset *ret)
     const char *name = strcmp(path, "/") == 0 ? "/index.html" : path;
     for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++)
         if (strcmp(pages[i].path, name) == 0) {
-            *ret = (struct asset){pages[i].data, pages[i].len, type_of(pages[i].ending)};
+            *ret = (struct asset){pages[i].data, pages[i].len, type_of(pages[i].ending),
+                                  pages[i].gzip, pages[i].gzip_len};
             return true;
         }
     return false;
+}
+
+bool asset_accepts_gzip(const char *encodings)
+{
+    /* A weight can forbid gzip. Browsers send none, and the plain file is always correct. */
+    return encodings != NULL && strstr(encodings, "gzip") != NULL && strchr(encodings, ';') == NULL;
 }
 
 const char *asset_path_at(size_t index)

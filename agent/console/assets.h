@@ -14,10 +14,14 @@ struct asset {
     const void *data;
     size_t len;
     const char *type; /* of its content */
+    const void *gzip; /* the same data, compressed */
+    size_t gzip_len;
 };
 
 /* "/" and "/index.html", "/main.js" ...; false: there is none of this path. */
 bool asset_find(const char *path, struct asset *ret);
+/* Does this value of the header Accept-Encoding, which may be NULL, allow gzip? */
+bool asset_accepts_gzip(const char *encodings);
 /* Returns the path of a file, or NULL after the last one. */
 const char *asset_path_at(size_t index);
 

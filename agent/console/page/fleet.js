@@ -77,7 +77,7 @@ function largeTile({ host, vms, count: all, leave, arrive }, measure, moving) {
   const kind = (vm) => (moving.has(vm.uuid) ? 'moves' : keeps(vm) ? 'stays' : vm.state === 'running' ? '' : 'rests')
   const order = ['moves', 'stays', '', 'rests']
   const first = [...vms].sort((a, b) => order.indexOf(kind(a)) - order.indexOf(kind(b)) || byName(a.name, b.name)).slice(0, NAMED)
-  const others = Object.values(measures).filter((one) => (one !== measure || overheats(host)) && one.level(host) !== null)
+  const others = Object.values(measures).filter((one) => one !== (overheats(host) ? measures.heat : measure) && one.level(host) !== null)
   return h('li', { class: look(host, measure), id: `host-${host.name}` },
     h('p', { class: 'name' }, hostLink(host.name), ' ', h('span', {}, speaks(host) && figureOf(host, measure))),
     h('p', { class: 'rest' }, speaks(host) && others.map((one) => `${one === measures.cpu || one === measures.memory ? `${one.label} ` : ''}${one.text(host)}`).join(' · ')),

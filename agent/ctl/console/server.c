@@ -83,6 +83,16 @@ static enum MHD_Result answer(struct MHD_Connection *c, unsigned status, const c
         MHD_create_response_from_buffer(len, (void *)(uintptr_t)data, MHD_RESPMEM_MUST_COPY));
 }
 
+static enum MHD_Result answer_asset(struct MHD_Connection *c, const struct asset *asset)
+{
+    if (!asset_accepts_gzip(MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Accept-Encoding")))
+        return answer(c, 200, asset->type, asset->data, asset->len);
+    struct MHD_Response *r = MHD_create_response_from_buffer(
+        asset->gzip_len, (void *)(uintptr_t)asset->gzip, MHD_RESPMEM_PERSISTENT);
+    MHD_add_response_header(r, "Content-Encoding", "gzip");
+    return queue(c, 200, asset->type, r);
+}
+
 static enum MHD_Result answer_json(struct MHD_Connection *c, unsigned status, json_t *doc)
 {
     _cleanup_(freep) char *text = json_dumps(doc, JSON_COMPACT);
@@ -271,7 +281,7 @@ static enum MHD_Result respond(struct console_server *s, struct MHD_Connection *
         return refuse(c, 403, ERR_DENIED, "the console can only be opened at http://localhost:%u",
                       s->port);
     if (get && asset_find(path, &asset))
-        return answer(c, 200, asset.type, asset.data, asset.len);
+        return answer_asset(c, &asset);
     if (get && strcmp(path, "/console/session") == 0)
         return say_session(s, c, shown);
     if (!find_key(s, s->sessions, shown, false))

@@ -34,6 +34,7 @@ struct exchange {
     struct buf query, body;
     bool too_large, suspended, answered;
     const char *type; /* of the answer's content; NULL: JSON */
+    bool is_gzip;     /* the answer is compressed */
     bool follows;     /* a stream; else one answer, and done */
     bool ended;       /* nothing more comes */
     unsigned status;
@@ -255,6 +256,8 @@ static enum MHD_Result queue(struct exchange *x, struct MHD_Response *response)
         MHD_add_response_header(response, "Content-Security-Policy", CONTENT_POLICY);
         MHD_add_response_header(response, "Referrer-Policy", "no-referrer");
     }
+    if (x->is_gzip)
+        MHD_add_response_header(response, "Content-Encoding", "gzip");
     if (x->follows) /* nginx would otherwise hold the events back */
         MHD_add_response_header(response, "X-Accel-Buffering", "no");
     if (x->new_cookie[0] != '\0') {
@@ -440,6 +443,19 @@ void http_answer_text(struct http *http, uint64_t token, const char *content_typ
     if (x != NULL && !x->answered)
         x->type = content_type;
     http_answer(http, token, MHD_HTTP_OK, body, len);
+}
+
+void http_answer_asset(struct http *http, uint64_t token, const struct asset *asset)
+{
+    struct exchange *x = find_exchange(http, token);
+    if (x == NULL || x->answered)
+        return;
+    x->is_gzip = asset_accepts_gzip(
+        MHD_lookup_connection_value(x->connection, MHD_HEADER_KIND, "Accept-Encoding"));
+    if (x->is_gzip)
+        http_answer_text(http, token, asset->type, asset->gzip, asset->gzip_len);
+    else
+        http_answer_text(http, token, asset->type, asset->data, asset->len);
 }
 
 void http_answer_cookie(struct http *http, uint64_t token, const char *cookie, const char *body)

@@ -75,6 +75,9 @@ const struct site_certificate *http_site_certificate(const struct http *http);
 void http_answer(struct http *http, uint64_t token, unsigned status, const void *body, size_t len);
 void http_answer_text(struct http *http, uint64_t token, const char *content_type, const void *body,
                       size_t len); /* status 200, and something else than JSON */
+struct asset;
+/* Responds with a file of the console, which is compressed if the client accepts that. */
+void http_answer_asset(struct http *http, uint64_t token, const struct asset *asset);
 /* JSON, with a cookie that this browser will show from then on, to this door alone. */
 void http_answer_cookie(struct http *http, uint64_t token, const char *cookie, const char *body);
 #define HTTP_COOKIE_SIZE 65

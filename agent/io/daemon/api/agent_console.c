@@ -172,7 +172,7 @@ void console_call(struct console *c, struct http *http, uint64_t token, const ch
     struct err err;
     bool get = strcmp(call->method, "GET") == 0;
     if (get && asset_find(call->path, &asset)) {
-        http_answer_text(http, token, asset.type, asset.data, asset.len);
+        http_answer_asset(http, token, &asset);
     } else if (strcmp(call->path, SESSION) == 0 && get) {
         say_session(c, http, token, guest, wall);
     } else if (strcmp(call->path, SESSION) == 0 && strcmp(call->method, "POST") == 0) {
