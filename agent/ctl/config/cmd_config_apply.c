@@ -73,7 +73,7 @@ static int compare(const struct cli *cli, const struct apply_args *a, enum secre
     c->difference = (struct difference){
         .live = &c->live, .wanted = &c->wanted, .prunes = a->prune, .secrets = secrets};
     if (live_cluster_fetch(cli, &c->live, err) < 0 ||
-        configuration_read(c->path, &c->live, &c->wanted, err) < 0 ||
+        configuration_read(c->path, &c->live, a->prune, &c->wanted, err) < 0 ||
         check_count(c->live.config.items[CONFIG_RULE], c->wanted.items[CONFIG_RULE], RULES_MAX,
                     "rules", err) < 0 ||
         check_count(c->live.policies, c->wanted.items[CONFIG_POLICY], POLICIES_MAX, "policies",

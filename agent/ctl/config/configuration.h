@@ -109,9 +109,10 @@ json_t *live_cluster_name_vms(const struct live_cluster *live, const json_t *rul
 
 /* Returns the operand, or skein.yaml in it if it is a directory; to be freed. */
 char *configuration_find_file(const char *operand);
-/* Reads a YAML file, and looks its hosts and VMs up in the cluster. */
-int configuration_read(const char *path, const struct live_cluster *live, struct configuration *ret,
-                       struct err *err);
+/* Reads a YAML file, and looks its hosts and VMs up in the cluster. Unless `prunes` is set, each
+ * item of the result keeps the stored value of every field that the file omits. */
+int configuration_read(const char *path, const struct live_cluster *live, bool prunes,
+                       struct configuration *ret, struct err *err);
 /* Returns the content of the file. Adds the Lua files to `files`, or embeds them if it is NULL. */
 json_t *configuration_export(const struct live_cluster *live, json_t *files);
 

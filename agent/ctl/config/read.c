@@ -194,12 +194,34 @@ static int read_bmc(struct config_reader *r, const char *host, const json_t *map
 
 /* ---- the other sections ---- */
 
+/* A rule of another type keeps nothing, because each type has its own fields. */
+static void keep_rule_fields(json_t *rule, json_t *stored)
+{
+    /* A new value of the first field makes the stored second field obsolete. */
+    static const char *const replacements[][2] = {
+        {"vms", "select"},         {"select", "vms"},         {"hosts", "select_hosts"},
+        {"select_hosts", "hosts"}, {"enforcement", "weight"}, {"scope", "level"},
+    };
+    if (text_at(rule, "type") != NULL && !json_path_equals(stored, "type", text_of(rule, "type")))
+        return;
+    _cleanup_json_ json_t *kept = json_copy(stored);
+    for (size_t i = 0; i < ARRAY_SIZE(replacements); i++) {
+        const json_t *value = json_at(rule, replacements[i][0]);
+        const json_t *old = json_at(stored, replacements[i][0]);
+        bool is_new = old == NULL || (json_is_string(old) && !json_equal(old, value));
+        if (value != NULL && is_new)
+            json_object_del(kept, replacements[i][1]);
+    }
+    json_object_update_missing(rule, kept);
+}
+
 static int read_rule(struct config_reader *r, const char *name, const json_t *mapping)
 {
     _cleanup_json_ json_t *rule = json_object();
     if (reader_begin_item(r, CONFIG_RULE, name) < 0 ||
         reader_read_fields(r, mapping, name, config_rule_fields, rule) < 0)
         return -(int)r->err->code;
+    keep_rule_fields(rule, reader_find_kept(r, CONFIG_RULE, name));
     configuration_add_rule(r->config, name, rule, NULL);
     return 0;
 }
@@ -207,11 +229,13 @@ static int read_rule(struct config_reader *r, const char *name, const json_t *ma
 static int read_ha(struct config_reader *r, const json_t *section)
 {
     _cleanup_json_ json_t *options = json_object();
-    if (json_at(section, "enabled") == NULL)
+    json_t *kept = reader_find_kept(r, CONFIG_HA, CONFIG_HA_ITEM);
+    if (json_at(section, "enabled") == NULL && !json_path_is_true(kept, "enabled"))
         return err_set(r->err, ERR_INVALID, "ha requires \"enabled: true\" or \"enabled: false\"");
     if (reader_begin_item(r, CONFIG_HA, CONFIG_HA_ITEM) < 0 ||
         reader_read_fields(r, section, "ha", config_ha_fields, options) < 0)
         return -(int)r->err->code;
+    json_object_update_missing(options, kept);
     configuration_set_ha(r->config, json_path_is_true(options, "enabled") ? options : NULL);
     return 0;
 }
@@ -249,8 +273,8 @@ static int read_section(struct config_reader *r, const char *name, const json_t 
     return read_settings_below(r, strcmp(name, "settings") == 0 ? "" : name, section);
 }
 
-int configuration_read(const char *path, const struct live_cluster *live, struct configuration *ret,
-                       struct err *err)
+int configuration_read(const char *path, const struct live_cluster *live, bool prunes,
+                       struct configuration *ret, struct err *err)
 {
     static const char *const sections[] = {"settings", "sites", "links", "tags",   "rules",
                                            "policies", "ha",    "bmcs",  "schema", NULL};
@@ -270,7 +294,8 @@ int configuration_read(const char *path, const struct live_cluster *live, struct
     if (json_is_null(document))
         return err_set(err, ERR_INVALID, "%s is empty; to create a file, run: skein config export",
                        ret->path);
-    struct config_reader r = {.live = live, .config = ret, .lines = lines, .line = 1, .err = err};
+    struct config_reader r = {
+        .live = live, .config = ret, .prunes = prunes, .lines = lines, .line = 1, .err = err};
     if (reader_check_mapping(&r, document, "the file", sections) < 0 ||
         read_each(&r, document, read_section) < 0)
         return err_wrap(err, "%s, line %zu", ret->path, r.line);

@@ -19,6 +19,11 @@ json_t *reader_enter(struct config_reader *r, const json_t *mapping, const char 
     return json_is_null(value) ? NULL : value;
 }
 
+json_t *reader_find_kept(const struct config_reader *r, enum config_kind kind, const char *name)
+{
+    return r->prunes ? NULL : json_object_get(r->live->config.items[kind], name);
+}
+
 int reader_begin_item(struct config_reader *r, enum config_kind kind, const char *name)
 {
     json_int_t first = json_integer_value(json_object_get(r->config->lines[kind], name));

@@ -9,6 +9,7 @@
 struct config_reader {
     const struct live_cluster *live;
     struct configuration *config;
+    bool prunes;
     const json_t *lines; /* see yaml_json.h */
     size_t line;         /* of the value that is being read; any error is reported there */
     json_t *field_lines; /* of the current item; borrowed */
@@ -19,6 +20,9 @@ struct config_reader {
 json_t *reader_enter(struct config_reader *r, const json_t *mapping, const char *key);
 /* Records the current line for an item, and refuses an item that the file already has. */
 int reader_begin_item(struct config_reader *r, enum config_kind kind, const char *name);
+/* Returns the cluster's item, whose fields stay if the file omits them. Returns NULL if there is
+ * none, and with --prune. */
+json_t *reader_find_kept(const struct config_reader *r, enum config_kind kind, const char *name);
 /* Returns a path relative to the file's directory, to be freed. */
 char *reader_resolve_path(const struct config_reader *r, const char *path);
 

@@ -86,11 +86,17 @@ check "a misspelt tag gives a warning" gives 0 'did you mean storage.local' skei
 check "apply keeps that tag" unchanged config apply skein.yaml
 check "--prune removes it" gives 0 '- tag vm/web1 storage_local' skein config apply --yes --prune skein.yaml
 check "a parameter changes" gives 0 '"changed": true' skein policy auto -o json --param limit=70 thermal_relief
+printf '%s\n' 'policies: {thermal_relief: auto, night_consolidation: {params: {}}}' 'ha: {enabled: yes}' \
+    'rules: {db-apart: {type: anti-affinity}}' >sparse.yaml
+check "omitted modes, parameters, limits and fields stay" unchanged config apply sparse.yaml
+echo 'policies: {night_consolidation: {params: {to: "06:00"}}}' >sparse.yaml
+check "one parameter changes" gives 1 06:00 skein config diff sparse.yaml
+check "and no other" lacks 'from:' said
 check "a restore would undo that" gives 0 'limit: 70 -> (unset)' skein cluster restore --dry-run backup.json
 check "and names the policy that stops" grep 'stops the automation of thermal_relief' said
 
 echo '[{hosts: localhost, gather_facts: false, tasks: [import_role: {name: skein, tasks_from: config}]}]' >play.yml
-play() { HOME=$WORK LC_ALL=C.UTF-8 ANSIBLE_ROLES_PATH=$REPO/deploy/ansible/roles ansible-playbook play.yml -e "skein_config=$WORK/skein.yaml" "$@" </dev/null; }
+play() { HOME=$WORK LC_ALL=C.UTF-8 ANSIBLE_ROLES_PATH=$REPO/deploy/ansible/roles ansible-playbook play.yml -e "skein_config=$WORK/skein.yaml skein_config_prune=true" "$@" </dev/null; }
 check "Ansible shows the difference" gives 0 'limit: 70 -> (unset)' play --check --diff
 check "and applies it" gives 0 changed=1 play
 check "once" gives 0 changed=0 play --check
