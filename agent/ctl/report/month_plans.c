@@ -65,12 +65,16 @@ static void add_move(struct totals *m, const json_t *move)
     int64_t ms = number_at(move, "duration_ms"),
             predicted = number_at(move, "predicted.duration_ms");
     bool succeeded = json_path_equals(move, "state", "SUCCEEDED");
+    if (text_at(move, "failure.kind") != NULL)
+        json_count_up(m->failures, text_at(move, "failure.kind"));
+    bool is_power_action =
+        json_path_equals(move, "type", "wake") || json_path_equals(move, "type", "standby");
+    if (is_power_action) /* a boot would also distort the durations */
+        return;
     m->moves++;
     m->ended += has_ended(move);
     m->succeeded += succeeded;
     json_count_up(m->outcomes, state);
-    if (text_at(move, "failure.kind") != NULL)
-        json_count_up(m->failures, text_at(move, "failure.kind"));
     if (number_at(move, "transferred_mib") != QUANTITY_UNKNOWN)
         m->mib = sat_add(m->mib, number_at(move, "transferred_mib"));
     if (!succeeded)
