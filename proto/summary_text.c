@@ -39,6 +39,27 @@ char *summary_describe_migrations(const json_t *summary)
                      real_at(summary, "migrations.failed"));
 }
 
+char *summary_describe_plans(const json_t *policy)
+{
+    static const struct {
+        const char *key, *noun;
+    } counts[] = {{"plans", "plan"},
+                  {"migrations", "migration"},
+                  {"standbys", "power-off"},
+                  {"wake_ups", "wake-up"},
+                  {"failures", "failure"}};
+
+    struct buf text = {0};
+    buf_adds(&text, text_of(policy, "policy"));
+    for (size_t i = 0; i < ARRAY_SIZE(counts); i++) {
+        long long n = json_integer_at_path(policy, counts[i].key);
+        if (n > 0)
+            buf_addf(&text, "%s %lld %s%s", i == 0 ? ":" : ",", n, counts[i].noun,
+                     n == 1 ? "" : "s");
+    }
+    return buf_take(&text);
+}
+
 char *summary_describe_all(const json_t *summary)
 {
     _cleanup_(freep) char *saving = summary_describe_saving(summary);

@@ -8,5 +8,7 @@
 char *summary_describe_saving(const json_t *summary);     /* "4.2 kWh (1.26 EUR), from ..." */
 char *summary_describe_migrations(const json_t *summary); /* "12 succeeded, 1 failed" */
 char *summary_describe_all(const json_t *summary);        /* one line, most important first */
+/* Describes one item of "automatic_plans", as in "balance: 2 plans, 7 migrations". */
+char *summary_describe_plans(const json_t *policy);
 
 #endif

@@ -158,6 +158,7 @@ struct api_context node_api_context(const struct node *node, struct step *s)
         .fence = node->fence,
         .leader = node->leader,
         .term = node->term,
+        .leader_changed_mono = node->leader_changed_mono,
         .api = node->api,
     };
 }

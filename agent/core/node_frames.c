@@ -13,6 +13,8 @@ void node_set_leader(struct node *node, struct step *s, uint64_t term, const cha
 {
     if (term < node->term || (term == node->term && strcmp(leader, node->leader) == 0))
         return;
+    if (strcmp(leader, node->leader) != 0)
+        node->leader_changed_mono = s->now.mono;
     node->term = term;
     snprintf(node->leader, sizeof node->leader, "%s", leader);
     effect_trace(s, "term %llu: %s plans", (unsigned long long)term,

@@ -42,6 +42,7 @@ struct node {
     uint64_t rng, next_token;
 
     char leader[HV_NAME_MAX]; /* "" when nobody is known to plan */
+    msec leader_changed_mono; /* 0: never */
     char named[HV_NAME_MAX];  /* planner by hearsay, to be called at the end of the step */
     uint64_t term;            /* the newest heard of ... */
     msec term_heard;          /* ... mono: when a voter last spoke of it */

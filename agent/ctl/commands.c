@@ -21,6 +21,9 @@
     "system.\n"
 
 int cmd_summary(int argc, char **argv);
+int cmd_alarm_list(int argc, char **argv);
+int cmd_alarm_acknowledge(int argc, char **argv);
+int cmd_alarm_unacknowledge(int argc, char **argv);
 int cmd_api(int argc, char **argv);
 int cmd_vm_show(int argc, char **argv);
 int cmd_vm_tag(int argc, char **argv);
@@ -30,6 +33,7 @@ int cmd_host_show(int argc, char **argv);
 int cmd_host_tag(int argc, char **argv);
 int cmd_host_remove(int argc, char **argv);
 
+RENAMED(alarm_ack, cmd_alarm_acknowledge, "alarm acknowledge", "alarm ack")
 RENAMED(vm_list, cmd_vms, "vms", "vm list")
 RENAMED(vm_place, cmd_place, "place", "vm place")
 RENAMED(vm_start, cmd_start, "start", "vm start")
@@ -160,10 +164,28 @@ static int cmd_host(int argc, char **argv)
     return commands_run("skein host", host_commands, ARRAY_SIZE(host_commands), NULL, argc, argv);
 }
 
+static const struct command alarm_commands[] = {
+    {"list", "List all findings, the most urgent first", cmd_alarm_list},
+    {"acknowledge", "Acknowledge an alarm for a time", cmd_alarm_acknowledge},
+    {"unacknowledge", "End an acknowledgement early", cmd_alarm_unacknowledge},
+    {"ack", "Same as skein alarm acknowledge", alarm_ack},
+};
+
+static int cmd_alarm(int argc, char **argv)
+{
+    static const char examples[] =
+        "\nExamples:\n"
+        "  skein alarm list\n"
+        "  skein alarm acknowledge PART_FAILED hv3 --for 3d --comment \"fan ordered\"\n";
+    return commands_run("skein alarm", alarm_commands, ARRAY_SIZE(alarm_commands), examples, argc,
+                        argv);
+}
+
 /* All top-level commands, in the order in which skein help all lists them. */
 static const struct command commands[] = {
     {NULL, "Look", NULL},
     {"status", "Show health, plans and running migrations", cmd_status},
+    {"alarm", "List or acknowledge alarms", cmd_alarm},
     {"why", "Explain a VM, host, plan, policy or rule", cmd_why},
     {"history", "Show who changed what, when and why", cmd_history},
     {"summary", "Show what happened last night, and what it saved", cmd_summary},
@@ -242,6 +264,7 @@ static const char first_screen[] =
     "\n"
     "Look:\n"
     "  status   Show the health, the plans that wait and the running migrations\n"
+    "           To list or acknowledge alarms, run skein alarm\n"
     "  why      VM|HOST|PLAN|POLICY|RULE: explain why it moved, stays, waits or is awake\n"
     "  history  [VM|HOST] [--since 22:00|yesterday]: show who changed what, and what failed\n"
     "           For last night and its energy saving, run skein summary\n"

@@ -199,3 +199,13 @@ tests:
       - eval_time: 5m
         alertname: SkeinHealthError # they have alerts of their own
         exp_alerts: []
+  - interval: 1m
+    input_series:
+      - {series: 'skein_health_alert{code="SKEIN_HOST_SILENT",severity="warning",about="hv3",instance="hv4"}', values: '1x30'}
+      - {series: 'skein_health_acknowledged{code="SKEIN_HOST_SILENT",severity="warning",about="hv3",instance="hv1"}', values: '1x30'}
+      - {series: 'skein_health_alert{code="SKEIN_VOTER_DOWN",severity="warning",about="hv2",instance="hv1"}', values: '1x30'}
+      - {series: 'skein_health_consequence{code="SKEIN_VOTER_DOWN",severity="warning",about="hv2",instance="hv1"}', values: '1x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: SkeinHealthWarning # one is acknowledged, and the other is a consequence
+        exp_alerts: []

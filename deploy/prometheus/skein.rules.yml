@@ -5,7 +5,7 @@ groups:
     rules:
       # Everything that `skein status` calls an error, by its code: no planner, a move that needs an operator... One alert for the cluster, not one a host.
       - alert: SkeinHealthError
-        expr: max by (code, about) (skein_health_alert{severity="error",code!~"SKEIN_(HOST_LOST|VMS_DOWN)"}) == 1
+        expr: max by (code, about) (skein_health_alert{severity="error",code!~"SKEIN_(HOST_LOST|VMS_DOWN)"} unless on (code, about) skein_health_acknowledged) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -14,7 +14,7 @@ groups:
 
       # VMs are down until somebody acts, so this does not wait like the other errors.
       - alert: SkeinHostLost
-        expr: max by (about) (skein_health_alert{code="SKEIN_HOST_LOST"}) == 1
+        expr: max by (about) (skein_health_alert{code="SKEIN_HOST_LOST"} unless on (code, about) skein_health_acknowledged) == 1
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -22,7 +22,7 @@ groups:
           description: "Check that the host is powered off, then run: skein ha confirm {{ $labels.about }}"
 
       - alert: SkeinVmsDown
-        expr: max by (about) (skein_health_alert{code="SKEIN_VMS_DOWN"}) == 1
+        expr: max by (about) (skein_health_alert{code="SKEIN_VMS_DOWN"} unless on (code, about) skein_health_acknowledged) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -30,7 +30,7 @@ groups:
           description: "Run skein ha status for the VMs and the reason. Start the VMs, or run: skein ha acknowledge --host {{ $labels.about }}"
 
       - alert: SkeinHealthWarning
-        expr: max by (code, about) (skein_health_alert{severity="warning",code!~"SKEIN_(ORDER_.*|POLICY_FAILS|RECEIVER_FAILS|SETTINGS_DIFFER|ISSUER_UNAVAILABLE|USER_CERTIFICATE_EXPIRES)"}) == 1
+        expr: max by (code, about) (skein_health_alert{severity="warning",code!~"SKEIN_(ORDER_.*|POLICY_FAILS|RECEIVER_FAILS|SETTINGS_DIFFER|ISSUER_UNAVAILABLE|USER_CERTIFICATE_EXPIRES)"} unless on (code, about) skein_health_acknowledged unless on (code, about) skein_health_consequence) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -39,7 +39,7 @@ groups:
 
       # Hosts without a temperature sensor.
       - alert: SkeinHealthNote
-        expr: max by (code, about) (skein_health_alert{severity="info"}) == 1
+        expr: max by (code, about) (skein_health_alert{severity="info"} unless on (code, about) skein_health_acknowledged) == 1
         for: 15m
         labels: {severity: info}
         annotations:
@@ -48,7 +48,7 @@ groups:
 
       # The agents report this 14 days ahead, unless another order replaces the expiring one.
       - alert: SkeinOrderExpires
-        expr: max by (code, about) (skein_health_alert{code="SKEIN_ORDER_EXPIRES"}) == 1
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_ORDER_EXPIRES"} unless on (code, about) skein_health_acknowledged) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -56,7 +56,7 @@ groups:
           description: "Add a new standing order, or run: skein policy auto {{ $labels.about }}"
 
       - alert: SkeinAutomationStopped
-        expr: max by (code, about) (skein_health_alert{code=~"SKEIN_ORDER_(EXPIRED|INEFFECTIVE)"}) == 1
+        expr: max by (code, about) (skein_health_alert{code=~"SKEIN_ORDER_(EXPIRED|INEFFECTIVE)"} unless on (code, about) skein_health_acknowledged) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -64,7 +64,7 @@ groups:
           description: "Run skein status for the cause. To resume the automation, run: skein policy auto {{ $labels.about }}"
 
       - alert: SkeinPolicyFails
-        expr: max by (code, about) (skein_health_alert{code="SKEIN_POLICY_FAILS"}) == 1
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_POLICY_FAILS"} unless on (code, about) skein_health_acknowledged) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -72,7 +72,7 @@ groups:
           description: "Run skein policy list for the error. Fix the policy, or run: skein policy revert {{ $labels.about }}"
 
       - alert: SkeinReceiverFails
-        expr: max by (code, about) (skein_health_alert{code="SKEIN_RECEIVER_FAILS"}) == 1
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_RECEIVER_FAILS"} unless on (code, about) skein_health_acknowledged) == 1
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -80,7 +80,7 @@ groups:
           description: "Run skein config test for the error. Repair the receiver, or replace it with skein config set."
 
       - alert: SkeinSettingsDiffer
-        expr: max by (code, about) (skein_health_alert{code="SKEIN_SETTINGS_DIFFER"}) == 1
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_SETTINGS_DIFFER"} unless on (code, about) skein_health_acknowledged) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -88,7 +88,7 @@ groups:
           description: "Run skein config show for the hosts, then set the value with skein config set."
 
       - alert: SkeinIssuerUnavailable
-        expr: max by (code, about) (skein_health_alert{code="SKEIN_ISSUER_UNAVAILABLE"}) == 1
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_ISSUER_UNAVAILABLE"} unless on (code, about) skein_health_acknowledged) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -96,7 +96,7 @@ groups:
           description: "Run skein status for the cause. Start the issuer's agent, or name another issuer in issuer.from."
 
       - alert: SkeinUserCertificateExpires
-        expr: max by (code, about) (skein_health_alert{code="SKEIN_USER_CERTIFICATE_EXPIRES"}) == 1
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_USER_CERTIFICATE_EXPIRES"} unless on (code, about) skein_health_acknowledged) == 1
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -71,6 +71,8 @@ static const struct {
     {"ha-restart", "'uuids':['$UUID']"},
     {"ha-acknowledge", "'uuids':['$UUID']"},
     {"config-set", "'values':{'sample.key':'value'}"},
+    {"alarm-acknowledge", "'code':'SKEIN_HOST_SILENT', 'about':'$HOST', 'seconds':600"},
+    {"alarm-unacknowledge", "'code':'SKEIN_HOST_SILENT', 'about':'$HOST'"},
     {"cluster-backup", ""},
     {"cluster-restore", "'source':'a part', 'offset':0, 'size':100, 'replace':true"},
     {"cluster-accept-loss", ""},

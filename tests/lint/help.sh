@@ -85,7 +85,7 @@ for command in $(offered ''); do
     [ "$command" != version ] || continue
     words=$(offered "$command" '')
     case $command in
-    plan | roll | order | rule | token | audit | policy | cert | roster | context | user | vm | host | config | ha | bmc | power | cluster)
+    plan | roll | order | rule | token | audit | policy | cert | roster | context | user | vm | host | config | ha | bmc | power | cluster | alarm)
         for word in $words; do check "$command" "$word"; done
         ;;
     *) check "$command" ;;

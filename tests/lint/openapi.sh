@@ -19,4 +19,8 @@ fi
 # Each reference leads somewhere.
 jq -e '. as $doc | [.. | objects | .["$ref"]? // empty | select(ltrimstr("#/") / "/" | . as $at | $doc | getpath($at) == null)] == []' \
     docs/openapi.json >/dev/null || { echo "docs/openapi.json: a reference leads nowhere" && exit 1; }
+# Each JSON response describes its fields.
+bare=$(jq -r '.paths[][] | select(.responses["200"].content["application/json"].schema | .type == "object" and .properties == null) |
+    .operationId' docs/openapi.json)
+[ -z "$bare" ] || { echo "docs/openapi.json: describe the fields of the response to: $bare" && exit 1; }
 echo "openapi: $(documented | wc -l) operations, all served"

@@ -229,7 +229,7 @@ await run({
       answers['/v1/vms'].vms[0].hold_until = ago(-1)
       Object.assign(answers['/v1/status'], { in_flight: [], idle_reason: 'enforce_rules: no violations; thermal_relief: no host has capacity',
         policies: [{ refused: [{ vm: 'web15', message: 'no host has capacity' }] }],
-        health: [{ code: 'SKEIN_HOT_CPU', severity: 'warning', message: 'hv2: the CPU is too hot' }, { code: 'SKEIN_HOST_SILENT', severity: 'error', message: 'hv3 is unreachable' }] })
+        health: [{ code: 'SKEIN_HOST_SILENT', severity: 'error', message: 'hv3 is unreachable' }, { code: 'SKEIN_HOT_CPU', severity: 'warning', message: 'hv2: the CPU is too hot' }] })
       const page = await openConsole()
       await shows(page, '#state', /^\s*Error: hv3 is unreachable.*Warning: hv2/s)
       say(!await page.getByText('no violations').isVisible(), 'policy output is folded')

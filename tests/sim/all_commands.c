@@ -21,6 +21,8 @@ static const struct {
     {"config-test", "the I/O shell executes it"},
     {"audit-archive", "the I/O shell executes it"},
     {"leftover-release", "the I/O shell executes it"},
+    {"alarm-acknowledge", "no decision reads an acknowledgement"},
+    {"alarm-unacknowledge", "no decision reads an acknowledgement"},
     {"cluster-accept-loss", "the Raft model cannot lose its state after a change of voters"},
 };
 

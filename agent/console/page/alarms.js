@@ -2,13 +2,14 @@
 import { call } from './api.js'
 import { h } from './dom.js'
 import { time } from './format.js'
-import { actionButton, badge, card, hostLink, longTable, orderButton, pageButton, withPlans } from './parts.js'
+import { choice, DURATIONS, field, form } from './forms.js'
+import { actionButton, badge, card, hostLink, longTable, orderButton, pageButton, signed, withPlans } from './parts.js'
 import { setMode } from './policy.js'
 import { eventInWords, readTimeline } from './timeline.js'
 
 /** @typedef {import('./types.js').View} View @typedef {import('./types.js').Finding} Finding @typedef {import('./dom.js').Child} Child */
 
-const SEVERITIES = ['error', 'warning', 'info']
+const ACKNOWLEDGED_SECONDS = '86400'
 const EVENT_SECONDS = 86_400
 
 /**
@@ -39,15 +40,36 @@ const REMEDIES = [
 export const remedyButton = ({ code, about }, view) =>
   about !== undefined && REMEDIES.find(([codes]) => codes.split(' ').includes(code.replace(/^SKEIN_/, '')))?.[1](about, view)
 
-/** @param {Finding[]} health */
-export const worstFirst = (health) => [...health].sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity))
+/** @param {Finding} finding */
+function acknowledgement({ acknowledged, returned }) {
+  if (acknowledged) return h('p', { class: 'small' }, `Acknowledged by ${acknowledged.person} until `, time(acknowledged.until), acknowledged.comment && `: ${acknowledged.comment}`)
+  if (returned?.because === 'worse') return h('p', {}, h('b', {}, `Worse than when ${returned.person} acknowledged it.`))
+  return returned && h('p', { class: 'small' }, `The acknowledgement by ${returned.person} has expired.`)
+}
+
+/** The acknowledgement of a cause covers its warnings. @param {Finding} finding @param {View} view */
+function acknowledgeControl({ code, about, extent, severity, cause, acknowledged }, view) {
+  if (severity === 'info' || (cause && severity !== 'error')) return null
+  if (acknowledged) return orderButton(view, 'End the acknowledgement', '/v1/alarms', { type: 'alarm-unacknowledge', code, about })
+  const key = `acknowledge ${code} ${about}`
+  return h('details', { 'data-key': key }, h('summary', {}, 'Acknowledge …'),
+    form(key, ({ number, text }) => signed(view, '/v1/alarms', { type: 'alarm-acknowledge', code, about, extent, seconds: number('seconds'), reason: text('comment') || undefined }),
+      choice('For', 'seconds', DURATIONS, ACKNOWLEDGED_SECONDS), field('Comment', 'comment', { maxlength: 120 }), h('button', {}, 'Acknowledge')))
+}
+
+/** @param {Finding} finding @param {View} view */
+function findingRow(finding, view) {
+  const description = h('div', {}, h('p', {}, finding.cause && h('b', {}, '↳ As a result: '), withPlans(finding.message)), acknowledgement(finding))
+  return [badge(finding.severity), finding.acknowledged ? 'acknowledged' : 'open', description,
+    [remedyButton(finding, view), h('p', { class: 'small' }, finding.remedy), acknowledgeControl(finding, view)]]
+}
 
 /** @param {View} view */
 export async function alarmsPage(view) {
   const { status, plans } = view.fleet
   const [{ alerts = [] }, events] = await Promise.all([call('/v1/alerts').catch(() => ({})), readTimeline(`seconds=${EVENT_SECONDS}`)])
   const rows = [
-    ...worstFirst(status.health).map((one) => [badge(one.severity), 'now', withPlans(one.message), [remedyButton(one, view), h('p', { class: 'small' }, one.remedy)]]),
+    ...status.health.map((one) => findingRow(one, view)),
     ...alerts.map((/** @type {{name: string, host: string, since: string}} */ one) => [badge('alert'), time(one.since), [`${one.name} on `, hostLink(one.host)], pageButton(`Drain ${one.host} …`, 'drain', one.host)]),
     ...plans.filter((plan) => plan.state === 'PENDING_APPROVAL').map((plan) => [badge(plan.state), time(plan.made_at), plan.reason, pageButton('Review the plan', 'plan', plan.id)]),
   ]

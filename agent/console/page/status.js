@@ -1,5 +1,5 @@
 /** The strip above every page: alarms first, then the running migrations or the reason why there are none. */
-import { remedyButton, worstFirst } from './alarms.js'
+import { remedyButton } from './alarms.js'
 import { h, patch } from './dom.js'
 import { count, words } from './format.js'
 import { actionsOf } from './measures.js'
@@ -14,7 +14,7 @@ const LABELS = { error: 'Error: ', warning: 'Warning: ' }
 const ACTIVITIES = { migrate: 'Migrating', wake: 'Waking', standby: 'Entering standby', start: 'Starting', restart: 'Restarting', shutdown: 'Shutting down' }
 
 /** The findings that need attention. @param {Status} status */
-export const openAlarms = (status) => worstFirst(status.health).filter((one) => one.severity !== 'info' && !one.acknowledged)
+export const openAlarms = (status) => status.health.filter((one) => one.severity !== 'info' && !one.acknowledged)
 
 /** One alarm for each cause: the first of its most severe ones. @param {Status} status */
 export function mainAlarms(status) {

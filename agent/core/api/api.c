@@ -49,6 +49,7 @@ void api_free(struct api *api)
     api_placements_free(api->placements);
     api_previews_free(api->previews);
     json_decref(api->vm_findings.last);
+    json_decref(api->alarm_watch.absent_since);
     json_decref(api->invitations);
     free(api->calls);
     free(api);
@@ -377,7 +378,7 @@ static void show_merged(struct api_context *c, const struct call *call, const js
     if (strcmp(call->call->path, "/v1/hosts") == 0)
         api_answer_hosts(c, &call->caller, call->call->query, planner);
     else
-        api_answer(c, &call->caller, 200, api_merge_status(api_status(c), planner, why));
+        api_answer(c, &call->caller, 200, api_merge_status(c, planner, why));
 }
 
 /* A waiting plan is shown with the policy's current objections, which a worker must compute. */
@@ -434,7 +435,7 @@ static int read_here(struct api *api, struct api_context *c, const struct caller
         return 0;
     if (route->get != api_status)
         return show(c, caller, r, route, err);
-    api_answer(c, caller, 200, api_merge_status(api_status(c), NULL, err->msg));
+    api_answer(c, caller, 200, api_merge_status(c, NULL, err->msg));
     return 0;
 }
 
@@ -662,6 +663,7 @@ void api_tick(struct api *api, struct api_context *c)
     vm_findings_tick(&api->vm_findings, c); /* first, because the model can fill many ticks */
     api_placements_tick(api, c);
     api_previews_tick(api, c);
+    alarms_tick(&api->alarm_watch, c);
     /* From the end: what takes a place that became free was looked at or is new. */
     for (size_t i = api->n; i > 0; i--)
         if (i <= api->n)

@@ -30,7 +30,8 @@ struct api_context {
     const struct fence *fence;       /* NULL in tests */
     const char *leader;              /* "" when nobody is known to plan */
     uint64_t term;
-    const struct api *api; /* may be NULL */
+    msec leader_changed_mono; /* 0: never */
+    const struct api *api;    /* may be NULL */
 };
 
 #define API_TIMEOUT_MS 10000 /* a relayed or proposed call is answered with 504 after this */

@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "agent/core/api/alarms.h"
 #include "agent/core/api/api.h"
 #include "agent/core/api/vm_findings.h"
 #include "agent/core/base/health.h"
@@ -65,6 +66,7 @@ struct api {
     struct api_placements *placements; /* NULL until the first request */
     struct api_previews *previews;     /* NULL while no preview exists */
     struct vm_findings vm_findings;
+    struct alarm_watch alarm_watch;
     json_t *invitations; /* see invitations.h; NULL until the first request */
     struct hush guesses; /* of tokens */
 };
@@ -214,8 +216,8 @@ json_t *api_in_flight(const struct api_context *c);
 size_t api_host_vms(const struct api_context *c, const char *host);
 
 /* Own status completed by what the planner said of itself (borrowed; NULL: it said nothing, and
- * why). Takes own. */
-json_t *api_merge_status(json_t *own, const json_t *planner, const char *why);
+ * why). */
+json_t *api_merge_status(const struct api_context *c, const json_t *planner, const char *why);
 
 /* ---- api/host_checks.c ---- */
 

@@ -10,6 +10,7 @@
 #include "agent/core/orders/scheduled_drain.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/state/alarms.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/cluster.h"
@@ -295,6 +296,13 @@ static int admit_settings(const struct api_context *c, const struct trust_comman
     if (settings_check(t, err) < 0)
         return -(int)err->code;
     return api_leads(c) ? check_hosts_take_settings(c, t, err) : 0;
+}
+
+static int admit_alarm(const struct api_context *c, const struct trust_command *t,
+                       struct call *call, struct err *err)
+{
+    call->answer = receipt(t, NULL, NULL);
+    return alarms_admit(c, t, call->answer, err);
 }
 
 #define ADMIT(family, rows, admit, apply) [family] = (admit),

@@ -129,6 +129,7 @@ static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h
     if (seen != NULL && seen->left)
         json_object_set_new(finding, "agent_stopped", json_true());
     json_array_append_new(health, finding);
+    health_set_extent(health, names.n);
     return names.n;
 }
 
@@ -169,6 +170,7 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
     if (waits.code != ERR_OK)
         buf_addf(&text, "; %s", waits.msg);
     api_add_finding(health, CHECK_VMS_DOWN, vms[0]->host, api_text(text.data));
+    health_set_extent(health, n);
 }
 
 /* Reports one host's panicked and I/O-paused VMs, except those that are awaiting a restart. */
@@ -197,6 +199,7 @@ static void check_faults_on_host(const struct api_context *c, Skein__VmRecord *c
             json_sprintf("%zu %s on %s %s %s: %s", names.n, vms_word(names.n), host,
                          names.n == 1 ? "is" : "are", kinds[k].text, names_text(&names));
         api_add_finding(health, kinds[k].check, host, message);
+        health_set_extent(health, names.n);
     }
 }
 
@@ -256,10 +259,12 @@ static void check_protection(const struct api_context *c, struct names *unprotec
             json_sprintf("the cluster has %zu of the 3 voters that it needs to restart VMs "
                          "after any host has failed",
                          voters));
-    else if (n > 0)
+    else if (n > 0) {
         api_add_finding(health, CHECK_HA_UNPROTECTED, "",
                         json_sprintf("%zu running %s not protected: %s", n,
                                      n == 1 ? "VM is" : "VMs are", names_text(unprotected)));
+        health_set_extent(health, n);
+    }
 }
 
 void api_put_ha(const struct api_context *c, json_t *status, json_t *health)

@@ -103,6 +103,7 @@ static json_t *host_finding(const json_t *shortfalls, size_t *at)
         buf_addf(&text, "; for %s", text_of(first, "vm"));
     buf_addf(&text, ": %s", text_of(first, "reason"));
     json_t *finding = health_finding(CHECK_HA_SHORTFALL, host, api_text(text.data));
+    json_object_set_new(finding, "extent", json_integer((json_int_t)n));
     if (text_of(first, "remedy")[0] != '\0')
         json_object_set(finding, "remedy", json_object_get(first, "remedy"));
     return finding;

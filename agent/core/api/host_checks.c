@@ -202,6 +202,7 @@ static void check_users(const struct api_context *c, json_t *health)
         api_add_finding(health, CHECK_USER_CERTIFICATE_EXPIRES, person,
                         json_sprintf("the certificate with which %s connects %s at %s", person,
                                      left > 0 ? "expires" : "expired", TIME_TEXT(end)));
+        health_set_extent(health, left <= 0);
     }
 }
 
@@ -211,8 +212,10 @@ void api_check_hosts_reports(const struct api_context *c, json_t *health)
     gather_reported(c, groups);
     gather_differences(c, groups);
     gather_outdated(c, groups);
-    JSON_EACH_MEMBER (key, group, groups)
+    JSON_EACH_MEMBER (key, group, groups) {
         json_array_append_new(health, group_finding(group));
+        health_set_extent(health, json_object_size(json_object_get(group, "hosts")));
+    }
     if (api_leads(c))
         check_users(c, health);
 }

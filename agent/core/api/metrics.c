@@ -8,6 +8,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/automation.h"
 #include "planner/core/model/metrics.h"
+#include "proto/finding.h"
 #include "proto/json_read.h"
 
 #define MIB (1024.0 * 1024.0)
@@ -316,19 +317,33 @@ void metrics_tally(struct buf *b, const struct tally *t)
                    (double)t->transferred_mib * MIB);
 }
 
-/* What `skein status` warns of, one sample each. */
+/* Writes one sample for each finding that `selects` accepts, or for all if it is NULL. */
+static void write_findings(struct buf *b, const char *name, const json_t *status,
+                           bool (*selects)(const json_t *finding))
+{
+    static const char *const keys[] = {"code", "severity", "about"};
+    JSON_EACH (alert, json_object_get(status, "health")) {
+        _cleanup_(buf_done) struct buf labels = {0};
+        if (selects != NULL && !selects(alert))
+            continue;
+        for (size_t k = 0; k < ARRAY_SIZE(keys); k++)
+            add_label(&labels, keys[k], json_string_value(json_object_get(alert, keys[k])));
+        metrics_sample(b, name, labels.data, 1);
+    }
+}
+
 static void health(const struct api_context *c, struct buf *b)
 {
     json_t *status = api_status(c);
     metrics_family(b, "skein_health_alert", "gauge",
                    "1 for each health finding that skein status reports.");
-    JSON_EACH (alert, json_object_get(status, "health")) {
-        static const char *const keys[] = {"code", "severity", "about"};
-        _cleanup_(buf_done) struct buf labels = {0};
-        for (size_t k = 0; k < ARRAY_SIZE(keys); k++)
-            add_label(&labels, keys[k], json_string_value(json_object_get(alert, keys[k])));
-        metrics_sample(b, "skein_health_alert", labels.data, 1);
-    }
+    write_findings(b, "skein_health_alert", status, NULL);
+    metrics_family(b, "skein_health_acknowledged", "gauge",
+                   "1 for each finding that is acknowledged. Only voters report this metric.");
+    write_findings(b, "skein_health_acknowledged", status, finding_is_acknowledged);
+    metrics_family(b, "skein_health_consequence", "gauge",
+                   "1 for each finding that is a consequence of another finding.");
+    write_findings(b, "skein_health_consequence", status, finding_is_consequence);
     json_decref(status);
 }
 

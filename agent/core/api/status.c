@@ -12,9 +12,9 @@
 #include "agent/core/api/reception_health.h"
 #include "agent/core/api/status_definitions.h"
 #include "agent/core/api/thermal_health.h"
+#include "agent/core/api/vm_count.h"
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/quorum.h"
-#include "agent/core/fleet/remembered.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/freeze.h"
@@ -115,7 +115,8 @@ static bool has_no_leader(const struct api_context *c)
 static bool is_rolled(const struct api_context *c, const char *host)
 {
     const Skein__RollHost *h = roll_host(state_roll(c->state), host);
-    return h != NULL && h->stage == ROLL_STAGE(WORKS) && !h->failed && c->leader[0] != '\0';
+    return h != NULL && h->stage == ROLL_STAGE(WORKS) && !h->failed &&
+           !quorum_is_lost(c->view, c->step->conf, c->leader, c->step->now);
 }
 
 static json_t *voters_json(const struct api_context *c, json_t *health)
@@ -183,6 +184,7 @@ static void check_certificate(const struct api_context *c, const struct view_hos
                host->name, cap->ending,
                (msec)cap->ending_at_ms > c->step->now.wall ? "ends" : "has ended",
                TIME_TEXT((msec)cap->ending_at_ms));
+    health_set_extent(health, (msec)cap->ending_at_ms <= c->step->now.wall);
 }
 
 static void check_host(const struct api_context *c, const struct view_host *host, json_t *health)
@@ -267,23 +269,15 @@ static void check_managers(const struct api_context *c, json_t *health)
 static void put_hosts(const struct api_context *c, json_t *o, json_t *health)
 {
     json_t *hosts = json_object();
-    json_int_t vms = 0;
     FOR_EACH_VIEW_HOST (host, c->view) {
         json_count_up(hosts, host_state_name(fleet_host_state(host, c->state, c->step)));
-        int64_t recorded =
-            remembered_count(c->state != NULL ? state_ha(c->state) : NULL, host, c->step->conf);
-        if (recorded >= 0)
-            vms += recorded;
-        else
-            vms += host->summary != NULL && host->summary->has_vms ? (json_int_t)host->summary->vms
-                                                                   : (json_int_t)host->n_vms;
         check_host(c, host, health);
     }
     check_sensors(c, health);
     api_check_thermal(c, health);
     check_managers(c, health);
     json_object_set_new(o, "hosts", hosts);
-    json_object_set_new(o, "vms", json_integer(vms));
+    json_object_set_new(o, "vms", json_integer(api_count_active_vms(c)));
 }
 
 /* VMs of a manager that is not asked for moves: they stay, and their hosts cannot be emptied. */
@@ -419,6 +413,7 @@ static void check_failures(const struct api_context *c, json_t *health)
                    "VM %s: %u move%s failed; no policy moves it until %s (last destination: %s)",
                    items[i].vm, items[i].failures, items[i].failures == 1 ? "" : "s in a row",
                    TIME_TEXT(items[i].until), items[i].to);
+        health_set_extent(health, items[i].failures);
     }
     free(items);
 }
@@ -560,44 +555,21 @@ json_t *api_status(const struct api_context *c)
         put_duty(c, o, health);
     }
     json_object_set_new(o, "health", health);
+    alarms_triage(c, o);
     return o;
 }
 
-/* Returns the first finding in {code: {about: finding}} with this one's code and subject. If there
- * is none, adds this one and returns NULL. */
-static json_t *find_or_index_finding(json_t *index, json_t *finding)
-{
-    json_t *subjects = json_put_object(index, text_of(finding, "code"));
-    json_t *first = json_object_get(subjects, text_of(finding, "about"));
-    if (first == NULL)
-        json_object_set(subjects, text_of(finding, "about"), finding);
-    return first;
-}
-
-static void merge_findings(json_t *own, const json_t *leaders)
-{
-    _cleanup_json_ json_t *index = json_object();
-    JSON_EACH (finding, own)
-        find_or_index_finding(index, finding);
-    JSON_EACH (finding, leaders) {
-        json_t *same = find_or_index_finding(index, finding);
-        if (same == NULL)
-            json_array_append(own, finding);
-        else if (json_object_get(finding, "vms") != NULL) /* only voters know a host's VMs */
-            json_object_update(same, finding);
-    }
-}
-
-json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
+json_t *api_merge_status(const struct api_context *c, const json_t *planner, const char *why)
 {
     static const char *const theirs[] = {
-        "plans",      "waiting",     "running",     "in_flight",         "last_plan",
-        "policies",   "idle_reason", "freezes",     "managed_elsewhere", "roll",
-        "one_person", "ha",          "site_drains", "site_links",        "site_warnings"};
-    json_t *health = json_object_get(own, "health");
+        "plans",       "waiting",    "running",           "in_flight", "last_plan",  "policies",
+        "idle_reason", "freezes",    "managed_elsewhere", "roll",      "one_person", "ha",
+        "site_drains", "site_links", "site_warnings",     "vms"};
+    json_t *own = api_status(c);
     if (planner == NULL) {
         json_object_set_new(own, "idle_reason", json_string(why));
-        add_health(health, CHECK_PLANNER_SILENT, "", "%s", why);
+        add_health(json_at(own, "health"), CHECK_PLANNER_SILENT, "", "%s", why);
+        alarms_triage(c, own);
         return own;
     }
     json_object_set_new(own, "stale", json_false());
@@ -606,6 +578,6 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
         if (value != NULL)
             json_object_set(own, theirs[i], value);
     }
-    merge_findings(health, json_object_get(planner, "health"));
+    alarms_merge(own, planner);
     return own;
 }

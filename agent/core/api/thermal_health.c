@@ -117,6 +117,10 @@ static void check_parts(const struct settings *settings, const struct view_host 
         return;
     _cleanup_(freep) char *reason = xasprintf("%s failed", parts);
     add_host_finding(health, CHECK_PART_FAILED, host, state, reason);
+    size_t n_parts = 1;
+    for (const char *c = parts; *c != '\0'; c++)
+        n_parts += *c == ',';
+    health_set_extent(health, n_parts);
 
     /* The new value replaces the tag, so it repeats what is already ignored. */
     const char *ignored = tags_get(settings, TAG_HOST, host->name, TAG_SENSORS_IGNORE);
@@ -168,10 +172,31 @@ static void check_host(const struct settings *settings, const struct view_host *
     check_sensors(host, t, health);
     if (t->verdict.air == THERMAL_AIR_HOT && has_incident)
         return;
-    if (t->verdict.state == THERMAL_OVERHEATING)
+    if (t->verdict.state == THERMAL_OVERHEATING) {
         add_host_finding(health, CHECK_HOT_CPU, host, state, t->reason);
-    else if (t->verdict.air == THERMAL_AIR_HOT || t->verdict.cause == THERMAL_BY_INLET)
+        if (host->summary != NULL)
+            health_set_extent(health, (size_t)MAX(host->summary->cpu_millicelsius, 0) / 1000);
+    } else if (t->verdict.air == THERMAL_AIR_HOT || t->verdict.cause == THERMAL_BY_INLET) {
         add_host_finding(health, CHECK_HOT_INLET, host, state, t->reason);
+        health_set_extent(health, (size_t)MAX(t->air.celsius, (milli)0) / 1000);
+    }
+}
+
+/* An incident gets worse if it spreads, or if the air reaches its limit. */
+static void add_incident_finding(const struct view *view, const struct incident *incident,
+                                 json_t *health)
+{
+    json_t *finding =
+        health_finding(CHECK_COOLING_FAILURE, INCIDENT_SUBJECT, describe_incident(incident));
+    json_t *hosts = json_array();
+    FOR_EACH_VIEW_HOST (host, view) {
+        const struct view_thermal *t = view_thermal_of(host, false);
+        if (t != NULL && t->verdict.air == THERMAL_AIR_HOT)
+            json_array_append_new(hosts, json_string(host->name));
+    }
+    json_object_set_new(finding, "hosts", hosts);
+    json_array_append_new(health, finding);
+    health_set_extent(health, incident->n_hosts + (incident->minutes_left == 0));
 }
 
 void api_check_thermal(const struct api_context *c, json_t *health)
@@ -185,8 +210,7 @@ void api_check_thermal(const struct api_context *c, json_t *health)
     }
     bool has_incident = incident.n_hosts > 1;
     if (has_incident) {
-        api_add_finding(health, CHECK_COOLING_FAILURE, INCIDENT_SUBJECT,
-                        describe_incident(&incident));
+        add_incident_finding(c->view, &incident, health);
         attach_figures(&incident, health);
     }
     buf_done(&incident.zone);

@@ -6,7 +6,6 @@
 #include "proto/json_write.h"
 
 #define EVENTS_PER_CALL 1000 /* about 10 ms of the main loop */
-#define HYPERVISOR_START_MS 60000
 
 /* A version is the time of the last log entry, plus these. A result therefore replaces an
  * intermediate state even if the clock of a new leader is behind. */
@@ -163,14 +162,6 @@ bool archive_collect_events(struct archive_collector *collector, const struct st
     return events->n < EVENTS_PER_CALL;
 }
 
-/* After each wake-up, the agent is reachable a moment before the hypervisor responds. */
-static bool is_part_of_boot(const char *code, const struct view_host *host)
-{
-    return strcmp(code, "SKEIN_HYPERVISOR_SILENT") == 0 && host != NULL && host->linked &&
-           view_active_vm(host) == NULL &&
-           host->summary_mono - host->link_changed_mono < HYPERVISOR_START_MS;
-}
-
 json_t *archive_select_alarms(const json_t *health, const struct view *view)
 {
     json_t *alarms = json_object();
@@ -178,8 +169,6 @@ json_t *archive_select_alarms(const json_t *health, const struct view *view)
         if (json_path_equals(finding, "severity", "info"))
             continue;
         const char *about = text_of(finding, "about"), *code = text_of(finding, "code");
-        if (is_part_of_boot(code, view_find(view, about)))
-            continue;
         const Skein__VmDetail *vm = uuid_is_valid(about) ? view_vm(view, about, NULL) : NULL;
         _cleanup_(freep) char *key = xasprintf("%s %s", code, about);
         json_t *alarm =

@@ -41,3 +41,9 @@ json_t *health_finding(enum check check, const char *about, json_t *message)
 {
     return health_finding_of(health_check(check), about, message);
 }
+
+void health_set_extent(json_t *findings, size_t extent)
+{
+    json_t *last = json_array_get(findings, json_array_size(findings) - 1);
+    json_object_set_new(last, "extent", json_integer((json_int_t)extent));
+}

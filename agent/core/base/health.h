@@ -4,6 +4,7 @@
 #define SKEIN_AGENT_CORE_BASE_HEALTH_H
 
 #include <jansson.h>
+#include <stddef.h>
 
 /* Code, severity, headline, remedy. In a remedy @ stands for what the finding is about. */
 #define HEALTH_CHECKS(X)                                                                           \
@@ -259,5 +260,8 @@ const struct health_check *health_named(const char *code); /* or NULL */
 json_t *health_finding(enum check check, const char *about, json_t *message);
 /* The same of a check that is not in the table. */
 json_t *health_finding_of(const struct health_check *check, const char *about, json_t *message);
+/* Says how bad the list's last finding is, such as its number of VMs. An acknowledged alarm returns
+ * if this number grows. */
+void health_set_extent(json_t *findings, size_t extent);
 
 #endif

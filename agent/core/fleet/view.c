@@ -73,6 +73,7 @@ struct view {
     struct profile profile; /* of the whole fleet's load */
     msec thermal_due;       /* monotonic */
     msec first_mono;        /* when something was first heard; 0: nothing yet */
+    msec last_mono;         /* when something was last heard */
     msec load_world;        /* when the load was last looked at */
     json_t *recalled;       /* owned: hosts of an earlier life; NULL: none, or they are entries */
     json_t *day;            /* owned; see view_set_day() */
@@ -166,6 +167,7 @@ static struct entry *entry_get(struct view *view, const char *name)
     ARRAY_INSERT(view->entries, view->n, view->cap, at, e);
     e->name = xstrdup(name);
     e->host.name = e->name;
+    e->host.added_mono = view->last_mono;
     return e;
 }
 
@@ -251,6 +253,25 @@ static void miss_silent(struct view *view, struct moment now)
     json_decref(TAKE_PTR(view->recalled));
 }
 
+/* Call this before `next` replaces the host's summary. */
+static void note_start(struct view_host *host, const Skein__HostSummary *next, struct moment now)
+{
+    const Skein__HostSummary *last = host->summary;
+    bool was_in_standby = last != NULL && last->state == SKEIN__HOST_STATE__HOST_STANDBY;
+    bool has_woken = was_in_standby && next->state != SKEIN__HOST_STATE__HOST_STANDBY;
+    bool is_new_life = last == NULL || last->incarnation != next->incarnation;
+    bool is_young = sat_sub(now.wall, sat_signed(next->incarnation)) < VIEW_BOOT_MS;
+    if (has_woken || (is_new_life && is_young)) {
+        host->started_mono = now.mono;
+        /* An agent that keeps restarting must not extend the time for a broken hypervisor. */
+        if (last == NULL || last->hypervisor_ok || has_woken)
+            host->booting_mono = now.mono;
+    }
+    /* The first report after a suspension can still rest on a poll from before it. */
+    if (next->hypervisor_ok && !has_woken)
+        host->booting_mono = 0;
+}
+
 static void summary_take(struct view *view, struct entry *e, const Skein__HostSummary *summary,
                          struct moment now, bool own)
 {
@@ -258,6 +279,8 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
     if (!stamp_advance(&e->summary_stamp, summary->incarnation, summary->sequence, now, own))
         return;
     e->host.revoked = false;
+    note_start(&e->host, summary, now);
+    view->last_mono = MAX(view->last_mono, now.mono);
     Skein__HostSummary *copy = CODEC_COPY(summary);
     summary_sanitize(copy);
     if (view->n <= THERMAL_EAGER_HOSTS)

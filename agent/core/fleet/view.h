@@ -63,6 +63,8 @@ void view_add_recorded(struct view *view, const char *host, const Skein__HostSta
 /* Notes that the host's certificate is revoked, until the host reports again. */
 void view_mark_revoked(struct view *view, const char *host);
 
+#define VIEW_BOOT_MS 120000 /* from the start of an agent until its hypervisor should respond */
+
 /* One host; everything is borrowed until the view's next change. */
 struct view_host {
     const char *name;
@@ -83,6 +85,10 @@ struct view_host {
     size_t n_vms;
     const Skein__VmDetail **incoming; /* the target domains of migrations among `vms` */
     size_t n_incoming;
+
+    msec added_mono;   /* about when it entered this view; 0: before any report */
+    msec started_mono; /* its first report after a recent start or wake-up; 0: none was seen */
+    msec booting_mono; /* the same until its hypervisor responds, and then 0 */
 };
 
 size_t view_count(const struct view *view);

@@ -193,6 +193,10 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         d->rules_at = 0;
         leader_evaluate_now(d);
         break;
+    case STATE_ALARM:
+        effect_audit(s, change->stage, "{s:s, s:s, s:s}", "who", change->who, "about",
+                     change->about, "reason", change->reason);
+        break;
     case STATE_SETTINGS:
         effect_audit(s, "config.changed", "{s:s, s:s, s:s}", "who", change->who, "about",
                      change->about, "reason", change->reason);

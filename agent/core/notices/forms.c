@@ -2,9 +2,12 @@
 
 #include <strings.h>
 
+#include "agent/core/notices/morning.h"
+#include "agent/core/notices/wanted.h"
 #include "proto/base/tidy.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/finding.h"
 #include "proto/json_read.h"
 
 /* A message stays within the least that a receiver takes, ntfy's 4,096 bytes. Slack takes 50 blocks
@@ -67,16 +70,20 @@ static char *link_of(const struct form_context *c, const json_t *notice)
     return len == 0 ? NULL : xasprintf("%.*s/%s", (int)len, c->console, text_of(notice, "page"));
 }
 
-static struct line line_of(const struct form_context *c, const json_t *notice)
+static struct line line_of(const struct form_context *c, const json_t *notice, bool is_in_incident)
 {
     struct buf b = {0};
-    buf_addf(&b, "[%s] ", is_over(notice) ? "over" : text_of(notice, "severity"));
+    buf_addf(&b, "%s[%s] ", is_in_incident ? "As a result: " : "",
+             is_over(notice) ? "over" : text_of(notice, "severity"));
     add_inert(&b, text_of(notice, "message"));
-    if (!is_over(notice)) {
+    /* The remedy of a cause also ends its warnings. */
+    bool follows_cause = is_in_incident && finding_get_severity(notice) != FINDING_ERROR;
+    bool needs_action = !is_over(notice) && !follows_cause;
+    if (needs_action) {
         buf_adds(&b, "\nWhat to do: ");
         add_inert(&b, text_of(notice, "remedy"));
     }
-    return (struct line){buf_take(&b), is_over(notice) ? NULL : link_of(c, notice)};
+    return (struct line){buf_take(&b), needs_action ? link_of(c, notice) : NULL};
 }
 
 static void line_done(struct line *l)
@@ -85,19 +92,61 @@ static void line_done(struct line *l)
     free(l->link);
 }
 
+static void words_make_summary(const struct form_context *c, const json_t *notice, struct words *w)
+{
+    _cleanup_(freep) char *subject = morning_make_subject(json_at(notice, "summary"));
+    _cleanup_json_ json_t *paragraphs = morning_make_paragraphs(json_at(notice, "summary"));
+    w->headline = xasprintf("Skein %s: %s", c->cluster, subject);
+    w->priority = 2;
+    JSON_EACH (paragraph, paragraphs) {
+        struct buf text = {0};
+        JSON_EACH (line, paragraph) {
+            buf_adds(&text, text.len > 0 ? "\n" : "");
+            add_inert(&text, json_string_value(line));
+        }
+        w->lines[w->n++].text = buf_take(&text);
+    }
+    w->lines[w->n - 1].link = link_of(c, notice);
+}
+
+/* Returns true if the notice at this index continues the incident of an earlier notice. */
+static bool continues_incident(const json_t *notices, size_t index)
+{
+    const json_t *cause = json_at(json_array_get(notices, index), "cause");
+    return index > 0 && cause != NULL &&
+           json_find_object_by_two_members(notices, cause, "code", "about") != NULL;
+}
+
+/* An incident's worst consequence directly follows the cause, and can be worse than the cause. */
+static const json_t *choose_headline(const json_t *notices)
+{
+    const json_t *first = json_array_get(notices, 0), *second = json_array_get(notices, 1);
+    if (continues_incident(notices, 1) &&
+        finding_get_severity(second) < finding_get_severity(first))
+        return second;
+    return first;
+}
+
 static void words_make(const struct form_context *c, const json_t *notices, struct words *w)
 {
-    const json_t *first = json_array_get(notices, 0);
-    size_t n = json_array_size(notices), bytes = 0;
+    const json_t *first = choose_headline(notices);
+    size_t n = json_array_size(notices), n_incidents = 0, bytes = 0;
+    if (wanted_is_summary(first)) {
+        words_make_summary(c, first, w);
+        return;
+    }
+    for (size_t i = 0; i < n; i++)
+        n_incidents += !continues_incident(notices, i);
     struct buf headline = {0};
     buf_addf(&headline, "Skein %s: %s%s", c->cluster, is_over(first) ? "over: " : "",
              text_of(first, "headline"));
-    if (n > 1)
-        buf_addf(&headline, ", and %zu more", n - 1);
+    if (n_incidents > 1)
+        buf_addf(&headline, ", and %zu more", n_incidents - 1);
     w->headline = buf_take(&headline);
     w->priority = is_over(first) ? 2 : strcmp(text_of(first, "severity"), "error") == 0 ? 5 : 3;
     for (; w->n < MIN(n, (size_t)LINES_MAX); w->n++) {
-        struct line l = line_of(c, json_array_get(notices, w->n));
+        struct line l =
+            line_of(c, json_array_get(notices, w->n), continues_incident(notices, w->n));
         bytes += strlen(l.text) + (l.link != NULL ? strlen(l.link) : 0) + 3;
         if (bytes > TEXT_MAX) {
             line_done(&l);
@@ -107,7 +156,7 @@ static void words_make(const struct form_context *c, const json_t *notices, stru
     }
     if (w->n < n)
         w->rest = xasprintf(
-            "%zu more notifications are not shown; run skein status to see all open findings",
+            "%zu more notifications are not shown; run skein alarm list to see all open findings",
             n - w->n);
 }
 
@@ -166,10 +215,11 @@ static json_t *teams(const struct words *w)
 {
     json_t *body = json_pack("[o]", teams_text(w->headline, strlen(w->headline), true));
     for (size_t i = 0; i < w->n; i++) {
-        const char *text = w->lines[i].text, *second = strchr(text, '\n');
-        json_array_append_new(body, teams_text(text, strcspn(text, "\n"), false));
-        if (second != NULL)
-            json_array_append_new(body, teams_text(second + 1, strlen(second + 1), false));
+        for (const char *text = w->lines[i].text; *text != '\0'; text += strspn(text, "\n")) {
+            size_t len = strcspn(text, "\n");
+            json_array_append_new(body, teams_text(text, len, false));
+            text += len;
+        }
         if (w->lines[i].link != NULL)
             json_array_append_new(body, json_pack("{s:s, s:[{s:s, s:s, s:s}]}", "type", "ActionSet",
                                                   "actions", "type", "Action.OpenUrl", "title",

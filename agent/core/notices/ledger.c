@@ -1,12 +1,18 @@
 #include "agent/core/notices/ledger.h"
 
+#include "agent/core/findings/causes.h"
+#include "agent/core/notices/changes.h"
 #include "agent/core/notices/wanted.h"
 #include "proto/base/sorted.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
+#include "proto/finding.h"
 #include "proto/json_read.h"
 
 #define ID_DIGITS 32
+#define KEYS_FOR_ERRORS                                                                            \
+    200 /* of STATE_TOLD_KEYS_MAX, so that warnings cannot lock an error out                       \
+         */
 
 struct ledger {
     msec after;
@@ -56,79 +62,68 @@ void ledger_free(struct ledger *l)
     free(l);
 }
 
-/* Returns how long it has differed. */
-static msec differs(const struct ledger *l, json_t *since, const char *key, msec now)
+static void note_difference(const struct ledger *l, json_t *since, const char *key, msec now)
 {
     const json_t *before = json_object_get(l->since, key);
-    msec at = before != NULL ? json_integer_value(before) : now;
-    json_object_set_new(since, key, json_integer(at));
-    return now - at;
+    json_object_set_new(since, key,
+                        json_integer(before != NULL ? json_integer_value(before) : now));
 }
 
-/* Returns the longest that any has differed; -1: none does. */
-static msec compare(struct ledger *l, const json_t *wanted, const json_t *told, msec now)
+static void update_differences(struct ledger *l, const json_t *wanted, const json_t *told, msec now)
 {
     json_t *since = json_object();
-    msec longest = -1;
-    JSON_EACH_MEMBER (key, notice, wanted) {
-        if (json_object_get(told, key) == NULL && wanted_is_urgent(notice))
-            json_object_set_new(l->since, key, json_integer(now - l->after));
-        msec lasted = json_object_get(told, key) == NULL ? differs(l, since, key, now) : -1;
-        longest = MAX(longest, lasted);
-    }
-    for (size_t i = 0; i < l->told->n_keys; i++) {
-        const char *key = l->told->keys[i];
-        bool over = json_object_get(wanted, key) == NULL && !wanted_perhaps(wanted, key);
-        msec lasted = over ? differs(l, since, key, now) : -1;
-        if (!wanted_ends_silently(key))
-            longest = MAX(longest, lasted);
-    }
+    JSON_EACH_MEMBER (key, notice, wanted)
+        if (json_object_get(told, key) == NULL && !finding_is_acknowledged(notice))
+            note_difference(l, since, key, now);
+    JSON_EACH_MEMBER (key, unused, told)
+        if (json_object_get(wanted, key) == NULL && !wanted_perhaps(wanted, key))
+            note_difference(l, since, key, now);
     json_decref(l->since);
     l->since = since;
-    return longest;
 }
 
-static size_t rank_of(const json_t *notice)
+static bool has_room_for(const json_t *keys, const json_t *notice)
 {
-    const char *severity = json_string_value(json_object_get(notice, "severity"));
-    if (strcmp(json_string_value(json_object_get(notice, "state")), "over") == 0)
-        return 3;
-    return strcmp(severity, "error") == 0 ? 0 : strcmp(severity, "warning") == 0 ? 1 : 2;
+    size_t reserved = finding_get_severity(notice) == FINDING_ERROR ? 0 : KEYS_FOR_ERRORS;
+    return json_object_size(keys) + reserved < STATE_TOLD_KEYS_MAX;
 }
 
-/* What has lasted half the time comes along: one cause has several findings, seconds apart.
- * keys become those that are told then. */
-static json_t *gather(const struct ledger *l, const json_t *wanted, const struct state *state,
-                      json_t *keys, msec now)
+/* Returns the ranked notices of the selected keys, and updates the receiver's keys. */
+static json_t *gather(const json_t *selected, const json_t *wanted, const struct state *state,
+                      json_t *keys)
 {
-    json_t *ranks[] = {json_array(), json_array(), json_array(), json_array()};
-    JSON_EACH_MEMBER (key, at, l->since) {
-        json_t *notice = json_object_get(wanted, key);
-        if (now - json_integer_value(at) < l->after / 2 ||
-            (notice != NULL && json_object_size(keys) >= STATE_TOLD_KEYS_MAX))
-            continue;
-        if (notice != NULL)
-            json_object_set_new(keys, key, json_true());
-        else
+    _cleanup_json_ json_t *open = json_object(), *over = json_array();
+    JSON_EACH (item, selected) {
+        const char *key = json_string_value(item);
+        const json_t *notice = json_object_get(wanted, key);
+        if (notice == NULL) {
             json_object_del(keys, key);
-        notice = notice != NULL ? json_deep_copy(notice) : wanted_no_more(key, state);
-        if (notice != NULL)
-            json_array_append_new(ranks[rank_of(notice)], notice);
+            json_array_append_new(over, wanted_no_more(key, state));
+        } else if (has_room_for(keys, notice)) {
+            /* An alarm and its return have different keys, but appear only once. */
+            _cleanup_(freep) char *alarm = finding_make_key(notice);
+            json_object_set_new(keys, key, json_true());
+            json_object_set_new(open, alarm, json_deep_copy(notice));
+        }
     }
-    for (size_t i = 1; i < ARRAY_SIZE(ranks); i++) {
-        json_array_extend(ranks[0], ranks[i]);
-        json_decref(ranks[i]);
-    }
-    return ranks[0];
+    json_t *notices = json_array();
+    JSON_EACH_MEMBER (key, notice, open)
+        json_array_append(notices, notice);
+    finding_rank_all(notices);
+    causes_link(over);
+    finding_rank_all(over);
+    json_array_extend(notices, over);
+    return notices;
 }
 
 json_t *ledger_due(struct ledger *l, const json_t *wanted, const struct state *state, msec now)
 {
     _cleanup_json_ json_t *keys = keys_of(l->told);
     skein__told__free_unpacked(TAKE_PTR(l->next), NULL);
-    if (compare(l, wanted, keys, now) < l->after)
-        return NULL;
-    _cleanup_json_ json_t *notices = gather(l, wanted, state, keys, now);
+    update_differences(l, wanted, keys, now);
+    const struct notice_changes changes = {wanted, keys, l->since, now, l->after};
+    _cleanup_json_ json_t *selected = notice_changes_select(&changes);
+    _cleanup_json_ json_t *notices = gather(selected, wanted, state, keys);
     if (json_array_size(notices) == 0)
         return NULL; /* what ends unsaid goes with the next message */
     size_t len;

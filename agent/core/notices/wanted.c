@@ -1,8 +1,9 @@
 #include "agent/core/notices/wanted.h"
 
 #include "agent/core/base/health.h"
-#include "proto/base/tidy.h"
-#include "proto/codec.h"
+#include "proto/base/hash.h"
+#include "proto/base/texts.h"
+#include "proto/finding.h"
 #include "proto/json_read.h"
 #include "proto/summary_text.h"
 
@@ -74,6 +75,22 @@ static json_t *notice_of(json_t *finding, const struct health_check *check, cons
     return finding;
 }
 
+/* The receiver already knows an alarm whose acknowledgement ends, so the return is an event. */
+static void put_return(json_t *wanted, const char *key, const json_t *notice)
+{
+    const json_t *ack = json_at(notice, "returned");
+    bool is_worse = json_path_equals(ack, "because", "worse");
+    json_t *event = json_deep_copy(notice);
+    json_object_set_new(event, "message",
+                        json_sprintf("%s the acknowledgement by %s: %s",
+                                     is_worse ? "worse since" : "still open after",
+                                     text_of(ack, "person"), text_of(notice, "message")));
+    _cleanup_(freep) char *event_key =
+        xasprintf("RETURNED %s %llx", text_of(ack, "at"),
+                  (unsigned long long)hash_fnv(HASH_FNV_START, key, strlen(key)));
+    json_object_set_new(wanted, event_key, event);
+}
+
 /* Keys are agreed on, as names: short, and without control characters. Takes finding. */
 static void put(json_t *wanted, json_t *finding, const char *const *ignored, size_t n_ignored)
 {
@@ -82,10 +99,10 @@ static void put(json_t *wanted, json_t *finding, const char *const *ignored, siz
         json_decref(finding);
         return;
     }
-    _cleanup_(freep) char *key = xasprintf("%s %s", check->code, text_of(finding, "about"));
-    text_tidy(key);
-    text_cut(key, CODEC_NAME_MAX);
+    _cleanup_(freep) char *key = finding_make_key(finding);
     json_object_set_new(wanted, key, notice_of(finding, check, "open"));
+    if (json_at(finding, "returned") != NULL)
+        put_return(wanted, key, finding);
 }
 
 static json_t *plan_finding(const struct plan *p, const struct health_check *check)
@@ -110,6 +127,19 @@ static bool ran_automatically(const struct plan *p)
     for (size_t i = 0; i < p->n_votes; i++)
         if (strcmp(p->votes[i]->verdict, gate_verb_name(GATE_ORDER)) == 0 &&
             state_read_order(p->votes[i], &o, &err) == 0 && o.rolled[0] == '\0')
+            return true;
+    return false;
+}
+
+static bool has_ended_recently(const struct plan *p, msec wall)
+{
+    return plan_state_ended(p->state) && sat_sub(wall, p->changed_at) < WANTED_EVENT_MS;
+}
+
+static bool stops_vms(const struct plan *p)
+{
+    for (size_t i = 0; i < p->body->n_moves; i++)
+        if (plan_move_stops(&p->body->moves[i]))
             return true;
     return false;
 }
@@ -160,8 +190,7 @@ json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
         put(wanted, json_deep_copy(item), ignored, n_ignored);
     FOR_EACH_PLAN (p, state) {
         msec end = (msec)p->put->expires_at_ms;
-        if (plan_state_ended(p->state) && sat_sub(wall, p->changed_at) < WANTED_EVENT_MS &&
-            ran_automatically(p))
+        if (has_ended_recently(p, wall) && stops_vms(p) && ran_automatically(p))
             put(wanted, acted_finding(p), ignored, n_ignored);
         if (!plan_state_waits(p->state))
             continue;
@@ -174,6 +203,19 @@ json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
         sat_sub(wall, (msec)roll->changed_ms) < WANTED_EVENT_MS)
         put(wanted, rolled_finding(roll), ignored, n_ignored);
     return wanted;
+}
+
+void wanted_add_routine_plans(json_t *wanted, const struct state *state, msec wall,
+                              const char *const *ignored, size_t n_ignored)
+{
+    FOR_EACH_PLAN (p, state)
+        if (has_ended_recently(p, wall) && ran_automatically(p))
+            put(wanted, acted_finding(p), ignored, n_ignored);
+}
+
+bool wanted_is_summary(const json_t *notice)
+{
+    return json_path_equals(notice, "code", night.code);
 }
 
 void wanted_add_summary(json_t *wanted, json_t *summary, const char *const *ignored,
@@ -189,6 +231,12 @@ static const char *about_of(const char *key)
 {
     const char *space = strchr(key, ' ');
     return space != NULL ? space + 1 : "";
+}
+
+json_t *wanted_parse_key(const char *key)
+{
+    const struct health_check *check = check_of_key(key);
+    return check != NULL ? health_finding_of(check, about_of(key), json_string("")) : NULL;
 }
 
 json_t *wanted_no_more(const char *key, const struct state *state)

@@ -18,9 +18,16 @@
 /* Key to notice; a new reference. health: the status' findings. ignored: codes. */
 json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
                    const char *const *ignored, size_t n_ignored);
+/* Adds an event for each recent automatic plan. Otherwise only the plans that have stopped a VM are
+ * announced, and the morning summary counts the others. */
+void wanted_add_routine_plans(json_t *wanted, const struct state *state, msec wall,
+                              const char *const *ignored, size_t n_ignored);
 /* Adds the event for a night that has ended. summary is a response of GET /v1/summary. */
 void wanted_add_summary(json_t *wanted, json_t *summary, const char *const *ignored,
                         size_t n_ignored);
+bool wanted_is_summary(const json_t *notice); /* notice may be NULL */
+/* Returns a new finding with the key's code and subject, or NULL for an unknown code. */
+json_t *wanted_parse_key(const char *key);
 /* What is said when it is over; a new reference. NULL: nothing. */
 json_t *wanted_no_more(const char *key, const struct state *state);
 /* Is nothing said when it is over? */

@@ -14,6 +14,7 @@
 #include "proto/backup_limit.h"
 #include "proto/base/endpoint.h"
 #include "proto/canon.h"
+#include "proto/finding.h"
 
 #define NAME_BYTES 255
 #define DIGEST_BYTES (HASH_HEX_SIZE - 1)
@@ -364,6 +365,17 @@ MEMBERS(ha_acknowledge_members,
 /* ---- settings and the cluster ---- */
 
 #define ONE_LINE "'pattern': '^[^\\\\x00-\\\\x1f\\\\x7f]*$'"
+
+#define ALARM \
+    TEXT("code", "The finding's health code.", REQUIRED, .max = NAME_BYTES), \
+    TEXT("about", "The finding's subject, if it has one.", .format = &any_text)
+
+MEMBERS(alarm_members, ALARM);
+
+MEMBERS(alarm_acknowledge_members,
+    ALARM,
+    DURATION(FINDING_ACKNOWLEDGED_MAX_S),
+    COUNT("extent", INT32_MAX, "The finding's extent, if it has one. The alarm returns above this value."));
 
 MEMBERS(config_set_members,
     OBJECT("values", "A string for each key, or null to remove it. A tag has the key tag.host.NAME/KEY "

@@ -44,6 +44,9 @@
 #define SINCE_THRESHOLDS                                                                           \
     VIEW_SPEAKS_THRESHOLDS,                                                                        \
         "not all voters are known to support approvals of tokens; start or upgrade their agents"
+#define SINCE_ALARMS                                                                               \
+    VIEW_SPEAKS_ALARMS,                                                                            \
+        "not all voters are known to support acknowledgements; start or upgrade their agents"
 #define SINCE_CLUSTER                                                                              \
     VIEW_SPEAKS_CLUSTER,                                                                           \
         "not all voters are known to support skein cluster; start or upgrade their agents"
@@ -134,6 +137,12 @@
 #define SETTINGS_COMMANDS(X) \
     X(SETTINGS_SET, "config-set", "/v1/config", BY_OPERATOR, SINCE_SETTINGS, config_set_members)
 
+#define ALARM_COMMANDS(X)                                                                          \
+    X(ALARM_ACKNOWLEDGE, "alarm-acknowledge", "/v1/alarms", BY_OPERATOR, SINCE_ALARMS,             \
+      alarm_acknowledge_members)                                                                   \
+    X(ALARM_UNACKNOWLEDGE, "alarm-unacknowledge", "/v1/alarms", BY_OPERATOR, SINCE_ALARMS,         \
+      alarm_members)
+
 /* An approver may shut the cluster down, so that a UPS needs no admin key. */
 #define CLUSTER_COMMANDS(X) \
     X(CLUSTER_BACKUP, "cluster-backup", "/v1/cluster", BY_ADMIN, SINCE_CLUSTER, no_members) \
@@ -167,6 +176,7 @@
     X(FAMILY_ROLL, ROLL_COMMANDS, admit_roll, state_apply_roll) \
     X(FAMILY_HA, HA_COMMANDS, admit_ha, state_apply_ha) \
     X(FAMILY_SETTINGS, SETTINGS_COMMANDS, admit_settings, apply_settings) \
+    X(FAMILY_ALARM, ALARM_COMMANDS, admit_alarm, state_apply_alarm_command)                        \
     X(FAMILY_CLUSTER, CLUSTER_COMMANDS, admit_cluster, state_apply_cluster_command) \
     X(FAMILY_SHELL, SHELL_COMMANDS, NULL, NULL)
 
@@ -183,6 +193,7 @@ enum tokens_verb { TOKENS_COMMANDS(COMMAND_CONSTANT) TOKENS_USE };
 enum roll_verb { ROLL_COMMANDS(COMMAND_CONSTANT) };
 enum ha_verb { HA_COMMANDS(COMMAND_CONSTANT) };
 enum settings_verb { SETTINGS_COMMANDS(COMMAND_CONSTANT) };
+enum alarm_verb { ALARM_COMMANDS(COMMAND_CONSTANT) };
 enum cluster_verb { CLUSTER_COMMANDS(COMMAND_CONSTANT) };
 enum shell_verb { SHELL_COMMANDS(COMMAND_CONSTANT) };
 

@@ -51,6 +51,8 @@ Skein__StateImage *state_image(const struct state *st)
     m->heads = messages_copy(st->heads, st->n_heads, &m->n_heads);
     m->power = messages_copy(st->power, st->n_power, &m->n_power);
     m->told = messages_copy(st->told, st->n_told, &m->n_told);
+    m->acknowledgements =
+        messages_copy(st->acknowledgements, st->n_acknowledgements, &m->n_acknowledgements);
     m->has_fence = st->fence != NULL;
     if (m->has_fence)
         m->fence.data = codec_pack(&st->fence->base, &m->fence.len);
@@ -146,7 +148,7 @@ static int restore_rest(struct state *st, const Skein__StateImage *m, struct err
     for (size_t i = 0; i < m->n_told; i++)
         if (state_apply_told(st, m->told[i], err) < 0)
             return err_wrap(err, "told[%zu]", i);
-    if (state_alerts_restore(st, m, err) < 0)
+    if (state_alerts_restore(st, m, err) < 0 || state_restore_acknowledgements(st, m, err) < 0)
         return -(int)err->code;
     if (m->reservations != NULL && state_apply_reservations(st, m->reservations, err) < 0)
         return -(int)err->code;

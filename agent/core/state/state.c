@@ -32,6 +32,7 @@ void state_free(struct state *st)
     codec_free_message_list(st->orders, st->n_orders);
     codec_free_message_list(st->power, st->n_power);
     codec_free_message_list(st->told, st->n_told);
+    codec_free_message_list(st->acknowledgements, st->n_acknowledgements);
     codec_free_message_list(st->alerts, st->n_alerts);
     codec_free_message_list(st->reservations, st->n_reservations);
     json_decref(st->signer_checks);
@@ -280,6 +281,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_fence(st, entry->fence, err);
     case SKEIN__ENTRY__KIND_TOLD:
         return state_apply_told(st, entry->told, err);
+    case SKEIN__ENTRY__KIND_ALARM_CHANGE:
+        return state_apply_alarm_change(st, entry->alarm_change, err);
     case SKEIN__ENTRY__KIND_ALERTS:
         return state_apply_alerts(st, entry->alerts, err);
     case SKEIN__ENTRY__KIND_RESERVATIONS:

@@ -54,6 +54,7 @@ enum state_change_kind {
     STATE_VOTERS,    /* the group of voters has ended: state_next_group */
     STATE_ROOTS,     /* roots, revocations or roster: about */
     STATE_TOLD,      /* a receiver of notices has taken a message */
+    STATE_ALARM,     /* an acknowledgement has changed; stage: the audit event; about; reason */
     STATE_ALERTS,    /* alerts came or were resolved; repeated: none is new */
     STATE_ROLL,      /* a person said something of the roll: roll */
     STATE_ROLL_STEP, /* about: hosts; stage */

@@ -40,6 +40,8 @@ struct state {
     size_t n_power, cap_power;
     Skein__Told **told; /* oldest first */
     size_t n_told, cap_told;
+    Skein__Acknowledgement **acknowledgements; /* likewise */
+    size_t n_acknowledgements;
     Skein__Alert **alerts; /* likewise */
     size_t n_alerts, cap_alerts;
     Skein__Reservation **reservations; /* likewise */
@@ -166,6 +168,13 @@ void state_set_host_phase(struct state *st, const char *host, Skein__HostPhase p
 /* ---- state/told.c ---- */
 
 int state_apply_told(struct state *st, const Skein__Told *told, struct err *err);
+
+/* ---- state/alarms.c ---- */
+
+int state_apply_alarm_command(struct state *st, const struct trust_command *t,
+                              const Skein__EnvelopePut *put, struct err *err);
+int state_apply_alarm_change(struct state *st, const Skein__AlarmChange *change, struct err *err);
+int state_restore_acknowledgements(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* ---- state/alerts.c ---- */
 

@@ -292,6 +292,8 @@ void timeline_add_command(struct state *st, const struct trust_command *c, const
         return;
     const json_t *uuids = json_object_get(c->command, "uuids");
     const char *host = text_at(c->command, "host");
+    if (st->last.kind == STATE_ALARM && state_power(st, text_of(c->command, "about")) != NULL)
+        host = text_of(c->command, "about");
     _cleanup_json_ json_t *after = changes_read_values(st, c);
     _cleanup_json_ json_t *changes = changes_compare(before, after);
     const json_t *other_than_tags = json_object_get(changes, "");

@@ -100,6 +100,11 @@ static void print_summary(const json_t *summary, size_t limit)
     print_standby(json_at(summary, "standby"), limit);
     print_label("migrations", 0);
     puts(migrations);
+    JSON_EACH_AT (i, policy, json_at(summary, "automatic_plans")) {
+        _cleanup_(freep) char *plans = summary_describe_plans(policy);
+        print_label("automatic", i);
+        printf("%s in 24 hours\n", plans);
+    }
     print_peak(summary, "hottest", "celsius", "C");
     print_peak(summary, "busiest", "percent", "% CPU");
     print_alarms(json_at(summary, "alarms"), limit);
@@ -114,8 +119,8 @@ CLI_COMMAND(
     "usage: skein summary [--since TIME] [-o table|wide|json]\n\n"
     "Show what happened last night: the energy saved, the hosts in standby, the migrations, the\n"
     "hottest and busiest moments, and the alarms. During a night, show that night so far.\n\n"
-    "The cluster setting summary.night defines the night, energy.price adds the saving in money,\n"
-    "and summary.send delivers the summary to your notification receivers each morning.\n\n",
+    "The night has the hours and the time zone of the power policy, unless the cluster setting\n"
+    "summary.night is set. energy.price adds the saving in money.\n\n",
     OPTION("--since TIME", a.since,
            "summarise the time since TIME instead, such as 7d, 22:00 or monday"),
     HELP_ENTRY("-o wide", "do not shorten long lists"),
@@ -128,7 +133,7 @@ CLI_COMMAND(
         return cli_usage(cli, "%s", err->msg);
     _cleanup_(freep) char *path = seconds > 0
                                       ? xasprintf("/v1/summary?seconds=%lld", (long long)seconds)
-                                      : xstrdup("/v1/summary");
+                                      : xstrdup("/v1/summary?plans=1");
     if (measurements_get(cli, path, &summary, err) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON)

@@ -2,12 +2,12 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/site_command.h"
+#include "agent/ctl/inspect/health_view.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
 /* Lines of each list; with the fixed lines at most 24. */
-#define HEALTH_LINES 5
 #define MOVES_LINES 5
 #define WAITING_LINES 3
 #define MANAGED_NAMES 6
@@ -57,13 +57,10 @@ static void print_head(FILE *to, const json_t *status)
 {
     _cleanup_(freep) char *hosts = counts_text(json_object_get(status, "hosts"));
     _cleanup_(freep) char *plans = counts_text(json_object_get(status, "plans"));
-    fprintf(to, "cluster  %s, seen from %s;  health %s\n", text_or(status, "cluster", "?"),
-            text_or(status, "host", "?"),
-            json_find_object_by_string(json_at(status, "health"), "severity", "error") != NULL
-                ? "ERROR"
-            : json_find_object_by_string(json_at(status, "health"), "severity", "warning") != NULL
-                ? "WARNING"
-                : "OK");
+    fprintf(to, "cluster  %s, seen from %s;  health ", text_or(status, "cluster", "?"),
+            text_or(status, "host", "?"));
+    health_print_verdict(to, status);
+    fputc('\n', to);
     print_world(to, status);
     print_voters(to, status);
     fprintf(to, "hosts    %s;  VMs %lld\n", hosts, (long long)number_at(status, "vms"));
@@ -143,21 +140,6 @@ static void print_more(FILE *to, size_t n, size_t shown)
 {
     if (n > shown)
         fprintf(to, "  and %zu more; try: skein status -o json\n", n - shown);
-}
-
-static void print_health(FILE *to, const json_t *status)
-{
-    const json_t *health = json_object_get(status, "health");
-    JSON_EACH_AT (i, check, health) {
-        if (i < HEALTH_LINES)
-            fprintf(to, "  %-7s  %s: %s\n", text_or(check, "severity", "?"),
-                    text_or(check, "code", "?"), text_or(check, "message", "?"));
-        const char *remedy = text_at(check, "remedy");
-        if (i < HEALTH_LINES && remedy != NULL &&
-            (json_path_equals(check, "severity", "error") || strstr(remedy, "run: ") != NULL))
-            fprintf(to, "           to fix it: %s\n", remedy);
-    }
-    print_more(to, json_array_size(health), HEALTH_LINES);
 }
 
 static void print_moves(FILE *to, const json_t *status)
@@ -265,7 +247,7 @@ void status_print(FILE *to, const json_t *status)
     print_head(to, status);
     print_sites(to, status);
     print_roll(to, json_object_get(status, "roll"));
-    print_health(to, status);
+    health_print_brief(to, status);
     print_ha(to, status);
     print_moves(to, status);
     print_waiting(to, status);

@@ -66,7 +66,8 @@ static bool settles(const struct ssh *ssh, const struct fleet *f, struct ssh_tas
         JSON_EACH_MEMBER (state, count, json_object_get(status, "hosts"))
             there += strcmp(state, "offline") != 0 ? json_integer_value(count) : 0;
         bool all = there >= (json_int_t)f->n && json_is_object(json_object_get(status, "planner"));
-        bool well = json_array_size(json_object_get(status, "health")) == 0;
+        bool well = json_array_size(json_object_get(status, "health")) == 0 &&
+                    json_array_size(json_object_get(status, "expected")) == 0;
         if ((all && (well || i >= SETTLES_AFTER / 4)) || i == SETTLES_AFTER)
             return all;
         sleep(1);

@@ -6,9 +6,12 @@
 #include "agent/io/archive/queries.h"
 #include "agent/io/http/query.h"
 #include "proto/canon.h"
+#include "proto/finding.h"
 #include "proto/json_write.h"
 
 #define ALARMS_MAX 100
+#define ALARMS_RANKED_MAX 20000 /* bounds the work for a long period */
+#define DAY_MS ((msec)86400000)
 
 struct peak {
     enum archive_host_metric metric;
@@ -178,6 +181,62 @@ static json_t *saving_json(const struct summary *s, const struct summary_setting
                      "hours_without_power", canon_milli(cluster_hours(s, ARCHIVE_UNRATED)));
 }
 
+/* ---- alarms and automatic plans ---- */
+
+static json_t *list_worst_alarms(struct archive *archive, struct archive_event_filter filter)
+{
+    json_t *alarms = archive_list_alarms(archive, filter, ALARMS_RANKED_MAX);
+    finding_rank_all(alarms);
+    while (json_array_size(alarms) > ALARMS_MAX)
+        json_array_remove(alarms, json_array_size(alarms) - 1);
+    return alarms;
+}
+
+static void count_action(json_t *counts, const json_t *action)
+{
+    if (text_at(action, "failure.kind") != NULL)
+        json_count_up(counts, "failures");
+    if (!json_path_equals(action, "state", "SUCCEEDED"))
+        return;
+    if (json_path_equals(action, "type", "migrate"))
+        json_count_up(counts, "migrations");
+    else if (json_path_equals(action, "type", "standby"))
+        json_count_up(counts, "standbys");
+    else if (json_path_equals(action, "type", "wake"))
+        json_count_up(counts, "wake_ups");
+}
+
+static bool count_automatic_plan(void *policies, const struct archive_event *event)
+{
+    const json_t *report = event->document;
+    const char *policy = text_or(report, "policy", text_of(report, "class"));
+    if (json_find_object_by_string(json_at(report, "approvals"), "verdict", "order") == NULL)
+        return true;
+    json_t *counts = json_find_object_by_string(policies, "policy", policy);
+    if (counts == NULL) {
+        counts = json_pack("{s:s, s:i, s:i, s:i, s:i}", "policy", policy, "migrations", 0,
+                           "standbys", 0, "wake_ups", 0, "failures", 0);
+        json_array_append_new(policies, counts);
+    }
+    json_count_up(counts, "plans");
+    JSON_EACH (action, json_at(report, "moves"))
+        count_action(counts, action);
+    return true;
+}
+
+/* Covers a whole day, so that the morning summaries also include the plans of the daytime. */
+static json_t *count_automatic_plans(struct archive *archive, int64_t until)
+{
+    const struct archive_event_filter filter = {.first_kind = ARCHIVED_REPORT,
+                                                .last_kind = ARCHIVED_REPORT,
+                                                .by_world = true,
+                                                .from = until * 1000 - DAY_MS,
+                                                .until = until * 1000};
+    json_t *policies = json_array();
+    archive_db_visit_events(archive->db, &filter, count_automatic_plan, policies);
+    return policies;
+}
+
 /* ---- the whole ---- */
 
 static json_t *summarize(struct archive *archive, const struct archive_request *request,
@@ -207,7 +266,7 @@ static json_t *summarize(struct archive *archive, const struct archive_request *
         archive_count_migrations(archive, period), "hottest",
         peak_json(archive, &s, &s.hottest, "celsius"), "busiest",
         peak_json(archive, &s, &s.busiest, "percent"), "alarms",
-        archive_list_alarms(archive, alarms, ALARMS_MAX));
+        list_worst_alarms(archive, alarms));
     for (size_t i = 0; i < s.n_hosts; i++)
         json_decref(s.hosts[i].periods);
     free(s.hosts);
@@ -232,5 +291,7 @@ int archive_query_summary(struct archive *archive, const struct archive_request 
     period.until = MIN(period.until, request->now + 1);
     *ret = summarize(archive, request, period);
     json_put_string(*ret, "period", name);
+    if (query_number(query, "plans", 0) != 0)
+        json_object_set_new(*ret, "automatic_plans", count_automatic_plans(archive, period.until));
     return 0;
 }

@@ -356,7 +356,8 @@ static const struct {
     {BREAKER_RESET_KEY, "", breaker_validate_setting},
     {STORAGE_LOCAL_KEY, "", storage_validate_setting_value}, /* unset is like none of its values */
     {STORAGE_UNLOCKED_KEY, "refuse", storage_validate_setting_value},
-    {SUMMARY_NIGHT_KEY, SUMMARY_NIGHT_DEFAULT, summary_validate_setting},
+    {NOTICES_PLANS_KEY, NOTICES_PLANS_DEFAULT, summary_validate_setting},
+    {SUMMARY_NIGHT_KEY, "", summary_validate_setting},
     {SUMMARY_SEND_KEY, SUMMARY_SEND_DEFAULT, summary_validate_setting},
     {ENERGY_PRICE_KEY, "", summary_validate_setting},
     {ENERGY_STANDBY_KEY, ENERGY_STANDBY_DEFAULT, summary_validate_setting},

@@ -8,9 +8,14 @@
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/base/time_of_day.h"
+#include "proto/json_read.h"
 
 #define DAY_SECONDS 86400
 #define EVERY_DAY 0x7f
+#define DAY_MINUTES 1440
+#define DEEP_NIGHT_MINUTE 120 /* 02:00 */
+#define POLICY_FROM "22:00"   /* the defaults of the power policy */
+#define POLICY_TO "05:30"
 #define STANDBY_WATTS_MAX 1000
 
 static bool parse_zone(const char *name, struct zone_rule *ret)
@@ -41,11 +46,18 @@ static bool parse_send(const char *text, struct summary_settings *s)
 {
     static const char *const words[] = {"no", "yes", "false", "true", "off", "on"};
     for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
-        s->send = i % 2 == 1;
+        s->notices.send = i % 2 == 1 ? SUMMARY_ALWAYS : SUMMARY_NEVER;
         if (strcasecmp(text, words[i]) == 0)
             return true;
     }
-    return false;
+    s->notices.send = SUMMARY_AFTER_AUTOMATIC_PLANS;
+    return strcasecmp(text, SUMMARY_SEND_DEFAULT) == 0;
+}
+
+static bool parse_plans(const char *text, struct summary_settings *s)
+{
+    s->notices.announces_each_plan = strcasecmp(text, "each") == 0;
+    return s->notices.announces_each_plan || strcasecmp(text, NOTICES_PLANS_DEFAULT) == 0;
 }
 
 static bool parse_price(const char *text, struct summary_settings *s)
@@ -78,7 +90,8 @@ static const struct setting {
 } known[] = {
     {SUMMARY_NIGHT_KEY, SUMMARY_NIGHT_DEFAULT, parse_night,
      "two times and an optional time zone, such as \"20:00-07:00 Europe/Berlin\""},
-    {SUMMARY_SEND_KEY, SUMMARY_SEND_DEFAULT, parse_send, "yes or no"},
+    {SUMMARY_SEND_KEY, SUMMARY_SEND_DEFAULT, parse_send, "yes, no or auto"},
+    {NOTICES_PLANS_KEY, NOTICES_PLANS_DEFAULT, parse_plans, "summary or each"},
     {ENERGY_PRICE_KEY, "0", parse_price, "the price of one kWh, such as \"0.30 EUR\""},
     {ENERGY_STANDBY_KEY, ENERGY_STANDBY_DEFAULT, parse_standby_watts, "0 to 1000 watts"},
 };
@@ -109,6 +122,37 @@ struct summary_settings summary_read_settings(const struct settings *settings)
             known[i].parse(known[i].fallback, &s);
     }
     return s;
+}
+
+/* A window for a whole day scores 0. */
+static int score_as_night(const struct window *w)
+{
+    int length = (w->to - w->from + DAY_MINUTES) % DAY_MINUTES;
+    int until_deep_night = (DEEP_NIGHT_MINUTE - w->from + DAY_MINUTES) % DAY_MINUTES;
+    if (length == 0)
+        return 0;
+    return __builtin_popcount(w->days) + (until_deep_night < length ? 7 : 0);
+}
+
+void summary_follow_power_policy(const json_t *params, struct window *night)
+{
+    _cleanup_(freep) char *hours =
+        xasprintf("%s-%s", text_or(params, "from", POLICY_FROM), text_or(params, "to", POLICY_TO));
+    const char *list = is_nonempty(text_at(params, "windows")) ? text_of(params, "windows") : hours;
+    int best = 0;
+    while (*list != '\0') {
+        size_t len = window_list_first_entry_length(list);
+        _cleanup_(freep) char *typed = xasprintf("%.*s", (int)len, list);
+        _cleanup_(freep) char *text = window_normalise(typed);
+        struct window window = {0};
+        if (window_parse(text, &window, &(struct err){0}) == 0 && score_as_night(&window) > best) {
+            best = score_as_night(&window);
+            *night = window;
+        }
+        list += len + (list[len] != '\0');
+    }
+    if (!night->has_zone)
+        parse_zone(text_of(params, "zone"), &night->zone);
 }
 
 static int64_t local_to_utc(const struct zone_rule *zone, int64_t local)

@@ -237,13 +237,15 @@ int agent_open_senders(struct agent *a, struct err *err)
                                                   .state = state_to_export,
                                                   .arg = a});
     if (a->notifier == NULL)
-        a->notifier = notifier_open(&(struct notifier_conf){.loop = &a->loop,
-                                                            .settings = &c->notices,
-                                                            .host = a->node_conf,
-                                                            .node = a->node,
-                                                            .summary = &a->archive->night_summary,
-                                                            .propose = agent_propose_raft_entry,
-                                                            .arg = a});
+        a->notifier =
+            notifier_open(&(struct notifier_conf){.loop = &a->loop,
+                                                  .settings = &c->notices,
+                                                  .host = a->node_conf,
+                                                  .node = a->node,
+                                                  .summary = &a->archive->night_summary,
+                                                  .routine = &a->archive->settings.notices,
+                                                  .propose = agent_propose_raft_entry,
+                                                  .arg = a});
     return a->renewer == NULL ? agent_open_renewer(a, err) : 0;
 }
 

@@ -272,6 +272,20 @@ static void put_absence(json_t *absence, const json_t *wanted, const json_t *sta
     json_object_set(absence, WANTED_NO_PLANNER, notice);
 }
 
+static void add_routine_work(const struct notifier *n, json_t *wanted, msec wall)
+{
+    const struct routine_notices *settings = n->conf.routine;
+    const char *const *ignored = (const char *const *)n->conf.settings->ignore;
+    size_t n_ignored = n->conf.settings->n_ignore;
+    json_t *summary = *n->conf.summary;
+    bool has_untold_plans =
+        !settings->announces_each_plan && json_array_size(json_at(summary, "automatic_plans")) > 0;
+    if (settings->announces_each_plan)
+        wanted_add_routine_plans(wanted, node_state(n->conf.node), wall, ignored, n_ignored);
+    if (summary != NULL && (settings->send == SUMMARY_ALWAYS || has_untold_plans))
+        wanted_add_summary(wanted, summary, ignored, n_ignored);
+}
+
 static void look(uv_timer_t *timer)
 {
     struct notifier *n = timer->data;
@@ -288,8 +302,8 @@ static void look(uv_timer_t *timer)
         status != NULL ? wanted_now(json_object_get(status, "health"), node_state(n->conf.node),
                                     now.wall, (const char *const *)s->ignore, s->n_ignore)
                        : NULL;
-    if (plans && n->conf.summary != NULL && *n->conf.summary != NULL)
-        wanted_add_summary(wanted, *n->conf.summary, (const char *const *)s->ignore, s->n_ignore);
+    if (plans && n->conf.summary != NULL)
+        add_routine_work(n, wanted, now.wall);
     _cleanup_json_ json_t *absence = json_object();
     if (orphan)
         put_absence(absence, wanted, status);

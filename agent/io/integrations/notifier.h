@@ -24,6 +24,7 @@ struct notifier_conf {
     const struct node_conf *host;
     struct node *node;
     json_t *const *summary; /* points to the night's summary while one is due; may be NULL */
+    const struct routine_notices *routine; /* required with `summary` */
     void (*propose)(void *arg, const uint8_t *entry, size_t len);
     void *arg;
 };

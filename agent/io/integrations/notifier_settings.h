@@ -2,6 +2,7 @@
 #ifndef SKEIN_AGENT_IO_INTEGRATIONS_NOTIFIER_SETTINGS_H
 #define SKEIN_AGENT_IO_INTEGRATIONS_NOTIFIER_SETTINGS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct notifier_settings {
@@ -14,6 +15,14 @@ struct notifier_settings {
     char **names; /* of each receiver in messages */
     char *smtp_password;
     const struct notifier_settings *file; /* those of agent.conf, whose receivers come first */
+};
+
+enum summary_sending { SUMMARY_NEVER, SUMMARY_AFTER_AUTOMATIC_PLANS, SUMMARY_ALWAYS };
+
+/* The cluster settings summary.send and notices.plans. */
+struct routine_notices {
+    enum summary_sending send;
+    bool announces_each_plan;
 };
 
 #endif

@@ -23,7 +23,7 @@ for eye in hv1 hv2 hv3; do
     EYE=$eye check "$eye knows since when hv4 is off" wait_until 40 host hv4 \
         ".state == \"offline\" and .age_seconds >= 5 and .age_seconds <= $((SECONDS - gone)) + 60"
 done
-check "an operator is told" eval 'skein status | has "hv4: unreachable for"'
+check "an operator is told" wait_until 15 eval 'skein status | has "hv4: unreachable for"'
 
 as_user "${SKEIN_BUILD:-$REPO/build}/bin/skein" cert revoke --directory "$CLUSTER/pki" "$CLUSTER/hosts/hv4/pki/skein/host.pem"
 as_user cp "$CLUSTER/pki/crl.pem" "$CLUSTER/hosts/hv1/pki/skein/crl.pem"

@@ -13,7 +13,7 @@ set -eu
 check "a cluster comes up" sim_of_own --hosts 5 --guests 5 --voters 3 --replace-after 10
 HOSTS=$SIM_FOLDER/clusters/test/hosts
 voters_of() { EYE=$1 skein status -o json | jq -r '[.voters[].host] | join(" ")'; }
-plans_by() { EYE=$1 skein status -o json | jq -e --arg h "$2" '.planner.host == $h and ([.health[].code] | index("SKEIN_PLANNER_SILENT") == null)'; }
+plans_by() { EYE=$1 skein status -o json | jq -e --arg h "$2" '.planner.host == $h and ([.health[].code, .expected[].code] | index("SKEIN_PLANNER_SILENT") == null)'; }
 planner_of() { EYE=$1 skein status -o json | jq -r '.planner.host // empty'; }
 lose() { # HOST...: killed, and back with nothing
     sim agent kill "$@"

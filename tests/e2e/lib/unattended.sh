@@ -24,7 +24,7 @@ start_agent() { for host in "$@"; do dated "$host" "$REPO/deploy/sim" agent star
 tool() { (cd "$SIM_FOLDER" && dated workstation "$BIN/skein" "$@"); }                      # without an agent
 admin() { (cd "$SIM_FOLDER" && dated workstation env SKEIN_CONFIG="$SIM_FOLDER/admin" timeout 90 "$BIN/skein" "$@"); } # over HTTPS
 health() { skein status -o json | jq -c '[.health[] | select(.severity != "info")]'; }
-healthy() { health | jq -e 'if . == [] then true else ., false end'; }
+healthy() { skein status -o json | jq -e '[.health[], .expected[] | select(.severity != "info")] | if . == [] then true else ., false end'; }
 # notified STATE CODE [TEXT]
 notified() { jq -se --arg n "$1 $2" --arg m "${3-}" 'any(.[].notices[]; "\(.state) \(.code)" == $n and (.message | contains($m)))' "$GOT/json"; }
 
@@ -64,7 +64,7 @@ unattended_cluster() {
         --tls-cert "$PKI/people/admin.pem" --tls-key "$PKI/people/admin.key" --directory "$PKI"
     read -r web _ <"$GOT/ports"
     wait_until 10 admin config set notices.to "http://127.0.0.1:$web/json" notices.to.chat "slack:http://127.0.0.1:$web/down" \
-        notices.after_s 1 issuer.from "$(address_of hv1):7444"
+        notices.after_s 1 notices.plans each issuer.from "$(address_of hv1):7444"
     wait_until 10 admin policy auto --param limit=75 thermal_relief
 }
 

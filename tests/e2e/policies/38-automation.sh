@@ -28,6 +28,7 @@ check "a cluster starts" sim_of_own --hosts 3 --guests 6 --speed 20 --evaluate 1
     --agent-config "$SIM_FOLDER/notices.conf"
 check "its policy is manual" wait_until 30 policy thermal_relief '.automation.level == "manual" and (.shipped_differs | not)'
 check "an operator cannot change that" refused "no role" skein policy auto thermal_relief $(as operator)
+check "each automatic plan is to be announced" wait_until 10 skein config set notices.plans each $(as admin)
 check "a second admin is added" issue --out "$ADA"
 check "and makes the policy automatic" wait_until 10 skein policy auto thermal_relief --max-actions 9 --key "$ADA/ada.key"
 check "the list shows the level" prints "automatic until revoked, up to 60 migrations per hour" skein policy list

@@ -6,6 +6,7 @@
 #include "agent/core/orders/settings.h"
 #include "agent/io/archive/alarms.h"
 #include "agent/io/archive/restore.h"
+#include "planner/core/model/settings.h"
 #include "planner/core/standby_bound.h"
 #include "proto/base/log.h"
 #include "proto/canon.h"
@@ -55,12 +56,40 @@ static bool has_led_for(const struct agent_archive *r, msec now, msec duration)
            now - r->started_at >= STARTUP_MS;
 }
 
+/* Returns the version of the power policy that defines the night, or NULL. */
+static const Skein__PolicyVersion *find_night_policy(const struct agent *a)
+{
+    const Skein__PolicyRecord *policy =
+        library_find(state_library(node_state(a->node)), SUMMARY_POWER_POLICY);
+    if (policy == NULL || settings_get(a->node_conf->settings, SUMMARY_NIGHT_KEY) != NULL)
+        return NULL;
+    return policy->active != NULL ? policy->active : policy->shadow;
+}
+
+static void follow_night_policy(const struct agent *a, const Skein__PolicyVersion *policy,
+                                struct window *night)
+{
+    const json_t *configured =
+        json_find_object_by_string(a->node_conf->policy_params, "name", SUMMARY_POWER_POLICY);
+    _cleanup_json_ json_t *params = json_object(), *signed_params = NULL;
+    settings_read((const char *)policy->source.data, policy->source.len, &signed_params, NULL,
+                  &(struct err){0});
+    json_object_update(params, json_at(configured, "params"));
+    json_object_update(params, signed_params);
+    summary_follow_power_policy(params, night);
+}
+
 const struct summary_settings *agent_archive_get_settings(struct agent *a)
 {
     struct agent_archive *r = a->archive;
     msec version = settings_changed_at(a->node_conf->settings);
-    if (version != r->settings_version) {
+    const Skein__PolicyVersion *policy = find_night_policy(a);
+    const char *digest = policy != NULL ? or_empty(policy->digest) : "";
+    if (version != r->settings_version || strcmp(digest, r->power_policy_digest) != 0) {
         r->settings = summary_read_settings(a->node_conf->settings);
+        if (policy != NULL)
+            follow_night_policy(a, policy, &r->settings.night);
+        snprintf(r->power_policy_digest, sizeof r->power_policy_digest, "%s", digest);
         r->settings_version = version;
         r->notice_due = 0;
     }
@@ -236,12 +265,13 @@ static void refresh_night_summary(struct agent *a, struct moment now)
     summary_find_night(&settings->night, seconds, &from, &until);
     if (until > seconds)
         summary_find_night(&settings->night, from - 1, &from, &until);
-    if (!settings->send || r->leader_since == 0 || (seconds - until) * 1000 >= WANTED_EVENT_MS) {
+    if (settings->notices.send == SUMMARY_NEVER || r->leader_since == 0 ||
+        (seconds - until) * 1000 >= WANTED_EVENT_MS) {
         json_decref(TAKE_PTR(r->night_summary));
         r->notice_due = 0;
     } else if (is_due(&r->notice_due, now.mono, NOTICE_REFRESH_MS)) {
         _cleanup_(freep) char *period =
-            xasprintf("from=%lld&until=%lld", (long long)from, (long long)until);
+            xasprintf("from=%lld&until=%lld&plans=1", (long long)from, (long long)until);
         agent_archive_refresh(a, archive_query_summary, period, &r->night_summary);
     }
 }

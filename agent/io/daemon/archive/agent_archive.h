@@ -21,8 +21,9 @@ struct agent_archive {
     struct archive_collector collector;
     struct summary_settings settings;
     msec settings_version;
-    struct err failure; /* of the last commit */
-    json_t *alarms;     /* for the next sample, or NULL */
+    char power_policy_digest[HASH_HEX_SIZE]; /* from which settings.night comes, or "" */
+    struct err failure;                      /* of the last commit */
+    json_t *alarms;                          /* for the next sample, or NULL */
     bool has_all_alarms;
 
     msec started_at, leader_since; /* leader_since is 0 on a follower */

@@ -154,7 +154,9 @@ class Cluster:
 
     def findings(self) -> list[Json]:
         silence = {"code": "NO_STATUS", "severity": "error", "message": "skein status failed", "remedy": ""}
-        return [finding for finding in self.query("status").get("health", [silence]) if finding["severity"] != "info"]
+        status = self.query("status")
+        election = [finding for finding in status.get("expected", []) if "PLANNER" in finding["code"]]
+        return [finding for finding in status.get("health", [silence]) + election if finding["severity"] != "info"]
 
     def approve_waiting_plans(self) -> None:
         for plan in self.plans("PENDING_APPROVAL"):

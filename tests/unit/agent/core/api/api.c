@@ -101,11 +101,11 @@ static void test_status_of_silent_hosts(void **unused _unused_)
     assert_null(said_of_silence(asleep, "hv2"));
     s.sequence++;
     s.state = SKEIN__HOST_STATE__HOST_UP;
+    view_member(w->view, "hv2", &(struct view_member){.gone = true});
     view_summary(w->view, &s, w->step.now, 2000); /* dead by the mesh's word: at once */
     call(w, "GET", "/v1/status", NULL, NULL);
     _cleanup_json_ json_t *dead = answered(w, 200);
-    assert_string_equal(said_of_silence(dead, "hv2"),
-                        "hv2: its agent was stopped; unreachable for 2 s");
+    assert_string_equal(said_of_silence(dead, "hv2"), "hv2: unreachable for 2 s");
     world_free(w);
 }
 
@@ -248,6 +248,9 @@ static void test_progress_of_a_running_move(void **unused _unused_)
     assert_string_equal(text_in(flight, "vm"), "web1");
     assert_int_equal(json_integer_value(json_object_get(flight, "percent")), 40);
     assert_int_equal(json_integer_value(json_object_get(flight, "eta_ms")), 8000);
+    add_host(w, "hv2", true); /* both hosts now report the VM */
+    _cleanup_json_ json_t *switching = api_status(&w->c);
+    assert_int_equal(json_integer_value(json_object_get(switching, "vms")), 1);
     call(w, "GET", "/v1/report", NULL, NULL);
     _cleanup_json_ json_t *report = answered(w, 200);
     assert_string_equal(text_in(report, "digest"), digest);

@@ -1,5 +1,6 @@
 /* Which notices are due, and what becomes of other people's text in them. */
 #include "agent/core/base/health.h"
+#include "agent/core/findings/causes.h"
 #include "agent/core/notices/forms.h"
 #include "agent/core/notices/ledger.h"
 #include "agent/core/notices/wanted.h"
@@ -55,7 +56,7 @@ static void what_lasts_is_told_once_together_and_when_it_is_over(void **state _u
     world_free(w);
 }
 
-static void a_lost_host_is_announced_at_once_and_ends_while_it_is_silent(void **state _unused_)
+static void a_dead_host_gives_one_message_at_once_and_one_at_the_end(void **state _unused_)
 {
     struct world *w = world_new("hv1");
     _cleanup_(ledger_freep) struct ledger *l = ledger_new("r", NULL, AFTER);
@@ -64,15 +65,92 @@ static void a_lost_host_is_announced_at_once_and_ends_while_it_is_silent(void **
     json_object_set_new(json_array_get(lost, 0), "agent_stopped", json_true());
     expect(l, w, lost, 0, true, "");
     json_object_del(json_array_get(lost, 0), "agent_stopped");
-    expect(l, w, lost, 1000, true, "open SKEIN_HOST_LOST hv3");
+    find(lost, CHECK_HOST_SILENT, "hv3");
+    causes_link(lost);
+    expect(l, w, lost, 1000, true, "open SKEIN_HOST_SILENT hv3; open SKEIN_HOST_LOST hv3");
     find(silent, CHECK_HOST_SILENT, "hv3");
-    find(silent, CHECK_VMS_DOWN, "hv3");
+    find(silent, CHECK_VOTER_DOWN, "hv3");
+    find(silent, CHECK_HA_SHORTFALL, "hv2");
     expect(l, w, silent, AFTER, true, "");
-    expect(l, w, silent, 2 * AFTER, true,
-           "open SKEIN_VMS_DOWN hv3; open SKEIN_HOST_SILENT hv3; over SKEIN_HOST_LOST hv3");
-    json_array_remove(silent, 1);
-    expect(l, w, silent, 3 * AFTER, true, "");
-    expect(l, w, silent, 4 * AFTER, true, "over SKEIN_VMS_DOWN hv3");
+    expect(l, w, silent, 50 * AFTER, true, "");
+    expect(l, w, NULL, 51 * AFTER, true, "");
+    expect(l, w, NULL, 52 * AFTER, true, "over SKEIN_HOST_SILENT hv3; over SKEIN_HOST_LOST hv3");
+    world_free(w);
+}
+
+static void the_first_error_of_an_incident_is_announced(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_(ledger_freep) struct ledger *l = ledger_new("r", NULL, 0);
+    _cleanup_json_ json_t *health = json_array();
+    find(health, CHECK_HOST_SILENT, "hv3");
+    expect(l, w, health, 0, true, "open SKEIN_HOST_SILENT hv3");
+    find(health, CHECK_VMS_DOWN, "hv3");
+    expect(l, w, health, 1, true, "open SKEIN_VMS_DOWN hv3");
+    world_free(w);
+}
+
+static void a_consequence_that_outlasts_its_cause_is_announced(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_(ledger_freep) struct ledger *l = ledger_new("r", NULL, AFTER);
+    _cleanup_json_ json_t *room = json_array(), *host = json_array();
+    find(room, CHECK_COOLING_FAILURE, "cooling");
+    find(host, CHECK_HOT_INLET, "hv3");
+    expect(l, w, room, 0, true, "");
+    expect(l, w, room, AFTER, true, "open SKEIN_COOLING_FAILURE cooling");
+    expect(l, w, host, 2 * AFTER, true, "");
+    expect(l, w, host, 21 * AFTER, true, "");
+    expect(l, w, host, 22 * AFTER, true,
+           "open SKEIN_HOT_INLET hv3; over SKEIN_COOLING_FAILURE cooling");
+    world_free(w);
+}
+
+static void an_acknowledged_alarm_is_quiet_until_it_returns(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_(ledger_freep) struct ledger *l = ledger_new("r", NULL, 0);
+    _cleanup_json_ json_t *health = json_array();
+    find(health, CHECK_HOT_CPU, "hv3");
+    json_t *alarm = json_array_get(health, 0);
+    for (int round = 0; round < 2; round++) {
+        _cleanup_json_ json_t *ack = json_pack("{s:s}", "at", TIME_TEXT(WALL + round));
+        json_object_del(alarm, "returned");
+        json_object_set(alarm, "acknowledged", ack);
+        expect(l, w, health, 0, true, "");
+        json_object_del(alarm, "acknowledged");
+        json_object_set(alarm, "returned", ack);
+        expect(l, w, health, 0, true, "open SKEIN_HOT_CPU hv3");
+        expect(l, w, health, 0, true, "");
+    }
+    expect(l, w, NULL, 0, true, "over SKEIN_HOT_CPU hv3");
+    assert_int_equal(ledger_told(l)->n_keys, 0);
+    world_free(w);
+}
+
+static void the_morning_summary_has_its_own_message(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_(ledger_freep) struct ledger *l = ledger_new("r", NULL, 0);
+    _cleanup_json_ json_t *health = json_array();
+    _cleanup_json_ json_t *summary = json_pack(
+        "{s:{s:f}, s:{s:i}, s:[{s:s, s:i, s:i}]}", "saving", "kwh", 4.2, "migrations", "succeeded",
+        7, "automatic_plans", "policy", "balance", "plans", 2, "migrations", 7);
+    find(health, CHECK_HOT_CPU, "hv3");
+    _cleanup_json_ json_t *wanted = wanted_now(health, w->state, WALL, NULL, 0);
+    wanted_add_summary(wanted, summary, NULL, 0);
+    _cleanup_json_ json_t *first = ledger_due(l, wanted, w->state, 0);
+    assert_string_equal(text_in(first, "notices.0.code"), "SKEIN_HOT_CPU");
+    assert_null(text_in(first, "notices.1.code"));
+    ledger_taken(l);
+
+    _cleanup_json_ json_t *second = ledger_due(l, wanted, w->state, 0);
+    const struct receiver mail = {.form = FORM_MAIL, .address = "ops@example.org"};
+    _cleanup_(freep) char *text =
+        form_render(&mail, &(struct form_context){"dc1", "", "skein@hv1", WALL}, second);
+    assert_non_null(
+        strstr(text, "dc1: summary of last night: 4.2 kWh saved, 7 migrations, no alarms\r\n"));
+    assert_non_null(strstr(text, "\r\n- balance: 2 plans, 7 migrations\r\n"));
     world_free(w);
 }
 
@@ -247,7 +325,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_lasts_is_told_once_together_and_when_it_is_over),
-        cmocka_unit_test(a_lost_host_is_announced_at_once_and_ends_while_it_is_silent),
+        cmocka_unit_test(a_dead_host_gives_one_message_at_once_and_one_at_the_end),
+        cmocka_unit_test(the_first_error_of_an_incident_is_announced),
+        cmocka_unit_test(a_consequence_that_outlasts_its_cause_is_announced),
+        cmocka_unit_test(an_acknowledged_alarm_is_quiet_until_it_returns),
+        cmocka_unit_test(the_morning_summary_has_its_own_message),
         cmocka_unit_test(a_silent_host_has_not_become_cool),
         cmocka_unit_test(the_next_planner_goes_on_from_the_state),
         cmocka_unit_test(approvers_are_reminded_before_a_plan_expires),

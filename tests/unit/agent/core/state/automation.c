@@ -267,6 +267,9 @@ static void an_automatic_plan_is_announced(void **state)
                   id);
     _cleanup_json_ json_t *now = wanted_now(NULL, f->st, NOW + MINUTE, NULL, 0);
     _cleanup_json_ json_t *later = wanted_now(NULL, f->st, NOW + DAY, NULL, 0);
+    assert_int_equal(json_object_size(now), 0); /* it is routine */
+    wanted_add_routine_plans(now, f->st, NOW + MINUTE, NULL, 0);
+    wanted_add_routine_plans(later, f->st, NOW + DAY, NULL, 0);
     assert_int_equal(json_object_size(now), 1);
     assert_string_equal(json_string_value(json_object_get(json_object_get(now, key), "message")),
                         text);

@@ -335,6 +335,26 @@ static void a_night_follows_the_clock_change(void **state _unused_)
     assert_string_equal(TIME_TEXT(until * 1000), "2027-03-28T06:00:00Z");
 }
 
+static void a_night_follows_the_power_policy(void **state _unused_)
+{
+    static const char *const cases[][4] = {
+        {"zone", "America/Los_Angeles", "2027-01-02T06:00:00Z", "2027-01-02T13:30:00Z"},
+        {"zone", "+02:00", "2027-01-01T20:00:00Z", "2027-01-02T03:30:00Z"},
+        {"from", "7pm", "2027-01-01T19:00:00Z", "2027-01-02T05:30:00Z"},
+        {"windows", "sat-sun 00:00-24:00; 12:00-13:00; mon-fri 21:00-06:00", "2027-01-01T21:00:00Z",
+         "2027-01-02T06:00:00Z"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_json_ json_t *params = json_pack("{s:s}", cases[i][0], cases[i][1]);
+        struct window night = summary_read_settings(NULL).night;
+        int64_t from, until;
+        summary_follow_power_policy(params, &night);
+        summary_find_night(&night, START + DAY + 17 * HOUR, &from, &until);
+        assert_string_equal(TIME_TEXT(from * 1000), cases[i][2]);
+        assert_string_equal(TIME_TEXT(until * 1000), cases[i][3]);
+    }
+}
+
 static void invalid_input_is_refused(void **state _unused_)
 {
     static const char *const queries[] = {"seconds=0",      "from=soon",        "vm=web1",
@@ -443,6 +463,7 @@ int main(void)
         ARCHIVE_TEST(the_baseline_is_the_placement_before_power_saving),
         ARCHIVE_TEST(the_summary_describes_the_last_night),
         ARCHIVE_TEST(a_night_follows_the_clock_change),
+        ARCHIVE_TEST(a_night_follows_the_power_policy),
         ARCHIVE_TEST(invalid_input_is_refused),
         ARCHIVE_TEST(a_corrupt_file_is_replaced_from_a_peer),
         ARCHIVE_TEST(a_backup_merges_with_newer_data_and_reaches_the_peers),

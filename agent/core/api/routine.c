@@ -1,0 +1,147 @@
+#include "agent/core/api/routine.h"
+
+#include "agent/core/base/health.h"
+#include "agent/core/findings/quorum.h"
+#include "agent/core/state/hosts.h"
+#include "proto/base/texts.h"
+#include "proto/json_read.h"
+
+#define CONTACT_MS 10000      /* for two running agents to connect and exchange their reports */
+#define ELECTION_MS 15000     /* several rounds with the default timeout */
+#define RESTART_MS 15000      /* of an agent, as in an upgrade */
+#define VOTER_CHANGE_MS 60000 /* between two steps of a change of voters */
+#define SETUP_MS 120000       /* from the first agent of a new cluster to its last voter */
+#define REBOOT_MS 600000      /* of a server, including its firmware */
+
+/* A time of 0 means that the event has not happened. */
+static bool is_recent(const struct api_context *c, msec mono, msec limit)
+{
+    return mono != 0 && c->step->now.mono - mono < limit;
+}
+
+static bool has_just_started(const struct api_context *c, msec limit)
+{
+    const struct view_host *own = view_find(c->view, c->step->conf->host);
+    if (own == NULL || own->summary == NULL) /* the first poll of the hypervisor is still running */
+        return sat_sub(c->step->now.wall, sat_signed(c->step->conf->incarnation)) < limit;
+    return is_recent(c, own->started_mono, limit);
+}
+
+static bool is_in_setup(const struct api_context *c)
+{
+    return c->step->conf->begins && has_just_started(c, SETUP_MS);
+}
+
+/* SKEIN_WAKE_FAILED and SKEIN_STANDBY_FAILED report these transitions once they are overdue. */
+static const char *explain_by_phase(const struct api_context *c, const char *name)
+{
+    const Skein__HostStatus *status = state_host_status(c->state, name);
+    if (status != NULL && status->phase == HOST_PHASE(BOOTING))
+        return "a wake-up";
+    if (status != NULL && status->phase == HOST_PHASE(ENTERING_STANDBY))
+        return "a standby";
+    return NULL;
+}
+
+static bool was_last_in_standby(const struct view_host *host)
+{
+    return host != NULL && host->summary != NULL &&
+           host->summary->state == SKEIN__HOST_STATE__HOST_STANDBY;
+}
+
+static const char *explain_missing_readings(const struct api_context *c, const char *name)
+{
+    const struct view_host *host = view_find(c->view, name);
+    if (host != NULL && is_recent(c, host->booting_mono, VIEW_BOOT_MS))
+        return "a boot";
+    /* After a suspension, an agent reports once more before it ends its standby action. */
+    if (was_last_in_standby(host))
+        return "a wake-up";
+    return explain_by_phase(c, name);
+}
+
+/* For a host from which this agent has no report yet. host may be NULL. */
+static const char *explain_first_contact(const struct api_context *c, const struct view_host *host)
+{
+    if (is_in_setup(c))
+        return "the setup";
+    if (host != NULL && host->gone)
+        return NULL;
+    if (has_just_started(c, CONTACT_MS))
+        return "this agent's start";
+    if (host != NULL && view_reachable(host) && is_recent(c, host->added_mono, CONTACT_MS))
+        return "a host's start";
+    return NULL;
+}
+
+static const char *explain_silence(const struct api_context *c, const char *name)
+{
+    const struct view_host *host = view_find(c->view, name);
+    const char *transition = explain_by_phase(c, name);
+    if (transition != NULL && host != NULL && view_reachable(host))
+        return transition;
+    if (host == NULL || host->summary == NULL)
+        return explain_first_contact(c, host);
+
+    /* After a suspension, all of this agent's knowledge is outdated. */
+    if (!is_recent(c, host->summary_mono, CONTACT_MS) && has_just_started(c, CONTACT_MS))
+        return "this agent's start";
+
+    /* A woken host connects a moment before it reports. */
+    if (was_last_in_standby(host) && is_recent(c, host->link_changed_mono, CONTACT_MS))
+        return "a wake-up";
+
+    /* A host that vanishes without notice is never routine. */
+    if (!host->left)
+        return NULL;
+    const Skein__HostSummary *last = host->summary;
+    bool was_vacated = last->shuts_down && last->has_vms && last->vms == 0;
+    if (was_vacated && is_recent(c, host->summary_mono, REBOOT_MS))
+        return "a reboot";
+    return is_recent(c, host->summary_mono, RESTART_MS) ? "an agent's restart" : NULL;
+}
+
+static const char *explain_missing_leader(const struct api_context *c, const char *about _unused_)
+{
+    const struct node_conf *conf = c->step->conf;
+    bool has_quorum =
+        quorum_count_reachable_voters(c->view, conf, c->step->now) > conf->n_voters / 2;
+    if (is_in_setup(c))
+        return "the setup";
+    if (has_just_started(c, has_quorum ? CONTACT_MS + ELECTION_MS : CONTACT_MS))
+        return "this agent's start";
+    return has_quorum && is_recent(c, c->leader_changed_mono, ELECTION_MS) ? "an election" : NULL;
+}
+
+/* Each step of a change of voters ends with an election, and a new leader still lacks reports. */
+static const char *explain_by_new_leader(const struct api_context *c, const char *about _unused_)
+{
+    bool is_between_steps = c->step->conf->n_voters % 2 == 0;
+    if (is_between_steps && is_recent(c, c->leader_changed_mono, VOTER_CHANGE_MS))
+        return "a change of voters";
+    return is_recent(c, c->leader_changed_mono, CONTACT_MS) ? "an election" : NULL;
+}
+
+static const struct {
+    enum check check;
+    const char *(*explain)(const struct api_context *c, const char *about);
+} explanations[] = {
+    {CHECK_HYPERVISOR_SILENT, explain_missing_readings},
+    {CHECK_HYPERVISOR_BUSY, explain_missing_readings},
+    {CHECK_SENSOR_SUSPECT, explain_missing_readings},
+    {CHECK_HOST_SILENT, explain_silence},
+    {CHECK_VOTER_DOWN, explain_silence},
+    {CHECK_NO_PLANNER, explain_missing_leader},
+    {CHECK_PLANNER_SILENT, explain_missing_leader},
+    {CHECK_VOTERS_CROWDED, explain_by_new_leader},
+    {CHECK_WAKER_MISSING, explain_by_new_leader},
+};
+
+const char *routine_explain(const struct api_context *c, const json_t *finding)
+{
+    const char *code = text_of(finding, "code");
+    for (size_t i = 0; i < ARRAY_SIZE(explanations); i++)
+        if (text_is(code, health_check(explanations[i].check)->code))
+            return explanations[i].explain(c, text_of(finding, "about"));
+    return NULL;
+}

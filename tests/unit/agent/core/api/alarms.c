@@ -1,0 +1,198 @@
+/* The ranked list of findings: its order, routine work, and acknowledgements. */
+#include "agent/core/api/alarms.h"
+#include "agent/core/base/health.h"
+#include "proto/json_read.h"
+#include "tests/unit/agent/core/api/api_fixture.h"
+
+static void add(json_t *status, enum check check, const char *about)
+{
+    json_array_append_new(json_at(status, "health"), health_finding(check, about, json_string("")));
+}
+
+static void assert_order(const json_t *status, const char *expected)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    JSON_EACH (finding, json_at(status, "health"))
+        buf_addf(&text, "%s%s %s;", json_at(finding, "cause") != NULL ? ">" : "",
+                 text_of(finding, "code") + strlen("SKEIN_"), text_of(finding, "about"));
+    assert_string_equal(or_empty(text.data), expected);
+}
+
+static void incidents_rank_by_their_worst_finding(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_json_ json_t *status = json_pack("{s:[]}", "health");
+    add(status, CHECK_NO_WITNESS, "hosts");
+    add(status, CHECK_HOT_CPU, "a");
+    add(status, CHECK_HOT_CPU, "b");
+    add(status, CHECK_HOT_CPU, "c");
+    add(status, CHECK_FROZEN, "f");
+    add(status, CHECK_VOTER_DOWN, "d");
+    add(status, CHECK_NO_FENCER, "a");
+    add(status, CHECK_VMS_DOWN, "d");
+    add(status, CHECK_HOST_SILENT, "d");
+    add(status, CHECK_COOLING_FAILURE, "room");
+    json_object_set_new(json_array_get(json_at(status, "health"), 9), "hosts",
+                        json_pack("[s]", "c"));
+    alarms_triage(&w->c, status);
+    assert_order(status, "COOLING_FAILURE room;>HOT_CPU c;"
+                         "HOST_SILENT d;>VMS_DOWN d;>VOTER_DOWN d;>NO_FENCER a;"
+                         "HOT_CPU a;FROZEN f;HOT_CPU b;NO_WITNESS hosts;");
+    world_free(w);
+}
+
+/* ---- routine work ---- */
+
+static void advance(struct world *w, msec duration)
+{
+    w->step.now.mono += duration;
+    w->step.now.wall += duration;
+}
+
+static void report(struct world *w, msec started, bool hypervisor_ok, const char *failed_parts)
+{
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    summary.host = "hv2";
+    summary.failed_parts = (char *)failed_parts;
+    CODEC_SET(&summary, incarnation, (uint64_t)started);
+    CODEC_SET(&summary, sequence, ++w->token);
+    CODEC_SET(&summary, state, SKEIN__HOST_STATE__HOST_UP);
+    CODEC_SET(&summary, hypervisor_ok, hypervisor_ok);
+    view_summary(w->view, &summary, w->step.now, 0);
+}
+
+static bool is_alarm(struct world *w, enum check check, const char *about)
+{
+    _cleanup_json_ json_t *status = json_pack("{s:[]}", "health");
+    add(status, check, about);
+    alarms_triage(&w->c, status);
+    return json_array_size(json_at(status, "health")) == 1;
+}
+
+static void a_boot_is_quiet_until_it_is_overdue(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    report(w, WALL, true, NULL);
+    report(w, WALL, false, NULL);
+    assert_true(is_alarm(w, CHECK_HYPERVISOR_SILENT, "hv2")); /* it had already responded */
+    report(w, WALL, true, NULL);
+    report(w, WALL + 1, false, NULL);
+    advance(w, 119000);
+    assert_false(is_alarm(w, CHECK_HYPERVISOR_SILENT, "hv2"));
+    report(w, w->step.now.wall, false, NULL); /* another restart gains no time */
+    advance(w, 1000);
+    assert_true(is_alarm(w, CHECK_HYPERVISOR_SILENT, "hv2"));
+
+    Skein__HostSummary resumed = *view_find(w->view, "hv2")->summary;
+    resumed.sequence++;
+    resumed.state = SKEIN__HOST_STATE__HOST_STANDBY;
+    view_summary(w->view, &resumed, w->step.now, 0);
+    assert_false(is_alarm(w, CHECK_HYPERVISOR_SILENT, "hv2"));
+    world_free(w);
+}
+
+static void an_election_and_a_restart_are_quiet_but_a_failure_is_not(void **state _unused_)
+{
+    struct world *w = world_new("");
+    w->c.leader_changed_mono = w->step.now.mono;
+    assert_false(is_alarm(w, CHECK_NO_PLANNER, ""));
+    advance(w, 15000);
+    assert_true(is_alarm(w, CHECK_NO_PLANNER, ""));
+
+    w->c.leader_changed_mono = w->step.now.mono;
+    report(w, WALL, true, NULL);
+    view_peer(w->view, "hv2", false, w->step.now);
+    view_member(w->view, "hv2", &(struct view_member){.gone = true});
+    assert_true(is_alarm(w, CHECK_NO_PLANNER, "")); /* there is no quorum */
+    assert_true(is_alarm(w, CHECK_HOST_SILENT, "hv2"));
+    view_member(w->view, "hv2", &(struct view_member){.gone = true, .left = true});
+    assert_false(is_alarm(w, CHECK_HOST_SILENT, "hv2"));
+    advance(w, 15000);
+    assert_true(is_alarm(w, CHECK_HOST_SILENT, "hv2"));
+    world_free(w);
+}
+
+/* ---- acknowledgements ---- */
+
+static void post_acknowledgement(struct world *w, int extent)
+{
+    _cleanup_json_ json_t *envelope = json_pack(
+        "{s:s, s:i, s:o, s:{s:s, s:s, s:s, s:i, s:i}}", "person", "olga", "roles", TRUST_OPERATOR,
+        "nonce", json_sprintf("%032d", (int)++w->token), "command", "type", "alarm-acknowledge",
+        "code", "SKEIN_PART_FAILED", "about", "hv2", "seconds", 600, "extent", extent);
+    _cleanup_(freep) char *text = json_dumps(envelope, 0);
+    call(w, "POST", "/v1/alarms", NULL, text);
+}
+
+static void run_with_parts(struct world *w, msec duration, const char *failed_parts)
+{
+    advance(w, duration);
+    report(w, WALL, true, failed_parts);
+    effects_clear(&w->out);
+    api_tick(w->api, &w->c);
+    if (find_effect(w, EFFECT_PROPOSE) != NULL)
+        commit_proposal(w);
+}
+
+static void assert_alarm(struct world *w, const char *acknowledged_by, const char *returned_because)
+{
+    _cleanup_json_ json_t *status = api_status(&w->c);
+    const json_t *alarm =
+        json_find_object_by_string(json_at(status, "health"), "code", "SKEIN_PART_FAILED");
+    assert_non_null(alarm);
+    assert_string_equal(text_of(alarm, "acknowledged.person"), acknowledged_by);
+    assert_string_equal(text_of(alarm, "returned.because"), returned_because);
+}
+
+static void an_acknowledgement_ends_in_three_ways(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    struct err err = {0};
+    post_acknowledgement(w, 1);
+    assert_refused(w, 503, "UNAVAILABLE", "upgrade");
+    for (size_t i = 0; i < ARRAY_SIZE(voters); i++)
+        set_speaks(w, voters[i], VIEW_SPEAKS);
+    post_acknowledgement(w, 1);
+    assert_refused(w, 404, "NOT_FOUND", "no alarm");
+    run_with_parts(w, 0, "Fan 1");
+    post_acknowledgement(w, 0);
+    assert_refused(w, 409, "CONFLICT", "worse");
+
+    post_acknowledgement(w, 1);
+    commit_proposal(w);
+    Skein__StateImage *image = state_image(w->state);
+    assert_ok(state_restore(w->state, image, &err), &err);
+    skein__state_image__free_unpacked(image, NULL);
+    run_with_parts(w, 599000, "Fan 1");
+    assert_alarm(w, "olga", "");
+    run_with_parts(w, 1000, "Fan 1");
+    assert_alarm(w, "", "expired");
+
+    post_acknowledgement(w, 1);
+    commit_proposal(w);
+    run_with_parts(w, 5000, "Fan 1, Fan 2");
+    run_with_parts(w, 5000, "Fan 1");
+    assert_alarm(w, "", "worse");
+
+    post_acknowledgement(w, 1);
+    commit_proposal(w);
+    run_with_parts(w, 5000, NULL);
+    run_with_parts(w, 5000, "Fan 1");
+    assert_alarm(w, "olga", "");
+    run_with_parts(w, 5000, NULL);
+    run_with_parts(w, 20000, NULL);
+    run_with_parts(w, 5000, "Fan 1");
+    assert_alarm(w, "", "");
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(incidents_rank_by_their_worst_finding),
+        cmocka_unit_test(a_boot_is_quiet_until_it_is_overdue),
+        cmocka_unit_test(an_election_and_a_restart_are_quiet_but_a_failure_is_not),
+        cmocka_unit_test(an_acknowledgement_ends_in_three_ways),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
