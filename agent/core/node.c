@@ -267,12 +267,12 @@ static void proposed(struct node *node, struct step *s, const struct event *even
         leader_proposed(node->duty, s, node->state, event->token, err);
     else if (token_owner(event->token) == OWNER_API)
         api_proposed(node->api, &context, event->token, err);
-    if (leader_has_proposal_backlog(node->duty))
+    if (term_has_proposal_backlog(leader_get_term(node->duty)))
         return; /* Raft commits entries in groups, and one pass over the plans serves them all */
-    if (err->code == ERR_OK && leader_is_recovering(node->duty, s, node->state))
+    if (err->code == ERR_OK && needs_is_recovering(leader_get_needs(node->duty), s, node->state))
         leader_tick(node->duty, s, node->view, node->state);
     else if (err->code == ERR_OK)
-        leader_start_next_migration(node->duty, s, node->view, node->state);
+        driver_start_next_migration(leader_get_driver(node->duty), s, node->view, node->state);
 }
 
 static void hypervisor_answered(struct node *node, struct step *s, const struct hv_result *result)
@@ -372,7 +372,7 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
         else
             leader_evaluated(node->duty, s, node->view, node->state, event->token, &event->err,
                              event->evaluated);
-        leader_start_next_migration(node->duty, s, node->view, node->state);
+        driver_start_next_migration(leader_get_driver(node->duty), s, node->view, node->state);
         break;
     case EVENT_TASK:
         event->task->finish(event->task->context, s, &event->err, event->task_result);

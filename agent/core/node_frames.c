@@ -251,7 +251,8 @@ static void request_received(struct node *node, struct step *s, const char *from
         node_announce_leader(node, s, from);
         break;
     case SKEIN__REQUEST__KIND_REPORT:
-        leader_report(node->duty, s, node->view, node->state, from, request->id, request->report);
+        driver_report(leader_get_driver(node->duty), s, node->view, node->state, from, request->id,
+                      request->report);
         break;
     case SKEIN__REQUEST__KIND_INVENTORY:
         leader_inventory_sync(node->duty, s, node->view, node->state, from, request->id,
@@ -285,7 +286,7 @@ static void reply_received(struct node *node, struct step *s, const char *from,
         reserve_reply(node->reserve, s, from, reply);
         break;
     case OWNER_LEADER:
-        leader_reply(node->duty, s, node->view, node->state, from, reply);
+        driver_reply(leader_get_driver(node->duty), s, node->view, node->state, from, reply);
         break;
     case OWNER_API:
         api_reply(node->api, &context, from, reply);
@@ -366,7 +367,7 @@ void node_frame_received(struct node *node, struct step *s, const char *from,
         reply_received(node, s, from, frame->reply);
         break;
     case SKEIN__FRAME__KIND_PROGRESS:
-        leader_progress(node->duty, s, node->state, from, frame->progress);
+        driver_progress(leader_get_driver(node->duty), s, node->state, from, frame->progress);
         break;
     case SKEIN__FRAME__KIND_BULLETIN:
         bulletin_received(node, s, from, frame->bulletin);

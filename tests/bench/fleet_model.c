@@ -4,9 +4,9 @@
  * usage: fleet_model [HOSTS]    (default: 1000, with 50 VMs each) */
 #include <time.h>
 
-#include "agent/core/leader/placement_model.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/fleet_check.h"
+#include "agent/core/planning/placement_model.h"
 #include "planner/core/model/fleet_json.h"
 #include "tests/lib/placement_cluster.h"
 
@@ -57,7 +57,8 @@ static void measure_uses(const struct fleet_model *fleet)
 
 static void measure_ticks(struct cluster *c)
 {
-    const struct placement_source from = {c->leader, &c->step, c->view, c->state};
+    const struct placement_source from = {leader_get_planning(c->leader), &c->step, c->view,
+                                          c->state};
     struct placement_model *pm = placement_model_new();
     double longest_ms = 0;
     lap_ms();

@@ -16,7 +16,7 @@
 #include <sys/resource.h>
 
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/placement_watch.h"
+#include "agent/core/planning/placement_watch.h"
 #include "proto/base/file_read.h"
 #include "tests/bench/made.h"
 #include "tests/lib/placement_cluster.h"
@@ -164,14 +164,14 @@ static void measure_pauses(struct cluster *c, double ret[ROUNDS])
         pass_time(c, false);
         effects_clear(&c->out);
         double start = cpu_seconds();
-        leader_evaluate(c->leader, &c->step, c->view, c->state);
-        const struct question *q = &c->leader->evaluators[0].q;
+        needs_evaluate(leader_get_needs(c->leader), &c->step, c->view, c->state);
+        const struct question *q = &c->leader->planning->evaluators[0].q;
         REQUIRE(q->token != 0);
         bool records = round % (RECORD_MS / EVALUATE_MS) == 0; /* a thread compresses a copy */
         _cleanup_(freep) char *copy = records ? xmemdup(q->snapshot, q->snapshot_len) : NULL;
         ret[round] = 1000 * (cpu_seconds() - start);
-        for (size_t i = 0; i < c->leader->n_evaluators; i++)
-            leader_question_forget(&c->leader->evaluators[i].q);
+        for (size_t i = 0; i < c->leader->planning->n_evaluators; i++)
+            question_forget(&c->leader->planning->evaluators[i].q);
     }
 }
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api.h"
-#include "agent/core/leader/placement.h"
+#include "agent/core/planning/placement.h"
 #include "planner/core/model/shipped.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"

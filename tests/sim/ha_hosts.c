@@ -1,6 +1,6 @@
 /* ha_hosts.c - what libvirt and the machines do when high availability is enabled. */
 #include "agent/core/execution/start_gate.h"
-#include "agent/core/leader/start_order.h"
+#include "agent/core/planning/start_order.h"
 #include "proto/canon.h"
 #include "tests/sim/ha.h"
 

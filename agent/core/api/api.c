@@ -387,7 +387,8 @@ static bool wait_for_preview(struct api *api, struct api_context *c, const struc
 {
     struct err err;
     const struct plan *plan = state_plan(c->state, r->id);
-    if (plan == NULL || !leader_preview(c->duty, c->step, c->view, c->state, plan) ||
+    if (plan == NULL ||
+        !driver_preview(leader_get_driver(c->duty), c->step, c->view, c->state, plan) ||
         !api_can_wait(api, &err))
         return false;
     api_add_call(api,

@@ -1,8 +1,8 @@
 #include "agent/core/api/bmcs.h"
 
 #include "agent/core/fleet/bmc_state.h"
-#include "agent/core/leader/departure.h"
-#include "agent/core/leader/needed.h"
+#include "agent/core/planning/departure.h"
+#include "agent/core/planning/needed.h"
 #include "proto/json_write.h"
 #include "proto/machine.h"
 
@@ -22,7 +22,7 @@ static const char *describe_loss(const struct api_context *c, const char *host,
 {
     if (!text_is(capability->power, "bmc"))
         return "cannot be fenced through its BMC";
-    if (leader_host_is_in_standby(c->step, c->view, c->state, host))
+    if (planning_host_is_in_standby(c->step, c->view, c->state, host))
         return "is in standby, and cannot be woken through its BMC";
     return "stays on, and cannot be woken or fenced through its BMC";
 }

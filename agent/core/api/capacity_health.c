@@ -1,11 +1,11 @@
 #include "agent/core/api/capacity_health.h"
 
 #include "agent/core/arbiter/saturation.h"
-#include "agent/core/leader/departure.h"
-#include "agent/core/leader/needed.h"
-#include "agent/core/leader/power_log.h"
-#include "agent/core/leader/voter_safety.h"
-#include "agent/core/leader/wake_duty.h"
+#include "agent/core/needs/wake_duty.h"
+#include "agent/core/planning/departure.h"
+#include "agent/core/planning/needed.h"
+#include "agent/core/planning/power_log.h"
+#include "agent/core/planning/voter_safety.h"
 
 /* A failure of a host that is running again is reported for this long, unless a test passes. */
 #define FAILURE_REPORTED_MS (24 * (msec)3600000)
@@ -39,8 +39,8 @@ static void check_saturation(const struct api_context *c, const struct saturated
         buf_addf(&text, "; plan %s is waiting for approval", relief->body->id);
     else
         buf_addf(&text, "; plan %s moves VMs away", relief->body->id);
-    if (host->kind == SATURATION_CPU && wake_duty_describe(c->duty) != NULL)
-        buf_addf(&text, "; %s", wake_duty_describe(c->duty));
+    if (host->kind == SATURATION_CPU && wake_duty_describe(leader_get_needs(c->duty)) != NULL)
+        buf_addf(&text, "; %s", wake_duty_describe(leader_get_needs(c->duty)));
     api_add_finding(health, CHECK_HOST_SATURATED, host->name, api_text(text.data));
 }
 
@@ -134,7 +134,7 @@ void api_add_capacity_findings(const struct api_context *c, json_t *health)
         if (admin_host_state(state_admin(c->state), power->host) ==
             SKEIN__HOST_STATE__HOST_MAINTENANCE)
             continue;
-        bool is_in_standby = leader_host_is_in_standby(c->step, c->view, c->state, power->host);
+        bool is_in_standby = planning_host_is_in_standby(c->step, c->view, c->state, power->host);
         check_wake(c, power, power_log_get(&log, power->host), is_in_standby, health);
         if (!is_in_standby || !power->asleep)
             continue;

@@ -29,7 +29,7 @@ static int explain_attempt(const struct api_context *c, const struct plan *p,
 {
     const struct plan_move *m = item->move;
     const Skein__Progress *progress =
-        c->duty != NULL ? leader_progress_of(c->duty, p->body->id, m->id) : NULL;
+        c->duty != NULL ? driver_progress_of(leader_get_driver(c->duty), p->body->id, m->id) : NULL;
     if (plan_state_waits(p->state))
         return err_set(err, ERR_DENIED, "VM %s waits for the approval of plan %s", m->vm,
                        p->body->id);
@@ -70,7 +70,8 @@ bool api_ha_restart_is_blocked(const struct api_context *c, const Skein__VmRecor
         return explain_crash(vm, ret_why) < 0;
     if (ha_check_restart(state_ha(c->state), vm, ret_why) < 0 && !is_starting(c, vm, ret_why))
         return true;
-    const char *why = c->duty != NULL ? leader_restart_waits(c->duty, vm->uuid) : NULL;
+    const char *why =
+        c->duty != NULL ? needs_restart_waits(leader_get_needs(c->duty), vm->uuid) : NULL;
     if (why != NULL)
         return err_set(ret_why, ERR_CAPACITY, "VM %s waits: %s", vm->name, why) < 0;
     return explain_attempts(c, vm, ret_why) < 0;

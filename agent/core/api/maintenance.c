@@ -94,7 +94,7 @@ static json_t *plans_json(const struct api_context *c, const char *host, json_t 
     json_t *list = json_array();
     bool read = false;
     FOR_EACH_PLAN_NEWEST_FIRST (p, c->state) {
-        if (strcmp(p->body->policy, leader_get_drain_policy(c->duty)) != 0 ||
+        if (strcmp(p->body->policy, planning_get_drain_policy(leader_get_planning(c->duty))) != 0 ||
             plan_state_ended(p->state))
             continue;
         bool drains_host = FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host) != NULL;
@@ -115,7 +115,8 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
 {
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     JSON_EACH (policy, json_object_get(duty, "policies")) {
-        if (!text_is(text_at(policy, "name"), leader_get_drain_policy(c->duty)))
+        if (!text_is(text_at(policy, "name"),
+                     planning_get_drain_policy(leader_get_planning(c->duty))))
             continue;
         add_blocked(blocked, json_object_get(policy, "refused"), vms);
         json_object_set(o, "outcome", json_object_get(policy, "outcome"));
@@ -172,5 +173,6 @@ json_t *api_show_maintenance(const struct api_context *c)
     size_t n_hosts = admin_hosts(state_admin(c->state), &hosts);
     for (size_t i = 0; i < n_hosts; i++)
         json_array_append_new(list, host_json(c, hosts[i]));
-    return json_pack("{s:o, s:s}", "hosts", list, "policy", leader_get_drain_policy(c->duty));
+    return json_pack("{s:o, s:s}", "hosts", list, "policy",
+                     planning_get_drain_policy(leader_get_planning(c->duty)));
 }

@@ -2,8 +2,8 @@
  *
  * The leader answers one request at a time, so every request sees the reservations of all earlier
  * requests. Taking and parsing a snapshot and consulting the policies cost far more than a
- * placement. In a large cluster, the leader therefore keeps a model (leader/placement_model.h), and
- * consults the policies about a shortlist (placement_shortlist.h). In a small cluster, and if a
+ * placement. In a large cluster, the leader therefore keeps a model (planning/placement_model.h),
+ * and consults the policies about a shortlist (placement_shortlist.h). In a small cluster, and if a
  * shortlist does not suffice, a whole snapshot is taken and cached with the policies' terms.
  * With thousands of VMs, a task takes that snapshot, and only the worker reads it. */
 
@@ -11,10 +11,10 @@
 #include "agent/core/api/placement_shortlist.h"
 #include "agent/core/base/future_snapshot.h"
 #include "agent/core/findings/defined_twice.h"
-#include "agent/core/leader/needed.h"
-#include "agent/core/leader/placement_model.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/planning/needed.h"
+#include "agent/core/planning/placement_model.h"
 #include "planner/core/place.h"
 #include "planner/core/wake.h"
 #include "proto/canon.h"
@@ -65,7 +65,7 @@ struct api_placements {
 
 static struct placement_source source_of(const struct api_context *c)
 {
-    return (struct placement_source){c->duty, c->step, c->view, c->state};
+    return (struct placement_source){leader_get_planning(c->duty), c->step, c->view, c->state};
 }
 
 static bool has_many_vms(const struct api_context *c)
@@ -121,11 +121,12 @@ static int fill_cache(struct api_placements *p, struct api_context *c, struct er
     if (p->base != NULL && p->fingerprint == now && c->step->now.mono < p->expires)
         return 0;
     clear_cache(p);
-    int rc = leader_placement_ready(c->duty, c->step, c->view, c->state, err);
+    int rc =
+        planning_placement_ready(leader_get_planning(c->duty), c->step, c->view, c->state, err);
     if (rc < 0)
         return rc;
     _cleanup_(fleet_model_freep) struct fleet_model *fleet =
-        leader_placement_fleet(c->duty, c->step, c->view, c->state);
+        planning_placement_fleet(leader_get_planning(c->duty), c->step, c->view, c->state);
     rc = snapshot_text(fleet, c->view, c->step->now, &p->snapshot, &p->snapshot_len, err);
     if (rc < 0 || (rc = model_base_from_fleet(fleet, &p->base, err)) < 0)
         return rc;
@@ -135,7 +136,8 @@ static int fill_cache(struct api_placements *p, struct api_context *c, struct er
         clear_cache(p);
         return rc;
     }
-    reservations_prune(leader_reservations(c->duty), c->view, c->step->now.mono);
+    reservations_prune(planning_reservations(leader_get_planning(c->duty)), c->view,
+                       c->step->now.mono);
     p->terms = json_object();
     p->fingerprint = now;
     extend_cache(p, c);
@@ -152,7 +154,9 @@ static bool has_new_vms(const struct api_placements *p, struct api_context *c, c
     int h = model_find_host(m, name);
     if (host == NULL || h == MODEL_NONE)
         return true;
-    size_t known = reservations_started(leader_reservations(c->duty), c->view, name), running = 0;
+    size_t known = reservations_started(planning_reservations(leader_get_planning(c->duty)),
+                                        c->view, name),
+           running = 0;
     for (int i = 0; i < m->hosts[h].n_vms; i++)
         known += vm_takes_resources(&m->vms[m->hosts[h].vms[i]]);
     for (size_t i = 0; i < host->n_vms; i++)
@@ -194,7 +198,7 @@ static void fail(struct api_placements *p, struct api_context *c, const struct e
 static void reserve(struct api_context *c, const struct place_job *job, const json_t *request,
                     size_t n, json_t *answer)
 {
-    struct reservations *r = leader_reservations(c->duty);
+    struct reservations *r = planning_reservations(leader_get_planning(c->duty));
     msec now = c->step->now.mono, until = now + job->reserve_s * 1000;
     struct reservation_terms terms = {.id = (uint32_t)step_random(c->step)};
     bool renewed = reservations_find(r, json_array_get(job->vms, 0), now, &terms) != NULL;
@@ -259,7 +263,7 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
     for (size_t i = 0; i < n; i++)
         if (!json_is_string(json_array_get(hosts, i)))
             n = 0;
-    struct reservations *r = leader_reservations(c->duty);
+    struct reservations *r = planning_reservations(leader_get_planning(c->duty));
     int64_t seconds = n > 0 && w->may_reserve ? job->reserve_s : 0;
     const char *plan = n == 1 ? reservations_holder(r, json_array_get(job->vms, 0)) : NULL;
     if (plan != NULL) { /* the VM keeps the reservation of that plan */
@@ -271,7 +275,8 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
         reservations_block_host_standby(r, json_string_value(json_array_get(hosts, i)), 0);
     json_t *wake = json_object_get(answer, "wake");
     if (json_is_object(wake) && may_wake_hosts(w, job))
-        leader_wake_hosts_for_placement(c->duty, c->step, c->view, c->state, wake);
+        planning_wake_hosts_for_placement(leader_get_planning(c->duty), c->step, c->view, c->state,
+                                          wake);
     describe_placed(c, job, n, answer);
     json_object_set_new(answer, "reserved_seconds", json_integer(0));
     if (seconds > 0) {
@@ -325,7 +330,9 @@ static int begin_job(struct api_placements *p, struct api_context *c, struct mod
     if (!p->queue[0].may_reserve)
         return err_set(err, ERR_DENIED,
                        "reserving capacity requires the operator or admin role; use --dry-run");
-    if (reservations_count(leader_reservations(c->duty)) + (size_t)job->count > RESERVATIONS_MAX)
+    if (reservations_count(planning_reservations(leader_get_planning(c->duty))) +
+            (size_t)job->count >
+        RESERVATIONS_MAX)
         return err_set(err, ERR_LIMIT,
                        "capacity is already reserved for the maximum of %d VMs; try again when "
                        "they have started",
@@ -342,7 +349,7 @@ static int write_snapshot(void *context, struct buf *result, struct err *err)
     const struct api_context *c = context;
     struct evaluation e = {0};
     _cleanup_(fleet_model_freep) struct fleet_model *fleet =
-        leader_placement_fleet(c->duty, c->step, c->view, c->state);
+        planning_placement_fleet(leader_get_planning(c->duty), c->step, c->view, c->state);
     int rc = snapshot_text(fleet, c->view, c->step->now, &e.snapshot, &e.snapshot_len, err);
     if (rc == 0)
         future_snapshot_pack(&e, result);
@@ -409,8 +416,10 @@ static int begin_model_job(struct api_placements *p, struct api_context *c, json
     if (rc < 0)
         return rc;
     if (p->base == NULL)
-        reservations_prune(leader_reservations(c->duty), c->view, c->step->now.mono);
-    *ret_reserved = reservations_current(leader_reservations(c->duty), c->view, c->step->now.mono);
+        reservations_prune(planning_reservations(leader_get_planning(c->duty)), c->view,
+                           c->step->now.mono);
+    *ret_reserved = reservations_current(planning_reservations(leader_get_planning(c->duty)),
+                                         c->view, c->step->now.mono);
     return begin_job(p, c, base, *ret_reserved, &p->job, err);
 }
 
@@ -441,7 +450,8 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
         fail(p, c, &err);
         return true;
     }
-    _cleanup_json_ json_t *policies = leader_placement_policies(c->duty, c->state);
+    _cleanup_json_ json_t *policies =
+        planning_placement_policies(leader_get_planning(c->duty), c->state);
     bool consults =
         !job->skip_policies && job->kind != PLACE_EXISTS && json_array_size(policies) > 0;
     if (consults && w->needs_cluster) {
@@ -509,7 +519,8 @@ static bool serve_from_snapshot(struct api_placements *p, struct api_context *c)
     int rc = fill_cache(p, c, &err);
     if (rc == -ERR_UNAVAILABLE && c->step->now.mono < p->queue[0].caller.deadline - 1000)
         return false;
-    _cleanup_json_ json_t *reserved = reservations_list(leader_reservations(c->duty));
+    _cleanup_json_ json_t *reserved =
+        reservations_list(planning_reservations(leader_get_planning(c->duty)));
     if (rc == 0)
         rc = begin_job(p, c, p->base, reserved, &job, &err);
     /* The state of an existing VM must be current. */
@@ -526,7 +537,8 @@ static bool serve_from_snapshot(struct api_placements *p, struct api_context *c)
     struct place_policies known = {0};
     if (!job.skip_policies && job.kind != PLACE_EXISTS &&
         (key == NULL || (known.terms = json_object_get(p->terms, key)) == NULL)) {
-        _cleanup_json_ json_t *policies = leader_placement_policies(c->duty, c->state);
+        _cleanup_json_ json_t *policies =
+            planning_placement_policies(leader_get_planning(c->duty), c->state);
         if (json_array_size(policies) > 0) {
             consult_policies(p, c, reserved, policies, xmemdup(p->snapshot, p->snapshot_len),
                              p->snapshot_len);
@@ -541,7 +553,7 @@ static bool serve_from_snapshot(struct api_placements *p, struct api_context *c)
 
 static bool serve_first(struct api_placements *p, struct api_context *c)
 {
-    leader_load_reservations(c->duty, c->step, c->state);
+    planning_load_reservations(leader_get_planning(c->duty), c->step, c->state);
     if (p->model != NULL && (!p->queue[0].needs_cluster || has_many_vms(c)))
         return serve_from_model(p, c);
     return serve_from_snapshot(p, c);
@@ -585,7 +597,8 @@ static int take_result(struct api_placements *p, struct api_context *c, const js
                        struct err *err)
 {
     _cleanup_(place_job_done) struct place_job job = {0};
-    _cleanup_json_ json_t *reserved = reservations_list(leader_reservations(c->duty));
+    _cleanup_json_ json_t *reserved =
+        reservations_list(planning_reservations(leader_get_planning(c->duty)));
     json_t *answer = json_object_get(result, "answer");
     if (!json_is_object(answer))
         return err_set(err, ERR_POLICY, "the policy worker returned no placement");

@@ -54,7 +54,7 @@ static size_t list_changes(const struct api_context *c, struct change **ret)
  * operator's orders. A new version of a policy starts afresh. */
 static bool shows_preference(const struct api_context *c, const struct plan_body *body)
 {
-    if (text_is(body->policy, leader_get_drain_policy(c->duty)))
+    if (text_is(body->policy, planning_get_drain_policy(leader_get_planning(c->duty))))
         return false;
     const Skein__PolicyRecord *policy = library_find(state_library(c->state), body->policy);
     if (policy == NULL)

@@ -8,8 +8,8 @@
  * Lua, such as the console, can validate a policy version before a user signs it. With
  * "plan", the result is the plan that this version would propose now. */
 #include "agent/core/api/api_priv.h"
-#include "agent/core/leader/placement.h"
 #include "agent/core/leader/protection.h"
+#include "agent/core/planning/placement.h"
 #include "agent/core/sites/site_refusals.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
@@ -101,7 +101,8 @@ static int version_plan_evaluation(struct api_context *c, struct preview *p,
     int rc = version_evaluation(c, p, &trial, err);
     if (trial == NULL)
         return rc;
-    rc = leader_build_policy_preview(c->duty, c->step, c->view, c->state, request, trial, ret, err);
+    rc = planning_build_policy_preview(leader_get_planning(c->duty), c->step, c->view, c->state,
+                                       request, trial, ret, err);
     evaluation_free(trial);
     return rc;
 }
@@ -116,7 +117,7 @@ static json_t *complete(const struct api_context *c, const json_t *asked)
     if (site != NULL && to_site != NULL)
         json_object_set_new(order, "refusals",
                             site_refusals(api_settings(c), c->view, site, to_site));
-    _cleanup_json_ json_t *roll = leader_get_rolling_update_drain_options(c->state);
+    _cleanup_json_ json_t *roll = planning_get_rolling_update_drain_options(c->state);
     if (roll != NULL && strcmp(json_string_value(json_object_get(request, "kind")), "drain") == 0)
         json_object_update(request, roll);
     return request;
@@ -127,14 +128,16 @@ static bool may_begin(const struct api_previews *all, const struct preview *p,
                       const struct api_context *c)
 {
     struct err ignored;
-    if (p->token != 0 || p->has_ended || !leader_has_chosen_drain_policy(c->duty))
+    if (p->token != 0 || p->has_ended ||
+        !planning_has_chosen_drain_policy(leader_get_planning(c->duty)))
         return false;
     for (const struct preview *other = all->items; other < all->items + all->n; other++)
         if (other->is_forecast == p->is_forecast &&
             (other->token != 0 || (other < p && !other->has_ended)))
             return false;
     return c->step->now.mono - p->since >= REPORTS_WAIT_MS ||
-           leader_placement_ready(c->duty, c->step, c->view, c->state, &ignored) == 0;
+           planning_placement_ready(leader_get_planning(c->duty), c->step, c->view, c->state,
+                                    &ignored) == 0;
 }
 
 static void begin(struct preview *p, struct api_context *c)
@@ -147,8 +150,8 @@ static void begin(struct preview *p, struct api_context *c)
     else if (asks_for_version(request))
         rc = version_evaluation(c, p, &e, &p->failure);
     else
-        rc = leader_build_planning_job(c->duty, c->step, c->view, c->state, request, &e,
-                                       &p->failure);
+        rc = planning_build_job(leader_get_planning(c->duty), c->step, c->view, c->state, request,
+                                &e, &p->failure);
     if (rc < 0)
         p->has_ended = true;
     else

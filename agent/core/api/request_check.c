@@ -1,10 +1,10 @@
 #include "agent/core/api/request_check.h"
 
 #include "agent/core/findings/defined_twice.h"
-#include "agent/core/leader/departure.h"
 #include "agent/core/model/judge.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
+#include "agent/core/planning/departure.h"
 #include "agent/core/sites/site_mapping.h"
 #include "agent/core/state/hosts.h"
 #include "agent/core/storage/disk_check.h"
@@ -210,7 +210,8 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
     if (vote->verb == GATE_ORDER)
         return check_standing(c, &vote->order, err);
     if (vote->verb == GATE_APPROVE)
-        return leader_reject_drain_self_approval(c->duty, c->state, vote, err);
+        return planning_reject_drain_self_approval(leader_get_planning(c->duty), c->state, vote,
+                                                   err);
     if (vote->verb != GATE_MIGRATE)
         return 0;
     if (vote->n_with > 0 &&

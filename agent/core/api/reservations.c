@@ -1,7 +1,7 @@
 /* api/reservations.c - list and release the reservations of placements, and answer a request once
  * the voters have stored its changes to the reservations. */
 #include "agent/core/api/api_priv.h"
-#include "agent/core/leader/placement.h"
+#include "agent/core/planning/placement.h"
 #include "proto/canon.h"
 
 #define RELEASE_MAX 4096 /* bytes of a request */
@@ -9,7 +9,8 @@
 void api_answer_reserved(struct api *api, struct api_context *c, const struct caller *caller,
                          json_t *answer)
 {
-    uint64_t token = leader_replicate_reservations(c->duty, c->step, c->view, OWNER_API);
+    uint64_t token =
+        planning_replicate_reservations(leader_get_planning(c->duty), c->step, c->view, OWNER_API);
     if (token == 0)
         api_answer(c, caller, 200, answer);
     else
@@ -22,9 +23,10 @@ void api_answer_reserved(struct api *api, struct api_context *c, const struct ca
 
 json_t *api_show_reservations(const struct api_context *c)
 {
-    leader_load_reservations(c->duty, c->step, c->state);
+    planning_load_reservations(leader_get_planning(c->duty), c->step, c->state);
     return json_pack("{s:o}", "reservations",
-                     reservations_describe(leader_reservations(c->duty), c->view, c->step->now));
+                     reservations_describe(planning_reservations(leader_get_planning(c->duty)),
+                                           c->view, c->step->now));
 }
 
 int api_release(struct api *api, struct api_context *c, const struct caller *caller,
@@ -44,9 +46,9 @@ int api_release(struct api *api, struct api_context *c, const struct caller *cal
     if (name == NULL || json_object_size(request) != 1)
         return err_set(err, ERR_INVALID,
                        "the request must be {\"reservation\": the ID, or a VM's name or UUID}");
-    leader_load_reservations(c->duty, c->step, c->state);
-    int rc = reservations_release(leader_reservations(c->duty), c->view, c->step->now, name,
-                                  &released, err);
+    planning_load_reservations(leader_get_planning(c->duty), c->step, c->state);
+    int rc = reservations_release(planning_reservations(leader_get_planning(c->duty)), c->view,
+                                  c->step->now, name, &released, err);
     if (rc == 0)
         api_answer_reserved(api, c, caller, json_pack("{s:O}", "released", released));
     return rc;

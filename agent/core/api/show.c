@@ -5,13 +5,13 @@
 #include "agent/core/base/memory.h"
 #include "agent/core/findings/plan_drift.h"
 #include "agent/core/fleet/remembered.h"
-#include "agent/core/leader/departure.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/planning/departure.h"
 #include "agent/core/sites/site_refusals.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/hosts.h"
@@ -140,7 +140,7 @@ int api_show_snapshot(const struct api_context *c, const struct api_request *r, 
     if (c->state != NULL && api_leads(c))
         departure_mark_fleet(c->step, c->view, c->state, fleet);
     if (c->duty != NULL)
-        leader_add_policy_memory(c->duty, fleet->terms);
+        planning_add_policy_memory(leader_get_planning(c->duty), fleet->terms);
     _cleanup_json_ json_t *snapshot = snapshot_json(fleet, c->view, c->step->now);
     _cleanup_(freep) char *site = api_query_text(r->query, "site");
     _cleanup_(freep) char *to_site = api_query_text(r->query, "to_site");
@@ -208,7 +208,8 @@ static json_t *flight_json(const struct api_context *c, const struct plan *plan,
                            const struct plan_item *item)
 {
     const struct plan_move *m = item->move;
-    const Skein__Progress *p = leader_progress_of(c->duty, plan->body->id, m->id);
+    const Skein__Progress *p =
+        driver_progress_of(leader_get_driver(c->duty), plan->body->id, m->id);
     json_t *o = p != NULL ? progress_json(p) : json_object();
     json_object_update_new(o, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "plan", plan->body->id,
                                         "action", m->id, "vm", m->vm, "from", m->from, "to", m->to,
@@ -338,7 +339,8 @@ static json_t *gate_json(const struct api_context *c, const struct plan *plan)
     bool open = rc == 0;
     struct admission obstacle = {0};
     if (open && !plan_state_ended(plan->state))
-        leader_find_obstacle(c->duty, c->step, c->view, c->state, plan, &obstacle);
+        driver_find_obstacle(leader_get_driver(c->duty), c->step, c->view, c->state, plan,
+                             &obstacle);
     if (obstacle.verdict != ADMISSION_GO)
         rc = err_set(&err, obstacle.why.code, "%s", obstacle.why.msg);
     const char *blocker = obstacle.blocker != NULL ? obstacle.blocker->body->id : NULL;
@@ -369,7 +371,8 @@ static json_t *plan_progress(const struct api_context *c, const struct plan *pla
     json_t *o = json_object();
     for (size_t i = 0; i < plan->body->n_moves; i++) {
         const char *action = plan->body->moves[i].id;
-        const Skein__Progress *p = leader_progress_of(c->duty, plan->body->id, action);
+        const Skein__Progress *p =
+            driver_progress_of(leader_get_driver(c->duty), plan->body->id, action);
         if (p != NULL && plan_item_live(&plan->items[i]))
             json_object_set_new(o, action, progress_json(p));
     }
@@ -380,7 +383,8 @@ static json_t *plan_progress(const struct api_context *c, const struct plan *pla
 static json_t *differences(const struct api_context *c, const struct plan *plan)
 {
     json_t *list = plan_drift_facts(plan, c->view, state_admin(c->state), c->step->now.wall);
-    _cleanup_json_ json_t *more = leader_objections(c->duty, c->step, c->view, c->state, plan);
+    _cleanup_json_ json_t *more =
+        driver_objections(leader_get_driver(c->duty), c->step, c->view, c->state, plan);
     for (size_t i = 0; i < json_array_size(more) && json_array_size(list) < PLAN_DRIFT_MAX; i++)
         json_array_append(list, json_array_get(more, i));
     return list;

@@ -166,7 +166,8 @@ static json_t *drain_json(const struct api_context *c, const json_t *drain, json
     json_object_set_new(o, "since", canon_time((uint64_t)json_integer_at_path(drain, "since_ms")));
     if (strcmp(state, "running") != 0 || left == 0)
         return o;
-    const char *obstacle = leader_site_drain_obstacle(c->duty, text_of(drain, "digest"));
+    const char *obstacle =
+        needs_site_drain_obstacle(leader_get_needs(c->duty), text_of(drain, "digest"));
     if (obstacle != NULL && why.code == ERR_OK)
         json_object_set_new(o, "obstacle", api_text(obstacle));
     put_next_window(c, o);

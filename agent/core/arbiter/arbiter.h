@@ -20,8 +20,8 @@ struct arbiter {
     const struct saturation *saturation;
     const char *drain_policy;
     /* Returns true if the leader has proposed a change of the plan that is not committed yet. */
-    bool (*is_changing)(const void *leader, const struct plan *p);
-    const void *leader;
+    bool (*is_changing)(const void *term, const struct plan *p);
+    const void *term;
 };
 
 /* As work_kind_of(), but a plan that moves a VM off a saturated host is also a relief. */

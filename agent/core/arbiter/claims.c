@@ -78,7 +78,7 @@ static bool precedes(const struct arbiter *a, const struct plan *other, bool is_
 struct claim claims_find_against_action(const struct arbiter *a, const struct plan *p,
                                         const struct plan_move *move)
 {
-    /* Validation orders the power actions of running plans (leader/needed.h). */
+    /* Validation orders the power actions of running plans (planning/needed.h). */
     if (work_of(p->body)->never_waits || plan_move_is_power(move))
         return (struct claim){0};
     bool is_older = true;

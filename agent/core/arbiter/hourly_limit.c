@@ -23,7 +23,7 @@ static unsigned moved(const struct arbiter *a, const struct plan *p)
     FOR_EACH_PLAN_NEWEST_FIRST (o, a->state) {
         if (o == p || !counts_for(p, o))
             continue;
-        if (o->state == SKEIN__PLAN_STATE__PLAN_APPROVED && a->is_changing(a->leader, o))
+        if (o->state == SKEIN__PLAN_STATE__PLAN_APPROVED && a->is_changing(a->term, o))
             n += moves_of(o); /* it begins just now */
         for (size_t k = 0; k < o->body->n_moves; k++)
             n += snapshot_counts_move(o, &o->items[k], &a->s->now);

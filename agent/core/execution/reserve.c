@@ -309,7 +309,7 @@ static int check_others(const struct reserve *r, const struct step *s, const str
                            record->plan, record->action);
         inflow += !arrived && !is_start(record);
     }
-    unsigned overlap = move->how.link_mbps > 0; /* see leader/sites.c */
+    unsigned overlap = move->how.link_mbps > 0; /* see driving/links.c */
     unsigned limit = concurrency_effective_limit(s->conf, s->conf->limit_inflow, &move->how);
     if (move->type != PLAN_START && inflow >= limit + overlap)
         return err_set(err, ERR_LIMIT, "%u VMs are arriving on this host%s, and the limit is %u",

@@ -2,7 +2,7 @@
 #include "agent/core/ha/whole.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/shutdown_proof.h"
-#include "agent/core/leader/start_order.h"
+#include "agent/core/planning/start_order.h"
 #include "agent/core/state/cluster.h"
 #include "proto/json_read.h"
 
@@ -47,7 +47,7 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
         if (vms[i]->parking == HA_PARKING(NONE) || !is_seen_running(r, vms[i]))
             continue;
         _cleanup_json_ json_t *order = start_order_describe(
-            r->d->start_order, r->state, view_vm_on(r->view, vms[i]->host, vms[i]->uuid));
+            r->d->planning->start_order, r->state, view_vm_on(r->view, vms[i]->host, vms[i]->uuid));
         JSON_EACH (name, json_at(order, "vms"))
             json_object_set_new(needed, json_string_value(name), json_true());
     }
@@ -88,7 +88,7 @@ static void plan_shutdown(struct round *r)
  * because HA recovery applies the start order itself. */
 static bool may_start(const struct round *r, const Skein__VmRecord *vm)
 {
-    const struct start_order_context c = {r->d->start_order, r->s, r->view, r->state,
+    const struct start_order_context c = {r->d->planning->start_order, r->s, r->view, r->state,
                                           state_vm_starts_with_cluster};
     const Skein__VmDetail *detail = view_vm_on(r->view, vm->host, vm->uuid);
     struct err why;
@@ -124,11 +124,11 @@ void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
     const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(state);
     if (!state_cluster_is_shut_down(state))
         d->cluster_power.down_since = 0;
-    else if (d->cluster_power.down_since <= d->began)
+    else if (d->cluster_power.down_since <= d->term->began)
         d->cluster_power.down_since = s->now.mono;
     if (power == NULL || power->stage == POWER_STAGE(DOWN) ||
-        s->now.mono < d->cluster_power.look_at || leader_busy(d, KEY) ||
-        !leader_knows_fleet(d, s, view))
+        s->now.mono < d->cluster_power.look_at || term_is_busy(d->term, KEY) ||
+        !term_knows_fleet(d->term, s, view))
         return;
     d->cluster_power.look_at =
         s->now.mono + LOOK_EVERY_MS + (msec)view_count(view) * LOOK_MS_PER_HOST;
@@ -150,6 +150,6 @@ void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
     if (r.step.n_due > 0)
         d->cluster_power.progress_at = s->now.mono;
     if (r.step.n_agents + r.step.n_due + r.step.n_done > 0 || r.step.ends)
-        leader_propose(d, s, KEY, LEADER_ENTRY(CLUSTER_STEP, cluster_step, &r.step));
+        term_propose(d->term, s, KEY, LEADER_ENTRY(CLUSTER_STEP, cluster_step, &r.step));
     free(r.step.agents);
 }

@@ -74,7 +74,7 @@ static Skein__HostPhase judge_silent_host(const struct round *r, const struct vi
     }
     /* A suspected host usually answers again, and a new leader may not have heard of a host yet. */
     bool is_dead = h->gone && !view_linked(h);
-    bool is_overdue = r->s->now.mono - r->d->began >= FIRST_REPORTS_MS &&
+    bool is_overdue = r->s->now.mono - r->d->term->began >= FIRST_REPORTS_MS &&
                       !view_fresh(h, r->s->now, r->s->conf->stale_after);
     return is_dead || is_overdue ? HOST_PHASE(UNKNOWN) : phase;
 }
@@ -176,8 +176,8 @@ static void compare_hosts(const struct round *r)
 void host_records_correct(struct leader *d, struct step *s, const struct view *view,
                           const struct state *state)
 {
-    if (s->now.mono < d->records_at || leader_busy(d, PROPOSAL_KEY) ||
-        !leader_knows_fleet(d, s, view))
+    if (s->now.mono < d->records_at || term_is_busy(d->term, PROPOSAL_KEY) ||
+        !term_knows_fleet(d->term, s, view))
         return;
     d->records_at = s->now.mono + LOOK_EVERY_MS;
     if (!state_has_host_statuses(state) &&
@@ -189,7 +189,7 @@ void host_records_correct(struct leader *d, struct step *s, const struct view *v
     list_power_actions(&r);
     compare_hosts(&r);
     if (r.batch->n_changes > 0)
-        leader_propose(d, s, PROPOSAL_KEY, LEADER_ENTRY(HOST_CHANGES, host_changes, r.batch));
+        term_propose(d->term, s, PROPOSAL_KEY, LEADER_ENTRY(HOST_CHANGES, host_changes, r.batch));
     skein__host_changes__free_unpacked(r.batch, NULL);
 }
 

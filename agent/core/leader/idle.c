@@ -4,33 +4,6 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/backoff.h"
 
-static int check_slots(const struct leader *d, const struct plan *p, struct err *err)
-{
-    const struct plan_runs *runs = leader_find_plan_runs(d, p->body->id);
-    for (size_t i = 0; runs != NULL && i < runs->body->n_moves; i++)
-        if (runs->of_action[i] != NULL && runs->of_action[i]->limit != NULL)
-            return err_set(err, ERR_UNAVAILABLE, "%s is held back by %s", runs->body->moves[i].vm,
-                           runs->of_action[i]->limit);
-    return 0;
-}
-
-void leader_find_obstacle(const struct leader *d, const struct step *s, const struct view *view,
-                          const struct state *state, const struct plan *p, struct admission *ret)
-{
-    const struct arbiter a = leader_get_arbiter(d, s, view, state);
-    admission_explain(&a, p, ret);
-    if (ret->verdict != ADMISSION_GO)
-        return;
-    if (leader_hooks_hold(d, p, &ret->why) < 0)
-        ret->code = "hook";
-    else if (leader_validation_holds(d, p, &ret->why) < 0)
-        ret->code = "validation";
-    else if (check_slots(d, p, &ret->why) < 0)
-        ret->code = "concurrency";
-    if (ret->code != NULL)
-        ret->verdict = ADMISSION_WAIT;
-}
-
 /* Adds why an approved plan waits, and returns false if the plan is at work instead. */
 static bool add_obstacle(const struct leader *d, const struct step *s, const struct view *view,
                          const struct state *state, const struct plan *p, struct buf *text)
@@ -39,56 +12,17 @@ static bool add_obstacle(const struct leader *d, const struct step *s, const str
     if (plan_count(p, SKEIN__ACTION_STATE__ACTION_RUNNING) > 0 ||
         plan_count(p, SKEIN__ACTION_STATE__ACTION_PERMITTED) > 0)
         return false;
-    leader_find_obstacle(d, s, view, state, p, &obstacle);
+    driver_find_obstacle(d->driver, s, view, state, p, &obstacle);
     if (obstacle.verdict != ADMISSION_WAIT)
         return false;
     buf_addf(text, "%splan %s waits: %s", text->len > 0 ? "; " : "", p->body->id, obstacle.why.msg);
     return true;
 }
 
-/* A host reports UNKNOWN while it waits for a boot or follows a post-copy migration. That can take
- * much longer than LEADER_STALLED_MS, and the host applies its own time limits. */
-static bool is_monitored_by_host(const struct step *s, const struct plan_item *item,
-                                 const struct run *run)
-{
-    if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_UNKNOWN || run == NULL)
-        return false;
-    return !run->lost && s->now.mono - run->answered < LEADER_SILENT_MS;
-}
-
-static bool is_at_work(const struct step *s, const struct plan *p, const struct plan_runs *runs)
-{
-    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
-        Skein__ActionState state = plan_item_state(item);
-        bool has_just_ended =
-            plan_action_ended(state) &&
-            is_within(s->now.wall, (msec)item->report->ended_at_ms, LEADER_SEEN_MS);
-        if (state == SKEIN__ACTION_STATE__ACTION_RUNNING || has_just_ended ||
-            is_monitored_by_host(s, item, runs->of_action[item - p->items]))
-            return true;
-    }
-    return false;
-}
-
-static void watch_for_stalls(struct leader *d, const struct step *s, const struct view *view,
-                             const struct state *state)
-{
-    for (struct plan_runs *runs = d->runs; runs < d->runs + d->n_runs; runs++) {
-        const struct plan *p = state_plan(state, runs->body->digest);
-        struct admission obstacle = {0};
-        bool is_idle = p != NULL && plan_state_running(p->state) && !is_at_work(s, p, runs);
-        if (is_idle)
-            leader_find_obstacle(d, s, view, state, p, &obstacle);
-        if (!is_idle || obstacle.verdict == ADMISSION_WAIT)
-            runs->active_at = s->now.mono;
-        runs->is_stalled = s->now.mono - runs->active_at >= LEADER_STALLED_MS;
-    }
-}
-
 static void add_policies(const struct leader *d, struct buf *text)
 {
-    for (size_t i = 0; i < d->n_evaluators; i++) {
-        const struct evaluator *e = &d->evaluators[i];
+    for (size_t i = 0; i < d->planning->n_evaluators; i++) {
+        const struct evaluator *e = &d->planning->evaluators[i];
         if (e->resting || e->in_shadow)
             continue;
         buf_addf(text, "%s%s: %s", text->len > 0 ? "; " : "", e->policy,
@@ -131,9 +65,9 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
         else if (!plan_state_ended(p->state) && !add_obstacle(d, s, view, state, p, &text))
             running = true;
     }
-    if (text.len == 0 && !leader_time_known(d, s))
+    if (text.len == 0 && !term_time_known(d->term, s))
         buf_adds(&text, "the simulation's clock is not known yet");
-    if (text.len == 0 && !leader_data_fresh(d, s, view, state, &fresh, &all))
+    if (text.len == 0 && !term_data_fresh(d->term, s, view, state, &fresh, &all))
         buf_addf(&text, "only %zu of %zu hosts have sent recent data", fresh, all);
     if (text.len == 0 && !running)
         add_policies(d, &text);
@@ -144,14 +78,14 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
 void leader_explain(struct leader *d, const struct step *s, const struct view *view,
                     const struct state *state)
 {
-    if (s->now.mono < d->explain_at)
+    if (s->now.mono < d->term->explain_at)
         return;
-    d->explain_at = s->now.mono + LEADER_EXPLAIN_MS;
-    watch_for_stalls(d, s, view, state);
-    if (d->leads)
+    d->term->explain_at = s->now.mono + LEADER_EXPLAIN_MS;
+    driver_watch_for_stalls(d->driver, s, view, state);
+    if (d->term->leads)
         explain_leading(d, s, view, state);
-    else if (d->leader[0] != '\0')
-        snprintf(d->idle, sizeof d->idle, "%.200s is the leader", d->leader);
+    else if (d->term->leader[0] != '\0')
+        snprintf(d->idle, sizeof d->idle, "%.200s is the leader", d->term->leader);
     else
         snprintf(d->idle, sizeof d->idle, "no leader: the voters have no quorum");
 }

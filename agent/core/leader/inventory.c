@@ -24,7 +24,7 @@
 
 void leader_track_quorum_loss(struct leader *d, const struct step *s, const char *leader)
 {
-    if (d->leader[0] != '\0')
+    if (d->term->leader[0] != '\0')
         d->leader_lost = s->now.mono;
     else if (leader[0] != '\0' &&
              (d->leader_lost == 0 || s->now.mono - d->leader_lost >= OUTAGE_MS))
@@ -59,7 +59,7 @@ static void reply_synced(struct step *s, const struct state *state, const char *
 static int check_can_sync(const struct leader *d, const struct view *view,
                           const struct state *state, struct err *err)
 {
-    if (!d->leads)
+    if (!d->term->leads)
         return err_set(err, ERR_NOT_LEADER, "%s is not the leader", d->conf->host);
     /* Once the inventory exists, a voter that is down must not hold it up. */
     if (!ha_is_in_use(state_ha(state)) && !view_voters_speak(view, d->conf, VIEW_SPEAKS_HA))
@@ -80,7 +80,7 @@ static int check_statement(const struct leader *d, const struct state *state, co
     _cleanup_(decoded_freep) ProtobufCMessage *statement = NULL;
     if (m->host == NULL || strcmp(m->host, host) != 0)
         return err_set(err, ERR_DENIED, "%s sent a statement of another host", host);
-    if (d->n_proposals >= PROPOSALS_MAX)
+    if (d->term->n_proposals >= PROPOSALS_MAX)
         return err_set(err, ERR_UNAVAILABLE, "the leader is busy");
     if (host_signed_peek(m, &skein__host_statement__descriptor, &statement, err) < 0)
         return -(int)err->code;
@@ -114,7 +114,7 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
     entry.has_with_disks = entry.with_disks = with_disks;
     entry.kind_case = SKEIN__ENTRY__KIND_STATEMENT;
     entry.statement = sync->statement;
-    struct proposal *p = leader_propose(d, s, "statement", &entry);
+    struct proposal *p = term_propose(d->term, s, "statement", &entry);
     snprintf(p->reply_host, sizeof p->reply_host, "%s", host);
     p->reply_id = id;
     p->statement = true;
@@ -149,7 +149,7 @@ static bool is_dead(const struct leader *d, const struct step *s, const struct v
         return false;
     if (s->now.mono < json_integer_value(json_object_get(d->next_losses, host)))
         return false;
-    return (h != NULL && h->member && h->gone) || s->now.mono - d->began >= UNHEARD_HOST_MS;
+    return (h != NULL && h->member && h->gone) || s->now.mono - d->term->began >= UNHEARD_HOST_MS;
 }
 
 void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
@@ -159,7 +159,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
     /* While a shutdown waits for a dead host, the loss lets an operator confirm that it is off. */
     const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(state);
     bool is_down = power != NULL && power->stage == POWER_STAGE(DOWN);
-    if (ha_consent(ha) == NULL || is_down || leader_busy(d, "losses"))
+    if (ha_consent(ha) == NULL || is_down || term_is_busy(d->term, "losses"))
         return;
     char *names[LOSSES_PER_ENTRY], *stopped[LOSSES_PER_ENTRY];
     Skein__HostsLost lost = SKEIN__HOSTS_LOST__INIT;
@@ -181,7 +181,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
     lost.stopped = stopped;
     entry.kind_case = SKEIN__ENTRY__KIND_LOST;
     entry.lost = &lost;
-    leader_propose(d, s, "losses", &entry);
+    term_propose(d->term, s, "losses", &entry);
 }
 
 /* Returns the ID of the host loss that the latest log entry recorded, or 0. */

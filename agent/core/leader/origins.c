@@ -1,55 +1,12 @@
-/* leader/origins.c - records why VMs move, for skein history: the commands behind a plan, and the
- * migrations that happen outside Skein. */
+/* leader/origins.c - records the migrations that happen outside Skein, for skein history. */
 #include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/timeline.h"
 #include "proto/base/tidy.h"
 
-#define ORIGIN_REASON_MAX 200
 #define MANUAL_MOVES_MS 2000 /* between two searches; a host samples its VMs every 3 s */
 #define VM_HOSTS_SPARE 1000  /* entries of deleted VMs that may accumulate */
-
-/* ---- the commands behind a plan ---- */
-
-static Skein__PlanOrigin *origin_new(const struct state *state, const Skein__HostAdmin *order,
-                                     bool restore)
-{
-    const struct admin *admin = state_admin(state);
-    const Skein__Roll *roll = state_roll(state);
-    Skein__PlanOrigin *o = codec_new_message(&skein__plan_origin__descriptor);
-    o->host = xstrdup(order->host);
-    if (admin_is_taken(admin, order->host, ADMIN_SHUTDOWN)) {
-        o->cause = xstrdup("shutdown");
-        return o;
-    }
-    o->person = xstrdup(order->vote->person);
-    o->reason = text_label(order->vote->reason, ORIGIN_REASON_MAX);
-    if (roll != NULL && admin_is_taken(admin, order->host, roll->id)) {
-        o->cause = xstrdup("roll");
-        o->roll = xstrdup(roll->id);
-        o->program = xstrdup(state_roll_terms(state)->program);
-    } else {
-        o->cause = xstrdup(restore ? "restore" : "drain");
-    }
-    return o;
-}
-
-void leader_origins(const struct state *state, const struct plan_body *body, Skein__PlanPut *put)
-{
-    const struct admin *admin = state_admin(state);
-    bool restore = work_kind_of(body) == WORK_RESTORE;
-    put->origins = xcalloc(ADMIN_COMMAND_HOSTS, sizeof *put->origins);
-    for (size_t i = 0; i < body->n_moves && put->n_origins < ADMIN_COMMAND_HOSTS; i++) {
-        const char *host = restore ? body->moves[i].to : body->moves[i].from;
-        if (admin_orderer(admin, body, &body->moves[i]) != NULL &&
-            (restore || admin_drains(admin, host)) &&
-            FIND_POINTER_BY_TEXT(put->origins, put->n_origins, host, host) == NULL)
-            put->origins[put->n_origins++] = origin_new(state, admin_host(admin, host), restore);
-    }
-}
-
-/* ---- migrations outside Skein ---- */
 
 /* source: the host on which the VM was last seen; NULL if this leader has not seen it before. */
 static void propose_manual_move(struct leader *d, struct step *s, const Skein__VmDetail *vm,
@@ -58,14 +15,14 @@ static void propose_manual_move(struct leader *d, struct step *s, const Skein__V
     Skein__TimelineRecord record = SKEIN__TIMELINE_RECORD__INIT;
     char key[LEADER_KEY_SIZE];
     snprintf(key, sizeof key, "manual move %.40s", vm->uuid);
-    if (leader_busy(d, key))
+    if (term_is_busy(d->term, key))
         return;
     CODEC_SET(&record, at_ms, vm->manual_move_ms);
     record.vm = vm->name;
     record.uuid = vm->uuid;
     record.host = source != NULL && strcmp(source, destination) != 0 ? (char *)source : NULL;
     record.to = (char *)destination;
-    leader_propose(d, s, key, LEADER_ENTRY(MANUAL_MOVE, manual_move, &record));
+    term_propose(d->term, s, key, LEADER_ENTRY(MANUAL_MOVE, manual_move, &record));
 }
 
 static void look_at_vm(struct leader *d, struct step *s, const struct state *state,
@@ -94,7 +51,7 @@ void leader_manual_moves(struct leader *d, struct step *s, const struct view *vi
     if (json_object_size(d->vm_hosts) == 0)
         last_search = 0;
     FOR_EACH_VIEW_HOST (h, view) {
-        bool current = !h->gone && (h->detail_mono >= d->trusted_since);
+        bool current = !h->gone && (h->detail_mono >= d->term->trusted_since);
         bool has_new_report = h->detail_mono >= last_search;
         n_vms += h->n_vms;
         for (size_t k = 0; current && k < h->n_vms; k++)

@@ -2,14 +2,8 @@
 
 #include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/start_order.h"
-#include "agent/core/restart/restart_plan.h"
-#include "planner/core/model/fleet_json.h"
 #include "planner/core/plan_request.h"
-#include "proto/base/shell.h"
 #include "proto/json_read.h"
-#include "proto/json_write.h"
-#include "proto/refusals.h"
 
 /* The check also runs periodically, because network and file changes create no log entry. */
 #define REPEAT_MS 20000
@@ -47,88 +41,9 @@ const struct protection *leader_get_ha_restart_forecast(const struct leader *d,
                                                         const struct state *state)
 {
     static const struct protection unchecked;
-    if (d == NULL || !d->leads || ha_consent(state_ha(state)) == NULL)
+    if (d == NULL || !d->term->leads || ha_consent(state_ha(state)) == NULL)
         return NULL;
     return d->protection != NULL ? &d->protection->last : &unchecked;
-}
-
-/* ---- the request ---- */
-
-static bool is_placed(const json_t *request, const Skein__VmRecord *vm)
-{
-    return vm->protect &&
-           json_find_object_by_string(json_object_get(request, "placed"), "uuid", vm->uuid) != NULL;
-}
-
-/* Reports that the VM's definition has a local medium, which can block a restart on other hosts. */
-static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinition *d)
-{
-    return json_pack(
-        "{s:s, s:o, s:o}", "code", fit_code_name(FIT_MEDIUM), "reason",
-        json_sprintf("the definition of %s has the local file %s in drive %s, which the running VM "
-                     "does not use",
-                     vm->name, d->local_medium, d->local_medium_drive),
-        "remedy",
-        json_sprintf("remove the medium from the definition: %s",
-                     SHELL("virsh change-media %s %s --eject --config",
-                           shell_choose_vm_name_or_uuid(vm->name, vm->uuid),
-                           d->local_medium_drive)));
-}
-
-/* Adds the protected VMs to the request and, if `order` is set, their start orders to `orders`. */
-static void add_vms(const struct state *state, json_t *request, struct start_order *order,
-                    json_t *orders)
-{
-    json_t *uuids = json_array(), *host_cpu = json_array(), *obstacles = json_object();
-    json_t *definitions = json_array();
-    Skein__VmRecord *const *vms = NULL;
-    size_t n_vms = ha_vms(state_ha(state), &vms);
-    for (size_t i = 0; i < n_vms; i++) {
-        Skein__VmRecord *vm = vms[i];
-        _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
-        struct err err;
-        if (!vm->protect ||
-            host_signed_peek(vm->definition, &skein__vm_definition__descriptor, &m, &err) < 0)
-            continue;
-        const Skein__VmDefinition *d = (const Skein__VmDefinition *)m;
-        if (d->vm == NULL)
-            continue;
-        if (order != NULL)
-            json_object_set_new(orders, vm->uuid, start_order_describe(order, state, d->vm));
-        if (!protection_covers(vm) && !is_placed(request, vm))
-            continue;
-        json_array_append_new(uuids, json_string(vm->uuid));
-        if (restart_vm_uses_host_cpu_model(d))
-            json_array_append_new(host_cpu, json_string(vm->uuid));
-        if (d->needs_differ)
-            json_array_append_new(definitions, restart_describe_vm(vm, d));
-        if (d->local_medium != NULL && d->local_medium_drive != NULL)
-            json_object_set_new(obstacles, vm->uuid, medium_obstacle(vm, d));
-    }
-    json_object_set_new(request, "definitions", definitions);
-    json_object_set_new(request, "obstacles", obstacles);
-    json_object_set_new(request, "vms", uuids);
-    json_object_set_new(request, "host_cpu", host_cpu);
-}
-
-void leader_add_protected_vms_to_request(const struct state *state, json_t *request)
-{
-    const struct ha_consent *consent = ha_consent(state_ha(state));
-    const char *kind = text_of(request, "kind");
-    const json_t *placed = json_object_get(request, "placed");
-    bool assumes_change = placed != NULL || json_object_get(request, "rule") != NULL;
-    if (strcmp(kind, "drain") != 0 && strcmp(kind, "restart") != 0)
-        return;
-    if (json_object_get(request, "vms") != NULL || (consent == NULL && !assumes_change))
-        return;
-    add_vms(state, request, NULL, NULL);
-    for (size_t i = 0; consent != NULL && consent->n_tags == 0 && i < json_array_size(placed);
-         i++) {
-        const json_t *vm = json_array_get(placed, i);
-        /* A VM that is not in the inventory yet is assumed to be protected. */
-        if (ha_vm(state_ha(state), text_of(vm, "uuid")) == NULL)
-            json_array_append(json_object_get(request, "vms"), json_object_get(vm, "name"));
-    }
 }
 
 void leader_filter_preexisting_ha_risks(const struct leader *d, const json_t *request,
@@ -145,28 +60,6 @@ void leader_filter_preexisting_ha_risks(const struct leader *d, const json_t *re
         if (json_is_object(json_object_get(d->protection->last.vms, uuid)))
             json_array_remove(shortfalls, i);
     }
-}
-
-static void assume_rule(json_t *snapshot, const json_t *rule)
-{
-    json_t *rules = json_put_array(snapshot, "rules");
-    for (size_t i = json_array_size(rules); i-- > 0;)
-        if (json_path_equals(json_array_get(rules, i), "name", text_of(rule, "name")))
-            json_array_remove(rules, i);
-    json_array_append_new(rules, json_deep_copy(rule));
-}
-
-int leader_apply_what_if_changes(struct fleet_model *fleet, const struct plan_request *request,
-                                 struct err *err)
-{
-    if (json_array_size(request->definitions) > 0)
-        json_object_set_new(fleet->terms, "definitions", json_deep_copy(request->definitions));
-    if (request->rule != NULL)
-        assume_rule(fleet->terms, request->rule);
-    JSON_EACH (vm, request->placed)
-        if (fleet_assume_vm(fleet, vm, text_at(vm, "host"), VM_RUNNING, err) < 0)
-            return err_wrap(err, "placed");
-    return 0;
 }
 
 /* ---- the periodic check ---- */
@@ -201,7 +94,7 @@ static int list_protected_vms(void *input, struct buf *result, struct err *err _
     _cleanup_json_ json_t *orders = json_object();
     _cleanup_json_ json_t *request =
         json_pack("{s:s, s:b, s:b}", "kind", "restart", "preview", true, "every_host", true);
-    add_vms(l->state, request, l->d->start_order, orders);
+    planning_list_protected_vms(l->state, request, l->d->planning->start_order, orders);
     JSON_EACH (uuid, json_object_get(request, "vms"))
         buf_add(result, json_string_value(uuid), json_string_length(uuid) + 1);
     json_array_clear(json_object_get(request, "vms"));
@@ -217,7 +110,7 @@ static void begin_check(void *context, struct step *s, const struct err *failure
     struct leader_protection *p = l->d->protection;
     struct evaluation *e;
     struct err err;
-    if (l->epoch != l->d->epoch || p == NULL || !p->is_listing)
+    if (l->epoch != l->d->term->epoch || p == NULL || !p->is_listing)
         return;
     p->is_listing = false;
     if (failure->code != ERR_OK) {
@@ -231,7 +124,7 @@ static void begin_check(void *context, struct step *s, const struct err *failure
     p->asked = json_incref(json_object_get(request, "vms"));
     for (size_t at = 0; at < result->len; at += strlen(result->data + at) + 1)
         json_array_append_new(p->asked, json_string_nocheck(result->data + at));
-    if (leader_build_planning_job(l->d, s, l->view, l->state, request, &e, &err) < 0)
+    if (planning_build_job(l->d->planning, s, l->view, l->state, request, &e, &err) < 0)
         note_failure(p, &err);
     else
         p->token = effect_evaluate(s, OWNER_LEADER, e);
@@ -251,7 +144,8 @@ void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const s
     /* Give up on a check only after a long timeout, as it can be queued behind a forecast. */
     if (p->token != 0 && now - p->began >= 3 * (msec)PLAN_REQUEST_LONG_MS)
         p->token = 0;
-    if (p->token != 0 || p->is_listing || now < p->pause_until || !leader_knows_fleet(d, s, view))
+    if (p->token != 0 || p->is_listing || now < p->pause_until ||
+        !term_knows_fleet(d->term, s, view))
         return;
     uint64_t fingerprint = fingerprint_of(view, state);
     if (fingerprint == p->fingerprint && now - p->began < REPEAT_MS)
@@ -260,7 +154,7 @@ void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const s
     p->began = now;
     p->pause_until = now + PAUSE_MS + (msec)view_count(view) * PAUSE_MS_PER_HOST;
     p->is_listing = true;
-    struct listing *l = xmemdup(&(struct listing){d, view, state, d->epoch}, sizeof *l);
+    struct listing *l = xmemdup(&(struct listing){d, view, state, d->term->epoch}, sizeof *l);
     /* A new leader has the whole inventory before any host has reported to it. */
     task_run(s, ha_count_vms(state_ha(state)), list_protected_vms, l,
              &(struct task){begin_check, free, l});

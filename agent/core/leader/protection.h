@@ -22,14 +22,6 @@ struct protection {
 const struct protection *leader_get_ha_restart_forecast(const struct leader *d,
                                                         const struct state *state);
 
-/* Returns true if the restart check includes this VM. */
-static inline bool protection_covers(const Skein__VmRecord *vm)
-{
-    return vm->protect && vm->state == HA_RECORD(RUNNING);
-}
-
-/* Adds the protected VMs to a preview request, so the preview can predict failed HA restarts. */
-void leader_add_protected_vms_to_request(const struct state *state, json_t *request);
 /* Removes the predicted restart failures that would also occur without the previewed change. */
 void leader_filter_preexisting_ha_risks(const struct leader *d, const json_t *request,
                                         json_t *outcome);

@@ -154,12 +154,12 @@ static void audit_refused(struct step *s, const struct state_change *c)
 void leader_applied(struct leader *d, struct step *s, const struct state *state,
                     const struct state_change *change)
 {
-    d->explain_at = 0;
-    if (!d->leads)
+    d->term->explain_at = 0;
+    if (!d->term->leads)
         return;
     if (change->kind == STATE_RULE || change->kind == STATE_SETTINGS ||
         change->kind == STATE_ADMIN || change->kind == STATE_LOST || change->kind == STATE_POLICY)
-        d->constraints_version++;
+        d->driver->constraints_version++;
     const struct plan *p = change->plan[0] != '\0' ? state_plan(state, change->plan) : NULL;
     switch (change->kind) {
     case STATE_PLAN_NEW:
@@ -191,7 +191,7 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         audit_rule(s, change);
         json_object_del(d->rule_states, change->about);
         d->rules_at = 0;
-        leader_evaluate_now(d);
+        planning_evaluate_now(d->planning);
         break;
     case STATE_ALARM:
         effect_audit(s, change->stage, "{s:s, s:s, s:s}", "who", change->who, "about",
@@ -200,7 +200,7 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
     case STATE_SETTINGS:
         effect_audit(s, "config.changed", "{s:s, s:s, s:s}", "who", change->who, "about",
                      change->about, "reason", change->reason);
-        leader_evaluate_now(d);
+        planning_evaluate_now(d->planning);
         d->rules_at = 0; /* tags may have changed */
         break;
     case STATE_TOKEN:
@@ -216,9 +216,9 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
     case STATE_POLICY:
         audit_policy(s, state, change);
         if (change->command) /* a placement may arrive before the next tick */
-            leader_policies(d, s, state);
+            planning_update_policies(d->planning, s, state);
         if (change->command && change->policy == LIBRARY_RESUME)
-            leader_evaluate_now(d);
+            planning_evaluate_now(d->planning);
         break;
     case STATE_ROLL:
     case STATE_ROLL_STEP:
@@ -233,7 +233,7 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         if (change->repeated)
             break;
         effect_audit(s, "alert.fired", "{s:s, s:s}", "who", change->who, "about", change->about);
-        leader_evaluate_now(d);
+        planning_evaluate_now(d->planning);
         break;
     case STATE_INVENTORY:
     case STATE_LOST:

@@ -3,10 +3,10 @@
  * are made by the drains' policy, and approved by the roll as a standing order. */
 #include <stdio.h>
 
-#include "agent/core/leader/departure.h"
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/needed.h"
 #include "agent/core/model/snapshot.h"
+#include "agent/core/planning/departure.h"
+#include "agent/core/planning/needed.h"
 #include "planner/core/round.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
@@ -52,13 +52,13 @@ static struct roll_watch *watch_of(const struct rolling *v, size_t i)
 static void propose(const struct rolling *v, Skein__RollStep *step, const char *reason)
 {
     char key[LEADER_KEY_SIZE];
-    _cleanup_(freep) char *text = leader_text(reason);
+    _cleanup_(freep) char *text = term_clean_text(reason);
     snprintf(key, sizeof key, "roll %.140s", step->n_hosts > 0 ? step->hosts[0] : "");
-    if (leader_busy(v->d, key))
+    if (term_is_busy(v->d->term, key))
         return;
     step->roll = v->roll->id;
     step->reason = text;
-    leader_propose(v->d, v->s, key, LEADER_ENTRY(ROLL, roll, step));
+    term_propose(v->d->term, v->s, key, LEADER_ENTRY(ROLL, roll, step));
 }
 
 static void advance(const struct rolling *v, Skein__RollHost *h, Skein__RollStage to,
@@ -140,7 +140,8 @@ static void tend_asked(const struct rolling *v, Skein__RollHost *h, struct roll_
 
 static bool is_there(const struct rolling *v, const struct view_host *host)
 {
-    return host != NULL && host->detail_mono != 0 && host->detail_mono >= v->d->trusted_since &&
+    return host != NULL && host->detail_mono != 0 &&
+           host->detail_mono >= v->d->term->trusted_since &&
            view_fresh(host, v->s->now, v->d->conf->stale_after) &&
            (view_reachable(host) || strcmp(host->name, v->d->conf->host) == 0) &&
            host->summary != NULL && host->summary->hypervisor_ok;
@@ -259,7 +260,7 @@ static bool tend_waiting(const struct rolling *v, Skein__RollHost *h, struct rol
     return there;
 }
 
-/* Waits for the drain policy to wake the host (leader/needed.h). Always returns false. */
+/* Waits for the drain policy to wake the host (planning/needed.h). Always returns false. */
 static bool tend_sleeping(const struct rolling *v, Skein__RollHost *h, struct roll_watch *w)
 {
     snprintf(w->message, sizeof w->message, "the host is in standby, and is being woken");
@@ -271,31 +272,6 @@ static bool tend_sleeping(const struct rolling *v, Skein__RollHost *h, struct ro
 }
 
 /* ---- who is next ---- */
-
-static json_t *waiting_names(const Skein__Roll *roll)
-{
-    json_t *names = json_array();
-    for (size_t i = 0; i < roll->n_hosts; i++)
-        if (roll->hosts[i]->stage == ROLL_STAGE(WAITS))
-            json_array_append_new(names, json_string(roll->hosts[i]->host));
-    return names;
-}
-
-json_t *leader_get_rolling_update_drain_options(const struct state *state)
-{
-    const Skein__Roll *roll = state_roll(state);
-    if (roll_count(roll, ROLL_STAGE(DRAINS)) + roll_count(roll, ROLL_STAGE(WORKS)) == 0)
-        return NULL;
-    return json_pack("{s:o, s:I}", "waiting", waiting_names(roll), "n_plus",
-                     (json_int_t)state_roll_terms(state)->n_plus);
-}
-
-void leader_roll_prefer(const struct state *state, struct fleet_model *fleet)
-{
-    _cleanup_json_ json_t *terms = leader_get_rolling_update_drain_options(state);
-    if (terms != NULL)
-        round_prefer(fleet, json_object_get(terms, "waiting"), state_roll_terms(state)->n_plus);
-}
 
 /* The first of what is in the way is told; in the end it stops the roll. */
 static void be_stuck(const struct rolling *v, const json_t *blocked, const char *failure,
@@ -332,11 +308,12 @@ static void ask_for_wave(const struct rolling *v)
     struct err err;
     if (r->token != 0 && v->s->now.mono - r->asked < LEADER_EVALUATION_MS)
         return;
-    _cleanup_json_ json_t *request = json_pack(
-        "{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting", waiting_names(v->roll), "parallel",
-        (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
+    _cleanup_json_ json_t *request =
+        json_pack("{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting",
+                  planning_list_hosts_awaiting_update(v->roll), "parallel",
+                  (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
     add_fallbacks(request, &v->terms->fallbacks);
-    if (leader_build_planning_job(v->d, v->s, v->view, v->state, request, &e, &err) < 0) {
+    if (planning_build_job(v->d->planning, v->s, v->view, v->state, request, &e, &err) < 0) {
         be_stuck(v, NULL, err.msg, STUCK_MS);
         return;
     }
@@ -407,7 +384,7 @@ bool leader_on_rolling_update_hosts_chosen(struct leader *d, struct step *s,
     if (token == 0 || token != d->roll.token)
         return false;
     d->roll.token = 0;
-    if (!d->leads || roll_is_over(v.roll) || strcmp(d->roll.id, v.roll->id) != 0 ||
+    if (!d->term->leads || roll_is_over(v.roll) || strcmp(d->roll.id, v.roll->id) != 0 ||
         state_roll_goes(state, s->now.wall, &v.held) < 0)
         return true;
     _cleanup_json_ json_t *wave =
@@ -443,7 +420,7 @@ static bool tend_host(const struct rolling *v, size_t i)
     if (h->failed || !is_ours(v, h))
         return false;
     if (h->stage <= ROLL_STAGE(WAITS) &&
-        leader_host_is_in_standby(v->s, v->view, v->state, h->host))
+        planning_host_is_in_standby(v->s, v->view, v->state, h->host))
         return tend_sleeping(v, h, w);
     if (h->stage == ROLL_STAGE(WAITS))
         return tend_waiting(v, h, w);
@@ -473,7 +450,7 @@ void leader_roll(struct leader *d, struct step *s, const struct view *view,
         d->roll.token = 0; /* ignore the pending result, which is outdated */
         snprintf(d->roll.waits, sizeof d->roll.waits, "%.300s",
                  v.held.code == ERR_UNAVAILABLE ? v.held.msg : "");
-    } else if (s->now.mono >= d->roll.wave_at && leader_time_known(d, s)) {
+    } else if (s->now.mono >= d->roll.wave_at && term_time_known(d->term, s)) {
         ask_for_wave(&v);
     }
 }

@@ -50,7 +50,7 @@ void leader_update_rule_states(struct leader *d, struct step *s, const struct vi
     size_t n_fresh, n_all;
     if (d->is_checking_rules || s->now.mono < d->rules_at ||
         rulebook_rules(state_rulebook(state), &rules) == 0 ||
-        !leader_data_fresh(d, s, view, state, &n_fresh, &n_all))
+        !term_data_fresh(d->term, s, view, state, &n_fresh, &n_all))
         return;
     struct rule_check *c = xmalloc(sizeof *c);
     *c = (struct rule_check){d, view, state, s, s->now.mono};

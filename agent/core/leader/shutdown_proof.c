@@ -15,7 +15,7 @@ static bool has_reported_active_vm(const struct view_host *h)
 static bool has_reported_during_shutdown(const struct leader *d, const struct view_host *h)
 {
     msec since = d->cluster_power.down_since;
-    bool has_listed_vms = h->detail_mono != 0 && h->detail_mono >= d->trusted_since;
+    bool has_listed_vms = h->detail_mono != 0 && h->detail_mono >= d->term->trusted_since;
     return since != 0 && has_listed_vms && MAX(h->summary_mono, h->detail_mono) >= since;
 }
 

@@ -97,7 +97,7 @@ static struct settings_transfer *start_transfer(const struct leader *d, const st
         t->settings_at = s->now.mono;
         return NULL;
     }
-    if (d->n_told > BULLETINS_PER_TURN && leader_lately(s, version, QUIET_MS) &&
+    if (d->n_told > BULLETINS_PER_TURN && term_is_recent(s, version, QUIET_MS) &&
         s->now.mono - t->settings_at < QUIET_WAIT_MAX_MS)
         return NULL;
     bool awaits_report = t->settings_sent != 0 && s->now.mono - t->settings_at < TELL_AGAIN_MS;

@@ -2,9 +2,9 @@
  * by an entry that names the next group (group.h). What is asked for follows from voters.h. */
 #include "agent/core/voters/voters.h"
 #include "agent/core/ha/failures.h"
-#include "agent/core/leader/departure.h"
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/voter_safety.h"
+#include "agent/core/planning/departure.h"
+#include "agent/core/planning/voter_safety.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/hosts.h"
@@ -28,15 +28,15 @@ static bool is_there(const struct node_conf *conf, const struct view_host *h)
 static msec away_since(struct leader *d, const struct step *s, const struct view_host *h,
                        const char *host)
 {
-    struct leader_absence *a = FIND_BY_TEXT(d->absences, d->n_absences, host, host);
+    struct leader_absence *a = FIND_BY_TEXT(d->term->absences, d->term->n_absences, host, host);
     if (is_there(d->conf, h)) {
         if (a != NULL)
-            *a = d->absences[--d->n_absences];
+            *a = d->term->absences[--d->term->n_absences];
         return 0;
     }
-    if (a != NULL || d->n_absences == ARRAY_SIZE(d->absences))
+    if (a != NULL || d->term->n_absences == ARRAY_SIZE(d->term->absences))
         return a != NULL ? a->since : s->now.mono;
-    a = &d->absences[d->n_absences++];
+    a = &d->term->absences[d->term->n_absences++];
     bool heard = h != NULL && h->summary_mono > 0 && !view_reachable(h);
     a->since = heard ? h->summary_mono : s->now.mono;
     snprintf(a->host, sizeof a->host, "%s", host);
@@ -103,7 +103,7 @@ static void mark_missing_bmcs(const struct view *view, const struct state *state
 static void propose_group(struct leader *d, struct step *s, const struct voter_group *next)
 {
     Skein__VoterGroup *group = group_message(next);
-    leader_propose(d, s, "voters", LEADER_ENTRY(VOTERS, voters, group));
+    term_propose(d->term, s, "voters", LEADER_ENTRY(VOTERS, voters, group));
     skein__voter_group__free_unpacked(group, NULL);
     d->voters_at = s->now.mono + AGAIN_MS;
 }
@@ -182,7 +182,7 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
                                      .patience = d->conf->voters_patience};
     const struct voter_group *g = &d->conf->group;
     struct voters_change change;
-    if (g->number == 0 || s->now.mono < d->voters_at || leader_busy(d, "voters"))
+    if (g->number == 0 || s->now.mono < d->voters_at || term_is_busy(d->term, "voters"))
         return;
     d->voters_at = s->now.mono + LOOK_MS;
     if (fill_seats(d, s, view) || take_back(d, s, view))
@@ -201,8 +201,8 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
         hosts[i].site = sites_find(sites, hosts[i].name, hosts[i].domain);
     _cleanup_json_ json_t *drains = sites_drains(state, s->now.wall);
     for (size_t i = 0; i < n; i++) /* the voters follow the last VM of a drained site */
-        hosts[i].leaves =
-            hosts[i].leaves || leader_site_is_vacated(d, s, view, state, drains, hosts[i].name);
+        hosts[i].leaves = hosts[i].leaves ||
+                          needs_site_is_vacated(d->needs, s, view, state, drains, hosts[i].name);
     if (voters_choose(&conf, hosts, n, &change) &&
         is_supported(d, view, &change, voters_wanted(&conf, hosts, n)))
         propose(d, s, change.add, change.add != NULL ? view_store(view_find(view, change.add)) : 0,

@@ -1,7 +1,7 @@
 /* Planning handed to another voter before this host is emptied or stops: a planner that is missed
  * costs an election's timeouts, one that hands over a few milliseconds. */
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/voter_safety.h"
+#include "agent/core/planning/voter_safety.h"
 #include "agent/core/sites/sites.h"
 
 /* One that did not take it (it lacked entries, or was cut off) is not asked all the time. */
@@ -73,7 +73,7 @@ static const char *find_voter_elsewhere(const struct leader *d, const struct ste
                                         const struct view *view, const struct state *state)
 {
     _cleanup_json_ json_t *drains = sites_drains(state, s->now.wall);
-    if (!leader_site_is_vacated(d, s, view, state, drains, d->conf->host))
+    if (!needs_site_is_vacated(d->needs, s, view, state, drains, d->conf->host))
         return NULL;
     for (size_t i = 0; i < d->conf->n_voters; i++) {
         const struct view_host *h = view_find(view, d->conf->voters[i]);
@@ -127,7 +127,7 @@ void leader_resign(struct leader *d, struct step *s, const struct view *view,
                    const struct state *state)
 {
     const struct admin *admin = state_admin(state);
-    if (!d->leads)
+    if (!d->term->leads)
         return;
     const char *to = find_successor(d, view, admin, false);
     if (to == NULL)

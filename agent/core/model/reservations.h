@@ -70,8 +70,8 @@ json_t *reservations_current(struct reservations *r, const struct view *view, ms
 size_t reservations_started(struct reservations *r, const struct view *view, const char *host);
 
 /* Adds the current reservations to a snapshot, so that plans do not use the reserved capacity.
- * Reservations for migrations are omitted, because each would block its own plan. leader/planned.c
- * adds the reservations for the migrations of other plans. */
+ * Reservations for migrations are omitted, because each would block its own plan.
+ * planning/planned.c adds the reservations for the migrations of other plans. */
 void reservations_put(struct reservations *r, const struct view *view, msec now, json_t *snapshot);
 
 /* The current reservations as GET /v1/reservations lists them; a new reference. */

@@ -468,7 +468,7 @@ static void tell_shadow(const struct cli *cli, const struct policy_version *v)
                SHELL("skein policy revert --shadow %s", v->name));
 }
 
-/* Tells the user whether this policy now plans drains (agent/core/leader/drain_policy.c). */
+/* Tells the user whether this policy now plans drains (agent/core/planning/drain_policy.c). */
 static void tell_drains(const struct policy_version *v)
 {
     if (strcmp(v->class, "drain") != 0 || strcmp(v->name, "maintenance_drain") == 0)

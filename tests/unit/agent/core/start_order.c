@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "agent/core/ha/ha_priv.h"
-#include "agent/core/leader/start_order.h"
+#include "agent/core/planning/start_order.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 

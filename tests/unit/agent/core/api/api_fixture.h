@@ -9,10 +9,10 @@
 
 #include "agent/core/api/api.h"
 #include "agent/core/arbiter/saturation.h"
-#include "agent/core/leader/needed.h"
-#include "agent/core/leader/placement.h"
 #include "agent/core/leader/protection.h"
-#include "agent/core/leader/wake_duty.h"
+#include "agent/core/needs/wake_duty.h"
+#include "agent/core/planning/needed.h"
+#include "agent/core/planning/placement.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -25,13 +25,13 @@
 
 static Skein__Progress progress = SKEIN__PROGRESS__INIT;
 
-const Skein__Progress *leader_progress_of(const struct leader *d _unused_,
+const Skein__Progress *driver_progress_of(const struct leader *d _unused_,
                                           const char *plan _unused_, const char *action _unused_)
 {
     return progress.has_percent ? &progress : NULL;
 }
 
-void leader_find_obstacle(const struct leader *d _unused_, const struct step *s _unused_,
+void driver_find_obstacle(const struct leader *d _unused_, const struct step *s _unused_,
                           const struct view *view _unused_, const struct state *state _unused_,
                           const struct plan *p _unused_, struct admission *ret)
 {
@@ -40,14 +40,14 @@ void leader_find_obstacle(const struct leader *d _unused_, const struct step *s 
 
 static bool preview_is_pending;
 
-bool leader_preview(struct leader *d _unused_, struct step *s _unused_,
+bool driver_preview(struct leader *d _unused_, struct step *s _unused_,
                     const struct view *view _unused_, const struct state *state _unused_,
                     const struct plan *p _unused_)
 {
     return preview_is_pending;
 }
 
-json_t *leader_objections(const struct leader *d _unused_, const struct step *s _unused_,
+json_t *driver_objections(const struct leader *d _unused_, const struct step *s _unused_,
                           const struct view *view _unused_, const struct state *state _unused_,
                           const struct plan *p _unused_)
 {
@@ -65,8 +65,8 @@ const char *wake_duty_describe(const struct leader *d _unused_)
     return NULL;
 }
 
-bool leader_host_is_in_standby(const struct step *s _unused_, const struct view *view _unused_,
-                               const struct state *state _unused_, const char *host _unused_)
+bool planning_host_is_in_standby(const struct step *s _unused_, const struct view *view _unused_,
+                                 const struct state *state _unused_, const char *host _unused_)
 {
     return false;
 }
@@ -76,7 +76,7 @@ bool leader_leads(const struct leader *d _unused_)
     return true;
 }
 
-const char *leader_restart_waits(const struct leader *d _unused_, const char *uuid _unused_)
+const char *needs_restart_waits(const struct leader *d _unused_, const char *uuid _unused_)
 {
     return NULL;
 }
@@ -97,73 +97,75 @@ void leader_filter_preexisting_ha_risks(const struct leader *d _unused_,
 {
 }
 
-struct reservations *leader_reservations(const struct leader *d _unused_)
+struct reservations *planning_reservations(const struct leader *d _unused_)
 {
     return NULL;
 }
 
-void leader_load_reservations(const struct leader *d _unused_, const struct step *s _unused_,
-                              const struct state *state _unused_)
+void planning_load_reservations(const struct leader *d _unused_, const struct step *s _unused_,
+                                const struct state *state _unused_)
 {
 }
 
-uint64_t leader_replicate_reservations(const struct leader *d _unused_, struct step *s _unused_,
-                                       const struct view *view _unused_, enum owner owner _unused_)
+uint64_t planning_replicate_reservations(const struct leader *d _unused_, struct step *s _unused_,
+                                         const struct view *view _unused_,
+                                         enum owner owner _unused_)
 {
     return 0;
 }
 
-bool leader_has_report(const struct leader *d _unused_, const struct view_host *host _unused_)
+bool term_has_report(const struct leader *d _unused_, const struct view_host *host _unused_)
 {
     return false;
 }
 
-int leader_placement_ready(const struct leader *d _unused_, const struct step *s _unused_,
-                           const struct view *view _unused_, const struct state *state _unused_,
-                           struct err *err)
+int planning_placement_ready(const struct leader *d _unused_, const struct step *s _unused_,
+                             const struct view *view _unused_, const struct state *state _unused_,
+                             struct err *err)
 {
     return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }
 
-struct fleet_model *leader_placement_fleet(const struct leader *d _unused_,
-                                           const struct step *s _unused_,
-                                           const struct view *view _unused_,
-                                           const struct state *state _unused_)
+struct fleet_model *planning_placement_fleet(const struct leader *d _unused_,
+                                             const struct step *s _unused_,
+                                             const struct view *view _unused_,
+                                             const struct state *state _unused_)
 {
     return NULL;
 }
 
-json_t *leader_placement_policies(const struct leader *d _unused_,
-                                  const struct state *state _unused_)
+json_t *planning_placement_policies(const struct leader *d _unused_,
+                                    const struct state *state _unused_)
 {
     return json_array();
 }
 
-void leader_wake_hosts_for_placement(const struct leader *d _unused_, const struct step *s _unused_,
-                                     const struct view *view _unused_,
-                                     const struct state *state _unused_, json_t *wake _unused_)
+void planning_wake_hosts_for_placement(const struct leader *d _unused_,
+                                       const struct step *s _unused_,
+                                       const struct view *view _unused_,
+                                       const struct state *state _unused_, json_t *wake _unused_)
 {
 }
 
-const char *leader_get_drain_policy(const struct leader *d _unused_)
+const char *planning_get_drain_policy(const struct leader *d _unused_)
 {
     return ADMIN_DRAIN_POLICY;
 }
 
-bool leader_has_chosen_drain_policy(const struct leader *d _unused_)
+bool planning_has_chosen_drain_policy(const struct leader *d _unused_)
 {
     return true;
 }
 
-int leader_reject_drain_self_approval(const struct leader *d _unused_,
-                                      const struct state *state _unused_,
-                                      const struct gate_vote *vote _unused_,
-                                      struct err *err _unused_)
+int planning_reject_drain_self_approval(const struct leader *d _unused_,
+                                        const struct state *state _unused_,
+                                        const struct gate_vote *vote _unused_,
+                                        struct err *err _unused_)
 {
     return 0;
 }
 
-const char *leader_site_drain_obstacle(const struct leader *d _unused_, const char *digest _unused_)
+const char *needs_site_drain_obstacle(const struct leader *d _unused_, const char *digest _unused_)
 {
     return NULL;
 }
@@ -174,28 +176,27 @@ const char *leader_roll_news(const struct leader *d _unused_, const struct step 
     return "";
 }
 
-json_t *leader_get_rolling_update_drain_options(const struct state *state _unused_)
+json_t *planning_get_rolling_update_drain_options(const struct state *state _unused_)
 {
     return NULL;
 }
 
-int leader_build_planning_job(const struct leader *d _unused_, struct step *s _unused_,
-                              const struct view *view _unused_, const struct state *state _unused_,
-                              json_t *request _unused_, struct evaluation **ret _unused_,
-                              struct err *err)
+int planning_build_job(const struct leader *d _unused_, struct step *s _unused_,
+                       const struct view *view _unused_, const struct state *state _unused_,
+                       json_t *request _unused_, struct evaluation **ret _unused_, struct err *err)
 {
     return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }
 
-int leader_build_policy_preview(const struct leader *d, struct step *s, const struct view *view,
-                                const struct state *state, json_t *request,
-                                const struct evaluation *version _unused_, struct evaluation **ret,
-                                struct err *err)
+int planning_build_policy_preview(const struct leader *d, struct step *s, const struct view *view,
+                                  const struct state *state, json_t *request,
+                                  const struct evaluation *version _unused_,
+                                  struct evaluation **ret, struct err *err)
 {
-    return leader_build_planning_job(d, s, view, state, request, ret, err);
+    return planning_build_job(leader_get_planning(d), s, view, state, request, ret, err);
 }
 
-void leader_add_policy_memory(const struct leader *d _unused_, json_t *snapshot _unused_)
+void planning_add_policy_memory(const struct leader *d _unused_, json_t *snapshot _unused_)
 {
 }
 

@@ -3,8 +3,8 @@
 
 #include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/placement_model.h"
 #include "agent/core/model/external.h"
+#include "agent/core/planning/placement_model.h"
 #include "proto/json_read.h"
 #include "tests/lib/placement_cluster.h"
 #include "tests/lib/snapshot_text.h"
@@ -92,7 +92,7 @@ static void hundreds_of_reservations_count(void **state _unused_)
 static void a_smaller_group_frees_the_rest(void **state _unused_)
 {
     struct cluster *c = cluster_new(4, 3, 1, NULL);
-    const struct reservations *r = leader_reservations(c->leader);
+    const struct reservations *r = planning_reservations(leader_get_planning(c->leader));
     assert_true(host_for(c, "{" SMALL_VM ",\"name\":\"g\",\"count\":3}") >= 0);
     assert_true(host_for(c, "{" SMALL_VM ",\"name\":\"g-1\"}") >= 0);
     assert_true(host_for(c, "{" SMALL_VM "}") >= 0);
@@ -226,7 +226,8 @@ static void a_large_model_is_built_in_several_turns(void **state _unused_)
     struct cluster *c = cluster_new(250, 5, 1, NULL);
     c->conf.tasks = &(struct task_runner){.min_vms = 1, .start = refuse_task};
     struct placement_model *pm = placement_model_new();
-    const struct placement_source from = {c->leader, &c->step, c->view, c->state};
+    const struct placement_source from = {leader_get_planning(c->leader), &c->step, c->view,
+                                          c->state};
     struct model_base *base;
     struct err err;
     assert_int_equal(placement_model_get(pm, &from, &base, &err), -ERR_UNAVAILABLE);
@@ -425,7 +426,8 @@ static void the_model_equals_a_snapshot(void **state _unused_)
 {
     struct cluster *c = cluster_new(40, 3, 1, NULL);
     struct placement_model *pm = placement_model_new();
-    const struct placement_source from = {c->leader, &c->step, c->view, c->state};
+    const struct placement_source from = {leader_get_planning(c->leader), &c->step, c->view,
+                                          c->state};
     for (int round = 0; round < 40; round++) {
         _cleanup_(model_freep) struct model *whole = NULL;
         _cleanup_(freep) char *text = NULL;
@@ -436,7 +438,7 @@ static void the_model_equals_a_snapshot(void **state _unused_)
             change_a_host(c);
         assert_ok(placement_model_get(pm, &from, &base, &err), &err);
         _cleanup_(fleet_model_freep) struct fleet_model *fleet =
-            leader_placement_fleet(c->leader, &c->step, c->view, c->state);
+            planning_placement_fleet(leader_get_planning(c->leader), &c->step, c->view, c->state);
         assert_ok(snapshot_text(fleet, c->view, c->step.now, &text, &len, &err), &err);
         assert_ok(model_parse(text, len, &whole, &err), &err);
         assert_same_model(model_base_model(base), whole);
@@ -450,7 +452,8 @@ static void a_large_model_is_built_over_several_ticks(void **state _unused_)
 {
     struct cluster *c = cluster_new(HOSTS, 12, 1, NULL);
     struct placement_model *pm = placement_model_new();
-    const struct placement_source from = {c->leader, &c->step, c->view, c->state};
+    const struct placement_source from = {leader_get_planning(c->leader), &c->step, c->view,
+                                          c->state};
     placement_model_tick(pm, &from);
     assert_false(placement_model_lags(pm, &from, "hv0000"));
     assert_true(placement_model_lags(pm, &from, NULL));
@@ -465,7 +468,7 @@ static void a_large_model_is_built_over_several_ticks(void **state _unused_)
     assert_false(placement_model_lags(pm, &from, NULL));
 
     _cleanup_(fleet_model_freep) struct fleet_model *fleet =
-        leader_placement_fleet(c->leader, &c->step, c->view, c->state);
+        planning_placement_fleet(leader_get_planning(c->leader), &c->step, c->view, c->state);
     _cleanup_(model_freep) struct model *whole = NULL;
     struct model_base *base = NULL;
     struct err err = {0};
@@ -511,7 +514,7 @@ static void policies_share_a_snapshot(void **state _unused_)
 {
     struct cluster *c = cluster_new(5, 3, 1, NULL);
     effects_clear(&c->out);
-    leader_evaluate(c->leader, &c->step, c->view, c->state);
+    needs_evaluate(leader_get_needs(c->leader), &c->step, c->view, c->state);
     assert_int_equal(c->out.n, c->conf.n_policies);
     for (size_t i = 0; i < c->out.n; i++) {
         const struct evaluation *e = c->out.items[i].evaluation,
@@ -528,7 +531,8 @@ static void a_modified_policy_reaches_the_worker(void **state _unused_)
 {
     struct cluster *c = cluster_new(1, 3, 1, NULL);
     c->sources[1].source_len--;
-    _cleanup_json_ json_t *policies = leader_placement_policies(c->leader, c->state);
+    _cleanup_json_ json_t *policies =
+        planning_placement_policies(leader_get_planning(c->leader), c->state);
     assert_int_equal(json_array_size(policies), c->conf.n_policies);
     for (size_t i = 0; i < json_array_size(policies); i++)
         assert_int_equal(json_object_get(json_array_get(policies, i), "source") != NULL, i == 1);
@@ -539,7 +543,8 @@ static void settings_reach_the_model(void **state _unused_)
 {
     struct cluster *c = cluster_new(HOSTS, 3, 1, NULL);
     struct placement_model *pm = placement_model_new();
-    const struct placement_source from = {c->leader, &c->step, c->view, c->state};
+    const struct placement_source from = {leader_get_planning(c->leader), &c->step, c->view,
+                                          c->state};
     struct model_base *base = NULL;
     struct err err = {0};
     assert_ok(placement_model_get(pm, &from, &base, &err), &err);

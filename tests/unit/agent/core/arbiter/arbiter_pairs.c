@@ -54,7 +54,8 @@ static void claims_follow_the_table(void **state _unused_)
         struct plan *second = add_approved_plan(&w, "second", WORK_SAFETY, &second_move, 1);
         const struct voter *leader = &w.voters[w.leader];
         const struct step step = {.now = {.mono = w.now, .wall = wall(&w)}, .conf = &leader->conf};
-        const struct arbiter a = leader_get_arbiter(leader->d, &step, leader->view, leader->st);
+        const struct arbiter a =
+            planning_get_arbiter(leader_get_planning(leader->d), &step, leader->view, leader->st);
         for (enum work_kind x = 0; x < WORK_KINDS; x++)
             for (enum work_kind y = 0; y < WORK_KINDS; y++) {
                 set_kind(first->body, x);
@@ -121,7 +122,9 @@ static void older_voters_keep_the_lock(void **state _unused_)
     set_protocol_version(&w, VIEW_SPEAKS_CLAIMS - 1);
     world_run(&w, 5000);
     assert_int_equal(second->state, S(APPROVED));
-    WITH_STEP(&w, 0, leader_find_obstacle(me->d, s, me->view, me->st, second, &obstacle));
+    WITH_STEP(
+        &w, 0,
+        driver_find_obstacle(leader_get_driver(me->d), s, me->view, me->st, second, &obstacle));
     assert_string_equal(obstacle.code, "claimed");
     assert_ptr_equal(obstacle.blocker, first);
 }

@@ -2,10 +2,10 @@
  * sleep. The whole of it, under faults, is the simulation's. */
 #include "tests/lib/test.h"
 
+#include "agent/core/driving/wake_proof.h"
 #include "agent/core/execution/exec.h"
-#include "agent/core/leader/power_log.h"
-#include "agent/core/leader/wake_proof.h"
 #include "agent/core/model/snapshot.h"
+#include "agent/core/planning/power_log.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/hosts.h"
 #include "proto/base/cause.h"

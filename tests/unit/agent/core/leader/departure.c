@@ -1,7 +1,7 @@
 /* The check before a host goes away. hv1 is the only voter, and each host has 10 cores. */
-#include "agent/core/leader/departure.h"
+#include "agent/core/planning/departure.h"
 
-#include "agent/core/leader/voter_safety.h"
+#include "agent/core/planning/voter_safety.h"
 #include "agent/core/sensors/bmc_result.h"
 #include "proto/canon.h"
 #include "proto/codec.h"

@@ -456,11 +456,13 @@ static void strangers_reports_are_refused(void **state)
     r.action = (char *)"s1-0";
     r.has_state = 1;
     r.state = A(SUCCEEDED);
-    WITH_STEP(&w, 0, leader_report(me->d, s, me->view, me->st, "hv4", 99, &r));
+    WITH_STEP(&w, 0, driver_report(leader_get_driver(me->d), s, me->view, me->st, "hv4", 99, &r));
     world_run(&w, 500);
     assert_int_not_equal(plan_item_state(first_item(&w)), A(SUCCEEDED));
     assert_non_null(strstr(w.audit.data, "report.refused"));
-    WITH_STEP(&w, 1, leader_report(me->d, s, me->view, me->st, "hv1", 99, &r)); /* does not lead */
+    WITH_STEP(&w, 1,
+              driver_report(leader_get_driver(me->d), s, me->view, me->st, "hv1", 99,
+                            &r)); /* does not lead */
     run_until(&w, S(SUCCEEDED), 30000);
 }
 
@@ -474,7 +476,7 @@ static void source_needs_operator(struct world *w, const char *why)
     r.message = (char *)(uintptr_t)why;
     r.evidence = (char *)"hv1: running; hv3: not known";
     r.permit = first_item(w)->permit->id;
-    WITH_STEP(w, 0, leader_report(me->d, s, me->view, me->st, "hv1", 99, &r));
+    WITH_STEP(w, 0, driver_report(leader_get_driver(me->d), s, me->view, me->st, "hv1", 99, &r));
     world_run(w, 300);
 }
 
@@ -599,13 +601,13 @@ static void progress_is_kept_while_it_runs(void **state)
     p.action = (char *)"s1-0";
     p.has_percent = 1;
     p.percent = 40;
-    WITH_STEP(&w, 0, leader_progress(me->d, s, me->st, "hv4", &p));
-    assert_null(leader_progress_of(w.voters[0].d, id, "s1-0"));
-    WITH_STEP(&w, 0, leader_progress(me->d, s, me->st, "hv1", &p));
-    assert_int_equal(leader_progress_of(w.voters[0].d, id, "s1-0")->percent, 40);
+    WITH_STEP(&w, 0, driver_progress(leader_get_driver(me->d), s, me->st, "hv4", &p));
+    assert_null(driver_progress_of(leader_get_driver(w.voters[0].d), id, "s1-0"));
+    WITH_STEP(&w, 0, driver_progress(leader_get_driver(me->d), s, me->st, "hv1", &p));
+    assert_int_equal(driver_progress_of(leader_get_driver(w.voters[0].d), id, "s1-0")->percent, 40);
     run_until(&w, S(SUCCEEDED), 30000);
     world_run(&w, 1000);
-    assert_null(leader_progress_of(w.voters[0].d, id, "s1-0"));
+    assert_null(driver_progress_of(leader_get_driver(w.voters[0].d), id, "s1-0"));
 }
 
 static void a_long_migration_is_overdue_only_without_progress(void **state _unused_)
@@ -617,7 +619,7 @@ static void a_long_migration_is_overdue_only_without_progress(void **state _unus
     p.plan = w.journals[0].plan;
     p.action = w.journals[0].action;
     for (int minute = 0; minute < 25; minute++) {
-        WITH_STEP(&w, 0, leader_progress(me->d, s, me->st, "hv1", &p));
+        WITH_STEP(&w, 0, driver_progress(leader_get_driver(me->d), s, me->st, "hv1", &p));
         world_run(&w, MINUTE);
     }
     assert_int_equal(plan_item_state(first_item(&w)), A(RUNNING));

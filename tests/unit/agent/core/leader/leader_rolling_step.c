@@ -48,7 +48,7 @@ static void keep_copying_at(struct world *w, uint64_t elapsed_ms, uint64_t remai
             p.remaining_mib = remaining_percent;
             p.elapsed_ms = elapsed_ms;
             j->ends = w->now + 2000;
-            WITH_STEP(w, 0, leader_progress(me->d, s, me->st, "hv1", &p));
+            WITH_STEP(w, 0, driver_progress(leader_get_driver(me->d), s, me->st, "hv1", &p));
         }
         world_tick(w);
     }

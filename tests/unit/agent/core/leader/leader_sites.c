@@ -60,19 +60,19 @@ static void report(struct world *w, uint32_t iteration, uint64_t total_mib,
     CODEC_SET(&p, total_mib, total_mib);
     CODEC_SET(&p, transferred_mib, transferred_mib);
     CODEC_SET(&p, remaining_mib, remaining_mib);
-    WITH_STEP(w, 0, leader_progress(me->d, s, me->st, "hv1", &p));
+    WITH_STEP(w, 0, driver_progress(leader_get_driver(me->d), s, me->st, "hv1", &p));
 }
 
 static bool may_start(struct world *w, size_t item)
 {
     bool has_room = false;
     struct voter *leader = &w->voters[0];
-    struct drive v = {.d = leader->d,
+    struct drive v = {.driver = leader_get_driver(leader->d),
                       .view = leader->view,
                       .state = leader->st,
                       .p = newest(w),
                       .i = &newest(w)->items[item]};
-    WITH_STEP(w, 0, v.s = s; has_room = leader_link_has_room(&v));
+    WITH_STEP(w, 0, v.s = s; has_room = driver_link_has_room(&v));
     return has_room;
 }
 

@@ -145,7 +145,8 @@ static bool is_verdict_reused(const char *rule_scope, bool other_host_fails)
     conf->limit_outflow = 2;
     n_tasks = 0;
     WITH_STEP(&w, w.leader, view_peer(me->view, "hv2", !other_host_fails, s->now));
-    WITH_STEP(&w, w.leader, leader_start_next_migration(me->d, s, me->view, me->st));
+    WITH_STEP(&w, w.leader,
+              driver_start_next_migration(leader_get_driver(me->d), s, me->view, me->st));
     bool is_reused = n_tasks == 0;
     world_run(&w, 1000);
     assert_non_null(newest(&w)->items[1].permit);
@@ -199,7 +200,8 @@ static void a_policy_that_cannot_answer_allows_nothing(void **state _unused_)
 static bool reader_waits(struct world *w)
 {
     bool waits = false;
-    WITH_STEP(w, w->leader, waits = leader_preview(me->d, s, me->view, me->st, newest(w)));
+    WITH_STEP(w, w->leader,
+              waits = driver_preview(leader_get_driver(me->d), s, me->view, me->st, newest(w)));
     return waits;
 }
 

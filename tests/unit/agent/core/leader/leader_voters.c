@@ -2,7 +2,7 @@
 #include "tests/unit/agent/core/leader/leader_fixture.h"
 
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/needed.h"
+#include "agent/core/planning/needed.h"
 #include "proto/canon.h"
 
 static void an_emptied_planner_hands_over(void **state)
@@ -108,7 +108,8 @@ static void hosts_that_stay_away_stop_no_planning(void **state)
     json_decref(doc);
     world_run(&w, 60000);
     assert_non_null(view_find(w.voters[0].view, "away19"));
-    WITH_STEP(&w, 0, enough = leader_data_fresh(me->d, s, me->view, me->st, &fresh, &all));
+    WITH_STEP(&w, 0,
+              enough = term_data_fresh(leader_get_term(me->d), s, me->view, me->st, &fresh, &all));
     assert_true(enough);
     assert_int_equal(all, HOSTS);
 }
@@ -244,7 +245,8 @@ static bool is_needed(struct world *w, const char *host, msec after)
     const struct step s = {.now = {.mono = w->now + after, .wall = wall(w) + after}};
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
     fleet_put_host(fleet, host)->can_wake = TRI_YES;
-    leader_add_host_power_info(w->voters[w->leader].d, &s, leaders_state(w), fleet);
+    planning_add_host_power_info(leader_get_planning(w->voters[w->leader].d), &s, leaders_state(w),
+                                 fleet);
     return fleet->hosts[0].needed_for != NULL;
 }
 

@@ -1,7 +1,7 @@
 /* Which actions keep their hosts up against an emergency power-down. */
 #include "tests/unit/agent/core/arbiter/arbiter_fixture.h"
 
-#include "agent/core/leader/needed.h"
+#include "agent/core/planning/needed.h"
 
 /* The snapshot and the validation must agree. */
 static void expect_needed(struct world *w, const char *host, bool is_emergency, bool expected)
@@ -12,7 +12,7 @@ static void expect_needed(struct world *w, const char *host, bool is_emergency, 
     h->can_wake = TRI_YES;
     if (is_emergency)
         h->thermal.justifies = THERMAL_POWER_OFF;
-    leader_add_host_power_info(w->voters[w->leader].d, &s, leaders_state(w), fleet);
+    planning_add_host_power_info(w->voters[w->leader].d, &s, leaders_state(w), fleet);
     assert_int_equal(h->needed_for != NULL, expected);
 
     size_t len;
@@ -22,8 +22,8 @@ static void expect_needed(struct world *w, const char *host, bool is_emergency, 
         body_of_kind("beta", is_emergency ? WORK_EMERGENCY : WORK_SAFETY, NULL,
                      &(struct test_move){0, 0, "hv1", "hv2"}, 1, &len);
     assert_ok(plan_body_parse((const uint8_t *)text, len, &body, &err), &err);
-    int rc = leader_check_standby_conflict(&s, leaders_state(w), &(struct plan){.body = body}, host,
-                                           &err);
+    int rc = planning_check_standby_conflict(&s, leaders_state(w), &(struct plan){.body = body},
+                                             host, &err);
     assert_int_equal(rc < 0, expected);
 }
 

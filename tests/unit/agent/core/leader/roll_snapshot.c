@@ -31,8 +31,8 @@ static void vms_avoid_hosts_that_await_their_update(void **state _unused_)
     advance(c, "hv0001", ROLL_STAGE(WAITS));
     advance(c, "hv0002", ROLL_STAGE(WAITS));
     advance(c, "hv0001", ROLL_STAGE(DRAINS));
-    struct evaluation *e =
-        leader_question_make(c->leader, &q, &c->step, c->view, c->state, ADMIN_DRAIN_POLICY, false);
+    struct evaluation *e = question_make(leader_get_planning(c->leader), &q, &c->step, c->view,
+                                         c->state, ADMIN_DRAIN_POLICY, false);
     assert_ok(model_parse(e->snapshot, e->snapshot_len, &m, &err), &err);
     assert_int_equal(m->n_rules, 1);
     assert_int_equal(m->rules[0].type, RULE_NOT_ON);

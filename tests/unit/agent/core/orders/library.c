@@ -1,6 +1,6 @@
 #include "tests/lib/test.h"
 
-#include "agent/core/leader/placement.h"
+#include "agent/core/planning/placement.h"
 #include "planner/core/model/shipped.h"
 #include "proto/json_read.h"
 #include "tests/lib/deciders.h"
@@ -121,7 +121,7 @@ static void a_promoted_policy_applies_to_the_next_placement(void **state _unused
     WITH_WORLD(1);
     say(&w, "admin", TRUST_ADMIN, command("policy-promote", "gamma", "rests", "rests"));
     _cleanup_json_ json_t *policies =
-        leader_placement_policies(w.voters[w.leader].d, leaders_state(&w));
+        planning_placement_policies(leader_get_planning(w.voters[w.leader].d), leaders_state(&w));
     assert_non_null(json_find_object_by_string(policies, "name", "gamma"));
 }
 

@@ -69,7 +69,9 @@ static void a_no_ends_the_move(void **state)
 static int held_back(struct world *w, struct err *err)
 {
     struct admission obstacle;
-    WITH_STEP(w, w->leader, leader_find_obstacle(me->d, s, me->view, me->st, newest(w), &obstacle));
+    WITH_STEP(
+        w, w->leader,
+        driver_find_obstacle(leader_get_driver(me->d), s, me->view, me->st, newest(w), &obstacle));
     *err = obstacle.why;
     return -(int)err->code;
 }

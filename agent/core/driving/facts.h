@@ -1,0 +1,18 @@
+/* facts.h - ends an action as soon as its outcome is certain, without waiting for a timeout.
+ *
+ * Silence is no such fact. A host counts as off only if a fence agent or an operator has proven it.
+ */
+#ifndef SKEIN_AGENT_CORE_DRIVING_FACTS_H
+#define SKEIN_AGENT_CORE_DRIVING_FACTS_H
+
+#include "agent/core/driving/driver.h"
+
+bool facts_host_is_off(const struct view *view, const struct state *state, const char *host);
+/* Returns true if another plan has migrated the VM to this host since v->p was made. */
+bool facts_vm_was_taken_to(const struct drive *v, const char *host);
+/* Proposes the result of an unfinished action if a fact decides it, and then returns true. */
+bool facts_settle_action(const struct drive *v);
+/* Does the same for an action that needs an operator. v->run may be NULL. */
+bool facts_settle_late(const struct drive *v);
+
+#endif

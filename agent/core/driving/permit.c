@@ -1,0 +1,613 @@
+/* driving/permit.c - actions that wait: whether one may begin, within the limits, people's orders
+ * and the gate rules, and the permit that lets it. */
+#include <stdio.h>
+
+#include "agent/core/driving/drive_pass.h"
+#include "agent/core/driving/driver.h"
+#include "agent/core/driving/facts.h"
+#include "agent/core/ha/restart.h"
+#include "agent/core/model/concurrency.h"
+#include "agent/core/model/connectivity.h"
+#include "planner/core/model/manager.h"
+#include "planner/core/plan/predict.h"
+
+#define PERMITTED SKEIN__ACTION_STATE__ACTION_PERMITTED
+#define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
+#define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
+#define SKIPPED SKEIN__ACTION_STATE__ACTION_SKIPPED
+#define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
+
+#define STARTS_PER_HOST 4
+/* With more migrations on one link, flushing a socket can take longer than the downtime limit. */
+#define LINK_SHARING_MAX 5
+/* After a failed attempt, the manager has this time to finish with the VM or correct its records.
+ */
+#define MANAGER_CLEANUP_MS 60000
+
+enum vm_place driver_find_vm(const struct drive *v, const char **ret_host)
+{
+    const struct plan_move *m = v->i->move;
+    const struct view_host *host = NULL, *from = view_find(v->view, m->from);
+    const Skein__VmDetail *vm = view_vm(v->view, m->uuid, &host);
+    *ret_host = vm != NULL ? host->name : "";
+    if (vm != NULL && strcmp(host->name, m->from) == 0)
+        return PLACE_SOURCE;
+    if (from == NULL || from->detail_mono == 0 ||
+        !view_fresh(from, v->s->now, v->driver->term->conf->stale_after))
+        return PLACE_UNSURE;
+    if (vm == NULL)
+        return PLACE_GONE;
+    return strcmp(host->name, m->to) == 0 ? PLACE_DESTINATION : PLACE_ELSEWHERE;
+}
+
+/* The inventory decides about a restart. An action that cannot start ends at once, so that the next
+ * recovery plan can choose another host. */
+static bool restart_is_due(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const Skein__VmRecord *vm = ha_vm(state_ha(v->state), m->uuid);
+    const struct view_host *to = view_find(v->view, m->to);
+    struct err err;
+    if (ha_check_start(state_ha(v->state), m->uuid, m->to, m->definition_digest, &err) < 0) {
+        bool runs = vm != NULL && vm->state == HA_RECORD(RUNNING);
+        driver_found(v, runs ? SKIPPED : CANCELLED, runs ? ERR_OK : err.code, err.msg, "");
+        return false;
+    }
+    if (to == NULL || !to->gone)
+        return true;
+    err_set(&err, ERR_UNAVAILABLE, "%s is unreachable", m->to);
+    driver_found(v, CANCELLED, err.code, err.msg, "");
+    return false;
+}
+
+/* A VM is not started while any reachable host reports it as active. */
+static bool start_is_due(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    if (m->definition_digest != NULL)
+        return restart_is_due(v);
+    FOR_EACH_VIEW_HOST (h, v->view) {
+        const Skein__VmDetail *vm = view_vm_on(v->view, h->name, m->uuid);
+        if (vm == NULL || !vm->has_state || vm->state == SKEIN__VM_STATE__VM_STOPPED || h->gone ||
+            !view_fresh(h, v->s->now, v->driver->term->conf->stale_after))
+            continue;
+        struct err why;
+        bool there = strcmp(h->name, m->to) == 0;
+        err_set(&why, ERR_CONFLICT, "VM %s is already active on %s", m->vm, h->name);
+        driver_found(v, there ? SKIPPED : CANCELLED, there ? ERR_OK : ERR_CONFLICT, why.msg, "");
+        return false;
+    }
+    return true;
+}
+
+/* Still where the plan has it? What the view says otherwise must last before the action is
+ * skipped: details arrive late. */
+static bool is_in_place(const struct drive *v)
+{
+    const char *host;
+    if (plan_move_is_power(v->i->move)) {
+        bool due = driver_power_is_due(v, &host);
+        if (!due)
+            driver_found(v, SKIPPED, ERR_OK, host, "");
+        return due;
+    }
+    if (v->i->move->type == PLAN_START)
+        return start_is_due(v);
+    enum vm_place place = driver_find_vm(v, &host);
+    if (place == PLACE_SOURCE) {
+        v->run->astray_since = 0;
+        return true;
+    }
+    if (v->run->astray_since == 0 || v->run->astray != (int)place) {
+        v->run->astray = (int)place;
+        v->run->astray_since = v->s->now.mono;
+    }
+    bool has_lasted = v->s->now.mono - v->run->astray_since >= LEADER_PROOF_MS;
+    if (place == PLACE_UNSURE || !(has_lasted || facts_vm_was_taken_to(v, host)))
+        return false;
+    char text[HV_NAME_MAX + 64];
+    if (place == PLACE_GONE)
+        snprintf(text, sizeof text, "the VM is not on %s any more", v->i->move->from);
+    else
+        snprintf(text, sizeof text, "the VM is on %s already", host);
+    /* Only a user's request depends on the destination. Other plans relieve the source. */
+    bool missed = place != PLACE_DESTINATION && work_kind_of(v->p->body) == WORK_USER;
+    driver_found(v, missed ? FAILED : SKIPPED, place == PLACE_DESTINATION ? ERR_OK : ERR_CONFLICT,
+                 text, "");
+    return false;
+}
+
+static bool reachable(const struct drive *v, const char *host)
+{
+    if (strcmp(host, v->driver->term->conf->host) == 0)
+        return true;
+    const struct view_host *h = view_find(v->view, host);
+    return h != NULL && view_reachable(h);
+}
+
+/* Those who have a part in it. */
+static bool hosts_reachable(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    return m->type == PLAN_WAKE ? driver_waker(v) != NULL
+                                : reachable(v, m->from) && reachable(v, m->to);
+}
+
+/* Migrations that count against the limits: those with a committed or proposed permit. */
+struct places {
+    unsigned total, out, in;
+    unsigned ending;    /* outgoing migrations that will end before a new one can send data */
+    unsigned preparing; /* outgoing migrations in the first half of their preparation */
+};
+
+/* QEMU reports a disk copy in bursts of 16 MiB, so the estimate decides for a short migration. The
+ * next migration starts after a third of the estimate, or after half if copies share the link. An
+ * earlier start would make the migrations end together, which lengthens their downtimes. */
+static bool is_ending(const struct plan_move *m, const Skein__Progress *p)
+{
+    msec divisor = MIGRATION_COPYING(m->how.concurrent) > 1 ? 2 : 3;
+    if (m->how.storage != MIGRATE_STORAGE_NONE && m->estimate_ms <= 3 * MIGRATION_PREPARATION_MS)
+        return p != NULL && p->total_mib > 0 && (msec)p->elapsed_ms >= m->estimate_ms / divisor;
+    /* A busy VM still resends pages after this round, and resends more on a shared link. */
+    bool is_busy = p != NULL && m->how.concurrent == 2 && m->estimate_mib > p->total_mib;
+    double lead_ms = is_busy ? MIGRATION_PREPARATION_MS / 2.0 : MIGRATION_PREPARATION_MS;
+    return p != NULL && p->remaining_mib < p->total_mib &&
+           (double)p->elapsed_ms * (double)p->remaining_mib <=
+               lead_ms * (double)(p->total_mib - p->remaining_mib);
+}
+
+static bool is_preparing(const struct drive *v, const Skein__Permit *permit,
+                         const Skein__Progress *p)
+{
+    return (p == NULL || p->total_mib == 0) && permit != NULL &&
+           is_within(v->s->now.wall, (msec)permit->issued_at_ms, PREDICT_PREPARATION_CPU_MS / 2);
+}
+
+static struct places count_places(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    struct places n = {0};
+    for (size_t i = 0; i < v->pass->n_live; i++) {
+        const struct plan *p = v->pass->live[i].plan;
+        const struct plan_item *item = v->pass->live[i].item;
+        if (item->move->type != PLAN_MIGRATE)
+            continue;
+        n.total++;
+        if (strcmp(item->move->from, m->from) == 0) {
+            const Skein__Progress *progress =
+                driver_progress_of(v->driver, p->body->id, item->move->id);
+            n.out++;
+            n.ending += is_ending(item->move, progress);
+            n.preparing += is_preparing(v, item->permit, progress);
+        }
+        n.in += strcmp(item->move->to, m->to) == 0 && !driver_shares_shaper(item->move, m);
+    }
+    for (size_t i = 0; i < v->driver->term->n_proposals; i++) {
+        const struct proposal *p = &v->driver->term->proposals[i];
+        n.total += p->out[0] != '\0';
+        n.out += strcmp(p->out, m->from) == 0;
+        n.preparing += strcmp(p->out, m->from) == 0;
+        n.in += strcmp(p->in, m->to) == 0;
+    }
+    return n;
+}
+
+/* Has it had a permit in a plan that is carried out? Then its arrival is counted, or over. */
+static bool is_moved_by_plan(const struct drive *v, const char *uuid)
+{
+    const struct plan_move vm = {.type = PLAN_MIGRATE, .uuid = (char *)uuid};
+    FOR_EACH_PLAN (p, v->state) {
+        if (!plan_state_running(p->state))
+            continue;
+        for (const struct plan_move *m = NULL;
+             (m = plan_body_next_of_subject(p->body, &vm, m)) != NULL;)
+            if (p->items[m - p->body->moves].permit != NULL)
+                return true;
+    }
+    return false;
+}
+
+/* VMs that somebody moves to that host past Skein, and away from that other one (NULL: from any):
+ * they take its link as any other. */
+static unsigned moved_by_hand(const struct drive *v, const struct view_host *to, const char *from)
+{
+    unsigned n = 0;
+    for (size_t i = 0; to != NULL && i < to->n_incoming; i++) {
+        const Skein__VmDetail *vm = to->incoming[i];
+        n += (from == NULL || view_vm_on(v->view, from, vm->uuid) != NULL) &&
+             !is_moved_by_plan(v, vm->uuid);
+    }
+    return n;
+}
+
+/* Only the destination shows such a migration. The source reports the VM as running. */
+static unsigned departures_by_hand(const struct drive *v)
+{
+    unsigned n = 0;
+    FOR_EACH_VIEW_HOST (host, v->view)
+        if (host->n_incoming > 0 && strcmp(host->name, v->i->move->from) != 0)
+            n += moved_by_hand(v, host, v->i->move->from);
+    return n;
+}
+
+/* Do these hosts belong to one drain? */
+static bool same_drain(const struct drive *v, const char *host, const Skein__HostAdmin *drain)
+{
+    const Skein__HostAdmin *r = admin_host(state_admin(v->state), host);
+    return r != NULL && text_is(r->drain, drain->drain);
+}
+
+/* A drain's own bound on moves at once, over all of its hosts. */
+static bool drain_has_room(const struct drive *v)
+{
+    const Skein__HostAdmin *drain = admin_host(state_admin(v->state), v->i->move->from);
+    if (drain == NULL || !drain->has_concurrency || drain->drain == NULL)
+        return true;
+    if (v->pass->priority < work_get(WORK_DRAIN)->priority)
+        return true;
+    unsigned live = 0;
+    for (size_t i = 0; i < v->pass->n_live; i++)
+        live += same_drain(v, v->pass->live[i].item->move->from, drain);
+    for (size_t i = 0; i < v->driver->term->n_proposals; i++)
+        live += v->driver->term->proposals[i].out[0] != '\0' &&
+                same_drain(v, v->driver->term->proposals[i].out, drain);
+    return live < drain->concurrency;
+}
+
+/* Booting guests compete for the host's CPUs and storage. The plan lists its starts by priority,
+ * so the important VMs take the free places first. */
+static bool start_has_room(const struct drive *v)
+{
+    return json_integer_value(json_object_get(v->pass->starting, v->i->move->to)) < STARTS_PER_HOST;
+}
+
+/* Returns true if a migration of similar size has left the same host in this step, and has taken so
+ * little time that the link cannot be the bottleneck. */
+static bool is_known_to_be_short(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    for (const struct plan_item *o = v->p->items; o < v->p->items + v->p->body->n_moves; o++)
+        if (plan_item_state(o) == SUCCEEDED && o->move->step == m->step &&
+            strcmp(o->move->from, m->from) == 0 && m->estimate_mib / 2 <= o->move->estimate_mib &&
+            o->report->ended_at_ms - o->report->started_at_ms < MIGRATION_PREPARATION_MS)
+            return true;
+    return false;
+}
+
+/* Returns true if the step may start another migration. Preparing a migration occupies a CPU core,
+ * so an idle source starts one for each core. Batches of half that size follow twice as often,
+ * because the link would idle if all migrations were in the same phase. */
+static bool rolling_step_has_room(const struct drive *v, struct places n)
+{
+    unsigned slots = v->i->move->how.concurrent;
+    const struct view_host *from = view_find(v->view, v->i->move->from);
+    unsigned cores = from != NULL && from->summary != NULL ? from->summary->cores : 0;
+    unsigned batch = n.out > n.preparing ? (cores + 1) / 2 : cores;
+    if (n.total >= slots)
+        return false;
+    bool is_link_full = n.out >= LINK_SHARING_MAX || n.out - n.ending >= MIGRATION_COPYING(slots);
+    bool is_cpu_busy = cores > 0 && n.preparing >= batch;
+    return (!is_link_full && !is_cpu_busy) || is_known_to_be_short(v);
+}
+
+/* Returns the limit that keeps the action from starting now, or NULL. */
+static const char *reached_limit(const struct drive *v)
+{
+    if (v->i->move->type == PLAN_START && !start_has_room(v))
+        return "the limit of concurrent starts on its host";
+    if (v->i->move->type == PLAN_START && v->pass->n_unconfirmed_starts >= UNCONFIRMED_STARTS_MAX)
+        return "the limit of starts that the voters handle at a time";
+    if (v->i->move->type != PLAN_MIGRATE) /* no link is taken */
+        return NULL;
+    const struct node_conf *c = v->driver->term->conf;
+    const struct migration_choice *how = &v->i->move->how;
+    if (v->pass->priority > v->driver->slot_priority)
+        return "a more urgent plan, which gets the next migration slot";
+    struct places n = count_places(v);
+    if (!drain_has_room(v) || (how->concurrent > 0 && !rolling_step_has_room(v, n)))
+        return "the concurrency of its drain or step";
+    if (!driver_link_has_room(v))
+        return "the budget or time window of the link between the sites";
+    if (n.out + departures_by_hand(v) >= concurrency_effective_limit(c, c->limit_outflow, how))
+        return "limits.outflow_per_host, because other VMs are leaving its host";
+    n.in += moved_by_hand(v, view_find(v->view, v->i->move->to), NULL);
+    if (n.in >= concurrency_effective_limit(c, c->limit_inflow, how))
+        return "limits.inflow_per_host, because other VMs are migrating to its destination";
+    if (n.total >= concurrency_effective_limit(c, c->limit_total, how))
+        return "limits.total, because other VMs are migrating";
+    return NULL;
+}
+
+static void propose_permit(const struct drive *v)
+{
+    if (driver_action_busy(v))
+        return;
+    struct err silent;
+    if (connectivity_check_destination(v->p, v->i->move, &silent) < 0) {
+        driver_found(v, CANCELLED, silent.code, silent.msg, "");
+        return;
+    }
+    const struct plan_move *m = v->i->move;
+    const char *source = m->type == PLAN_WAKE ? driver_waker(v) : m->from;
+    if (source == NULL)
+        return;
+    Skein__Permit t = SKEIN__PERMIT__INIT;
+    char id[33], key[LEADER_KEY_SIZE];
+    step_random_hex(v->s, id, 32);
+    t.id = id;
+    t.plan = v->p->body->id;
+    t.digest = v->p->body->digest;
+    t.action = m->id;
+    t.has_term = t.has_issued_at_ms = t.has_expires_at_ms = t.has_attempt = 1;
+    t.term = v->driver->term->number;
+    t.issued_at_ms = (uint64_t)v->s->now.wall;
+    t.expires_at_ms = (uint64_t)(v->s->now.wall + MIN(v->driver->term->conf->permit_lifetime,
+                                                      (msec)STATE_PERMIT_MAX_MS));
+    t.source = (char *)source;
+    t.destination = m->to;
+    t.attempt = (v->i->permit != NULL ? v->i->permit->attempt : 0) + 1;
+    term_action_key(key, v->p->body->id, m->id);
+    struct proposal *p = term_propose(v->driver->term, v->s, key, LEADER_ENTRY(PERMIT, permit, &t));
+    p->permit = true;
+    if (!plan_move_is_in_place(m))
+        driver_validation_note_permit(v);
+    /* A further permit of a live one keeps its place. */
+    if (!plan_item_live(v->i) && m->type == PLAN_START)
+        snprintf(p->starts_on, sizeof p->starts_on, "%s", m->to);
+    if (!plan_item_live(v->i) && m->type == PLAN_MIGRATE) {
+        snprintf(p->out, sizeof p->out, "%s", m->from);
+        snprintf(p->in, sizeof p->in, "%s", m->to);
+    }
+}
+
+/* How long one of the two hosts has been out of reach; 0: both are there. */
+static msec away_for(const struct drive *v)
+{
+    msec now = MAX(v->s->now.mono, (msec)1);
+    if (hosts_reachable(v)) {
+        v->run->blocked_since = 0;
+        return 0;
+    }
+    if (v->run->blocked_since == 0)
+        v->run->blocked_since = now;
+    return MAX(now - v->run->blocked_since, (msec)1);
+}
+
+/* An attempt failed in a way that may be gone by now: its time has come again. */
+static bool retry_due(const struct drive *v)
+{
+    if (!plan_item_returned(v->i))
+        return true;
+    msec pause = LEADER_RETRY_MS << MIN(v->i->permit->attempt - 1, 4u);
+    return !is_within(v->s->now.wall, (msec)v->i->report->ended_at_ms, pause);
+}
+
+static void wait_for_hosts(const struct drive *v)
+{
+    if (v->run->blocked_since == 0)
+        v->run->blocked_since = v->s->now.mono;
+    msec waited = v->s->now.mono - v->run->blocked_since;
+    if (plan_item_returned(v->i) && waited >= LEADER_RETURN_MS) {
+        driver_keep_last_failure(v);
+        return;
+    }
+    if (waited < timer_timeout(&v->s->now, LEADER_UNKNOWN_MS) &&
+        (plan_move_is_power(v->i->move) || !driver_holds_up_others(v)))
+        return;
+    char text[2 * HV_NAME_MAX + 64];
+    snprintf(text, sizeof text, "%s or %s could not be reached for too long", v->i->move->from,
+             v->i->move->to);
+    driver_found(v, CANCELLED, ERR_UNAVAILABLE, text, "");
+}
+
+static const char *domain_of(const struct drive *v, const char *host)
+{
+    const struct view_host *h = view_find(v->view, host);
+    const char *domain = h != NULL ? view_get_failure_domain(h) : NULL;
+    return is_nonempty(domain) ? domain : host;
+}
+
+/* May a move rest on one of an earlier step? A VM that stayed takes room and counts for the rules
+ * where it is: on its host and in that host's failure domain. Whatever moves elsewhere is as safe
+ * as it was planned. */
+static bool may_rest_on(const struct drive *v, const struct plan_move *m,
+                        const struct plan_move *earlier)
+{
+    return plan_move_same_subject(earlier, m) ||
+           (!plan_move_is_in_place(m) && !plan_move_is_in_place(earlier) &&
+            strcmp(domain_of(v, earlier->from), domain_of(v, m->to)) == 0);
+}
+
+/* The move of an earlier step that did not come about and that this one may rest on, or NULL. */
+static const struct plan_item *rests_on(const struct drive *v)
+{
+    for (size_t i = 0; i < v->pass->n_failed; i++)
+        if (may_rest_on(v, v->i->move, v->pass->failed[i]->move))
+            return v->pass->failed[i];
+    return NULL;
+}
+
+static bool long_gone(const struct drive *v, const char *host)
+{
+    const struct view_host *h = view_find(v->view, host);
+    return !reachable(v, host) && h != NULL &&
+           view_silence(h, v->s->now) >= timer_timeout(&v->s->now, LEADER_HELD_UP_MS);
+}
+
+/* An open plan occupies the scope of its policy, and its permits occupy migration slots. */
+static bool delays_other_work(const struct drive *v)
+{
+    if (work_of(v->p->body)->scope == SCOPE_HOSTS || work_of(v->p->body)->scope == SCOPE_DRAIN)
+        return true;
+    FOR_EACH_PLAN (other, v->state)
+        if (other != v->p && other->state == SKEIN__PLAN_STATE__PLAN_ONGOING &&
+            plan_item_live(v->i))
+            return true;
+    const struct saturation *saturation = &v->driver->planning->saturation;
+    for (size_t i = 0; v->p->body->policy[0] != '\0' && i < saturation->n_hosts; i++)
+        if (reachable(v, saturation->hosts[i].name))
+            return true;
+    return false;
+}
+
+bool driver_holds_up_others(const struct drive *v)
+{
+    const struct plan *p = v->p;
+    const struct plan_move *m = v->i->move;
+    if (!long_gone(v, m->from) && !long_gone(v, m->to))
+        return false;
+    for (size_t i = 0; p->state == SKEIN__PLAN_STATE__PLAN_ONGOING && i < p->body->n_moves; i++) {
+        const struct plan_move *later = p->items[i].move;
+        if (later->step > m->step && !plan_action_ended(plan_item_state(&p->items[i])) &&
+            reachable(v, later->from) && reachable(v, later->to) && !may_rest_on(v, later, m))
+            return true;
+    }
+    return p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING || delays_other_work(v);
+}
+
+/* By the hooks that gate rules name. */
+static bool hooks_allow(const struct drive *v)
+{
+    struct err err;
+    int rc = driver_hooks_allow(v->driver, v->s, v->view, v->state, v->p, v->i, &err);
+    if (rc == -ERR_DENIED)
+        driver_found(v, CANCELLED, ERR_DENIED, err.msg, "");
+    return rc == 0;
+}
+
+/* What its manager is doing with the VM, and a manager that is away, are waited for; in the end
+ * the manager says no by itself. */
+static bool waits_for_manager(const struct drive *v)
+{
+    const Skein__VmDetail *vm = view_vm_on(v->view, v->i->move->from, v->i->move->uuid);
+    const char *last =
+        vm != NULL && vm->carried && vm->n_blockers > 0 ? vm->blockers[vm->n_blockers - 1] : "";
+    bool is_busy = starts_with(last, MANAGER_BUSY_BLOCKER);
+    msec now = v->s->now.mono;
+    if (!is_busy || v->run->cleanup_by == 0)
+        v->run->cleanup_by = is_busy ? now + MANAGER_CLEANUP_MS : 0;
+    if (!is_busy && !starts_with(last, MANAGER_SILENT_BLOCKER))
+        return false;
+    if (v->run->manager_since == 0)
+        v->run->manager_since = MAX(now, (msec)1);
+    bool gives_up = is_busy && plan_item_returned(v->i) && now >= v->run->cleanup_by;
+    if (gives_up)
+        driver_keep_last_failure(v);
+    return gives_up || now - v->run->manager_since < v->driver->term->conf->action_timeout;
+}
+
+/* A backup can take hours, and the policy can choose another VM only after this plan. */
+static int check_relief_can_wait(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    if (v->run->invalid.code == ERR_OK || m->type != PLAN_MIGRATE ||
+        !work_of(v->p->body)->is_preference)
+        return 0;
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    bool is_blocked = vm != NULL && vm->n_blockers > 0;
+    if (is_blocked &&
+        saturation_is_confirmed(saturation_find(&v->driver->planning->saturation, m->from), v->s))
+        return err_set(err, ERR_CANCELLED, "the relief of %s cannot wait: %s", m->from,
+                       v->run->invalid.msg);
+    return 0;
+}
+
+static int check_earlier_steps(const struct drive *v, struct err *err)
+{
+    const struct plan_item *earlier = rests_on(v);
+    if (earlier == NULL || v->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING)
+        return 0;
+    if (plan_move_is_power(earlier->move))
+        return err_set(err, ERR_CONFLICT, "host %s did not %s", earlier->move->vm,
+                       earlier->move->type == PLAN_WAKE ? "wake" : "go to sleep");
+    return err_set(err, ERR_CONFLICT, "VM %s stayed on %s", earlier->move->vm, earlier->move->from);
+}
+
+static void permit_if_valid(const struct drive *v)
+{
+    if (!hooks_allow(v))
+        return;
+    if (driver_validate(v)) {
+        propose_permit(v);
+        return;
+    }
+    /* Less urgent work must not take the free slot while a worker validates this migration. */
+    if (v->i->move->type == PLAN_MIGRATE && v->run->invalid.code == ERR_OK)
+        v->driver->slot_priority = MIN(v->driver->slot_priority, v->pass->priority);
+}
+
+void driver_drive_pending(const struct drive *v)
+{
+    struct admission admission;
+    struct err err;
+    v->run->limit = NULL;
+    v->run->is_ready = false;
+    if (driver_action_busy(v) || facts_settle_action(v))
+        return;
+    if (check_earlier_steps(v, &err) < 0 || check_relief_can_wait(v, &err) < 0) {
+        driver_found(v, CANCELLED, err.code, err.msg, "");
+        return;
+    }
+    admission_decide_action(&v->pass->arbiter, v->p, &v->pass->admission, v->i, &admission);
+    if (admission.verdict == ADMISSION_CANCEL) {
+        driver_found(v, CANCELLED, admission.why.code, admission.why.msg, "");
+        return;
+    }
+    if (admission.verdict == ADMISSION_WAIT) {
+        if (v->i->move->type == PLAN_MIGRATE)
+            (void)is_in_place(v); /* skips the action if other work has moved the VM */
+        return;
+    }
+    if (!retry_due(v))
+        return;
+    if (!is_in_place(v) || !hosts_reachable(v)) {
+        wait_for_hosts(v);
+        return;
+    }
+    v->run->blocked_since = 0;
+    if (waits_for_manager(v))
+        return;
+    v->run->limit = reached_limit(v);
+    v->run->is_ready = v->run->limit == NULL;
+    if (v->run->is_ready)
+        permit_if_valid(v);
+}
+
+/* It did not start and cannot any more: try again, or give it up. */
+void driver_retry(const struct drive *v)
+{
+    struct run *r = v->run;
+    const struct err *why = &r->err;
+    enum err_code code = why->code != ERR_OK ? why->code : ERR_TIMEOUT;
+    struct err silent;
+    err_set(&silent, ERR_TIMEOUT,
+            "the source did not start the action; for the cause, run skein audit list on %s",
+            v->i->permit != NULL ? v->i->permit->source : v->i->move->from);
+    const char *text = why->code != ERR_OK ? why->msg : silent.msg;
+    if (v->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING) {
+        driver_found(v, CANCELLED, ERR_CANCELLED, "the plan was cancelled", "");
+        return;
+    }
+    bool again =
+        plan_item_state(v->i) == PERMITTED && !r->stop &&
+        v->i->permit->attempt < (code == ERR_EXPIRED ? LEADER_ATTEMPTS_LATE : LEADER_ATTEMPTS);
+    msec away = away_for(v);
+    if (again && away > 0 && away < LEADER_RETURN_MS)
+        return;
+    if (!again || away > 0) {
+        driver_found_cause(v, FAILED, code, why->cause, text,
+                           "the source never started the action");
+        return;
+    }
+    struct admission admission;
+    admission_decide_action(&v->pass->arbiter, v->p, &v->pass->admission, v->i, &admission);
+    if (admission.verdict == ADMISSION_GO) {
+        if (v->i->move->type != PLAN_START || start_is_due(v))
+            permit_if_valid(v);
+        return;
+    }
+    /* An action that has to wait gives its migration slot and its VM back. */
+    bool waits = admission.verdict == ADMISSION_WAIT;
+    driver_found(v, waits ? SKEIN__ACTION_STATE__ACTION_PENDING : CANCELLED, admission.why.code,
+                 admission.why.msg, "the source never started the action");
+}

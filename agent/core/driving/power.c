@@ -1,0 +1,98 @@
+/* driving/power.c - standby and wake, where the planner treats them differently from moves: who
+ * acts, what is seen of it. A host that sleeps says nothing: that it told so before, and is silent
+ * since, is all there is to see. */
+
+#include "agent/core/driving/driver.h"
+#include "agent/core/driving/wake_proof.h"
+#include "agent/core/planning/departure.h"
+#include "agent/core/planning/needed.h"
+
+#define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
+#define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
+
+const char *driver_actor(const struct plan_item *i)
+{
+    if (i->move->type != PLAN_WAKE)
+        return i->move->from;
+    return i->permit != NULL ? i->permit->source : NULL;
+}
+
+const Skein__HostCapability *driver_sleeper(const struct drive *v)
+{
+    return departure_find_capability(v->view, v->state, v->i->move->to);
+}
+
+static bool can_wake(const struct drive *v, const char *host)
+{
+    const struct view_host *h = view_find(v->view, host);
+    const Skein__HostCapability *c = h != NULL ? h->capability : NULL, *to = driver_sleeper(v);
+    bool here = h != NULL &&
+                (strcmp(host, v->driver->term->conf->host) == 0 || view_reachable(h)) &&
+                view_fresh(h, v->s->now, v->driver->term->conf->stale_after) &&
+                h->summary != NULL && h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
+    if (!here || c == NULL || c->power == NULL || strcmp(host, v->i->move->to) == 0)
+        return false;
+    /* An older agent would refuse the leader's own wake plan for its lack of approvals. */
+    if (plan_class_is_wake(v->p->body->class) && c->speaks < VIEW_SPEAKS_WAKE_OUTCOME)
+        return false;
+    return departure_can_wake(c, v->i->move->to, to);
+}
+
+/* Returns the first host after this one, in cyclic order, that can send the wake command. */
+static const char *find_next_waker(const struct drive *v, const char *after)
+{
+    const char *first = NULL;
+    FOR_EACH_VIEW_HOST (host, v->view) {
+        if (!can_wake(v, host->name))
+            continue;
+        if (strcmp(host->name, after) > 0)
+            return host->name;
+        if (first == NULL)
+            first = host->name;
+    }
+    return first;
+}
+
+const char *driver_waker(const struct drive *v)
+{
+    const char *before = driver_actor(v->i);
+    /* The attempt may have failed only because that host cannot reach the BMC. */
+    if (before != NULL && plan_item_returned(v->i))
+        return find_next_waker(v, before);
+    if (before != NULL && can_wake(v, before))
+        return before;
+    if (can_wake(v, v->driver->term->conf->host))
+        return v->driver->term->conf->host;
+    return find_next_waker(v, "");
+}
+
+static bool is_awake(const struct drive *v)
+{
+    const struct view_host *h = view_find(v->view, v->i->move->to);
+    return h != NULL && h->summary != NULL && !h->gone &&
+           view_fresh(h, v->s->now, v->driver->term->conf->stale_after) &&
+           h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
+}
+
+bool driver_power_is_due(const struct drive *v, const char **ret_why)
+{
+    bool standby = v->i->move->type == PLAN_STANDBY;
+    *ret_why = standby ? "the host is already in standby" : "the host is already awake";
+    return standby ? !planning_host_is_in_standby(v->s, v->view, v->state, v->i->move->to)
+                   : !is_awake(v);
+}
+
+int driver_power_agreement(const struct drive *v)
+{
+    bool standby = v->i->move->type == PLAN_STANDBY;
+    const struct view_host *h = view_find(v->view, v->i->move->to);
+    /* A leader that started after the announcement has only the host's record. */
+    bool has_left = h == NULL || h->gone || (!h->member && !h->linked);
+    bool silent = v->s->now.mono - v->run->answered >= LEADER_RESEND_MS * 2;
+    if (standby && silent && has_left &&
+        planning_host_is_in_standby(v->s, v->view, v->state, v->i->move->to))
+        return (int)SUCCEEDED;
+    if (!standby && is_awake(v))
+        return (int)SUCCEEDED;
+    return standby && v->run->lost && is_awake(v) ? (int)FAILED : LEADER_UNDECIDED;
+}

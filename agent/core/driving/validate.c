@@ -1,0 +1,286 @@
+/* driving/validate.c - validation of an action immediately before its permit, and of waiting plans
+ * for their approvers (docs/concepts/validation.md). */
+
+#include "agent/core/driving/drive_pass.h"
+#include "agent/core/driving/driver.h"
+#include "agent/core/driving/verdicts.h"
+#include "agent/core/execution/rekey_guard.h"
+#include "agent/core/findings/defined_twice.h"
+#include "agent/core/findings/idle_guards.h"
+#include "agent/core/model/judge.h"
+#include "agent/core/planning/departure.h"
+#include "agent/core/planning/needed.h"
+#include "agent/core/storage/disk_check.h"
+#include "agent/core/storage/shared_files.h"
+#include "planner/core/model/blocker.h"
+#include "proto/plan_classes.h"
+#include "proto/refusals.h"
+
+#define RETRY_MS 1000 /* between two validations of an action that must wait */
+
+/* ---- before a permit ---- */
+
+/* A migration loads both hosts, so their measurements may recover when it has ended. */
+static bool destination_is_migrating(const struct drive *v)
+{
+    for (size_t i = 0; i < v->pass->n_live; i++) {
+        const struct plan_item *o = v->pass->live[i].item;
+        if (plan_item_state(o) == SKEIN__ACTION_STATE__ACTION_RUNNING &&
+            (strcmp(o->move->to, v->i->move->to) == 0 ||
+             strcmp(o->move->from, v->i->move->to) == 0))
+            return true;
+    }
+    return false;
+}
+
+/* The action waits. It is cancelled when it has been refused for LEADER_INVALID_MS. Always
+ * returns false, as the result of driver_validate(). */
+static bool hold_back(const struct drive *v, enum recheck_verdict verdict, const char *why)
+{
+    struct run *r = v->run;
+    msec now = MAX(v->s->now.mono, (msec)1);
+    if (r->invalid.code == ERR_OK)
+        effect_audit(v->s, "action.held", "{s:s, s:s, s:s}", "plan", r->plan, "action", r->action,
+                     "reason", why);
+    err_set(&r->invalid, ERR_CONFLICT, "%s", why);
+    r->next_validation = now + RETRY_MS;
+    if (r->invalid_since == 0 || verdict == RECHECK_WAIT || destination_is_migrating(v))
+        r->invalid_since = now;
+    if (now - r->invalid_since >= LEADER_INVALID_MS)
+        driver_found_cause(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, ERR_CONFLICT,
+                           CAUSE_NO_LONGER_VALID, r->invalid.msg, "");
+    else if (plan_item_live(v->i)) /* its permit expired unused: free its place in the limits */
+        driver_found(v, SKEIN__ACTION_STATE__ACTION_PENDING, ERR_UNAVAILABLE, r->invalid.msg, "");
+    return false;
+}
+
+/* The checks below return ERR_UNAVAILABLE for an obstacle that ends by itself. */
+static bool hold_back_after_check(const struct drive *v, const struct err *why)
+{
+    return hold_back(v, why->code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why->msg);
+}
+
+/* A backup or another job on the VM ends by itself. The action waits for as long as its approvals
+ * are valid, and uses up no attempts. */
+static int check_jobs(const struct drive *v, struct err *err)
+{
+    static const char *const temporary[] = {"BACKUP",      "BLOCK_JOB",    "JOB_RUNS",
+                                            "STALE_STATE", "STORAGE_HUNG", "UNKNOWN_VM_STATE"};
+    const struct plan_move *m = v->i->move;
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    for (size_t i = 0; vm != NULL && i < vm->n_blockers; i++) {
+        struct blocker b;
+        blocker_read_vm(vm->blockers[i], m->vm, m->uuid, &b);
+        if (texts_contain_n(temporary, ARRAY_SIZE(temporary), b.code))
+            return err_set(err, ERR_UNAVAILABLE, "VM %s on %s cannot be %s yet: %s (%s)", m->vm,
+                           m->from, plan_move_stops(m) ? "stopped" : "migrated", b.said, b.code);
+    }
+    return 0;
+}
+
+/* What the destination last reported about the paths that the VM's disks are copied to. */
+static int check_disks(const struct view *view, const struct plan_move *m, struct err *err)
+{
+    const struct view_host *to = view_find(view, m->to);
+    const struct disk_move move = {view_vm_on(view, m->from, m->uuid), &m->how, m->to, m->map};
+    if (to == NULL || move.vm == NULL || (m->type != PLAN_MIGRATE && m->type != PLAN_COPY_STORAGE))
+        return 0;
+    if (shared_files_check_return(view, &move, err) < 0)
+        return -(int)err->code;
+    return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
+}
+
+static void note_temporary(void *arg, const char *code, const char *message,
+                           const char *remedy _unused_)
+{
+    enum fit_code c = fit_code_from_name(code);
+    if (c == FIT_STORAGE_HUNG || c == FIT_CHECKSUM_PENDING)
+        err_set(arg, ERR_UNAVAILABLE, "%s", message);
+}
+
+/* A mount that hangs or a checksum that is being computed. The hosts refuse for any other reason
+ * themselves, from newer facts. */
+static int check_storage(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    const struct view_host *to = view_find(v->view, m->to);
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    const struct view_host *from = view_find(v->view, m->from);
+    *err = (struct err){0};
+    if (to == NULL || vm == NULL || to->capability == NULL || vm->carried)
+        return 0;
+    const struct judge_pair pair = {.vm = vm,
+                                    .from = from->capability,
+                                    .to = to->capability,
+                                    .to_name = m->to,
+                                    .copy_storage = m->how.storage != MIGRATE_STORAGE_NONE,
+                                    .offline = m->how.mode == MIGRATE_OFFLINE,
+                                    .map = m->map};
+    struct err disks, ignored;
+    judge_pair(&pair, note_temporary, err, &ignored);
+    if (err->code == ERR_OK && v->i->permit == NULL && check_disks(v->view, m, &disks) < 0)
+        note_temporary(err, disks.cause, disks.msg, "");
+    if (err->code == ERR_OK)
+        disk_check_saving(&(struct disk_move){vm, &m->how, m->to, m->map}, to->capability, err);
+    return -(int)err->code;
+}
+
+static int check_single_connection(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    const struct view_host *from = view_find(v->view, m->from);
+    return rekey_guard_check_source(&m->how, view_vm_on(v->view, m->from, m->uuid),
+                                    from != NULL ? from->capability : NULL, REKEY_NEAR, err);
+}
+
+/* The destination cannot see the VMs of other hosts that use its files. */
+static int check_replaced_disks(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    const struct disk_move move = {view_vm_on(v->view, m->from, m->uuid), &m->how, m->to, m->map};
+    return shared_files_check_return(v->view, &move, err);
+}
+
+/* Returns true if the action would stop the VM or move its disks while a backup is running. */
+static bool disturbs_backup(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    if (vm == NULL || (m->type != PLAN_COPY_STORAGE && !plan_move_stops(m)))
+        return false;
+    for (size_t i = 0; i < vm->n_blockers; i++)
+        if (fit_blocker_code(vm->blockers[i]) == FIT_BACKUP)
+            return true;
+    return false;
+}
+
+/* Refuses to start a stale copy of a VM, unless the action brings its own definition. */
+static int check_definitions(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    const char *only;
+    if (m->definition_digest != NULL)
+        return 0;
+    return duplicate_vm_find_allowed_start_host(v->view, state_ha(v->state), m->uuid, m->to, &only,
+                                                err);
+}
+
+/* Delays or refuses a power action that conflicts with another plan. */
+static int check_other_plans(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    /* No plan can move a VM to a drained host, and the host is back after its wake test. */
+    if (m->type == PLAN_STANDBY && work_kind_of(v->p->body) == WORK_DRILL &&
+        admin_drains(state_admin(v->state), m->to) && roll_is_over(state_roll(v->state)))
+        return 0;
+    if (m->type == PLAN_STANDBY)
+        return planning_check_standby_conflict(v->s, v->state, v->p, m->to, err);
+    if (m->type == PLAN_WAKE && !plan_item_live(v->i))
+        return planning_check_wake_conflict(v->state, v->p, m->to, err);
+    return 0;
+}
+
+static int check_departure(const struct drive *v, struct err *err)
+{
+    _cleanup_(departures_done) struct departures departures =
+        departures_open(v->s, v->view, v->state);
+    const char *host = v->i->move->to;
+    if (work_kind_of(v->p->body) == WORK_DRILL)
+        return departure_check(&departures, host, DEPARTURE_WAKE_TEST, err);
+    if (departure_check(&departures, host, DEPARTURE_STANDBY, err) < 0)
+        return -(int)err->code;
+    /* A user may have a reason to accept an overload, such as a failure of the cooling. */
+    if (work_kind_of(v->p->body) == WORK_USER)
+        return 0;
+    return departure_check_load(&departures, host, DEPARTURE_STANDBY, err);
+}
+
+static bool policy_and_rules_allow(const struct drive *v)
+{
+    enum recheck_verdict verdict;
+    struct err why;
+    if (!verdicts_get(v, &verdict, &why))
+        return false;
+    return verdict == RECHECK_ALLOWED || hold_back(v, verdict, why.msg);
+}
+
+bool driver_validate(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    struct err why;
+    if (!plan_class_never_waits(v->p->body->class) &&
+        misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &why) < 0)
+        return hold_back(v, RECHECK_WAIT, why.msg);
+    bool by_policy = plan_move_is_policy_power(v->p->body, m);
+    if (by_policy && !view_voters_speak(v->view, v->driver->term->conf, VIEW_SPEAKS_VM_POWER))
+        return hold_back(
+            v, RECHECK_REFUSED,
+            "a policy can stop and start VMs only after all voters run version 0.3.0 or later");
+    if (by_policy && v->p->body->emergency &&
+        view_check_min_protocol_version(v->view, v->driver->term->conf, VIEW_SPEAKS_EMERGENCY,
+                                        "stopping VMs in an emergency", "stop the VMs yourself",
+                                        &why) < 0)
+        return hold_back(v, RECHECK_REFUSED, why.msg);
+    if (m->type == PLAN_START && (by_policy || work_kind_of(v->p->body) == WORK_USER)) {
+        if (v->s->now.mono < v->run->next_validation || driver_action_busy(v))
+            return false;
+        if (check_definitions(v, &why) < 0)
+            return hold_back_after_check(v, &why);
+        if (!driver_start_check(v, &why))
+            return false;
+        if (why.code != ERR_OK)
+            return hold_back_after_check(v, &why);
+    }
+    if ((disturbs_backup(v) || plan_move_is_power(m)) && driver_action_busy(v))
+        return false;
+    if ((disturbs_backup(v) && check_jobs(v, &why) < 0) || check_other_plans(v, &why) < 0)
+        return hold_back_after_check(v, &why);
+    if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY) {
+        v->run->invalid.code = ERR_OK;
+        return true;
+    }
+    if (v->s->now.mono < v->run->next_validation || driver_action_busy(v) ||
+        !term_knows_fleet(v->driver->term, v->s, v->view) || verdicts_are_awaited(v))
+        return false;
+    if (m->type == PLAN_MIGRATE &&
+        (check_jobs(v, &why) < 0 || check_storage(v, &why) < 0 ||
+         check_replaced_disks(v, &why) < 0 || driver_check_link(v, &why) < 0 ||
+         check_single_connection(v, &why) < 0))
+        return hold_back_after_check(v, &why);
+    /* The plan must not wait for the load to fall, because it would block the relief. */
+    if (m->type == PLAN_STANDBY && check_departure(v, &why) < 0)
+        return hold_back(v, why.code == ERR_STALE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
+    if (!policy_and_rules_allow(v))
+        return false;
+    v->run->invalid.code = ERR_OK;
+    v->run->invalid_since = 0;
+    return true;
+}
+
+int driver_validation_holds(const struct driver *driver, const struct plan *p, struct err *err)
+{
+    const struct plan_runs *runs = driver_find_plan_runs(driver, p->body->id);
+    for (size_t i = 0; runs != NULL && i < runs->body->n_moves; i++)
+        if (runs->of_action[i] != NULL && runs->of_action[i]->invalid.code != ERR_OK)
+            return err_set(err, ERR_CONFLICT, "%s", runs->of_action[i]->invalid.msg);
+    return 0;
+}
+
+/* ---- for the approver ---- */
+
+json_t *driver_objections(const struct driver *driver, const struct step *s,
+                          const struct view *view, const struct state *state, const struct plan *p)
+{
+    json_t *list = json_array();
+    if (!driver->term->leads)
+        return list;
+    _cleanup_(freep) struct recheck_action *verdicts = verdicts_compute(driver, s, view, state, p);
+    for (size_t i = 0; i < p->body->n_moves; i++) {
+        struct err disks;
+        if (verdicts[i].verdict == RECHECK_REFUSED)
+            json_array_append_new(list, json_string(verdicts[i].message));
+        else if (check_disks(view, &p->body->moves[i], &disks) < 0)
+            json_array_append_new(list, json_string(disks.msg));
+    }
+    return list;
+}

@@ -1,0 +1,507 @@
+#include "agent/core/driving/verdicts.h"
+
+#include "agent/core/base/task.h"
+#include "agent/core/driving/drive_pass.h"
+#include "agent/core/fleet/view_thermal.h"
+#include "agent/core/model/fleet.h"
+#include "agent/core/model/fleet_check.h"
+
+#define ANSWER_FRESH_MS 2000 /* less than one observation period of a host */
+/* A waiting plan is validated when a user reads it, but at most this often. A snapshot costs more
+ * in a large fleet, so the period grows with the number of hosts. */
+#define PREVIEW_MS 3000
+#define PREVIEW_MS_PER_HOST 20
+#define PREVIEW_WAIT_MS 3000 /* the reader waits at most this long for the worker */
+#define PREVIEW_MOVES_MAX 50 /* later migrations are not shown to the filter until their turn */
+
+#define VERDICT_TICKS 2 /* a task's verdicts are dropped if no action uses them this soon */
+#define OUTDATED_MAX 3
+/* A task's verdicts serve for twice as long as the validation took, within these bounds. Otherwise
+ * each migration would wait for a validation, which can take longer than the migration. */
+#define REUSE_MIN_MS 2000
+#define REUSE_MAX_MS 10000
+#define LOOP_VMS_MAX 5000 /* checking more VMs on the main loop could cause an election */
+
+enum verdicts_stage {
+    VERDICTS_NONE,
+    VERDICTS_AWAITED, /* a task is making them */
+    VERDICTS_ARRIVED, /* in `tick`; they may be outdated */
+    VERDICTS_IN_USE,  /* they are valid during `tick`, and possibly until `reuse_until` */
+    VERDICTS_FAILED,  /* the task has failed, so the next ones are made on the main loop */
+};
+
+struct validation {
+    char plan[PLAN_ID_SIZE];
+    struct question q;
+    msec answered;      /* mono; 0: never */
+    size_t ended;       /* drive_pass_count_ends() when the policy was asked */
+    json_t *vetoes;     /* {action: sentence}; owned; NULL: the last question failed */
+    struct err failure; /* of the last question */
+    enum verdicts_stage stage;
+    uint64_t tick;
+    msec checked_at;              /* mono: the verdicts describe the fleet at this time */
+    uint64_t constraints_version; /* the leader's, at that time */
+    size_t checked_ends;          /* drive_pass_count_ends() at that time */
+    uint64_t checked_hosts;       /* hash_host_states() at that time */
+    msec reuse_until;             /* mono */
+    unsigned n_outdated; /* consecutive results that a change of constraints made useless */
+    bool is_filtered;    /* the verdicts include a current answer of the policy */
+    struct recheck_action *verdicts; /* the plan's actions first, in their order; owned */
+};
+
+/* ---- records ---- */
+
+static struct validation *find_validation(const struct driver *driver, const char *plan)
+{
+    return FIND_BY_TEXT(driver->validations, driver->n_validations, plan, plan);
+}
+
+static struct validation *validation_of(struct driver *driver, const struct plan *p)
+{
+    struct validation *x = find_validation(driver, p->body->id);
+    if (x != NULL)
+        return x;
+    x = ARRAY_APPEND(driver->validations, driver->n_validations, driver->cap_validations,
+                     (struct validation){0});
+    memcpy(x->plan, p->body->id, sizeof x->plan);
+    return x;
+}
+
+void driver_validations_forget(struct driver *driver, const struct state *state)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < driver->n_validations; i++) {
+        struct validation *x = &driver->validations[i];
+        const struct plan *p = state != NULL ? state_plan(state, x->plan) : NULL;
+        if (p != NULL && !plan_state_ended(p->state)) {
+            driver->validations[kept++] = *x;
+            continue;
+        }
+        question_done(&x->q);
+        json_decref(x->vetoes);
+        free(x->verdicts);
+    }
+    driver->n_validations = kept;
+}
+
+/* ---- the actions to validate ---- */
+
+/* A permit that is proposed counts as given. A permit that expired unused does not. */
+static bool is_under_way(const struct driver *driver, const struct plan *p,
+                         const struct plan_item *item)
+{
+    char key[LEADER_KEY_SIZE];
+    term_action_key(key, p->body->id, item->move->id);
+    for (size_t i = 0; i < driver->term->n_proposals; i++)
+        if (driver->term->proposals[i].permit && strcmp(driver->term->proposals[i].key, key) == 0)
+            return true;
+    const struct run *r = driver_find_run((struct driver *)driver, p->body->id, item->move->id);
+    bool unused = r != NULL && r->not_started && item->permit != NULL &&
+                  strcmp(r->permit, item->permit->id) == 0;
+    return plan_item_live(item) && !unused;
+}
+
+/* Other actions, and those that failed, are passed as done and without a VM: they change nothing.
+ */
+static struct recheck_action action_of(const struct driver *driver, const struct plan *p,
+                                       const struct plan_item *item, unsigned step)
+{
+    const struct plan_move *m = item->move;
+    Skein__ActionState state = plan_item_state(item);
+    struct recheck_action a = {.phase = RECHECK_DONE, .step = m->step};
+    bool failed = plan_action_ended(state) && state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
+    if (failed || plan_move_is_in_place(m) || (plan_state_running(p->state) && m->step > step))
+        return a;
+    if (plan_move_is_power(m))
+        a.type = m->type == PLAN_WAKE ? RECHECK_WAKE : RECHECK_STANDBY;
+    if (!plan_action_ended(state))
+        a.phase = is_under_way(driver, p, item) ? RECHECK_UNDER_WAY : RECHECK_OPEN;
+    a.vm = m->vm;
+    a.uuid = m->uuid;
+    a.from = m->from;
+    a.to = m->to;
+    a.copies_storage = m->how.storage != MIGRATE_STORAGE_NONE;
+    a.accepts_losses = m->how.accepted != 0;
+    return a;
+}
+
+/* The plan's actions, then those of other plans that are under way. To be freed. */
+static struct recheck_action *list_actions(const struct driver *driver, const struct state *state,
+                                           const struct plan *p, size_t *ret_n)
+{
+    size_t n = p->body->n_moves, cap = n + 1;
+    struct recheck_action *list = xcalloc(cap, sizeof *list);
+    unsigned step = plan_step(p);
+    for (size_t i = 0; i < n; i++)
+        list[i] = action_of(driver, p, &p->items[i], step);
+    FOR_EACH_PLAN_NEWEST_FIRST (o, state) {
+        for (size_t k = 0; o != p && plan_state_running(o->state) && k < o->body->n_moves; k++) {
+            if (!is_under_way(driver, o, &o->items[k]))
+                continue;
+            ARRAY_APPEND(list, n, cap, action_of(driver, o, &o->items[k], o->items[k].move->step))
+                ->of_other_plan = true;
+        }
+    }
+    *ret_n = n;
+    return list;
+}
+
+/* ---- the policy's filter ---- */
+
+static const char *version_text(const Skein__PolicyVersion *v, size_t *ret_len)
+{
+    *ret_len = v->source.len;
+    return (const char *)v->source.data;
+}
+
+/* The version that made the plan or, if the cluster no longer has it, the nearest. NULL: the plan
+ * has no policy. */
+static const char *policy_text(const struct driver *driver, const struct state *state,
+                               const struct plan_body *body, size_t *ret_len)
+{
+    const Skein__PolicyRecord *r = library_find(state_library(state), body->policy);
+    if (r != NULL && r->previous != NULL &&
+        (r->active == NULL || strcmp(r->previous->digest, body->policy_digest) == 0))
+        return version_text(r->previous, ret_len);
+    if (r != NULL && r->active != NULL)
+        return version_text(r->active, ret_len);
+    for (size_t i = 0; i < driver->term->conf->n_sources; i++)
+        if (strcmp(driver->term->conf->sources[i].name, body->policy) == 0) {
+            *ret_len = driver->term->conf->sources[i].source_len;
+            return driver->term->conf->sources[i].source;
+        }
+    return NULL;
+}
+
+static bool has_policy(const struct driver *driver, const struct state *state, const struct plan *p)
+{
+    size_t len;
+    return policy_text(driver, state, p->body, &len) != NULL;
+}
+
+/* Returns the plan's moves as JSON text (planner/worker/evaluate/handlers.h). Caller frees it. */
+static char *moves_text(const struct driver *driver, const struct state *state,
+                        const struct plan *p)
+{
+    size_t n, asked = 0;
+    unsigned step = plan_step(p);
+    _cleanup_(freep) struct recheck_action *a = list_actions(driver, state, p, &n);
+    _cleanup_json_ json_t *list = json_array();
+    for (size_t i = 0; i < n; i++)
+        if (a[i].type == RECHECK_MIGRATE && a[i].phase == RECHECK_UNDER_WAY)
+            json_array_append_new(list, json_pack("{s:s, s:s}", "vm", a[i].uuid, "to", a[i].to));
+    for (size_t i = 0; i < p->body->n_moves; i++)
+        if (a[i].type == RECHECK_MIGRATE && a[i].phase == RECHECK_OPEN &&
+            (asked++ < PREVIEW_MOVES_MAX || a[i].step == step))
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "vm", a[i].uuid, "to",
+                                                  a[i].to, "action", p->body->moves[i].id, "later",
+                                                  a[i].step > step));
+    return json_dumps(list, JSON_COMPACT);
+}
+
+static void question_failed(struct validation *x, const struct step *s, const char *why)
+{
+    question_forget(&x->q);
+    json_decref(TAKE_PTR(x->vetoes));
+    err_set(&x->failure, ERR_POLICY, "%s", why);
+    x->answered = MAX(s->now.mono, (msec)1);
+}
+
+static void ask_policy(struct driver *driver, struct step *s, const struct view *view,
+                       const struct state *state, const struct plan *p, struct validation *x)
+{
+    if (x->q.token != 0) {
+        if (s->now.mono - x->q.asked >= LEADER_EVALUATION_MS)
+            question_failed(x, s, "the policy worker did not respond");
+        return;
+    }
+    struct evaluation *e =
+        question_make(driver->planning, &x->q, s, view, state, p->body->policy, true);
+    x->ended = drive_pass_count_ends(s, view, p);
+    if (e == NULL) {
+        question_failed(x, s, x->q.outcome);
+        return;
+    }
+    const char *source = policy_text(driver, state, p->body, &e->source_len);
+    e->policy = xstrdup(p->body->policy);
+    e->source = xmemdup(source, e->source_len);
+    e->validate = moves_text(driver, state, p);
+    x->q.asked = s->now.mono;
+    x->q.token = effect_evaluate(s, OWNER_LEADER, e);
+}
+
+static json_t *read_vetoes(const struct plan *p, const json_t *refusals)
+{
+    json_t *vetoes = json_object();
+    JSON_EACH (o, refusals) {
+        const char *action = json_string_value(json_object_get(o, "action"));
+        const struct plan_move *m = action != NULL ? plan_body_move(p->body, action) : NULL;
+        struct err line;
+        if (m == NULL)
+            continue;
+        err_set(&line, ERR_POLICY, "policy %s no longer allows moving VM %s to %s: %s (%s)",
+                p->body->policy, m->vm, m->to, text_or(o, "message", "refused"),
+                text_or(o, "code", "POLICY"));
+        json_object_set_new(vetoes, action, json_string(line.msg));
+    }
+    return vetoes;
+}
+
+bool driver_validation_heard(struct driver *driver, const struct step *s, const struct state *state,
+                             uint64_t token, const struct err *err, const struct evaluated *answer)
+{
+    for (struct validation *x = driver->validations;
+         x < driver->validations + driver->n_validations; x++) {
+        if (token == 0 || x->q.token != token)
+            continue;
+        const struct plan *p = state_plan(state, x->plan);
+        bool answered = err->code == ERR_OK && answer != NULL && answer->refusals != NULL;
+        _cleanup_json_ json_t *refusals = answered ? json_loads(answer->refusals, 0, NULL) : NULL;
+        question_failed(
+            x, s, err->code != ERR_OK ? err->msg : "the policy worker's response is malformed");
+        if (p != NULL && json_is_array(refusals))
+            x->vetoes = read_vetoes(p, refusals);
+        return true;
+    }
+    return false;
+}
+
+static bool answer_is_current(const struct validation *x, const struct step *s, size_t n_ended)
+{
+    return x->answered != 0 && x->q.token == 0 && s->now.mono - x->answered <= ANSWER_FRESH_MS &&
+           x->ended == n_ended;
+}
+
+/* ---- rules and N+1 ---- */
+
+/* The verdicts of the plan's actions, in their order; to be freed. */
+static struct recheck_action *recheck(const struct driver *driver, const struct step *s,
+                                      const struct view *view, const struct state *state,
+                                      const struct plan *p, const json_t *vetoes)
+{
+    const struct recheck_options options = {.n_plus = p->body->n_plus,
+                                            .n_plus_asked = p->body->n_plus_asked,
+                                            .skips_tied = p->body->skips_tied,
+                                            .needs_full_reserve = work_of(p->body)->is_preference,
+                                            .with_fit = !plan_state_running(p->state)};
+    size_t n;
+    struct recheck_action *list = list_actions(driver, state, p, &n);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_build(view, state, s, 0);
+    planning_drop_back_off(fleet->terms);
+    reservations_put(driver->planning->reservations, view, s->now.mono, fleet->terms);
+    for (size_t i = 0; i < p->body->n_moves; i++)
+        list[i].veto = json_string_value(json_object_get(vetoes, p->body->moves[i].id));
+    enum work_approval approval = work_of(p->body)->approval;
+    if (approval == APPROVAL_USER && work_kind_of(p->body) != WORK_EMERGENCY)
+        fleet_veto_hot_destinations(fleet, list, p->body->n_moves);
+    fleet_recheck(fleet, options, list, n);
+    return list;
+}
+
+struct recheck_task {
+    struct driver *driver;
+    uint64_t epoch;
+    char plan[PLAN_ID_SIZE];
+};
+
+static int make_verdicts(void *input, struct buf *result, struct err *err _unused_)
+{
+    const struct drive *v = input;
+    const struct validation *x = find_validation(v->driver, v->p->body->id);
+    _cleanup_(freep) struct recheck_action *list =
+        recheck(v->driver, v->s, v->view, v->state, v->p, x->vetoes);
+    buf_add(result, list, v->p->body->n_moves * sizeof *list);
+    return 0;
+}
+
+static void take_verdicts(void *context, struct step *s _unused_, const struct err *err,
+                          struct buf *result)
+{
+    const struct recheck_task *task = context;
+    struct validation *x = find_validation(task->driver, task->plan);
+    if (task->epoch != task->driver->term->epoch || x == NULL || x->stage != VERDICTS_AWAITED)
+        return;
+    free(x->verdicts);
+    x->verdicts = (void *)buf_take(result);
+    x->stage = err->code == ERR_OK ? VERDICTS_ARRIVED : VERDICTS_FAILED;
+    x->tick = task->driver->ticks;
+}
+
+static bool has_unused_verdicts(const struct driver *driver, const struct validation *x)
+{
+    return x->stage == VERDICTS_ARRIVED && driver->ticks - x->tick <= VERDICT_TICKS &&
+           x->constraints_version == driver->constraints_version;
+}
+
+/* Plans take turns, because a permit of one plan outdates the verdicts of all others. */
+static bool is_any_plan_being_checked(const struct driver *driver)
+{
+    for (const struct validation *o = driver->validations;
+         o < driver->validations + driver->n_validations; o++)
+        if (o->stage == VERDICTS_AWAITED || has_unused_verdicts(driver, o))
+            return true;
+    return false;
+}
+
+/* N+1 depends on which hosts are up, and the policies' filters on the hosts' thermal states. */
+static uint64_t hash_host_states(const struct view *view)
+{
+    uint64_t hash = 0;
+    FOR_EACH_VIEW_HOST (host, view) {
+        const struct view_thermal *thermal = view_thermal_of(host, false);
+        hash = hash * 31 + view_reachable(host);
+        hash = hash * 31 + (host->summary != NULL && host->summary->hypervisor_ok);
+        hash = hash * 31 + (uint64_t)(thermal != NULL ? thermal->verdict.state : THERMAL_OK);
+    }
+    return hash;
+}
+
+static void request_verdicts(const struct drive *v, struct validation *x, bool is_filtered)
+{
+    struct driver *driver = v->driver;
+    if (is_any_plan_being_checked(driver))
+        return;
+    bool is_outdated =
+        x->stage == VERDICTS_ARRIVED && x->constraints_version != driver->constraints_version;
+    x->n_outdated = is_outdated ? x->n_outdated + 1 : 0;
+    /* Nothing can change during a check on the main loop, so the plan always makes progress. */
+    bool runs_on_loop = x->stage == VERDICTS_FAILED || x->n_outdated >= OUTDATED_MAX;
+    size_t n_vms = view_count_vms(v->view);
+    if (runs_on_loop && n_vms <= LOOP_VMS_MAX)
+        n_vms = 0;
+    struct recheck_task *task = xmalloc(sizeof *task);
+    *task = (struct recheck_task){.driver = driver, .epoch = driver->term->epoch};
+    memcpy(task->plan, x->plan, sizeof task->plan);
+    x->stage = VERDICTS_AWAITED;
+    x->checked_at = v->s->now.mono;
+    x->constraints_version = driver->constraints_version;
+    x->checked_ends = v->pass->n_ended;
+    x->checked_hosts = hash_host_states(v->view);
+    x->is_filtered = is_filtered;
+    task_run(v->s, n_vms, make_verdicts, (void *)v, &(struct task){take_verdicts, free, task});
+}
+
+/* Returns true if a VM outside the plan has begun to run on the action's destination. */
+static bool destination_has_new_vm(const struct drive *v, msec since)
+{
+    const struct view_host *to = view_find(v->view, v->i->move->to);
+    for (size_t i = 0; to != NULL && i < to->n_vms; i++) {
+        if (to->runs_since[i] <= since)
+            continue;
+        const struct plan_move vm = {.type = PLAN_MIGRATE, .uuid = to->vms[i]->uuid};
+        if (plan_body_next_of_subject(v->p->body, &vm, NULL) == NULL)
+            return true;
+    }
+    return false;
+}
+
+static void begin_using_verdicts(const struct drive *v, struct validation *x)
+{
+    msec now = v->s->now.mono, took = now - (x->is_filtered ? x->q.asked : x->checked_at);
+    x->stage = VERDICTS_IN_USE;
+    x->tick = v->driver->ticks;
+    x->reuse_until = 0;
+    if (task_is_worthwhile(v->s, view_count_vms(v->view)))
+        x->reuse_until = now + MIN(MAX(2 * took, (msec)REUSE_MIN_MS), (msec)REUSE_MAX_MS);
+}
+
+static bool are_verdicts_current(const struct drive *v, const struct validation *x)
+{
+    if (x->stage != VERDICTS_IN_USE)
+        return false;
+    if (x->tick == v->driver->ticks)
+        return true;
+    /* Only the destination's VMs are watched, and a standby can use up the whole reserve. */
+    if (v->i->move->type != PLAN_MIGRATE || x->verdicts[v->i - v->p->items].depends_on_other_hosts)
+        return false;
+    return v->s->now.mono < x->reuse_until && x->checked_ends == v->pass->n_ended &&
+           x->constraints_version == v->driver->constraints_version &&
+           !is_any_plan_being_checked(v->driver) && x->checked_hosts == hash_host_states(v->view);
+}
+
+/* The verdicts of a step hold for all of its migrations together, so a permit outdates only the
+ * verdicts of other plans. */
+void driver_validation_note_permit(const struct drive *v)
+{
+    struct validation *x = find_validation(v->driver, v->p->body->id);
+    if (x != NULL && x->stage == VERDICTS_IN_USE &&
+        x->constraints_version == v->driver->constraints_version) {
+        x->verdicts[v->i - v->p->items].phase = RECHECK_UNDER_WAY;
+        x->constraints_version++;
+    }
+    v->driver->constraints_version++;
+}
+
+/* Returns the action's verdict, or NULL if there is none that still applies. */
+static const struct recheck_action *find_verdict(const struct drive *v, struct validation *x,
+                                                 bool needs_filter)
+{
+    if (has_unused_verdicts(v->driver, x))
+        begin_using_verdicts(v, x);
+    if (!are_verdicts_current(v, x) || (needs_filter && !x->is_filtered))
+        return NULL;
+    const struct recheck_action *a = &x->verdicts[v->i - v->p->items];
+    /* An action that was running or belonged to a later step has not been judged. */
+    if (a->phase != RECHECK_OPEN || destination_has_new_vm(v, x->checked_at))
+        return NULL;
+    return a;
+}
+
+bool verdicts_get(const struct drive *v, enum recheck_verdict *ret, struct err *ret_why)
+{
+    struct validation *x = validation_of(v->driver, v->p);
+    bool needs_filter = v->i->move->type == PLAN_MIGRATE && has_policy(v->driver, v->state, v->p);
+    const struct recheck_action *a = find_verdict(v, x, needs_filter);
+    if (a == NULL && x->stage != VERDICTS_AWAITED) {
+        if (needs_filter && !answer_is_current(x, v->s, v->pass->n_ended)) {
+            ask_policy(v->driver, v->s, v->view, v->state, v->p, x);
+            return false;
+        }
+        if (needs_filter && x->vetoes == NULL) {
+            *ret = RECHECK_REFUSED;
+            *ret_why = x->failure;
+            err_wrap(ret_why, "policy %s could not validate moving VM %s to %s", v->p->body->policy,
+                     v->i->move->vm, v->i->move->to);
+            return true;
+        }
+        request_verdicts(v, x, needs_filter);
+        a = find_verdict(v, x, needs_filter);
+    }
+    if (a == NULL)
+        return false;
+    *ret = a->verdict;
+    err_set(ret_why, ERR_CONFLICT, "%s", a->message);
+    return true;
+}
+
+bool verdicts_are_awaited(const struct drive *v)
+{
+    const struct validation *x = find_validation(v->driver, v->p->body->id);
+    if (x == NULL || are_verdicts_current(v, x) || has_unused_verdicts(v->driver, x))
+        return false;
+    return x->stage == VERDICTS_AWAITED ||
+           (x->q.token != 0 && v->s->now.mono - x->q.asked < LEADER_EVALUATION_MS);
+}
+
+/* ---- for the approver ---- */
+
+bool driver_preview(struct driver *driver, struct step *s, const struct view *view,
+                    const struct state *state, const struct plan *p)
+{
+    if (!driver->term->leads || plan_state_ended(p->state) || plan_state_running(p->state) ||
+        !has_policy(driver, state, p) || !term_time_known(driver->term, s))
+        return false;
+    struct validation *x = validation_of(driver, p);
+    msec period = MAX((msec)PREVIEW_MS, (msec)view_count(view) * PREVIEW_MS_PER_HOST);
+    if (s->now.mono - x->answered >= period && s->now.wall - p->made_at >= period)
+        ask_policy(driver, s, view, state, p, x);
+    return x->q.token != 0 && s->now.mono - x->q.asked < PREVIEW_WAIT_MS;
+}
+
+struct recheck_action *verdicts_compute(const struct driver *driver, const struct step *s,
+                                        const struct view *view, const struct state *state,
+                                        const struct plan *p)
+{
+    const struct validation *x = find_validation(driver, p->body->id);
+    return recheck(driver, s, view, state, p, x != NULL ? x->vetoes : NULL);
+}

@@ -1,0 +1,25 @@
+/* verdicts.h - the part of an action's validation that reads the whole fleet: the placement rules,
+ * N+1 and the filter of the plan's policy.
+ *
+ * In a small fleet, rules and N+1 are checked in the tick that proposes the permit. In a large one,
+ * a task checks them, and some of its verdicts serve for a few seconds. The policy's filter always
+ * needs a worker. Without its answer, nothing starts. */
+#ifndef SKEIN_AGENT_CORE_DRIVING_VERDICTS_H
+#define SKEIN_AGENT_CORE_DRIVING_VERDICTS_H
+
+#include "agent/core/driving/driver.h"
+#include "planner/check/recheck.h"
+
+/* Returns true with the action's verdict and, unless it is allowed, the reason. If there is no
+ * current verdict, requests one and returns false. */
+bool verdicts_get(const struct drive *v, enum recheck_verdict *ret, struct err *ret_why);
+
+/* Returns true while the plan waits for a task or a worker, so that other checks can wait too. */
+bool verdicts_are_awaited(const struct drive *v);
+
+/* Judges the plan's actions at once, with the policy's last answer. The caller frees the array. */
+struct recheck_action *verdicts_compute(const struct driver *driver, const struct step *s,
+                                        const struct view *view, const struct state *state,
+                                        const struct plan *p);
+
+#endif

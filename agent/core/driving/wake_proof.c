@@ -1,0 +1,51 @@
+#include "agent/core/driving/wake_proof.h"
+
+#include "proto/base/cause.h"
+#include "proto/base/texts.h"
+#include "proto/codec.h"
+
+#define OUTCOME(name) SKEIN__WAKE_OUTCOME__WAKE_##name
+#define STATE(name) SKEIN__ACTION_STATE__ACTION_##name
+
+static Skein__WakeOutcome outcome_of(const Skein__ActionReport *report)
+{
+    /* Without a start time, no command ran, or the leader has only observed the result. */
+    if (report->started_at_ms == 0 || text_is(report->cause, CAUSE_WAKE_UNPROVEN) ||
+        text_is(report->cause, CAUSE_HOST_AWAY) || text_is(report->code, err_name(ERR_CANCELLED)))
+        return OUTCOME(UNPROVEN);
+    /* PENDING reports a failed attempt that will be repeated. */
+    if (report->state == STATE(FAILED) || report->state == STATE(PENDING) ||
+        text_is(report->cause, CAUSE_WAKE_COMMAND_FAILED))
+        return OUTCOME(FAILED);
+    return report->state == STATE(SUCCEEDED) ? OUTCOME(PROVEN) : OUTCOME(UNPROVEN);
+}
+
+static void fail_wake_test(const struct plan_item *item, Skein__ActionReport *report)
+{
+    report->state = STATE(FAILED);
+    report->code = (char *)err_name(ERR_CONFLICT);
+    if (report->started_at_ms != 0)
+        return;
+    report->cause = (char *)CAUSE_WAKE_UNPROVEN;
+    if (plan_item_returned(item) && is_nonempty(item->report->message))
+        report->message = item->report->message;
+    else
+        report->message = (char *)"the host is up, but no wake command is known to have worked";
+}
+
+void wake_proof_judge_report(const struct view *view, const struct node_conf *conf,
+                             const struct plan *p, const struct plan_item *item,
+                             Skein__ActionReport *report)
+{
+    report->has_wake = 0;
+    if (item->move->type != PLAN_WAKE)
+        return;
+    Skein__WakeOutcome outcome = outcome_of(report);
+    if (view_voters_speak(view, conf, VIEW_SPEAKS_WAKE_OUTCOME))
+        CODEC_SET(report, wake, outcome);
+    /* Any other plan only needs the host to be up, however it was powered on. */
+    bool is_up = report->state == STATE(SUCCEEDED) || report->state == STATE(SKIPPED);
+    if (is_up && outcome != OUTCOME(PROVEN) && work_kind_of(p->body) == WORK_DRILL &&
+        plan_report_allowed(plan_item_state(item), STATE(FAILED)))
+        fail_wake_test(item, report);
+}

@@ -1,0 +1,16 @@
+/* wake_proof.h - decides what the end of a wake action says about the host's wake path. Pure. */
+#ifndef SKEIN_AGENT_CORE_DRIVING_WAKE_PROOF_H
+#define SKEIN_AGENT_CORE_DRIVING_WAKE_PROOF_H
+
+#include "agent/core/fleet/view.h"
+#include "agent/core/plan/plan.h"
+
+#define VIEW_SPEAKS_WAKE_OUTCOME 15 /* ActionReport.wake */
+
+/* Sets report->wake before the report is proposed, and fails a wake test that proved nothing.
+ * The report must borrow its strings. Reports of other actions are not changed. */
+void wake_proof_judge_report(const struct view *view, const struct node_conf *conf,
+                             const struct plan *p, const struct plan_item *item,
+                             Skein__ActionReport *report);
+
+#endif

@@ -1,0 +1,468 @@
+/* needs/answer.c - from an evaluation's answer to a plan that the state takes, or to the reason
+ * why there is none. An evaluation that fails costs only itself. */
+#include <stdio.h>
+
+#include "agent/core/arbiter/scopes.h"
+#include "agent/core/base/task.h"
+#include "agent/core/needs/needs.h"
+#include "proto/json_read.h"
+
+#define REFUSED_MAX 200 /* VMs whose refusals are kept for the status */
+
+#define GUARD_ERROR_MS ((msec)12 * 3600000) /* a failure at night is still shown in the morning */
+
+#define BLOCKED_MS ((msec)15 * 60000)          /* longer than a host needs to cool after a plan */
+#define BLOCKED_COOLDOWN_MS ((msec)35 * 60000) /* longer than the shipped policies' cooldowns */
+
+static msec cooldown_time(const struct needs *needs, const char *policy)
+{
+    return planning_is_drain_policy(needs->planning, policy) ? 0 : LEADER_COOLDOWN_MS;
+}
+
+static bool moved_lately(const struct needs *needs, const struct step *s, const struct state *state,
+                         const struct plan_body *body, const char **ret_vm)
+{
+    bool is_first = work_of(body)->priority == WORK_PRIORITY_FIRST;
+    FOR_EACH_PLAN (p, state) {
+        /* One VM that other work has just moved must not delay a whole evacuation. */
+        if (is_first && work_kind_of(p->body) != work_kind_of(body))
+            continue;
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
+            if (item->permit == NULL || item->report == NULL ||
+                !term_is_recent(s, (msec)item->report->ended_at_ms,
+                                cooldown_time(needs, body->policy)))
+                continue;
+            /* A successful wake-up has no cooldown, as the minimum uptime limits power cycles. */
+            for (const struct plan_move *m = NULL;
+                 (m = plan_body_next_of_subject(body, item->move, m)) != NULL;)
+                if (m->type != PLAN_WAKE ||
+                    plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED) {
+                    *ret_vm = item->move->vm;
+                    return true;
+                }
+        }
+    }
+    return false;
+}
+
+void needs_body_refused(const struct needs *needs, struct step *s, struct question *q,
+                        const char *policy, const struct err *err)
+{
+    planning_keep_snapshot(needs->planning, s, q);
+    effect_audit(s, "plan.refused", "{s:s?, s:s, s:s, s:s}", "policy", policy, "snapshot",
+                 q->snapshot_digest, "code", err_name(err->code), "reason", err->msg);
+    question_set_outcome(q, s, err->msg);
+    q->failures++;
+}
+
+void needs_question_failed(const struct needs *needs, struct step *s, struct question *q,
+                           const char *policy, const struct err *err)
+{
+    if (q->failures++ == 0) {
+        planning_keep_snapshot(needs->planning, s, q); /* so that it can be replayed */
+        effect_audit(s, "policy.failed", "{s:s?, s:s, s:s, s:s}", "policy", policy, "snapshot",
+                     q->snapshot_digest, "code", err_name(err->code), "reason", err->msg);
+    }
+    question_set_outcome(q, s, err->msg);
+}
+
+int needs_body_read(const struct step *s, const struct question *q, const char *policy,
+                    const char *digest, const struct plan *waiting, const struct evaluated *answer,
+                    struct plan_body **ret, struct err *err)
+{
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    int rc = plan_body_parse((const uint8_t *)answer->body, answer->body_len, &body, err);
+    if (rc < 0)
+        return rc;
+    if (strcmp(body->snapshot_digest, q->snapshot_digest) != 0)
+        return err_set(err, ERR_STALE,
+                       "plan %s was made from another snapshot than the one that was evaluated",
+                       body->id);
+    if (strcmp(body->policy, policy) != 0)
+        return err_set(err, ERR_POLICY, "the plan is from policy \"%s\", but \"%s\" was evaluated",
+                       body->policy, policy);
+    if (digest[0] != '\0' && strcmp(body->policy_digest, digest) != 0)
+        return err_set(err, ERR_POLICY,
+                       "the plan is from policy version %.12s, but %.12s was evaluated",
+                       body->policy_digest, digest);
+    bool repeats = waiting != NULL && plan_body_same_moves(waiting->body, body);
+    if (!repeats && (rc = question_check_plan(q, answer, moment_world(&s->now), err)) < 0)
+        return rc;
+    *ret = TAKE_PTR(body);
+    return 0;
+}
+
+/* Have people ordered something else of hosts since this plan to empty some was made? */
+static bool ordered_otherwise(const struct needs *needs, const struct state *state,
+                              const struct plan *waiting)
+{
+    const struct admin *admin = state_admin(state);
+    if (!planning_is_drain_policy(needs->planning, waiting->body->policy))
+        return false;
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(admin, &hosts); i-- > 0;)
+        if ((msec)hosts[i]->since_ms > waiting->made_at)
+            return true;
+    for (size_t i = 0; i < waiting->body->n_moves; i++) {
+        const struct plan_move *m = &waiting->body->moves[i];
+        if (!plan_move_is_power(m) && !admin_drains(admin, m->from))
+            return true;
+    }
+    return false;
+}
+
+/* Has the waiting plan been contradicted often and long enough to make way? People read plans
+ * before they sign them: noise in what is measured must not pull one from under their eyes. What
+ * people order is no noise. */
+static bool contradicted(const struct needs *needs, struct evaluator *e, const struct step *s,
+                         const struct state *state, const struct plan *waiting)
+{
+    if (ordered_otherwise(needs, state, waiting)) {
+        e->disagreed = 0;
+        return true;
+    }
+    if (e->disagreed++ == 0)
+        e->disagreed_since = s->now.mono;
+    if (e->disagreed < LEADER_DISAGREED || s->now.mono - e->disagreed_since < LEADER_STAND_MS)
+        return false;
+    e->disagreed = 0;
+    return true;
+}
+
+/* A policy must propose its plan for a while, so that a spike in the measurements moves nothing.
+ * Returns NULL if the plan is due, or else the progress so far. The caller frees the text. */
+static char *explain_hold(const struct needs *needs, const struct step *s,
+                          const struct evaluator *e, const struct evaluated *answer,
+                          const struct work *work)
+{
+    unsigned runs = MAX(needs->term->conf->policy_agreement, answer->agreement);
+    msec hold = MAX(needs->term->conf->policy_hold, answer->hold);
+    msec held = sat_sub(moment_world(&s->now), e->wanted_since);
+    if (work->skips_debouncing || (e->wanted >= runs && held >= hold))
+        return NULL;
+    if (e->wanted < runs)
+        return xasprintf(
+            "the policy has proposed the plan in %u of the required %u consecutive evaluations",
+            e->wanted, runs);
+    return xasprintf("wanted for %lld of %lld s", (long long)held / 1000, (long long)hold / 1000);
+}
+
+/* A sound plan of a policy: is it news? */
+static void hear_policy_plan(struct needs *needs, struct step *s, const struct view *view,
+                             const struct state *state, struct evaluator *e,
+                             const struct evaluated *answer, const struct plan_body *body)
+{
+    const char *vm = NULL;
+    const struct arbiter a = planning_get_arbiter(needs->planning, s, view, state);
+    const struct plan *waiting = needs_find_waiting(state, body->policy);
+    _cleanup_(freep) char *text = NULL;
+    struct err why;
+    enum proposal_verdict verdict = proposal_judge(&a, body, &e->q.terms, &why);
+    if (verdict == PROPOSAL_REPLAN) {
+        effect_trace(s, "duty: %s: %s", e->policy, why.msg);
+        e->q.is_replanning = true;
+        e->q.next = 0;
+        return;
+    }
+    if (e->wanted++ == 0)
+        e->wanted_since = moment_world(&s->now);
+    bool escalates = waiting != NULL && body->emergency && !waiting->body->emergency;
+    if (verdict == PROPOSAL_POSTPONE)
+        text = xstrdup(why.msg);
+    else
+        text = planning_explain_drain_policy_conflict(needs->planning, state, body);
+    if (text != NULL) {
+        e->disagreed = 0; /* the waiting plan is judged separately */
+    } else if (moved_lately(needs, s, state, body, &vm)) {
+        text = xasprintf("%s moved less than %d s ago", vm,
+                         (int)(cooldown_time(needs, body->policy) / 1000));
+    } else if (waiting != NULL && plan_body_same_moves(waiting->body, body)) {
+        e->disagreed = 0;
+        text = xasprintf("plan %s is waiting for approval", waiting->body->id);
+    } else if (waiting != NULL && !escalates && !contradicted(needs, e, s, state, waiting)) {
+        text = xasprintf("plan %s is being checked against the current state, and may be replaced",
+                         waiting->body->id);
+    } else if (waiting != NULL ||
+               (text = explain_hold(needs, s, e, answer, work_of(body))) == NULL) {
+        e->disagreed = 0;
+        e->wanted = 0;
+        text = xasprintf("plan %s made", body->id);
+        struct leader_origin origin = {.author = "planner"};
+        snprintf(origin.key, sizeof origin.key, "policy %.140s", body->policy);
+        needs_store_plan(needs, s, view, state, &e->q, answer, body, &origin);
+    }
+    if (verdict == PROPOSAL_POSTPONE && !text_is(e->q.outcome, text))
+        effect_trace(s, "duty: %s: %s", e->policy, text);
+    question_set_outcome(&e->q, s, text);
+}
+
+static void hear_nothing(struct needs *needs, struct step *s, const struct state *state,
+                         struct evaluator *e, const char *why)
+{
+    e->wanted = 0;
+    if (e->q.outcome == NULL || strcmp(e->q.outcome, why) != 0)
+        effect_trace(s, "duty: %s: %s", e->policy, why);
+    question_set_outcome(&e->q, s, why);
+    const struct plan *waiting = needs_find_waiting(state, e->policy);
+    if (waiting == NULL || !contradicted(needs, e, s, state, waiting))
+        return;
+    _cleanup_(freep) char *reason = xasprintf("the plan is not needed any more: %s", why);
+    term_change_plan(needs->term, s, waiting, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
+}
+
+#define QUOTED_BYTES 100 /* a plan's reason may quote only the beginning of a refusal */
+
+/* Appends " (VM to HOST: message)" for the first refusal. If the text already quotes a refusal,
+ * appends only the name of that refusal's VM, unless the text contains that name too. */
+static void add_refusal(struct buf *text, const json_t *refusals)
+{
+    JSON_EACH (one, refusals) {
+        const char *message = text_or(one, "message", "refused"), *vm = text_at(one, "vm");
+        if (memmem(text->data, text->len, message, strnlen(message, QUOTED_BYTES)) == NULL)
+            continue;
+        if (vm != NULL && strstr(text->data, vm) == NULL)
+            buf_addf(text, " (%s)", vm);
+        return;
+    }
+    const json_t *first = json_array_get(refusals, 0);
+    const char *vm = text_at(first, "vm"), *host = text_at(first, "host");
+    if (first != NULL)
+        buf_addf(text, " (%s%s%s%s%s)", or_empty(vm), vm != NULL && host != NULL ? " to " : "",
+                 or_empty(host), vm == NULL && host == NULL ? "" : ": ",
+                 text_or(first, "message", "refused"));
+}
+
+/* A body without steps says why in its reason and its refusals. The text is to be freed; NULL: the
+ * body has steps (or is malformed, which parsing will say). */
+static char *read_nothing(struct question *q, const json_t *body)
+{
+    const json_t *steps = json_object_get(body, "steps");
+    if (!json_is_array(steps) || json_array_size(steps) > 0)
+        return NULL;
+    struct buf text = {0};
+    buf_adds(&text, text_or(body, "reason", "nothing to do"));
+    add_refusal(&text, json_object_get(body, "refused"));
+    JSON_EACH (one, json_object_get(body, "refused")) {
+        if (json_find_object_by_string(q->refused, "vm", text_at(one, "vm")) == NULL &&
+            json_array_size(q->refused) < REFUSED_MAX) {
+            q->refused = q->refused != NULL ? q->refused : json_array();
+            json_array_append(q->refused, (json_t *)one);
+        }
+    }
+    return buf_take(&text);
+}
+
+static void hear_body(struct needs *needs, struct step *s, const struct view *view,
+                      const struct state *state, struct evaluator *e,
+                      const struct evaluated *answer)
+{
+    struct err err;
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    const struct plan *waiting = needs_find_waiting(state, e->policy);
+    if (needs_body_read(s, &e->q, e->policy, e->digest, waiting, answer, &body, &err) < 0) {
+        needs_body_refused(needs, s, &e->q, e->policy, &err);
+        planning_policy_failed(s, e, state, err.msg);
+        return;
+    }
+    e->q.failures = 0;
+    hear_policy_plan(needs, s, view, state, e, answer, body);
+}
+
+static struct evaluator *find_evaluator(struct needs *needs, uint64_t token)
+{
+    for (size_t i = 0; i < needs->planning->n_evaluators; i++)
+        if (needs->planning->evaluators[i].q.token == token && token != 0)
+            return &needs->planning->evaluators[i];
+    return NULL;
+}
+
+struct question *needs_find_question(struct needs *needs, uint64_t token)
+{
+    struct evaluator *e = find_evaluator(needs, token);
+    if (e != NULL)
+        return &e->q;
+    return token != 0 && needs->requests.q.token == token ? &needs->requests.q : NULL;
+}
+
+/* The moves of a body, in their order: what an evaluation would have done, in short. A new list. */
+static json_t *moves_of(const json_t *body)
+{
+    json_t *moves = json_array();
+    JSON_EACH (step, json_object_get(body, "steps"))
+        JSON_EACH (action, json_object_get(step, "actions"))
+            json_array_append_new(moves, json_pack("{s:O?, s:O?, s:O?, s:O?, s:O?}", "vm",
+                                                   json_object_get(action, "vm"), "uuid",
+                                                   json_object_get(action, "uuid"), "from",
+                                                   json_object_get(action, "from"), "to",
+                                                   json_object_get(action, "to"), "reason",
+                                                   json_object_get(action, "reason")));
+    return moves;
+}
+
+/* Nothing comes of it but the record. */
+static void hear_shadow(const struct step *s, struct evaluator *e, const struct evaluated *answer,
+                        const char *nothing)
+{
+    struct err err;
+    e->shadow.rounds++;
+    if (nothing != NULL) {
+        e->q.failures = 0;
+        question_set_outcome(&e->q, s, nothing);
+        return;
+    }
+    if (question_check_plan(&e->q, answer, moment_world(&s->now), &err) < 0) {
+        e->q.failures++;
+        question_set_outcome(&e->q, s, err.msg);
+        return;
+    }
+    e->q.failures = 0;
+    e->shadow.proposed++;
+    size_t n = json_array_size(e->moves);
+    _cleanup_(freep) char *text = xasprintf("would move %zu VM%s", n, n == 1 ? "" : "s");
+    question_set_outcome(&e->q, s, text);
+}
+
+/* What a shadow is compared by. */
+static void remember_answer(struct evaluator *e, const struct evaluated *answer, const json_t *body)
+{
+    json_decref(TAKE_PTR(e->moves));
+    e->heard[0] = '\0';
+    if (answer == NULL)
+        return;
+    e->moves = moves_of(body);
+    e->cooldown = answer->cooldown;
+    _cleanup_json_ json_t *health = json_loads(or_empty(answer->health), 0, NULL);
+    json_decref(e->memory);
+    e->memory = json_incref(json_object_get(health, "memory"));
+    memcpy(e->heard, e->q.snapshot_digest, sizeof e->heard);
+}
+
+/* The planner writes "; no moves: " only for a triggered policy (planner/worker/evaluate/body.c).
+ * A policy that enforces rules is always triggered, and is not blocked while every must rule holds
+ * (planner/core/enforce.c). */
+static bool is_blocked(const json_t *body)
+{
+    const struct work *work = work_get(work_kind_of_class(text_of(body, "class")));
+    const char *why = strstr(text_of(body, "reason"), "; no moves: ");
+    return work->protects && why != NULL && json_array_size(json_object_get(body, "refused")) > 0 &&
+           strstr(why, "rule holds") == NULL && strstr(why, "there are no rules") == NULL;
+}
+
+/* Returns true if a VM violates the policy's allow or limits. */
+static bool has_misplaced_vms(const struct evaluator *e)
+{
+    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
+    return json_path_is_true(health, "misplaced");
+}
+
+/* Detects a policy that has necessary work but cannot move any VM. `empty` is the
+ * answer's body if it has no moves, or NULL. The delays are real time, also in a simulation. */
+static void track_blocked(struct evaluator *e, const struct step *s, const json_t *empty)
+{
+    if (empty == NULL || !(is_blocked(empty) || has_misplaced_vms(e))) {
+        e->blocked = false;
+        e->blocked_since = 0;
+        return;
+    }
+    bool cools = json_find_object_by_string(json_at(empty, "refused"), "code", "COOLDOWN") != NULL;
+    msec delay = timer_period(&s->now, cools ? BLOCKED_COOLDOWN_MS : BLOCKED_MS);
+    if (e->blocked_since == 0)
+        e->blocked_since = MAX(s->now.mono, (msec)1);
+    e->blocked = e->blocked || s->now.mono - e->blocked_since >= delay;
+}
+
+/* A guard runs only while another policy plans migrations, so its failure is kept for a while. */
+static void track_guard_errors(struct needs *needs, const struct step *s, struct evaluator *e)
+{
+    if (s->now.mono - e->guard_failed_at >= timer_period(&s->now, GUARD_ERROR_MS))
+        e->guard_error.code = ERR_OK;
+    if (e->q.health == NULL || e->in_shadow)
+        return;
+    _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
+    JSON_EACH_MEMBER (name, message, json_object_get(health, "guard_errors")) {
+        struct evaluator *guard = planning_find_evaluator(needs->planning, name, false);
+        if (guard == NULL)
+            continue;
+        err_set(&guard->guard_error, ERR_POLICY, "guard %s fails on the migrations of %s: %s", name,
+                e->policy, or_empty(json_string_value(message)));
+        guard->guard_failed_at = s->now.mono;
+    }
+}
+
+static void hear_policy(struct needs *needs, struct step *s, const struct view *view,
+                        const struct state *state, struct evaluator *e, const struct err *failure,
+                        const char *nothing, const struct evaluated *answer, const json_t *body)
+{
+    const struct plan *own = scopes_find_approved_plan(state, e->policy);
+    remember_answer(e, failure != NULL ? NULL : answer, body);
+    track_guard_errors(needs, s, e);
+    track_blocked(e, s, nothing != NULL && !e->in_shadow && own == NULL ? body : NULL);
+    if (failure != NULL) {
+        e->wanted = 0;
+        needs_question_failed(needs, s, &e->q, e->policy, failure);
+        if (e->q.snapshot != NULL) /* otherwise the policy has not run */
+            planning_policy_failed(s, e, state, failure->msg);
+    } else if (e->in_shadow) {
+        hear_shadow(s, e, answer, nothing);
+    } else if (nothing != NULL) {
+        e->q.failures = 0;
+        hear_nothing(needs, s, state, e, nothing);
+    } else {
+        hear_body(needs, s, view, state, e, answer);
+    }
+    e->proven = e->proven || e->q.failures == 0;
+    struct evaluator *shadow =
+        e->in_shadow ? e : planning_find_evaluator(needs->planning, e->policy, true);
+    if (shadow != NULL)
+        planning_shadow_heard(needs->planning, s, shadow);
+}
+
+/* Returns true if the answer only repeats the policy's waiting plan, and so needs no check. */
+static bool repeats_waiting_plan(const struct state *state, const struct evaluator *e,
+                                 const struct evaluated *answer)
+{
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    struct err err;
+    if (e == NULL || e->in_shadow)
+        return false;
+    const struct plan *waiting = needs_find_waiting(state, e->policy);
+    return waiting != NULL &&
+           plan_body_parse((const uint8_t *)answer->body, answer->body_len, &body, &err) == 0 &&
+           plan_body_same_moves(waiting->body, body);
+}
+
+void needs_take_answer(struct needs *needs, struct step *s, const struct view *view,
+                       const struct state *state, uint64_t token, const struct err *err,
+                       const struct evaluated *answer)
+{
+    struct evaluator *e = find_evaluator(needs, token);
+    struct question *q = e != NULL ? &e->q : &needs->requests.q;
+    if (token == 0 || q->token != token || !needs->term->leads)
+        return;
+    question_take_snapshot(q);
+    needs->term->explain_at = 0;
+    json_decref(TAKE_PTR(q->refused));
+    free(TAKE_PTR(q->health));
+    if (answer != NULL && answer->health != NULL)
+        q->health = xstrdup(answer->health);
+    const struct err lost = {.code = ERR_INTERNAL, .msg = "the evaluation returned no result"};
+    const struct err *failure = err->code != ERR_OK ? err : answer == NULL ? &lost : NULL;
+    _cleanup_(freep) char *nothing = NULL;
+    _cleanup_json_ json_t *body = NULL;
+    if (failure == NULL && answer->body == NULL)
+        nothing = xstrdup(answer->nothing != NULL ? answer->nothing : "nothing to do");
+    else if (failure == NULL &&
+             canon_parse(answer->body, answer->body_len, "plan", &body, NULL) == 0)
+        nothing = read_nothing(q, body);
+    if (failure == NULL && nothing == NULL && q->check == NULL &&
+        task_is_worthwhile(s, view_count_vms(view)) && !repeats_waiting_plan(state, e, answer)) {
+        needs_check_plan_in_task(needs, s, view, state, q, answer);
+        return;
+    }
+    if (e != NULL)
+        hear_policy(needs, s, view, state, e, failure, nothing, answer, body);
+    else
+        needs_requests_heard(needs, s, view, state, failure, nothing, answer);
+    question_forget(q);
+}

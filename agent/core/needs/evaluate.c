@@ -1,0 +1,272 @@
+/* needs/evaluate.c - when a policy is asked, and the frozen snapshot that goes with each question.
+ */
+
+#include "agent/core/arbiter/claims.h"
+#include "agent/core/arbiter/scopes.h"
+#include "agent/core/base/future_snapshot.h"
+#include "agent/core/needs/needs.h"
+#include "agent/core/planning/needed.h"
+
+static void reset(struct question *q, const struct step *s)
+{
+    question_forget(q);
+    q->next = s->now.mono;
+    q->failures = 0;
+}
+
+void needs_evaluators_reset(struct needs *needs, struct step *s)
+{
+    for (size_t i = 0; i < needs->planning->n_evaluators; i++) {
+        struct evaluator *e = &needs->planning->evaluators[i];
+        reset(&e->q, s);
+        e->disagreed = 0;
+        e->wanted = 0;
+        e->blocked = false;
+        e->blocked_since = 0;
+        e->digest[0] = e->broken[0] = e->heard[0] = '\0';
+        e->proven = false;
+    }
+    reset(&needs->requests.q, s);
+}
+
+static bool sees_alerts(const struct state *state, const char *policy, msec wall)
+{
+    Skein__Alert *const *alerts = NULL;
+    for (size_t i = state_alerts(state, &alerts); i-- > 0;)
+        if (state_alert_fires(alerts[i], wall) &&
+            state_admits_alerts(state, alerts[i]->person, alerts[i]->host, policy, wall))
+            return true;
+    return false;
+}
+
+/* A new evaluation of q's snapshot. */
+static struct evaluation *copy_question(struct question *q, const struct step *s)
+{
+    struct evaluation *question = xcalloc(1, sizeof *question);
+    *question = (struct evaluation){.snapshot = q->snapshot,
+                                    .snapshot_holders = snapshot_share(&q->snapshot_holders),
+                                    .snapshot_len = q->snapshot_len,
+                                    .future = future_snapshot_share(q->future),
+                                    .class = "user",
+                                    .seed = q->seed,
+                                    .at = moment_world(&s->now)};
+    memcpy(question->snapshot_digest, q->snapshot_digest, sizeof question->snapshot_digest);
+    return question;
+}
+
+static bool has_binding_plan(const struct arbiter *a, const char *policy)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, a->state)
+        if (claims_bind_capacity(a, p, WORK_PRIORITY_FIRST) && strcmp(p->body->policy, policy) == 0)
+            return true;
+    return false;
+}
+
+/* Sends the policy to the worker for evaluation. Snapshots are slow to build, so the policies of
+ * one tick share *shared, except those that use alerts, plan drains or have terms of their own. */
+static void ask(const struct needs *needs, struct evaluator *e, struct step *s,
+                const struct view *view, const struct state *state, struct question **shared)
+{
+    const struct arbiter a = planning_get_arbiter(needs->planning, s, view, state);
+    bool shares = !e->q.is_replanning && !planning_is_drain_policy(needs->planning, e->policy) &&
+                  !sees_alerts(state, e->policy, s->now.wall) && !has_binding_plan(&a, e->policy);
+    if (!e->q.is_replanning)
+        e->q.terms = proposal_get_first_terms(&a, e->policy);
+    e->q.is_replanning = false;
+    struct evaluation *question =
+        shares && *shared != NULL
+            ? copy_question(*shared, s)
+            : question_make(needs->planning, &e->q, s, view, state, e->policy, false);
+    if (shares && question != NULL)
+        *shared = &e->q;
+    if (question == NULL)
+        return;
+    planning_put_policy(needs->planning, e, state, question);
+    question_ask(&e->q, s, question);
+}
+
+/* A drain measures nothing that has to settle: only what was seen before the moves must be gone. */
+static msec settle_time(const struct needs *needs, const char *policy)
+{
+    return planning_is_drain_policy(needs->planning, policy) ? 0 : LEADER_SETTLE_MS;
+}
+
+static bool anything_drains(const struct state *state)
+{
+    Skein__HostAdmin *const *hosts = NULL;
+    for (size_t i = admin_hosts(state_admin(state), &hosts); i-- > 0;)
+        if (admin_drains(state_admin(state), hosts[i]->host))
+            return true;
+    return false;
+}
+
+/* A policy whose plan ran until just now waits for what the plan does: a host cools for
+ * minutes after its guests left, and what is measured meanwhile would ask for too much. That takes
+ * the world's time; that agents see it and say so takes real time, too. The plan, or NULL. */
+static const struct plan *settling(const struct needs *needs, const struct step *s,
+                                   const struct state *state, const char *policy)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        bool carried_out = p->state == SKEIN__PLAN_STATE__PLAN_SUCCEEDED ||
+                           p->state == SKEIN__PLAN_STATE__PLAN_PARTIAL ||
+                           p->state == SKEIN__PLAN_STATE__PLAN_FAILED;
+        if (carried_out && strcmp(p->body->policy, policy) == 0 &&
+            term_is_recent(s, p->changed_at, settle_time(needs, policy)))
+            return p;
+    }
+    return NULL;
+}
+
+/* A host that is drained and has told this planner nothing of its VMs yet: what was heard of it
+ * before is old, and the plan would leave some behind. NULL: none, or it takes too long. */
+static const char *untold(const struct needs *needs, const struct step *s, const struct view *view,
+                          const struct state *state)
+{
+    Skein__HostAdmin *const *hosts;
+    size_t n = admin_hosts(state_admin(state), &hosts);
+    for (size_t i = 0; i < n && s->now.mono - needs->term->began < 2 * LEADER_SEEN_MS; i++) {
+        const struct view_host *h = view_find(view, hosts[i]->host);
+        if (admin_drains(state_admin(state), hosts[i]->host) && h != NULL && view_reachable(h) &&
+            h->detail_mono < needs->term->began)
+            return h->name;
+    }
+    return NULL;
+}
+
+const struct plan *needs_find_waiting(const struct state *state, const char *policy)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (plan_state_waits(p->state) && strcmp(p->body->policy, policy) == 0)
+            return p;
+    return NULL;
+}
+
+/* A version that is new here starts with a clean record, and what the one before it proposed does
+ * not stand any more: an approval or a standing order is for one version's plans. */
+static void take_version(struct needs *needs, struct step *s, struct evaluator *e,
+                         const struct state *state)
+{
+    size_t len;
+    char digest[HASH_HEX_SIZE];
+    if (planning_get_source(needs->planning, e, state, &len, digest) == NULL ||
+        strcmp(digest, e->digest) == 0)
+        return;
+    memcpy(e->digest, digest, sizeof e->digest);
+    json_decref(TAKE_PTR(e->memory));
+    e->q.failures = e->disagreed = 0;
+    e->guard_error.code = ERR_OK;
+    e->wanted = 0;
+    e->proven = false;
+    const struct plan *waiting = e->in_shadow ? NULL : needs_find_waiting(state, e->policy);
+    if (waiting == NULL || strcmp(waiting->body->policy_digest, digest) == 0)
+        return;
+    _cleanup_(freep) char *reason =
+        xasprintf("policy %s has changed to version %.12s", e->policy, digest);
+    term_change_plan(needs->term, s, waiting, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
+}
+
+/* The version in shadow answers the same question as the active one has just been asked. */
+static void ask_shadow(struct needs *needs, struct step *s, struct evaluator *active,
+                       const struct state *state)
+{
+    struct evaluator *e = planning_find_evaluator(needs->planning, active->policy, true);
+    if (e == NULL || e->q.token != 0 || active->q.token == 0)
+        return;
+    take_version(needs, s, e, state);
+    struct evaluation *question = copy_question(&active->q, s);
+    planning_put_policy(needs->planning, e, state, question);
+    question_ask(&e->q, s, question);
+}
+
+/* Why this policy is not asked now; NULL: it is. To be freed. */
+static char *waits_for(const struct needs *needs, const struct step *s, const struct evaluator *e,
+                       const struct view *view, const struct state *state)
+{
+    const Skein__Vote *pause = library_get_policy_pause_command(state_library(state));
+    if (pause != NULL && !planning_is_drain_policy(needs->planning, e->policy))
+        return xasprintf("paused by %s", pause->person);
+    const struct plan_move *moved = term_find_unreported_migration(s, view, state);
+    if (moved != NULL)
+        return xasprintf("%s has not reported VM %s yet, which has just arrived", moved->to,
+                         moved->vm);
+    const struct arbiter a = planning_get_arbiter(needs->planning, s, view, state);
+    const struct plan *plan = scopes_find_plan_occupying_policy(&a, e->policy);
+    if (plan != NULL)
+        return xasprintf("plan %s is running", plan->body->id);
+    plan = settling(needs, s, state, e->policy);
+    if (plan != NULL)
+        return xasprintf("settling after plan %s", plan->body->id);
+    const char *silent =
+        planning_is_drain_policy(needs->planning, e->policy) ? untold(needs, s, view, state) : NULL;
+    return silent != NULL ? xasprintf("%s has not reported its VMs yet", silent) : NULL;
+}
+
+/* Each evaluation reads the whole fleet, so the interval grows to 12.5 s at 50,000 VMs. */
+static msec get_drain_interval(const struct view *view)
+{
+    return MAX((msec)LEADER_RESEND_MS, (msec)view_count_vms(view) / 4);
+}
+
+static void tick_policy(struct needs *needs, struct step *s, struct evaluator *e,
+                        const struct view *view, const struct state *state,
+                        struct question **shared)
+{
+    take_version(needs, s, e, state);
+    bool drains = anything_drains(state) || planning_rolling_update_awaits_wakeup(s, view, state);
+    e->resting = (e->implicit && !drains) || planning_is_unused_drain_policy(needs->planning, e);
+    e->q.next = s->now.mono + (e->resting ? LEADER_RESEND_MS : needs->term->conf->evaluate_every);
+    if (drains && planning_is_drain_policy(needs->planning, e->policy)) /* people wait for it */
+        e->q.next = s->now.mono + MIN(needs->term->conf->evaluate_every, get_drain_interval(view));
+    if (e->resting) {
+        e->q.failures = 0;
+        return;
+    }
+    /* A host reports a surge before its VMs do. With their old loads, a relief moves too many. */
+    msec reports_due = saturation_get_reports_due(&needs->planning->saturation, s);
+    if (s->now.mono < reports_due && !planning_is_drain_policy(needs->planning, e->policy)) {
+        e->q.next = reports_due;
+        return;
+    }
+    _cleanup_(freep) char *waits = waits_for(needs, s, e, view, state);
+    if (waits != NULL) {
+        question_set_outcome(&e->q, s, waits);
+        return;
+    }
+    ask(needs, e, s, view, state, shared);
+    ask_shadow(needs, s, e, state);
+}
+
+/* An answer that never came. */
+static void expire(struct question *q, const struct step *s)
+{
+    if (q->token == 0 || s->now.mono - q->asked < LEADER_EVALUATION_MS)
+        return;
+    question_forget(q);
+    q->failures++;
+    question_set_outcome(q, s, "the evaluation timed out");
+}
+
+void needs_evaluate(struct needs *needs, struct step *s, const struct view *view,
+                    const struct state *state)
+{
+    struct question *shared = NULL;
+    size_t n_fresh, n_all;
+    bool fresh = term_data_fresh(needs->term, s, view, state, &n_fresh, &n_all) &&
+                 term_time_known(needs->term, s);
+    for (size_t i = 0; i < needs->planning->n_evaluators; i++) {
+        struct evaluator *e = &needs->planning->evaluators[i];
+        expire(&e->q, s);
+        if (e->in_shadow && planning_find_evaluator(needs->planning, e->policy, false) !=
+                                NULL) /* asked with the active version */
+            continue;
+        bool awaits_trial =
+            e->trial.token != 0 || (planning_is_drain_policy(needs->planning, e->policy) &&
+                                    !planning_has_chosen_drain_policy(needs->planning));
+        if (fresh && !awaits_trial && e->q.token == 0 && s->now.mono >= e->q.next) {
+            tick_policy(needs, s, e, view, state, &shared);
+            needs->term->explain_at = 0;
+        }
+    }
+    expire(&needs->requests.q, s);
+    needs_requests_tick(needs, s, view, state, fresh);
+}

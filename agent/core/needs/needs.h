@@ -1,0 +1,136 @@
+/* needs.h - finds the work that the cluster needs, and turns it into plans. Pure. */
+#ifndef SKEIN_AGENT_CORE_NEEDS_NEEDS_H
+#define SKEIN_AGENT_CORE_NEEDS_NEEDS_H
+
+#include "agent/core/planning/planning.h"
+
+#define LEADER_WAVE_KEY "site drain" /* the subject of a wave's proposal */
+
+/* What is planned without a policy, one at a time. */
+struct requests {
+    struct question q;
+    char nonce[HASH_HEX_SIZE]; /* of a person's request; or "" and ... */
+    char home[HV_NAME_MAX];    /* ... the restored host to which VMs come home ... */
+    char home_person[128];     /* ... and who restored it */
+    char wave_person[128];     /* or, if both are "", who signed the site drain */
+    msec wave_at;              /* mono: when the next site drain is examined */
+    bool is_planning_start;    /* a task is making the plan for `nonce` */
+    size_t wave_turn, return_turn;
+    char wave_order[HASH_HEX_SIZE];  /* the site drain that was examined last ... */
+    char wave_obstacle[ERR_MSG_MAX]; /* ... and why it got no wave, or "" */
+};
+
+/* Of the VMs that are to be restarted. */
+struct leader_recovery {
+    struct restart_advice *advice; /* see recover_policies.c; NULL: no VM is at risk */
+    msec returning_since;  /* mono: VMs have waited for their own hosts since then; 0: none does */
+    msec next;             /* mono: when the waiting VMs are planned again */
+    uint64_t index;        /* of the state, at the last look */
+    msec hurried_at;       /* mono: since then, the leader has made ... */
+    unsigned hurried;      /* ... this many extra ticks */
+    json_t *waiting;       /* {UUID: why no host can take the VM}; owned, or NULL */
+    json_t *waking;        /* {host: monotonic start time of its wake-up}; owned, or NULL */
+    json_t *short_of_room; /* {UUID: true}: VMs that wait for the make-room plan; owned, or NULL */
+    msec no_room_until;    /* no make-room plan is proposed before this monotonic time */
+    bool is_planning;      /* a round is waiting for a task */
+    bool has_task_failed;  /* the next round does its work on the main loop */
+};
+
+/* Whose plan it is. */
+struct leader_origin {
+    char key[LEADER_KEY_SIZE];
+    const char *author, *request; /* request: the nonce, or NULL */
+};
+
+struct needs {
+    struct term *term;         /* borrowed */
+    struct planning *planning; /* borrowed */
+    struct requests requests;
+    msec return_at;              /* mono: when to plan again what comes home */
+    struct wake_duty *wake_duty; /* NULL until a host has been in standby */
+    struct leader_recovery recovery;
+};
+
+struct needs *needs_new(struct planning *planning);
+void needs_free(struct needs *needs);
+/* Clears what is valid only within one term. */
+void needs_end_term(struct needs *needs);
+
+/* ---- answer.c ---- */
+
+void needs_body_refused(const struct needs *needs, struct step *s, struct question *q,
+                        const char *policy, const struct err *err);
+void needs_question_failed(const struct needs *needs, struct step *s, struct question *q,
+                           const char *policy, const struct err *err);
+/* The answer's plan, where it is what was asked for (policy "": without one; digest "": any) and
+ * the independent checker has nothing against it. The checker takes seconds in a large cluster, so
+ * it skips a plan that only repeats the moves of `waiting` (or NULL). Never propose such a plan. */
+int needs_body_read(const struct step *s, const struct question *q, const char *policy,
+                    const char *digest, const struct plan *waiting, const struct evaluated *answer,
+                    struct plan_body **ret, struct err *err);
+/* Returns the question of a policy or a request that awaits this token, or NULL. */
+struct question *needs_find_question(struct needs *needs, uint64_t token);
+void needs_take_answer(struct needs *needs, struct step *s, const struct view *view,
+                       const struct state *state, uint64_t token, const struct err *err,
+                       const struct evaluated *answer);
+
+/* ---- check_task.c ---- */
+
+/* Runs the checker as a task, and then calls needs_take_answer() again with q->check set. */
+void needs_check_plan_in_task(struct needs *needs, struct step *s, const struct view *view,
+                              const struct state *state, const struct question *q,
+                              const struct evaluated *answer);
+
+/* ---- evaluate.c ---- */
+
+void needs_evaluators_reset(struct needs *needs, struct step *s);
+/* The plan of this policy that waits for approval, or NULL. */
+const struct plan *needs_find_waiting(const struct state *state, const char *policy);
+void needs_evaluate(struct needs *needs, struct step *s, const struct view *view,
+                    const struct state *state);
+
+/* ---- recover.c ---- */
+
+void needs_recover(struct needs *needs, struct step *s, const struct view *view,
+                   const struct state *state);
+/* True if the next step of a restart should not wait for the next tick. */
+bool needs_is_recovering(struct needs *needs, const struct step *s, const struct state *state);
+/* Why no plan restarts this VM although the inventory allows it; NULL if nothing is in the way. */
+const char *needs_restart_waits(const struct needs *needs, const char *uuid);
+
+/* ---- recover_policies.c ---- */
+
+void needs_forget_restart_advice(struct needs *needs);
+/* Returns true if the evaluation with this token was a question about restarts. */
+bool needs_recovery_heard(struct needs *needs, uint64_t token, const struct evaluated *answer);
+
+/* ---- requests.c ---- */
+
+void needs_close_request(struct needs *needs, struct step *s, const char *nonce,
+                         const char *reason);
+void needs_requests_tick(struct needs *needs, struct step *s, const struct view *view,
+                         const struct state *state, bool fresh);
+/* failure, or nothing (why there is nothing to do), or a body in answer. */
+void needs_requests_heard(struct needs *needs, struct step *s, const struct view *view,
+                          const struct state *state, const struct err *failure, const char *nothing,
+                          const struct evaluated *answer);
+
+/* ---- site_waves.c ---- */
+
+/* A drain (sites/sites.h) whose next wave is due, as a new reference; or NULL. */
+json_t *needs_next_site_drain(struct needs *needs, const struct step *s, const struct view *view,
+                              const struct state *state);
+/* Why the site drain with this digest got no wave at the last attempt, or NULL. */
+const char *needs_site_drain_obstacle(const struct needs *needs, const char *digest);
+/* Is the host part of one of these drains, and has that drain moved all VMs? */
+bool needs_site_is_vacated(const struct needs *needs, const struct step *s, const struct view *view,
+                           const struct state *state, const json_t *drains, const char *host);
+
+/* ---- store.c ---- */
+
+void needs_store_plan(struct needs *needs, struct step *s, const struct view *view,
+                      const struct state *state, const struct question *q,
+                      const struct evaluated *answer, const struct plan_body *body,
+                      const struct leader_origin *origin);
+
+#endif

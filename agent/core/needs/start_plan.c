@@ -1,0 +1,221 @@
+#include "agent/core/needs/start_plan.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "agent/core/base/task.h"
+#include "agent/core/model/snapshot.h"
+#include "agent/core/orders/start_request.h"
+#include "agent/core/planning/placement.h"
+#include "planner/core/model/fleet_json.h"
+#include "planner/core/place.h"
+#include "planner/core/plan/plan_doc.h"
+#include "planner/core/wake.h"
+#include "proto/base/shell.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+static void add_wakes(const struct model *m, const json_t *names, const struct model_vm *vm,
+                      struct planner_action *ret)
+{
+    JSON_EACH_AT (i, name, names) {
+        int host = model_find_host(m, json_string_value(name));
+        ret[i] = wake_make_action(m, host);
+        snprintf(ret[i].reason, sizeof ret[i].reason,
+                 "%s is in standby, and the start of %s needs it", m->hosts[host].name,
+                 vm_label(vm));
+    }
+}
+
+static int make_body(const struct model *m, const Skein__RequestRecord *request, const char *reason,
+                     const json_t *command, const json_t *wake, struct evaluated *ret,
+                     struct err *err)
+{
+    int vm = model_find_vm(m, request->uuid), to = model_find_host(m, request->to);
+    if (vm == MODEL_NONE || to == MODEL_NONE)
+        return err_set(err, ERR_NOT_FOUND, "VM %s or host %s is not known", request->uuid,
+                       request->to);
+    const struct model_vm *v = &m->vms[vm];
+    json_t *source = json_object_get(command, "source");
+    int n = (int)json_array_size(wake), steps = n > 0;
+    _cleanup_(freep) struct planner_action *actions = xcalloc((size_t)n + 2, sizeof *actions);
+    add_wakes(m, wake, v, actions);
+    if (v->host != to)
+        actions[n++] = (struct planner_action){
+            .type = PLAN_MIGRATE,
+            .vm = vm,
+            .from = v->host,
+            .to = to,
+            .step = steps++,
+            .how.mode = MIGRATE_OFFLINE,
+            .reason = "the definition moves to the host on which the VM starts"};
+    actions[n] = (struct planner_action){
+        .type = PLAN_START, .vm = vm, .from = to, .to = to, .step = steps++};
+    snprintf(actions[n].reason, sizeof actions[n].reason,
+             "%s with %" PRId64 " vCPU%s and %" PRId64 " MiB%s",
+             source != NULL ? "define and start a new VM" : "start the VM", v->vcpus,
+             v->vcpus == 1 ? "" : "s", v->memory_mib,
+             json_path_is_true(command, "privileged")
+                 ? "; PRIVILEGED: its definition gives access to the host"
+                 : "");
+    _cleanup_(freep) struct planner_forecast *none = xcalloc((size_t)m->n_hosts + 1, sizeof *none);
+    const struct planner_result result = {.actions = actions,
+                                          .n_actions = n + 1,
+                                          .n_steps = steps,
+                                          .stopped_by = "",
+                                          .before = none,
+                                          .after = none};
+    const struct plan_origin origin = {.class = "user", .reason = reason, .seed = m->seed};
+    _cleanup_json_ json_t *body = NULL;
+    int rc = plan_body_new(m, &result, &origin, &body, err);
+    if (rc < 0)
+        return rc;
+    json_t *step = json_array_get(json_object_get(body, "steps"), (size_t)steps - 1);
+    json_t *start = json_array_get(json_object_get(step, "actions"), 0);
+    if (source != NULL) {
+        json_object_set(start, "definition", source);
+        json_object_set(start, "placement", json_object_get(command, "placement"));
+    }
+    return canon_dump(body, &ret->body, &ret->body_len, err);
+}
+
+/* name is NULL for a defined VM. Each request for a new VM may have generated another UUID. */
+static int check_not_pending(const struct state *state, const char *uuid, const char *name,
+                             struct err *err)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        const struct plan_body *body = p->body;
+        for (size_t k = 0; !plan_state_ended(p->state) && k < body->n_moves; k++) {
+            const struct plan_move *m = &body->moves[k];
+            if (m->type == PLAN_START &&
+                (strcmp(m->uuid, uuid) == 0 || (name != NULL && strcmp(m->vm, name) == 0)))
+                return err_set(
+                    err, ERR_EXISTS,
+                    "plan %s already starts VM %s on %s; approve or cancel that plan; try: %s",
+                    body->id, m->vm, m->to, SHELL("skein plan show %s", body->id));
+        }
+    }
+    return 0;
+}
+
+struct plan_task {
+    struct needs *needs;
+    const struct view *view;
+    const struct state *state;
+    uint64_t epoch, seed;
+    /* Valid only for the task's work. */
+    struct step *s;
+    const Skein__RequestRecord *request;
+    const char *reason;
+};
+
+/* The result is the snapshot, followed by a JSON object. */
+static int make_plan(void *input, struct buf *result, struct err *err)
+{
+    const struct plan_task *task = input;
+    const struct needs *needs = task->needs;
+    struct step *s = task->s;
+    const struct view *view = task->view;
+    const struct state *state = task->state;
+    const Skein__RequestRecord *request = task->request;
+    struct evaluated answer = {0};
+    _cleanup_(trust_command_done) struct trust_command signed_request = {0};
+    _cleanup_(model_freep) struct model *m = NULL;
+    _cleanup_json_ json_t *vm = NULL, *wake = NULL;
+    int rc = command_open(needs->term->conf->trust, needs->term->conf->cluster_uuid,
+                          request->vote->envelope.data, request->vote->envelope.len, s->now.wall,
+                          &signed_request, err);
+    if (rc < 0)
+        return rc;
+    const json_t *placement = json_object_get(signed_request.command, "placement");
+    const char *name = text_at(placement, "name");
+    if ((rc = check_not_pending(state, request->uuid, name, err)) < 0)
+        return rc;
+    const struct purpose purpose = {.asked = true};
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        planning_build_fleet(needs->planning, s, view, state, &purpose, task->seed, err);
+    if (fleet == NULL)
+        return -(int)err->code;
+    /* planning_check_start_host() counts the reservations, without the VM's own. */
+    json_object_del(fleet->terms, "reservations");
+    if ((rc = planning_check_start_host(needs->planning, s, view, fleet, placement, request->uuid,
+                                        request->to, &vm, &wake, err)) < 0)
+        return rc;
+    if (wake != NULL &&
+        (rc = view_check_min_protocol_version(view, needs->term->conf, VIEW_SPEAKS_POWER_REQUESTS,
+                                              "waking a host for a start",
+                                              "wake the host with skein drill", err)) < 0)
+        return rc;
+    /* The plan treats a new VM as shut off on its host. */
+    if (placement != NULL && (rc = fleet_assume_vm(fleet, vm, request->to, VM_STOPPED, err)) < 0)
+        return rc;
+    if ((rc = snapshot_text(fleet, view, s->now, &result->data, &result->len, err)) < 0 ||
+        (rc = model_from_fleet(fleet, &m, err)) < 0)
+        return rc;
+    result->cap = result->len;
+    hash_domain_hex(SNAPSHOT_SCHEMA, result->data, result->len, m->digest);
+    if ((rc = make_body(m, request, task->reason, signed_request.command, wake, &answer, err)) < 0)
+        return rc;
+    const struct question q = {.snapshot = result->data, .snapshot_len = result->len};
+    struct err verdict;
+    bool is_rejected = question_check_plan(&q, &answer, moment_world(&s->now), &verdict) < 0;
+    _cleanup_json_ json_t *facts =
+        json_pack("{s:s%, s:s, s:s, s:O, s:O*, s:s*}", "body", answer.body, answer.body_len,
+                  "digest", m->digest, "host", request->to, "vm", vm, "wake", wake, "rejection",
+                  is_rejected ? verdict.msg : NULL);
+    free(answer.body);
+    task_push_json(result, facts);
+    return 0;
+}
+
+static void reserve_capacity(const struct plan_task *task, struct step *s, const json_t *facts)
+{
+    struct reservations *reservations = task->needs->planning->reservations;
+    json_t *vm = json_object_get(facts, "vm");
+    JSON_EACH (item, json_object_get(facts, "wake")) /* the start plan wakes these hosts itself */
+        reservations_block_host_standby(reservations, json_string_value(item), 0);
+    struct reservation_terms terms = {.id = (uint32_t)step_random(s)};
+    reservations_find(reservations, vm, s->now.mono, &terms);
+    terms.until = s->now.mono + RESERVATION_HOLD_MS;
+    reservations_add(reservations, task->view, text_of(facts, "host"), vm, terms);
+}
+
+static void propose_plan(void *context, struct step *s, const struct err *err, struct buf *result)
+{
+    const struct plan_task *task = context;
+    struct needs *needs = task->needs;
+    struct question *q = &needs->requests.q;
+    needs->requests.is_planning_start = false;
+    if (task->epoch != needs->term->epoch)
+        return;
+    if (err->code != ERR_OK) {
+        needs_requests_heard(needs, s, task->view, task->state, NULL, err->msg,
+                             &(struct evaluated){0});
+        return;
+    }
+    _cleanup_json_ json_t *facts = task_pop_json(result);
+    _cleanup_(freep) char *body = xstrdup(text_of(facts, "body"));
+    struct err verdict = {0};
+    if (text_at(facts, "rejection") != NULL)
+        err_set(&verdict, ERR_POLICY, "%s", text_at(facts, "rejection"));
+    reserve_capacity(task, s, facts);
+    q->snapshot_len = result->len;
+    q->snapshot = buf_take(result);
+    q->seed = task->seed;
+    q->check = &verdict;
+    snprintf(q->snapshot_digest, sizeof q->snapshot_digest, "%s", text_of(facts, "digest"));
+    needs_requests_heard(needs, s, task->view, task->state, NULL, NULL,
+                         &(struct evaluated){.body = body, .body_len = strlen(body)});
+    question_forget(q);
+}
+
+void needs_start_plan(struct needs *needs, struct step *s, const struct view *view,
+                      const struct state *state, const Skein__RequestRecord *request,
+                      const char *reason)
+{
+    struct plan_task *task = xmalloc(sizeof *task);
+    *task = (struct plan_task){
+        needs, view, state, needs->term->epoch, step_random(s) % INT32_MAX, s, request, reason};
+    needs->requests.is_planning_start = true;
+    task_run(s, view_count_vms(view), make_plan, task, &(struct task){propose_plan, free, task});
+}

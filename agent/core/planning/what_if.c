@@ -1,0 +1,107 @@
+/* what_if.c - the protected VMs and the hypothetical changes that a preview considers. */
+#include "agent/core/planning/planning.h"
+#include "agent/core/restart/restart_plan.h"
+#include "planner/core/model/fleet_json.h"
+#include "planner/core/plan_request.h"
+#include "proto/base/shell.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+#include "proto/refusals.h"
+
+static bool is_placed(const json_t *request, const Skein__VmRecord *vm)
+{
+    return vm->protect &&
+           json_find_object_by_string(json_object_get(request, "placed"), "uuid", vm->uuid) != NULL;
+}
+
+/* Reports that the VM's definition has a local medium, which can block a restart on other hosts. */
+static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinition *d)
+{
+    return json_pack(
+        "{s:s, s:o, s:o}", "code", fit_code_name(FIT_MEDIUM), "reason",
+        json_sprintf("the definition of %s has the local file %s in drive %s, which the running VM "
+                     "does not use",
+                     vm->name, d->local_medium, d->local_medium_drive),
+        "remedy",
+        json_sprintf("remove the medium from the definition: %s",
+                     SHELL("virsh change-media %s %s --eject --config",
+                           shell_choose_vm_name_or_uuid(vm->name, vm->uuid),
+                           d->local_medium_drive)));
+}
+
+void planning_list_protected_vms(const struct state *state, json_t *request,
+                                 struct start_order *order, json_t *orders)
+{
+    json_t *uuids = json_array(), *host_cpu = json_array(), *obstacles = json_object();
+    json_t *definitions = json_array();
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms(state_ha(state), &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        Skein__VmRecord *vm = vms[i];
+        _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
+        struct err err;
+        if (!vm->protect ||
+            host_signed_peek(vm->definition, &skein__vm_definition__descriptor, &m, &err) < 0)
+            continue;
+        const Skein__VmDefinition *d = (const Skein__VmDefinition *)m;
+        if (d->vm == NULL)
+            continue;
+        if (order != NULL)
+            json_object_set_new(orders, vm->uuid, start_order_describe(order, state, d->vm));
+        if (!protection_covers(vm) && !is_placed(request, vm))
+            continue;
+        json_array_append_new(uuids, json_string(vm->uuid));
+        if (restart_vm_uses_host_cpu_model(d))
+            json_array_append_new(host_cpu, json_string(vm->uuid));
+        if (d->needs_differ)
+            json_array_append_new(definitions, restart_describe_vm(vm, d));
+        if (d->local_medium != NULL && d->local_medium_drive != NULL)
+            json_object_set_new(obstacles, vm->uuid, medium_obstacle(vm, d));
+    }
+    json_object_set_new(request, "definitions", definitions);
+    json_object_set_new(request, "obstacles", obstacles);
+    json_object_set_new(request, "vms", uuids);
+    json_object_set_new(request, "host_cpu", host_cpu);
+}
+
+void planning_add_protected_vms_to_request(const struct state *state, json_t *request)
+{
+    const struct ha_consent *consent = ha_consent(state_ha(state));
+    const char *kind = text_of(request, "kind");
+    const json_t *placed = json_object_get(request, "placed");
+    bool assumes_change = placed != NULL || json_object_get(request, "rule") != NULL;
+    if (strcmp(kind, "drain") != 0 && strcmp(kind, "restart") != 0)
+        return;
+    if (json_object_get(request, "vms") != NULL || (consent == NULL && !assumes_change))
+        return;
+    planning_list_protected_vms(state, request, NULL, NULL);
+    for (size_t i = 0; consent != NULL && consent->n_tags == 0 && i < json_array_size(placed);
+         i++) {
+        const json_t *vm = json_array_get(placed, i);
+        /* A VM that is not in the inventory yet is assumed to be protected. */
+        if (ha_vm(state_ha(state), text_of(vm, "uuid")) == NULL)
+            json_array_append(json_object_get(request, "vms"), json_object_get(vm, "name"));
+    }
+}
+
+static void assume_rule(json_t *snapshot, const json_t *rule)
+{
+    json_t *rules = json_put_array(snapshot, "rules");
+    for (size_t i = json_array_size(rules); i-- > 0;)
+        if (json_path_equals(json_array_get(rules, i), "name", text_of(rule, "name")))
+            json_array_remove(rules, i);
+    json_array_append_new(rules, json_deep_copy(rule));
+}
+
+int planning_apply_what_if_changes(struct fleet_model *fleet, const struct plan_request *request,
+                                   struct err *err)
+{
+    if (json_array_size(request->definitions) > 0)
+        json_object_set_new(fleet->terms, "definitions", json_deep_copy(request->definitions));
+    if (request->rule != NULL)
+        assume_rule(fleet->terms, request->rule);
+    JSON_EACH (vm, request->placed)
+        if (fleet_assume_vm(fleet, vm, text_at(vm, "host"), VM_RUNNING, err) < 0)
+            return err_wrap(err, "placed");
+    return 0;
+}

@@ -1,0 +1,92 @@
+/* term.h - what every part of the leader needs to know about the current Raft term: the role, the
+ * proposed entries, and how current the hosts' reports are. Pure. */
+#ifndef SKEIN_AGENT_CORE_TERM_TERM_H
+#define SKEIN_AGENT_CORE_TERM_TERM_H
+
+#include "agent/core/base/step.h"
+#include "agent/core/fleet/view.h"
+#include "agent/core/state/state.h"
+#include "agent/core/term/limits.h"
+#include "proto/canon.h"
+#include "proto/codec.h"
+
+/* What was handed to the replicated log, or refused a moment ago: its subject ("PLAN",
+ * "PLAN/ACTION", "policy NAME", "request NONCE") is left alone until it is answered. */
+struct proposal {
+    uint64_t token; /* 0: answered with a refusal */
+    char key[LEADER_KEY_SIZE];
+    msec until;                             /* mono */
+    char reply_host[HV_NAME_MAX];           /* "" or whose report it is ... */
+    uint64_t reply_id;                      /* ... and the request's id */
+    char request[HASH_HEX_SIZE];            /* a plan for this request */
+    char out[HV_NAME_MAX], in[HV_NAME_MAX]; /* a permit: between these hosts */
+    char starts_on[HV_NAME_MAX];            /* a permit: a VM starts on this host */
+    bool statement;                         /* the proposal is a statement of reply_host */
+    bool with_disks;                        /* ... and has Entry.with_disks */
+    bool permit;                            /* the proposal is a permit of any kind */
+};
+
+struct leader_absence { /* of a voter */
+    char host[HV_NAME_MAX];
+    msec since; /* mono */
+};
+
+struct term {
+    const struct node_conf *conf;
+    uint64_t number;
+    bool leads;
+    char leader[HV_NAME_MAX];
+    bool uses_claims;   /* all voters support them; see state/exclusion.h */
+    msec began;         /* mono: leads since then */
+    msec trusted_since; /* mono: older details are of an earlier time as planner: VMs have moved */
+    uint64_t epoch; /* counts changes of role; the result of an earlier epoch's task is discarded */
+    struct proposal *proposals;
+    size_t n_proposals, cap_proposals;
+    struct leader_absence absences[GROUP_VOTERS_MAX];
+    size_t n_absences;
+    msec explain_at; /* mono: when the idle reason is renewed */
+};
+
+/* Builds a temporary log entry of this kind, valid until the end of the enclosing block. */
+#define LEADER_ENTRY(kind, member, content)                                                        \
+    (&(Skein__Entry){PROTOBUF_C_MESSAGE_INIT(&skein__entry__descriptor),                           \
+                     .kind_case = SKEIN__ENTRY__KIND_##kind, .member = (content)})
+
+/* ---- freshness.c ---- */
+
+/* Is it known what time it is where the hypervisors live? Until then nothing is planned. */
+bool term_time_known(const struct term *term, const struct step *s);
+/* Hosts whose data is fresh enough to plan with, and how many there are that do not sleep. */
+bool term_data_fresh(const struct term *term, const struct step *s, const struct view *view,
+                     const struct state *state, size_t *ret_fresh, size_t *ret_all);
+/* Is that less than this time of the hypervisors' world ago, or so little real time that not all
+ * hosts have told what came of it? wall is what an agent's clock said. */
+bool term_is_recent(const struct step *s, msec wall, msec world_time);
+/* A new leader does not know the VMs of a host until that host has reported to it. */
+bool term_knows_fleet(const struct term *term, const struct step *s, const struct view *view);
+/* A host that has not reported its VMs to this leader would look empty. */
+bool term_has_report(const struct term *term, const struct view_host *host);
+bool term_has_just_migrated(const struct step *s, const struct plan_item *item);
+/* Returns a migration that has just ended and whose VM no host reports yet, or NULL. A snapshot
+ * would omit that VM, and its capacity would appear free. */
+const struct plan_move *term_find_unreported_migration(const struct step *s,
+                                                       const struct view *view,
+                                                       const struct state *state);
+
+/* ---- proposals.c ---- */
+
+/* Is there a proposal about this, not yet answered or just refused? */
+bool term_is_busy(const struct term *term, const char *key);
+/* Returns true while many of the leader's proposals are unanswered. */
+bool term_has_proposal_backlog(const struct term *term);
+/* Proposes; borrowed until the next call. */
+struct proposal *term_propose(struct term *term, struct step *s, const char *key,
+                              Skein__Entry *entry);
+void term_forget_old_proposals(struct term *term, const struct step *s);
+/* Text for an entry: without control characters, short, cut between characters. To be freed. */
+char *term_clean_text(const char *text);
+void term_action_key(char key[LEADER_KEY_SIZE], const char *plan, const char *action);
+void term_change_plan(struct term *term, struct step *s, const struct plan *p, Skein__PlanState to,
+                      const char *reason);
+
+#endif
