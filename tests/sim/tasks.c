@@ -2,6 +2,7 @@
 #include "tests/sim/sim.h"
 
 #define FAILURES_PER_MILLION 20000
+#define YIELDS_PER_MILLION 100000
 
 struct delayed_task {
     struct task task;
@@ -25,16 +26,19 @@ static void deliver(struct sim *s, struct later *l)
 {
     struct delayed_task *t = l->data;
     if (s->faults && sim_chance(s, FAILURES_PER_MILLION))
-        err_set(&t->err, ERR_UNAVAILABLE, "the task was killed");
+        err_set_cause(&t->err, ERR_UNAVAILABLE, TASK_LOST, "the task was killed");
     const struct event event = {
         .kind = EVENT_TASK, .task = &t->task, .err = t->err, .task_result = &t->result};
     agent_step(s, &s->hosts[l->host], &event);
     forget(l);
 }
 
-static bool start(void *arg, task_work *work, void *input, const struct task *task)
+static bool start(void *arg, enum task_kind kind, size_t n_vms, task_work *work, void *input,
+                  const struct task *task)
 {
     const struct sim_tasks *tasks = arg;
+    if (kind == TASK_PERISHABLE || n_vms == 0)
+        return false;
     struct delayed_task *t = xcalloc(1, sizeof *t);
     t->task = *task;
     if (work(input, &t->result, &t->err) == 0)
@@ -46,6 +50,12 @@ static bool start(void *arg, task_work *work, void *input, const struct task *ta
     return true;
 }
 
+static bool should_yield(void *arg)
+{
+    const struct sim_tasks *tasks = arg;
+    return sim_chance(tasks->sim, YIELDS_PER_MILLION);
+}
+
 bool sim_imitates_large_fleet(const struct sim *s)
 {
     return s->conf.seed % 3 == 0 && s->conf.scenario == NULL;
@@ -53,6 +63,9 @@ bool sim_imitates_large_fleet(const struct sim *s)
 
 void tasks_attach(struct sim *s, struct sim_host *h)
 {
-    h->tasks = (struct sim_tasks){{.min_vms = 1, .start = start, .arg = &h->tasks}, s, h->index};
+    h->tasks = (struct sim_tasks){
+        {.turn_budget = 10, .start = start, .should_yield = should_yield, .arg = &h->tasks},
+        s,
+        h->index};
     h->conf.tasks = sim_imitates_large_fleet(s) ? &h->tasks.runner : NULL;
 }

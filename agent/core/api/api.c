@@ -419,7 +419,7 @@ static int read_at_planner(struct api *api, struct api_context *c, const struct 
         asker.planner_by = 0;
     if (route->show == api_show_plan && wait_for_preview(api, c, caller, r))
         return 0;
-    if (api_leads(c) && route->reads_fleet && task_is_worthwhile(c->step, api_listing_size(c)))
+    if (api_leads(c) && route->reads_fleet)
         return show_in_task(api, c, caller, r, route, err);
     if (api_leads(c))
         return show(c, caller, r, route, err);

@@ -46,7 +46,7 @@ static void send_response(void *context, struct step *s, const struct err *err, 
         effect_answer_text(s, to->token, 200, buf_take(result), len);
 }
 
-size_t api_listing_size(const struct api_context *c)
+static size_t api_listing_size(const struct api_context *c)
 {
     return MAX(view_count_vms(c->view), ha_count_vms(state_ha(c->state)));
 }
@@ -57,6 +57,6 @@ void api_start_listing(struct api *api, struct api_context *c, const struct call
     struct listing_input input = {c, r, get, show, caller};
     struct listing *listing = xmemdup(&(struct listing){api, *caller}, sizeof *listing);
     api->n_listings++;
-    task_run(c->step, api_listing_size(c), write_response, &input,
+    task_run(c->step, TASK_ORDINARY, api_listing_size(c), write_response, &input,
              &(struct task){send_response, free, listing});
 }

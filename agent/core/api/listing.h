@@ -5,9 +5,6 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/base/task.h"
 
-/* Returns how many VMs a listing may read. A new leader has the inventory before any report. */
-size_t api_listing_size(const struct api_context *c);
-
 /* Answers the caller with the result of `get` or, if that is NULL, of `show`. */
 void api_start_listing(struct api *api, struct api_context *c, const struct caller *caller,
                        const struct api_request *r, api_get *get, api_show *show);

@@ -70,7 +70,7 @@ static struct placement_source source_of(const struct api_context *c)
 
 static bool has_many_vms(const struct api_context *c)
 {
-    return task_is_necessary(c->step, view_count_vms(c->view));
+    return view_count_vms(c->view) >= task_get_turn_budget(c->step);
 }
 
 static bool may_keep_model(const struct api_context *c)

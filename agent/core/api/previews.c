@@ -101,10 +101,10 @@ static int version_plan_evaluation(struct api_context *c, struct preview *p,
     int rc = version_evaluation(c, p, &trial, err);
     if (trial == NULL)
         return rc;
-    rc = planning_build_policy_preview(leader_get_planning(c->duty), c->step, c->view, c->state,
-                                       request, trial, ret, err);
+    *ret = planning_build_policy_preview(leader_get_planning(c->duty), c->step, c->view, c->state,
+                                         request, trial);
     evaluation_free(trial);
-    return rc;
+    return 0;
 }
 
 /* Returns a copy of the request, plus the members that the leader adds for a real plan. */

@@ -31,14 +31,15 @@ static void release_nothing(void *context _unused_)
 void vm_findings_tick(struct vm_findings *f, struct api_context *c)
 {
     size_t size = api_leads(c) ? view_count_vms(c->view) : 0;
-    if (!task_is_necessary(c->step, size)) {
+    if (size < task_get_turn_budget(c->step)) {
         json_decref(TAKE_PTR(f->last));
         return;
     }
     if (f->is_computing || c->step->now.mono < f->due || task_should_yield(c->step))
         return;
     f->is_computing = true;
-    task_run(c->step, size, compute, c, &(struct task){take_result, release_nothing, f});
+    task_run(c->step, TASK_ORDINARY, size, compute, c,
+             &(struct task){take_result, release_nothing, f});
 }
 
 void vm_findings_add(const struct api_context *c, json_t *status, json_t *health)

@@ -84,6 +84,6 @@ struct future_snapshot *future_snapshot_start(struct step *s, size_t n_vms, task
 {
     struct future_snapshot *f = xcalloc(1, sizeof *f);
     f->n_owners = 2; /* the caller and the task */
-    task_run(s, n_vms, work, input, &(struct task){finish, release, f});
+    task_run(s, TASK_ORDINARY, n_vms, work, input, &(struct task){finish, release, f});
     return f;
 }

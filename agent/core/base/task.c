@@ -1,15 +1,13 @@
 #include "agent/core/base/task.h"
 
-#define NECESSARY_FACTOR 10
-
-bool task_is_worthwhile(const struct step *s, size_t n_vms)
+size_t task_get_turn_budget(const struct step *s)
 {
-    return s->conf->tasks != NULL && n_vms >= s->conf->tasks->min_vms;
+    return s->conf->tasks != NULL ? s->conf->tasks->turn_budget : SIZE_MAX;
 }
 
-bool task_is_necessary(const struct step *s, size_t n_vms)
+bool task_was_lost(const struct err *err)
 {
-    return task_is_worthwhile(s, n_vms / NECESSARY_FACTOR);
+    return err->code != ERR_OK && strcmp(err->cause, TASK_LOST) == 0;
 }
 
 bool task_should_yield(const struct step *s)
@@ -18,10 +16,11 @@ bool task_should_yield(const struct step *s)
     return runner != NULL && runner->should_yield != NULL && runner->should_yield(runner->arg);
 }
 
-void task_run(struct step *s, size_t n_vms, task_work *work, void *input, const struct task *task)
+void task_run(struct step *s, enum task_kind kind, size_t n_vms, task_work *work, void *input,
+              const struct task *task)
 {
     const struct task_runner *runner = s->conf->tasks;
-    if (task_is_worthwhile(s, n_vms) && runner->start(runner->arg, work, input, task))
+    if (runner != NULL && runner->start(runner->arg, kind, n_vms, work, input, task))
         return;
     _cleanup_(buf_done) struct buf result = {0};
     struct err err = {0};

@@ -23,29 +23,42 @@ struct task {
     void *context;
 };
 
-/* Provided by the shell. */
-struct task_runner {
-    size_t min_vms; /* for fewer VMs, doing the work at once is quicker than starting a task */
-    /* Copies *task. Returns false if no task can be started now. */
-    bool (*start)(void *arg, task_work *work, void *input, const struct task *task);
-    void *arg;
-    bool (*should_yield)(void *arg); /* see task_should_yield(); may be NULL */
+/* The cause of an error if the work itself has not failed, but its process or its answer was lost.
+ */
+#define TASK_LOST "task-lost"
+
+/* What a delay of the result would cost. */
+enum task_kind {
+    TASK_ORDINARY,
+    TASK_PERISHABLE, /* changes in the cluster soon make the result useless */
+    TASK_VITAL,      /* a new plan, which may be a restart, depends on the result */
 };
 
-/* Returns true if work that reads this many VMs should run as a task. */
-bool task_is_worthwhile(const struct step *s, size_t n_vms);
+/* Provided by the shell, which alone decides where a task runs. */
+struct task_runner {
+    /* Starts the work in the background, and copies *task. Returns false to have it done at once.
+     */
+    bool (*start)(void *arg, enum task_kind kind, size_t n_vms, task_work *work, void *input,
+                  const struct task *task);
+    void *arg;
+    bool (*should_yield)(void *arg); /* see task_should_yield(); may be NULL */
+    size_t turn_budget;              /* see task_get_turn_budget() */
+};
 
-/* Returns true if the fleet is so large that even a quick pass over its VMs should run as a task,
- * although that makes a result older or slower. */
-bool task_is_necessary(const struct step *s, size_t n_vms);
+/* Returns how many VMs the core may read in one turn of the loop. Responses about a larger fleet
+ * come from caches. */
+size_t task_get_turn_budget(const struct step *s);
+
+bool task_was_lost(const struct err *err);
 
 /* Returns true if periodic work should wait for the next tick, because this turn of the loop is
  * already long. The shell regularly allows a complete tick, so that no work starves. */
 bool task_should_yield(const struct step *s);
 
-/* Starts a task. If that is not worthwhile or not possible, does the work and finishes the task
- * before it returns. `input` is borrowed for the duration of the call. */
-void task_run(struct step *s, size_t n_vms, task_work *work, void *input, const struct task *task);
+/* Runs work that reads about n_vms VMs. The task finishes during this call or in a later event, and
+ * the caller must treat both alike. `input` is borrowed for the duration of the call. */
+void task_run(struct step *s, enum task_kind kind, size_t n_vms, task_work *work, void *input,
+              const struct task *task);
 
 /* Appends a JSON value to a result, after any other bytes. */
 void task_push_json(struct buf *result, const json_t *value);

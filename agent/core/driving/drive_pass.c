@@ -1,7 +1,5 @@
 #include "agent/core/driving/drive_pass.h"
 
-#include "agent/core/base/task.h"
-
 /* The head of a queue ends after this many actions that have to wait. */
 #define QUEUE_HEAD 16
 /* The other actions are examined in one of this many passes, which is about every three seconds. */
@@ -59,16 +57,15 @@ static void count_proposals(const struct drive *v, size_t first)
     }
 }
 
-size_t drive_pass_count_ends(const struct step *s, const struct view *view, const struct plan *p)
+size_t drive_pass_count_ends(const struct plan *p)
 {
-    bool is_large = task_is_worthwhile(s, view_count_vms(view));
     unsigned step = plan_step(p);
     size_t n = 0;
     for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
         Skein__ActionState state = plan_item_state(item);
         bool was_foreseen =
             state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED && item->move->step == step;
-        n += plan_action_ended(state) && !(is_large && was_foreseen);
+        n += plan_action_ended(state) && !was_foreseen;
     }
     return n;
 }
@@ -81,7 +78,7 @@ void drive_pass_begin(const struct drive *v, unsigned step)
     admission_decide_plan(&v->pass->arbiter, v->p, &v->pass->admission);
     collect_live_actions(v);
     collect_failed_actions(v, step);
-    v->pass->n_ended = drive_pass_count_ends(v->s, v->view, v->p);
+    v->pass->n_ended = drive_pass_count_ends(v->p);
     count_proposals(v, 0);
 }
 

@@ -41,8 +41,8 @@ void drive_pass_done(struct drive_pass *pass);
 /* Drives the pending action v->i, if it is this action's turn. */
 void drive_pass_examine_pending(struct drive *v);
 
-/* Counts the ended actions that outdate a validation. In a large fleet, some migration ends during
- * almost every validation, so the successes of the current step, which it assumes, do not count. */
-size_t drive_pass_count_ends(const struct step *s, const struct view *view, const struct plan *p);
+/* Counts the ended actions that outdate a validation. A validation assumes that the current step
+ * succeeds, so those successes do not count. */
+size_t drive_pass_count_ends(const struct plan *p);
 
 #endif

@@ -92,7 +92,7 @@ struct driver {
     uint64_t constraints_version; /* counts the changes that outdate a validation in progress */
     unsigned slot_priority; /* in this tick, only work of this priority or better takes a slot */
     msec revisit_at;        /* mono: of what needs an operator */
-    bool is_checking_start; /* a task is running for driver_start_check() */
+    uint64_t start_check;   /* the job of driver_start_check() */
 };
 
 /* What drives one action: read-only but for run. */
@@ -259,9 +259,6 @@ json_t *driver_objections(const struct driver *driver, const struct step *s,
 
 /* Drops the records of plans that have ended; all records if state is NULL. */
 void driver_validations_forget(struct driver *driver, const struct state *state);
-/* True if the evaluation with this token was a validation. */
-bool driver_validation_heard(struct driver *driver, const struct step *s, const struct state *state,
-                             uint64_t token, const struct err *err, const struct evaluated *answer);
 /* Call this for each permit that changes where VMs can run. */
 void driver_validation_note_permit(const struct drive *v);
 /* Call this function before driver_objections(). It asks the policy about a plan that has not

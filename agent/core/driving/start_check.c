@@ -7,7 +7,6 @@
 
 struct start_check {
     struct driver *driver;
-    uint64_t epoch;
     char plan[PLAN_ID_SIZE], action[PLAN_ACTION_ID_MAX];
 };
 
@@ -39,8 +38,7 @@ static void take_verdict(void *context, struct step *s, const struct err *err,
 {
     const struct start_check *check = context;
     struct run *run = driver_find_run(check->driver, check->plan, check->action);
-    check->driver->is_checking_start = false;
-    if (run == NULL || check->epoch != check->driver->term->epoch)
+    if (run == NULL || task_was_lost(err))
         return;
     run->start_verdict = *err;
     run->start_verdict_until = s->now.mono + VERDICT_MS;
@@ -49,15 +47,16 @@ static void take_verdict(void *context, struct step *s, const struct err *err,
 bool driver_start_check(const struct drive *v, struct err *ret)
 {
     struct run *run = v->run;
-    if (v->s->now.mono >= run->start_verdict_until && !v->driver->is_checking_start) {
+    struct jobs *jobs = &v->driver->term->jobs;
+    if (v->s->now.mono >= run->start_verdict_until && !jobs_is_open(jobs, v->driver->start_check)) {
         size_t n_vms = view_count_vms(v->view);
         struct start_check *check = xmalloc(sizeof *check);
-        *check = (struct start_check){.driver = v->driver, .epoch = v->driver->term->epoch};
+        *check = (struct start_check){.driver = v->driver};
         memcpy(check->plan, run->plan, sizeof check->plan);
         memcpy(check->action, run->action, sizeof check->action);
-        v->driver->is_checking_start = true;
-        task_run(v->s, task_is_necessary(v->s, n_vms) ? n_vms : 0, check_start, (void *)v,
-                 &(struct task){take_verdict, free, check});
+        v->driver->start_check =
+            jobs_run_task(jobs, v->s, TASK_PERISHABLE, n_vms, check_start, (void *)v,
+                          &(struct task){take_verdict, free, check});
     }
     if (v->s->now.mono >= run->start_verdict_until)
         return false;

@@ -16,18 +16,16 @@
 
 #define VERDICT_TICKS 2 /* a task's verdicts are dropped if no action uses them this soon */
 #define OUTDATED_MAX 3
-/* A task's verdicts serve for twice as long as the validation took, within these bounds. Otherwise
- * each migration would wait for a validation, which can take longer than the migration. */
-#define REUSE_MIN_MS 2000
+/* Verdicts serve for a multiple of the time that the validation took. Otherwise each migration in a
+ * large fleet would wait for a validation, which can take longer than the migration. */
+#define REUSE_FACTOR 4
 #define REUSE_MAX_MS 10000
-#define LOOP_VMS_MAX 5000 /* checking more VMs on the main loop could cause an election */
 
 enum verdicts_stage {
     VERDICTS_NONE,
     VERDICTS_AWAITED, /* a task is making them */
     VERDICTS_ARRIVED, /* in `tick`; they may be outdated */
     VERDICTS_IN_USE,  /* they are valid during `tick`, and possibly until `reuse_until` */
-    VERDICTS_FAILED,  /* the task has failed, so the next ones are made on the main loop */
 };
 
 struct validation {
@@ -199,37 +197,6 @@ static char *moves_text(const struct driver *driver, const struct state *state,
     return json_dumps(list, JSON_COMPACT);
 }
 
-static void question_failed(struct validation *x, const struct step *s, const char *why)
-{
-    question_forget(&x->q);
-    json_decref(TAKE_PTR(x->vetoes));
-    err_set(&x->failure, ERR_POLICY, "%s", why);
-    x->answered = MAX(s->now.mono, (msec)1);
-}
-
-static void ask_policy(struct driver *driver, struct step *s, const struct view *view,
-                       const struct state *state, const struct plan *p, struct validation *x)
-{
-    if (x->q.token != 0) {
-        if (s->now.mono - x->q.asked >= LEADER_EVALUATION_MS)
-            question_failed(x, s, "the policy worker did not respond");
-        return;
-    }
-    struct evaluation *e =
-        question_make(driver->planning, &x->q, s, view, state, p->body->policy, true);
-    x->ended = drive_pass_count_ends(s, view, p);
-    if (e == NULL) {
-        question_failed(x, s, x->q.outcome);
-        return;
-    }
-    const char *source = policy_text(driver, state, p->body, &e->source_len);
-    e->policy = xstrdup(p->body->policy);
-    e->source = xmemdup(source, e->source_len);
-    e->validate = moves_text(driver, state, p);
-    x->q.asked = s->now.mono;
-    x->q.token = effect_evaluate(s, OWNER_LEADER, e);
-}
-
 static json_t *read_vetoes(const struct plan *p, const json_t *refusals)
 {
     json_t *vetoes = json_object();
@@ -247,23 +214,43 @@ static json_t *read_vetoes(const struct plan *p, const json_t *refusals)
     return vetoes;
 }
 
-bool driver_validation_heard(struct driver *driver, const struct step *s, const struct state *state,
-                             uint64_t token, const struct err *err, const struct evaluated *answer)
+static void take_vetoes(void *owner, const struct job_reply *reply)
 {
-    for (struct validation *x = driver->validations;
-         x < driver->validations + driver->n_validations; x++) {
-        if (token == 0 || x->q.token != token)
-            continue;
-        const struct plan *p = state_plan(state, x->plan);
-        bool answered = err->code == ERR_OK && answer != NULL && answer->refusals != NULL;
-        _cleanup_json_ json_t *refusals = answered ? json_loads(answer->refusals, 0, NULL) : NULL;
-        question_failed(
-            x, s, err->code != ERR_OK ? err->msg : "the policy worker's response is malformed");
-        if (p != NULL && json_is_array(refusals))
-            x->vetoes = read_vetoes(p, refusals);
-        return true;
+    const struct driver *driver = owner;
+    struct validation *x =
+        FIND_BY_VALUE(driver->validations, driver->n_validations, q.token, reply->token);
+    if (x == NULL) /* the plan has ended */
+        return;
+    question_forget(&x->q);
+    json_decref(TAKE_PTR(x->vetoes));
+    x->answered = MAX(reply->s->now.mono, (msec)1);
+    if (reply->answer == NULL) {
+        err_set(&x->failure, ERR_POLICY, "%s", reply->err->msg);
+        return;
     }
-    return false;
+    const struct plan *p = state_plan(reply->state, x->plan);
+    _cleanup_json_ json_t *refusals = json_loads(or_empty(reply->answer->refusals), 0, NULL);
+    if (p != NULL && json_is_array(refusals))
+        x->vetoes = read_vetoes(p, refusals);
+    else
+        err_set(&x->failure, ERR_POLICY, "the policy worker's response is malformed");
+}
+
+static void ask_policy(struct driver *driver, struct step *s, const struct view *view,
+                       const struct state *state, const struct plan *p, struct validation *x)
+{
+    if (x->q.token != 0)
+        return;
+    struct evaluation *e =
+        question_make(driver->planning, &x->q, s, view, state, p->body->policy, true);
+    x->ended = drive_pass_count_ends(p);
+    const char *source = policy_text(driver, state, p->body, &e->source_len);
+    e->policy = xstrdup(p->body->policy);
+    e->source = xmemdup(source, e->source_len);
+    e->validate = moves_text(driver, state, p);
+    x->q.asked = s->now.mono;
+    x->q.token = jobs_ask_worker(&driver->term->jobs, s, e, LEADER_EVALUATION_MS,
+                                 (struct job_recipient){take_vetoes, driver});
 }
 
 static bool answer_is_current(const struct validation *x, const struct step *s, size_t n_ended)
@@ -300,7 +287,6 @@ static struct recheck_action *recheck(const struct driver *driver, const struct 
 
 struct recheck_task {
     struct driver *driver;
-    uint64_t epoch;
     char plan[PLAN_ID_SIZE];
 };
 
@@ -319,11 +305,11 @@ static void take_verdicts(void *context, struct step *s _unused_, const struct e
 {
     const struct recheck_task *task = context;
     struct validation *x = find_validation(task->driver, task->plan);
-    if (task->epoch != task->driver->term->epoch || x == NULL || x->stage != VERDICTS_AWAITED)
+    if (x == NULL || x->stage != VERDICTS_AWAITED)
         return;
     free(x->verdicts);
     x->verdicts = (void *)buf_take(result);
-    x->stage = err->code == ERR_OK ? VERDICTS_ARRIVED : VERDICTS_FAILED;
+    x->stage = err->code == ERR_OK ? VERDICTS_ARRIVED : VERDICTS_NONE;
     x->tick = task->driver->ticks;
 }
 
@@ -364,13 +350,9 @@ static void request_verdicts(const struct drive *v, struct validation *x, bool i
     bool is_outdated =
         x->stage == VERDICTS_ARRIVED && x->constraints_version != driver->constraints_version;
     x->n_outdated = is_outdated ? x->n_outdated + 1 : 0;
-    /* Nothing can change during a check on the main loop, so the plan always makes progress. */
-    bool runs_on_loop = x->stage == VERDICTS_FAILED || x->n_outdated >= OUTDATED_MAX;
-    size_t n_vms = view_count_vms(v->view);
-    if (runs_on_loop && n_vms <= LOOP_VMS_MAX)
-        n_vms = 0;
+    enum task_kind kind = x->n_outdated >= OUTDATED_MAX ? TASK_PERISHABLE : TASK_ORDINARY;
     struct recheck_task *task = xmalloc(sizeof *task);
-    *task = (struct recheck_task){.driver = driver, .epoch = driver->term->epoch};
+    *task = (struct recheck_task){.driver = driver};
     memcpy(task->plan, x->plan, sizeof task->plan);
     x->stage = VERDICTS_AWAITED;
     x->checked_at = v->s->now.mono;
@@ -378,7 +360,8 @@ static void request_verdicts(const struct drive *v, struct validation *x, bool i
     x->checked_ends = v->pass->n_ended;
     x->checked_hosts = hash_host_states(v->view);
     x->is_filtered = is_filtered;
-    task_run(v->s, n_vms, make_verdicts, (void *)v, &(struct task){take_verdicts, free, task});
+    jobs_run_task(&driver->term->jobs, v->s, kind, view_count_vms(v->view), make_verdicts,
+                  (void *)v, &(struct task){take_verdicts, free, task});
 }
 
 /* Returns true if a VM outside the plan has begun to run on the action's destination. */
@@ -397,12 +380,12 @@ static bool destination_has_new_vm(const struct drive *v, msec since)
 
 static void begin_using_verdicts(const struct drive *v, struct validation *x)
 {
-    msec now = v->s->now.mono, took = now - (x->is_filtered ? x->q.asked : x->checked_at);
+    msec now = v->s->now.mono, took = now - x->checked_at;
+    if (x->is_filtered)
+        took += x->answered - x->q.asked;
     x->stage = VERDICTS_IN_USE;
     x->tick = v->driver->ticks;
-    x->reuse_until = 0;
-    if (task_is_worthwhile(v->s, view_count_vms(v->view)))
-        x->reuse_until = now + MIN(MAX(2 * took, (msec)REUSE_MIN_MS), (msec)REUSE_MAX_MS);
+    x->reuse_until = now + MIN(REUSE_FACTOR * took, (msec)REUSE_MAX_MS);
 }
 
 static bool are_verdicts_current(const struct drive *v, const struct validation *x)
@@ -479,8 +462,7 @@ bool verdicts_are_awaited(const struct drive *v)
     const struct validation *x = find_validation(v->driver, v->p->body->id);
     if (x == NULL || are_verdicts_current(v, x) || has_unused_verdicts(v->driver, x))
         return false;
-    return x->stage == VERDICTS_AWAITED ||
-           (x->q.token != 0 && v->s->now.mono - x->q.asked < LEADER_EVALUATION_MS);
+    return x->stage == VERDICTS_AWAITED || x->q.token != 0;
 }
 
 /* ---- for the approver ---- */

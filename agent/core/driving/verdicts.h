@@ -1,9 +1,9 @@
 /* verdicts.h - the part of an action's validation that reads the whole fleet: the placement rules,
  * N+1 and the filter of the plan's policy.
  *
- * In a small fleet, rules and N+1 are checked in the tick that proposes the permit. In a large one,
- * a task checks them, and some of its verdicts serve for a few seconds. The policy's filter always
- * needs a worker. Without its answer, nothing starts. */
+ * A task checks the rules and N+1, and the worker runs the filter. Without both answers, nothing
+ * starts. A verdict is used until a fact that it depends on changes, and at most for a few times
+ * the duration of its validation. */
 #ifndef SKEIN_AGENT_CORE_DRIVING_VERDICTS_H
 #define SKEIN_AGENT_CORE_DRIVING_VERDICTS_H
 

@@ -30,7 +30,7 @@ struct leader *leader_new(const struct node_conf *conf)
 /* Clears the leader's state that is valid only within one Raft term. */
 static void forget_term(struct leader *d)
 {
-    d->term->epoch++;
+    jobs_end_term(&d->term->jobs);
     d->term->uses_claims = false;
     driver_end_term(d->driver);
     needs_end_term(d->needs);
@@ -175,14 +175,7 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state, uint64_t token, const struct err *err,
                       const struct evaluated *answer)
 {
-    if (driver_validation_heard(d->driver, s, state, token, err, answer) ||
-        wake_duty_take_result(d->needs, s, view, state, token, err, answer) ||
-        planning_on_drain_policy_test_result(d->planning, s, state, token, answer) ||
-        leader_on_rolling_update_hosts_chosen(d, s, view, state, token, err, answer) ||
-        needs_recovery_heard(d->needs, token, answer) ||
-        leader_on_ha_restart_forecast_result(d, s, token, err, answer))
-        return;
-    needs_take_answer(d->needs, s, view, state, token, err, answer);
+    jobs_deliver(&d->term->jobs, (struct job_reply){s, view, state, token, err, answer});
 }
 
 /* ---- the tick ---- */
@@ -285,6 +278,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     }
     d->term->uses_claims = view_voters_speak(view, d->conf, VIEW_SPEAKS_CLAIMS);
     term_forget_old_proposals(d->term, s);
+    jobs_expire(&d->term->jobs, s, view, state);
     agree_on_roots(d, s, view, state);
     fleet_update_thermal(view, state, s); /* here, because a task cannot store its results */
     leader_open_losses(d, s, view, state);

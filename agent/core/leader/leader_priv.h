@@ -31,7 +31,6 @@ struct leader_roll {
     struct roll_watch *hosts; /* as the roll has them; owned */
     msec look_at, wave_at;    /* mono: not before */
     uint64_t token;           /* identifies the pending request to choose the next hosts; 0: none */
-    msec asked;               /* mono */
     msec stuck_since;         /* mono: no host can be next; 0: not so */
     char waits[400];          /* why none is */
 };
@@ -71,7 +70,7 @@ struct leader {
     struct leader_protection *protection; /* the HA restart check; NULL before its first run */
     json_t *rule_states;                  /* owned, or NULL; see planner/check/rule_states.h */
     msec rules_at; /* monotonic time of the next check of the placement rules */
-    bool is_checking_rules;
+    uint64_t rules_job;
 };
 
 /* ---- leader/rule_watch.c ---- */
@@ -107,9 +106,6 @@ void leader_inventory_audit(struct step *s, const struct state *state,
 
 void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const struct view *view,
                                        const struct state *state);
-/* Handles a worker's result. Returns true if the token belongs to the HA restart check. */
-bool leader_on_ha_restart_forecast_result(struct leader *d, const struct step *s, uint64_t token,
-                                          const struct err *err, const struct evaluated *answer);
 void leader_free_ha_restart_forecast(struct leader *d);
 
 /* ---- leader/tell.c ---- */
@@ -122,11 +118,6 @@ void leader_told_clear(struct leader *d);
 
 void leader_roll(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state);
-/* Handles a worker's result. Returns true if it selects the next hosts of the rolling update. */
-bool leader_on_rolling_update_hosts_chosen(struct leader *d, struct step *s,
-                                           const struct view *view, const struct state *state,
-                                           uint64_t token, const struct err *err,
-                                           const struct evaluated *answer);
 void leader_roll_clear(struct leader *d);
 void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
                                               const struct view *view, const struct state *state);

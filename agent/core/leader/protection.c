@@ -10,6 +10,7 @@
 #define PAUSE_MS 2000        /* minimum pause between two checks */
 #define PAUSE_MS_PER_HOST 50 /* extra pause per host, as a check reads the whole fleet */
 #define PAUSE_FACTOR 5       /* pause as a multiple of the last check's duration; limits CPU use */
+#define TIMEOUT_MS (3 * (msec)PLAN_REQUEST_LONG_MS) /* a check can be queued behind a forecast */
 #define SLOW_MS 2000
 #define FAILURES_REPORTED 3
 
@@ -80,11 +81,48 @@ static void note_failure(struct leader_protection *p, const struct err *err)
         p->last.failure = *err;
 }
 
+static void take_outcome(struct leader_protection *p, const struct step *s, json_t *outcome)
+{
+    const json_t *shortfalls = json_object_get(outcome, "shortfalls");
+    json_t *vms = json_object();
+    JSON_EACH (shortfall, shortfalls)
+        json_object_set(vms, text_of(shortfall, "uuid"), shortfall);
+    json_decref(p->last.outcome);
+    json_decref(p->last.vms);
+    p->last.outcome = json_incref(outcome);
+    p->last.vms = vms;
+    json_decref(p->last.checked);
+    p->last.checked = TAKE_PTR(p->asked);
+    p->last.at = s->now.wall;
+    p->last.failure = (struct err){0};
+    p->failures = 0;
+}
+
+static void take_reply(void *owner, const struct job_reply *reply)
+{
+    const struct leader *d = owner;
+    const struct step *s = reply->s;
+    struct leader_protection *p = d->protection;
+    if (p == NULL || p->token != reply->token) /* high availability was disabled meanwhile */
+        return;
+    msec took = s->now.mono - p->began;
+    p->token = 0;
+    p->pause_until = MAX(p->pause_until, p->began + MIN(PAUSE_FACTOR * took, took + 5 * REPEAT_MS));
+    p->last.is_slow = took >= SLOW_MS;
+    _cleanup_json_ json_t *outcome = job_reply_parse_outcome(reply);
+    if (json_is_array(json_object_get(outcome, "shortfalls")))
+        take_outcome(p, s, outcome);
+    else if (reply->err->code != ERR_OK)
+        note_failure(p, reply->err);
+    else
+        note_failure(p,
+                     &(struct err){.code = ERR_INTERNAL, .msg = "the worker returned no result"});
+}
+
 struct listing {
     struct leader *d;
     const struct view *view;
     const struct state *state;
-    uint64_t epoch;
 };
 
 /* The result begins with the NUL-terminated UUIDs, which are too many to parse as JSON. */
@@ -110,7 +148,7 @@ static void begin_check(void *context, struct step *s, const struct err *failure
     struct leader_protection *p = l->d->protection;
     struct evaluation *e;
     struct err err;
-    if (l->epoch != l->d->term->epoch || p == NULL || !p->is_listing)
+    if (p == NULL || !p->is_listing)
         return;
     p->is_listing = false;
     if (failure->code != ERR_OK) {
@@ -127,7 +165,8 @@ static void begin_check(void *context, struct step *s, const struct err *failure
     if (planning_build_job(l->d->planning, s, l->view, l->state, request, &e, &err) < 0)
         note_failure(p, &err);
     else
-        p->token = effect_evaluate(s, OWNER_LEADER, e);
+        p->token = jobs_ask_worker(&l->d->term->jobs, s, e, TIMEOUT_MS,
+                                   (struct job_recipient){take_reply, l->d});
 }
 
 void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const struct view *view,
@@ -141,9 +180,6 @@ void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const s
     if (d->protection == NULL)
         d->protection = xcalloc(1, sizeof *d->protection);
     struct leader_protection *p = d->protection;
-    /* Give up on a check only after a long timeout, as it can be queued behind a forecast. */
-    if (p->token != 0 && now - p->began >= 3 * (msec)PLAN_REQUEST_LONG_MS)
-        p->token = 0;
     if (p->token != 0 || p->is_listing || now < p->pause_until ||
         !term_knows_fleet(d->term, s, view))
         return;
@@ -154,47 +190,8 @@ void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const s
     p->began = now;
     p->pause_until = now + PAUSE_MS + (msec)view_count(view) * PAUSE_MS_PER_HOST;
     p->is_listing = true;
-    struct listing *l = xmemdup(&(struct listing){d, view, state, d->term->epoch}, sizeof *l);
+    struct listing *l = xmemdup(&(struct listing){d, view, state}, sizeof *l);
     /* A new leader has the whole inventory before any host has reported to it. */
-    task_run(s, ha_count_vms(state_ha(state)), list_protected_vms, l,
-             &(struct task){begin_check, free, l});
-}
-
-static void take_outcome(struct leader_protection *p, const struct step *s, json_t *outcome)
-{
-    const json_t *shortfalls = json_object_get(outcome, "shortfalls");
-    json_t *vms = json_object();
-    JSON_EACH (shortfall, shortfalls)
-        json_object_set(vms, text_of(shortfall, "uuid"), shortfall);
-    json_decref(p->last.outcome);
-    json_decref(p->last.vms);
-    p->last.outcome = json_incref(outcome);
-    p->last.vms = vms;
-    json_decref(p->last.checked);
-    p->last.checked = TAKE_PTR(p->asked);
-    p->last.at = s->now.wall;
-    p->last.failure = (struct err){0};
-    p->failures = 0;
-}
-
-bool leader_on_ha_restart_forecast_result(struct leader *d, const struct step *s, uint64_t token,
-                                          const struct err *err, const struct evaluated *answer)
-{
-    struct leader_protection *p = d->protection;
-    if (p == NULL || token == 0 || p->token != token)
-        return false;
-    msec took = s->now.mono - p->began;
-    p->token = 0;
-    p->pause_until = MAX(p->pause_until, p->began + MIN(PAUSE_FACTOR * took, took + 5 * REPEAT_MS));
-    p->last.is_slow = took >= SLOW_MS;
-    _cleanup_json_ json_t *outcome =
-        answer != NULL && answer->outcome != NULL ? json_loads(answer->outcome, 0, NULL) : NULL;
-    if (json_is_array(json_object_get(outcome, "shortfalls")))
-        take_outcome(p, s, outcome);
-    else if (err->code != ERR_OK)
-        note_failure(p, err);
-    else
-        note_failure(p,
-                     &(struct err){.code = ERR_INTERNAL, .msg = "the worker returned no result"});
-    return true;
+    jobs_run_task(&d->term->jobs, s, TASK_ORDINARY, ha_count_vms(state_ha(state)),
+                  list_protected_vms, l, &(struct task){begin_check, free, l});
 }

@@ -300,27 +300,6 @@ static void add_fallbacks(json_t *request, const struct fallbacks *f)
     json_object_update_new(request, json_pack("{s:s, s:o}", "fallback", f->all, "fallbacks", list));
 }
 
-/* Asks the worker to choose the next hosts to update. */
-static void ask_for_wave(const struct rolling *v)
-{
-    struct leader_roll *r = &v->d->roll;
-    struct evaluation *e;
-    struct err err;
-    if (r->token != 0 && v->s->now.mono - r->asked < LEADER_EVALUATION_MS)
-        return;
-    _cleanup_json_ json_t *request =
-        json_pack("{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting",
-                  planning_list_hosts_awaiting_update(v->roll), "parallel",
-                  (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
-    add_fallbacks(request, &v->terms->fallbacks);
-    if (planning_build_job(v->d->planning, v->s, v->view, v->state, request, &e, &err) < 0) {
-        be_stuck(v, NULL, err.msg, STUCK_MS);
-        return;
-    }
-    r->asked = v->s->now.mono;
-    r->token = effect_evaluate(v->s, OWNER_LEADER, e);
-}
-
 /* Returns a BACKUP entry of `blocked` for a host whose drain only backups block, or NULL. */
 static const json_t *find_backup(const json_t *blocked)
 {
@@ -375,23 +354,42 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
     propose(v, &step, "");
 }
 
-bool leader_on_rolling_update_hosts_chosen(struct leader *d, struct step *s,
-                                           const struct view *view, const struct state *state,
-                                           uint64_t token, const struct err *err,
-                                           const struct evaluated *answer)
+static void take_wave(void *owner, const struct job_reply *reply)
 {
-    struct rolling v = {d, s, view, state, state_roll(state), state_roll_terms(state), {0}};
-    if (token == 0 || token != d->roll.token)
-        return false;
+    struct leader *d = owner;
+    const struct state *state = reply->state;
+    struct rolling v = {
+        d, reply->s, reply->view, state, state_roll(state), state_roll_terms(state), {0}};
+    if (reply->token != d->roll.token)
+        return;
     d->roll.token = 0;
-    if (!d->term->leads || roll_is_over(v.roll) || strcmp(d->roll.id, v.roll->id) != 0 ||
-        state_roll_goes(state, s->now.wall, &v.held) < 0)
-        return true;
-    _cleanup_json_ json_t *wave =
-        answer != NULL && answer->outcome != NULL ? json_loads(answer->outcome, 0, NULL) : NULL;
-    begin_wave(&v, wave, err->msg);
-    d->roll.look_at = s->now.mono + LOOK_MS; /* wait for the voters to apply the step */
-    return true;
+    if (roll_is_over(v.roll) || strcmp(d->roll.id, v.roll->id) != 0 ||
+        state_roll_goes(state, v.s->now.wall, &v.held) < 0)
+        return;
+    _cleanup_json_ json_t *wave = job_reply_parse_outcome(reply);
+    begin_wave(&v, wave, reply->err->msg);
+    d->roll.look_at = v.s->now.mono + LOOK_MS; /* wait for the voters to apply the step */
+}
+
+/* Asks the worker to choose the next hosts to update. */
+static void ask_for_wave(const struct rolling *v)
+{
+    struct leader_roll *r = &v->d->roll;
+    struct evaluation *e;
+    struct err err;
+    if (r->token != 0)
+        return;
+    _cleanup_json_ json_t *request =
+        json_pack("{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting",
+                  planning_list_hosts_awaiting_update(v->roll), "parallel",
+                  (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
+    add_fallbacks(request, &v->terms->fallbacks);
+    if (planning_build_job(v->d->planning, v->s, v->view, v->state, request, &e, &err) < 0) {
+        be_stuck(v, NULL, err.msg, STUCK_MS);
+        return;
+    }
+    r->token = jobs_ask_worker(&v->d->term->jobs, v->s, e, LEADER_EVALUATION_MS,
+                               (struct job_recipient){take_wave, v->d});
 }
 
 /* A host that was done and is gone again is as bad as one that did not come back. */

@@ -35,8 +35,7 @@ static void take_states(void *context, struct step *s, const struct err *err, st
 {
     const struct rule_check *c = context;
     struct leader *d = c->d;
-    d->is_checking_rules = false;
-    if (err->code != ERR_OK || d->rules_at == 0) /* 0: a rule or the leader has changed meanwhile */
+    if (err->code != ERR_OK || d->rules_at == 0) /* 0: a rule has changed meanwhile */
         return;
     json_decref(d->rule_states);
     d->rule_states = task_pop_json(result);
@@ -48,13 +47,13 @@ void leader_update_rule_states(struct leader *d, struct step *s, const struct vi
 {
     Skein__Rule *const *rules;
     size_t n_fresh, n_all;
-    if (d->is_checking_rules || s->now.mono < d->rules_at ||
+    if (jobs_is_open(&d->term->jobs, d->rules_job) || s->now.mono < d->rules_at ||
         rulebook_rules(state_rulebook(state), &rules) == 0 ||
         !term_data_fresh(d->term, s, view, state, &n_fresh, &n_all))
         return;
     struct rule_check *c = xmalloc(sizeof *c);
     *c = (struct rule_check){d, view, state, s, s->now.mono};
-    d->is_checking_rules = true;
     d->rules_at = s->now.mono + RULES_MS;
-    task_run(s, view_count_vms(view), compute_states, c, &(struct task){take_states, free, c});
+    d->rules_job = jobs_run_task(&d->term->jobs, s, TASK_ORDINARY, view_count_vms(view),
+                                 compute_states, c, &(struct task){take_states, free, c});
 }

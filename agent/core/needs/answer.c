@@ -401,7 +401,7 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
     if (failure != NULL) {
         e->wanted = 0;
         needs_question_failed(needs, s, &e->q, e->policy, failure);
-        if (e->q.snapshot != NULL) /* otherwise the policy has not run */
+        if (e->q.snapshot != NULL && !task_was_lost(failure)) /* otherwise it may not have run */
             planning_policy_failed(s, e, state, failure->msg);
     } else if (e->in_shadow) {
         hear_shadow(s, e, answer, nothing);
@@ -432,37 +432,34 @@ static bool repeats_waiting_plan(const struct state *state, const struct evaluat
            plan_body_same_moves(waiting->body, body);
 }
 
-void needs_take_answer(struct needs *needs, struct step *s, const struct view *view,
-                       const struct state *state, uint64_t token, const struct err *err,
-                       const struct evaluated *answer)
+void needs_take_answer(void *owner, const struct job_reply *reply)
 {
-    struct evaluator *e = find_evaluator(needs, token);
-    struct question *q = e != NULL ? &e->q : &needs->requests.q;
-    if (token == 0 || q->token != token || !needs->term->leads)
+    struct needs *needs = owner;
+    struct evaluator *e = find_evaluator(needs, reply->token);
+    struct question *q = needs_find_question(needs, reply->token);
+    const struct evaluated *answer = reply->answer;
+    if (q == NULL) /* the policy has been removed */
         return;
     question_take_snapshot(q);
     needs->term->explain_at = 0;
     json_decref(TAKE_PTR(q->refused));
-    free(TAKE_PTR(q->health));
-    if (answer != NULL && answer->health != NULL)
-        q->health = xstrdup(answer->health);
-    const struct err lost = {.code = ERR_INTERNAL, .msg = "the evaluation returned no result"};
-    const struct err *failure = err->code != ERR_OK ? err : answer == NULL ? &lost : NULL;
+    replace_copy(&q->health, answer != NULL ? answer->health : NULL);
+    const struct err *failure = answer == NULL ? reply->err : NULL;
     _cleanup_(freep) char *nothing = NULL;
     _cleanup_json_ json_t *body = NULL;
-    if (failure == NULL && answer->body == NULL)
+    if (answer != NULL && answer->body == NULL)
         nothing = xstrdup(answer->nothing != NULL ? answer->nothing : "nothing to do");
-    else if (failure == NULL &&
+    else if (answer != NULL &&
              canon_parse(answer->body, answer->body_len, "plan", &body, NULL) == 0)
         nothing = read_nothing(q, body);
-    if (failure == NULL && nothing == NULL && q->check == NULL &&
-        task_is_worthwhile(s, view_count_vms(view)) && !repeats_waiting_plan(state, e, answer)) {
-        needs_check_plan_in_task(needs, s, view, state, q, answer);
+    bool is_unchecked_plan = answer != NULL && nothing == NULL && q->check == NULL;
+    if (is_unchecked_plan && !repeats_waiting_plan(reply->state, e, answer)) {
+        needs_check_plan_in_task(needs, reply->s, reply->view, reply->state, q, answer);
         return;
     }
     if (e != NULL)
-        hear_policy(needs, s, view, state, e, failure, nothing, answer, body);
+        hear_policy(needs, reply->s, reply->view, reply->state, e, failure, nothing, answer, body);
     else
-        needs_requests_heard(needs, s, view, state, failure, nothing, answer);
+        needs_requests_heard(needs, reply->s, reply->view, reply->state, failure, nothing, answer);
     question_forget(q);
 }

@@ -32,16 +32,16 @@ static void finish(void *context, struct step *s, const struct err *err, struct 
 {
     const struct check_task *task = context;
     struct question *q = needs_find_question(task->needs, task->token);
-    if (q == NULL) /* the question has timed out, or the policy or the leader has changed */
+    if (q == NULL) /* the policy has been removed */
         return;
-    _cleanup_(buf_done) struct buf own_result = {0};
-    if (err->code != ERR_OK) { /* a failed child process must not count against the policy */
-        result = &own_result;
-        check(&(struct check_input){q, &task->answer, moment_world(&s->now)}, result, NULL);
+    if (err->code != ERR_OK) { /* a lost task must not count against the policy */
+        question_forget(q);
+        q->next = s->now.mono;
+        return;
     }
     q->check = (const void *)result->data;
-    needs_take_answer(task->needs, s, task->view, task->state, task->token, &(struct err){0},
-                      &task->answer);
+    needs_take_answer(task->needs, &(struct job_reply){s, task->view, task->state, task->token, err,
+                                                       &task->answer});
     q->check = NULL;
 }
 
@@ -63,5 +63,6 @@ void needs_check_plan_in_task(struct needs *needs, struct step *s, const struct 
     task->answer.nothing = task->answer.refusals = task->answer.outcome = NULL;
     task->answer.body = xmemdup(answer->body, answer->body_len);
     task->answer.health = answer->health != NULL ? xstrdup(answer->health) : NULL;
-    task_run(s, view_count_vms(view), check, &input, &(struct task){finish, release, task});
+    jobs_run_task(&needs->term->jobs, s, TASK_VITAL, view_count_vms(view), check, &input,
+                  &(struct task){finish, release, task});
 }

@@ -43,14 +43,10 @@ static bool sees_alerts(const struct state *state, const char *policy, msec wall
 static struct evaluation *copy_question(struct question *q, const struct step *s)
 {
     struct evaluation *question = xcalloc(1, sizeof *question);
-    *question = (struct evaluation){.snapshot = q->snapshot,
-                                    .snapshot_holders = snapshot_share(&q->snapshot_holders),
-                                    .snapshot_len = q->snapshot_len,
-                                    .future = future_snapshot_share(q->future),
+    *question = (struct evaluation){.future = future_snapshot_share(q->future),
                                     .class = "user",
                                     .seed = q->seed,
                                     .at = moment_world(&s->now)};
-    memcpy(question->snapshot_digest, q->snapshot_digest, sizeof question->snapshot_digest);
     return question;
 }
 
@@ -64,8 +60,8 @@ static bool has_binding_plan(const struct arbiter *a, const char *policy)
 
 /* Sends the policy to the worker for evaluation. Snapshots are slow to build, so the policies of
  * one tick share *shared, except those that use alerts, plan drains or have terms of their own. */
-static void ask(const struct needs *needs, struct evaluator *e, struct step *s,
-                const struct view *view, const struct state *state, struct question **shared)
+static void ask(struct needs *needs, struct evaluator *e, struct step *s, const struct view *view,
+                const struct state *state, struct question **shared)
 {
     const struct arbiter a = planning_get_arbiter(needs->planning, s, view, state);
     bool shares = !e->q.is_replanning && !planning_is_drain_policy(needs->planning, e->policy) &&
@@ -77,12 +73,10 @@ static void ask(const struct needs *needs, struct evaluator *e, struct step *s,
         shares && *shared != NULL
             ? copy_question(*shared, s)
             : question_make(needs->planning, &e->q, s, view, state, e->policy, false);
-    if (shares && question != NULL)
+    if (shares)
         *shared = &e->q;
-    if (question == NULL)
-        return;
     planning_put_policy(needs->planning, e, state, question);
-    question_ask(&e->q, s, question);
+    question_ask(&e->q, needs->term, s, question, (struct job_recipient){needs_take_answer, needs});
 }
 
 /* A drain measures nothing that has to settle: only what was seen before the moves must be gone. */
@@ -175,7 +169,7 @@ static void ask_shadow(struct needs *needs, struct step *s, struct evaluator *ac
     take_version(needs, s, e, state);
     struct evaluation *question = copy_question(&active->q, s);
     planning_put_policy(needs->planning, e, state, question);
-    question_ask(&e->q, s, question);
+    question_ask(&e->q, needs->term, s, question, (struct job_recipient){needs_take_answer, needs});
 }
 
 /* Why this policy is not asked now; NULL: it is. To be freed. */
@@ -236,16 +230,6 @@ static void tick_policy(struct needs *needs, struct step *s, struct evaluator *e
     ask_shadow(needs, s, e, state);
 }
 
-/* An answer that never came. */
-static void expire(struct question *q, const struct step *s)
-{
-    if (q->token == 0 || s->now.mono - q->asked < LEADER_EVALUATION_MS)
-        return;
-    question_forget(q);
-    q->failures++;
-    question_set_outcome(q, s, "the evaluation timed out");
-}
-
 void needs_evaluate(struct needs *needs, struct step *s, const struct view *view,
                     const struct state *state)
 {
@@ -255,7 +239,6 @@ void needs_evaluate(struct needs *needs, struct step *s, const struct view *view
                  term_time_known(needs->term, s);
     for (size_t i = 0; i < needs->planning->n_evaluators; i++) {
         struct evaluator *e = &needs->planning->evaluators[i];
-        expire(&e->q, s);
         if (e->in_shadow && planning_find_evaluator(needs->planning, e->policy, false) !=
                                 NULL) /* asked with the active version */
             continue;
@@ -267,6 +250,5 @@ void needs_evaluate(struct needs *needs, struct step *s, const struct view *view
             needs->term->explain_at = 0;
         }
     }
-    expire(&needs->requests.q, s);
     needs_requests_tick(needs, s, view, state, fresh);
 }

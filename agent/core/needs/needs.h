@@ -14,7 +14,7 @@ struct requests {
     char home_person[128];     /* ... and who restored it */
     char wave_person[128];     /* or, if both are "", who signed the site drain */
     msec wave_at;              /* mono: when the next site drain is examined */
-    bool is_planning_start;    /* a task is making the plan for `nonce` */
+    uint64_t start_job;        /* a task is making the plan for `nonce` */
     size_t wave_turn, return_turn;
     char wave_order[HASH_HEX_SIZE];  /* the site drain that was examined last ... */
     char wave_obstacle[ERR_MSG_MAX]; /* ... and why it got no wave, or "" */
@@ -33,7 +33,6 @@ struct leader_recovery {
     json_t *short_of_room; /* {UUID: true}: VMs that wait for the make-room plan; owned, or NULL */
     msec no_room_until;    /* no make-room plan is proposed before this monotonic time */
     bool is_planning;      /* a round is waiting for a task */
-    bool has_task_failed;  /* the next round does its work on the main loop */
 };
 
 /* Whose plan it is. */
@@ -70,9 +69,8 @@ int needs_body_read(const struct step *s, const struct question *q, const char *
                     struct plan_body **ret, struct err *err);
 /* Returns the question of a policy or a request that awaits this token, or NULL. */
 struct question *needs_find_question(struct needs *needs, uint64_t token);
-void needs_take_answer(struct needs *needs, struct step *s, const struct view *view,
-                       const struct state *state, uint64_t token, const struct err *err,
-                       const struct evaluated *answer);
+/* Handles the worker's reply to a policy or a request. The owner is the struct needs. */
+job_handler needs_take_answer;
 
 /* ---- check_task.c ---- */
 
@@ -101,8 +99,6 @@ const char *needs_restart_waits(const struct needs *needs, const char *uuid);
 /* ---- recover_policies.c ---- */
 
 void needs_forget_restart_advice(struct needs *needs);
-/* Returns true if the evaluation with this token was a question about restarts. */
-bool needs_recovery_heard(struct needs *needs, uint64_t token, const struct evaluated *answer);
 
 /* ---- requests.c ---- */
 

@@ -22,7 +22,6 @@ struct recovery_round *recovery_new_round(struct needs *needs, struct step *s,
                                  .view = view,
                                  .state = state,
                                  .n_owners = 1,
-                                 .epoch = needs->term->epoch,
                                  .question.asked = s->now.mono};
     return r;
 }
@@ -69,7 +68,8 @@ void recovery_end_round(struct recovery_round *r, const struct err *failure)
 {
     struct leader_recovery *recovery = &r->needs->recovery;
     msec now = r->s->now.mono;
-    recovery->next = MAX(recovery->next, now + REPLAN_FACTOR * (now - r->question.asked));
+    if (!task_was_lost(failure))
+        recovery->next = MAX(recovery->next, now + REPLAN_FACTOR * (now - r->question.asked));
     recovery->is_planning = false;
     note_waiting(r, failure);
 }
@@ -145,7 +145,7 @@ bool needs_is_recovering(struct needs *needs, const struct step *s, const struct
     if (!needs->term->leads || ha_consent(state_ha(state)) == NULL ||
         ha_down_vms(state_ha(state), &down) == 0)
         return false;
-    if (task_is_necessary(s, ha_count_vms(state_ha(state))))
+    if (ha_count_vms(state_ha(state)) >= task_get_turn_budget(s))
         return false; /* one turn of the loop would contain several long ticks */
     if (s->now.mono >= needs->recovery.hurried_at + REPLAN_MS) {
         needs->recovery.hurried_at = s->now.mono;

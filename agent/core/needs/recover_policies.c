@@ -47,6 +47,8 @@ void needs_forget_restart_advice(struct needs *needs)
 
 /* ---- questions ---- */
 
+static job_handler take_reply;
+
 /* Returns an active policy that may have the hooks allow, prefer or limits, or NULL. */
 static const Skein__PolicyRecord *find_policy_with_hooks(const struct state *state)
 {
@@ -97,9 +99,10 @@ static char *pairs_text(const struct recovery_round *r)
     return buf_take(&text);
 }
 
-static uint64_t ask_policy(struct step *s, struct question *q, const char *policy,
-                           const char *source, size_t len, const char *request)
+static uint64_t ask_policy(struct recovery_round *r, const char *policy, const char *source,
+                           size_t len, const char *request)
 {
+    struct question *q = &r->question;
     struct evaluation *e = xcalloc(1, sizeof *e);
     *e = (struct evaluation){.snapshot = q->snapshot,
                              .snapshot_holders = snapshot_share(&q->snapshot_holders),
@@ -109,10 +112,11 @@ static uint64_t ask_policy(struct step *s, struct question *q, const char *polic
                              .source_len = len,
                              .validate = xstrdup(request),
                              .class = "user",
-                             .at = moment_world(&s->now),
+                             .at = moment_world(&r->s->now),
                              .seed = q->seed};
     memcpy(e->snapshot_digest, q->snapshot_digest, sizeof e->snapshot_digest);
-    return effect_evaluate(s, OWNER_LEADER, e);
+    return jobs_ask_worker(&r->needs->term->jobs, r->s, e, GIVE_UP_MS,
+                           (struct job_recipient){take_reply, r->needs});
 }
 
 static bool has_only_shared_hooks(const char *source, size_t len)
@@ -131,7 +135,7 @@ static void ask_hooks(struct recovery_round *r, struct restart_advice *a)
     _cleanup_(freep) char *text = json_dumps(request, JSON_COMPACT);
     const ProtobufCBinaryData *source = &policy->active->source;
     a->tokens[HOOKS_QUESTION] =
-        ask_policy(r->s, &r->question, policy->name, (const char *)source->data, source->len, text);
+        ask_policy(r, policy->name, (const char *)source->data, source->len, text);
 }
 
 static void ask_filters(struct recovery_round *r, struct restart_advice *a)
@@ -148,7 +152,7 @@ static void ask_filters(struct recovery_round *r, struct restart_advice *a)
         if (source == NULL || policy->in_shadow || policy->implicit || policy->q.failures > 0 ||
             has_only_shared_hooks(source, len))
             continue;
-        a->tokens[n++] = ask_policy(r->s, &r->question, policy->policy, source, len, pairs);
+        a->tokens[n++] = ask_policy(r, policy->policy, source, len, pairs);
     }
     for (; n < QUESTIONS_MAX; n++)
         json_decref(TAKE_PTR(a->answers[n]));
@@ -184,12 +188,12 @@ static void on_snapshot_taken(struct recovery_round *r, const struct err *failur
 
 /* ---- when to ask ---- */
 
-static bool awaits_answers(const struct restart_advice *a, msec now)
+static bool awaits_answers(const struct restart_advice *a)
 {
     bool awaits = a->is_taking_snapshot;
     for (size_t i = 0; i < QUESTIONS_MAX; i++)
         awaits = awaits || a->tokens[i] != 0;
-    return awaits && now - a->asked_at < GIVE_UP_MS;
+    return awaits;
 }
 
 static bool is_outdated(const struct restart_advice *a, const json_t *vms,
@@ -217,7 +221,7 @@ void recovery_ask_policies_ahead(struct needs *needs, struct step *s, const stru
         needs->recovery.advice = xcalloc(1, sizeof *needs->recovery.advice);
     struct restart_advice *a = needs->recovery.advice;
     msec now = s->now.mono;
-    if (awaits_answers(a, now)) {
+    if (awaits_answers(a)) {
         a->refresh_at = MAX(a->refresh_at, now + REFRESH_FACTOR * (now - a->asked_at));
         return;
     }
@@ -290,22 +294,23 @@ static json_t *read_verdicts(const json_t *list)
     return verdicts;
 }
 
-bool needs_recovery_heard(struct needs *needs, uint64_t token, const struct evaluated *answer)
+static void take_reply(void *owner, const struct job_reply *reply)
 {
+    const struct needs *needs = owner;
+    const struct evaluated *answer = reply->answer;
     struct restart_advice *a = needs->recovery.advice;
-    for (size_t i = 0; a != NULL && token != 0 && i < QUESTIONS_MAX; i++) {
-        if (a->tokens[i] != token)
+    for (size_t i = 0; a != NULL && i < QUESTIONS_MAX; i++) {
+        if (a->tokens[i] != reply->token)
             continue;
         a->tokens[i] = 0;
         if (answer == NULL || answer->refusals == NULL)
-            return true;
+            return;
         _cleanup_json_ json_t *list = json_loads(answer->refusals, 0, NULL);
         json_decref(a->answers[i]);
         a->answers[i] =
             i == HOOKS_QUESTION ? read_verdicts(list) : read_vetoes(list, a->basis.n_hosts);
-        return true;
+        return;
     }
-    return false;
 }
 
 void recovery_take_advice(struct recovery_round *r)

@@ -33,7 +33,6 @@ struct recovery_round {
 
     /* A round can outlive its event while it waits for a task (recover_task.c). */
     unsigned n_owners;
-    uint64_t epoch;
     struct arena arena;       /* holds the definitions and the copied records of `vms` */
     bool has_copied_records;  /* true once a task has started */
     struct question question; /* holds the snapshot */
@@ -58,7 +57,7 @@ void recovery_end_round(struct recovery_round *r, const struct err *failure);
 typedef int recovery_work(struct recovery_round *r, const void *input, struct err *err);
 typedef void recovery_next(struct recovery_round *r, const struct err *failure);
 
-/* Runs `work`, in a large fleet as a task, and then calls `next` unless the leader has changed. A
+/* Runs `work` as a task, and then calls `next` unless the leader has changed. A
  * VM that no longer needs its restart by then is marked as planned. */
 void recovery_run_task(struct recovery_round *r, recovery_work *work, const void *input,
                        recovery_next *next);

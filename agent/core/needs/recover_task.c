@@ -109,13 +109,10 @@ static void finish(void *context, struct step *s, const struct err *err, struct 
     const struct recovery_task *task = context;
     struct recovery_round *r = task->round;
     struct err failure = *err;
-    if (r->epoch != r->needs->term->epoch)
-        return;
     r->s = s;
     if (failure.code == ERR_OK)
         take_result(r, result);
-    else
-        r->needs->recovery.has_task_failed = true;
+
     catch_up(r, &failure);
     task->next(r, &failure);
 }
@@ -140,20 +137,13 @@ void recovery_run_task(struct recovery_round *r, recovery_work *work, const void
     /* A new leader has the whole inventory before any host has reported to it. */
     size_t size =
         MAX(view_count_vms(r->view), ha_count_vms(state_ha(r->state))) + RESTART_WEIGHT * r->n_vms;
-    if (r->needs->recovery.has_task_failed || !task_is_worthwhile(r->s, size)) {
-        struct err failure = {0};
-        if (work(r, input, &failure) == 0)
-            failure.code = ERR_OK;
-        next(r, &failure);
-        r->needs->recovery.has_task_failed = false;
-        return;
-    }
     if (!r->has_copied_records)
         copy_records(r);
     struct recovery_task *task =
         xmemdup(&(struct recovery_task){r, work, input, next}, sizeof *task);
     r->n_owners++;
-    task_run(r->s, size, run_work, task, &(struct task){finish, release, task});
+    jobs_run_task(&r->needs->term->jobs, r->s, TASK_VITAL, size, run_work, task,
+                  &(struct task){finish, release, task});
 }
 
 struct recovery_round *recovery_new_scratch_round(const struct recovery_round *r)

@@ -205,7 +205,7 @@ static void ask_wave(struct needs *needs, struct step *s, const struct view *vie
         return;
     r->nonce[0] = r->home[0] = '\0';
     snprintf(r->wave_person, sizeof r->wave_person, "%s", text_at(drain, "person"));
-    question_ask(&r->q, s, q);
+    question_ask(&r->q, needs->term, s, q, (struct job_recipient){needs_take_answer, needs});
 }
 
 /* A start needs no search, so the leader makes the plan without a worker. */
@@ -231,7 +231,7 @@ void needs_requests_tick(struct needs *needs, struct step *s, const struct view 
     struct requests *r = &needs->requests;
     const Skein__RequestRecord *request = next_request(needs, s, state);
     bool due = s->now.mono >= r->q.next || (request != NULL && last_is_answered(r, state));
-    if (r->is_planning_start || r->q.token != 0 || !fresh || !due)
+    if (jobs_is_open(&needs->term->jobs, r->start_job) || r->q.token != 0 || !fresh || !due)
         return;
     const Skein__HostAdmin *home = request == NULL ? next_return(needs, s, state) : NULL;
     if (request == NULL && home == NULL) {
@@ -257,7 +257,7 @@ void needs_requests_tick(struct needs *needs, struct step *s, const struct view 
     snprintf(r->home, sizeof r->home, "%s", home != NULL ? home->host : "");
     if (home != NULL)
         snprintf(r->home_person, sizeof r->home_person, "%s", home->vote->person);
-    question_ask(&r->q, s, q);
+    question_ask(&r->q, needs->term, s, q, (struct job_recipient){needs_take_answer, needs});
 }
 
 /* ---- the answer ---- */

@@ -102,7 +102,7 @@ struct plan_task {
     struct needs *needs;
     const struct view *view;
     const struct state *state;
-    uint64_t epoch, seed;
+    uint64_t seed;
     /* Valid only for the task's work. */
     struct step *s;
     const Skein__RequestRecord *request;
@@ -185,8 +185,7 @@ static void propose_plan(void *context, struct step *s, const struct err *err, s
     const struct plan_task *task = context;
     struct needs *needs = task->needs;
     struct question *q = &needs->requests.q;
-    needs->requests.is_planning_start = false;
-    if (task->epoch != needs->term->epoch)
+    if (task_was_lost(err)) /* the request is still open, and is planned again */
         return;
     if (err->code != ERR_OK) {
         needs_requests_heard(needs, s, task->view, task->state, NULL, err->msg,
@@ -214,8 +213,8 @@ void needs_start_plan(struct needs *needs, struct step *s, const struct view *vi
                       const char *reason)
 {
     struct plan_task *task = xmalloc(sizeof *task);
-    *task = (struct plan_task){
-        needs, view, state, needs->term->epoch, step_random(s) % INT32_MAX, s, request, reason};
-    needs->requests.is_planning_start = true;
-    task_run(s, view_count_vms(view), make_plan, task, &(struct task){propose_plan, free, task});
+    *task = (struct plan_task){needs, view, state, step_random(s) % INT32_MAX, s, request, reason};
+    needs->requests.start_job =
+        jobs_run_task(&needs->term->jobs, s, TASK_VITAL, view_count_vms(view), make_plan, task,
+                      &(struct task){propose_plan, free, task});
 }

@@ -7,7 +7,7 @@
 
 #include "agent/core/needs/needs.h"
 
-/* Makes and checks the plan, in a large fleet as a task, and passes it to needs_requests_heard().
+/* Makes and checks the plan in a task, and passes it to needs_requests_heard().
  * In the plan's snapshot, a new VM is shut off on its host. */
 void needs_start_plan(struct needs *needs, struct step *s, const struct view *view,
                       const struct state *state, const Skein__RequestRecord *request,

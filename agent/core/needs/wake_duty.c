@@ -380,6 +380,46 @@ static void note_failure(struct wake_duty *duty, struct step *s, const struct vi
     pause_requests(duty, s, view);
 }
 
+/* The worker is not trusted. The parser allows only wake actions in this class, so the hosts are
+ * all that is left to check. */
+static int propose(struct needs *needs, struct step *s, const struct view *view,
+                   const struct state *state, const struct evaluated *answer, struct err *err)
+{
+    const struct wake_duty *duty = needs->wake_duty;
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    if (plan_body_parse((const uint8_t *)answer->body, answer->body_len, &body, err) < 0)
+        return -(int)err->code;
+    if (!plan_class_is_wake(body->class) ||
+        strcmp(body->snapshot_digest, duty->question.snapshot_digest) != 0)
+        return err_set(err, ERR_INVALID, "plan %s does not answer the request", body->id);
+    for (size_t i = 0; i < body->n_moves; i++) {
+        const char *host = body->moves[i].to;
+        if (!json_list_contains(json_object_get(duty->request, "hosts"), host) &&
+            !json_list_contains(json_object_get(duty->request, "unreliable"), host))
+            return err_set(err, ERR_INVALID, "plan %s may not wake %s", body->id, host);
+    }
+    needs_store_plan(needs, s, view, state, &duty->question, answer, body,
+                     &(struct leader_origin){.key = PROPOSAL_KEY, .author = "planner"});
+    return 0;
+}
+
+static void take_reply(void *owner, const struct job_reply *reply)
+{
+    struct needs *needs = owner;
+    struct wake_duty *duty = needs->wake_duty;
+    struct err failure = *reply->err;
+    question_take_snapshot(&duty->question);
+    if (reply->answer != NULL && reply->answer->body != NULL)
+        propose(needs, reply->s, reply->view, reply->state, reply->answer, &failure);
+    else
+        pause_requests(duty, reply->s, reply->view);
+    if (failure.code != ERR_OK)
+        note_failure(duty, reply->s, reply->view, &failure);
+    else
+        duty->question.failures = 0;
+    question_forget(&duty->question);
+}
+
 void wake_duty_tick(struct needs *needs, struct step *s, const struct view *view,
                     const struct state *state)
 {
@@ -404,8 +444,6 @@ void wake_duty_tick(struct needs *needs, struct step *s, const struct view *view
     const char *obstacle = planning_find_wake_obstacle(s, view, state);
     duty->description = describe(&r, obstacle);
 
-    if (s->now.mono - duty->question.asked >= LEADER_EVALUATION_MS)
-        question_forget(&duty->question);
     if (obstacle != NULL || duty->question.token != 0 || term_is_busy(needs->term, PROPOSAL_KEY))
         return;
     json_decref(duty->request);
@@ -417,49 +455,6 @@ void wake_duty_tick(struct needs *needs, struct step *s, const struct view *view
     if (planning_build_job(needs->planning, s, view, state, duty->request, &job, &err) < 0)
         note_failure(duty, s, view, &err);
     else
-        question_ask(&duty->question, s, job);
-}
-
-/* The worker is not trusted. The parser allows only wake actions in this class, so the hosts are
- * all that is left to check. */
-static int propose(struct needs *needs, struct step *s, const struct view *view,
-                   const struct state *state, const struct evaluated *answer, struct err *err)
-{
-    const struct wake_duty *duty = needs->wake_duty;
-    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
-    if (plan_body_parse((const uint8_t *)answer->body, answer->body_len, &body, err) < 0)
-        return -(int)err->code;
-    if (!plan_class_is_wake(body->class) ||
-        strcmp(body->snapshot_digest, duty->question.snapshot_digest) != 0)
-        return err_set(err, ERR_INVALID, "plan %s does not answer the request", body->id);
-    for (size_t i = 0; i < body->n_moves; i++) {
-        const char *host = body->moves[i].to;
-        if (!json_list_contains(json_object_get(duty->request, "hosts"), host) &&
-            !json_list_contains(json_object_get(duty->request, "unreliable"), host))
-            return err_set(err, ERR_INVALID, "plan %s may not wake %s", body->id, host);
-    }
-    needs_store_plan(needs, s, view, state, &duty->question, answer, body,
-                     &(struct leader_origin){.key = PROPOSAL_KEY, .author = "planner"});
-    return 0;
-}
-
-bool wake_duty_take_result(struct needs *needs, struct step *s, const struct view *view,
-                           const struct state *state, uint64_t token, const struct err *err,
-                           const struct evaluated *answer)
-{
-    struct wake_duty *duty = needs->wake_duty;
-    if (duty == NULL || token == 0 || duty->question.token != token)
-        return false;
-    struct err failure = *err;
-    question_take_snapshot(&duty->question);
-    if (failure.code == ERR_OK && answer != NULL && answer->body != NULL)
-        propose(needs, s, view, state, answer, &failure);
-    else
-        pause_requests(duty, s, view);
-    if (failure.code != ERR_OK)
-        note_failure(duty, s, view, &failure);
-    else
-        duty->question.failures = 0;
-    question_forget(&duty->question);
-    return true;
+        question_ask(&duty->question, needs->term, s, job,
+                     (struct job_recipient){take_reply, needs});
 }

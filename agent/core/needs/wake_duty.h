@@ -10,10 +10,6 @@
 
 void wake_duty_tick(struct needs *needs, struct step *s, const struct view *view,
                     const struct state *state);
-/* Handles a worker's result. Returns true if the token belongs to a wake-up. */
-bool wake_duty_take_result(struct needs *needs, struct step *s, const struct view *view,
-                           const struct state *state, uint64_t token, const struct err *err,
-                           const struct evaluated *answer);
 void wake_duty_free(struct needs *needs);
 
 /* Says what the hosts in standby can do for the saturated hosts. NULL: none is in standby. */

@@ -27,7 +27,21 @@ static bool may_have_drain_class(const char *source, size_t len)
     return false;
 }
 
-static void try_version(const struct planning *planning, struct step *s, const struct state *state,
+static void take_manifest(void *owner, const struct job_reply *reply)
+{
+    struct planning *planning = owner;
+    struct evaluator *e =
+        FIND_BY_VALUE(planning->evaluators, planning->n_evaluators, trial.token, reply->token);
+    if (e == NULL || task_was_lost(reply->err)) /* try_version() repeats a lost trial */
+        return;
+    _cleanup_json_ json_t *manifest = job_reply_parse_outcome(reply);
+    e->trial.token = 0;
+    e->trial.has_drain_class = work_kind_of_class(text_of(manifest, "class")) == WORK_DRAIN;
+    e->trial.empties_draining_hosts = json_path_is_true(manifest, "empties_draining_hosts");
+    planning_choose_drain_policy(planning, reply->s, reply->state);
+}
+
+static void try_version(struct planning *planning, struct step *s, const struct state *state,
                         struct evaluator *e)
 {
     struct drain_trial *trial = &e->trial;
@@ -36,10 +50,10 @@ static void try_version(const struct planning *planning, struct step *s, const s
     if (e->in_shadow || shipped_policy(e->policy, &shipped_len) != NULL)
         return;
     const char *source = planning_get_source(planning, e, state, &len, digest);
-    bool is_lost = trial->token != 0 && s->now.mono - trial->asked >= LEADER_EVALUATION_MS;
+    bool is_lost = trial->token != 0 && !jobs_is_open(&planning->term->jobs, trial->token);
     if (source == NULL || (strcmp(digest, trial->digest) == 0 && !is_lost))
         return;
-    *trial = (struct drain_trial){.asked = s->now.mono};
+    *trial = (struct drain_trial){0};
     memcpy(trial->digest, digest, sizeof trial->digest);
     if (!may_have_drain_class(source, len))
         return;
@@ -48,7 +62,8 @@ static void try_version(const struct planning *planning, struct step *s, const s
                                     .source = xmemdup(source, len),
                                     .source_len = len,
                                     .is_trial = true};
-    trial->token = effect_evaluate(s, OWNER_LEADER, question);
+    trial->token = jobs_ask_worker(&planning->term->jobs, s, question, LEADER_EVALUATION_MS,
+                                   (struct job_recipient){take_manifest, planning});
 }
 
 static uint64_t active_since(const struct state *state, const struct evaluator *e)
@@ -102,26 +117,6 @@ void planning_choose_drain_policy(struct planning *planning, struct step *s,
         planning_evaluate_now(planning);
     }
     supersede_others(planning, s, state);
-}
-
-bool planning_on_drain_policy_test_result(struct planning *planning, struct step *s,
-                                          const struct state *state, uint64_t token,
-                                          const struct evaluated *answer)
-{
-    for (struct evaluator *e = planning->evaluators;
-         e < planning->evaluators + planning->n_evaluators; e++) {
-        if (token == 0 || e->trial.token != token)
-            continue;
-        _cleanup_json_ json_t *manifest =
-            answer != NULL && answer->outcome != NULL ? json_loads(answer->outcome, 0, NULL) : NULL;
-        e->trial.token = 0;
-        e->trial.has_drain_class = work_kind_of_class(text_of(manifest, "class")) == WORK_DRAIN;
-        e->trial.empties_draining_hosts = json_path_is_true(manifest, "empties_draining_hosts");
-        if (planning->term->leads)
-            planning_choose_drain_policy(planning, s, state);
-        return true;
-    }
-    return false;
 }
 
 bool planning_has_chosen_drain_policy(const struct planning *planning)

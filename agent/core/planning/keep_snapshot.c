@@ -45,7 +45,7 @@ static void copy_to_voters(const struct planning *planning, struct step *s,
                            const struct question *q)
 {
     if (planning->term->conf->n_voters > 1)
-        task_run(s, q->snapshot_len / BYTES_PER_VM_OF_WORK, compress, (void *)q,
+        task_run(s, TASK_ORDINARY, q->snapshot_len / BYTES_PER_VM_OF_WORK, compress, (void *)q,
                  &(struct task){send_to_voters, free, xstrdup(q->snapshot_digest)});
 }
 

@@ -334,7 +334,7 @@ int placement_model_get(struct placement_model *pm, const struct placement_sourc
                         struct model_base **ret, struct err *err)
 {
     pm->in_use_until = from->step->now.mono + REBUILD_EVERY_MS;
-    bool is_gradual = task_is_necessary(from->step, view_count_vms(from->view));
+    bool is_gradual = view_count_vms(from->view) >= task_get_turn_budget(from->step);
     int rc = refresh(pm, from, is_gradual ? VMS_PER_TICK : SIZE_MAX, err);
     if (rc < 0)
         return rc;
@@ -365,7 +365,7 @@ static bool scan_some_reports(struct placement_model *pm, const struct placement
  * is too much for one tick, so an unused model is built again afterwards. */
 static bool is_large_recovery_running(const struct placement_source *from)
 {
-    if (!task_is_necessary(from->step, view_count_vms(from->view)))
+    if (view_count_vms(from->view) < task_get_turn_budget(from->step))
         return false;
     const struct ha *ha = state_ha(from->state);
     Skein__VmRecord *const *down;

@@ -47,7 +47,6 @@ struct question {
 struct drain_trial {
     char digest[HASH_HEX_SIZE]; /* digest of the policy version */
     uint64_t token;             /* awaited; 0: none */
-    msec asked;                 /* mono */
     bool has_drain_class, empties_draining_hosts;
 };
 
@@ -106,10 +105,6 @@ void planning_free(struct planning *planning);
 
 void planning_choose_drain_policy(struct planning *planning, struct step *s,
                                   const struct state *state);
-/* Handles a worker's result. Returns true if the token belongs to a policy version's test run. */
-bool planning_on_drain_policy_test_result(struct planning *planning, struct step *s,
-                                          const struct state *state, uint64_t token,
-                                          const struct evaluated *answer);
 /* Returns false while the worker is testing a new policy that may become the drain policy. */
 bool planning_has_chosen_drain_policy(const struct planning *planning);
 const struct evaluator *
@@ -184,7 +179,8 @@ void question_take_snapshot(struct question *q);
 void question_done(struct question *q);
 void question_set_outcome(struct question *q, const struct step *s, const char *text);
 /* Asks, and remembers what. Takes question. */
-void question_ask(struct question *q, struct step *s, struct evaluation *question);
+void question_ask(struct question *q, struct term *term, struct step *s,
+                  struct evaluation *question, struct job_recipient recipient);
 /* Runs the independent plan checker on the answer, unless q already has its verdict. */
 int question_check_plan(const struct question *q, const struct evaluated *answer, msec now,
                         struct err *err);
@@ -207,7 +203,7 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
                                          const struct purpose *purpose, uint64_t seed,
                                          struct err *err);
 /* Builds an evaluation of the policy with a new seed and snapshot. `asked` is true if a user
- * requested a specific VM's migration. Returns NULL on failure, and stores the reason in q. */
+ * requested a specific VM's migration. */
 struct evaluation *question_make(const struct planning *planning, struct question *q,
                                  struct step *s, const struct view *view, const struct state *state,
                                  const char *policy, bool asked);
@@ -221,10 +217,9 @@ int planning_build_job(const struct planning *planning, struct step *s, const st
                        struct err *err);
 /* Builds the worker's job that runs the policy and source of `version` on the current snapshot.
  * request is a preview of the kind "policy", and is borrowed. */
-int planning_build_policy_preview(const struct planning *planning, struct step *s,
-                                  const struct view *view, const struct state *state,
-                                  json_t *request, const struct evaluation *version,
-                                  struct evaluation **ret, struct err *err);
+struct evaluation *planning_build_policy_preview(const struct planning *planning, struct step *s,
+                                                 const struct view *view, const struct state *state,
+                                                 json_t *request, const struct evaluation *version);
 
 /* ---- what_if.c ---- */
 

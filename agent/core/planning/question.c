@@ -37,16 +37,13 @@ void question_set_outcome(struct question *q, const struct step *s, const char *
     q->at = s->now.wall;
 }
 
-void question_ask(struct question *q, struct step *s, struct evaluation *question)
+void question_ask(struct question *q, struct term *term, struct step *s,
+                  struct evaluation *question, struct job_recipient recipient)
 {
-    q->snapshot = question->snapshot;
-    q->snapshot_holders = snapshot_share(&question->snapshot_holders);
-    q->snapshot_len = question->snapshot_len;
     q->future = future_snapshot_share(question->future);
     q->seed = question->seed;
-    memcpy(q->snapshot_digest, question->snapshot_digest, sizeof q->snapshot_digest);
     q->asked = s->now.mono;
-    q->token = effect_evaluate(s, OWNER_LEADER, question);
+    q->token = jobs_ask_worker(&term->jobs, s, question, LEADER_EVALUATION_MS, recipient);
 }
 
 int question_check_plan(const struct question *q, const struct evaluated *answer, msec now,

@@ -134,11 +134,10 @@ static int freeze_in_task(void *input, struct buf *result, struct err *err)
     return rc;
 }
 
-/* Creates an evaluation with a new snapshot. Returns NULL if the snapshot cannot be built. */
+/* Creates an evaluation with a new snapshot. If that fails, so does the evaluation. */
 static struct evaluation *new_evaluation(const struct planning *planning, struct step *s,
                                          const struct view *view, const struct state *state,
-                                         const struct purpose *purpose, json_t *doc,
-                                         struct err *err)
+                                         const struct purpose *purpose, json_t *doc)
 {
     const struct plan_request *request = purpose->request;
     struct evaluation *e = xcalloc(1, sizeof *e);
@@ -150,14 +149,8 @@ static struct evaluation *new_evaluation(const struct planning *planning, struct
     e->request = json_incref(doc);
     struct freeze_input input = {planning, s, view, state, purpose, e};
     size_t n_vms = MAX(view_count_vms(view), ha_count_vms(state_ha(state)));
-    if (task_is_worthwhile(s, n_vms)) {
-        e->future = future_snapshot_start(s, n_vms, freeze_in_task, &input);
-        return e;
-    }
-    if (complete_and_freeze(&input, e, err) == 0)
-        return e;
-    evaluation_free(e);
-    return NULL;
+    e->future = future_snapshot_start(s, n_vms, freeze_in_task, &input);
+    return e;
 }
 
 struct evaluation *question_make(const struct planning *planning, struct question *q,
@@ -168,13 +161,7 @@ struct evaluation *question_make(const struct planning *planning, struct questio
                                     .drains = planning_is_drain_policy(planning, policy),
                                     .asked = asked,
                                     .terms = q->terms};
-    struct err err;
-    struct evaluation *question = new_evaluation(planning, s, view, state, &purpose, NULL, &err);
-    if (question == NULL) {
-        question_set_outcome(q, s, err.msg);
-        q->failures++;
-    }
-    return question;
+    return new_evaluation(planning, s, view, state, &purpose, NULL);
 }
 
 void planning_put_policy(const struct planning *planning, const struct evaluator *e,
@@ -217,28 +204,22 @@ int planning_build_job(const struct planning *planning, struct step *s, const st
                                     .drains = drains,
                                     .asked = is_asked_by_name(&request),
                                     .terms.priority = get_request_priority(&request)};
-    struct evaluation *e = new_evaluation(planning, s, view, state, &purpose, doc, err);
-    if (e == NULL)
-        return -(int)err->code;
+    struct evaluation *e = new_evaluation(planning, s, view, state, &purpose, doc);
     if (drains)
         planning_put_policy(planning, drainer, state, e);
     *ret = e;
     return 0;
 }
 
-int planning_build_policy_preview(const struct planning *planning, struct step *s,
-                                  const struct view *view, const struct state *state,
-                                  json_t *request, const struct evaluation *version,
-                                  struct evaluation **ret, struct err *err)
+struct evaluation *planning_build_policy_preview(const struct planning *planning, struct step *s,
+                                                 const struct view *view, const struct state *state,
+                                                 json_t *request, const struct evaluation *version)
 {
     const struct purpose purpose = {.policy = version->policy,
                                     .drains = planning_is_drain_policy(planning, version->policy)};
-    struct evaluation *e = new_evaluation(planning, s, view, state, &purpose, request, err);
-    if (e == NULL)
-        return -(int)err->code;
+    struct evaluation *e = new_evaluation(planning, s, view, state, &purpose, request);
     e->policy = xstrdup(version->policy);
     e->source = xmemdup(version->source, version->source_len);
     e->source_len = version->source_len;
-    *ret = e;
-    return 0;
+    return e;
 }

@@ -6,6 +6,7 @@
 #include "agent/core/base/step.h"
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
+#include "agent/core/term/jobs.h"
 #include "agent/core/term/limits.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -39,7 +40,7 @@ struct term {
     bool uses_claims;   /* all voters support them; see state/exclusion.h */
     msec began;         /* mono: leads since then */
     msec trusted_since; /* mono: older details are of an earlier time as planner: VMs have moved */
-    uint64_t epoch; /* counts changes of role; the result of an earlier epoch's task is discarded */
+    struct jobs jobs;
     struct proposal *proposals;
     size_t n_proposals, cap_proposals;
     struct leader_absence absences[GROUP_VOTERS_MAX];

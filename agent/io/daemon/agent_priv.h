@@ -15,6 +15,7 @@
 #include "agent/core/orders/leftover_release.h"
 #include "agent/io/base/loop_meter.h"
 #include "agent/io/daemon/agent.h"
+#include "agent/io/effects/task_policy.h"
 #include "agent/io/hostd/client.h"
 #include "proto/skein.pb-c.h"
 
@@ -42,6 +43,7 @@ struct agent {
     struct evaluator *evaluator;
     struct child_tasks *children; /* NULL once the agent is stopping */
     struct task_runner task_runner;
+    struct task_policy task_policy;
     struct recorder *recorder;
     struct http *http;
     struct console *console;

@@ -5,10 +5,6 @@
 #include "agent/io/effects/child_tasks.h"
 #include "proto/base/log.h"
 
-/* With fewer VMs, even checking a plan takes only some tens of milliseconds. */
-#define TASK_MIN_VMS 500
-#define TASK_TIMEOUT_MS 120000 /* the longest tasks take seconds, also in a large fleet */
-
 struct started_task {
     struct agent *agent;
     struct task task;
@@ -17,19 +13,27 @@ struct started_task {
 static void on_task_done(void *arg, const struct err *err, struct buf *result)
 {
     _cleanup_(freep) struct started_task *started = arg;
+    if (task_was_lost(err) && !started->agent->stopping) {
+        log_warn("%s", err->msg);
+        task_policy_note_loss(&started->agent->task_policy, agent_now().mono);
+    }
     const struct event event = {
         .kind = EVENT_TASK, .task = &started->task, .err = *err, .task_result = result};
     agent_step(started->agent, &event);
     started->task.release(started->task.context);
 }
 
-static bool start_task(void *arg, task_work *work, void *input, const struct task *task)
+static bool start_task(void *arg, enum task_kind kind, size_t n_vms, task_work *work, void *input,
+                       const struct task *task)
 {
     struct agent *a = arg;
+    if (!task_policy_should_fork(&a->task_policy, kind, n_vms, agent_now().mono))
+        return false;
     struct started_task *started = xmemdup(&(struct started_task){a, *task}, sizeof *started);
     struct err err;
     a->meter.has_forked = true;
-    if (child_tasks_start(a->children, work, input, on_task_done, started, &err) == 0)
+    if (child_tasks_start(a->children, task_policy_get_timeout(n_vms), work, input, on_task_done,
+                          started, &err) == 0)
         return true;
     log_warn("a background task runs on the main loop instead: %s", err.msg);
     free(started);
@@ -46,8 +50,9 @@ static bool should_yield(void *arg)
 
 void agent_open_tasks(struct agent *a)
 {
-    a->children = child_tasks_open(&a->loop, &a->meter, TASK_TIMEOUT_MS);
+    a->children = child_tasks_open(&a->loop, &a->meter);
+    a->task_policy.always_forks = getenv("SKEIN_FORK_TASKS") != NULL;
     a->task_runner = (struct task_runner){
-        .min_vms = TASK_MIN_VMS, .start = start_task, .arg = a, .should_yield = should_yield};
+        .turn_budget = TASK_TURN_VMS, .start = start_task, .arg = a, .should_yield = should_yield};
     a->node_conf->tasks = &a->task_runner;
 }

@@ -28,7 +28,6 @@ struct child {
 struct child_tasks {
     uv_loop_t *loop;
     const struct loop_meter *meter;
-    msec timeout;
     struct child *children[CHILDREN_MAX];
 };
 
@@ -92,7 +91,7 @@ static void kill_child(struct child *child, enum err_code code, const char *what
         kill(child->pid, SIGKILL);
         process_wait(child->pid);
     }
-    err_set(&child->err, code, "a background task of the agent %s", what);
+    err_set_cause(&child->err, code, TASK_LOST, "a background task of the agent %s", what);
     close_child(child);
 }
 
@@ -112,9 +111,10 @@ static void collect_child(struct child *child)
     struct buf *output = &child->output;
     int status = process_exit_code(process_wait(child->pid));
     if (status != 0 || output->len < sizeof child->err) {
-        err_set(&child->err, ERR_UNAVAILABLE,
-                "a background task of the agent exited with status %d; the host may lack memory",
-                status);
+        err_set_cause(
+            &child->err, ERR_UNAVAILABLE, TASK_LOST,
+            "a background task of the agent exited with status %d; the host may lack memory",
+            status);
     } else {
         output->len -= sizeof child->err;
         memcpy(&child->err, output->data + output->len, sizeof child->err);
@@ -144,18 +144,18 @@ static void on_timeout(uv_timer_t *timer)
     kill_child(timer->data, ERR_TIMEOUT, "timed out");
 }
 
-static void watch_child(const struct child_tasks *all, struct child *child)
+static void watch_child(const struct child_tasks *all, struct child *child, msec timeout)
 {
     uv_poll_init(all->loop, &child->poll, child->fd); /* makes the descriptor non-blocking */
     uv_timer_init(all->loop, &child->timer);
     child->poll.data = child->timer.data = child;
     child->open_handles = 2;
     uv_poll_start(&child->poll, UV_READABLE, on_readable);
-    uv_timer_start(&child->timer, on_timeout, (uint64_t)all->timeout, 0);
+    uv_timer_start(&child->timer, on_timeout, (uint64_t)timeout, 0);
 }
 
-int child_tasks_start(struct child_tasks *all, task_work *work, void *input, child_task_done *done,
-                      void *arg, struct err *err)
+int child_tasks_start(struct child_tasks *all, msec timeout, task_work *work, void *input,
+                      child_task_done *done, void *arg, struct err *err)
 {
     size_t i = 0;
     int ends[2];
@@ -182,16 +182,15 @@ int child_tasks_start(struct child_tasks *all, task_work *work, void *input, chi
                             .done = done,
                             .arg = arg};
     all->children[i] = child;
-    watch_child(all, child);
+    watch_child(all, child, timeout);
     return 0;
 }
 
-struct child_tasks *child_tasks_open(uv_loop_t *loop, const struct loop_meter *meter, msec timeout)
+struct child_tasks *child_tasks_open(uv_loop_t *loop, const struct loop_meter *meter)
 {
     struct child_tasks *all = xcalloc(1, sizeof *all);
     all->loop = loop;
     all->meter = meter;
-    all->timeout = timeout;
     return all;
 }
 

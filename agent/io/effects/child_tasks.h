@@ -16,14 +16,15 @@ struct child_tasks;
 /* Receives the outcome on the loop, exactly once. The function may take the result's data. */
 typedef void child_task_done(void *arg, const struct err *err, struct buf *result);
 
-/* A child that runs for longer than `timeout` is killed. A result waits while the meter reports a
+/* A result waits while the meter reports a
  * long turn. */
-struct child_tasks *child_tasks_open(uv_loop_t *loop, const struct loop_meter *meter, msec timeout);
+struct child_tasks *child_tasks_open(uv_loop_t *loop, const struct loop_meter *meter);
 /* Kills the children, whose tasks then end with ERR_CANCELLED as the loop runs. NULL is fine. */
 void child_tasks_close(struct child_tasks *all);
 
-/* `input` is needed only during the call. After a failure, `done` is not called. */
-int child_tasks_start(struct child_tasks *all, task_work *work, void *input, child_task_done *done,
-                      void *arg, struct err *err);
+/* A child that dies or exceeds the timeout ends with the cause TASK_LOST. `input` is needed only
+ * during the call. After a failure, `done` is not called. */
+int child_tasks_start(struct child_tasks *all, msec timeout, task_work *work, void *input,
+                      child_task_done *done, void *arg, struct err *err);
 
 #endif

@@ -140,9 +140,9 @@ void agent_write_and_prune_state_backups(struct agent *a)
     strftime(job.stamp, sizeof job.stamp, "%Y%m%dT%H%M%SZ",
              gmtime_r(&(time_t){job.wall / 1000}, &utc));
     a->backups.due = clock_since_power() + BACKUP_EVERY_MS;
-    if (count_reported_vms(node_view(a->node)) >= a->task_runner.min_vms &&
-        child_tasks_start(a->children, write_backup, &job, on_backup_ended, a, &(struct err){0}) ==
-            0)
+    if (count_reported_vms(node_view(a->node)) >= TASK_MIN_VMS &&
+        child_tasks_start(a->children, TASK_TIMEOUT_MAX_MS, write_backup, &job, on_backup_ended, a,
+                          &(struct err){0}) == 0)
         return;
     write_backup(&job, NULL, &err);
     on_backup_ended(a, &err, NULL);

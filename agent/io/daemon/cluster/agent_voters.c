@@ -87,8 +87,8 @@ static bool start_state_image(void *arg, consensus_snapshot_cb *done, void *done
 {
     struct agent *a = arg;
     struct err ignored; /* the image is then packed on the main loop */
-    return !a->stopping &&
-           child_tasks_start(a->children, pack_state_image, a->node, done, done_arg, &ignored) == 0;
+    return !a->stopping && child_tasks_start(a->children, TASK_TIMEOUT_MAX_MS, pack_state_image,
+                                             a->node, done, done_arg, &ignored) == 0;
 }
 
 static int state_replace(void *arg, uint64_t index, const void *bytes, size_t len, struct err *err)

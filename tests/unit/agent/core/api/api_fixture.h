@@ -25,13 +25,13 @@
 
 static Skein__Progress progress = SKEIN__PROGRESS__INIT;
 
-const Skein__Progress *driver_progress_of(const struct leader *d _unused_,
+const Skein__Progress *driver_progress_of(const struct driver *d _unused_,
                                           const char *plan _unused_, const char *action _unused_)
 {
     return progress.has_percent ? &progress : NULL;
 }
 
-void driver_find_obstacle(const struct leader *d _unused_, const struct step *s _unused_,
+void driver_find_obstacle(const struct driver *d _unused_, const struct step *s _unused_,
                           const struct view *view _unused_, const struct state *state _unused_,
                           const struct plan *p _unused_, struct admission *ret)
 {
@@ -40,14 +40,14 @@ void driver_find_obstacle(const struct leader *d _unused_, const struct step *s 
 
 static bool preview_is_pending;
 
-bool driver_preview(struct leader *d _unused_, struct step *s _unused_,
+bool driver_preview(struct driver *d _unused_, struct step *s _unused_,
                     const struct view *view _unused_, const struct state *state _unused_,
                     const struct plan *p _unused_)
 {
     return preview_is_pending;
 }
 
-json_t *driver_objections(const struct leader *d _unused_, const struct step *s _unused_,
+json_t *driver_objections(const struct driver *d _unused_, const struct step *s _unused_,
                           const struct view *view _unused_, const struct state *state _unused_,
                           const struct plan *p _unused_)
 {
@@ -60,7 +60,7 @@ const struct saturation *leader_get_saturation(const struct leader *d _unused_)
     return &none;
 }
 
-const char *wake_duty_describe(const struct leader *d _unused_)
+const char *wake_duty_describe(const struct needs *d _unused_)
 {
     return NULL;
 }
@@ -76,7 +76,7 @@ bool leader_leads(const struct leader *d _unused_)
     return true;
 }
 
-const char *needs_restart_waits(const struct leader *d _unused_, const char *uuid _unused_)
+const char *needs_restart_waits(const struct needs *d _unused_, const char *uuid _unused_)
 {
     return NULL;
 }
@@ -97,36 +97,36 @@ void leader_filter_preexisting_ha_risks(const struct leader *d _unused_,
 {
 }
 
-struct reservations *planning_reservations(const struct leader *d _unused_)
+struct reservations *planning_reservations(const struct planning *d _unused_)
 {
     return NULL;
 }
 
-void planning_load_reservations(const struct leader *d _unused_, const struct step *s _unused_,
+void planning_load_reservations(const struct planning *d _unused_, const struct step *s _unused_,
                                 const struct state *state _unused_)
 {
 }
 
-uint64_t planning_replicate_reservations(const struct leader *d _unused_, struct step *s _unused_,
+uint64_t planning_replicate_reservations(const struct planning *d _unused_, struct step *s _unused_,
                                          const struct view *view _unused_,
                                          enum owner owner _unused_)
 {
     return 0;
 }
 
-bool term_has_report(const struct leader *d _unused_, const struct view_host *host _unused_)
+bool term_has_report(const struct term *d _unused_, const struct view_host *host _unused_)
 {
     return false;
 }
 
-int planning_placement_ready(const struct leader *d _unused_, const struct step *s _unused_,
+int planning_placement_ready(const struct planning *d _unused_, const struct step *s _unused_,
                              const struct view *view _unused_, const struct state *state _unused_,
                              struct err *err)
 {
     return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }
 
-struct fleet_model *planning_placement_fleet(const struct leader *d _unused_,
+struct fleet_model *planning_placement_fleet(const struct planning *d _unused_,
                                              const struct step *s _unused_,
                                              const struct view *view _unused_,
                                              const struct state *state _unused_)
@@ -134,30 +134,30 @@ struct fleet_model *planning_placement_fleet(const struct leader *d _unused_,
     return NULL;
 }
 
-json_t *planning_placement_policies(const struct leader *d _unused_,
+json_t *planning_placement_policies(const struct planning *d _unused_,
                                     const struct state *state _unused_)
 {
     return json_array();
 }
 
-void planning_wake_hosts_for_placement(const struct leader *d _unused_,
+void planning_wake_hosts_for_placement(const struct planning *d _unused_,
                                        const struct step *s _unused_,
                                        const struct view *view _unused_,
                                        const struct state *state _unused_, json_t *wake _unused_)
 {
 }
 
-const char *planning_get_drain_policy(const struct leader *d _unused_)
+const char *planning_get_drain_policy(const struct planning *d _unused_)
 {
     return ADMIN_DRAIN_POLICY;
 }
 
-bool planning_has_chosen_drain_policy(const struct leader *d _unused_)
+bool planning_has_chosen_drain_policy(const struct planning *d _unused_)
 {
     return true;
 }
 
-int planning_reject_drain_self_approval(const struct leader *d _unused_,
+int planning_reject_drain_self_approval(const struct planning *d _unused_,
                                         const struct state *state _unused_,
                                         const struct gate_vote *vote _unused_,
                                         struct err *err _unused_)
@@ -165,7 +165,7 @@ int planning_reject_drain_self_approval(const struct leader *d _unused_,
     return 0;
 }
 
-const char *needs_site_drain_obstacle(const struct leader *d _unused_, const char *digest _unused_)
+const char *needs_site_drain_obstacle(const struct needs *d _unused_, const char *digest _unused_)
 {
     return NULL;
 }
@@ -181,22 +181,42 @@ json_t *planning_get_rolling_update_drain_options(const struct state *state _unu
     return NULL;
 }
 
-int planning_build_job(const struct leader *d _unused_, struct step *s _unused_,
+int planning_build_job(const struct planning *d _unused_, struct step *s _unused_,
                        const struct view *view _unused_, const struct state *state _unused_,
                        json_t *request _unused_, struct evaluation **ret _unused_, struct err *err)
 {
     return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }
 
-int planning_build_policy_preview(const struct leader *d, struct step *s, const struct view *view,
-                                  const struct state *state, json_t *request,
-                                  const struct evaluation *version _unused_,
-                                  struct evaluation **ret, struct err *err)
+struct evaluation *
+planning_build_policy_preview(const struct planning *d _unused_, struct step *s _unused_,
+                              const struct view *view _unused_, const struct state *state _unused_,
+                              json_t *request _unused_, const struct evaluation *version _unused_)
 {
-    return planning_build_job(leader_get_planning(d), s, view, state, request, ret, err);
+    return xcalloc(1, sizeof(struct evaluation));
 }
 
-void planning_add_policy_memory(const struct leader *d _unused_, json_t *snapshot _unused_)
+struct term *leader_get_term(const struct leader *d _unused_)
+{
+    return NULL;
+}
+
+struct planning *leader_get_planning(const struct leader *d _unused_)
+{
+    return NULL;
+}
+
+struct needs *leader_get_needs(const struct leader *d _unused_)
+{
+    return NULL;
+}
+
+struct driver *leader_get_driver(const struct leader *d _unused_)
+{
+    return NULL;
+}
+
+void planning_add_policy_memory(const struct planning *d _unused_, json_t *snapshot _unused_)
 {
 }
 

@@ -176,7 +176,8 @@ static void reservations_survive_a_leader_change(void **state _unused_)
     }
 }
 
-static bool refuse_task(void *arg _unused_, task_work *work _unused_, void *input _unused_,
+static bool refuse_task(void *arg _unused_, enum task_kind kind _unused_, size_t n_vms _unused_,
+                        task_work *work _unused_, void *input _unused_,
                         const struct task *task _unused_)
 {
     return false; /* the work is then done at once */
@@ -215,7 +216,7 @@ static void policies_see_the_hosts_that_they_need(void **state _unused_)
         set_vms(c, 9, 0);
         assert_int_equal(host_for(c, DRY_RUN), cases[i].host);
         assert_int_equal(c->whole_runs, cases[i].whole_runs);
-        c->conf.tasks = &(struct task_runner){.min_vms = 1, .start = refuse_task};
+        c->conf.tasks = &(struct task_runner){.turn_budget = 10, .start = refuse_task};
         assert_int_equal(host_for(c, DRY_RUN), cases[i].host); /* as with thousands of VMs */
         cluster_free(c);
     }
@@ -224,7 +225,7 @@ static void policies_see_the_hosts_that_they_need(void **state _unused_)
 static void a_large_model_is_built_in_several_turns(void **state _unused_)
 {
     struct cluster *c = cluster_new(250, 5, 1, NULL);
-    c->conf.tasks = &(struct task_runner){.min_vms = 1, .start = refuse_task};
+    c->conf.tasks = &(struct task_runner){.turn_budget = 10, .start = refuse_task};
     struct placement_model *pm = placement_model_new();
     const struct placement_source from = {leader_get_planning(c->leader), &c->step, c->view,
                                           c->state};

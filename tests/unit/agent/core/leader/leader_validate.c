@@ -5,10 +5,11 @@
 
 #define TOO_HOT "[{\"action\":\"%s\",\"code\":\"NO_HEADROOM\",\"message\":\"hv3 is too hot\"}]"
 
+static const struct node_policy alpha = {"alpha", "return P", 8};
+
 /* The plan of vm0 to hv3 waits for approval, and its policy has a text that can be asked. */
 static void waiting_plan_with_policy(struct world *w)
 {
-    static const struct node_policy alpha = {"alpha", "return P", 8};
     want_one(w);
     run_until(w, S(PENDING_APPROVAL), 10000);
     for (int v = 0; v < VOTERS; v++) {
@@ -62,7 +63,8 @@ struct held_task {
     struct buf result;
 };
 
-static bool hold_task(void *arg, task_work *work, void *input, const struct task *task)
+static bool hold_task(void *arg, enum task_kind kind _unused_, size_t n_vms _unused_,
+                      task_work *work, void *input, const struct task *task)
 {
     struct held_task *held = arg;
     struct err err;
@@ -79,7 +81,7 @@ static unsigned count_starts_after(enum change change)
 {
     WITH_WORLD(10);
     struct held_task held = {.world = &w,
-                             .runner = {.min_vms = 1, .start = hold_task, .arg = &held}};
+                             .runner = {.turn_budget = 10, .start = hold_task, .arg = &held}};
     w.vm_at[1] = 2;
     w.stopped[1] = change == VM_STARTS;
     if (change == VM_STARTS)
@@ -113,7 +115,8 @@ static void a_verdict_is_discarded_if_the_fleet_changed_during_its_task(void **s
     assert_int_equal(count_starts_after(VM_STARTS), 0);
 }
 
-static bool count_task(void *count, task_work *work _unused_, void *input _unused_,
+static bool count_task(void *count, enum task_kind kind _unused_, size_t n_vms _unused_,
+                       task_work *work _unused_, void *input _unused_,
                        const struct task *task _unused_)
 {
     ++*(int *)count;
@@ -126,7 +129,7 @@ static bool is_verdict_reused(const char *rule_scope, bool other_host_fails)
     WITH_WORLD(10);
     int n_tasks = 0;
     char first[UUID_SIZE], second[UUID_SIZE];
-    struct task_runner runner = {.min_vms = 1, .start = count_task, .arg = &n_tasks};
+    struct task_runner runner = {.turn_budget = 10, .start = count_task, .arg = &n_tasks};
     world_run(&w, 2000);
     say(&w, "olga", TRUST_OPERATOR,
         json_pack("{s:s, s:{s:s, s:s, s:s, s:[s, s]}}", "type", "rule-add", "rule", "name", "apart",
@@ -135,6 +138,8 @@ static bool is_verdict_reused(const char *rule_scope, bool other_host_fails)
     want(&w, 1, (const struct test_move[]){{0, 0, "hv1", "hv3"}, {0, 2, "hv1", "hv4"}}, 2);
     run_until(&w, S(PENDING_APPROVAL), 10000);
     struct node_conf *conf = &w.voters[w.leader].conf;
+    conf->sources = &alpha; /* the worker makes the validation take some time */
+    conf->n_sources = 1;
     conf->tasks = &runner;
     conf->limit_outflow = 1;
     approve(&w);

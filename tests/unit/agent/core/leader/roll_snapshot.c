@@ -1,6 +1,7 @@
 /* The snapshot from which the leader plans a drain during a rolling update. */
 #include "tests/lib/test.h"
 
+#include "agent/core/base/future_snapshot.h"
 #include "agent/core/leader/leader_priv.h"
 #include "tests/lib/placement_cluster.h"
 
@@ -33,7 +34,7 @@ static void vms_avoid_hosts_that_await_their_update(void **state _unused_)
     advance(c, "hv0001", ROLL_STAGE(DRAINS));
     struct evaluation *e = question_make(leader_get_planning(c->leader), &q, &c->step, c->view,
                                          c->state, ADMIN_DRAIN_POLICY, false);
-    assert_ok(model_parse(e->snapshot, e->snapshot_len, &m, &err), &err);
+    assert_ok(model_parse(e->future->text, e->future->len, &m, &err), &err);
     assert_int_equal(m->n_rules, 1);
     assert_int_equal(m->rules[0].type, RULE_NOT_ON);
     assert_int_equal(m->rules[0].n_vms, 4);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/io/effects/child_tasks.h"
+#include "agent/io/effects/task_policy.h"
 
 #define RESULT_BYTES (3 << 20) /* more than a pipe holds */
 #define NO_TIMEOUT_MS 300000
@@ -55,8 +56,8 @@ static struct outcome run(task_work *work, msec timeout, bool closes_early)
     uv_loop_t loop;
     uv_loop_init(&loop);
     const struct loop_meter meter = {.long_turns = LOOP_METER_DELAYS_MAX}; /* delays nothing */
-    struct child_tasks *all = child_tasks_open(&loop, &meter, timeout);
-    assert_ok(child_tasks_start(all, work, letter, on_done, &o, &err), &err);
+    struct child_tasks *all = child_tasks_open(&loop, &meter);
+    assert_ok(child_tasks_start(all, timeout, work, letter, on_done, &o, &err), &err);
     letter[0] = 'b';
     if (closes_early)
         child_tasks_close(TAKE_PTR(all));
@@ -90,8 +91,8 @@ static void a_result_that_waits_for_a_short_turn_can_be_cancelled(void **state _
     struct err err = {0};
     uv_loop_t loop;
     uv_loop_init(&loop);
-    struct child_tasks *all = child_tasks_open(&loop, &busy, NO_TIMEOUT_MS);
-    assert_ok(child_tasks_start(all, refuse, NULL, on_done, &o, &err), &err);
+    struct child_tasks *all = child_tasks_open(&loop, &busy);
+    assert_ok(child_tasks_start(all, NO_TIMEOUT_MS, refuse, NULL, on_done, &o, &err), &err);
     for (int turn = 0; turn < 20; turn++)
         uv_run(&loop, UV_RUN_ONCE);
     assert_int_equal(o.calls, 0);
@@ -102,9 +103,24 @@ static void a_result_that_waits_for_a_short_turn_can_be_cancelled(void **state _
     assert_int_equal(o.err.code, ERR_CANCELLED);
 }
 
+static void work_returns_to_the_loop_after_a_lost_child(void **state _unused_)
+{
+    struct task_policy policy = {0};
+    assert_false(task_policy_should_fork(&policy, TASK_ORDINARY, 499, 0));
+    assert_true(task_policy_should_fork(&policy, TASK_ORDINARY, 500, 0));
+    assert_false(task_policy_should_fork(&policy, TASK_PERISHABLE, 500, 0));
+    assert_true(task_policy_should_fork(&policy, TASK_PERISHABLE, 5000, 0));
+    task_policy_note_loss(&policy, 0);
+    assert_false(task_policy_should_fork(&policy, TASK_ORDINARY, 500, 1000));
+    assert_true(task_policy_should_fork(&policy, TASK_ORDINARY, 50000, 1000));
+    assert_false(task_policy_should_fork(&policy, TASK_VITAL, 50000, 1000));
+    assert_true(task_policy_should_fork(&policy, TASK_VITAL, 50000, 60000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(work_returns_to_the_loop_after_a_lost_child),
         cmocka_unit_test(a_result_that_waits_for_a_short_turn_can_be_cancelled),
         cmocka_unit_test(a_task_reads_the_memory_of_its_start),
         cmocka_unit_test(every_failure_is_reported_once),
