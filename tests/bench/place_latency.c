@@ -15,6 +15,7 @@
 #include <malloc.h>
 #include <sys/resource.h>
 
+#include "agent/core/base/future_snapshot.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/planning/placement_watch.h"
 #include "proto/base/file_read.h"
@@ -164,11 +165,11 @@ static void measure_pauses(struct cluster *c, double ret[ROUNDS])
         pass_time(c, false);
         effects_clear(&c->out);
         double start = cpu_seconds();
-        needs_evaluate(leader_get_needs(c->leader), &c->step, c->view, c->state);
+        needs_tick(leader_get_needs(c->leader), &c->step, c->view, c->state);
         const struct question *q = &c->leader->planning->evaluators[0].q;
         REQUIRE(q->token != 0);
         bool records = round % (RECORD_MS / EVALUATE_MS) == 0; /* a thread compresses a copy */
-        _cleanup_(freep) char *copy = records ? xmemdup(q->snapshot, q->snapshot_len) : NULL;
+        _cleanup_(freep) char *copy = records ? xmemdup(q->future->text, q->future->len) : NULL;
         ret[round] = 1000 * (cpu_seconds() - start);
         for (size_t i = 0; i < c->leader->planning->n_evaluators; i++)
             question_forget(&c->leader->planning->evaluators[i].q);

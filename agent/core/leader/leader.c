@@ -6,7 +6,6 @@
 #include "agent/core/leader/host_records.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/model/fleet_thermal.h"
-#include "agent/core/needs/wake_duty.h"
 #include "agent/core/planning/placement.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/cluster.h"
@@ -283,19 +282,15 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     fleet_update_thermal(view, state, s); /* here, because a task cannot store its results */
     leader_open_losses(d, s, view, state);
     driver_tend_plans(d->driver, s, view, state);
-    needs_recover(d->needs, s, view, state);
-    if (!task_should_yield(s))
-        wake_duty_tick(d->needs, s, view, state);
     planning_update_policies(d->planning, s, state);
+    planning_tend_reservations(d->planning, s, view, state);
+    needs_tick(d->needs, s, view, state);
     leader_roll(d, s, view, state);
     follow_shutdowns(d, s, view, state);
     start_scheduled_drains(d, s, state);
     leader_advance_cluster_shutdown_or_start(d, s, view, state);
     leader_manual_moves(d, s, view, state);
     leader_update_rule_states(d, s, view, state);
-    planning_tend_reservations(d->planning, s, view, state);
-    if (!task_should_yield(s))
-        needs_evaluate(d->needs, s, view, state);
     if (!task_should_yield(s))
         leader_update_ha_restart_forecast(d, s, view, state);
     if (!task_should_yield(s))

@@ -330,6 +330,7 @@ static void remember_answer(struct evaluator *e, const struct evaluated *answer,
     e->heard[0] = '\0';
     if (answer == NULL)
         return;
+    e->class = work_get(work_kind_of_class(text_of(body, "class")));
     e->moves = moves_of(body);
     e->cooldown = answer->cooldown;
     _cleanup_json_ json_t *health = json_loads(or_empty(answer->health), 0, NULL);

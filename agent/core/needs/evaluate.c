@@ -230,25 +230,42 @@ static void tick_policy(struct needs *needs, struct step *s, struct evaluator *e
     ask_shadow(needs, s, e, state);
 }
 
-void needs_evaluate(struct needs *needs, struct step *s, const struct view *view,
-                    const struct state *state)
+static msec plan_policy(struct needs_pass *pass, const struct need *need)
 {
-    struct question *shared = NULL;
-    size_t n_fresh, n_all;
-    bool fresh = term_data_fresh(needs->term, s, view, state, &n_fresh, &n_all) &&
-                 term_time_known(needs->term, s);
-    for (size_t i = 0; i < needs->planning->n_evaluators; i++) {
-        struct evaluator *e = &needs->planning->evaluators[i];
-        if (e->in_shadow && planning_find_evaluator(needs->planning, e->policy, false) !=
-                                NULL) /* asked with the active version */
-            continue;
-        bool awaits_trial =
-            e->trial.token != 0 || (planning_is_drain_policy(needs->planning, e->policy) &&
-                                    !planning_has_chosen_drain_policy(needs->planning));
-        if (fresh && !awaits_trial && e->q.token == 0 && s->now.mono >= e->q.next) {
-            tick_policy(needs, s, e, view, state, &shared);
-            needs->term->explain_at = 0;
-        }
+    tick_policy(pass->needs, pass->s, (struct evaluator *)need->subject, pass->view, pass->state,
+                &pass->shared);
+    pass->needs->term->explain_at = 0;
+    return 0; /* the policy has its own interval, which news can shorten */
+}
+
+static bool is_due(const struct planning *planning, const struct evaluator *e, msec now)
+{
+    if (e->q.token != 0 || e->trial.token != 0 || now < e->q.next)
+        return false;
+    if (e->in_shadow && planning_find_evaluator(planning, e->policy, false) != NULL)
+        return false; /* it is asked together with the active version */
+    return !planning_is_drain_policy(planning, e->policy) ||
+           planning_has_chosen_drain_policy(planning);
+}
+
+/* Only the answer shows the kind, so this is the most urgent one that the policy's class allows. */
+static enum work_kind get_expected_kind(const struct evaluator *e)
+{
+    if (e->in_shadow)
+        return WORK_OPTIMISE;
+    for (enum work_kind kind = 0; e->class != NULL && kind < WORK_KINDS; kind++)
+        if (work_get(work_kind_of_class(work_get(kind)->class)) == e->class)
+            return kind;
+    return WORK_SAFETY;
+}
+
+void needs_state_policies(struct needs_pass *pass)
+{
+    static const struct producer producer = {"policy", plan_policy};
+    const struct planning *planning = pass->needs->planning;
+    for (size_t i = 0; pass->has_fresh_data && i < planning->n_evaluators; i++) {
+        const struct evaluator *e = &planning->evaluators[i];
+        if (is_due(planning, e, pass->s->now.mono))
+            need_queue_state(&pass->needs->queue, &producer, get_expected_kind(e), e->policy, e);
     }
-    needs_requests_tick(needs, s, view, state, fresh);
 }

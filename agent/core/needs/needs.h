@@ -2,22 +2,24 @@
 #ifndef SKEIN_AGENT_CORE_NEEDS_NEEDS_H
 #define SKEIN_AGENT_CORE_NEEDS_NEEDS_H
 
+#include "agent/core/needs/queue.h"
 #include "agent/core/planning/planning.h"
 
-#define LEADER_WAVE_KEY "site drain" /* the subject of a wave's proposal */
+/* Whose plan it is. */
+struct leader_origin {
+    char key[LEADER_KEY_SIZE];
+    const char *author, *request; /* request: the nonce, or NULL */
+};
 
-/* What is planned without a policy, one at a time. */
+/* Users' requests, returns and site waves are planned one at a time, so that each snapshot contains
+ * the reservations of the previous plan. The plans then run side by side. */
 struct requests {
     struct question q;
-    char nonce[HASH_HEX_SIZE]; /* of a person's request; or "" and ... */
-    char home[HV_NAME_MAX];    /* ... the restored host to which VMs come home ... */
-    char home_person[128];     /* ... and who restored it */
-    char wave_person[128];     /* or, if both are "", who signed the site drain */
-    msec wave_at;              /* mono: when the next site drain is examined */
-    uint64_t start_job;        /* a task is making the plan for `nonce` */
-    size_t wave_turn, return_turn;
-    char wave_order[HASH_HEX_SIZE];  /* the site drain that was examined last ... */
-    char wave_obstacle[ERR_MSG_MAX]; /* ... and why it got no wave, or "" */
+    uint64_t start_job;          /* the task that plans the start of a VM */
+    char scope[LEADER_KEY_SIZE]; /* of the need that is being planned, or was planned last */
+    char author[128];
+    char nonce[HASH_HEX_SIZE];      /* if the need is a user's request, or "" */
+    char site_drain[HASH_HEX_SIZE]; /* the digest of the order if the need is a wave, or "" */
 };
 
 /* Of the VMs that are to be restarted. */
@@ -35,20 +37,32 @@ struct leader_recovery {
     bool is_planning;      /* a round is waiting for a task */
 };
 
-/* Whose plan it is. */
-struct leader_origin {
-    char key[LEADER_KEY_SIZE];
-    const char *author, *request; /* request: the nonce, or NULL */
-};
-
 struct needs {
     struct term *term;         /* borrowed */
     struct planning *planning; /* borrowed */
+    struct need_queue queue;
     struct requests requests;
-    msec return_at;              /* mono: when to plan again what comes home */
+    json_t *wave_obstacles;      /* owned; {digest of a site drain: why it got no wave} */
     struct wake_duty *wake_duty; /* NULL until a host has been in standby */
     struct leader_recovery recovery;
 };
+
+/* What the producers share during one tick. */
+struct needs_pass {
+    struct needs *needs;
+    struct step *s;
+    const struct view *view;
+    const struct state *state;
+    bool has_fresh_data;
+    size_t n_returns;
+    struct question
+        *shared;         /* a policy's question whose snapshot other policies can use, or NULL */
+    json_t *site_drains; /* owned, or NULL */
+};
+
+/* Collects the needs of all producers, and serves them. */
+void needs_tick(struct needs *needs, struct step *s, const struct view *view,
+                const struct state *state);
 
 struct needs *needs_new(struct planning *planning);
 void needs_free(struct needs *needs);
@@ -84,13 +98,11 @@ void needs_check_plan_in_task(struct needs *needs, struct step *s, const struct 
 void needs_evaluators_reset(struct needs *needs, struct step *s);
 /* The plan of this policy that waits for approval, or NULL. */
 const struct plan *needs_find_waiting(const struct state *state, const char *policy);
-void needs_evaluate(struct needs *needs, struct step *s, const struct view *view,
-                    const struct state *state);
+void needs_state_policies(struct needs_pass *pass);
 
 /* ---- recover.c ---- */
 
-void needs_recover(struct needs *needs, struct step *s, const struct view *view,
-                   const struct state *state);
+void needs_state_restarts(struct needs_pass *pass);
 /* True if the next step of a restart should not wait for the next tick. */
 bool needs_is_recovering(struct needs *needs, const struct step *s, const struct state *state);
 /* Why no plan restarts this VM although the inventory allows it; NULL if nothing is in the way. */
@@ -104,18 +116,24 @@ void needs_forget_restart_advice(struct needs *needs);
 
 void needs_close_request(struct needs *needs, struct step *s, const char *nonce,
                          const char *reason);
-void needs_requests_tick(struct needs *needs, struct step *s, const struct view *view,
-                         const struct state *state, bool fresh);
+void needs_state_requests(struct needs_pass *pass);
+/* Returns false while another request is being planned or committed. */
+bool needs_can_plan_request(const struct needs_pass *pass);
+/* Asks the worker for the need's plan. Takes the request (planner/core/plan_request.h). */
+int needs_plan_request(struct needs_pass *pass, const struct need *need, const char *author,
+                       json_t *request);
 /* failure, or nothing (why there is nothing to do), or a body in answer. */
 void needs_requests_heard(struct needs *needs, struct step *s, const struct view *view,
                           const struct state *state, const struct err *failure, const char *nothing,
                           const struct evaluated *answer);
 
+/* ---- returns.c ---- */
+
+void needs_state_returns(struct needs_pass *pass);
+
 /* ---- site_waves.c ---- */
 
-/* A drain (sites/sites.h) whose next wave is due, as a new reference; or NULL. */
-json_t *needs_next_site_drain(struct needs *needs, const struct step *s, const struct view *view,
-                              const struct state *state);
+void needs_state_site_waves(struct needs_pass *pass);
 /* Why the site drain with this digest got no wave at the last attempt, or NULL. */
 const char *needs_site_drain_obstacle(const struct needs *needs, const char *digest);
 /* Is the host part of one of these drains, and has that drain moved all VMs? */

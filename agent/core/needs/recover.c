@@ -85,23 +85,11 @@ static bool has_news(const struct recovery_round *r)
     return false;
 }
 
-static void start_round_if_due(struct needs *needs, struct step *s, const struct view *view,
-                               const struct state *state)
+static void start_round(struct needs *needs, struct step *s, const struct view *view,
+                        const struct state *state)
 {
-    Skein__VmRecord *const *down;
     struct err err = {0};
     bool is_time = s->now.mono >= needs->recovery.next;
-    if (ha_consent(state_ha(state)) == NULL || ha_down_vms(state_ha(state), &down) == 0) {
-        json_decref(TAKE_PTR(needs->recovery.waiting));
-        needs->recovery.returning_since = 0;
-        return;
-    }
-    if (needs->recovery.is_planning)
-        return;
-    if ((!is_time && needs->recovery.index == state_index(state)) ||
-        term_is_busy(needs->term, RECOVERY_KEY) || !term_knows_fleet(needs->term, s, view) ||
-        term_find_unreported_migration(s, view, state) != NULL)
-        return;
     needs->recovery.index = state_index(state);
     _cleanup_(recovery_release_roundp) struct recovery_round *r =
         recovery_new_round(needs, s, view, state);
@@ -128,13 +116,29 @@ static void start_round_if_due(struct needs *needs, struct step *s, const struct
     recovery_end_round(r, &err);
 }
 
-void needs_recover(struct needs *needs, struct step *s, const struct view *view,
-                   const struct state *state)
+static msec plan_restarts(struct needs_pass *pass, const struct need *need _unused_)
 {
-    if (!task_should_yield(s))
-        start_round_if_due(needs, s, view, state);
-    if (!task_should_yield(s))
-        recovery_ask_policies_ahead(needs, s, view, state);
+    if (pass->needs->recovery.is_planning ||
+        !term_knows_fleet(pass->needs->term, pass->s, pass->view) ||
+        term_find_unreported_migration(pass->s, pass->view, pass->state) != NULL)
+        return NEED_KEEPS_TURN;
+    start_round(pass->needs, pass->s, pass->view, pass->state);
+    return 0; /* the next VM that goes down must not wait */
+}
+
+void needs_state_restarts(struct needs_pass *pass)
+{
+    static const struct producer producer = {RECOVERY_KEY, plan_restarts};
+    struct leader_recovery *recovery = &pass->needs->recovery;
+    const struct ha *ha = state_ha(pass->state);
+    Skein__VmRecord *const *down;
+    if (ha_consent(ha) == NULL || ha_down_vms(ha, &down) == 0) {
+        json_decref(TAKE_PTR(recovery->waiting));
+        recovery->returning_since = 0;
+        return;
+    }
+    if (pass->s->now.mono >= recovery->next || recovery->index != state_index(pass->state))
+        need_queue_state(&pass->needs->queue, &producer, WORK_RECOVERY, NULL, NULL);
 }
 
 /* The entries that lead from a proof to the first permits follow each other at once. After that,

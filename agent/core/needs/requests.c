@@ -1,17 +1,14 @@
-/* needs/requests.c - what is planned without a policy, one at a time: what a person asked for, the
- * VMs that come home to a host that was restored, and the waves of site drains. */
+/* requests.c - plans that the worker makes without a policy, such as those that users request. */
 #include <stdio.h>
 
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/needs/needs.h"
 #include "agent/core/needs/start_plan.h"
-#include "agent/core/orders/site_drain.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/planning/placement.h"
 #include "proto/base/shell.h"
 
-#define FAILURES_MAX 3     /* a person waits for the answer */
-#define WAVE_RETRY_MS 5000 /* between two attempts to plan a wave */
+#define FAILURES_MAX 3 /* a person waits for the answer */
 
 /* Builds the key that identifies the leader's proposal for a user's request. */
 static void leader_request_key(char key[LEADER_KEY_SIZE], const char *nonce)
@@ -32,76 +29,6 @@ void needs_close_request(struct needs *needs, struct step *s, const char *nonce,
     term_propose(needs->term, s, key, LEADER_ENTRY(CLOSE, close, &close));
 }
 
-/* The oldest request that is not answered and not just being answered; expired ones are closed. */
-static const Skein__RequestRecord *next_request(struct needs *needs, struct step *s,
-                                                const struct state *state)
-{
-    const Skein__RequestRecord *next = NULL;
-    Skein__RequestRecord *const *requests = NULL;
-    size_t n_requests = state_requests(state, &requests);
-    for (size_t i = 0; i < n_requests; i++) {
-        Skein__RequestRecord *r = requests[i];
-        char key[LEADER_KEY_SIZE];
-        if (!state_request_open(r)) /* most: asked ten times a second */
-            continue;
-        leader_request_key(key, r->nonce);
-        if (term_is_busy(needs->term, key))
-            continue;
-        if ((msec)r->vote->expires_at_ms <= s->now.wall)
-            needs_close_request(needs, s, r->nonce,
-                                "the request expired before it could be planned");
-        else if (next == NULL)
-            next = r;
-    }
-    return next;
-}
-
-/* Builds the key that identifies the leader's proposal to return VMs to a host. */
-static void leader_return_key(char key[LEADER_KEY_SIZE], const char *host)
-{
-    snprintf(key, LEADER_KEY_SIZE, "return %.140s", host);
-}
-
-static bool touches(const struct plan *p, const char *host)
-{
-    for (size_t i = 0; i < p->body->n_moves; i++)
-        if (strcmp(p->body->moves[i].from, host) == 0 || strcmp(p->body->moves[i].to, host) == 0)
-            return true;
-    return false;
-}
-
-/* Is there a plan already that brings VMs home to this host? Or did one that touches it end just
- * now, so that hosts have yet to tell where their VMs are? */
-static bool returning(const struct step *s, const struct state *state, const char *host)
-{
-    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
-        bool ended = plan_state_ended(p->state);
-        bool lately = ended && is_within(s->now.wall, p->changed_at, LEADER_SEEN_MS);
-        bool waits = !ended && work_kind_of(p->body) == WORK_RESTORE;
-        if ((lately || waits) && touches(p, host))
-            return true;
-    }
-    return false;
-}
-
-/* Returns a restored host whose VMs have yet to return. The hosts take turns, so that a VM that
- * cannot return does not delay the other hosts. */
-static const Skein__HostAdmin *next_return(struct needs *needs, const struct step *s,
-                                           const struct state *state)
-{
-    Skein__HostAdmin *const *hosts;
-    size_t n = admin_hosts(state_admin(state), &hosts);
-    for (size_t i = 0; i < n && s->now.mono >= needs->return_at; i++) {
-        const Skein__HostAdmin *host = hosts[needs->requests.return_turn++ % n];
-        char key[LEADER_KEY_SIZE];
-        leader_return_key(key, host->host);
-        if (host->state == SKEIN__HOST_STATE__HOST_UP && host->n_departures > 0 &&
-            !term_is_busy(needs->term, key) && !returning(s, state, host->host))
-            return host;
-    }
-    return NULL;
-}
-
 /* ---- asking ---- */
 
 /* The functions that build a planning request return a new reference. */
@@ -116,19 +43,6 @@ static json_t *moves_request(const char *class, json_t *moves, json_t *reason)
 static void add_move(json_t *moves, const char *uuid, const char *to)
 {
     json_array_append_new(moves, json_pack("{s:s, s:s}", "vm", uuid, "to", to));
-}
-
-/* Builds the request that migrates the drained VMs back to this host. If they need several plans,
- * the list begins at a random VM, so that VMs that cannot return do not block the others. */
-static json_t *return_request(struct step *s, const Skein__HostAdmin *home)
-{
-    json_t *moves = json_array();
-    size_t n = home->n_departures, first = n > PLAN_RETURN_MOVES_MAX ? step_random(s) % n : 0;
-    for (size_t i = 0; i < n && i < PLAN_RETURN_MOVES_MAX; i++)
-        add_move(moves, home->departures[(first + i) % n]->uuid, home->host);
-    return moves_request("restore", moves,
-                         json_sprintf("%s was restored by %s, so the drained VMs migrate back",
-                                      home->host, home->vote->person));
 }
 
 /* Returns the text "requested by PERSON: REASON", after the prefix. */
@@ -173,91 +87,83 @@ static json_t *users_request(const struct state *state, const Skein__RequestReco
     return doc;
 }
 
-/* Builds the worker's job and consumes `request`. On failure, records why and returns NULL. */
-static struct evaluation *evaluation_for(struct needs *needs, struct step *s,
-                                         const struct view *view, const struct state *state,
-                                         json_t *request)
+bool needs_can_plan_request(const struct needs_pass *pass)
 {
-    struct evaluation *e = NULL;
-    struct err err;
-    if (planning_build_job(needs->planning, s, view, state, request, &e, &err) < 0) {
-        question_set_outcome(&needs->requests.q, s, err.msg);
-        needs->requests.q.failures++;
-    }
-    json_decref(request);
-    return e;
+    const struct requests *r = &pass->needs->requests;
+    const struct term *term = pass->needs->term;
+    bool is_planning = r->q.token != 0 || jobs_is_open(&term->jobs, r->start_job);
+    return pass->has_fresh_data && !is_planning && !term_is_busy(term, r->scope);
 }
 
-static void ask_wave(struct needs *needs, struct step *s, const struct view *view,
-                     const struct state *state)
+static void begin_request(struct requests *r, const struct need *need, const char *author)
 {
-    struct requests *r = &needs->requests;
-    _cleanup_json_ json_t *drain = needs_next_site_drain(needs, s, view, state);
-    if (drain == NULL)
-        return;
-    r->wave_at = s->now.mono + WAVE_RETRY_MS;
-    json_t *reason =
-        json_sprintf(SITE_DRAIN_REASON, text_at(drain, "site"), text_at(drain, "to_site"));
-    json_t *request = json_pack("{s:s, s:s, s:O, s:o}", "kind", "wave", "class", "drain", "order",
-                                drain, "reason", reason);
-    struct evaluation *q = evaluation_for(needs, s, view, state, request);
-    if (q == NULL)
-        return;
-    r->nonce[0] = r->home[0] = '\0';
-    snprintf(r->wave_person, sizeof r->wave_person, "%s", text_at(drain, "person"));
-    question_ask(&r->q, needs->term, s, q, (struct job_recipient){needs_take_answer, needs});
+    memcpy(r->scope, need->scope, sizeof r->scope);
+    snprintf(r->author, sizeof r->author, "%s", author);
+    r->nonce[0] = r->site_drain[0] = '\0';
+}
+
+int needs_plan_request(struct needs_pass *pass, const struct need *need, const char *author,
+                       json_t *request)
+{
+    struct needs *needs = pass->needs;
+    struct question *q = &needs->requests.q;
+    struct evaluation *job = NULL;
+    struct err err;
+    begin_request(&needs->requests, need, author);
+    int rc =
+        planning_build_job(needs->planning, pass->s, pass->view, pass->state, request, &job, &err);
+    json_decref(request);
+    if (rc < 0)
+        question_set_outcome(q, pass->s, err.msg);
+    else
+        question_ask(q, needs->term, pass->s, job,
+                     (struct job_recipient){needs_take_answer, needs});
+    return rc;
 }
 
 /* A start needs no search, so the leader makes the plan without a worker. */
-static void plan_start(struct needs *needs, struct step *s, const struct view *view,
-                       const struct state *state, const Skein__RequestRecord *request)
+static void plan_start(struct needs_pass *pass, const struct need *need)
 {
+    const Skein__RequestRecord *request = need->subject;
+    struct requests *r = &pass->needs->requests;
     _cleanup_json_ json_t *reason = reason_of("", request->vote);
-    snprintf(needs->requests.nonce, sizeof needs->requests.nonce, "%s", request->nonce);
-    needs->requests.home[0] = '\0';
-    needs_start_plan(needs, s, view, state, request, json_string_value(reason));
+    begin_request(r, need, request->vote->person);
+    snprintf(r->nonce, sizeof r->nonce, "%s", request->nonce);
+    needs_start_plan(pass->needs, pass->s, pass->view, pass->state, request,
+                     json_string_value(reason));
 }
 
-/* An attempt is repeated only after a delay, but a queue of requests must not wait that long. */
-static bool last_is_answered(const struct requests *r, const struct state *state)
+static msec plan_users_request(struct needs_pass *pass, const struct need *need)
 {
-    const Skein__RequestRecord *last = state_request(state, r->nonce);
-    return last != NULL && !state_request_open(last);
+    const Skein__RequestRecord *request = need->subject;
+    struct requests *r = &pass->needs->requests;
+    if (!needs_can_plan_request(pass))
+        return NEED_KEEPS_TURN;
+    if (start_request_is(request->parameters))
+        plan_start(pass, need);
+    else if (needs_plan_request(pass, need, request->vote->person,
+                                users_request(pass->state, request)) == 0)
+        snprintf(r->nonce, sizeof r->nonce, "%s", request->nonce);
+    else
+        needs_close_request(pass->needs, pass->s, request->nonce, r->q.outcome);
+    return LEADER_RESEND_MS;
 }
 
-void needs_requests_tick(struct needs *needs, struct step *s, const struct view *view,
-                         const struct state *state, bool fresh)
+void needs_state_requests(struct needs_pass *pass)
 {
-    struct requests *r = &needs->requests;
-    const Skein__RequestRecord *request = next_request(needs, s, state);
-    bool due = s->now.mono >= r->q.next || (request != NULL && last_is_answered(r, state));
-    if (jobs_is_open(&needs->term->jobs, r->start_job) || r->q.token != 0 || !fresh || !due)
-        return;
-    const Skein__HostAdmin *home = request == NULL ? next_return(needs, s, state) : NULL;
-    if (request == NULL && home == NULL) {
-        ask_wave(needs, s, view, state);
-        return;
+    static const struct producer producer = {"request", plan_users_request};
+    Skein__RequestRecord *const *requests = NULL;
+    size_t n_requests = state_requests(pass->state, &requests);
+    for (size_t i = 0; i < n_requests; i++) {
+        const Skein__RequestRecord *r = requests[i];
+        if (!state_request_open(r))
+            continue;
+        if ((msec)r->vote->expires_at_ms <= pass->s->now.wall)
+            needs_close_request(pass->needs, pass->s, r->nonce,
+                                "the request expired before it could be planned");
+        else
+            need_queue_state(&pass->needs->queue, &producer, WORK_USER, r->nonce, r);
     }
-    r->q.next = s->now.mono + LEADER_RESEND_MS;
-    if (home != NULL)
-        needs->return_at = s->now.mono + LEADER_HOME_MS;
-    if (request != NULL && start_request_is(request->parameters)) {
-        plan_start(needs, s, view, state, request);
-        return;
-    }
-    struct evaluation *q =
-        evaluation_for(needs, s, view, state,
-                       request != NULL ? users_request(state, request) : return_request(s, home));
-    if (q == NULL) {
-        if (request != NULL)
-            needs_close_request(needs, s, request->nonce, r->q.outcome);
-        return;
-    }
-    snprintf(r->nonce, sizeof r->nonce, "%s", request != NULL ? request->nonce : "");
-    snprintf(r->home, sizeof r->home, "%s", home != NULL ? home->host : "");
-    if (home != NULL)
-        snprintf(r->home_person, sizeof r->home_person, "%s", home->vote->person);
-    question_ask(&r->q, needs->term, s, q, (struct job_recipient){needs_take_answer, needs});
 }
 
 /* ---- the answer ---- */
@@ -302,20 +208,10 @@ static void put(struct needs *needs, struct step *s, const struct view *view,
                 const struct plan_body *body)
 {
     const struct requests *r = &needs->requests;
-    const Skein__RequestRecord *request = state_request(state, r->nonce);
-    struct leader_origin origin = {.author = r->home_person};
-    if (r->home[0] != '\0') {
-        leader_return_key(origin.key, r->home);
-    } else if (request != NULL) {
-        leader_request_key(origin.key, request->nonce);
-        origin.author = request->vote->person;
-        origin.request = request->nonce;
-    } else if (site_drain_is_wave(body)) {
-        snprintf(origin.key, sizeof origin.key, LEADER_WAVE_KEY);
-        origin.author = r->wave_person;
-    } else {
-        return;
-    }
+    struct leader_origin origin = {.author = r->author};
+    memcpy(origin.key, r->scope, sizeof origin.key);
+    if (r->nonce[0] != '\0')
+        origin.request = r->nonce;
     needs_store_plan(needs, s, view, state, &r->q, answer, body, &origin);
 }
 
@@ -327,9 +223,9 @@ void needs_requests_heard(struct needs *needs, struct step *s, const struct view
     const struct arbiter a = planning_get_arbiter(needs->planning, s, view, state);
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     struct err err;
-    if (needs->requests.nonce[0] == '\0' && needs->requests.home[0] == '\0')
-        snprintf(needs->requests.wave_obstacle, sizeof needs->requests.wave_obstacle, "%s",
-                 nothing != NULL ? nothing : "");
+    if (needs->requests.site_drain[0] != '\0')
+        json_object_set_new(needs->wave_obstacles, needs->requests.site_drain,
+                            json_pack("s?", nothing));
     if (failure != NULL) {
         hear_failure(needs, s, failure);
     } else if (nothing != NULL) {

@@ -27,6 +27,7 @@
 struct wake_duty {
     struct question question;
     json_t *request;  /* owned; the last one */
+    bool is_needed;   /* the request has yet to be planned */
     msec next_check;  /* mono */
     msec next_search; /* mono: for saturated hosts */
     msec next_named;  /* mono: for all other reasons */
@@ -420,8 +421,8 @@ static void take_reply(void *owner, const struct job_reply *reply)
     question_forget(&duty->question);
 }
 
-void wake_duty_tick(struct needs *needs, struct step *s, const struct view *view,
-                    const struct state *state)
+static void look_for_need(struct needs *needs, struct step *s, const struct view *view,
+                          const struct state *state)
 {
     Skein__HostPower *const *powers;
     if (state_powers(state, &powers) == 0)
@@ -431,6 +432,7 @@ void wake_duty_tick(struct needs *needs, struct step *s, const struct view *view
     struct wake_duty *duty = needs->wake_duty;
     if (s->now.mono < duty->next_check || !term_knows_fleet(needs->term, s, view))
         return;
+    duty->is_needed = false;
     duty->next_check = s->now.mono + CHECK_EVERY_MS;
 
     _cleanup_(round_done) struct round r = {.needs = needs, .s = s, .view = view, .state = state};
@@ -448,13 +450,30 @@ void wake_duty_tick(struct needs *needs, struct step *s, const struct view *view
         return;
     json_decref(duty->request);
     duty->request = choose_request(&r);
-    if (duty->request == NULL)
-        return;
+    duty->is_needed = duty->request != NULL;
+}
+
+static msec plan_wake(struct needs_pass *pass, const struct need *need _unused_)
+{
+    struct needs *needs = pass->needs;
+    struct wake_duty *duty = needs->wake_duty;
     struct evaluation *job;
     struct err err;
-    if (planning_build_job(needs->planning, s, view, state, duty->request, &job, &err) < 0)
-        note_failure(duty, s, view, &err);
+    duty->is_needed = false;
+    if (planning_build_job(needs->planning, pass->s, pass->view, pass->state, duty->request, &job,
+                           &err) < 0)
+        note_failure(duty, pass->s, pass->view, &err);
     else
-        question_ask(&duty->question, needs->term, s, job,
+        question_ask(&duty->question, needs->term, pass->s, job,
                      (struct job_recipient){take_reply, needs});
+    return 0;
+}
+
+void wake_duty_state_needs(struct needs_pass *pass)
+{
+    static const struct producer producer = {PROPOSAL_KEY, plan_wake};
+    struct needs *needs = pass->needs;
+    look_for_need(needs, pass->s, pass->view, pass->state);
+    if (needs->wake_duty != NULL && needs->wake_duty->is_needed)
+        need_queue_state(&needs->queue, &producer, WORK_WAKE, NULL, NULL);
 }

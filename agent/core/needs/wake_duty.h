@@ -8,8 +8,7 @@
 
 #include "agent/core/needs/needs.h"
 
-void wake_duty_tick(struct needs *needs, struct step *s, const struct view *view,
-                    const struct state *state);
+void wake_duty_state_needs(struct needs_pass *pass);
 void wake_duty_free(struct needs *needs);
 
 /* Says what the hosts in standby can do for the saturated hosts. NULL: none is in standby. */

@@ -55,6 +55,7 @@ struct evaluator {
     struct question q;
     char *policy; /* owned */
     bool in_shadow;
+    const struct work *class;   /* the ordinary kind of its class; NULL until it has answered */
     char digest[HASH_HEX_SIZE]; /* of the version that runs; "" before the first round */
     bool proven;                /* it has answered */
     char broken[HASH_HEX_SIZE]; /* a version that never answered: the one before it runs */

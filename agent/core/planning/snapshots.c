@@ -185,7 +185,8 @@ static bool is_asked_by_name(const struct plan_request *request)
 /* Returns the priority with which the request is planned around claims, or 0 if it is not. */
 static unsigned get_request_priority(const struct plan_request *request)
 {
-    if (request->preview || request->class == NULL || request->kind != PLAN_KIND_MOVES)
+    bool moves_vms = request->kind == PLAN_KIND_MOVES || request->kind == PLAN_KIND_WAVE;
+    if (request->preview || request->class == NULL || !moves_vms)
         return 0;
     return work_get(work_kind_of_class(request->class))->priority;
 }
