@@ -267,6 +267,7 @@ void solve_enforce(struct solve *x)
         else if (e.concerned[v])
             solve_explain_vm(x, v);
     repair(&e, false);
+    x->must_rules_hold = all_hold;
     if (all_hold)
         say_what_holds(x);
     refuse_held(&e);

@@ -76,6 +76,7 @@ static void add_left_out(struct solve *x, const struct sequence *q)
 
 static void say_nothing_to_do(const struct solve *x, struct planner_result *r)
 {
+    r->must_rules_hold = x->must_rules_hold;
     if (x->reason[0] != '\0')
         snprintf(r->reason, sizeof r->reason, "%s", x->reason);
     else if (r->n_refusals > 0)

@@ -21,6 +21,7 @@ struct solve {
     int64_t hosts_explained; /* pairs that solve_explain_vm() has examined */
     int64_t relief_missing;
     char reason[FIT_TEXT_MAX]; /* why nothing is to be done */
+    bool must_rules_hold;      /* only for PLANNER_ENFORCE */
 };
 
 void solve_relieve(struct solve *x);

@@ -42,6 +42,7 @@ struct worker {
     struct buf reply;
     bool ended;
     char killed[160]; /* why it was ended, or empty */
+    bool is_stuck;    /* it exceeded its time in code that Lua cannot interrupt */
     bool told;        /* that is in its own words, which name the place */
     char name[64];    /* of the policy's file */
 };
@@ -316,6 +317,7 @@ static void end_stuck(struct worker *w)
 {
     const char *why = w->clock->why;
     sandbox_copy_text(w->killed, sizeof w->killed, why, strnlen(why, sizeof w->clock->why - 1));
+    w->is_stuck = true;
     w->told = w->killed[0] != '\0';
     if (!w->told)
         snprintf(w->killed, sizeof w->killed,
@@ -344,10 +346,11 @@ enum worker_progress worker_tick(struct worker *w, msec now)
 static int blame(const struct worker *w, int status, struct err *err)
 {
     const char *policy = w->name;
+    const char *cause = w->is_stuck ? CAUSE_DEADLINE : "";
     if (w->told)
-        return err_set(err, ERR_POLICY, "%s", w->killed);
+        return err_set_cause(err, ERR_POLICY, cause, "%s", w->killed);
     if (w->killed[0] != '\0')
-        return err_set(err, ERR_POLICY, "%s: %s", policy, w->killed);
+        return err_set_cause(err, ERR_POLICY, cause, "%s: %s", policy, w->killed);
     if (status < 0)
         return err_set(err, ERR_IO, "%s: the policy worker did not start", policy);
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)

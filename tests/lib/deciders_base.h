@@ -98,6 +98,7 @@ struct world {
     const char *held_up;         /* sources begin nothing, and say this of it; NULL: they do */
     bool views_frozen;           /* hosts tell the voters nothing */
     bool checker_refuses;
+    const char *health;   /* of each policy's answer, or NULL */
     const char *refusals; /* the answer to validations; NULL: all moves are allowed */
     int validations;      /* that a worker has answered */
     unsigned agreement;   /* what the policies ask for */

@@ -192,6 +192,7 @@ static void evaluated(struct world *w, struct message *m)
     struct evaluated answer = {.body = body,
                                .body_len = len,
                                .nothing = (char *)nothing,
+                               .health = (char *)w->health,
                                .agreement = w->agreement,
                                .hold = w->hold};
     WITH_STEP(w, m->voter, leader_evaluated(me->d, s, me->view, me->st, m->token, &err, &answer));

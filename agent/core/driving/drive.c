@@ -311,7 +311,7 @@ static bool overdue(const struct drive *v)
 {
     msec now = v->s->now.wall;
     const Skein__ActionReport *r = v->i->report;
-    if (plan_class_is_recovery(v->p->body->class))
+    if (work_kind_of(v->p->body) == WORK_RECOVERY)
         return v->s->now.mono - v->run->permit_since >= LEADER_UNKNOWN_MS;
     if (may_be_progressing(v))
         return false;

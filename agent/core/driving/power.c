@@ -33,7 +33,7 @@ static bool can_wake(const struct drive *v, const char *host)
     if (!here || c == NULL || c->power == NULL || strcmp(host, v->i->move->to) == 0)
         return false;
     /* An older agent would refuse the leader's own wake plan for its lack of approvals. */
-    if (plan_class_is_wake(v->p->body->class) && c->speaks < VIEW_SPEAKS_WAKE_OUTCOME)
+    if (work_kind_of(v->p->body) == WORK_WAKE && c->speaks < VIEW_SPEAKS_WAKE_OUTCOME)
         return false;
     return departure_can_wake(c, v->i->move->to, to);
 }

@@ -339,15 +339,12 @@ static void remember_answer(struct evaluator *e, const struct evaluated *answer,
     memcpy(e->heard, e->q.snapshot_digest, sizeof e->heard);
 }
 
-/* The planner writes "; no moves: " only for a triggered policy (planner/worker/evaluate/body.c).
- * A policy that enforces rules is always triggered, and is not blocked while every must rule holds
- * (planner/core/enforce.c). */
-static bool is_blocked(const json_t *body)
+static bool is_blocked(const struct evaluator *e, const json_t *body)
 {
-    const struct work *work = work_get(work_kind_of_class(text_of(body, "class")));
-    const char *why = strstr(text_of(body, "reason"), "; no moves: ");
-    return work->protects && why != NULL && json_array_size(json_object_get(body, "refused")) > 0 &&
-           strstr(why, "rule holds") == NULL && strstr(why, "there are no rules") == NULL;
+    if (json_array_size(json_object_get(body, "refused")) == 0 || !e->class->protects)
+        return false;
+    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
+    return json_path_is_true(health, "unmet_need");
 }
 
 /* Returns true if a VM violates the policy's allow or limits. */
@@ -361,7 +358,7 @@ static bool has_misplaced_vms(const struct evaluator *e)
  * answer's body if it has no moves, or NULL. The delays are real time, also in a simulation. */
 static void track_blocked(struct evaluator *e, const struct step *s, const json_t *empty)
 {
-    if (empty == NULL || !(is_blocked(empty) || has_misplaced_vms(e))) {
+    if (empty == NULL || !(is_blocked(e, empty) || has_misplaced_vms(e))) {
         e->blocked = false;
         e->blocked_since = 0;
         return;
@@ -397,6 +394,7 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
 {
     const struct plan *own = scopes_find_approved_plan(state, e->policy);
     remember_answer(e, failure != NULL ? NULL : answer, body);
+    e->is_stuck = failure != NULL && text_is(failure->cause, CAUSE_DEADLINE);
     track_guard_errors(needs, s, e);
     track_blocked(e, s, nothing != NULL && !e->in_shadow && own == NULL ? body : NULL);
     if (failure != NULL) {

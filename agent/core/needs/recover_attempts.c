@@ -26,7 +26,7 @@ static msec end_of(const struct recovery_round *r, const struct plan *p,
 void recovery_collect_restart_attempts(struct recovery_round *r)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
-        for (size_t k = 0; plan_class_is_recovery(p->body->class) && k < p->body->n_moves; k++) {
+        for (size_t k = 0; work_kind_of(p->body) == WORK_RECOVERY && k < p->body->n_moves; k++) {
             const struct plan_item *item = &p->items[k];
             ARRAY_RESERVE(r->attempts, r->cap_attempts, r->n_attempts + 1);
             r->attempts[r->n_attempts++] = (struct recovery_attempt){

@@ -390,7 +390,7 @@ static int propose(struct needs *needs, struct step *s, const struct view *view,
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     if (plan_body_parse((const uint8_t *)answer->body, answer->body_len, &body, err) < 0)
         return -(int)err->code;
-    if (!plan_class_is_wake(body->class) ||
+    if (work_kind_of(body) != WORK_WAKE ||
         strcmp(body->snapshot_digest, duty->question.snapshot_digest) != 0)
         return err_set(err, ERR_INVALID, "plan %s does not answer the request", body->id);
     for (size_t i = 0; i < body->n_moves; i++) {

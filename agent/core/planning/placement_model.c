@@ -375,7 +375,7 @@ static bool is_large_recovery_running(const struct placement_source *from)
     if (ha_consent(ha) != NULL && n_recent >= LARGE_RECOVERY_STARTS)
         return true;
     FOR_EACH_PLAN_NEWEST_FIRST (p, from->state)
-        if (plan_state_running(p->state) && plan_class_is_recovery(p->body->class) &&
+        if (plan_state_running(p->state) && work_kind_of(p->body) == WORK_RECOVERY &&
             p->body->n_moves >= LARGE_RECOVERY_STARTS)
             return true;
     return false;

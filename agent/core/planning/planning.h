@@ -57,7 +57,8 @@ struct evaluator {
     bool in_shadow;
     const struct work *class;   /* the ordinary kind of its class; NULL until it has answered */
     char digest[HASH_HEX_SIZE]; /* of the version that runs; "" before the first round */
-    bool proven;                /* it has answered */
+    bool is_stuck; /* its last run exceeded its time in code that Lua cannot interrupt */
+    bool proven;   /* it has answered */
     char broken[HASH_HEX_SIZE]; /* a version that never answered: the one before it runs */
     char broken_why[200];
     struct err guard_error;    /* its last failure as a guard of another policy */

@@ -217,7 +217,7 @@ void planning_add_guards(const struct planning *planning, const struct state *st
         if (source != NULL)
             json_object_set_new(guard, "source", json_stringn(source, len));
         /* Lua cannot interrupt such a hook, so it would take the asking worker down with it. */
-        if (e != NULL && e->q.failures > 0 && strstr(e->q.outcome, "in a library function") != NULL)
+        if (e != NULL && e->q.failures > 0 && e->is_stuck)
             json_object_set_new(guard, "failure", json_string("over the time limit"));
     }
     planning_add_policy_memory(planning, snapshot);

@@ -280,6 +280,7 @@ struct planner_result {
     int64_t effort;            /* evaluations used: give it as problem.effort to replay */
     const char *stopped_by;    /* "done", "effort", "clock" */
     char reason[FIT_TEXT_MAX]; /* no actions: why there is nothing to do */
+    bool must_rules_hold;      /* no actions, and PLANNER_ENFORCE had nothing to repair */
 };
 
 #endif

@@ -19,6 +19,12 @@ static int explain_pairs(struct evaluation *e, json_t **ret, struct err *err)
     return 0;
 }
 
+/* A policy that enforces rules is always triggered, but needs no move while the must rules hold. */
+static bool has_unmet_need(const struct evaluation *e)
+{
+    return e->triggered && e->result->n_actions == 0 && !e->result->must_rules_hold;
+}
+
 int planning_handle_policy_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(evaluation_done) struct evaluation e = {
@@ -35,6 +41,8 @@ int planning_handle_policy_request(const struct planning *p, json_t **ret, struc
     /* The leader keeps the health, so the console can show the values in effect. */
     json_object_set(json_object_get(answer, "health"), "params",
                     json_object_get(json_object_get(answer, "manifest"), "params"));
+    if (has_unmet_need(&e))
+        json_object_set_new(json_object_get(answer, "health"), "unmet_need", json_true());
     json_object_set(answer, "log", e.policy.log);
     json_array_extend(json_object_get(answer, "warnings"), json_at(answer, "health.hints"));
     *ret = answer;

@@ -1,10 +1,9 @@
 /* A thermal or safety policy that is triggered but cannot move any VM is reported after a delay. */
 #include "tests/unit/agent/core/leader/leader_fixture.h"
 
-#define HOT "hv1 at 88.0 C (limit 70.0); no moves: no host has room"
-
 static struct reply {
-    const char *class, *reason;
+    const char *class;
+    bool has_unmet_need;
     const char *code; /* of the only refusal; NULL: there is none */
 } reply;
 
@@ -15,7 +14,7 @@ static char *worker_without_moves(struct world *w _unused_, const struct evaluat
                                          : json_pack("[{s:s, s:s, s:s}]", "code", reply.code, "vm",
                                                      "web1", "message", "refused");
     _cleanup_json_ json_t *body = json_pack("{s:s, s:s, s:o, s:[]}", "class", reply.class, "reason",
-                                            reply.reason, "refused", refused, "steps");
+                                            "no moves", "refused", refused, "steps");
     char *text = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
     *ret_len = strlen(text);
     return text;
@@ -23,6 +22,7 @@ static char *worker_without_moves(struct world *w _unused_, const struct evaluat
 
 static bool blocked_after(struct world *w, msec duration)
 {
+    w->health = reply.has_unmet_need ? "{\"unmet_need\":true}" : "{}";
     w->worker = worker_without_moves;
     world_run(w, duration);
     _cleanup_json_ json_t *status = leader_status(w->voters[w->leader].d);
@@ -33,19 +33,19 @@ static bool blocked_after(struct world *w, msec duration)
 static void is_reported_after_the_delay_until_the_trigger_ends(void **state _unused_)
 {
     WITH_WORLD(1);
-    reply = (struct reply){"thermal", HOT, "NO_HEADROOM"};
+    reply = (struct reply){"thermal", true, "NO_HEADROOM"};
     assert_false(blocked_after(&w, 14 * MINUTE));
     assert_true(blocked_after(&w, 2 * MINUTE));
-    reply.reason = "not triggered: no host is hot";
+    reply.has_unmet_need = false;
     assert_false(blocked_after(&w, MINUTE));
-    reply.reason = HOT;
+    reply.has_unmet_need = true;
     assert_false(blocked_after(&w, MINUTE));
 }
 
 static void a_cooldown_extends_the_delay(void **state _unused_)
 {
     WITH_WORLD(2);
-    reply = (struct reply){"safety", HOT, "COOLDOWN"};
+    reply = (struct reply){"safety", true, "COOLDOWN"};
     assert_false(blocked_after(&w, 34 * MINUTE));
     assert_true(blocked_after(&w, 2 * MINUTE));
 }
@@ -53,9 +53,9 @@ static void a_cooldown_extends_the_delay(void **state _unused_)
 static void other_empty_plans_are_not_reported(void **state _unused_)
 {
     static const struct reply cases[] = {
-        {"optimise", "uneven; no moves: no host has room", "NO_HEADROOM"},
-        {"thermal", "always; no moves: nothing to do", NULL},
-        {"safety", "placement rules; no moves: every must rule holds; of the should rules", "HOLD"},
+        {"optimise", true, "NO_HEADROOM"},
+        {"thermal", true, NULL},
+        {"safety", false, "HOLD"},
     };
     WITH_WORLD(3);
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
