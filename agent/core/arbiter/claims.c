@@ -44,6 +44,18 @@ static bool has_open_action(const struct plan *p, const struct plan_move *subjec
     return false;
 }
 
+bool claims_may_follow_power_action(const struct arbiter *a, const struct plan_body *body,
+                                    const struct plan_move *move, const struct plan *other)
+{
+    if (start_request_may_await_power_action(body, move))
+        return true;
+    bool is_necessary = body->policy[0] != '\0' && !work_of(body)->is_preference;
+    if (!is_necessary || !plan_move_is_power(move))
+        return false;
+    return move->type == PLAN_WAKE ||
+           arbiter_get_priority(a, body) < arbiter_get_priority(a, other->body);
+}
+
 struct claim claims_find_against_plan(const struct arbiter *a, const struct plan_body *body)
 {
     if (voters_lock_plans(a))
@@ -59,7 +71,7 @@ struct claim claims_find_against_plan(const struct arbiter *a, const struct plan
         for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
             bool must_wait = goes_first;
             if (plan_move_is_power(m))
-                must_wait = !start_request_may_await_power_action(body, m);
+                must_wait = !claims_may_follow_power_action(a, body, m, other);
             if (must_wait && has_open_action(other, m, proceeds))
                 return (struct claim){other, m};
         }
@@ -78,8 +90,8 @@ static bool precedes(const struct arbiter *a, const struct plan *other, bool is_
 struct claim claims_find_against_action(const struct arbiter *a, const struct plan *p,
                                         const struct plan_move *move)
 {
-    /* Validation orders the power actions of running plans (planning/needed.h). */
-    if (work_of(p->body)->never_waits || plan_move_is_power(move))
+    /* Validation orders the wake-ups of running plans (planning/needed.h). */
+    if (work_of(p->body)->never_waits || move->type == PLAN_WAKE)
         return (struct claim){0};
     bool is_older = true;
     FOR_EACH_PLAN (other, a->state) {

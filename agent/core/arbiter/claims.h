@@ -5,7 +5,7 @@
  *   ended                            nothing
  *   permitted or running             all work
  *   unstarted, in a halted plan      nothing
- *   unstarted standby or wake-up     all new plans
+ *   unstarted standby or wake-up     new plans, except necessary work that can follow it
  *   any other unstarted action       less urgent work, and later work of its priority
  *
  * A plan is halted by a pause, a closed time window or the circuit breaker.
@@ -22,6 +22,10 @@
 /* Finds a claim that keeps a plan from being stored or started. A less urgent migration that is
  * already running delays only the action for its VM, so it does not count here. */
 struct claim claims_find_against_plan(const struct arbiter *a, const struct plan_body *body);
+/* Returns true if the plan may start although `other` changes the power state of the same host. Its
+ * own action then waits, and is skipped if the host has reached that state. */
+bool claims_may_follow_power_action(const struct arbiter *a, const struct plan_body *body,
+                                    const struct plan_move *move, const struct plan *other);
 /* Finds a claim that delays one action of the running plan p. */
 struct claim claims_find_against_action(const struct arbiter *a, const struct plan *p,
                                         const struct plan_move *move);

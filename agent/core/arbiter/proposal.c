@@ -4,9 +4,9 @@
 #include "agent/core/arbiter/scopes.h"
 #include "agent/core/base/timer.h"
 #include "agent/core/model/snapshot.h"
-#include "agent/core/orders/start_request.h"
 #include "agent/core/state/automation.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 
 #define RIVAL_MS 30000 /* one relief delays another for at most this long */
 
@@ -121,6 +121,50 @@ static int check_rivals(const struct arbiter *a, const struct plan_body *body, s
     return 0;
 }
 
+/* ---- approval rules for large plans ---- */
+
+/* Counts the VMs that the plan had to leave on its sources, because other plans claim them. */
+static size_t count_omitted_vms(const struct arbiter *a, const struct plan_body *body)
+{
+    _cleanup_json_ json_t *sources = json_object(), *omitted = json_object();
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
+        json_object_set_new(sources, m->from, json_true());
+    unsigned priority = arbiter_get_priority(a, body);
+    FOR_EACH_PLAN (p, a->state) {
+        _cleanup_json_ json_t *claimed = claims_list_vms(a, p, priority);
+        JSON_EACH (uuid, claimed) {
+            const struct view_host *host;
+            if (view_vm(a->view, json_string_value(uuid), &host) != NULL &&
+                json_object_get(sources, host->name) != NULL)
+                json_object_set_new(omitted, json_string_value(uuid), json_true());
+        }
+    }
+    return json_object_size(omitted);
+}
+
+int proposal_check_size_rules(const struct arbiter *a, const struct plan_body *body,
+                              struct err *err)
+{
+    const struct gate_rules *rules = state_gates(a->state);
+    /* The user has signed a request for exactly these VMs. */
+    if (rules == NULL || work_of(body)->approval != APPROVAL_USER)
+        return 0;
+    for (const struct gate_rule *rule = rules->rules; rule < rules->rules + rules->n; rule++) {
+        /* The omitted VMs may have the rule's tags. */
+        struct gate_rule at_any_size = *rule;
+        at_any_size.min_actions = 0;
+        at_any_size.n_tags = at_any_size.n_host_tags = 0;
+        if (body->n_moves >= rule->min_actions || !gate_rule_concerns(&at_any_size, body, NULL))
+            continue;
+        if (body->n_moves + count_omitted_vms(a, body) >= rule->min_actions)
+            return err_set(err, ERR_CONFLICT,
+                           "waiting for the VMs that another plan is moving, because they decide "
+                           "whether approval rule %s applies",
+                           rule->name);
+    }
+    return 0;
+}
+
 /* ---- all proposals ---- */
 
 struct planning_terms proposal_get_first_terms(const struct arbiter *a, const char *policy)
@@ -171,7 +215,7 @@ enum proposal_verdict proposal_judge(const struct arbiter *a, const struct plan_
         return PROPOSAL_REPLAN;
     }
     if (claim_check(claim, why) < 0 || check_rivals(a, body, why) < 0 ||
-        check_optimisation(a, body, why) < 0)
+        check_optimisation(a, body, why) < 0 || proposal_check_size_rules(a, body, why) < 0)
         return PROPOSAL_POSTPONE;
     return PROPOSAL_ACCEPT;
 }
@@ -191,7 +235,7 @@ int proposal_check_overtaken(const struct arbiter *a, const struct plan *p, stru
         if (!plan_item_live(at.item))
             continue;
         const struct plan_move *wanted = plan_body_next_of_subject(p->body, at.item->move, NULL);
-        if (wanted != NULL && !start_request_may_await_power_action(p->body, wanted))
+        if (wanted != NULL && !claims_may_follow_power_action(a, p->body, wanted, at.plan))
             return claim_check((struct claim){at.plan, wanted}, err);
     }
     return 0;

@@ -24,6 +24,9 @@ struct planning_terms proposal_get_first_terms(const struct arbiter *a, const ch
 /* Judges a proposal that was planned with *terms. Sets *why unless the proposal is accepted. */
 enum proposal_verdict proposal_judge(const struct arbiter *a, const struct plan_body *body,
                                      struct planning_terms *terms, struct err *why);
+/* Returns ERR_CONFLICT if the plan is below a rule's min_actions only because of claimed VMs. */
+int proposal_check_size_rules(const struct arbiter *a, const struct plan_body *body,
+                              struct err *err);
 /* Returns ERR_CONFLICT if a plan that awaits approval has to give way to another plan. */
 int proposal_check_waiting(const struct arbiter *a, const struct plan *p, struct err *err);
 /* Returns ERR_CONFLICT if another plan has begun to act on one of its VMs or hosts. */

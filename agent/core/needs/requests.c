@@ -237,7 +237,8 @@ void needs_requests_heard(struct needs *needs, struct step *s, const struct view
         end(needs, s, err.msg);
     } else if (check_group(state, state_request(state, needs->requests.nonce), body, s->now.wall,
                            &err) < 0 ||
-               claim_check(claims_find_against_plan(&a, body), &err) < 0) {
+               claim_check(claims_find_against_plan(&a, body), &err) < 0 ||
+               proposal_check_size_rules(&a, body, &err) < 0) {
         q->failures = 0;
         question_set_outcome(q, s, err.msg);
         end(needs, s, err.msg);

@@ -110,9 +110,23 @@ static void a_plan_outside_its_window_claims_no_unstarted_vm(void **state _unuse
     assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), 5);
 }
 
+static void omitting_claimed_vms_evades_no_approval_rule(void **state _unused_)
+{
+    for (int min_actions = 4; min_actions <= 7; min_actions++) {
+        WITH_CLUSTER(6);
+        start_slow_plan(&w, "beta", WORK_SAFETY);
+        _cleanup_(freep) char *text =
+            xasprintf("[{\"name\": \"large\", \"min_actions\": %d, \"canary\": 1}]", min_actions);
+        WITH_RULES(text);
+        bool depends_on_claims = min_actions == 5 || min_actions == 6;
+        assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), depends_on_claims ? 0 : 4);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(omitting_claimed_vms_evades_no_approval_rule),
         cmocka_unit_test(less_urgent_work_leaves_out_the_claimed_vms),
         cmocka_unit_test(a_relief_leaves_its_hosts_to_the_earlier_one),
         cmocka_unit_test(a_paused_drain_holds_only_its_own_hosts),
