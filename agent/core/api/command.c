@@ -14,6 +14,7 @@
 #include "agent/core/state/backup.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/exclusion.h"
 #include "planner/core/model/policy_text.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -289,11 +290,32 @@ static int check_hosts_take_settings(const struct api_context *c, const struct t
     return 0;
 }
 
+/* An older agent would refuse all settings if an operator had signed one of them. */
+static int check_hosts_take_breaker_reset(const struct api_context *c,
+                                          const struct trust_command *t, struct err *err)
+{
+    if (json_object_get(settings_command_values(t), BREAKER_RESET_KEY) == NULL ||
+        (t->roles & TRUST_ADMIN) != 0)
+        return 0;
+    FOR_EACH_VIEW_HOST (h, c->view) {
+        bool is_older = h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_CLAIMS;
+        if (is_older)
+            return err_set(err, ERR_DENIED,
+                           "%s is older than 0.6.0, so only an admin can close the circuit breaker",
+                           h->name);
+    }
+    return view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_CLAIMS,
+                                           "closing the circuit breaker as an operator",
+                                           "ask an admin", err);
+}
+
 static int admit_settings(const struct api_context *c, const struct trust_command *t,
                           struct call *call, struct err *err)
 {
     call->answer = receipt(t, NULL, NULL);
     if (settings_check(t, err) < 0)
+        return -(int)err->code;
+    if (api_leads(c) && check_hosts_take_breaker_reset(c, t, err) < 0)
         return -(int)err->code;
     return api_leads(c) ? check_hosts_take_settings(c, t, err) : 0;
 }

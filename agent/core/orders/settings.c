@@ -267,6 +267,8 @@ static int check_value(const struct trust_command *c, const char *key, const jso
         return err_set(err, ERR_INVALID,
                        "%s: the value must be one line of text with at most %d bytes", key,
                        SETTINGS_VALUE_MAX);
+    if (text_is(key, BREAKER_RESET_KEY) && (c->roles & TRUST_OPERATOR) != 0)
+        return 0;
     if ((c->roles & (is_tag ? TRUST_OPERATOR | TRUST_ADMIN : TRUST_ADMIN)) == 0)
         return err_set(err, ERR_DENIED, "%s has no role that may change %s; this requires the %s",
                        c->person, is_tag ? "tags" : "cluster settings",

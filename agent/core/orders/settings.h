@@ -12,6 +12,8 @@
 #include "proto/base/util.h"
 
 /* {"type": "config-set", "values": {KEY: TEXT or null}}; null removes the key. */
+/* The circuit breaker ignores earlier failures. Operators may change this setting too. */
+#define BREAKER_RESET_KEY "breaker.reset_at"
 #define SETTINGS_VERB "config-set"
 #define SETTINGS_TAG_PREFIX "tag."    /* operators may set these keys; all others need an admin */
 #define SETTINGS_KEYS_MAX 4096        /* without tags */

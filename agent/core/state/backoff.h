@@ -10,12 +10,6 @@
     (60 * 60000) /* ... twice as long after each failure more, at most this */
 #define BACKOFF_MEMORY_MS (24 * 60 * 60000LL) /* older failures are forgotten */
 
-/* The circuit breaker opens if this many migrations have failed within the window, and they are at
- * least this share of those that have ended. Migrations that fail together on one host count once.
- * A refusal before the start is safe, and does not count. */
-#define BREAKER_RESET_KEY                                                                          \
-    "breaker.reset_at" /* a cluster setting: earlier failures do not count                         \
-                        */
 #define BREAKER_WINDOW_MS (15 * 60000)
 #define BREAKER_FAILURES 5
 #define BREAKER_PERCENT 50

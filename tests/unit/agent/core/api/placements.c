@@ -515,7 +515,7 @@ static void policies_share_a_snapshot(void **state _unused_)
 {
     struct cluster *c = cluster_new(5, 3, 1, NULL);
     effects_clear(&c->out);
-    needs_evaluate(leader_get_needs(c->leader), &c->step, c->view, c->state);
+    needs_tick(leader_get_needs(c->leader), &c->step, c->view, c->state);
     assert_int_equal(c->out.n, c->conf.n_policies);
     for (size_t i = 0; i < c->out.n; i++) {
         const struct evaluation *e = c->out.items[i].evaluation,

@@ -225,7 +225,7 @@ static void a_reset_closes_the_breaker_only_for_past_failures(void **state _unus
                    "skein config set breaker.reset_at 2030-");
         json_t *reset = json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
                                   BREAKER_RESET_KEY, TIME_TEXT(f.now + 60 * MINUTE));
-        assert_ok(said(&f, "adam", TRUST_ADMIN, reset), &f.err);
+        assert_ok(said(&f, "adam", round == 0 ? TRUST_ADMIN : TRUST_OPERATOR, reset), &f.err);
         assert_ok(breaker_check(f.st, WORK_DRAIN, f.now, &f.err), &f.err);
     }
 }
