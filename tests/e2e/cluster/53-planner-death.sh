@@ -5,7 +5,7 @@
 # needs: lab
 # duration: 120
 # build: sanitized
-# covers: agent/core/leader/ agent/io/consensus/
+# covers: agent/core/leader/ agent/core/driving/ agent/core/term/ agent/io/consensus/
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

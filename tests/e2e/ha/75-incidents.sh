@@ -5,7 +5,7 @@
 # needs: lab
 # duration: 120
 # timeout: 3600
-# covers: agent/core/ha/ agent/core/leader/recover agent/core/execution/restart.c
+# covers: agent/core/ha/ agent/core/needs/recover agent/core/execution/restart.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

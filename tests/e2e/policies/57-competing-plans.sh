@@ -22,6 +22,7 @@ drain_and_approve() { # HOST: the plan's ID is in $WORK/plan
 obstacle_is() { skein_on hv4 plan show "$1" -o json | jq -e --arg code "$2" '.gate, .gate.obstacle == $code'; }
 canary_has_moved() { guest_is web1 hv4 || guest_is web2 hv4; }
 
+export SKEIN_FORK_TASKS=1 # as in a large cluster
 agents_of_own 4
 lab guest add web1 --host hv1 --memory 64
 lab guest add web2 --host hv1 --memory 64
