@@ -13,9 +13,6 @@
 #define DAY_SECONDS 86400
 #define EVERY_DAY 0x7f
 #define DAY_MINUTES 1440
-#define DEEP_NIGHT_MINUTE 120 /* 02:00 */
-#define POLICY_FROM "22:00"   /* the defaults of the power policy */
-#define POLICY_TO "05:30"
 #define STANDBY_WATTS_MAX 1000
 
 static bool parse_zone(const char *name, struct zone_rule *ret)
@@ -124,33 +121,11 @@ struct summary_settings summary_read_settings(const struct settings *settings)
     return s;
 }
 
-/* A window for a whole day scores 0. */
-static int score_as_night(const struct window *w)
-{
-    int length = (w->to - w->from + DAY_MINUTES) % DAY_MINUTES;
-    int until_deep_night = (DEEP_NIGHT_MINUTE - w->from + DAY_MINUTES) % DAY_MINUTES;
-    if (length == 0)
-        return 0;
-    return __builtin_popcount(w->days) + (until_deep_night < length ? 7 : 0);
-}
-
 void summary_follow_power_policy(const json_t *params, struct window *night)
 {
-    _cleanup_(freep) char *hours =
-        xasprintf("%s-%s", text_or(params, "from", POLICY_FROM), text_or(params, "to", POLICY_TO));
-    const char *list = is_nonempty(text_at(params, "windows")) ? text_of(params, "windows") : hours;
-    int best = 0;
-    while (*list != '\0') {
-        size_t len = window_list_first_entry_length(list);
-        _cleanup_(freep) char *typed = xasprintf("%.*s", (int)len, list);
-        _cleanup_(freep) char *text = window_normalise(typed);
-        struct window window = {0};
-        if (window_parse(text, &window, &(struct err){0}) == 0 && score_as_night(&window) > best) {
-            best = score_as_night(&window);
-            *night = window;
-        }
-        list += len + (list[len] != '\0');
-    }
+    const struct window of_policy = energy_find_night(params);
+    if (energy_night_minutes(&of_policy) < DAY_MINUTES) /* otherwise the policy has no night */
+        *night = of_policy;
     if (!night->has_zone)
         parse_zone(text_of(params, "zone"), &night->zone);
 }
