@@ -201,7 +201,7 @@ static void l_push_date(lua_State *L, msec utc, int64_t offset_s)
         memcpy(part, text + fields[i].at, (size_t)fields[i].len);
         l_put_integer(L, fields[i].name, atoi(part));
     }
-    l_put_text(L, "weekday", days[now / 86400000 % 7]);
+    l_put_text(L, "weekday", days[MAX(now, (msec)0) / 86400000 % 7]);
     time_format(utc, text);
     l_put_text(L, "text", text);
     l_freeze_named(L, "utc", api_utc_fields);
