@@ -9,11 +9,11 @@ function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/e
     planner/worker/evaluate/wake.c planner/worker/evaluate/restart_verdicts.c'
 # The searches themselves.
 searches='planner/core/planner.c planner/core/wake.c planner/core/place.c planner/core/site_waves.c planner/core/recovery.c
-    planner/worker/shared/search.c'
+    planner/core/least_harm.c planner/worker/shared/search.c'
 # Exception 1: a restart after a host failure must not depend on the worker.
 restarts='agent/core/restart/restart_plan.c'
 # Exception 2: a placement uses the leader's cached model, which keeps it fast.
-placement='agent/core/api/placements.c agent/core/api/placement_shortlist.c agent/core/needs/start_plan.c
+placement='agent/core/api/placements.c agent/core/api/placement_shortlist.c agent/core/planning/placement.c
     planner/worker/evaluate/placement.c agent/ctl/plan/placement.c'
 
 callers=$(grep -rlE '\b(planner_run|shared_search|place_run|recovery_plan_restarts|site_waves_next)\(' --include='*.c' agent planner | sort)
