@@ -80,7 +80,7 @@ static void add_host(struct world *w, size_t number, size_t n_hosts, int digits)
     give_storage(c);
     c->arch = xstrdup("x86_64");
     c->qemu = xstrdup("7.2.22");
-    c->libvirt = xstrdup("9.0.0");
+    c->libvirt = xstrdup(WORLD_LIBVIRT_VERSION);
     c->has_can_wake = c->can_wake = c->has_standby_allowed = c->standby_allowed = 1;
     CODEC_SET(h->settings, memory_reserved_mib, MEMORY_RESERVED);
     CODEC_SET(h->settings, cpu_overcommit_milli, 4000);

@@ -226,7 +226,8 @@ static void copy_capability(const struct model_host *from, Skein__HostCapability
     to->arch = copy_or_null(from->arch);
     to->machine = machine_new(from->host_uuid, NULL, NULL);
     to->qemu = copy_or_null(from->qemu);
-    to->libvirt = copy_or_null(from->libvirt);
+    /* A real host always reports its version, even if a hand-written snapshot omits it. */
+    to->libvirt = xstrdup(from->libvirt != NULL ? from->libvirt : WORLD_LIBVIRT_VERSION);
     copy_strings(&from->fixed_defects, &to->fixed_defects, &to->n_fixed_defects);
     copy_strings(&from->cpu_features, &to->cpu_features, &to->n_cpu_features);
     copy_strings(&from->usable_models, &to->usable_models, &to->n_usable_models);

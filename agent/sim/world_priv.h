@@ -5,6 +5,7 @@
 #include "agent/sim/world.h"
 #include "proto/base/util.h"
 
+#define WORLD_LIBVIRT_VERSION "9.0.0"
 #define CURVE_POINTS 11
 #define ENVIRONMENT_MS 1000 /* load and heat are reckoned at whole seconds of the world */
 #define WORLD_DISKS_MAX 8   /* of a guest that can be told apart */
