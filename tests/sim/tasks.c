@@ -1,8 +1,8 @@
 /* tasks.c - runs the agents' tasks. The work is done at once, and its result is delayed or lost. */
 #include "tests/sim/sim.h"
 
-#define FAILURES_PER_MILLION 20000
-#define YIELDS_PER_MILLION 100000
+#define FAILURES_IN_100000 20000
+#define YIELDS_IN_100000 10000
 
 struct delayed_task {
     struct task task;
@@ -25,7 +25,7 @@ static void orphaned(struct sim *s _unused_, struct later *l)
 static void deliver(struct sim *s, struct later *l)
 {
     struct delayed_task *t = l->data;
-    if (s->faults && sim_chance(s, FAILURES_PER_MILLION))
+    if (s->faults && sim_chance(s, FAILURES_IN_100000))
         err_set_cause(&t->err, ERR_UNAVAILABLE, TASK_LOST, "the task was killed");
     const struct event event = {
         .kind = EVENT_TASK, .task = &t->task, .err = t->err, .task_result = &t->result};
@@ -53,7 +53,7 @@ static bool start(void *arg, enum task_kind kind, size_t n_vms, task_work *work,
 static bool should_yield(void *arg)
 {
     const struct sim_tasks *tasks = arg;
-    return sim_chance(tasks->sim, YIELDS_PER_MILLION);
+    return sim_chance(tasks->sim, YIELDS_IN_100000);
 }
 
 bool sim_imitates_large_fleet(const struct sim *s)

@@ -12,7 +12,8 @@ static void expect_needed(struct world *w, const char *host, bool is_emergency, 
     h->can_wake = TRI_YES;
     if (is_emergency)
         h->thermal.justifies = THERMAL_POWER_OFF;
-    planning_add_host_power_info(w->voters[w->leader].d, &s, leaders_state(w), fleet);
+    planning_add_host_power_info(leader_get_planning(w->voters[w->leader].d), &s, leaders_state(w),
+                                 fleet);
     assert_int_equal(h->needed_for != NULL, expected);
 
     size_t len;
