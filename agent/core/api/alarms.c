@@ -2,6 +2,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/routine.h"
+#include "agent/core/api/thermal_health.h"
 #include "agent/core/findings/causes.h"
 #include "agent/core/state/alarms.h"
 #include "proto/codec.h"
@@ -11,7 +12,6 @@
 
 #define WATCH_EVERY_MS 5000
 #define RESOLVED_MS 20000 /* a shorter absence can be a new leader's lack of reports */
-#define NOISE_CELSIUS 3   /* a temperature must rise by more than this to count as worse */
 
 static json_t *index_by_key(const json_t *findings)
 {
@@ -36,8 +36,10 @@ static bool has_code(const json_t *finding, enum check check)
 
 static bool is_worse_than(const json_t *finding, int64_t extent)
 {
+    if (has_code(finding, CHECK_COOLING_FAILURE))
+        return thermal_incident_is_worse(json_integer_at_path(finding, "extent"), extent);
     if (has_code(finding, CHECK_HOT_CPU) || has_code(finding, CHECK_HOT_INLET))
-        extent += NOISE_CELSIUS;
+        extent += THERMAL_NOISE_CELSIUS;
     return json_integer_at_path(finding, "extent") > extent;
 }
 

@@ -11,6 +11,11 @@
  * from a rack to its room causes no second notification. */
 #define INCIDENT_SUBJECT "cooling"
 
+/* An incident's extent holds three figures, so that an improvement of one cannot hide another.
+ * For example, 21041 means two hosts, at their limit, with 41 °C. */
+#define EXTENT_PER_HOST 10000
+#define EXTENT_AT_LIMIT 1000
+
 struct incident {
     size_t n_hosts, n_vms;
     struct buf zone;                    /* the smallest zone that contains all of these hosts */
@@ -182,7 +187,30 @@ static void check_host(const struct settings *settings, const struct view_host *
     }
 }
 
-/* An incident gets worse if it spreads, or if the air reaches its limit. */
+static size_t measure_extent(const struct incident *incident)
+{
+    size_t extent = incident->n_hosts * EXTENT_PER_HOST;
+    if (incident->minutes_left == 0)
+        extent += EXTENT_AT_LIMIT;
+    if (incident->hottest == NULL)
+        return extent;
+    size_t celsius = (size_t)MAX(incident->hottest->air.celsius, (milli)0) / 1000;
+    return extent + MIN(celsius, (size_t)EXTENT_AT_LIMIT - 1);
+}
+
+static bool is_at_limit(int64_t extent)
+{
+    return extent % EXTENT_PER_HOST >= EXTENT_AT_LIMIT;
+}
+
+bool thermal_incident_is_worse(int64_t extent, int64_t earlier)
+{
+    bool has_spread = extent / EXTENT_PER_HOST > earlier / EXTENT_PER_HOST;
+    bool has_reached_limit = is_at_limit(extent) && !is_at_limit(earlier);
+    bool is_hotter = extent % EXTENT_AT_LIMIT > earlier % EXTENT_AT_LIMIT + THERMAL_NOISE_CELSIUS;
+    return has_spread || has_reached_limit || is_hotter;
+}
+
 static void add_incident_finding(const struct view *view, const struct incident *incident,
                                  json_t *health)
 {
@@ -196,7 +224,7 @@ static void add_incident_finding(const struct view *view, const struct incident 
     }
     json_object_set_new(finding, "hosts", hosts);
     json_array_append_new(health, finding);
-    health_set_extent(health, incident->n_hosts + (incident->minutes_left == 0));
+    health_set_extent(health, measure_extent(incident));
 }
 
 void api_check_thermal(const struct api_context *c, json_t *health)

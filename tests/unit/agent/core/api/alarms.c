@@ -1,5 +1,6 @@
 /* The ranked list of findings: its order, routine work, and acknowledgements. */
 #include "agent/core/api/alarms.h"
+#include "agent/core/api/thermal_health.h"
 #include "agent/core/base/health.h"
 #include "proto/json_read.h"
 #include "tests/unit/agent/core/api/api_fixture.h"
@@ -114,14 +115,19 @@ static void an_election_and_a_restart_are_quiet_but_a_failure_is_not(void **stat
 
 /* ---- acknowledgements ---- */
 
-static void post_acknowledgement(struct world *w, int extent)
+static void post_for_alarm(struct world *w, const char *code, const char *about, int extent)
 {
     _cleanup_json_ json_t *envelope = json_pack(
         "{s:s, s:i, s:o, s:{s:s, s:s, s:s, s:i, s:i}}", "person", "olga", "roles", TRUST_OPERATOR,
         "nonce", json_sprintf("%032d", (int)++w->token), "command", "type", "alarm-acknowledge",
-        "code", "SKEIN_PART_FAILED", "about", "hv2", "seconds", 600, "extent", extent);
+        "code", code, "about", about, "seconds", 600, "extent", extent);
     _cleanup_(freep) char *text = json_dumps(envelope, 0);
     call(w, "POST", "/v1/alarms", NULL, text);
+}
+
+static void post_acknowledgement(struct world *w, int extent)
+{
+    post_for_alarm(w, "SKEIN_PART_FAILED", "hv2", extent);
 }
 
 static void run_with_parts(struct world *w, msec duration, const char *failed_parts)
@@ -186,6 +192,49 @@ static void an_acknowledgement_ends_in_three_ways(void **state _unused_)
     world_free(w);
 }
 
+/* Returns a new reference to the cooling failure after two minutes at this temperature. */
+static json_t *heat_room(struct world *w, int celsius)
+{
+    for (size_t i = 0; i < 24; i++) {
+        Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+        summary.host = i % 2 == 0 ? "hv2" : "hv3";
+        CODEC_SET(&summary, incarnation, WALL);
+        CODEC_SET(&summary, sequence, ++w->token);
+        CODEC_SET(&summary, state, SKEIN__HOST_STATE__HOST_UP);
+        CODEC_SET(&summary, hypervisor_ok, true);
+        CODEC_SET(&summary, inlet_millicelsius, celsius * 1000);
+        CODEC_SET(&summary, inlet_max_millicelsius, 32000);
+        advance(w, 5000);
+        view_summary(w->view, &summary, w->step.now, 0);
+    }
+    _cleanup_json_ json_t *status = api_status(&w->c);
+    json_t *alarm =
+        json_find_object_by_string(json_at(status, "health"), "code", "SKEIN_COOLING_FAILURE");
+    assert_non_null(alarm);
+    return json_incref(alarm);
+}
+
+static void a_cooling_failure_returns_if_any_figure_gets_worse(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_json_ json_t *first = heat_room(w, 35);
+    for (size_t i = 0; i < ARRAY_SIZE(voters); i++)
+        set_speaks(w, voters[i], VIEW_SPEAKS);
+    post_for_alarm(w, "SKEIN_COOLING_FAILURE", "cooling",
+                   (int)json_integer_at_path(first, "extent"));
+    commit_proposal(w);
+    _cleanup_json_ json_t *similar = heat_room(w, 38);
+    assert_string_equal(text_of(similar, "acknowledged.person"), "olga");
+    _cleanup_json_ json_t *hotter = heat_room(w, 41);
+    assert_string_equal(text_of(hotter, "returned.because"), "worse");
+    world_free(w);
+
+    assert_true(thermal_incident_is_worse(30030, 21035)); /* cooler, but on more hosts */
+    assert_true(thermal_incident_is_worse(21035, 30034)); /* on fewer hosts, but at the limit */
+    assert_true(thermal_incident_is_worse(21039, 31035)); /* on fewer hosts, but hotter */
+    assert_false(thermal_incident_is_worse(20034, 31035));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +242,7 @@ int main(void)
         cmocka_unit_test(a_boot_is_quiet_until_it_is_overdue),
         cmocka_unit_test(an_election_and_a_restart_are_quiet_but_a_failure_is_not),
         cmocka_unit_test(an_acknowledgement_ends_in_three_ways),
+        cmocka_unit_test(a_cooling_failure_returns_if_any_figure_gets_worse),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
