@@ -7,6 +7,7 @@
 #include "agent/ctl/inspect/health_view.h"
 #include "agent/ctl/inspect/measurements.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/finding.h"
 #include "proto/json_write.h"
 
@@ -23,24 +24,57 @@ static bool names_code(const char *word, const char *code)
     return strcasecmp(typed, code) == 0;
 }
 
+/* The message of a cooling failure starts with its zone, so users take that for the subject. */
+static bool names_subject(const char *word, const json_t *finding)
+{
+    return json_path_equals(finding, "about", word) ||
+           (word[0] != '\0' && json_path_equals(finding, "cooling.zone", word));
+}
+
 static bool matches_operands(const struct cli *cli, const json_t *finding)
 {
     const char *first = cli->operands[0];
     if (names_code(first, text_of(finding, "code")))
-        return cli->n_operands == 1 || json_path_equals(finding, "about", cli->operands[1]);
+        return cli->n_operands == 1 || names_subject(cli->operands[1], finding);
     /* A subject alone stands for the cause, and not for each of its consequences. */
-    return cli->n_operands == 1 && json_path_equals(finding, "about", first) &&
+    return cli->n_operands == 1 && names_subject(first, finding) &&
            !json_path_equals(finding, "cause.about", first);
 }
 
-/* Returns a new reference to the one finding that the operands name. */
-static int find_alarm(const struct cli *cli, json_t **ret, struct err *err)
+/* Returns the operands that name the finding, quoted for a shell. To be freed. */
+static char *make_operands(const json_t *finding)
 {
-    _cleanup_json_ json_t *status = NULL, *matches = json_object();
+    const char *code = text_of(finding, "code"), *about = text_of(finding, "about");
+    if (about[0] == '\0')
+        return xstrdup(code);
+    return xstrdup(SHELL("%s %s", code, about));
+}
+
+static int refuse_unknown_alarm(const json_t *health, struct err *err)
+{
+    _cleanup_(buf_done) struct buf choices = {0};
+    size_t n = 0;
+    JSON_EACH (finding, health) {
+        if (finding_get_severity(finding) == FINDING_INFO)
+            continue;
+        _cleanup_(freep) char *operands = make_operands(finding);
+        if (++n <= CHOICES_NAMED)
+            buf_addf(&choices, "%s%s", n > 1 ? ", " : "", operands);
+    }
+    if (n == 0)
+        return err_set(err, ERR_NOT_FOUND, "there is no current alarm");
+    if (n > CHOICES_NAMED)
+        buf_addf(&choices, " and %zu more; try: skein alarm list", n - CHOICES_NAMED);
+    return err_set(err, ERR_NOT_FOUND, "no alarm matches; the current alarms are: %s",
+                   choices.data);
+}
+
+/* Returns a new reference to the one finding that the operands name. */
+static int find_alarm(const struct cli *cli, const json_t *status, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *matches = json_object();
     _cleanup_(buf_done) struct buf choices = {0};
     json_t *match = NULL;
-    if (cli_call(cli, "/v1/status", NULL, &status, err) < 0)
-        return -(int)err->code;
     if (json_at(status, "expected") == NULL)
         return err_set(err, ERR_UNSUPPORTED, "acknowledgements require agents of version 0.6.0");
     JSON_EACH (finding, json_at(status, "health")) {
@@ -53,13 +87,27 @@ static int find_alarm(const struct cli *cli, json_t **ret, struct err *err)
             buf_addf(&choices, "%s%s", choices.len > 0 ? ", " : "", key);
     }
     if (match == NULL)
-        return err_set(err, ERR_NOT_FOUND, "no current alarm matches; try: skein alarm list");
+        return refuse_unknown_alarm(json_at(status, "health"), err);
     if (json_object_size(matches) > 1)
         return err_set(err, ERR_CONFLICT,
                        "%zu alarms match; give a code and a subject, such as: %s",
                        json_object_size(matches), choices.data);
     *ret = json_incref(match);
     return 0;
+}
+
+/* The acknowledgement of a cause does not cover the errors among its consequences. */
+static void print_open_errors(const json_t *status, const char *acknowledged_key)
+{
+    JSON_EACH (finding, json_at(status, "health")) {
+        _cleanup_(freep) char *cause = finding_make_key(json_at(finding, "cause"));
+        bool is_open_error =
+            finding_get_severity(finding) == FINDING_ERROR && !finding_is_acknowledged(finding);
+        if (!is_open_error || strcmp(cause, acknowledged_key) != 0)
+            continue;
+        _cleanup_(freep) char *operands = make_operands(finding);
+        printf("Still open, because an error needs its own acknowledgement: %s\n", operands);
+    }
 }
 
 static json_t *make_command(const char *type, const json_t *alarm)
@@ -112,12 +160,13 @@ CLI_COMMAND(
     EXAMPLES("  skein alarm acknowledge PART_FAILED hv3 --for 3d --comment \"fan ordered\"\n"
              "  skein alarm ack hv3\n"))
 {
-    _cleanup_json_ json_t *alarm = NULL, *answer = NULL;
+    _cleanup_json_ json_t *status = NULL, *alarm = NULL, *answer = NULL;
     const char *time = a.time != NULL ? a.time : "1d";
     int64_t seconds = 0;
     if (duration_parse("--for", time, FINDING_ACKNOWLEDGED_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
-    if (find_alarm(cli, &alarm, err) < 0)
+    if (cli_call(cli, "/v1/status", NULL, &status, err) < 0 ||
+        find_alarm(cli, status, &alarm, err) < 0)
         return cli_failed(err);
     json_t *command = make_command("alarm-acknowledge", alarm);
     json_put_integer(command, "seconds", seconds);
@@ -125,8 +174,11 @@ CLI_COMMAND(
     if (sign_command(cli, &a.sign, command, "/v1/alarms", &answer, err) < 0)
         return cli_failed(err);
     _cleanup_(freep) char *key = finding_make_key(alarm);
-    return cli_print_result(cli, answer, "Acknowledged until %s: %s\n",
-                            LOCAL_TIME_TEXT(time_at(answer, "until")), key);
+    cli_print_result(cli, answer, "Acknowledged until %s: %s\n",
+                     LOCAL_TIME_TEXT(time_at(answer, "until")), key);
+    if (cli->format != CLI_JSON)
+        print_open_errors(status, key);
+    return 0;
 }
 
 CLI_COMMAND(cmd_alarm_unacknowledge, struct sign_args, sign,
@@ -135,8 +187,9 @@ CLI_COMMAND(cmd_alarm_unacknowledge, struct sign_args, sign,
             "End the acknowledgement of an alarm early.\n\n",
             SIGNED_BY(sign), EXAMPLES("  skein alarm unacknowledge PART_FAILED hv3\n"))
 {
-    _cleanup_json_ json_t *alarm = NULL, *answer = NULL;
-    if (find_alarm(cli, &alarm, err) < 0)
+    _cleanup_json_ json_t *status = NULL, *alarm = NULL, *answer = NULL;
+    if (cli_call(cli, "/v1/status", NULL, &status, err) < 0 ||
+        find_alarm(cli, status, &alarm, err) < 0)
         return cli_failed(err);
     json_t *command = make_command("alarm-unacknowledge", alarm);
     if (sign_command(cli, &sign, command, "/v1/alarms", &answer, err) < 0)

@@ -44,6 +44,32 @@ static void test_prune_removes_only_tags_of_deleted_vms(void **unused _unused_)
     assert_true(json_equal(json_object_get(command, "values"), expected));
 }
 
+static void test_alarm_acknowledge(void **unused _unused_)
+{
+    answer_with("GET", "/v1/status", 200,
+                "{\"cluster\":\"dc1\",\"cluster_uuid\":\"" UUID_ONE
+                "\",\"expected\":[],\"health\":["
+                "{\"code\":\"SKEIN_COOLING_FAILURE\",\"about\":\"cooling\",\"severity\":\"error\","
+                "\"cooling\":{\"zone\":\"dc1/b/r1\"}},"
+                "{\"code\":\"SKEIN_HOST_SILENT\",\"about\":\"hv3\"},"
+                "{\"code\":\"SKEIN_HOST_LOST\",\"about\":\"hv3\",\"severity\":\"error\","
+                "\"cause\":{\"code\":\"SKEIN_HOST_SILENT\",\"about\":\"hv3\"}},"
+                "{\"code\":\"SKEIN_NO_WITNESS\",\"severity\":\"info\"},"
+                "{\"code\":\"SKEIN_RULE_VIOLATED\",\"about\":\"a b\"}]}");
+    answer_with("POST", "/v1/alarms", 200, "{\"until\":\"2026-11-22T01:30:00Z\"}");
+    assert_int_equal(skein("alarm ack COOLING_FAILURE dc1/b/r1 --key @olga.key"), 0);
+    _cleanup_json_ json_t *command = posted_command("olga");
+    assert_string_equal(text_at(command, "about"), "cooling");
+    assert_null(strstr(printed, "Still open"));
+    assert_int_equal(skein("alarm ack hv3 --key @olga.key"), 0);
+    assert_says("its own acknowledgement: SKEIN_HOST_LOST hv3\n");
+    assert_int_equal(skein("alarm ack hv3 -o json --key @olga.key"), 0);
+    assert_null(strstr(printed, "Still open"));
+    expect_error("alarm ack COOLING_FAILURE dc2 --key @olga.key", 1,
+                 "are: SKEIN_COOLING_FAILURE cooling, SKEIN_HOST_SILENT hv3, "
+                 "SKEIN_HOST_LOST hv3, SKEIN_RULE_VIOLATED 'a b'");
+}
+
 static void test_cordon_and_restore(void **unused _unused_)
 {
     can_status();
@@ -523,6 +549,7 @@ int main(int argc, char **argv)
         TEST(test_drain_ends),
         TEST(test_drain_knows_what_moves_already),
         TEST(test_drain_follow_and_list_sign_nothing),
+        TEST(test_alarm_acknowledge),
         TEST(test_freeze),
         TEST(test_hold),
         TEST(test_rollback),
