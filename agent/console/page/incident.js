@@ -85,7 +85,7 @@ function coolingTimes(cooling) {
   const { vms, minutes_left: left, evacuation_minutes: needed } = cooling
   let leftText = left === undefined ? 'unknown' : `${Math.max(1, Math.floor(left))} min`
   let neededText = needed === undefined ? 'no cool host' : `${Math.floor(needed) + 1} min`
-  if (left === 0) leftText = 'none'
+  if (left === 0) leftText = 'reached'
   if (vms === 0) neededText = 'done'
   return [['Time to the limit', h('span', { class: isTooSlow(cooling) && 'warning' }, leftText)], ['Time to evacuate', neededText]]
 }
