@@ -767,13 +767,6 @@ void settle_watch(struct action *a, struct step *s)
     bool known = a->here.known && a->there.known && !here->job && !there->job;
     bool moved = known && is_on(a, &a->there, here) && has_kept_definition(a);
     bool idle = known && !a->migrating && !carry_is_pending(a, s);
-    /* libvirt removes the source's definition only after the destination has stored its own, so no
-     * failure loses both. A user has deleted the VM, or migrated it again. */
-    bool is_removed = idle && a->record->persistent && !here->present && !there->present;
-    if (is_removed && !a->transfer.pending) {
-        action_resolved(a, s, false, "the VM was removed from both hosts outside this plan");
-        return;
-    }
     if (!moved && !(idle && is_on(a, &a->here, there) && has_its_disks(a, s)))
         return;
     if (!transfer_is_finished(a, s, moved))

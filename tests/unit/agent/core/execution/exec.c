@@ -261,24 +261,6 @@ static void what_changed_by_the_move_is_told(void **state)
     }
 }
 
-static void deleting_the_vm_ends_the_need_for_an_operator(void **state _unused_)
-{
-    struct world w;
-    world_init(&w, 1);
-    w.becomes = "e1000";
-    w.becomes_kind = "def";
-    run(&w, 2000);
-    world_begin(&w);
-    run(&w, 60000);
-    assert_int_equal(action_of(&w, 1)->state, EXEC_NEEDS_OPERATOR);
-    w.excused[1] = true;
-    memset(&w.doms[0][1], 0, sizeof w.doms[0][1]);
-    memset(&w.doms[2][1], 0, sizeof w.doms[2][1]);
-    run(&w, 15000);
-    assert_int_equal(action_of(&w, 1)->state, EXEC_UNDONE);
-    world_done(&w);
-}
-
 /* A destination that cannot say what the VM is like has not said that it is as before. */
 static void what_is_not_compared_still_needs_an_operator(void **state)
 {
@@ -702,7 +684,6 @@ static void the_source_replaces_a_postcopy_that_could_not_recover(void **state _
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(deleting_the_vm_ends_the_need_for_an_operator),
         cmocka_unit_test(the_source_replaces_a_postcopy_that_could_not_recover),
         cmocka_unit_test(the_table_of_transitions_has_no_way_back),
         cmocka_unit_test(a_quiet_day_moves_what_fits),
