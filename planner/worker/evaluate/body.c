@@ -124,8 +124,11 @@ static void explain_nothing(struct evaluation *e)
 static void repair_texts(struct planner_result *r)
 {
     sandbox_repair_text(r->reason);
-    for (int i = 0; i < r->n_actions; i++)
+    for (int i = 0; i < r->n_actions; i++) {
         sandbox_repair_text(r->actions[i].reason);
+        for (int k = 0; k < r->actions[i].n_alternatives; k++)
+            sandbox_repair_text(r->actions[i].alternatives[k].message);
+    }
     for (int i = 0; i < r->n_refusals; i++) {
         sandbox_repair_text(r->refusals[i].why.message);
         sandbox_repair_text(r->refusals[i].why.relax);
