@@ -253,6 +253,8 @@ static void miss_silent(struct view *view, struct moment now)
     json_decref(TAKE_PTR(view->recalled));
 }
 
+#define OUTAGE_MS 60000 /* longer than the restart of an agent */
+
 /* Call this before `next` replaces the host's summary. */
 static void note_start(struct view_host *host, const Skein__HostSummary *next, struct moment now)
 {
@@ -261,10 +263,12 @@ static void note_start(struct view_host *host, const Skein__HostSummary *next, s
     bool has_woken = was_in_standby && next->state != SKEIN__HOST_STATE__HOST_STANDBY;
     bool is_new_life = last == NULL || last->incarnation != next->incarnation;
     bool is_young = sat_sub(now.wall, sat_signed(next->incarnation)) < VIEW_BOOT_MS;
+    /* After a long outage, the VMs' state is unknown until the hypervisor responds. */
+    bool ends_outage = last != NULL && last->vms > 0 && now.mono - host->summary_mono > OUTAGE_MS;
     if (has_woken || (is_new_life && is_young)) {
         host->started_mono = now.mono;
         /* An agent that keeps restarting must not extend the time for a broken hypervisor. */
-        if (last == NULL || last->hypervisor_ok || has_woken)
+        if (last == NULL || has_woken || (last->hypervisor_ok && !ends_outage))
             host->booting_mono = now.mono;
     }
     /* The first report after a suspension can still rest on a poll from before it. */
