@@ -144,7 +144,7 @@ static void measure_vms(struct destinations *d, msec now, struct residents *resi
         struct residents *sum = &residents[vm->home];
         sum->cores += d->cores[v];
         sum->mib = sat_add(sum->mib, mib);
-        if (vm->last_move > now - WARM_UP_MS && vm->last_move <= now)
+        if (vm->last_move > sat_sub(now, WARM_UP_MS) && vm->last_move <= now)
             sum->cold_cores += d->cores[v] * (WARM_UP_MS - (now - vm->last_move)) / WARM_UP_MS;
         int to = vm->in_flight && vm->in_flight_to != MODEL_NONE ? vm->in_flight_to : vm->host;
         for (enum fitness_resource r = 0; to != vm->home && to >= 0 && r < FITNESS_RESOURCES; r++)
