@@ -1,4 +1,4 @@
-/* obstacles.c - finds what delays an approved plan, and notices a plan that stands still. */
+/* obstacles.c - finds what delays an approved plan, and detects stalled plans. */
 #include "agent/core/driving/driver.h"
 
 static int check_slots(const struct driver *driver, const struct plan *p, struct err *err)

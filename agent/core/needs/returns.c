@@ -45,7 +45,7 @@ static msec plan_return(struct needs_pass *pass, const struct need *need)
     if (!needs_can_plan_request(pass) || returning(pass->s, pass->state, host->host))
         return NEED_KEEPS_TURN;
     needs_plan_request(pass, need, host->vote->person, return_request(pass->s, host));
-    /* Each attempt reads the whole fleet, so many waiting hosts try less often. */
+    /* Each attempt reads the whole fleet, so the pause grows with the number of hosts. */
     return LEADER_HOME_MS * (msec)pass->n_returns;
 }
 

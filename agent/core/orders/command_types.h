@@ -133,7 +133,7 @@
     X(HA_ACKNOWLEDGE, "ha-acknowledge", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, \
       ha_acknowledge_members)
 
-/* The role operator may change only tags. All other settings need an admin (settings.h). */
+/* An operator may change tags and close the circuit breaker. Other settings need an admin. */
 #define SETTINGS_COMMANDS(X) \
     X(SETTINGS_SET, "config-set", "/v1/config", BY_OPERATOR, SINCE_SETTINGS, config_set_members)
 
