@@ -231,6 +231,14 @@ static void follow_migration(Skein__VmRecord *vm, const char *host, bool defined
     }
 }
 
+static bool runs_on_any_holder(const Skein__VmRecord *vm)
+{
+    for (size_t i = 0; i < vm->n_holders; i++)
+        if (vm->holders[i]->runs)
+            return true;
+    return false;
+}
+
 static void report_inactive(struct ha *ha, Skein__VmRecord *vm, const char *host,
                             const Skein__VmReport *r, struct ha_time now)
 {
@@ -249,6 +257,10 @@ static void report_inactive(struct ha *ha, Skein__VmRecord *vm, const char *host
         return;
     if (vm->n_holders > 0) {
         follow_migration(vm, host, defined, has_run);
+        /* The other host's report would record a shutdown, which raises no finding. Entries without
+         * with_disks must give the same result as on the voters of 0.5.0. */
+        if (now.with_disks && crashed && !runs_on_any_holder(vm))
+            ha_set_state(vm, HA_RECORD(CRASHED), now.at);
         return;
     }
     if (defined)

@@ -975,6 +975,23 @@ static void a_vm_of_another_manager_is_not_parked(void **arg)
     assert_int_equal(ha_vm(f->ha, DB2)->parking, HA_PARKING(NONE));
 }
 
+static void a_crash_in_a_migration_is_recorded_without_restarts(void **arg)
+{
+    struct fixture *f = *arg;
+    use_rules(f);
+    f->now.with_disks = true;
+    f->rules.crash_restarts = 0;
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    report(f, "hv1", HA_PRESENCE(CRASHED));
+    report(f, "hv2", HA_PRESENCE(RUNS));
+    assert_int_equal(db1(f)->state, HA_RECORD(RUNNING));
+
+    assert_ok(claim(f, "hv1", HA_CLAIM(INCOMING)), &f->err);
+    report(f, "hv2", HA_PRESENCE(CRASHED));
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    assert_int_equal(db1(f)->state, HA_RECORD(CRASHED));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -1028,6 +1045,7 @@ int main(void)
         TEST(a_dictionary_is_stored_once_while_it_is_used),
         TEST(only_unused_records_are_packed),
         cmocka_unit_test(tags_select_vms),
+        TEST(a_crash_in_a_migration_is_recorded_without_restarts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
