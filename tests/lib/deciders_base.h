@@ -71,6 +71,7 @@ struct world {
     int leaving[VMS];                 /* ... from that host, where it runs; counted from 1 */
     int32_t ahead[HOSTS];             /* its clock, ms */
     bool host_up[HOSTS];
+    bool hypervisor_down[HOSTS];
     msec host_back[HOSTS];
     uint64_t stores[HOSTS];          /* where voters are replaced */
     bool begins[HOSTS];              /* it waits, with an empty store */

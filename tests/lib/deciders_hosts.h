@@ -249,7 +249,7 @@ static void show_host(struct world *w, int h)
     summary.has_incarnation = summary.has_sequence = summary.has_hypervisor_ok = 1;
     summary.incarnation = 1;
     summary.sequence = (uint64_t)(w->now / TICK) + 1;
-    summary.hypervisor_ok = 1;
+    summary.hypervisor_ok = !w->hypervisor_down[h];
     summary.has_cores = w->cores > 0;
     summary.cores = w->cores;
     summary.has_used_millicores = w->used_millicores[h] > 0;

@@ -504,6 +504,9 @@ bool driver_outcome_holds_up_plan(const struct drive *v)
     const struct plan_move *m = v->i->move;
     if (has_working_hypervisor(v, m->from) && has_working_hypervisor(v, m->to))
         return false;
+    /* QEMU continues without the source's agent, and still uses the link. */
+    if (has_working_hypervisor(v, m->to) && v->run->to.known && v->run->to.job)
+        return false;
     bool is_recent =
         is_within(v->s->now.wall, (msec)v->i->report->ended_at_ms, SHORT_PATIENCE_MS) ||
         v->s->now.mono - v->run->progress_at < SHORT_PATIENCE_MS;

@@ -19,9 +19,11 @@ static bool is_clear(const struct driver *driver, const struct step *s, const st
     if (is_asleep || facts_host_is_off(view, state, end))
         return true;
     const struct view_host *host = view_find(view, end);
-    return host == NULL
-               ? s->now.mono - driver->term->began >= LEADER_HELD_UP_MS
-               : view_fresh(host, s->now, LEADER_SEEN_MS) && view_vm_on(view, end, uuid) == NULL;
+    if (host == NULL)
+        return s->now.mono - driver->term->began >= LEADER_HELD_UP_MS;
+    bool lists_vms = view_fresh(host, s->now, LEADER_SEEN_MS) && host->summary != NULL &&
+                     host->summary->hypervisor_ok;
+    return lists_vms && view_vm_on(view, end, uuid) == NULL;
 }
 
 /* The one host where the VM of a move that needed an operator runs now; NULL: not known, or its

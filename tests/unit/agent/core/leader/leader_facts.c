@@ -62,12 +62,15 @@ static void a_vm_that_is_deleted_after_its_arrival_has_migrated(void **state _un
 
 static void a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed(void **state _unused_)
 {
-    for (int is_missing = 0; is_missing < 2; is_missing++) {
+    enum { SILENT, WITHOUT_HYPERVISOR, WORKING };
+
+    for (int destination = SILENT; destination <= WORKING; destination++) {
         WITH_CLUSTER(6);
         const struct plan *p = start_endless_migration(&w);
         w.vm_moves_to[1] = -1;
         w.vm_at[1] = -1;
-        w.host_up[3] = is_missing; /* a silent destination may have the VM */
+        w.host_up[3] = destination != SILENT;
+        w.hypervisor_down[3] = destination == WITHOUT_HYPERVISOR;
         assert_int_equal(
             apply_entry(&w, test_report(wall(&w), p->body->id, "s1-0", A(NEEDS_OPERATOR))), ERR_OK);
         command_plan(&w, "cancel", p); /* before the plan's end, this confirms nothing */
@@ -76,7 +79,7 @@ static void a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed(void 
         command_plan(&w, "cancel", p);
         world_run(&w, MINUTE);
         assert_int_equal(plan_item_state(&p->items[0]),
-                         is_missing ? A(CANCELLED) : A(NEEDS_OPERATOR));
+                         destination == WORKING ? A(CANCELLED) : A(NEEDS_OPERATOR));
     }
 }
 
@@ -131,6 +134,25 @@ static void a_long_action_stalls_only_if_its_host_stops_responding(void **state 
     }
 }
 
+static void a_migration_keeps_its_slot_while_its_destination_receives_it(void **state _unused_)
+{
+    const struct test_move queue[] = {{0, 1, "hv2", "hv4"}, {1, 0, "hv1", "hv4"}};
+
+    for (int is_copying = 0; is_copying < 2; is_copying++) {
+        WITH_CLUSTER(7);
+        w.slowness[1] = 60 * MINUTE;
+        const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, queue, 2);
+        world_run(&w, 5000);
+        w.host_up[1] = false;
+        if (!is_copying)
+            w.vm_moves_to[1] = -1;
+        world_run(&w, 3 * MINUTE);
+        assert_int_equal(plan_item_state(&p->items[0]),
+                         is_copying ? A(UNKNOWN) : A(NEEDS_OPERATOR));
+        assert_int_equal(plan_item_state(&p->items[1]), is_copying ? A(PENDING) : A(SUCCEEDED));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +162,7 @@ int main(void)
         cmocka_unit_test(a_postdated_permit_delays_neither_a_plan_nor_its_cancellation),
         cmocka_unit_test(a_plan_stalls_unless_a_user_has_paused_it),
         cmocka_unit_test(a_long_action_stalls_only_if_its_host_stops_responding),
+        cmocka_unit_test(a_migration_keeps_its_slot_while_its_destination_receives_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
