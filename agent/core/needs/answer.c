@@ -5,6 +5,7 @@
 #include "agent/core/arbiter/scopes.h"
 #include "agent/core/base/task.h"
 #include "agent/core/needs/needs.h"
+#include "planner/core/plan/empty_plan.h"
 #include "proto/json_read.h"
 
 #define REFUSED_MAX 200 /* VMs whose refusals are kept for the status */
@@ -232,28 +233,6 @@ static void hear_nothing(struct needs *needs, struct step *s, const struct state
     term_change_plan(needs->term, s, waiting, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
 }
 
-#define QUOTED_BYTES 100 /* a plan's reason may quote only the beginning of a refusal */
-
-/* Appends " (VM to HOST: message)" for the first refusal. If the text already quotes a refusal,
- * appends only the name of that refusal's VM, unless the text contains that name too. */
-static void add_refusal(struct buf *text, const json_t *refusals)
-{
-    JSON_EACH (one, refusals) {
-        const char *message = text_or(one, "message", "refused"), *vm = text_at(one, "vm");
-        if (memmem(text->data, text->len, message, strnlen(message, QUOTED_BYTES)) == NULL)
-            continue;
-        if (vm != NULL && strstr(text->data, vm) == NULL)
-            buf_addf(text, " (%s)", vm);
-        return;
-    }
-    const json_t *first = json_array_get(refusals, 0);
-    const char *vm = text_at(first, "vm"), *host = text_at(first, "host");
-    if (first != NULL)
-        buf_addf(text, " (%s%s%s%s%s)", or_empty(vm), vm != NULL && host != NULL ? " to " : "",
-                 or_empty(host), vm == NULL && host == NULL ? "" : ": ",
-                 text_or(first, "message", "refused"));
-}
-
 /* A body without steps says why in its reason and its refusals. The text is to be freed; NULL: the
  * body has steps (or is malformed, which parsing will say). */
 static char *read_nothing(struct question *q, const json_t *body)
@@ -261,9 +240,6 @@ static char *read_nothing(struct question *q, const json_t *body)
     const json_t *steps = json_object_get(body, "steps");
     if (!json_is_array(steps) || json_array_size(steps) > 0)
         return NULL;
-    struct buf text = {0};
-    buf_adds(&text, text_or(body, "reason", "nothing to do"));
-    add_refusal(&text, json_object_get(body, "refused"));
     JSON_EACH (one, json_object_get(body, "refused")) {
         if (json_find_object_by_string(q->refused, "vm", text_at(one, "vm")) == NULL &&
             json_array_size(q->refused) < REFUSED_MAX) {
@@ -271,7 +247,7 @@ static char *read_nothing(struct question *q, const json_t *body)
             json_array_append(q->refused, (json_t *)one);
         }
     }
-    return buf_take(&text);
+    return empty_plan_describe(body);
 }
 
 static void hear_body(struct needs *needs, struct step *s, const struct view *view,
