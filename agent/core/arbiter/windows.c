@@ -1,6 +1,7 @@
 #include "agent/core/arbiter/windows.h"
 
 #include "agent/core/orders/tags.h"
+#include "proto/json_read.h"
 #include "proto/json_write.h"
 
 static bool selects_hosts(const struct gate_rule *rule)
@@ -8,9 +9,14 @@ static bool selects_hosts(const struct gate_rule *rule)
     return rule->hosts != NULL || rule->n_host_tags > 0;
 }
 
+static bool applies_to_kind(const struct gate_rule *rule, enum work_kind kind)
+{
+    return !rule->asked && gate_rule_names_class(rule, work_get(kind)->class);
+}
+
 static bool should_avoid(const struct arbiter *a, const struct gate_rule *rule, enum work_kind kind)
 {
-    if (rule->asked || rule->min_actions > 1 || !gate_rule_names_class(rule, work_get(kind)->class))
+    if (rule->min_actions > 1 || !applies_to_kind(rule, kind))
         return false;
     /* A drain gains nothing by moving only some of a host's VMs early. */
     bool is_partial = rule->n_tags > 0 ? kind == WORK_EMERGENCY : selects_hosts(rule);
@@ -109,4 +115,80 @@ void windows_mark_fleet(const struct arbiter *a, enum work_kind kind, struct fle
         if (selects_hosts(rule))
             hide_hosts(a, rule, kind, fleet);
     }
+}
+
+/* ---- previews ---- */
+
+/* The caller frees only the moves, which borrow the preview's strings. */
+static struct plan_body make_body(const json_t *preview)
+{
+    const json_t *moves = json_object_get(preview, "moves");
+    struct plan_body body = {.class = (char *)work_get(WORK_DRAIN)->class,
+                             .moves = xcalloc(json_array_size(moves) + 1, sizeof *body.moves)};
+    JSON_EACH (move, moves)
+        body.moves[body.n_moves++] = (struct plan_move){.type = PLAN_MIGRATE,
+                                                        .vm = (char *)text_of(move, "vm"),
+                                                        .uuid = (char *)text_of(move, "uuid"),
+                                                        .from = (char *)text_of(move, "from"),
+                                                        .to = (char *)text_of(move, "to")};
+    return body;
+}
+
+bool windows_delay_unrelated_preview(const struct arbiter *a, const json_t *preview)
+{
+    struct plan_body body = make_body(preview);
+    bool delays = windows_delay_unrelated_work(a, &body);
+    free(body.moves);
+    return delays;
+}
+
+static void add_caution(const struct arbiter *a, const struct gate_rule *rule,
+                        const struct plan_body *body, json_t *preview)
+{
+    _cleanup_json_ json_t *vms = json_array();
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
+        if (covers_vm(a, rule, m->uuid, m->from) || covers_vm(a, rule, m->uuid, m->to))
+            json_array_append_new(vms, json_string(m->vm));
+    if (json_array_size(vms) == 0)
+        return;
+    json_t *text =
+        json_sprintf("the migration waits for the time window of approval rule %s", rule->name);
+    json_array_append_new(json_put_array(preview, "cautions"),
+                          json_pack("{s:o, s:O}", "text", text, "vms", vms));
+}
+
+void windows_add_cautions(const struct arbiter *a, json_t *preview)
+{
+    const struct gate_rules *rules = state_gates(a->state);
+    struct plan_body body = make_body(preview);
+    for (size_t i = 0; rules != NULL && i < rules->n; i++) {
+        const struct gate_rule *rule = &rules->rules[i];
+        if (applies_to_kind(rule, WORK_DRAIN) && body.n_moves >= rule->min_actions &&
+            !gate_rule_open(rule, false, a->s->now.wall))
+            add_caution(a, rule, &body, preview);
+    }
+    free(body.moves);
+}
+
+static json_t *list_covered_hosts(const struct arbiter *a, const struct gate_rule *rule)
+{
+    json_t *hosts = json_array();
+    FOR_EACH_VIEW_HOST (host, a->view)
+        if (covers_host(a, rule, host->name))
+            json_array_append_new(hosts, json_string(host->name));
+    return hosts;
+}
+
+json_t *windows_list_for_emergencies(const struct arbiter *a)
+{
+    const struct gate_rules *rules = state_gates(a->state);
+    json_t *list = json_array();
+    for (size_t i = 0; rules != NULL && i < rules->n; i++) {
+        const struct gate_rule *rule = &rules->rules[i];
+        if (rule->n_windows == 0 || !applies_to_kind(rule, WORK_EMERGENCY))
+            continue;
+        json_t *hosts = selects_hosts(rule) ? list_covered_hosts(a, rule) : NULL;
+        json_array_append_new(list, json_pack("{s:s, s:o*}", "rule", rule->name, "hosts", hosts));
+    }
+    return list;
 }

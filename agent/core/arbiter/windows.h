@@ -14,4 +14,12 @@ bool windows_delay_unrelated_work(const struct arbiter *a, const struct plan_bod
 /* Hides the hosts and VMs whose window is closed for this kind of work. */
 void windows_mark_fleet(const struct arbiter *a, enum work_kind kind, struct fleet_model *fleet);
 
+/* Like windows_delay_unrelated_work(), for the preview of a drain. */
+bool windows_delay_unrelated_preview(const struct arbiter *a, const json_t *preview);
+/* Adds a caution to the preview of a drain for each closed window that its VMs must wait for. */
+void windows_add_cautions(const struct arbiter *a, json_t *preview);
+/* Returns a new array of the rules whose windows, open or not, apply to an emergency:
+ * [{"rule", "hosts"}]. A rule for all hosts has no "hosts". */
+json_t *windows_list_for_emergencies(const struct arbiter *a);
+
 #endif

@@ -50,6 +50,34 @@ static int forecast_zones(const struct model *m, const json_t *zones, json_t *re
     return 0;
 }
 
+static bool has_host_in_zone(const struct model *m, const json_t *hosts, const char *zone)
+{
+    JSON_EACH (name, hosts) {
+        int h = model_find_host(m, or_empty(json_string_value(name)));
+        if (h != MODEL_NONE && failure_domain_is_within(host_cooling_zone(&m->hosts[h]), zone))
+            return true;
+    }
+    return false;
+}
+
+/* Adds the approval rules whose time windows can delay each zone's evacuation. */
+static int add_window_rules(const struct cli *cli, const struct model *m, json_t *zones,
+                            struct err *err)
+{
+    _cleanup_json_ json_t *status = NULL;
+    if (cli_call(cli, "/v1/status", NULL, &status, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < json_array_size(zones); i++) {
+        json_t *zone = json_array_get(zones, i), *rules = json_put_array(zone, "window_rules");
+        JSON_EACH (window, json_at(status, "evacuation_windows")) {
+            const json_t *hosts = json_at(window, "hosts");
+            if (hosts == NULL || has_host_in_zone(m, hosts, text_of(zone, "zone")))
+                json_array_append_new(rules, json_string(text_of(window, "rule")));
+        }
+    }
+    return 0;
+}
+
 static bool is_selected(const struct cli *cli, const struct model_host *h)
 {
     for (int i = 0; i < cli->n_operands; i++)
@@ -111,6 +139,10 @@ static void print_zones(const json_t *zones)
         const json_t *stay = json_array_get(json_at(zone, "stays"), 0);
         if (stay != NULL)
             printf("%s: %s would stay: %s\n", name, text_of(stay, "vm"), text_of(stay, "message"));
+        JSON_EACH (rule, json_at(zone, "window_rules"))
+            printf("%s: the time window of approval rule %s can delay an evacuation; to prevent "
+                   "that, give the rule classes other than thermal\n",
+                   name, json_string_value(rule));
         if (!json_is_number(json_at(zone, "inlet_celsius")))
             printf("%s: no running host has an inlet sensor, so a failure would go unnoticed\n",
                    name);
@@ -155,6 +187,8 @@ CLI_COMMAND(
             return cli_usage(cli, "a zone must be valid UTF-8");
     _cleanup_json_ json_t *doc = json_pack("{s:[], s:o}", "zones", "hosts", list_hosts(cli, m));
     if (forecast_zones(m, zones, json_object_get(doc, "zones"), err) < 0)
+        return cli_failed(err);
+    if (snapshot == NULL && add_window_rules(cli, m, json_object_get(doc, "zones"), err) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON) {
         cli_print_json(doc);

@@ -11,7 +11,7 @@ REPO=$(cd "$(dirname "$0")/../../.." && pwd)
 . "$REPO/tests/e2e/lib/sim.sh"
 
 jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-22T12:00:00Z",
-    hosts: [range(1; 4) | {name: "hv\(.)", state: "up", cpu: {cores: 32}, memory: {total_mib: 65536}, migration_mbps: 100000}],
+    hosts: [range(1; 4) | {name: "hv\(.)", state: "up", failure_domain: "dc1/room\(.)", cpu: {cores: 32}, memory: {total_mib: 65536}, migration_mbps: 100000}],
     vms: [{name: "app", host: "hv1", memory_mib: 512}, {name: "cache", host: "hv1", memory_mib: 512},
             {name: "db1", host: "hv1", memory_mib: 40960}, {name: "db2", host: "hv3", memory_mib: 40960}]
         | to_entries | map(.value + {state: "running", uuid: "00000000-0000-4000-8000-00000000000\(.key)", vcpus: 2,
@@ -63,3 +63,20 @@ check "and equals the preview" plan_equals_preview
 check "the drain's author cannot approve it" prints "cannot approve" refusal approve admin
 check "a setting chooses the shipped policy" skein config set policies.drain maintenance_drain $(as admin)
 check "whose plan replaces the other" wait_until 20 only_plan_is_of maintenance_drain
+
+PKI=$SIM_FOLDER/clusters/test/pki
+close_window() { # HOST
+    jq -n --arg host "$1" --arg hour "$(date -u -d '+6 hours' +%H)" \
+        '[{name: "night", hosts: [$host], windows: ["\($hour):00-\($hour):30 UTC"]}]' >"$SIM_FOLDER/gates.json"
+    skein roster set --directory "$PKI" --gates "$SIM_FOLDER/gates.json" && skein cert publish --directory "$PKI"
+}
+preview_uses_only() { skein drain --dry-run hv2 -o json | jq -e --arg h "$1" '[.moves[].to] == [$h, $h]'; }
+only_room_with_window_is() { skein cooling -o json | jq -e --arg z "$1" '[.zones[] | select(.window_rules == ["night"]).zone] == [$z]'; }
+
+check "the window of hv1 is closed" close_window hv1
+check "so the preview avoids hv1" wait_until 20 preview_uses_only hv3
+check "the window of hv3 is closed instead" close_window hv3
+check "so the preview avoids hv3" wait_until 20 preview_uses_only hv1
+check "the cooling forecast names the rule" only_room_with_window_is dc1/room3
+check "the window of the source is closed" close_window hv2
+check "so the preview warns of the wait" wait_until 20 prints "time window of approval rule night" skein drain --dry-run hv2
