@@ -255,9 +255,13 @@ static void conclude(const struct drive *v)
         r->agreed = agreed;
         r->agreed_since = v->s->now.mono;
     }
-    if (agreed == UNDECIDED || v->s->now.mono - r->agreed_since < LEADER_PROOF_MS)
-        return;
     const char *elsewhere = driver_runs_elsewhere(v->s, v->view, v->i->move);
+    /* The reports of three quiet hosts may never all be recent for as long as the proof lasts. */
+    bool is_on_neither = r->from.known && !r->from.present && r->to.known && !r->to.present;
+    bool is_proven =
+        v->s->now.mono - r->agreed_since >= LEADER_PROOF_MS || (elsewhere != NULL && is_on_neither);
+    if (agreed == UNDECIDED || !is_proven)
+        return;
     char text[2 * HV_NAME_MAX + 128];
     if (elsewhere != NULL) {
         snprintf(text, sizeof text, LEADER_MOVED_BY_HAND, elsewhere);

@@ -157,20 +157,6 @@ static bool end_standby_if_absent(const struct drive *v)
     return why != NULL;
 }
 
-bool facts_settle_action(const struct drive *v)
-{
-    const struct plan_move *m = v->i->move;
-    if (m->type == PLAN_STANDBY)
-        return end_standby_if_absent(v);
-    /* Being off is normal for a wake-up, and the inventory decides about a restart. */
-    if (plan_move_is_power(m) || m->definition_digest != NULL)
-        return false;
-    if (!plan_item_live(v->i))
-        return cancel_if_absent(v, m->from) || cancel_if_absent(v, m->to);
-    return fail_if_source_is_off(v) || succeed_if_removed_after_arrival(v) ||
-           succeed_if_interrupted_on_destination(v);
-}
-
 /* The source finds the VM on neither host if it was restarted on a third one meanwhile. */
 static bool fail_if_restarted_elsewhere(const struct drive *v)
 {
@@ -186,6 +172,23 @@ static bool fail_if_restarted_elsewhere(const struct drive *v)
                        "the VM stopped during the migration",
                        "high availability has taken over the VM");
     return true;
+}
+
+bool facts_settle_action(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    if (m->type == PLAN_STANDBY)
+        return end_standby_if_absent(v);
+    /* Being off is normal for a wake-up, and the inventory decides about a restart. */
+    if (plan_move_is_power(m) || m->definition_digest != NULL)
+        return false;
+    if (!plan_item_live(v->i))
+        return cancel_if_absent(v, m->from) || cancel_if_absent(v, m->to);
+    if (plan_item_state(v->i) == SKEIN__ACTION_STATE__ACTION_UNKNOWN &&
+        fail_if_restarted_elsewhere(v))
+        return true;
+    return fail_if_source_is_off(v) || succeed_if_removed_after_arrival(v) ||
+           succeed_if_interrupted_on_destination(v);
 }
 
 bool facts_settle_late(const struct drive *v)

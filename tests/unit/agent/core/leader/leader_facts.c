@@ -153,6 +153,17 @@ static void a_migration_keeps_its_slot_while_its_destination_receives_it(void **
     }
 }
 
+static void a_vm_on_a_third_host_ends_a_forgotten_migration_at_once(void **state _unused_)
+{
+    WITH_CLUSTER(8);
+    const struct plan *p = start_endless_migration(&w);
+    w.journals[0].forgotten = true;
+    w.vm_moves_to[1] = -1;
+    w.vm_at[1] = 2;
+    world_run(&w, LEADER_PROOF_MS - 1000);
+    assert_int_equal(plan_item_state(&p->items[0]), A(FAILED));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +174,7 @@ int main(void)
         cmocka_unit_test(a_plan_stalls_unless_a_user_has_paused_it),
         cmocka_unit_test(a_long_action_stalls_only_if_its_host_stops_responding),
         cmocka_unit_test(a_migration_keeps_its_slot_while_its_destination_receives_it),
+        cmocka_unit_test(a_vm_on_a_third_host_ends_a_forgotten_migration_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
