@@ -143,13 +143,14 @@ static json_t *voters_json(const struct api_context *c, json_t *health)
     return list;
 }
 
-/* People switched it off. Who does not vote has their order by the host's own last word. */
+/* A host that was restored while it was off still has maintenance in its last report, so that
+ * report counts only where the commands are not known. */
 static bool is_worked_on(const struct api_context *c, const struct view_host *host)
 {
-    const Skein__HostSummary *s = host->summary;
-    return admin_host_state(state_admin(c->state), host->name) ==
-               SKEIN__HOST_STATE__HOST_MAINTENANCE ||
-           (s != NULL && s->has_state && s->state == SKEIN__HOST_STATE__HOST_MAINTENANCE);
+    if (admin_host_state(state_admin(c->state), host->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        return true;
+    return !step_votes(c->step->conf, c->step->conf->host) && host->summary != NULL &&
+           host->summary->state == SKEIN__HOST_STATE__HOST_MAINTENANCE;
 }
 
 static const char *describe_likely_cause(const struct view_host *host)

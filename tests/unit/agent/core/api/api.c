@@ -91,8 +91,9 @@ static void test_status_of_silent_hosts(void **unused _unused_)
     s.state = SKEIN__HOST_STATE__HOST_MAINTENANCE;
     view_summary(w->view, &s, w->step.now, 60000);
     call(w, "GET", "/v1/status", NULL, NULL);
-    _cleanup_json_ json_t *worked_on = answered(w, 200);
-    assert_null(said_of_silence(worked_on, "hv2"));
+    _cleanup_json_ json_t *restored = answered(w, 200); /* no maintenance is in force */
+    assert_string_equal(said_of_silence(restored, "hv2"),
+                        "hv2: its agent was stopped; unreachable for 60 s");
     s.sequence++;
     s.state = SKEIN__HOST_STATE__HOST_STANDBY;
     view_summary(w->view, &s, w->step.now, 60000);
