@@ -325,7 +325,8 @@ static void check_voter(struct sim *s, int host)
     for (int i = 0; i < s->n_hosts; i++) {
         bool can_wake =
             s->hosts[i].asleep && s->days->hosts[i].bmc == DAYS_BMC_WORKS && !all_is_removed(s, i);
-        bool is_suitable = all_is_open(s, i) && all_room_is_cool(all_get_room(s, i));
+        bool is_suitable =
+            all_is_open(s, i) && !is_in_site_drain(s, i) && all_room_is_cool(all_get_room(s, i));
         if (!all_is_voter(s, i) && is_suitable && (all_is_well(s, i) || can_wake))
             has_successor = true;
     }
