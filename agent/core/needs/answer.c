@@ -32,6 +32,8 @@ static bool moved_lately(const struct needs *needs, const struct step *s, const 
             continue;
         for (size_t k = 0; k < p->body->n_moves; k++) {
             const struct plan_item *item = &p->items[k];
+            if (is_first && plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_CANCELLED)
+                continue; /* the VM has not moved, and still has to leave */
             if (item->permit == NULL || item->report == NULL ||
                 !term_is_recent(s, (msec)item->report->ended_at_ms,
                                 cooldown_time(needs, body->policy)))
