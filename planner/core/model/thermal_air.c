@@ -42,7 +42,8 @@ milli thermal_baseline_to_keep(const struct thermal_host *h)
 {
     /* Air that settles at a harmless level, as after a change of the set point, becomes normal. */
     milli harmless = MAX(h->air.limit - EVACUATE_BELOW_LIMIT, (milli)EVACUATE_FROM);
-    if (h->verdict.air != THERMAL_AIR_HOT || h->air.is_doubted || h->air.celsius < harmless)
+    bool has_settled = h->air.celsius < harmless && h->air.trend < AIR_LEAST_TREND;
+    if (h->verdict.air != THERMAL_AIR_HOT || h->air.is_doubted || has_settled)
         return QUANTITY_UNKNOWN;
     return h->air.baseline;
 }
@@ -94,6 +95,12 @@ static void judge_own_air(struct thermal_host *h, milli evacuation_minutes)
         thermal_units(air->celsius), thermal_units(air->trend), thermal_units(air->limit));
 }
 
+/* Returns true if nothing measures the zone any more, and its hosts have just left in hot air. */
+static bool was_abandoned_in_heat(const struct thermal_zone *z)
+{
+    return z != NULL && z->depth > 0 && z->n_measuring == 0 && z->n_recent_sleepers > 0;
+}
+
 /* Judges a host without a reading by the smallest zone around it that has one. A larger zone counts
  * only if the failure spans several of its parts. Otherwise, a failed room would condemn a second
  * room whose hosts are all in standby. */
@@ -103,6 +110,8 @@ static void judge_by_neighbours(struct thermal_host *h, const struct thermal_zon
     while (z->n_measuring == 0 && z->parent != NULL)
         z = z->parent;
     bool slept_in_hot_air = thermal_slept_in_hot_air(h);
+    bool has_missed_heat =
+        h->presence == THERMAL_IN_STANDBY && !h->ignores_inlet && h->air.celsius < AIR_HOT_FROM;
     bool is_mostly_hot = z->hottest != NULL && 2 * z->n_hot > z->n_measuring;
     bool shares_air = z == rack || z->n_hot_children >= 2 || slept_in_hot_air;
     if ((is_mostly_hot && shares_air) || (h->memory.misses_heat && z->hottest != NULL)) {
@@ -131,6 +140,12 @@ static void judge_by_neighbours(struct thermal_host *h, const struct thermal_zon
     } else if (z->hottest != NULL && (z == rack || (is_mostly_hot && z == rack->parent))) {
         thermal_raise(h, THERMAL_STRAINED, THERMAL_BY_ZONE, "it may share the hot air of %.64s",
                       z->hottest->name);
+    } else if (has_missed_heat &&
+               (was_abandoned_in_heat(rack) || was_abandoned_in_heat(rack->parent))) {
+        if (was_abandoned_in_heat(rack))
+            h->verdict.air = THERMAL_AIR_HOT;
+        thermal_raise(h, THERMAL_STRAINED, THERMAL_BY_ZONE,
+                      "its neighbours entered standby in hot air within the last hour");
     }
 }
 

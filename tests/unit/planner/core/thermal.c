@@ -293,6 +293,26 @@ static void the_air_must_stay_cool(void **state _unused_)
     assert_int_equal(verdict_of(1).state, THERMAL_OK);
 }
 
+static void a_host_that_slept_through_the_failure_shares_the_hot_air(void **state _unused_)
+{
+    warm_room(19);
+    hosts[0].presence = hosts[2].presence = THERMAL_IN_STANDBY;
+    put_into_standby(1);
+    put_into_standby(3);
+    assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
+    assert_int_equal(verdict_of(3).state, THERMAL_STRAINED);
+    for (size_t i = ROOM_B; i < N_HOSTS; i++)
+        put_into_standby(i);
+    assert_int_equal(verdict_of(ROOM_B).state, THERMAL_OK);
+}
+
+static void the_baseline_is_kept_as_soon_as_rising_air_is_hot(void **state _unused_)
+{
+    warm_room(7);
+    verdict_of(0);
+    assert_int_equal(thermal_baseline_to_keep(&hosts[0]), 22000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -315,6 +335,8 @@ int main(void)
         cmocka_unit_test_setup(stray_slashes_do_not_divide_a_zone, set_up),
         cmocka_unit_test_setup(a_last_reading_expires_and_can_be_overruled, set_up),
         cmocka_unit_test_setup(the_air_must_stay_cool, set_up),
+        cmocka_unit_test_setup(a_host_that_slept_through_the_failure_shares_the_hot_air, set_up),
+        cmocka_unit_test_setup(the_baseline_is_kept_as_soon_as_rising_air_is_hot, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
