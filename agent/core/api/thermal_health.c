@@ -105,13 +105,25 @@ static void add_host_finding(json_t *health, enum check check, const struct view
     api_add_finding(health, check, host->name, api_text(text));
 }
 
-/* Extends the remedy of the last finding by the command with which an operator overrules it. */
-static void suggest_tag(json_t *health, const char *purpose, const char *host, const char *tag)
+static void extend_last_remedy(json_t *health, const char *purpose, const char *command)
 {
     json_t *finding = json_array_get(health, json_array_size(health) - 1);
-    _cleanup_(freep) char *remedy = xasprintf("%s; %s: %s", text_of(finding, "remedy"), purpose,
-                                              SHELL("skein host tag %s %s", host, tag));
+    _cleanup_(freep) char *remedy =
+        xasprintf("%s; %s: %s", text_of(finding, "remedy"), purpose, command);
     json_object_set_new(finding, "remedy", json_string(remedy));
+}
+
+/* Adds the command with which an operator overrules the last finding. */
+static void suggest_tag(json_t *health, const char *purpose, const char *host, const char *tag)
+{
+    extend_last_remedy(health, purpose, SHELL("skein host tag %s %s", host, tag));
+}
+
+/* A host in standby cannot report that its air has cooled. */
+static void suggest_wake(json_t *health, const char *host)
+{
+    extend_last_remedy(health, "to measure the air after the repair",
+                       SHELL("skein host wake %s", host));
 }
 
 static void check_parts(const struct settings *settings, const struct view_host *host,
@@ -184,6 +196,8 @@ static void check_host(const struct settings *settings, const struct view_host *
     } else if (t->verdict.air == THERMAL_AIR_HOT || t->verdict.cause == THERMAL_BY_INLET) {
         add_host_finding(health, CHECK_HOT_INLET, host, state, t->reason);
         health_set_extent(health, (size_t)MAX(t->air.celsius, (milli)0) / 1000);
+        if (t->verdict.cause == THERMAL_BY_LAST_READING)
+            suggest_wake(health, host->name);
     }
 }
 
@@ -217,14 +231,19 @@ static void add_incident_finding(const struct view *view, const struct incident 
     json_t *finding =
         health_finding(CHECK_COOLING_FAILURE, INCIDENT_SUBJECT, describe_incident(incident));
     json_t *hosts = json_array();
+    const char *sleeper = NULL;
     FOR_EACH_VIEW_HOST (host, view) {
         const struct view_thermal *t = view_thermal_of(host, false);
         if (t != NULL && t->verdict.air == THERMAL_AIR_HOT)
             json_array_append_new(hosts, json_string(host->name));
+        if (t != NULL && t->verdict.cause == THERMAL_BY_LAST_READING)
+            sleeper = host->name;
     }
     json_object_set_new(finding, "hosts", hosts);
     json_array_append_new(health, finding);
     health_set_extent(health, measure_extent(incident));
+    if (sleeper != NULL)
+        suggest_wake(health, sleeper);
 }
 
 void api_check_thermal(const struct api_context *c, json_t *health)
