@@ -409,8 +409,8 @@ test("without a cool host, VMs are packed before any is stopped", function()
 end)
 
 test("then only marked VMs stop, the lowest priority first", function()
-    local voter = { voter = true, temperature = { inlet_celsius = 40, inlet_max_celsius = 45 } }
-    local rising = { ["temp.inlet"] = { 24, 24, 24, 24, 30, 32, 34, 36, 38 } }
+    local voter = { voter = true, temperature = { inlet_celsius = 36, inlet_max_celsius = 45 } }
+    local rising = { ["temp.inlet"] = { 24, 24, 26, 28, 30, 32, 34, 36 } }
     local world = failing{ hosts = { h1 = voter, h2 = voter, h3 = voter, h4 = voter }, vms = { vm1 = { priority = 1 } },
                            history = { every_s = 60, hosts = { h1 = rising, h2 = rising, h3 = rising, h4 = rising } } }
     world:run()

@@ -12,15 +12,26 @@ static const struct requirement {
     milli within;        /* this distance suffices */
     milli rising_within; /* so does this one, if the trend covers it ... */
     int minutes;         /* ... in this time */
+    int last_minutes;    /* any distance suffices if runaway air covers it in this time */
 } requirements[] = {
-    {THERMAL_STOP_VMS, .within = 2000, .rising_within = 6000, .minutes = 10},
+    {THERMAL_STOP_VMS, .within = 2000, .rising_within = 6000, .minutes = 10, .last_minutes = 6},
     /* Powering off slows the warming of a room, but only if it begins early. */
     {THERMAL_POWER_OFF, .within = 3000, .rising_within = 8000, .minutes = 30},
 };
 
 #define LONG_TREND_MINUTES 15 /* one step of a coarse sensor looks steep in a shorter time */
+#define RUNAWAY_TREND 1500    /* per minute; more than the steps of a coarse sensor explain */
+#define RUNAWAY_ABOVE 35000   /* free cooling and open doors level off below this temperature */
 
 /* ---- the table ---- */
+
+/* In a small room, the air can cover the last degrees faster than guests shut down. The rise must
+ * have been seen in several steps, because a single jump also has a steep trend. */
+static bool runs_away(const struct thermal_air *air, milli distance, int minutes)
+{
+    bool is_beyond_normal = air->is_gradual && air->celsius > RUNAWAY_ABOVE;
+    return is_beyond_normal && air->trend >= RUNAWAY_TREND && distance <= air->trend * minutes;
+}
 
 static bool meets(const struct thermal_host *h, const struct requirement *r)
 {
@@ -31,7 +42,7 @@ static bool meets(const struct thermal_host *h, const struct requirement *r)
     /* The cooling is back, or the sensor is still warm from the host's standby. */
     if (h->air.trend <= -AIR_CLEAR_TREND)
         return false;
-    if (distance <= r->within)
+    if (distance <= r->within || runs_away(&h->air, distance, r->last_minutes))
         return true;
     milli trend = MIN(h->air.trend, thermal_inlet_trend(h, LONG_TREND_MINUTES));
     return distance <= r->rising_within && trend * r->minutes >= distance;

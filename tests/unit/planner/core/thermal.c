@@ -192,6 +192,43 @@ static void more_harm_needs_hotter_air(void **state _unused_)
     assert_int_equal(verdict_of(0).justifies, THERMAL_STOP_VMS);
 }
 
+/* The air of the first n hosts has risen from 22 °C by `step` in each of the last minutes. */
+static enum thermal_action justified_by_rise(size_t n, int32_t step, int minutes)
+{
+    set_up(NULL);
+    for (size_t i = 0; i < n; i++) {
+        hosts[i].inlet_limits.critical = 45000;
+        hosts[i].inlet = 22000 + (milli)minutes * step;
+        for (int age = 1; age < minutes; age++)
+            hosts[i].inlet_past.values[THERMAL_SAMPLES - age] = 22000 + (minutes - age) * step;
+    }
+    return verdict_of(0).justifies;
+}
+
+static void runaway_air_leaves_guests_time_to_shut_down(void **state _unused_)
+{
+    assert_int_equal(justified_by_rise(ROOM_B, 2000, 7), THERMAL_STOP_VMS);
+    assert_int_equal(justified_by_rise(ROOM_B, 2000, 6), THERMAL_MIGRATE);
+    assert_int_equal(justified_by_rise(ROOM_B, 1000, 14), THERMAL_MIGRATE);
+    assert_int_equal(justified_by_rise(ROOM_B, 7000, 2), THERMAL_MIGRATE);
+    assert_int_equal(justified_by_rise(1, 2000, 7), THERMAL_MIGRATE);
+}
+
+static void a_warm_neighbour_does_not_confirm_a_stuck_sensor(void **state _unused_)
+{
+    for (size_t i = 0; i < 2; i++) {
+        hosts[i].inlet_limits.warning = 35000;
+        hosts[i].inlet_past.n = 0;
+    }
+    hosts[0].inlet = 44000;
+    hosts[1].inlet = 36000;
+    thermal_assess(hosts, 2);
+    assert_int_equal(hosts[0].verdict.justifies, THERMAL_MIGRATE);
+    hosts[1].inlet = 39000;
+    thermal_assess(hosts, 2);
+    assert_int_equal(hosts[0].verdict.justifies, THERMAL_STOP_VMS);
+}
+
 static enum thermal_action justified_alone(struct thermal_host host)
 {
     thermal_assess(&host, 1);
@@ -327,6 +364,8 @@ int main(void)
         cmocka_unit_test_setup(a_failure_outlasts_the_history_until_the_air_is_steady, set_up),
         cmocka_unit_test_setup(inlet_thresholds_are_separate_and_bounded, set_up),
         cmocka_unit_test_setup(more_harm_needs_hotter_air, set_up),
+        cmocka_unit_test_setup(runaway_air_leaves_guests_time_to_shut_down, set_up),
+        cmocka_unit_test_setup(a_warm_neighbour_does_not_confirm_a_stuck_sensor, set_up),
         cmocka_unit_test_setup(a_single_host_needs_its_own_witness, set_up),
         cmocka_unit_test_setup(two_stuck_sensors_do_not_confirm_each_other, set_up),
         cmocka_unit_test_setup(a_low_reading_is_doubted_and_sets_no_baseline, set_up),
