@@ -50,7 +50,10 @@ static Skein__HostPhase judge_reporting_host(const struct round *r, const struct
     /* Gossip can be slower than the announcement of a standby. */
     bool is_outdated = status != NULL && status->incarnation == h->summary->incarnation &&
                        !host_status_predates(status, h->summary);
-    if (is_outdated || announces_standby(h))
+    /* The host still reports as usual until it learns that its announcement is recorded. */
+    bool is_leaving = host_record_phase(record) == HOST_PHASE(ENTERING_STANDBY) &&
+                      json_object_get(r->leaving, h->name) != NULL;
+    if (is_outdated || is_leaving || announces_standby(h))
         return host_record_phase(record);
     /* The wake action ends this phase, when the hypervisor responds too. */
     if (record != NULL && record->asleep && json_object_get(r->waking, h->name) != NULL)
