@@ -96,6 +96,16 @@ static bool may_start(const struct round *r, const Skein__VmRecord *vm)
            start_order_check_dependencies_ready(&c, vm, detail, &why) == 0;
 }
 
+/* A guest can finish its shutdown while its agent is away, and a returning host is reachable before
+ * it has listed its VMs again. */
+static bool is_known_to_run(const struct round *r, const Skein__VmRecord *vm)
+{
+    if (!is_seen_running(r, vm))
+        return false;
+    const struct view_host *h = view_find(r->view, vm->host);
+    return h->own || h->detail_mono >= MAX(h->link_changed_mono, r->d->term->trusted_since);
+}
+
 static void plan_start(struct round *r)
 {
     msec idle = r->s->now.mono - r->d->cluster_power.progress_at;
@@ -112,7 +122,7 @@ static void plan_start(struct round *r)
         if (vm->n_holders == 0 && vm->parking != HA_PARKING(START)) {
             if (may_start(r, vm))
                 add_uuid(r->step.due, &r->step.n_due, vm);
-        } else if ((is_seen_running(r, vm) && !may_stop) || idle >= GIVE_UP_MS) {
+        } else if ((is_known_to_run(r, vm) && !may_stop) || idle >= GIVE_UP_MS) {
             add_uuid(r->step.done, &r->step.n_done, vm);
         }
     }
