@@ -382,16 +382,20 @@ static bool host_has_failed(const struct drive *v, const char *name)
     return (host != NULL && host->gone) || ha_is_lost(ha_host(state_ha(v->state), name));
 }
 
-/* Returns true if the host that should wake another one has failed. The next plan then
- * uses another host for the wake-up. */
+/* Returns true if the host that should wake another one has failed. The next plan then uses another
+ * host. A user's request gets no next plan, so its action is tried again. */
 static bool waker_has_failed(const struct drive *v)
 {
-    if (v->i->move->type != PLAN_WAKE || work_of(v->p->body)->approval == APPROVAL_REQUEST ||
-        !host_has_failed(v, driver_actor(v->i)))
+    if (v->i->move->type != PLAN_WAKE || !host_has_failed(v, driver_actor(v->i)))
+        return false;
+    bool is_requested = work_of(v->p->body)->approval == APPROVAL_REQUEST;
+    /* The command may have been sent, in which case the host's return ends the action. */
+    if (is_requested && (plan_item_state(v->i) != UNKNOWN || agreement(v) == (int)SUCCEEDED))
         return false;
     _cleanup_(freep) char *why =
         xasprintf("%s became unreachable while it woke %s", driver_actor(v->i), v->i->move->to);
-    driver_found_cause(v, FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
+    bool retries = is_requested && driver_may_return(v->p, v->i);
+    driver_found_cause(v, retries ? PENDING : FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
     return true;
 }
 
