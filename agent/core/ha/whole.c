@@ -131,6 +131,13 @@ void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Pa
         ha_request_restart(ha, uuid, now);
 }
 
+void ha_record_failed_cluster_start(struct ha *ha, const char *uuid, struct ha_time now)
+{
+    const Skein__VmRecord *vm = ha_vm(ha, uuid);
+    if (vm != NULL && vm->parking == HA_PARKING(START) && vm->n_holders == 0)
+        ha_request_restart(ha, uuid, now);
+}
+
 void ha_force_host_resync(struct ha *ha, struct ha_time now)
 {
     ha->consent_revision = now.index;

@@ -29,6 +29,8 @@ void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now);
  * the mark and schedules an HA restart. */
 void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Parking mark,
                                       struct ha_time now);
+/* Records the VM as down if the cluster start has tried to start it, and it does not run. */
+void ha_record_failed_cluster_start(struct ha *ha, const char *uuid, struct ha_time now);
 /* Makes every host fetch its VM records from the leader again. */
 void ha_force_host_resync(struct ha *ha, struct ha_time now);
 

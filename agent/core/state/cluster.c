@@ -139,8 +139,11 @@ int state_apply_shutdown_or_start_progress(struct state *st, const Skein__Cluste
     for (size_t i = 0; i < step->n_due; i++)
         ha_set_vm_cluster_shutdown_state(st->ha, step->due[i],
                                          starts ? HA_PARKING(START) : HA_PARKING(STOP), now);
-    for (size_t i = 0; i < step->n_done; i++)
+    for (size_t i = 0; i < step->n_done; i++) {
+        if (st->last.with_claims) /* the voters of 0.5.0 only clear the mark */
+            ha_record_failed_cluster_start(st->ha, step->done[i], now);
         ha_set_vm_cluster_shutdown_state(st->ha, step->done[i], HA_PARKING(NONE), now);
+    }
     st->last.kind = STATE_CLUSTER;
     if (!step->ends)
         return 0;

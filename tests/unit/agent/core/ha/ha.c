@@ -992,6 +992,22 @@ static void a_crash_in_a_migration_is_recorded_without_restarts(void **arg)
     assert_int_equal(db1(f)->state, HA_RECORD(CRASHED));
 }
 
+static void a_vm_that_does_not_start_with_the_cluster_is_down(void **arg)
+{
+    struct fixture *f = *arg;
+    report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
+    struct ha_time now = next_entry(f);
+    ha_mark_vms_for_cluster_shutdown(f->ha, now);
+    report_vm(f, "hv1", DB2, HA_PRESENCE(STOPPED), false);
+    now = next_entry(f);
+    ha_set_vm_cluster_shutdown_state(f->ha, DB2, HA_PARKING(START), now);
+    ha_record_failed_cluster_start(f->ha, DB2, now);
+    assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(INTERRUPTED));
+    report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
+    ha_record_failed_cluster_start(f->ha, DB2, now);
+    assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(RUNNING));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -1046,6 +1062,7 @@ int main(void)
         TEST(only_unused_records_are_packed),
         cmocka_unit_test(tags_select_vms),
         TEST(a_crash_in_a_migration_is_recorded_without_restarts),
+        TEST(a_vm_that_does_not_start_with_the_cluster_is_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
