@@ -9,6 +9,7 @@
 
 #define NO_PLAN_MS 30000 /* the leader plans every 5 s, so the remaining VMs cannot return now */
 #define PLANNED_MS 12000 /* timeout for a return plan; covers the leader's delay after a drain */
+#define HELD_VMS_SHOWN 5
 
 /* The end of each hold, by the VM's UUID; a new reference. A held VM does not migrate back. */
 static json_t *find_holds(const struct cli *cli)
@@ -28,7 +29,8 @@ static json_t *find_holds(const struct cli *cli)
 struct away {
     int n;            /* that can migrate back */
     struct buf moves; /* "web1 -> hv3" for each of these */
-    struct buf held;  /* one line for each of the others */
+    int n_held;
+    struct buf held; /* lines about the first of the others */
 };
 
 static void away_done(struct away *a)
@@ -55,7 +57,7 @@ static int list_away(const struct cli *cli, const struct drain_hosts *hosts, con
             if (until == NULL)
                 buf_addf(&ret->moves, "%s%s -> %s", ret->n++ > 0 ? separator : "",
                          text_or(vm, "vm", "?"), host);
-            else
+            else if (ret->n_held++ < HELD_VMS_SHOWN)
                 buf_addf(&ret->held,
                          "%s does not return to %s now, because it is held until %.19sZ; to let "
                          "it return, run: %s\n",
@@ -64,6 +66,8 @@ static int list_away(const struct cli *cli, const struct drain_hosts *hosts, con
                                                           text_at(vm, "vm"), text_at(vm, "uuid"))));
         }
     }
+    if (ret->n_held > HELD_VMS_SHOWN)
+        buf_addf(&ret->held, "%d held VMs in all do not return now\n", ret->n_held);
     return ret->n;
 }
 
