@@ -3,7 +3,7 @@
 # Its own is what no other process shares and no file backs (Anonymous and Swap of /proc/PID/smaps_rollup): heap, stacks, and
 # the pages of libraries that it has written to. Processes that it keeps count with it. As root.
 #
-# usage: memory.sh [--moves N] [--guests N]      (30 moves of 3 guests, some five minutes)
+# usage: memory.sh [--moves N] [--guests N]      (30 moves of 3 guests, about 15 minutes)
 # With AGENT_HOSTD=1, the agent uses skein-hostd, and both together may have 3 MiB more.
 # shellcheck disable=SC2016,SC2034,SC2154 # the hosts' shells expand them; lib/mesh.sh reads PEOPLE and sets plan
 set -eu
@@ -16,6 +16,7 @@ layout=--single-process
 [ "${AGENT_HOSTD:-0}" = 0 ] || layout=--hostd LIMIT=$((LIMIT + 3 * 1024 * 1024))
 A_MOVE=25000 # more is allowed for each: voters keep ended plans with their signatures, hosts their journal and events
 REST=75 # seconds: an agent gives back what it no longer needs once a minute
+WORKER_REST=600 # seconds: the process that starts the leader's workers stays for this long after a request
 LOOKS=10
 HOSTS=(hv1 hv2 hv3)
 moves=30 guests=3
@@ -69,4 +70,5 @@ for ((i = 0; i < moves; i++)); do
     move_by_plan "g$guest" "${HOSTS[(guest + i / guests + 1) % 3]}" "${HOSTS[i % 3]}"
     plan_is "$plan" SUCCEEDED "${HOSTS[i % 3]}"
 done
+sleep $WORKER_REST
 rest_and_measure "after $moves moves" $((LIMIT + moves * A_MOVE))
