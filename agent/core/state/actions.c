@@ -220,6 +220,10 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
             admin_note_takeover(st->admin, p, i->move);
         state_roll_moved(st, i->move);
     }
+    /* A VM that starts on the host that it had left has no return to make. */
+    if (r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED && i->move->type == PLAN_START &&
+        st->last.with_claims)
+        admin_moved(st->admin, p, i->move);
     state_power_reported(st, p->body, i->move, r);
     state_record_power_result(st, i);
     return 0;

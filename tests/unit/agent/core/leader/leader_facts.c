@@ -164,6 +164,29 @@ static void a_vm_on_a_third_host_ends_a_forgotten_migration_at_once(void **state
     assert_int_equal(plan_item_state(&p->items[0]), A(FAILED));
 }
 
+static void a_vm_that_starts_on_its_former_host_has_returned(void **state _unused_)
+{
+    WITH_CLUSTER(9);
+    char uuid[UUID_SIZE];
+    struct admin *admin = (struct admin *)state_admin(leaders_state(&w));
+    const struct plan drain = {.body = &(struct plan_body){.class = "drain"}};
+    const struct plan_move departure = {
+        .vm = "vm1", .uuid = (char *)test_uuid(1, uuid), .from = "hv3", .to = "hv2"};
+    order(&w, "drain", "hv3");
+    admin_moved(admin, &drain, &departure);
+    assert_int_equal(admin_host(admin, "hv3")->n_departures, 1);
+
+    const struct plan *p =
+        add_approved_plan(&w, "alpha", WORK_DRAIN, &(struct test_move){0, 1, "hv3", "hv3"}, 1);
+    order(&w, "restore", "hv3");
+    p->body->moves[0].type = PLAN_START; /* the fixture cannot write a start */
+    start_plan(&w, p);
+    assert_int_equal(apply_entry(&w, test_permit(wall(&w), p, "s1-0", w.term, 1)), ERR_OK);
+    assert_int_equal(apply_entry(&w, test_report(wall(&w), p->body->id, "s1-0", A(SUCCEEDED))),
+                     ERR_OK);
+    assert_null(admin_host(admin, "hv3"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +198,7 @@ int main(void)
         cmocka_unit_test(a_long_action_stalls_only_if_its_host_stops_responding),
         cmocka_unit_test(a_migration_keeps_its_slot_while_its_destination_receives_it),
         cmocka_unit_test(a_vm_on_a_third_host_ends_a_forgotten_migration_at_once),
+        cmocka_unit_test(a_vm_that_starts_on_its_former_host_has_returned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
