@@ -386,14 +386,17 @@ static bool host_has_failed(const struct drive *v, const char *name)
  * host. A user's request gets no next plan, so its action is tried again. */
 static bool waker_has_failed(const struct drive *v)
 {
-    if (v->i->move->type != PLAN_WAKE || !host_has_failed(v, driver_actor(v->i)))
+    if (v->i->move->type != PLAN_WAKE)
+        return false;
+    const char *waker = driver_actor(v->i);
+    if (!host_has_failed(v, waker) && !state_host_is_removed(v->state, waker))
         return false;
     bool is_requested = work_of(v->p->body)->approval == APPROVAL_REQUEST;
     /* The command may have been sent, in which case the host's return ends the action. */
     if (is_requested && (plan_item_state(v->i) != UNKNOWN || agreement(v) == (int)SUCCEEDED))
         return false;
     _cleanup_(freep) char *why =
-        xasprintf("%s became unreachable while it woke %s", driver_actor(v->i), v->i->move->to);
+        xasprintf("%s became unreachable while it woke %s", waker, v->i->move->to);
     bool retries = is_requested && driver_may_return(v->p, v->i);
     driver_found_cause(v, retries ? PENDING : FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
     return true;
