@@ -11,8 +11,8 @@ REST_SECONDS = 10  # longer than the interval between the policies' evaluations
 REACTION_SECONDS = 15  # most findings end by themselves
 HOT_AIR = ("SKEIN_COOLING_FAILURE", "SKEIN_HOT_INLET")
 COMMAND = re.compile(r"\bskein ([a-z].*?)(?=[,;:()]| or | and |$)")
-# These remedies are for a host that is meant to be off, and for VMs that are meant to stay down.
-INAPPLICABLE = ("host maintenance", "ha acknowledge", "ha forget", "drain", "recover")
+# These remedies are for a host that is meant to be off, VMs that are meant to stay down, and a wrong sensor.
+INAPPLICABLE = ("host maintenance", "ha acknowledge", "ha forget", "drain", "recover", "host tag")
 
 
 def follow_remedy(cluster: Cluster, finding: Json) -> None:
