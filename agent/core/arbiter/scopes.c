@@ -46,6 +46,19 @@ static const char *find_drain(const struct arbiter *a, const char *host)
     return or_empty(admin_host(admin, host)->drain);
 }
 
+/* Returns the drain that the action serves, or NULL. A host that the plan woke, or on which it has
+ * made room, may have been drained since. */
+static const char *find_served_drain(const struct arbiter *a, const struct plan *p,
+                                     const struct plan_item *item)
+{
+    const char *drain = find_drain(a, item->move->from);
+    if (drain == NULL || plan_move_is_power(item->move))
+        return NULL;
+    bool is_newer =
+        (msec)admin_host(state_admin(a->state), item->move->from)->since_ms > p->made_at;
+    return is_newer && plan_action_ended(plan_item_state(item)) ? NULL : drain;
+}
+
 /* Returns a new object that maps each drain with an approved plan to that plan's ID. */
 static json_t *list_occupied_drains(const struct arbiter *a)
 {
@@ -54,7 +67,7 @@ static json_t *list_occupied_drains(const struct arbiter *a)
         if (!is_approved_plan_of(p, a->drain_policy))
             continue;
         for (size_t i = 0; i < p->body->n_moves; i++) {
-            const char *drain = find_drain(a, p->body->moves[i].from);
+            const char *drain = find_served_drain(a, p, &p->items[i]);
             if (drain != NULL)
                 json_object_set_new(drains, drain, json_string(p->body->id));
         }
