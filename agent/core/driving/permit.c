@@ -491,7 +491,8 @@ static bool occupies_needed_slot(const struct drive *v)
         bool waits = at.plan->state == SKEIN__PLAN_STATE__PLAN_ONGOING && m->type == PLAN_MIGRATE &&
                      plan_item_state(at.item) == SKEIN__ACTION_STATE__ACTION_PENDING;
         bool shares_host = strcmp(m->from, own->from) == 0 || strcmp(m->to, own->to) == 0;
-        if (!waits || !shares_host || plan_move_same_subject(m, own))
+        bool may_share_link = m->how.link_mbps > 0 && own->how.link_mbps > 0;
+        if (!waits || !(shares_host || may_share_link) || plan_move_same_subject(m, own))
             continue;
         if (has_working_hypervisor(v, m->from) && has_working_hypervisor(v, m->to))
             return true;
