@@ -96,13 +96,15 @@ static bool may_start(const struct round *r, const Skein__VmRecord *vm)
            start_order_check_dependencies_ready(&c, vm, detail, &why) == 0;
 }
 
-/* A guest can finish its shutdown while its agent is away, and a returning host is reachable before
- * it has listed its VMs again. */
+/* A guest can finish its shutdown while its agent or libvirt is away, and a returning host is
+ * reachable before it has listed its VMs again. */
 static bool is_known_to_run(const struct round *r, const Skein__VmRecord *vm)
 {
     if (!is_seen_running(r, vm))
         return false;
     const struct view_host *h = view_find(r->view, vm->host);
+    if (h->summary == NULL || !h->summary->hypervisor_ok)
+        return false;
     return h->own || h->detail_mono >= MAX(h->link_changed_mono, r->d->term->trusted_since);
 }
 
