@@ -1,11 +1,13 @@
 #include "agent/core/api/capacity_health.h"
 
 #include "agent/core/arbiter/saturation.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/needs/wake_duty.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_log.h"
 #include "agent/core/planning/voter_safety.h"
+#include "proto/base/shell.h"
 
 /* A failure of a host that is running again is reported for this long, unless a test passes. */
 #define FAILURE_REPORTED_MS (24 * (msec)3600000)
@@ -112,14 +114,26 @@ static void check_standby(const struct api_context *c, const struct power_log_en
     api_add_finding(health, CHECK_STANDBY_FAILED, log->host, api_text(text));
 }
 
+static void check_voter_spread(const struct api_context *c, json_t *health)
+{
+    const char *candidate;
+    struct err crowded;
+    if (voter_safety_check_spread(c->step, c->view, c->state, &candidate, &crowded) == 0)
+        return;
+    json_t *finding = health_finding(CHECK_VOTERS_CROWDED, "", api_text(crowded.msg));
+    bool are_voters_fixed = c->step->conf->group.number == 0;
+    if (!are_voters_fixed && snapshot_sleeps(view_find(c->view, candidate), c->state, c->step))
+        json_object_set_new(finding, "remedy",
+                            json_sprintf("run: %s", SHELL("skein host wake %s", candidate)));
+    json_array_append_new(health, finding);
+}
+
 void api_add_capacity_findings(const struct api_context *c, json_t *health)
 {
     const struct saturation *saturation = leader_get_saturation(c->duty);
     for (size_t i = 0; i < saturation->n_hosts; i++)
         check_saturation(c, &saturation->hosts[i], health);
-    struct err crowded;
-    if (voter_safety_check_spread(c->step, c->view, c->state, &crowded) < 0)
-        api_add_finding(health, CHECK_VOTERS_CROWDED, "", api_text(crowded.msg));
+    check_voter_spread(c, health);
 
     _cleanup_(power_log_done) struct power_log log = {0};
     power_log_init(&log, c->step, c->state);

@@ -79,7 +79,8 @@ static char *find_quorum_room(const struct node_conf *conf, const struct view *v
 }
 
 int voter_safety_check_spread(const struct step *s, const struct view *view,
-                              const struct state *state, struct err *err)
+                              const struct state *state, const char **ret_candidate,
+                              struct err *err)
 {
     _cleanup_(freep) char *crowded = find_quorum_room(s->conf, view);
     if (crowded == NULL)
@@ -101,6 +102,7 @@ int voter_safety_check_spread(const struct step *s, const struct view *view,
     }
     if (n_seats < s->conf->n_voters || candidate == NULL)
         return 0;
+    *ret_candidate = candidate;
     return err_set(
         err, ERR_CONFLICT,
         "%zu of %zu voters are in %s, so its failure would cost the quorum; %s could vote instead",

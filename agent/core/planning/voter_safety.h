@@ -15,6 +15,7 @@ bool voter_safety_loses_cooling(const struct view_host *host);
 /* Fails if one room holds a quorum, although a better spread exists that the leader is not about to
  * reach by itself. */
 int voter_safety_check_spread(const struct step *s, const struct view *view,
-                              const struct state *state, struct err *err);
+                              const struct state *state, const char **ret_candidate,
+                              struct err *err);
 
 #endif

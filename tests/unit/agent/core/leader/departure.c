@@ -176,7 +176,9 @@ static void expect_spread(const char *domain_of_hv4, const char *finding)
     for (size_t i = 0; i < HOSTS; i++)
         f.hosts[i].failure_domain = (char *)domains[i];
     struct view *view = make_view(&f);
-    voter_safety_check_spread(&(struct step){.now = step.now, .conf = &three}, view, NULL, &err);
+    const char *candidate;
+    voter_safety_check_spread(&(struct step){.now = step.now, .conf = &three}, view, NULL,
+                              &candidate, &err);
     view_free(view);
     assert_string_equal(err.msg, finding);
 }
