@@ -166,7 +166,7 @@ static void say_power_policies(struct why *w, const struct model *m, const struc
     }
     if (n == 0) {
         why_add_line(w, "The host is awake because no policy that saves power is on.");
-        why_suggest_command(w, "skein policy auto night_consolidation");
+        why_suggest_command(w, "skein power enable");
     }
 }
 

@@ -271,6 +271,8 @@ static void print_estimate(const struct enabling *e)
     else
         steps_print(s, "from %s to %s (%s).\n", text_of(e->params, "from"),
                     text_of(e->params, "to"), text_of(e->params, "zone"));
+    if (!json_path_is_true(e->params, "wake_all"))
+        steps_print(s, "    Hosts then stay off, also by day, until they are needed.\n");
     if (f->untested > 0 && s->needs_approver)
         steps_print(s,
                     "Another user must approve the plans of each test, with skein plan approve.\n");
