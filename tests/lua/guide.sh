@@ -30,6 +30,17 @@ program=$(realpath "$skein")
 rm "$tmp/new/mine.lua"
 (cd "$tmp/new" && fails "$program" policy new mine 2>/dev/null && [ ! -e mine.lua ]) || fail "skein policy new beside existing tests"
 
+# A renamed copy of a shipped policy works with api = 2 and its own copy of a module.
+mkdir -p "$tmp/copy/lib"
+cp "$policies/skein/shortage.lua" "$policies/skein/packing/fleet.lua" "$tmp/copy/lib"
+for name in balance consolidation; do
+    sed -E "s/name = \"$name\", api = 1/name = \"mine\", api = 2/; s/skein\.(packing\.)?(shortage|fleet)/lib.\2/" \
+        "$policies/$name.lua" >"$tmp/copy/mine.lua"
+    cp "$policies/${name}_test.lua" "$tmp/copy/mine_test.lua"
+    says "ok: mine" policy check "$tmp/copy/mine.lua"
+    "$skein" policy test "$tmp/copy/mine.lua" || fail "a copy of $name"
+done
+
 # What editors know is what there is: every hook, part and field is described.
 words=$(sed -nE 's/.*X\((cpu|mem|temp|power), ([a-z_]+),.*/\2/p' "$src"/planner/worker/api/parts.c
     sed -nE 's/^    X\([A-Z]+, "([a-z]+)", "[a-z ]+"\).*/\1/p' "$src/planner/worker/api/policy.h"
