@@ -79,10 +79,8 @@ bool fleet_is_offline(const struct replay *r, int host)
 
 int fleet_host_named(const struct replay *r, const char *name)
 {
-    for (int h = 0; name != NULL && h < r->t->n_hosts; h++)
-        if (strcmp(r->hosts[h].name, name) == 0)
-            return h;
-    return -1;
+    const json_t *index = json_object_get(r->host_index, name);
+    return index != NULL ? (int)json_integer_value(index) : -1;
 }
 
 DEFINE_TEXT_ORDER(by_key, struct fleet_key, .key)
@@ -121,6 +119,7 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
     r->standby_watts = ENERGY_STANDBY_WATTS;
     r->doc = json_deep_copy(t->base);
     r->movers = json_array();
+    r->host_index = json_object();
     r->hosts = xcalloc((size_t)MAX(t->n_hosts, 1), sizeof *r->hosts);
     r->vms = xcalloc((size_t)MAX(t->n_vms, 1), sizeof *r->vms);
     r->keys = xcalloc(2 * (size_t)MAX(t->n_vms, 1), sizeof *r->keys);
@@ -130,6 +129,7 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
         json_t *doc = json_array_get(json_object_get(r->doc, "hosts"), (size_t)h);
         host_init(&r->hosts[h], doc);
         r->hosts[h].name = json_string_value(json_object_get(doc, "name"));
+        json_object_set_new(r->host_index, r->hosts[h].name, json_integer(h));
     }
     for (int v = 0; v < t->n_vms; v++) {
         struct fleet_vm *vm = &r->vms[v];
@@ -160,6 +160,7 @@ void replay_free(struct replay *r)
     if (r == NULL)
         return;
     json_decref(r->doc);
+    json_decref(r->host_index);
     free(r->hosts);
     free(r->vms);
     free(r->keys);

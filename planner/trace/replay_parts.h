@@ -84,6 +84,7 @@ struct replay {
     const struct trace *t; /* borrowed */
     json_t *doc;           /* the snapshot as it was last made */
     struct fleet_host *hosts;
+    json_t *host_index; /* {NAME: position in hosts}; owned */
     struct fleet_vm *vms;
     struct fleet_key *keys; /* sorted */
     size_t n_keys;

@@ -34,8 +34,9 @@ json_t *estimate_count_power_sources(const json_t *snapshot);
 
 /* Estimates a night at the snapshot's load, or at the usual load of its nights if it has learned
  * that. *ret is a new reference: {"hosts": [NAME] in standby, "watts", "hours", "kwh", "assumed",
- * "usual_load", "too_short", "window", "plans": [BODY]}. */
-int estimate_night(const json_t *snapshot, const struct estimate_request *request, json_t **ret,
+ * "usual_load", "too_short", "window", "plans": [BODY]}.
+ * The snapshot is modified, because a copy of a large one takes hundreds of MiB. */
+int estimate_night(json_t *snapshot, const struct estimate_request *request, json_t **ret,
                    struct err *err);
 
 /* Replays the trace. *ret is a new reference, which docs/reference/survey.md describes. */

@@ -42,10 +42,10 @@ static bool apply_usual_load(struct trace *t, const json_t *week, msec length)
 }
 
 /* The only sample is long enough for any plan to end. */
-static struct trace *make_trace(const json_t *snapshot, msec start)
+static struct trace *make_trace(json_t *snapshot, msec start)
 {
     struct trace *t = xcalloc(1, sizeof *t);
-    t->base = json_deep_copy(snapshot);
+    t->base = json_incref(snapshot);
     t->n_hosts = (int)json_array_size(json_at(snapshot, "hosts"));
     t->n_vms = (int)json_array_size(json_at(snapshot, "vms"));
     estimate_make_baseline(t->base);
@@ -113,7 +113,7 @@ static bool is_too_short(const struct estimator *e)
            energy_night_minutes(&e->night) <= number_at(p->manifest, "params.last_start") / 60;
 }
 
-int estimate_night(const json_t *snapshot, const struct estimate_request *request, json_t **ret,
+int estimate_night(json_t *snapshot, const struct estimate_request *request, json_t **ret,
                    struct err *err)
 {
     _cleanup_json_ json_t *plans = json_array();
