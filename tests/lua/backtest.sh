@@ -70,6 +70,8 @@ is night '[.standby_host_hours, .standby_bound_host_hours, .wake_ups, .most_powe
 is night .no_moves.standby_host_hours 0
 [[ $("$skein" policy backtest night_consolidation --trace "$tmp/night") == *"standby for 2.8 of at most 2.8 host-hours"* ]] ||
     fail "the text does not compare the standby with its bound"
+echo 'local P = policy { name = "greedy", api = 2 } function P.plan(c) c:standby(c.hosts) end' >"$tmp/greedy.lua"
+says "host-hours leave the usual headroom" policy backtest "$tmp/greedy.lua" --trace "$tmp/night"
 jq '.hosts[].power.can_wake = false' "$tmp/night/0.json" >"$tmp/night/untested" && mv "$tmp/night/untested" "$tmp/night/0.json"
 [[ $("$skein" policy backtest night_consolidation --trace "$tmp/night" 2>&1) == *"first snapshot"*"skein host drill h1"* ]] ||
     fail "the text does not say why no host enters standby"

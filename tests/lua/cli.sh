@@ -264,9 +264,10 @@ says 1 "needs: 'host.temp' is not one value, as host.temp.cpu is" policy check "
 
 sed 's/name = "thermal_relief"/name = "milder"/' "$thermal" >"$tmp/milder.lua"
 says 0 "- web2  hv1 -> hv3" policy diff --snapshot "$hot" "$thermal" "$tmp/milder.lua"
+says 0 "do not differ" policy diff --snapshot "$hot" "$thermal" "$thermal"
 says 0 "  web2  hv1 -> hv3" policy diff --snapshot "$hot" "$thermal" "$thermal"
 says 0 "plan     1 actions in 1 steps" policy eval --snapshot "$hot" "$thermal"
-says 0 "hook     trigger    called 1 times" policy eval --snapshot "$hot" --policy "$thermal"
+says 0 "hook     trigger    called 1 time" policy eval --snapshot "$hot" --policy "$thermal"
 says 0 '"actions":1' policy eval --snapshot "$hot" "$thermal" -o json
 says 2 "one policy" policy eval --snapshot "$hot" a.lua b.lua
 says 2 "two policies" policy diff --snapshot "$hot" "$thermal"

@@ -100,6 +100,11 @@ says "home and p undo each other's migrations: vm1 returns" "${check[@]}"
 fails "$skein" "${check[@]}" >/dev/null || fail "a conflict must fail the check"
 fleet '.guards[0].name = "p"' home
 says "The policies settle, and make 1 migration." "${check[@]}"
+echo 'local P = policy { name = "p", api = 2, params = { to = { type = "string", default = "h1" } } }
+function P.plan(c) c:move(c:vm("vm1"), c.params.to) end' >"$tmp/p.lua"
+says "The policies settle, and make 1 migration." "${check[@]}" --param to=h2
+says "too" "${check[@]}" --param too=h2
+says "--param needs --cluster or --snapshot" policy check --param to=h2 "$tmp/p.lua"
 echo 'local P = policy { name = "p", api = 2, cooldown = "5h" } function P.plan(c) c:move(c.vms[1], c.hosts) end return P' >"$tmp/p.lua"
 fleet .
 says "  only its cooldown keeps p from moving vm1 again" "${check[@]}"
@@ -117,6 +122,9 @@ says "lacks the source of the active policy theirs" "${check[@]}"
 write p 'function P.allow(c, vm, host) return vm.name ~= "vm1" or host.name == "h4", "no licence" end'
 fleet '.hosts[3].state = "offline"'
 says "policy p is blocked: no licence" "${check[@]}"
+write none 'function P.allow() return false end'
+fleet '.vms = [.vms[0] + {name: "vm\(range(1; 21))"}]'
+says "at least 16 VMs should move" policy eval "${on[@]}" "$tmp/none.lua"
 
 # ---- the prompt
 says "false no licence" policy eval "${on[@]}" -e 'P.allow(c, c.vms[1], c.hosts[1])' "$tmp/p.lua"

@@ -201,11 +201,16 @@ static void print_saving(const json_t *results)
 {
     double hours = value_at(results, "standby_host_hours");
     double bound = value_at(results, "standby_bound_host_hours");
-    if (bound > 0)
+    double kwh = value_at(results, "no_moves.kwh") - value_at(results, "kwh");
+    /* The bound leaves headroom and a reserve, which a policy can give up. */
+    if (bound > 0 && hours >= bound + 0.1)
+        printf("Hosts were in standby for %.1f host-hours, and the moves saved %.2f kWh.\n"
+               "Only %.1f host-hours leave the usual headroom, so check the overload above.\n",
+               hours, kwh, bound);
+    else if (bound > 0)
         printf("Hosts were in standby for %.1f of at most %.1f host-hours (%.0f %%), and the moves "
                "saved %.2f kWh.\n",
-               hours, bound, share(hours, bound),
-               value_at(results, "no_moves.kwh") - value_at(results, "kwh"));
+               hours, bound, share(MIN(hours, bound), bound), kwh);
     if (bound > 0 && json_path_is_true(results, "installation_assumed"))
         puts("The hosts have no agents, so the replay assumes the voters and wake tests of skein "
              "power enable.");

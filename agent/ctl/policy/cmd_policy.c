@@ -115,6 +115,7 @@ struct check_args {
     const char *roster, *snapshot, *duration;
     bool uses_cluster;
     int hours;
+    struct backtest_options policies;
 };
 
 /* Returns the exit status. */
@@ -123,7 +124,7 @@ static int check_settling(const struct cli *cli, const struct check_args *a, jso
     _cleanup_json_ json_t *report = NULL;
     struct err err = {0};
     fflush(stdout);
-    if (settling_run(cli, a->snapshot, a->hours, &report, &err) < 0)
+    if (settling_run(cli, &a->policies, a->snapshot, a->hours, &report, &err) < 0)
         return cli_failed(&err);
     JSON_EACH (manifest, manifests)
         json_object_set(manifest, "settling", report);
@@ -179,6 +180,9 @@ static CLI_COMMAND(
     OPTION("--cluster", a.uses_cluster, "Simulate the running cluster"),
     OPTION("--snapshot FILE", a.snapshot, "Simulate this snapshot; - is standard input"),
     OPTION("--duration TIME", a.duration, "Simulate this long, from 8h to 24h (default: 24h)"),
+    OPTION("--param NAME=VALUE", a.policies.typed_params,
+           "Simulate with this parameter in every policy that has it. Write\n"
+           "POLICY.NAME=VALUE to set it in one policy"),
     OPTION("--roster FILE", a.roster,
            "Check approvers against this roster.json or its directory (default on a\n"
            "host: " POLICY_HOST_ROSTER ")"),
@@ -196,8 +200,18 @@ static CLI_COMMAND(
         return cli_usage(cli, "--duration must be at least %dh", SETTLING_HOURS_MIN);
     if (a.uses_cluster && a.snapshot != NULL)
         return cli_usage(cli, "give either --cluster or --snapshot");
-    if (a.duration != NULL && !a.uses_cluster && a.snapshot == NULL)
+    bool simulates = a.uses_cluster || a.snapshot != NULL;
+    if (a.duration != NULL && !simulates)
         return cli_usage(cli, "--duration needs --cluster or --snapshot");
+    if (a.policies.typed_params[0] != NULL && !simulates)
+        return cli_usage(cli, "--param needs --cluster or --snapshot");
+    _cleanup_json_ json_t *params = NULL;
+    for (size_t i = 0; a.policies.typed_params[i] != NULL; i++)
+        if (cli_param(cli, a.policies.typed_params[i], &params) != 0)
+            return 2;
+    a.policies.paths = cli->operands;
+    a.policies.n_paths = cli->n_operands;
+    a.policies.params = params;
     return check_all(cli, &a);
 }
 

@@ -85,6 +85,8 @@ static int diff(struct plan_args *a, struct err *err)
     print_moves("-", json_object_get(doc, "removed"));
     print_moves("+", json_object_get(doc, "added"));
     print_moves(" ", json_object_get(doc, "kept"));
+    if (json_array_size(json_at(doc, "removed")) + json_array_size(json_at(doc, "added")) == 0)
+        puts("The moves of the two policies do not differ.");
     return 0;
 }
 

@@ -28,9 +28,10 @@ static void print_hooks(const json_t *health)
         long long errors = json_integer_value(json_object_get(h, "errors"));
         if (calls == 0)
             continue;
-        printf("hook     %-10s called %lld times", name, calls);
+        printf("hook     %-10s called %lld time%s", name, calls, calls == 1 ? "" : "s");
         if (errors > 0)
-            printf(", failed %lld times: %s", errors, text_of(h, "last_error"));
+            printf(", failed %lld time%s: %s", errors, errors == 1 ? "" : "s",
+                   text_of(h, "last_error"));
         printf("\n");
     }
 }

@@ -182,8 +182,9 @@ static void print_report(const char *policy, const json_t *r)
     JSON_EACH (t, json_object_get(r, "failures"))
         printf("FAILED %s: not %s: %s\n", text_of(t, "test"), text_of(t, "property"),
                text_of(t, "message"));
-    printf("%s: %zu tests, %lld runs, %lld built-in checks, %d failed", policy,
-           json_array_size(json_object_get(r, "tests")), (long long)json_integer_at_path(r, "runs"),
+    size_t n_tests = json_array_size(json_object_get(r, "tests"));
+    printf("%s: %zu test%s, %lld runs, %lld built-in checks, %d failed", policy, n_tests,
+           n_tests == 1 ? "" : "s", (long long)json_integer_at_path(r, "runs"),
            (long long)json_integer_at_path(r, "checks"), count_failed(r));
     print_coverage(json_object_get(r, "coverage"));
     printf("\n");

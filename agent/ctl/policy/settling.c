@@ -4,7 +4,6 @@
 
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/common/shipped.h"
-#include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/policy/policy_held.h"
 #include "agent/ctl/policy/policy_prompt.h"
 #include "agent/ctl/show/text.h"
@@ -183,13 +182,13 @@ static int report_lost_saving(const struct backtest *b, struct replay *r, json_t
     return 0;
 }
 
-int settling_run(const struct cli *cli, const char *snapshot_path, int hours, json_t **ret,
-                 struct err *err)
+int settling_run(const struct cli *cli, const struct backtest_options *given,
+                 const char *snapshot_path, int hours, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
     _cleanup_json_ json_t *active = json_array();
-    const struct backtest_options options = {
-        .paths = cli->operands, .n_paths = cli->n_operands, .active = active};
+    struct backtest_options options = *given;
+    options.active = active;
     _cleanup_(backtest_done) struct backtest b = {.o = &options};
     _cleanup_(trace_freep) struct trace *t = NULL;
     _cleanup_(replay_freep) struct replay *r = NULL;

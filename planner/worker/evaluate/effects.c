@@ -93,7 +93,8 @@ void effects_describe(const struct evaluation *e, json_t *lines)
         effects_say(lines, "scope: only VMs with the tag %s=%s", p->scope[i].key,
                     p->scope[i].value);
     if (p->has_schedule && repairs)
-        effects_say(lines, "schedule: outside its windows, the policy has no effect");
+        effects_say(lines, "schedule: outside its windows, the hooks are off; the end of a window "
+                           "undoes no migration or standby");
 }
 
 void effects_find_idle_hooks(const struct evaluation *e, json_t *warnings)

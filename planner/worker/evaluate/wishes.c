@@ -300,6 +300,7 @@ static void describe_wishes(struct wishes *w)
     for (int v = e->model->n_vms - 1; v >= 0; v--)
         if (w->of[v] != NULL && (w->of[v]->to != MODEL_NONE || w->n_moves == 0))
             first = v;
+    bool is_cut_off = w->n_stuck >= WISHES_STUCK_MAX || w->n_moves >= WISHES_MOVES_MAX;
     e->triggered = first != MODEL_NONE || power_wishes_reason(w) != NULL;
     if (!e->triggered)
         sandbox_text(e->reason, sizeof e->reason, "%s",
@@ -309,8 +310,9 @@ static void describe_wishes(struct wishes *w)
     else if (w->n_wishes == 1)
         sandbox_text(e->reason, sizeof e->reason, "%s", w->of[first]->why);
     else
-        sandbox_text(e->reason, sizeof e->reason, "%d VMs should move, such as %s: %s", w->n_wishes,
-                     vm_label(&e->model->vms[first]), w->of[first]->why);
+        sandbox_text(e->reason, sizeof e->reason, "%s%d VMs should move, such as %s: %s",
+                     is_cut_off ? "at least " : "", w->n_wishes, vm_label(&e->model->vms[first]),
+                     w->of[first]->why);
 }
 
 static void select_sources(struct wishes *w)
