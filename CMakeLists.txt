@@ -29,6 +29,16 @@ add_compile_options(
 if(SKEIN_WERROR)
     add_compile_options(-Werror)
 endif()
+string(TOUPPER "${CMAKE_BUILD_TYPE}" build_type)
+separate_arguments(given_flags UNIX_COMMAND "${CMAKE_C_COMPILER_ARG1} ${CMAKE_C_FLAGS} ${CMAKE_C_FLAGS_${build_type}}")
+# Link-time optimisation would compile the libraries again for each of several hundred test programs.
+# The objects therefore also contain machine code, which the tests link.
+if(SKEIN_TESTS AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
+    if(given_flags MATCHES "-flto" OR CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+        set(has_fat_objects ON)
+        add_compile_options(-ffat-lto-objects)
+    endif()
+endif()
 if(SKEIN_SANITIZE)
     add_compile_options(-fsanitize=${SKEIN_SANITIZE} -fno-omit-frame-pointer
                         -fno-sanitize-recover=undefined)
@@ -38,8 +48,6 @@ if(SKEIN_SANITIZE)
     endif()
 else()
     # Keep a level that the compiler or the packager has chosen. Ubuntu's compiler sets one only if it optimises.
-    string(TOUPPER "${CMAKE_BUILD_TYPE}" build_type)
-    separate_arguments(given_flags UNIX_COMMAND "${CMAKE_C_COMPILER_ARG1} ${CMAKE_C_FLAGS} ${CMAKE_C_FLAGS_${build_type}}")
     execute_process(COMMAND ${CMAKE_C_COMPILER} ${given_flags} -dM -E -x c /dev/null OUTPUT_VARIABLE predefined)
     if(NOT predefined MATCHES "#define _FORTIFY_SOURCE ")
         add_compile_options($<$<NOT:$<CONFIG:Debug>>:-D_FORTIFY_SOURCE=2>)

@@ -6,6 +6,11 @@ if(SKEIN_HAS_LLD)
     add_link_options(-fuse-ld=lld LINKER:--threads=1,-O0)
 endif()
 
+if(has_fat_objects)
+    add_compile_options(-fno-lto)
+    add_link_options(-fno-lto)
+endif()
+
 if(SKEIN_SANITIZE AND NOT SKEIN_FUZZ)
     include(lib/precompiled.cmake)
 endif()
