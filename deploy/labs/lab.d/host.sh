@@ -10,7 +10,7 @@ host_files() {
     echo "$host" >"$own/etc/hostname"
     tr -d - <<<"$uuid" >"$own/etc/machine-id"
     host_libvirt_conf "$uuid" >"$own/etc/libvirt/libvirtd.conf"
-    host_qemu_conf "$(migration_ip "$host")" >"$own/etc/libvirt/qemu.conf"
+    host_qemu_conf >"$own/etc/libvirt/qemu.conf"
     host_pool "$host" shared /srv/shared
     host_pool "$host" local /var/lib/libvirt/images
     heat_files "$host"
@@ -50,10 +50,6 @@ default_tls_x509_verify = 1
 keepalive_interval = 2
 keepalive_count = 3
 END
-    # If the agents' configuration omits migration.address, libvirt's default must apply too.
-    if ! grep -qs '^migration' "$STATE/agent.extra" || grep -qw address "$STATE/agent.extra"; then
-        echo "migration_host = \"$1\""
-    fi
 }
 
 host_pool() {

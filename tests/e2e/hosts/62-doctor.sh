@@ -238,6 +238,7 @@ closed_at() { # WHERE: hv1's QEMU is to receive there
     { skein_on hv3 doctor lost hv1 -o json || [ $? = 1 ]; } |
         jq -e --arg at "$1" 'any(.findings[]; .code == "PORTS_CLOSED" and (.evidence | contains($at)))'
 }
+lab exec hv1 tee -a /etc/libvirt/qemu.conf <<<'migration_host = "10.78.0.1"' >/dev/null
 receives_at 'link_mbps = 1000;'
 lab link hv1 down --net migration
 check "libvirt's own setting holds where the agent has none" wait_until 30 closed_at 10.78.0.1:49152
