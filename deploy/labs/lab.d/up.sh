@@ -28,7 +28,7 @@ build_programs() {
     local part
     mkdir -p "$STATE/bin" "$STATE/shared/kernel"
     for part in init pulse heat wake; do
-        gcc -std=gnu17 -O2 -Wall -Wextra -D_FORTIFY_SOURCE=2 -o "$STATE/bin/$part" "$HERE/lab.d/$part.c"
+        gcc -std=gnu17 -O2 -Wall -Wextra -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -o "$STATE/bin/$part" "$HERE/lab.d/$part.c"
     done
     cp "$HERE"/lab.d/inside-{lab,host,power} "$STATE/bin/"
     cp "$HERE/lab.d/host-power" "$STATE/power/command"
