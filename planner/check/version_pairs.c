@@ -41,6 +41,14 @@ static bool multifd_fails(const char *running, const json_t *to)
            !declares_fix(to, "multifd-from-older");
 }
 
+static bool virtio_fails(const char *running, const json_t *to)
+{
+    const char *receiver = text(to, "qemu");
+    bool limits_queues = receiver != NULL && strverscmp(receiver, "11.1") >= 0;
+    return limits_queues && is_within(running, "10.0.13", "10.1") &&
+           !declares_fix(to, "virtio-queue-size");
+}
+
 static bool vmx_fails(const json_t *vm, const json_t *from, const json_t *to)
 {
     const char *model = text(vm, "cpu_model");
@@ -74,6 +82,8 @@ const char *version_pairs_problem(const struct world *w, int vm, int source, int
     if (multifd_fails(running, to))
         return "the destination's QEMU cannot receive from QEMU 8 or older (defect "
                "multifd-from-older)";
+    if (virtio_fails(running, to))
+        return "the destination's QEMU rejects the VM's virtio queues (defect virtio-queue-size)";
     if (vmx_fails(guest, from, to))
         return "the hosts' libvirt versions disagree on the CPU flag vmx (defect vmx-flags)";
     return NULL;

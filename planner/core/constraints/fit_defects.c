@@ -9,6 +9,8 @@
 
 #define QEMU_REPORTS_HT "10.0"
 #define QEMU_CURRENT_MULTIFD "9.0"
+#define QEMU_LARGE_QUEUES_FIRST "10.0.13"
+#define QEMU_LARGE_QUEUES_END "10.1"
 
 static bool is_before(const char *version, const char *other)
 {
@@ -41,6 +43,18 @@ static bool rejects_multifd(const char *running, const struct model_host *to)
     if (running == to->qemu || !is_before(running, QEMU_CURRENT_MULTIFD))
         return false;
     return defect_affects(QEMU_MULTIFD_FROM_OLDER, DEFECT_HOST(to));
+}
+
+/* These stable releases give every virtio queue 1,024 entries, which exceeds the destination's
+ * limit. A guest that booted on an older QEMU keeps its smaller queues, but libvirt does not report
+ * their sizes. */
+static bool rejects_queues(const char *running, const struct model_host *to)
+{
+    if (running == to->qemu)
+        return false;
+    bool has_large_queues =
+        !is_before(running, QEMU_LARGE_QUEUES_FIRST) && is_before(running, QEMU_LARGE_QUEUES_END);
+    return has_large_queues && defect_affects(QEMU_VIRTIO_QUEUE_SIZE, DEFECT_HOST(to));
 }
 
 /* libvirt compares the flags only for a named model, which includes a running host-model. */
@@ -77,7 +91,10 @@ enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm
         return FIT_OK;
     if (rejects_topology(vm, to))
         return refuse(LIBVIRT_TOPOLOGY_FLAGS, vm, to, ret);
-    if (rejects_multifd(fit_running_qemu(m, vm, from), to))
+    const char *running = fit_running_qemu(m, vm, from);
+    if (rejects_multifd(running, to))
         return refuse(QEMU_MULTIFD_FROM_OLDER, vm, to, ret);
+    if (rejects_queues(running, to))
+        return refuse(QEMU_VIRTIO_QUEUE_SIZE, vm, to, ret);
     return check_vmx(vm, from, to, ret);
 }

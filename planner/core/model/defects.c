@@ -66,6 +66,14 @@ static const struct defect defects[DEFECT_COUNT] = {
             .response = "upgrade QEMU to 9.2.1 or later",
             .needs_upgrade = true,
         },
+    [QEMU_VIRTIO_QUEUE_SIZE] =
+        {
+            .name = "virtio-queue-size",
+            .versions = {{"11.1", NULL}},
+            .effect = "virtio devices from QEMU 10.0.13 or a later 10.0 release fail to load",
+            .reference = "QEMU 10.0.13, \"virtio-mmio: fix QUEUE_NUM_MAX\"",
+            .response = "use QEMU 10.0, or shut the VM down and use --mode offline",
+        },
     [QEMU_DISKS_STAY_INACTIVE] =
         {
             .versions = {{"0", "10.0"}},

@@ -14,7 +14,8 @@ set -eu
 . "$E2E/lib/mesh.sh"
 
 export SKEIN_LAB_MACHINE=q35 SKEIN_LAB_DEBIAN13=hv2 SKEIN_LAB_BACKPORTS=hv3
-agents_of_own 3
+# These guests boot on Debian 12, so their virtio queues have sizes that the backports accept.
+agents_of_own 3 'migration = { address = "10.78.0.@N@"; fixed_defects = [ "virtio-queue-size" ]; };'
 
 is_listed() { skein_on hv1 vms -o json | jq -e --arg name "$1" "any(.vms[]; .name == \$name and ($2))"; }
 add_guest() { # NAME VCPUS

@@ -8,13 +8,15 @@
 
 #define PICK(rng, list) ((list)[rng_below(rng, ARRAY_SIZE(list))])
 
-static const char *const qemus[] = {NULL, "8.2.2", "9.0.0", "9.2.0", "9.2.1", "10.0.2"};
+static const char *const qemus[] = {NULL,     "8.2.2",   "9.0.0",  "9.2.0", "9.2.1",
+                                    "10.0.2", "10.0.13", "10.1.0", "11.1.0"};
 
 static json_t *draw_host(struct rng *rng, const char *name)
 {
     static const char *const libvirts[] = {NULL,     "9.9.0",  "9.10.0", "10.1.0",
                                            "10.2.0", "11.9.0", "11.10.0"};
-    static const char *const fixes[] = {NULL, "topology-flags", "vmx-flags", "multifd-from-older"};
+    static const char *const fixes[] = {NULL, "topology-flags", "vmx-flags", "multifd-from-older",
+                                        "virtio-queue-size"};
     const char *qemu = PICK(rng, qemus), *libvirt = PICK(rng, libvirts), *fix = PICK(rng, fixes);
     return json_pack("{s:s, s:s*, s:s*, s:[s*]}", "name", name, "qemu", qemu, "libvirt", libvirt,
                      "fixed_defects", fix);
