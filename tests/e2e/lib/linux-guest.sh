@@ -11,11 +11,11 @@
 GUEST_DISK=/var/lib/libvirt/images/big.raw
 GUEST_CONSOLE=/var/log/libvirt/qemu/big.console
 
-# Writes vmlinuz, initrd and guest-verifier to the current directory.
-build_guest() {
+# Writes vmlinuz, initrd and guest-verifier to the current directory, and unpacks the packages in ./unpacked.
+build_guest() { # [PACKAGE...]
     local kernel package module
     kernel=$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends/ { print $2 }')
-    apt-get -qq -o APT::Sandbox::User=root download "$kernel" busybox-static qemu-guest-agent
+    apt-get -qq -o APT::Sandbox::User=root download "$kernel" busybox-static qemu-guest-agent "$@"
     for package in ./*.deb; do dpkg -x "$package" unpacked; done
     cc -O2 -funroll-loops -static -D_GNU_SOURCE -o guest-verifier "$E2E/programs/guest-verifier.c"
     mkdir -p root/{bin,dev,proc,sys,modules,var/run}
@@ -38,6 +38,20 @@ END
     (cd root && find . | bin/busybox cpio -o -H newc) >initrd
 }
 
+guest_devices() {
+    cat <<END
+  <devices>
+    <disk type='file' device='disk'>
+      <driver name='qemu' type='raw' cache='none' discard='unmap'/>
+      <source file='$GUEST_DISK'/>
+      <target dev='vda' bus='virtio'/>
+    </disk>
+    <channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>
+    <serial type='file'><source path='$GUEST_CONSOLE'/></serial>
+  </devices>
+END
+}
+
 define_guest() {
     on hv1 virsh -q define /dev/stdin <<END
 <domain type='qemu'>
@@ -51,15 +65,7 @@ define_guest() {
     <cmdline>console=ttyS0 quiet</cmdline>
   </os>
   <features><acpi/></features>
-  <devices>
-    <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' discard='unmap'/>
-      <source file='$GUEST_DISK'/>
-      <target dev='vda' bus='virtio'/>
-    </disk>
-    <channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>
-    <serial type='file'><source path='$GUEST_CONSOLE'/></serial>
-  </devices>
+$(guest_devices)
 </domain>
 END
 }

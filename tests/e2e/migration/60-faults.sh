@@ -4,7 +4,7 @@
 # full or its database held by a backup, certificates expired, an operator who does it himself. Nothing may be lost or
 # doubled or left over, and every move comes to a definite end.
 #
-# usage: 60-faults.sh [--moves N] [--seed S] [--minutes M] [--faults "FAULT..."] [--states "STATE..."] [--zstd]
+# usage: 60-faults.sh [--moves N] [--seed S] [--minutes M] [--faults "FAULT..."] [--states "STATE..."] [--memory MIB] [--zstd]
 # (7 moves of seed 1; 200 in the nightly form, of a seed that it prints; no move begins after M minutes)
 # With --zstd, the hosts have Debian 13's libvirt and QEMU, and every migration is compressed.
 #
@@ -17,7 +17,7 @@ set -eu
 . "$(dirname "$0")/../lib/mesh.sh"
 . "$(dirname "$0")/../lib/fault.sh"
 
-moves=7 seed=1 minutes=1000 zstd=
+moves=7 seed=1 minutes=1000 memory=96 zstd=
 STATES=(received reserved started running ending finished ended)
 FAULTS=(source-agent destination-agent source-hostd destination-hostd source-libvirtd destination-libvirtd source-link destination-link
     source-link-mesh destination-link-migration destination-hang destination-power destination-power-silent
@@ -29,6 +29,7 @@ while [ $# -gt 0 ]; do
     case $1 in
     --zstd) zstd=yes && shift && continue ;;
     --moves) moves=$2 ;;
+    --memory) memory=$2 ;;
     --seed) seed=$2 ;;
     --minutes) minutes=$2 ;;
     --faults) read -ra FAULTS <<<"$2" && MORE=() ;;
@@ -38,7 +39,7 @@ while [ $# -gt 0 ]; do
     shift 2
 done
 ((moves <= ${#STATES[@]})) || FAULTS+=("${MORE[@]}")
-note "again: ${0##*/} --moves $moves --seed $seed${zstd:+ --zstd}"
+note "again: ${0##*/} --moves $moves --seed $seed --memory $memory${zstd:+ --zstd}"
 RANDOM=$seed
 
 END_WITHIN=60      # s after the fault's end ...
@@ -214,7 +215,7 @@ hooked_agents
 export SKEIN_BUILD=$WORK/hooked
 AGENT_DISK=64 agents_of_own 3
 guest=nomad third=hv3
-lab guest add "$guest" --host hv1 --memory 96 --dirty 2 --wset 48 ${zstd:+--tag skein.migration=zstd,parallel=2}
+lab guest add "$guest" --host hv1 --memory "$memory" --dirty 2 --wset 48 ${zstd:+--tag skein.migration=zstd,parallel=2}
 lab guest add settler --host hv3 --memory 64
 wait_until 30 guests_seen 2 hv3
 uuid=$(virsh_on hv1 domuuid "$guest" | tr -d '[:space:]')
