@@ -152,7 +152,6 @@ instances_path = /srv/shared/instances
 virt_type = qemu
 cpu_mode = custom
 cpu_models = qemu64
-live_migration_inbound_addr = $1-mig
 # It is root already, and there is no sudo.
 [nova_sys_admin]
 helper_command = privsep-helper --config-file /mnt/etc/$1.conf

@@ -22,6 +22,8 @@ PROXY=$WORK/proxy
 lab_of_own 2
 LAB=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB
 PEOPLE=$LAB/people
+# Only the guest's memory may use the network that this test slows down. The cloud restarts libvirtd.
+for n in 1 2; do lab exec hv$n tee -a /etc/libvirt/qemu.conf <<<"migration_host = \"10.78.0.$n\"" >/dev/null; done
 cloud_of_own --lab "$SKEIN_LAB"
 openstack server add vault --host hv1 >/dev/null &
 vault=$!
