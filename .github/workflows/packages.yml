@@ -26,11 +26,8 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v4
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - name: Check the package names of the quickstart and of ctest
-        run: |
-          for profile in lab check; do
-            deploy/install-packages --profile "$profile" --list | xargs apt-get install --simulate --no-install-recommends
-          done
+      - name: Check the package names of the quickstart and of the tests
+        run: deploy/install-packages --list | xargs apt-get install --simulate --no-install-recommends
       - run: deploy/package && apt-get install -y ./build/packages/skein_*.deb
       - run: skein survey test:///default
 
