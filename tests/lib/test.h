@@ -13,6 +13,8 @@
 #include <cmocka.h>
 /* clang-format on */
 
+#undef stop /* a macro since cmocka 2.0, and the name of several fixtures' functions */
+
 #include "proto/base/err.h"
 
 /* The call succeeded; else fail with its message. */

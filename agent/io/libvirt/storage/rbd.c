@@ -90,7 +90,8 @@ static int run(virConnectPtr conn, const struct rbd_disk *disk, const char *cons
 /* Warnings, such as the one about a missing ceph.conf, precede the document. */
 static json_t *parse_output(const char *output, char first)
 {
-    const char *line = output[0] == first ? output : strstr(output, (char[]){'\n', first, '\0'});
+    const char start[] = {'\n', first, '\0'};
+    const char *line = output[0] == first ? output : strstr(output, start);
     return line != NULL ? json_loads(line, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
 }
 
