@@ -44,7 +44,8 @@ replay pinned '.rules = [{name: "pin", type: "run-on", vms: ["<v4>"], hosts: ["h
 is pinned '.history | [(.kwh, .limit.kwh | . * 10 | round), .limit.names[]] | @text' '[17,9,"<v4>"]'
 grep -qF 'cannot move: &lt;v4&gt;' "$tmp/pinned.html" && ! grep -qF '<v4>' "$tmp/pinned.html" || fail "the page does not name the VM as text"
 replay early . --zone UTC --param from=18:00 --param to=08:00
-is early '[.night.kwh, .history.window] | @text' '[4.83,"18:00 to 08:00 (UTC)"]' # 3 hosts, 115 W, 14 hours
+# Since 1.7, jq keeps all digits of a number unless it calculates with it.
+is early '[.night.kwh + 0, .history.window] | @text' '[4.83,"18:00 to 08:00 (UTC)"]' # 3 hosts, 115 W, 14 hours
 replay short . --zone UTC --param from=01:00 --param to=02:00
 is short '.night | .too_short and .kwh == 0' true
 replay tokyo . --zone Asia/Tokyo # where these hours are daytime
@@ -74,6 +75,12 @@ for text in "2 VMs move with a disk copy of 20 GiB in about" "run: skein config 
     "storage.local=drain"; do
     [[ $said == *"$text"* ]] || fail "storage: no \"$text\" in: $said"
 done
+is disks .storage.warning null
+jq '.storage_local = "always" | .hosts[] |= (.qemu = "8.2.2" | .storage += [{name: "own", shared: false, free_mib: 900000}])
+    | .vms[] += {storage: ["own"], local_disk_mib: 100}' "$tmp/busy.snapshot" >"$tmp/defect.snapshot"
+said=$("$skein" survey --snapshot "$tmp/defect.snapshot" --page "$tmp/defect.html")
+[[ $said == *"with QEMU 8.2.2, a disk copy can miss a write"* ]] || fail "no warning of the defect: $said"
+grep -q 'needs a copy of its local disks' "$tmp/defect.html" || fail "the page's commands ignore the local disks"
 fleet 40 calm | jq '.hosts[].storage += [{name: "own", shared: false, free_mib: 900000}]
     | .vms[] += {storage: ["own"], local_disk_mib: 1024}' >"$tmp/local.snapshot"
 advise local

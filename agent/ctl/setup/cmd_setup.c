@@ -275,7 +275,7 @@ CLI_COMMAND(
     OPTION("--packages DIR", a.fleet.packages,
            "the directory with the .deb or .rpm files (default: the current\n"
            "directory, or else the hosts' repositories); for a mixed cluster,\n"
-           "use the subdirectories 12, 13, 24.04, el9 and el10"),
+           "use the subdirectories 12, 13, 24.04, 26.04, el9, el10 or portable"),
     OPTION("--repository URL", a.fleet.repository,
            "install from this apt repository, and add it to the apt sources of\n"
            "the hosts that lack Skein"),

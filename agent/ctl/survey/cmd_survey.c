@@ -392,7 +392,7 @@ CLI_COMMAND(
         "  skein survey --snapshot fleet.json --trace load.csv --price \"0.30 EUR\"\n"
         "  skein survey --inventory /etc/ansible/hosts --limit hypervisors --save fleet.json\n"
         "  skein survey --snapshot fleet.json -o advice\n"
-        "  skein survey --snapshot fleet.json --policy policies/spread_ha.lua\n"
+        "  skein survey --snapshot fleet.json --policy spread_ha\n"
         "  skein survey hv1 hv2 -o json | skein policy eval --snapshot - policies/balance.lua\n"
         "  skein survey --every 5m --to week hv1 hv2 hv3\n"))
 {

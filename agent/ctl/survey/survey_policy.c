@@ -60,11 +60,12 @@ static void add_moves(json_t *to, const json_t *step, size_t number)
     JSON_EACH (a, json_object_get(step, "actions")) {
         if (strcmp(text_or(a, "type", ""), "migrate") != 0)
             continue;
-        json_array_append_new(to, json_pack("{s:O, s:O, s:O, s:O, s:O, s:I, s:O}", "vm",
+        json_array_append_new(to, json_pack("{s:O, s:O, s:O, s:O, s:O, s:I, s:O, s:O*}", "vm",
                                             json_at(a, "vm"), "uuid", json_at(a, "uuid"), "from",
                                             json_at(a, "from"), "to", json_at(a, "to"), "reason",
                                             json_at(a, "reason"), "step", (json_int_t)number, "ms",
-                                            json_at(a, "estimate.ms")));
+                                            json_at(a, "estimate.ms"), "copy_storage",
+                                            json_at(a, "parameters.copy_storage")));
     }
 }
 

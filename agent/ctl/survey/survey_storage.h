@@ -16,6 +16,7 @@ int survey_add_missing_storage_settings(const struct survey_input *in, char **re
  * anyway. `given` is the original snapshot, and `advice` was computed with the settings. Returns:
  *   {"copies": {"vms", "mib", "ms"},  VMs that move with a disk copy, one after the other
  *    "unlocked": {"vms"},             VMs that need storage.unlocked
+ *    "warning",                       only if a defect of QEMU affects one of the copies
  *    "command"}                       applies the assumed settings; null if there are none */
 json_t *survey_summarize_storage_setting_needs(const struct model *given, const json_t *advice);
 

@@ -51,6 +51,9 @@ char *survey_command(const json_t *move, const json_t *uris)
     shell_append_quoted_printf(
         &out, " %s", shell_choose_vm_name_or_uuid(text_or(move, "vm", "?"), text_at(move, "uuid")));
     add_uri(&out, uris, text_or(move, "to", "?"));
+    /* virsh's --copy-storage-all would also overwrite shared disks and the destination's files. */
+    if (text_at(move, "copy_storage") != NULL)
+        buf_adds(&out, " # incomplete: this VM also needs a copy of its local disks");
     return buf_take(&out);
 }
 
@@ -248,6 +251,8 @@ static void say_storage(const json_t *storage, json_t *to)
         say(to, "%lld %s with a disk copy of %s in about %s.", (long long)copies,
             copies == 1 ? "VM moves" : "VMs move", MIB_TEXT(number_at(storage, "copies.mib")),
             about(number_at(storage, "copies.ms"), time));
+    if (text_at(storage, "warning") != NULL)
+        say(to, "Disk copy %s.", text_at(storage, "warning"));
     if (unlocked > 0)
         say(to, "%lld %s on shared disks that no lock guards, such as Ceph RBD images.",
             (long long)unlocked, unlocked == 1 ? "VM moves" : "VMs move");

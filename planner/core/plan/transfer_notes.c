@@ -21,19 +21,24 @@ static bool is_live_migration(const struct model *m, const struct planner_action
     return a->type == PLAN_MIGRATE && a->how.mode != MIGRATE_OFFLINE && !m->vms[a->vm].carried;
 }
 
-static json_t *describe_copy_defect(const struct model *m, const struct planner_action *a)
+json_t *transfer_notes_warn_of_copy(const struct model *m, int vm, int from)
 {
-    bool copies = a->type == PLAN_COPY_STORAGE || a->how.storage != MIGRATE_STORAGE_NONE;
-    if (!copies || m->vms[a->vm].state != VM_RUNNING)
+    if (m->vms[vm].state != VM_RUNNING)
         return NULL;
-    const struct model_host *host = &m->hosts[a->from];
+    const struct model_host *host = &m->hosts[from];
     const struct defect_host source =
-        defect_host_running(DEFECT_HOST(host), fit_running_qemu(m, &m->vms[a->vm], host));
+        defect_host_running(DEFECT_HOST(host), fit_running_qemu(m, &m->vms[vm], host));
     if (!defect_affects(QEMU_MIRROR_LOSES_WRITES, &source))
         return NULL;
     const struct defect *defect = defect_get(QEMU_MIRROR_LOSES_WRITES);
     _cleanup_(freep) char *effect = defect_describe(QEMU_MIRROR_LOSES_WRITES, &source);
     return json_sprintf("warning: %s (%s); %s", effect, defect->reference, defect->response);
+}
+
+static json_t *describe_copy_defect(const struct model *m, const struct planner_action *a)
+{
+    bool copies = a->type == PLAN_COPY_STORAGE || a->how.storage != MIGRATE_STORAGE_NONE;
+    return copies ? transfer_notes_warn_of_copy(m, a->vm, a->from) : NULL;
 }
 
 static json_t *describe_replaced_settings(const struct model *m, const struct planner_action *a)
