@@ -27,12 +27,12 @@ ip tuntap add arm mode tap
 ip link set arm up
 for n in 1 2; do ip address add $NET.$n/24 dev arm; done
 
-# The cluster starts again on addresses that the emulated machine can reach. Only hv3 is quick to stand for election.
+# The cluster starts again on addresses that the emulated machine can reach. Emulation needs longer time limits.
 sim up --hosts 3 --guests 12
 sim agent kill
 rm -r "$CLUSTER"/hosts/*/state
-as_user sed -i -E "s/127\.[0-9]+\.0\./$NET./g; s/(election_timeout_ms =) 500/\1 30000/" "$CLUSTER"/hosts/*/agent.conf
-as_user sed -i "s/= 30000/= 5000/; s,$REPO/policies,/usr/share/skein/policies," "$CLUSTER/hosts/hv3/agent.conf"
+as_user sed -i -E "s/127\.[0-9]+\.0\./$NET./g; s/(election_timeout_ms =) 500/\1 5000/" "$CLUSTER"/hosts/*/agent.conf
+as_user sed -i "s/^policies = {/& deadline_ms = 30000;/; s,$REPO/policies,/usr/share/skein/policies," "$CLUSTER/hosts/hv3/agent.conf"
 socat TCP-LISTEN:7000,bind=$NET.1,fork "UNIX-CONNECT:$CLUSTER/world.sock" &
 at_exit kill $!
 
@@ -70,7 +70,19 @@ sim agent start hv1 hv2
 echo hv1 >"$WORK/eye"
 
 leads() { sleep 1 && [ "$(planner_now)" = hv3 ]; }
-check "the arm64 agent leads the cluster" wait_until 60 leads
+replace_leader() {
+    local leader
+    leader=$(planner_now)
+    if [[ $leader = hv[12] ]]; then
+        sim agent kill "$leader" # a clean stop would hand over to the other x86-64 host
+        sleep 12 # two election timeouts
+        sim agent start "$leader"
+    fi
+    leads
+}
+all_joined() { sleep 1 && grep 'this host is a voter' "$WORK/console" && guests_known 12; }
+check "the arm64 agent joins the cluster" wait_until 60 all_joined
+check "it leads the cluster" wait_until 60 replace_leader
 check "all guests are known" wait_until 60 guests_known 12
 snapshot=$(curl -fsS --unix-socket "$CLUSTER/hosts/hv1/agent.sock" http://localhost/v1/snapshot)
 
@@ -82,10 +94,19 @@ plans_agree() { # OPTION...
     diff <(echo "$here") <(echo "$there")
 }
 check "both architectures drain a host with the same moves" plans_agree --drain hv1
-check "and a policy consolidates them with the same moves" plans_agree --policy consolidation
+check "consolidation gives the same moves" plans_agree --mode consolidate
+for example in hot-host:thermal_relief night:night_consolidation uneven:balance; do
+    snapshot=$(<"$REPO/tests/lua/snapshots/${example%:*}.json")
+    check "so does ${example#*:} on its example" plans_agree --policy "${example#*:}" --lua-ms 30000
+done
 
 # The worker runs a policy only after it has loaded its seccomp filter.
 # shellcheck disable=SC2046 # several options
-check "it plans and runs a drain" skein drain hv1 --yes --wait=300 $(as admin)
+drains() {
+    skein drain hv1 --yes $(as operator) && wait_until 40 plan_waits &&
+        skein plan approve "$(<"$WORK/plan")" --yes --wait=180 $(as approver)
+}
+check "it plans and runs a drain" drains
+check "with the drain policy" prints maintenance_drain skein plan list -o json
 check "it still leads" leads
 check "every guest runs once" all_guests_well
