@@ -47,6 +47,7 @@ list_components() {
     cp -rL /usr/share/common-licenses "$licences" # to which Debian's copyright files refer
     {
         echo "# These components are from Debian 12. To get the source of one there, run: apt-get source SOURCE"
+        echo "# libxml2 is rebuilt from that source, without ICU, compression and network access."
         printf '# FILE\tPACKAGE\tVERSION\tSOURCE\tLICENCE\n'
         for name in "$prefix/$PRIVATE"/* "$@"; do
             owner=$(awk -v name="${name##*/}" '$1 == name { print; exit }' "$work/owners")

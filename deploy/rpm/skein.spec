@@ -13,7 +13,7 @@
 
 Name:           skein
 Version:        0.6.0
-Release:        1%{?dist}
+Release:        %{?skein_release}%{!?skein_release:1}%{?dist}
 Summary:        Placement and rebalancing of VMs on KVM hosts (commands)
 License:        Apache-2.0
 URL:            https://skein.invalid/
@@ -88,6 +88,7 @@ or removing the agent does not affect a running VM or a running migration.
 rm -r docs/site
 %if %{defined skein_staged}
 cp %{skein_staged}/usr/share/skein/licences/libjs-dygraphs LICENSE.dygraphs
+cp -r %{skein_staged}/usr/share/skein/components.tsv %{skein_staged}/usr/share/skein/licences .
 %else
 echo "%{dygraphs_sha256}  %{SOURCE1}" | sha256sum --check
 tar -xzOf %{SOURCE1} package/dist/dygraph.min.js >dygraph.min.js
@@ -146,7 +147,7 @@ if [ -d /run/systemd/system ]; then
 fi
 
 %files
-%license LICENSE LICENSE.dygraphs
+%license LICENSE LICENSE.dygraphs %{?skein_staged:components.tsv licences}
 %doc README.md docs
 %{_bindir}/skein
 %{_bindir}/skein-sim
