@@ -12,6 +12,7 @@ GUEST_DISK=/var/lib/libvirt/images/big.raw
 GUEST_CONSOLE=/var/log/libvirt/qemu/big.console
 
 # Writes vmlinuz, initrd and guest-verifier to the current directory, and unpacks the packages in ./unpacked.
+# shellcheck disable=SC2120 # other scripts pass packages
 build_guest() { # [PACKAGE...]
     local kernel package module
     kernel=$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends/ { print $2 }')
