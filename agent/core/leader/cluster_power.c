@@ -121,7 +121,9 @@ static void plan_start(struct round *r)
         r->step.ends = false;
         /* If the cluster start interrupted a cluster shutdown, the guest may still be stopping. */
         bool may_stop = vm->parking == HA_PARKING(STOP) && idle < (msec)r->power->timeout_ms;
-        if (vm->n_holders == 0 && vm->parking != HA_PARKING(START)) {
+        /* A VM that has become protected since its turn can start only through a recovery. */
+        bool is_starting = vm->parking == HA_PARKING(START) && !vm->protect;
+        if (vm->n_holders == 0 && !is_starting) {
             if (may_start(r, vm))
                 add_uuid(r->step.due, &r->step.n_due, vm);
         } else if ((is_known_to_run(r, vm) && !may_stop) || idle >= GIVE_UP_MS) {
