@@ -98,7 +98,8 @@ static void judge_own_air(struct thermal_host *h, milli evacuation_minutes)
 /* Returns true if nothing measures the zone any more, and its hosts have just left in hot air. */
 static bool was_abandoned_in_heat(const struct thermal_zone *z)
 {
-    return z != NULL && z->depth > 0 && z->n_measuring == 0 && z->n_recent_sleepers > 0;
+    return z != NULL && z->depth > 0 && z->n_measuring == 0 &&
+           z->n_recent_sleepers + z->n_lost_in_heat > 0;
 }
 
 /* Judges a host without a reading by the smallest zone around it that has one. A larger zone counts
@@ -145,7 +146,7 @@ static void judge_by_neighbours(struct thermal_host *h, const struct thermal_zon
         if (was_abandoned_in_heat(rack))
             h->verdict.air = THERMAL_AIR_HOT;
         thermal_raise(h, THERMAL_STRAINED, THERMAL_BY_ZONE,
-                      "its neighbours entered standby in hot air within the last hour");
+                      "its neighbours last reported hot air, less than an hour ago");
     }
 }
 

@@ -54,7 +54,8 @@ struct thermal_zone {
     size_t n_alarmed_children;    /* zones */
     size_t n_hot_sleepers;
     size_t n_recent_sleepers; /* of these, the hosts that have run within the hour */
-    milli warmest_calm;       /* of the hosts whose air is not rising */
+    size_t n_lost_in_heat; /* hosts that fell silent within the hour, after their air had risen */
+    milli warmest_calm;    /* of the hosts whose air is not rising */
     milli sum_celsius, sum_rise;
     milli sum_alarms; /* of the hot readings */
 

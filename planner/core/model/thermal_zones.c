@@ -88,6 +88,8 @@ void thermal_zones_count(struct thermal_zones *zones, const struct thermal_host 
                 z->n_recent_sleepers +=
                     thermal_range_of(&hosts[i].inlet_past, THERMAL_SAMPLES).n > 0;
             }
+            z->n_lost_in_heat += hosts[i].presence == THERMAL_ABSENT && hosts[i].air.is_gradual &&
+                                 thermal_range_of(&hosts[i].inlet_past, THERMAL_SAMPLES).n > 0;
             if (thermal_measures(&hosts[i]))
                 count_reading(z, &hosts[i].air);
         }
