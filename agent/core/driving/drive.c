@@ -402,6 +402,20 @@ static bool waker_has_failed(const struct drive *v)
     return true;
 }
 
+/* A host enters standby only after the voters have recorded its announcement. */
+static bool host_failed_before_standby(const struct drive *v)
+{
+    const char *host = v->i->move->to;
+    if (v->i->move->type != PLAN_STANDBY || !source_silent(v) || !permit_expired(v))
+        return false;
+    const Skein__HostStatus *status = state_host_status(v->state, host);
+    if (status == NULL || status->phase != HOST_PHASE(UNKNOWN) || may_be_progressing(v))
+        return false;
+    _cleanup_(freep) char *why = xasprintf("%s became unreachable before it entered standby", host);
+    driver_found_cause(v, FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
+    return true;
+}
+
 /* Ends a wake-up whose host must now stay off. A last query stops the commands at once. */
 static bool wake_is_forbidden(const struct drive *v)
 {
@@ -463,7 +477,7 @@ static void drive_live(const struct drive *v)
     if (wake_is_forbidden(v))
         return;
     if (facts_settle_action(v) || restart_has_failed(v) || waker_has_failed(v) ||
-        policy_wake_is_overdue(v))
+        policy_wake_is_overdue(v) || host_failed_before_standby(v))
         return;
     if (given_up(v, why, sizeof why)) {
         driver_found_cause(v, NEEDS_OPERATOR, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
