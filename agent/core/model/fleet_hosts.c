@@ -161,6 +161,8 @@ void fleet_add_host(struct fleet_model *fleet, const struct view_host *host,
         fleet_set_capability(fleet, h, capability);
     else
         h->failure_domain = reported_text(host->failure_domain);
+    if (summary != NULL && summary->has_hypervisor_ok && !summary->hypervisor_ok)
+        h->cannot_receive = "its hypervisor is not responding";
     set_power(h, capability, state, &s->now);
 }
 

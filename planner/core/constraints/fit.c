@@ -303,7 +303,12 @@ static enum fit_code check_host_state(const struct model_host *h, struct fit_ref
     }
     if (h->implausible != NULL)
         return fit_refuse(ret, FIT_HOST_IMPLAUSIBLE, "%s: %s", h->name, h->implausible);
-    if (host_memory_for_vms_mib(h) == QUANTITY_UNKNOWN)
+    bool is_size_known = host_memory_for_vms_mib(h) != QUANTITY_UNKNOWN;
+    /* A host whose hypervisor is down reports no size, and waiting for one would not help. */
+    if (!is_size_known && h->cannot_receive != NULL)
+        return fit_refuse(ret, FIT_CANNOT_RECEIVE, "%s cannot receive VMs: %s", h->name,
+                          h->cannot_receive);
+    if (!is_size_known)
         return fit_refuse(ret, FIT_UNKNOWN_MEMORY, "the memory size of %s is not known", h->name);
     if (h->cores == QUANTITY_UNKNOWN)
         return fit_refuse(ret, FIT_UNKNOWN_CPU, "the number of CPU cores of %s is not known",

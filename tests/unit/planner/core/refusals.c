@@ -45,6 +45,7 @@ static const struct {
     {"", "{'a':{'host_uuid':'1','lock_manager':'lockd'},'b':{'host_uuid':'2'}}"},
     {"LOCK_MANAGER", "{'a':{'lock_manager':'lockd'},'b':{'lock_manager':'none'}}"},
     {"CANNOT_RECEIVE", "{'b':{'cannot_receive':'no listener'}}"},
+    {"CANNOT_RECEIVE", "{'b':{'cannot_receive':'no hypervisor','memory':null}}"},
     {"", "{'b':{'may_not_receive':'a setting','failed_arrivals':3}}"},
     {"TAP_BUSY", "{'v':{'needs':['vacant/tap:tap0']},'b':{'offers':['busy:tap0']}}"},
     {"", "{'v':{'needs':['vacant/tap:tap0']},'b':{'offers':['busy:tap01']}}"},
