@@ -37,10 +37,9 @@ static void add_with_remedy(json_t *health, json_t *finding, const char *remedy)
     json_array_append_new(health, finding);
 }
 
-static void add_writer_findings(const struct api_context *c, json_t *health)
+static void add_writer_findings(const struct api_context *c, const json_t *sites, json_t *health)
 {
     struct duplicate_writer pairs[FINDINGS_MAX];
-    _cleanup_json_ json_t *sites = sites_read(state_settings(c->state));
     size_t n = duplicate_vm_find_writers(c->view, sites, pairs, ARRAY_SIZE(pairs));
     for (const struct duplicate_writer *w = pairs; w < pairs + n; w++) {
         const char *vm = or_empty(w->vms[0]->name);
@@ -52,9 +51,27 @@ static void add_writer_findings(const struct api_context *c, json_t *health)
     }
 }
 
+static void add_recreated_findings(const struct api_context *c, const json_t *sites, json_t *health)
+{
+    struct duplicate_definition pairs[FINDINGS_MAX];
+    size_t n = duplicate_vm_find_recreated(c->view, sites, pairs, ARRAY_SIZE(pairs));
+    for (const struct duplicate_definition *d = pairs; d < pairs + n; d++) {
+        const char *vm = d->vms[0]->name;
+        json_t *message = json_sprintf(
+            "two VMs named %s have the same disk: %s, which is shut off on %s, and %s on %s", vm,
+            d->vms[0]->uuid, d->hosts[0], d->vms[1]->uuid, d->hosts[1]);
+        add_with_remedy(
+            health, health_finding(CHECK_DEFINED_TWICE, vm, message),
+            "remove the unwanted VM with virsh undefine --keep-nvram --keep-tpm UUID; do not use "
+            "a tool that also deletes its disks");
+    }
+}
+
 void api_add_definition_findings(const struct api_context *c, json_t *health)
 {
-    add_writer_findings(c, health);
+    _cleanup_json_ json_t *sites = sites_read(state_settings(c->state));
+    add_writer_findings(c, sites, health);
+    add_recreated_findings(c, sites, health);
     replaced_vm_add_findings(c->view, state_ha(c->state), state_settings(c->state), FINDINGS_MAX,
                              health);
     _cleanup_(freep) struct defined_twice *items = NULL;

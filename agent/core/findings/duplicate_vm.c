@@ -168,3 +168,69 @@ int duplicate_vm_check_start(const struct view *view, const json_t *sites, const
     }
     return 0;
 }
+
+/* ---- a VM that was defined again ---- */
+
+static int by_name(const void *a, const void *b)
+{
+    const struct copy *x = a, *y = b;
+    int order = strcmp(x->vm->name, y->vm->name);
+    return order != 0 ? order : by_uuid(a, b);
+}
+
+static struct copy *list_by_name(const struct view *view, size_t *ret_n)
+{
+    struct copy *all = NULL;
+    size_t n = 0, cap = 0;
+    FOR_EACH_VIEW_HOST (host, view) {
+        for (size_t i = 0; i < host->n_vms && !host->gone; i++) {
+            const Skein__VmDetail *vm = host->vms[i];
+            if (vm->name != NULL && vm->uuid != NULL && vm->n_disks > 0)
+                ARRAY_APPEND(all, n, cap, (struct copy){.host = host, .vm = vm});
+        }
+    }
+    ARRAY_SORT(all, n, by_name);
+    *ret_n = n;
+    return all;
+}
+
+/* Searches n VMs of one name for a shut-off VM that has a disk of another. */
+static bool find_pair_on_one_disk(const struct view *view, const json_t *sites,
+                                  const struct copy *group, size_t n,
+                                  struct duplicate_definition *ret)
+{
+    for (const struct copy *off = group; off < group + n; off++) {
+        if (!off->vm->has_state || has_disks_open(off->vm))
+            continue;
+        _cleanup_(disk_keys_done) struct disk_keys keys = {0};
+        disk_keys_add_vm(&keys, off->vm);
+        const char *site = sites_of_host(sites, view, off->host->name);
+        for (const struct copy *other = group; other < group + n && keys.n > 0; other++) {
+            if (texts_equal(other->vm->uuid, off->vm->uuid)) /* see defined_twice.h */
+                continue;
+            const char *other_site = sites_of_host(sites, view, other->host->name);
+            if (!writes_to_any(other->vm, other_site, &keys, site))
+                continue;
+            *ret = (struct duplicate_definition){{off->vm, other->vm},
+                                                 {off->host->name, other->host->name}};
+            return true;
+        }
+    }
+    return false;
+}
+
+size_t duplicate_vm_find_recreated(const struct view *view, const json_t *sites,
+                                   struct duplicate_definition *ret, size_t max)
+{
+    size_t n, end = 0, found = 0;
+    _cleanup_(freep) struct copy *all = list_by_name(view, &n);
+    for (size_t first = 0; first < n && found < max; first = end) {
+        while (end < n && strcmp(all[end].vm->name, all[first].vm->name) == 0)
+            end++;
+        if (end - first == 1)
+            continue;
+        if (find_pair_on_one_disk(view, sites, all + first, end - first, &ret[found]))
+            found++;
+    }
+    return found;
+}

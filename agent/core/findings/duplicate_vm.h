@@ -34,4 +34,15 @@ size_t duplicate_vm_find_writers(const struct view *view, const json_t *sites,
 int duplicate_vm_check_start(const struct view *view, const json_t *sites, const char *uuid,
                              struct err *err);
 
+/* Two VMs with one name and a common disk, but different UUIDs: a tool has not found a moved VM,
+ * and has defined it again. All is borrowed from the view. */
+struct duplicate_definition {
+    const Skein__VmDetail *vms[2]; /* the first is shut off */
+    const char *hosts[2];
+};
+
+/* Fills ret with up to max pairs, one for each name, and returns their number. */
+size_t duplicate_vm_find_recreated(const struct view *view, const json_t *sites,
+                                   struct duplicate_definition *ret, size_t max);
+
 #endif

@@ -39,7 +39,10 @@ check "which ends with one of them" wait_until 10 no_finding TWO_WRITERS
 start_is_refused() { { admin vm start --yes twin 2>&1 || :; } | has "VM shop on hv1 writes to a disk of VM twin"; }
 virsh_on hv2 define "$WORK/twin.xml"
 check "Skein itself starts no second writer" wait_until 30 start_is_refused
-virsh_on hv2 undefine twin
+virsh_on hv2 domrename twin shop
+check "a shut-off copy with the same name is a finding" wait_until 30 prints "shut off on hv2" finding DEFINED_TWICE
+virsh_on hv2 undefine --keep-nvram --keep-tpm shop
+check "until it is undefined" wait_until 30 no_finding DEFINED_TWICE
 
 admin vm tag --yes shop tier=gold
 admin ha enable --yes --tag tier=gold

@@ -79,11 +79,68 @@ static void one_that_both_go_on_running_is(void **state)
     view_free(v);
 }
 
+struct defined {
+    const char *name, *uuid;
+    uint64_t disk_key;
+    bool is_running;
+};
+
+static void define(struct view *v, const char *host, struct defined defined)
+{
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    Skein__DiskImage disk = SKEIN__DISK_IMAGE__INIT, *disks = &disk;
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT, *vms = &vm;
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    summary.host = (char *)(uintptr_t)host;
+    disk.keys = &defined.disk_key;
+    disk.n_keys = 1;
+    vm.name = (char *)(uintptr_t)defined.name;
+    vm.uuid = (char *)(uintptr_t)defined.uuid;
+    vm.has_state = 1;
+    vm.state = defined.is_running ? SKEIN__VM_STATE__VM_RUNNING : SKEIN__VM_STATE__VM_STOPPED;
+    vm.disks = &disks;
+    vm.n_disks = 1;
+    detail.summary = &summary;
+    detail.vms = &vms;
+    detail.n_vms = 1;
+    view_detail(v, &detail, (struct moment){1000, 1000, {0}}, false);
+}
+
+static void a_recreated_vm_has_the_same_name_and_disk(void **state _unused_)
+{
+    static const struct {
+        struct defined hv1, hv2;
+        const char *shut_off_on; /* NULL: no finding */
+    } cases[] = {
+        {{"web", "a", 7, true}, {"web", "b", 7, false}, "hv2"},
+        {{"web", "a", 7, false}, {"web", "b", 7, true}, "hv1"},
+        {{"web", "a", 7, false}, {"web", "b", 7, false}, "hv1"},
+        {{"web", "a", 7, true}, {"web", "b", 8, false}, NULL},
+        {{"web", "a", 7, true}, {"rescue", "b", 7, false}, NULL},
+        /* Other findings cover these two. */
+        {{"web", "a", 7, true}, {"web", "a", 7, false}, NULL},
+        {{"web", "a", 7, true}, {"web", "b", 7, true}, NULL},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct duplicate_definition pairs[2];
+        struct view *v = view_new();
+        define(v, "hv1", cases[i].hv1);
+        define(v, "hv2", cases[i].hv2);
+        size_t n = duplicate_vm_find_recreated(v, NULL, pairs, ARRAY_SIZE(pairs));
+        assert_int_equal(n, cases[i].shut_off_on != NULL);
+        if (n > 0)
+            assert_string_equal(pairs[0].hosts[0], cases[i].shut_off_on);
+        view_free(v);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_that_has_moved_is_not),
         cmocka_unit_test(one_that_both_go_on_running_is),
+        cmocka_unit_test(a_recreated_vm_has_the_same_name_and_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
