@@ -40,10 +40,8 @@ static void put_blockers(struct fleet_model *fleet, struct model_vm *o, const Sk
         (orders == NULL || !admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, now->wall)))
         o->postcopy_allowed = TRI_NO; /* a handover needs pre-copy */
     if (vm->unlocked && !vm->carried && vm->state == SKEIN__VM_STATE__VM_RUNNING &&
-        storage_allows_migration_without_locks(settings, NULL, vm, now->wall)) {
+        storage_allows_migration_without_locks(settings, NULL, vm, now->wall))
         o->paused_handover = TRI_YES;
-        o->small_pages = tri_if(vm->small_pages);
-    }
     if (!vm->unlocked || storage_allows_migration_without_locks(settings, orders, vm, now->wall))
         return;
     fleet_append_text(fleet, &o->blockers, storage_describe_missing_disk_locks(settings, vm));

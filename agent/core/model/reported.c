@@ -230,6 +230,7 @@ void fleet_set_needs(struct fleet_model *fleet, struct model_vm *vm, const Skein
     vm->implicit_ht = tri_if(detail->implicit_ht);
     vm->hugepages_kib = METRIC_GET(detail, hugepages_kib);
     vm->memory_growth_mib = METRIC_GET(detail, memory_growth_mib);
+    vm->small_pages = tri_if(detail->small_pages);
     vm->dedicated_cpus = reported_text(detail->dedicated_cpus);
     vm->qemu = reported_text(detail->qemu);
     set_devices(fleet, vm, detail);

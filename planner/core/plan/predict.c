@@ -156,8 +156,10 @@ struct api_client {
  */
 static struct api_client guest_of(const struct model_vm *vm, int64_t kib_s)
 {
+    /* Swapped pages are sent too. Shared memory grows by empty pages, which cost almost nothing. */
+    int64_t swapped_mib = vm->small_pages == TRI_YES ? 0 : MAX(vm->memory_growth_mib, 0);
     int64_t mib = vm->memory_used_mib != QUANTITY_UNKNOWN && vm->memory_used_mib > 0
-                      ? MIN(vm->memory_used_mib, vm->memory_mib)
+                      ? MIN(sat_add(vm->memory_used_mib, swapped_mib), vm->memory_mib)
                       : vm->memory_mib;
     struct api_client g = {.memory_kib = sat_mul(MAX(mib, 1), 1024)};
     g.dirty_kib_s =

@@ -56,6 +56,14 @@ static void the_downtime_includes_the_handover(void **state _unused_)
     model_free(m);
 }
 
+static void swapped_memory_is_sent_too(void **state _unused_)
+{
+    int64_t plain = predict("", "").ms;
+    /* 1 GiB takes 9.5 s on this link. */
+    assert_in_range(predict("", ",\"memory_growth_mib\":1024").ms - plain, 9400, 9800);
+    assert_int_equal(predict("", ",\"memory_growth_mib\":4096,\"small_pages\":true").ms, plain);
+}
+
 static void a_slower_link_is_reckoned_as_it_was(void **state)
 {
     (void)state;
@@ -170,6 +178,7 @@ int main(void)
         cmocka_unit_test(what_a_move_takes_besides_copying_is_added),
         cmocka_unit_test(a_vm_is_reckoned_by_what_it_sent),
         cmocka_unit_test(what_is_asked_for_is_predicted),
+        cmocka_unit_test(swapped_memory_is_sent_too),
         cmocka_unit_test(limits_that_are_asked_for_hold),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
