@@ -7,6 +7,7 @@
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 #include "proto/json_write.h"
+#include "proto/refusals.h"
 
 #define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
@@ -106,6 +107,18 @@ static int by_end(const void *a, const void *b)
            (x->report->ended_at_ms < y->report->ended_at_ms);
 }
 
+static bool may_be_due_to_destination(const Skein__ActionReport *report)
+{
+    if (text_is(report->cause, CAUSE_NO_LONGER_VALID)) /* it was never tried */
+        return false;
+    enum fit_code code = fit_code_from_name(or_empty(report->cause));
+    if (code == FIT_COUNT)
+        return true;
+    /* The source refuses a VM with a snapshot or a backup job, whatever its destination. */
+    const struct refusal_info *refusal = refusal_get(code);
+    return refusal->of != OF_VM || (refusal->by & BY_DESTINATION) != 0;
+}
+
 json_t *backoff_count_failed_arrivals(const struct state *st, msec wall)
 {
     /* A failure must still count when the longest back-off of its VM has ended. */
@@ -120,7 +133,7 @@ json_t *backoff_count_failed_arrivals(const struct state *st, msec wall)
             continue;
         if (e->report->state == SUCCEEDED)
             json_object_del(counts, e->move->to);
-        else if (!text_is(e->report->cause, CAUSE_NO_LONGER_VALID)) /* it was never tried */
+        else if (may_be_due_to_destination(e->report))
             json_count_up(counts, e->move->to);
     }
     return counts;

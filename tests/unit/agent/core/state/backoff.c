@@ -13,7 +13,8 @@ struct fixture {
     uint64_t index, seed;
     msec now;
     uint32_t speed_milli;
-    msec duration; /* of each migration */
+    msec duration;     /* of each migration */
+    const char *cause; /* of each ending, or NULL */
     int nonce;
     struct err err;
 };
@@ -86,6 +87,8 @@ static void ends(struct fixture *f, struct plan *p, const char *action, Skein__A
     assert_ok(apply(f, test_report(f->now, p->body->id, action, A(RUNNING))), &f->err);
     Skein__Entry *end = test_report(f->now, p->body->id, action, how);
     end->report->started_at_ms = (uint64_t)(f->now - f->duration);
+    if (f->cause != NULL)
+        replace_copy(&end->report->cause, f->cause);
     assert_ok(apply(f, end), &f->err);
 }
 
@@ -408,10 +411,24 @@ static void failures_count_against_the_destination(void **state _unused_)
     assert_int_equal(failed_arrivals(&f, "hv2"), 0);
 }
 
+static void an_obstacle_of_the_vm_does_not_count(void **state _unused_)
+{
+    WITH_STATE;
+    f.cause = "SNAPSHOTS";
+    moved(&f, 1, A(FAILED));
+    assert_int_equal(failed_arrivals(&f, "hv2"), 0);
+    f.cause = "PORTS_CLOSED";
+    moved(&f, 2, A(FAILED));
+    f.cause = "NO_TLS";
+    moved(&f, 3, A(FAILED));
+    assert_int_equal(failed_arrivals(&f, "hv2"), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(failures_count_against_the_destination),
+        cmocka_unit_test(an_obstacle_of_the_vm_does_not_count),
         cmocka_unit_test(a_cooling_failure_shortens_the_backoff),
         cmocka_unit_test(a_failed_move_rests_twice_as_long_each_time),
         cmocka_unit_test(migrations_that_fail_together_count_once),
