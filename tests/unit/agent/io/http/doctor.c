@@ -368,6 +368,7 @@ static void limits_are_looked_at(void **state)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     assert_false(has(&f, "CLOCK_FREE"));
     clock_state = TIME_ERROR;
+    conf.files_limit = 4096; /* a login session usually has only 1,024 */
     doctor_host(&conf, 0, &f);
     assert_true(has(&f, "CLOCK_FREE"));
     assert_false(has(&f, "FEW_FILES"));

@@ -406,8 +406,12 @@ static void test_requests_of_two_meanings(void **unused _unused_)
         client_encoding_with_a_space, client_no_host,     client_nul};
     for (size_t i = 0; i < ARRAY_SIZE(clients); i++) {
         serve(w, clients[i]);
-        /* libmicrohttpd refuses some itself, from 1.0 on. */
-        assert_answer(w, "400", strstr(w->answer, "<html>") != NULL ? "" : "\"INVALID\"");
+        /* libmicrohttpd refuses some itself, from 1.0 on. Recent versions answer an unknown
+         * encoding with 501. */
+        if (clients[i] == client_other_encoding && strstr(w->answer, "Not Implemented") != NULL)
+            assert_answer(w, "501", "Transfer-Encoding");
+        else
+            assert_answer(w, "400", strstr(w->answer, "<html>") != NULL ? "" : "\"INVALID\"");
         const char *first = strstr(w->answer, "\nDate: ");
         assert_non_null(first);
         assert_null(strstr(first + 1, "\nDate: ")); /* one answer, and the end */
