@@ -115,12 +115,12 @@ check "agents have a snapshot" wait_until 30 agents_see
 
 # Left out: what changes from moment to moment; the agents' own settings; what libvirt tells only those who may write (QEMU's processor
 # models, secrets and filters, how fast guests write); links to shared storage and uplinks, which only a host's own agent lists.
-# Only an agent can read the version of a VM's QEMU from its log.
+# Only an agent reads libvirt's hooks, and the version of a VM's QEMU from its log.
 lasting() {
     jq -S '{limits, hosts: .hosts | map(
                 del(.observed_at, .net_mbps, .pressure, .cpu.used_cores, .memory.used_mib, .numa[]?.free_mib, .storage[].free_mib, .temperature.trend_celsius_per_min) |
                 del(.incarnation, .lock_manager, .voter, .failure_domain, .power, .memory.overcommit, .memory.reserved_mib) |
-                del(.cpu.features, .cpu.usable_models, .offers, .interface_mbps, .zstd_mib_s) |
+                del(.cpu.features, .cpu.usable_models, .offers, .hooks, .interface_mbps, .zstd_mib_s) |
                 .connectivity = [.connectivity[]? | select(keys != ["name", "uplink"])]),
             vms: .vms | map(del(.cpu_used_cores, .cpu_steal_percent, .memory_used_mib, .io_mib_s, .iops, .net_mbps, .pressure) |
                 del(.cpu_without, .dirty_mib_s, .qemu) | del(.needs[]? | select(startswith("link"))))}' "$1"
