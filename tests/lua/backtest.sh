@@ -149,7 +149,7 @@ is cloudsim '[.policy_errors, .vms_ended, .pingpongs] | @text' '[0,1,0]'
 is cloudsim '.kwh < .no_moves.kwh / 1.5 and .lr_mmt.kwh < .no_moves.kwh / 1.5' true
 is cloudsim '.migrations > 0 and .migrations < 8' true
 
-says() { # STATUS PART COMMAND...
+exits() { # STATUS PART COMMAND...
     local want=$1 part=$2 out status
     shift 2
     out=$("$skein" policy backtest "$@" 2>&1)
@@ -157,18 +157,18 @@ says() { # STATUS PART COMMAND...
     [ $status -eq "$want" ] || fail "backtest $*: status $status, wanted $want"
     grep -qF -- "$part" <<<"$out" || fail "backtest $*: '$out' lacks '$part'"
 }
-says 0 "memory moved (GiB)" maintenance_drain --trace "$tmp/drain"
-says 1 "none of the given policies has this parameter" balance "$tmp/once.lua" --trace "$tmp/drain" --param closed=c
-says 1 'both declare the policy name "balance"' balance "$policies/balance.lua" --trace "$tmp/drain"
-says 0 "Examples:" --help
-says 2 "--trace is missing" "$tmp/pack.lua"
-says 2 "name at least one policy" --trace "$tmp/hour"
-says 2 "use csv, recorded or planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format xml
-says 2 "--cloudsim is for --format planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format recorded --cloudsim
-says 1 "contains no file named NAME.json" "$tmp/pack.lua" --trace "$tmp/empty"
-says 1 "nowhere" "$tmp/pack.lua" --trace "$tmp/nowhere"
+exits 0 "memory moved (GiB)" maintenance_drain --trace "$tmp/drain"
+exits 1 "none of the given policies has this parameter" balance "$tmp/once.lua" --trace "$tmp/drain" --param closed=c
+exits 1 'both declare the policy name "balance"' balance "$policies/balance.lua" --trace "$tmp/drain"
+exits 0 "Examples:" --help
+exits 2 "--trace is missing" "$tmp/pack.lua"
+exits 2 "name at least one policy" --trace "$tmp/hour"
+exits 2 "use csv, recorded or planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format xml
+exits 2 "--cloudsim is for --format planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format recorded --cloudsim
+exits 1 "contains no file named NAME.json" "$tmp/pack.lua" --trace "$tmp/empty"
+exits 1 "nowhere" "$tmp/pack.lua" --trace "$tmp/nowhere"
 echo "5 five" >"$tmp/20110303/vm9"
-says 1 "vm9: number 2 of 288" "$tmp/pack.lua" --trace "$tmp/20110303" --format planetlab
+exits 1 "vm9: number 2 of 288" "$tmp/pack.lua" --trace "$tmp/20110303" --format planetlab
 echo 'syntax error' >"$tmp/bad.lua"
-says 1 "bad.lua:1" "$tmp/bad.lua" --trace "$tmp/hour"
+exits 1 "bad.lua:1" "$tmp/bad.lua" --trace "$tmp/hour"
 exit $failed
