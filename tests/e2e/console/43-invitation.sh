@@ -5,7 +5,7 @@
 # needs: simulated browser nginx curl openssl
 # duration: 70
 # covers: agent/ctl/certificates/invitation agent/ctl/certificates/cmd_user.c agent/core/api/invitations
-# covers: agent/io/http/site_certificate agent/console/page/invite.js agent/console/page/sign docs/how-to/console-address.md
+# covers: agent/io/http/site_certificate agent/console/page/invite.js agent/console/page/sign docs/how-to/console.md
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"
@@ -57,7 +57,7 @@ cp "$CLUSTER/pki/machines.pem" "$WORK"
 {
     echo "daemon off; master_process off; pid nginx.pid; events {} http { include /etc/nginx/mime.types; access_log off;"
     printf '%s_temp_path temp;\n' client_body proxy fastcgi uwsgi scgi
-    sed -n '/^upstream skein/,/^```/p' "$REPO/docs/how-to/console-address.md" |
+    sed -n '/^upstream skein/,/^```/p' "$REPO/docs/how-to/console.md" |
         sed "\$d; s/192\.0\.2/$NET/; s/listen 443/listen $NET.100:8443/; s|/etc/nginx|$WORK|; s|/var/www/skein|$SIM_FOLDER/www|"
     echo "}"
 } >"$WORK/nginx.conf"

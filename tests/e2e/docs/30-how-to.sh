@@ -54,15 +54,13 @@ went_and_returned() { guest_on "$1" hv1 && [ "$(skein plan list | grep -c SUCCEE
 follow migrate-vm went_and_returned web1 4
 follow drain-host went_and_returned db1 8
 follow history prints "drain of hv1" skein history db1
+check "history: the monthly report lists the migrations" grep -q web1 "$SIM_FOLDER/moves.csv"
 follow tags prints gpu=a100 skein hosts -o wide
 follow placement-rules listed rule db-apart
 follow cluster-settings prints 10 skein config get limits.total
 follow troubleshooting test -s "$SIM_FOLDER/bundle/post-mortem.md"
-follow reports grep -q web1 "$SIM_FOLDER/moves.csv"
 follow tune-migration
 follow san-storage prints db1 skein except --list
-follow deploy-policies listed policy '^balance '
-check "the policy is retired" terminal 'skein policy revert balance'
 
 cp "$REPO"/policies/examples/*.lua "$SIM_FOLDER"
 mkdir "$SIM_FOLDER/week"
@@ -73,6 +71,8 @@ follow test-policies test -s "$SIM_FOLDER/week.svg"
 follow keep-hosts-cool listed policy '^thermal_relief .* emergencies'
 
 follow automate-policies fails listed order thermal_relief
+check "automate-policies: the promoted policy is active" listed policy '^balance '
+check "the policy is retired" terminal 'skein policy revert balance'
 check "an outdated version of the policy is active" terminal \
     "{ cat '$REPO/policies/thermal_relief.lua' && echo '-- outdated'; } >old.lua && skein policy promote old.lua"
 follow upgrade listed policy '^thermal_relief .* auto '
@@ -80,7 +80,7 @@ follow rolling-updates listed order maintenance_drain
 follow notifications listed order alert_relief
 follow monitoring in_roster prometheus
 follow approval-rules fails in_roster databases
-follow audit test -s "$SIM_FOLDER/hv1.audit"
+follow logs test -s "$SIM_FOLDER/hv1.audit"
 follow contexts
 follow manage-users fails in_roster bob
 

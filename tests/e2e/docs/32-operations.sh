@@ -56,7 +56,7 @@ check "capacity: the cluster has N+1" prints "enough spare capacity" step "--mod
 check "capacity: hosts are added and removed" prints "migrate db2" step "--add-host"
 check "capacity: more VMs fit" prints "Hosts for the 5 VMs" step "skein vm place"
 
-guide migration-network
+guide tune-migration
 use_migration_network() {
     edit_config hv2 "s/^migration = .*/$(tail -n 1 "$(next_block)")/"
     echo 2 >"$WORK/step"
@@ -69,11 +69,11 @@ check "migration network: the path is checked" wait_until 20 step "skein doctor"
 
 check "high availability is enabled" terminal 'skein ha enable --yes'
 check "and protects the VMs" wait_until 30 all_protected
-guide troubleshoot-ha
+guide troubleshooting
 check "HA troubleshooting: the commands run" prints "High availability is enabled" step "skein ha status"
 
 # The guide's example address is not on this machine, so the host gets another loopback address.
-guide change-host
+guide add-remove-hosts
 old=$(sed -nE 's/^mesh = \{ listen = "([0-9.]+):.*/\1/p' "$cluster/hosts/hv3/agent.conf")
 new=${old}3
 sed -i "s/192\.0\.2\.33/$new/" "$(next_block)"

@@ -24,7 +24,7 @@ def page(skein: str, directory: pathlib.Path) -> list[str]:
     # The directory also holds the Lua API and the prelude, which have no tests beside them.
     files = [str(test).removesuffix("_test.lua") + ".lua" for test in sorted(directory.glob("*_test.lua"))]
     blocks = ["To change a parameter of a [shipped policy](shipped-policies.md), "
-              "use [`--param NAME=VALUE`](../how-to/deploy-policies.md#change-a-parameter)."]
+              "use [`--param NAME=VALUE`](../how-to/automate-policies.md#change-a-parameter)."]
     for policy in json.loads(subprocess.check_output([skein, "policy", "check", "-o", "json", *files])):
         rows = [parameter_row(name, parameter) for name, parameter in sorted(policy["parameters"].items())]
         blocks += [f"## {policy['name']}", table(["Parameter", "Default", "Allowed", "Meaning"], rows)]
