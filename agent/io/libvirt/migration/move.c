@@ -310,9 +310,15 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     _cleanup_(subject_done) struct subject s = {0};
     if (libvirt_check_name("host", move->to, "", err) < 0 ||
         (move->migration_address[0] != '\0' &&
-         libvirt_check_name("migration address", move->migration_address, ":", err) < 0) ||
-        libvirt_begin_domain(hv, move->uuid, &call, err) < 0 || move_begin(lv, &self, err) < 0)
+         libvirt_check_name("migration address", move->migration_address, ":", err) < 0))
         return -(int)err->code;
+    /* An abort finds only listed migrations, so the listing precedes the first call to libvirt. */
+    if (move_begin(lv, &self, err) < 0)
+        return -(int)err->code;
+    if (libvirt_begin_domain(hv, move->uuid, &call, err) < 0) {
+        move_end(lv, &self, false);
+        return -(int)err->code;
+    }
     _cleanup_(handover_done) struct handover handover = {0};
     handover_prepare_before_migration(lv, call.dom, move, &handover);
     msec start = clock_mono();
