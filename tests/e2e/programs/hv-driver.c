@@ -18,6 +18,7 @@
  *   wait-but N                    wait until at most N commands are still running
  *   sleep MS                      wait (until all has ended)    rss       changes     load */
 #include <jansson.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -453,6 +454,7 @@ int main(int argc, char **argv)
     if (argc < 2)
         log_fatal("usage: hv-driver URI [hwmon] [timeout MS]");
     log_init("hv-driver", LOG_LEVEL_DEBUG);
+    signal(SIGPIPE, SIG_IGN); /* like the agent: libvirt can write to a daemon that has exited */
     struct hypervisor_conf conf = {.uri = argv[1], .host = "here"};
     struct jobs_conf jobs_conf = {.done = on_done, .changed = on_changed};
     struct sensors_conf sensors_conf = {.source = "none"};
