@@ -108,7 +108,8 @@ known() { on hv2 skein vms | has "^$1 .*running"; } # one that starts is paused 
 waits() { on hv1 skein plan list | has PENDING_APPROVAL; }
 for vm in mail1 mail2; do check "a guest more runs on hv3" machines guest hv3 $vm; done
 check "which all know" wait_until 15 known mail2
-check "hv3 gets hot" machines heat hv3 78
+for host in hv1 hv2; do machines heat $host 30; done # each of the two VMs is charged with half of the heat
+check "hv3 gets hot" machines heat hv3 92
 check "meanwhile a machine more arrives" arrives hv4 "${suites[4]}"
 check "and gets the packages" page "apt install" hv4
 check "a policy proposes to relieve it" wait_until 40 waits
