@@ -134,6 +134,35 @@ static size_t line_up(const struct model *m, const json_t *waiting, json_t *bloc
     return n;
 }
 
+static int index_of_vm(const struct model *m, const json_t *move)
+{
+    return model_find_vm(m, text_or(move, "uuid", text_at(move, "vm")));
+}
+
+static bool stops_vm(const struct model *m, const struct wave *wave, const json_t *vm)
+{
+    JSON_EACH (stopped, wave->stopped)
+        if (index_of_vm(m, stopped) == index_of_vm(m, vm))
+            return true;
+    return false;
+}
+
+/* Sets *ret if the larger wave stops a VM that keeps running if its new host has a turn of its own.
+ * A fallback is for VMs that cannot migrate, and must not make room for a larger wave. */
+static int stops_more_vms(const struct planning *p, const struct wave *wave, const char *host,
+                          const struct wave *larger, bool *ret, struct err *err)
+{
+    _cleanup_json_ json_t *hosts = json_pack("[s]", host);
+    _cleanup_(wave_done) struct wave alone = {0};
+    if (json_array_size(larger->stopped) > 0 && try_hosts(p, hosts, &alone, err) < 0)
+        return -(int)err->code;
+    *ret = false;
+    JSON_EACH (vm, larger->stopped)
+        if (!stops_vm(p->model, wave, vm) && !stops_vm(p->model, &alone, vm))
+            *ret = true;
+    return 0;
+}
+
 /* Chooses the next hosts; wave->hosts is empty if none can be drained. Always call wave_done(). */
 static int next_wave(const struct planning *p, struct wave *wave, struct err *err)
 {
@@ -161,6 +190,11 @@ static int next_wave(const struct planning *p, struct wave *wave, struct err *er
             json_array_extend(wave->blocked, tried.blocked);
             continue;
         }
+        bool stops_more = false;
+        if (first != NULL && stops_more_vms(p, wave, h->name, &tried, &stops_more, err) < 0)
+            return -(int)err->code;
+        if (stops_more)
+            break;
         json_array_extend(tried.blocked, wave->blocked);
         wave_done(wave);
         *wave = tried;
@@ -185,11 +219,6 @@ static void shift_load(int64_t *from, int64_t *to, int64_t load)
         *from = MAX(*from - known_or_zero(load), 0);
     if (*to != QUANTITY_UNKNOWN)
         *to = sat_add(*to, known_or_zero(load));
-}
-
-static int index_of_vm(const struct model *m, const json_t *move)
-{
-    return model_find_vm(m, text_or(move, "uuid", text_at(move, "vm")));
 }
 
 /* Returns the predicted model after the wave. The result borrows only from `original`. */

@@ -27,7 +27,8 @@ static void set(json_t *snapshot, const char *list, size_t i, const char *key, j
     json_object_set_new(json_array_get(json_object_get(snapshot, list), i), key, value);
 }
 
-static json_t *forecast(const json_t *snapshot, unsigned parallel, unsigned n_plus)
+static json_t *forecast_with_fallback(const json_t *snapshot, unsigned parallel, unsigned n_plus,
+                                      const char *fallback)
 {
     _cleanup_json_ json_t *names = json_array();
     json_t *host, *ret = NULL;
@@ -38,6 +39,7 @@ static json_t *forecast(const json_t *snapshot, unsigned parallel, unsigned n_pl
     const struct plan_request request = {.kind = PLAN_KIND_ROLL,
                                          .preview = true,
                                          .waiting = names,
+                                         .fallback = fallback,
                                          .parallel = parallel,
                                          .n_plus = n_plus};
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
@@ -48,6 +50,11 @@ static json_t *forecast(const json_t *snapshot, unsigned parallel, unsigned n_pl
     json_t *outcome = json_incref(json_object_get(ret, "notes"));
     json_decref(ret);
     return outcome;
+}
+
+static json_t *forecast(const json_t *snapshot, unsigned parallel, unsigned n_plus)
+{
+    return forecast_with_fallback(snapshot, parallel, n_plus, NULL);
 }
 
 static size_t size_of(const json_t *o, const char *key)
@@ -109,6 +116,27 @@ static void hosts_of_a_wave_share_a_failure_domain(void **state _unused_)
         json_equal(json_object_get(json_array_get(json_object_get(f, "waves"), 0), "hosts"), rack));
 }
 
+static void no_vm_is_stopped_for_a_larger_wave(void **state _unused_)
+{
+    _cleanup_json_ json_t *s = fleet(5, 4);
+    json_object_set_new(s, "rules",
+                        json_pack("[{s:s, s:s, s:[ssss]}]", "name", "apart", "type",
+                                  "anti-affinity", "vms", "vm0", "vm1", "vm2", "vm3"));
+    _cleanup_json_ json_t *f = forecast_with_fallback(s, 2, 0, "shutdown");
+    assert_int_equal(size_of(f, "stopped"), 0);
+    assert_int_equal(size_of(f, "waves"), 5);
+}
+
+static void vms_that_are_stopped_anyway_do_not_shrink_a_wave(void **state _unused_)
+{
+    _cleanup_json_ json_t *s = fleet(6, 6);
+    for (size_t i = 0; i < 6; i++)
+        set(s, "vms", i, "devices", json_pack("[s]", "mdev"));
+    _cleanup_json_ json_t *f = forecast_with_fallback(s, 2, 0, "shutdown");
+    assert_int_equal(size_of(f, "stopped"), 6);
+    assert_int_equal(size_of(f, "waves"), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +145,8 @@ int main(void)
         cmocka_unit_test(no_turn_takes_the_reserve),
         cmocka_unit_test(no_turn_takes_the_voters_majority),
         cmocka_unit_test(hosts_of_a_wave_share_a_failure_domain),
+        cmocka_unit_test(no_vm_is_stopped_for_a_larger_wave),
+        cmocka_unit_test(vms_that_are_stopped_anyway_do_not_shrink_a_wave),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
