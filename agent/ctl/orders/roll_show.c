@@ -3,6 +3,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/orders/roll.h"
+#include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -33,6 +34,7 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
             "program's run time\n",
             hosts, (long long)number_at(forecast, "vms"), (long long)number_at(forecast, "moves"),
             MS_TEXT(number_at(forecast, "ms")), json_array_size(waves));
+    plan_print_cautions(to, forecast, "");
     JSON_EACH (one, json_object_get(forecast, "stopped")) {
         bool is_saved = json_path_equals(one, "fallback", "suspend");
         fprintf(to, "VM %s will be %s on %s, and is not started again: %s\n",

@@ -5,16 +5,18 @@
  * hosts (round.h), so only the VMs of the first hosts move twice. The hosts with the fewest VMs
  * therefore go first. */
 #include "planner/core/constraints/lower.h"
+#include "planner/core/constraints/side_effects.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/round.h"
 #include "planner/worker/plan/planning_priv.h"
 
 struct wave {
-    json_t *hosts;   /* [NAME] */
-    json_t *blocked; /* why other hosts were skipped */
-    json_t *moves;   /* the migrations, from planning_list_moves() */
-    json_t *stopped; /* VMs that a fallback stops, in the format of drain_list_blocked_vms() */
-    json_t *woken;   /* [NAME] */
+    json_t *hosts;    /* [NAME] */
+    json_t *blocked;  /* why other hosts were skipped */
+    json_t *moves;    /* the migrations, from planning_list_moves() */
+    json_t *stopped;  /* VMs that a fallback stops, in the format of drain_list_blocked_vms() */
+    json_t *woken;    /* [NAME] */
+    json_t *cautions; /* from side_effects_put_cautions(); NULL if there are none */
     int64_t ms;
 };
 
@@ -25,6 +27,7 @@ static void wave_done(struct wave *w)
     json_decref(w->moves);
     json_decref(w->stopped);
     json_decref(w->woken);
+    json_decref(w->cautions);
     *w = (struct wave){0};
 }
 
@@ -97,11 +100,14 @@ static int try_hosts(const struct planning *p, json_t *hosts, struct wave *ret, 
     if (drain_evaluate_policy(&attempt, &d, err) < 0)
         return -(int)err->code;
     json_t *stopped = json_array();
+    _cleanup_json_ json_t *effects = json_object();
+    side_effects_put_cautions(effects, d.model, d.e.result);
     *ret = (struct wave){.hosts = json_incref(hosts),
                          .stopped = stopped,
                          .blocked = obstacles_of(&request, &d, stopped),
                          .moves = planning_list_moves(d.model, d.e.result),
                          .woken = drain_list_hosts_to_wake(&d),
+                         .cautions = json_incref(json_object_get(effects, "cautions")),
                          .ms = MAX(d.e.result->makespan_ms, (int64_t)0)};
     return 0;
 }
@@ -273,9 +279,24 @@ static int count_vms(const struct model *m, const json_t *hosts)
     return n;
 }
 
+/* Keeps one caution for each text, and names a VM that migrates twice only once. */
+static void merge_cautions(json_t *all, const json_t *cautions)
+{
+    JSON_EACH (caution, cautions) {
+        const json_t *same = json_find_object_by_string(all, "text", text_of(caution, "text"));
+        if (same == NULL) {
+            json_array_append(all, caution);
+            continue;
+        }
+        json_t *vms = json_object_get(same, "vms");
+        remove_names(vms, json_object_get(caution, "vms"));
+        json_array_extend(vms, json_object_get(caution, "vms"));
+    }
+}
+
 static int forecast(const struct planning *p, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *waves = json_array(), *stopped = json_array(),
+    _cleanup_json_ json_t *waves = json_array(), *stopped = json_array(), *cautions = json_array(),
                           *waiting = json_deep_copy(p->request->waiting);
     _cleanup_(model_freep) struct model *current = NULL;
     _cleanup_(wave_done) struct wave wave = {0};
@@ -298,6 +319,7 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
         moves += (json_int_t)json_array_size(wave.moves);
         ms += wave.ms;
         json_array_extend(stopped, wave.stopped);
+        merge_cautions(cautions, wave.cautions);
         struct model *next = after_wave(p->model, rest.model, &wave, planning_get_time(p));
         model_free(current);
         rest.model = current = next;
@@ -305,9 +327,9 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
         wave_done(&wave);
     }
     *ret = planning_make_result_from_outcome(
-        json_pack("{s:O, s:i, s:I, s:I, s:O, s:O}", "waves", waves, "vms",
+        json_pack("{s:O, s:i, s:I, s:I, s:O, s:O, s:O}", "waves", waves, "vms",
                   count_vms(p->model, p->request->waiting), "moves", moves, "ms", ms, "blocked",
-                  wave.blocked, "stopped", stopped));
+                  wave.blocked, "stopped", stopped, "cautions", cautions));
     return 0;
 }
 
