@@ -354,6 +354,7 @@ static void put_duty(const struct api_context *c, json_t *o, json_t *health)
     JSON_EACH (policy, json_object_get(duty, "policies")) {
         const char *about = text_of(policy, "name"), *name = text_or(policy, "name", "?");
         const char *outcome = text_or(policy, "outcome", "see the log");
+        const char *stranded = text_at(policy, "health.stranded");
         if (text_at(policy, "guard_error") != NULL)
             add_health(health, CHECK_GUARD_FAILS, about, "%s", text_at(policy, "guard_error"));
         if (json_object_get(policy, "broken") != NULL)
@@ -363,6 +364,9 @@ static void put_duty(const struct api_context *c, json_t *o, json_t *health)
                 name, text_or(policy, "broken.reason", "see the log"));
         else if (json_integer_at_path(policy, "failures") > 0)
             add_health(health, CHECK_POLICY_FAILS, about, "policy %s fails: %s", name, outcome);
+        else if (json_path_is_true(policy, "blocked") && stranded != NULL)
+            add_health(health, CHECK_POLICY_BLOCKED, about,
+                       "policy %s has been violated for at least 15 minutes: %s", name, stranded);
         else if (json_path_is_true(policy, "blocked"))
             add_health(
                 health, CHECK_POLICY_BLOCKED, about,

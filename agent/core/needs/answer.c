@@ -353,16 +353,26 @@ static bool has_misplaced_vms(const struct evaluator *e)
     return json_path_is_true(health, "misplaced");
 }
 
-/* Detects a policy that has necessary work but cannot move any VM. `empty` is the
- * answer's body if it has no moves, or NULL. The delays are real time, also in a simulation. */
-static void track_blocked(struct evaluator *e, const struct step *s, const json_t *empty)
+/* Returns true if the policy's plan moves some VMs, but finds no host for a misplaced one. */
+static bool has_stranded_vm(const struct evaluator *e)
 {
-    if (empty == NULL || !(is_blocked(e, empty) || has_misplaced_vms(e))) {
+    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
+    return text_at(health, "stranded") != NULL;
+}
+
+/* Detects a policy that cannot do necessary work. `body` is the answer's, or NULL. The policy is
+ * idle if it proposes no move and has no approved plan. The delays are real time, also in a
+ * simulation. */
+static void track_blocked(struct evaluator *e, const struct step *s, const json_t *body,
+                          bool is_idle)
+{
+    bool moves_nothing = is_idle && body != NULL && (is_blocked(e, body) || has_misplaced_vms(e));
+    if (e->in_shadow || !(moves_nothing || has_stranded_vm(e))) {
         e->blocked = false;
         e->blocked_since = 0;
         return;
     }
-    bool cools = json_find_object_by_string(json_at(empty, "refused"), "code", "COOLDOWN") != NULL;
+    bool cools = json_find_object_by_string(json_at(body, "refused"), "code", "COOLDOWN") != NULL;
     msec delay = timer_period(&s->now, cools ? BLOCKED_COOLDOWN_MS : BLOCKED_MS);
     if (e->blocked_since == 0)
         e->blocked_since = MAX(s->now.mono, (msec)1);
@@ -399,7 +409,7 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
     remember_answer(e, failure != NULL ? NULL : answer, body);
     e->is_stuck = failure != NULL && text_is(failure->cause, CAUSE_DEADLINE);
     track_guard_errors(needs, s, e);
-    track_blocked(e, s, nothing != NULL && !e->in_shadow && own == NULL ? body : NULL);
+    track_blocked(e, s, body, nothing != NULL && own == NULL);
     if (failure != NULL) {
         e->wanted = 0;
         needs_question_failed(needs, s, &e->q, e->policy, failure);

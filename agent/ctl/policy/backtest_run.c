@@ -183,6 +183,8 @@ static void note_health(struct backtest_policy *p, const struct worker_result *r
     bool has_plan = json_array_size(json_at(result->body, "steps")) > 0;
     if (json_path_is_true(result->health, "misplaced") && !has_plan)
         p->blocked_why = xstrdup(text_of(result->body, "reason"));
+    else if (text_at(result->health, "stranded") != NULL)
+        p->blocked_why = xstrdup(text_at(result->health, "stranded"));
 }
 
 int backtest_decide(const struct backtest *b, struct backtest_policy *p, struct replay *r,

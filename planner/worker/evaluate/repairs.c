@@ -25,6 +25,26 @@ static int scanned_vm(const struct wishes *w, int i)
     return is_open && !e->shared->is_exhausted ? v : MODEL_NONE;
 }
 
+static int add_repair(struct wishes *w, int vm, const bool *hosts, enum wish_strength strength,
+                      const char *why)
+{
+    int to = wishes_add(w, vm, hosts, strength, why);
+    if (w->of[vm] != NULL)
+        w->of[vm]->is_repair = true;
+    return to;
+}
+
+int wishes_find_stranded_vm(const struct wishes *w)
+{
+    const struct planner_result *r = w->e->result;
+    for (int v = 0; r != NULL && v < w->e->model->n_vms; v++) {
+        bool lacks_host = w->of[v] != NULL && w->of[v]->is_repair && w->of[v]->to == MODEL_NONE;
+        if (lacks_host && FIND_BY_VALUE(r->actions, r->n_actions, vm, v) == NULL)
+            return v;
+    }
+    return MODEL_NONE;
+}
+
 /* ---- allow ---- */
 
 /* Returns the number of VMs that found no destination. */
@@ -37,7 +57,7 @@ static int add_evictions(struct wishes *w, enum wish_strength strength)
         if (vm == MODEL_NONE || !shared_own_evicts(w->e->shared, vm, why))
             continue;
         w->has_misplaced_vms = true;
-        n_left += wishes_add(w, vm, NULL, strength, why) == MODEL_NONE;
+        n_left += add_repair(w, vm, NULL, strength, why) == MODEL_NONE;
         if (strength == WISH_MUST && n_left == WISHES_STUCK_MAX)
             break;
     }
@@ -98,10 +118,10 @@ static void relieve_sum(struct wishes *w, struct tally *t, struct contributor *l
     }
     w->has_misplaced_vms = true;
     for (struct contributor *c; (c = next_to_leave(t, list, n)) != NULL; c->is_tried = true)
-        if (wishes_add(w, c->vm, outside, WISH_TRY, why) == MODEL_NONE && stuck == MODEL_NONE)
+        if (add_repair(w, c->vm, outside, WISH_TRY, why) == MODEL_NONE && stuck == MODEL_NONE)
             stuck = c->vm;
     if (stuck != MODEL_NONE && tally_excess(t, stuck) > 0)
-        wishes_add(w, stuck, outside, WISH_MUST, why);
+        add_repair(w, stuck, outside, WISH_MUST, why);
 }
 
 static void relieve_limit(struct wishes *w, struct tally *t)

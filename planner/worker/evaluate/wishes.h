@@ -23,6 +23,7 @@ struct wish {
     enum wish_strength strength;
     enum planner_need need;
     bool is_provisional; /* `to` would need relief, so the planner may wake a better host */
+    bool is_repair;      /* the VM violates the policy's allow or limits where it is */
     bool *hosts;         /* [n_hosts] the possible destinations; NULL: all */
     int to;              /* the chosen destination, or MODEL_NONE */
     char why[FIT_TEXT_MAX];
@@ -57,6 +58,10 @@ int wishes_add(struct wishes *w, int vm, const bool *hosts, enum wish_strength s
 
 /* Adds the wishes that follow from the policy's allow, limits and prefer (repairs.c). */
 void wishes_add_repairs(struct wishes *w);
+
+/* Returns a VM that violates allow or limits, and has no destination in e->result, or MODEL_NONE.
+ */
+int wishes_find_stranded_vm(const struct wishes *w);
 
 /* Sets e->result. */
 int wishes_plan(struct wishes *w, struct err *err);

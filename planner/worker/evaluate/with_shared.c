@@ -107,6 +107,19 @@ static void put_unless_empty(json_t *health, const char *key, json_t *value)
         json_object_set(health, key, value);
 }
 
+/* A plan that moves other VMs must not hide a VM that cannot leave. An empty plan says so itself.
+ */
+static void put_stranded_vm(json_t *health, const struct evaluation *e)
+{
+    int v = e->wishes != NULL ? wishes_find_stranded_vm(e->wishes) : MODEL_NONE;
+    if (v == MODEL_NONE || e->result->n_actions == 0)
+        return;
+    const struct model_vm *vm = &e->model->vms[v];
+    json_object_set_new(health, "stranded",
+                        json_sprintf("VM %s cannot leave %s (%s)", vm_label(vm),
+                                     e->model->hosts[vm->host].name, e->wishes->of[v]->why));
+}
+
 json_t *evaluation_health(struct evaluation *e)
 {
     _cleanup_json_ json_t *errors = json_object(), *printed = json_array(), *hints = json_array();
@@ -128,5 +141,6 @@ json_t *evaluation_health(struct evaluation *e)
     put_unless_empty(health, "memory", e->memory);
     if (e->wishes != NULL && e->wishes->has_misplaced_vms)
         json_object_set_new(health, "misplaced", json_true());
+    put_stranded_vm(health, e);
     return health;
 }

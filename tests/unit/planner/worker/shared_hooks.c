@@ -198,7 +198,17 @@ static void set_host(struct trial *t, size_t host, const char *key, const char *
 
 static void own_plan(struct trial *t)
 {
-    check_plan(t, ask(t, WORKER_PLAN, t->source, NULL));
+    json_t *answer = ask(t, WORKER_PLAN, t->source, NULL);
+    bool has_moves = json_array_size(json_at(answer, "body.steps")) > 0;
+    bool is_reported = text_at(answer, "health.stranded") != NULL, is_stranded = false;
+    check_plan(t, answer);
+    for (int v = 0; v < VMS; v++)
+        is_stranded = is_stranded || t->is_refused[t->kind[v]][t->at[v]];
+    /* A VM that stays on a refused host is reported, also if other VMs move. */
+    if (has_moves && is_stranded)
+        assert_true(is_reported);
+    else if (!t->has_limit && !t->keeps_apart)
+        assert_false(is_reported);
 }
 
 static void balance(struct trial *t)
@@ -387,6 +397,27 @@ static void what_if_drain(struct trial *t)
     assert_evacuated(t);
 }
 
+static void the_forecast_of_a_rolling_update_names_overrides(void **state _unused_)
+{
+    struct trial t;
+    trial_begin(&t, 1);
+    json_object_set_new(
+        t.snapshot, "guards",
+        json_pack("[{s:s, s:s}]", "name", "licences", "source",
+                  "local P = policy { name = 'licences', api = 2 }\n"
+                  "function P.allow(c, vm, host) return vm.name ~= 'v0' or host.name == 'h0' end"));
+    _cleanup_json_ json_t *vms = json_pack("[s]", "v0");
+    _cleanup_json_ json_t *answer =
+        ask(&t, WORKER_REQUEST, NULL,
+            json_pack("{s:s, s:[s, s], s:b}", "kind", "roll", "waiting", "h0", "h1", "preview", 1));
+    const json_t *cautions = json_at(answer, "notes.cautions");
+    assert_int_equal(json_array_size(cautions), 1);
+    assert_true(json_equal(json_at(json_array_get(cautions, 0), "vms"), vms));
+    assert_non_null(
+        strstr(text_of(json_array_get(cautions, 0), "text"), "overrides policy licences"));
+    trial_done(&t);
+}
+
 struct kind {
     void (*run)(struct trial *t);
     bool may_override;
@@ -416,12 +447,23 @@ static void obeys_or_names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        KIND(own_plan, false),       KIND(balance, false),       KIND(consolidation, false),
-        KIND(restore, false),        KIND(placement, false),     KIND(emergency, true),
-        KIND(drain, true),           KIND(rolling_update, true), KIND(site_drain, true),
-        KIND(user_request, true),    KIND(restart, true),        KIND(make_room, false),
-        KIND(shut_off_drain, false), KIND(shut_off_site, false), KIND(offline_request, true),
+        KIND(own_plan, false),
+        KIND(balance, false),
+        KIND(consolidation, false),
+        KIND(restore, false),
+        KIND(placement, false),
+        KIND(emergency, true),
+        KIND(drain, true),
+        KIND(rolling_update, true),
+        KIND(site_drain, true),
+        KIND(user_request, true),
+        KIND(restart, true),
+        KIND(make_room, false),
+        KIND(shut_off_drain, false),
+        KIND(shut_off_site, false),
+        KIND(offline_request, true),
         KIND(what_if_drain, true),
+        cmocka_unit_test(the_forecast_of_a_rolling_update_names_overrides),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,14 +20,19 @@ static char *worker_without_moves(struct world *w _unused_, const struct evaluat
     return text;
 }
 
+static bool is_reported(struct world *w)
+{
+    _cleanup_json_ json_t *status = leader_status(w->voters[w->leader].d);
+    const json_t *policy = json_array_get(json_object_get(status, "policies"), 0);
+    return json_is_true(json_object_get(policy, "blocked"));
+}
+
 static bool blocked_after(struct world *w, msec duration)
 {
     w->health = reply.has_unmet_need ? "{\"unmet_need\":true}" : "{}";
     w->worker = worker_without_moves;
     world_run(w, duration);
-    _cleanup_json_ json_t *status = leader_status(w->voters[w->leader].d);
-    const json_t *policy = json_array_get(json_object_get(status, "policies"), 0);
-    return json_is_true(json_object_get(policy, "blocked"));
+    return is_reported(w);
 }
 
 static void is_reported_after_the_delay_until_the_trigger_ends(void **state _unused_)
@@ -64,12 +69,28 @@ static void other_empty_plans_are_not_reported(void **state _unused_)
     }
 }
 
+static void a_plan_for_other_vms_does_not_hide_a_stranded_vm(void **state _unused_)
+{
+    WITH_WORLD(4);
+    want_one(&w);
+    w.health = "{\"misplaced\":true,\"stranded\":\"VM vm1 cannot leave hv2 (no licence)\"}";
+    world_run(&w, 14 * MINUTE);
+    assert_false(is_reported(&w));
+    world_run(&w, 2 * MINUTE);
+    assert_int_equal(newest(&w)->state, S(PENDING_APPROVAL));
+    assert_true(is_reported(&w));
+    w.health = "{\"misplaced\":true}";
+    world_run(&w, MINUTE);
+    assert_false(is_reported(&w));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(is_reported_after_the_delay_until_the_trigger_ends),
         cmocka_unit_test(a_cooldown_extends_the_delay),
         cmocka_unit_test(other_empty_plans_are_not_reported),
+        cmocka_unit_test(a_plan_for_other_vms_does_not_hide_a_stranded_vm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
