@@ -148,15 +148,18 @@ static bool is_there(const struct rolling *v, const struct view_host *host)
            host->summary != NULL && host->summary->hypervisor_ok;
 }
 
-/* A plan that has not ended, and takes a VM from this host or to it; or NULL. */
+/* Returns a running plan that takes a VM from this host or to it, or a waiting plan that drains it.
+ * Returns NULL if there is none. */
 static const struct plan *find_plan(const struct rolling *v, const char *host, bool running)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, v->state) {
-        bool counts = running ? plan_state_running(p->state) : plan_state_waits(p->state);
+        bool awaits_drain =
+            plan_state_waits(p->state) && planning_is_drain_policy(v->d->planning, p->body->policy);
+        bool counts = running ? plan_state_running(p->state) : awaits_drain;
         for (size_t k = 0; counts && k < p->body->n_moves; k++)
             if (!plan_action_ended(plan_item_state(&p->items[k])) &&
                 (strcmp(p->body->moves[k].from, host) == 0 ||
-                 strcmp(p->body->moves[k].to, host) == 0))
+                 (running && strcmp(p->body->moves[k].to, host) == 0)))
                 return p;
     }
     return NULL;
