@@ -104,13 +104,51 @@ static bool shares_drain(const struct arbiter *a, const struct plan *p,
     return false;
 }
 
+/* Returns true if the plan serves the drain with this ID, or any other drain if `other` is set. */
+static bool serves_drain(const struct arbiter *a, const struct plan *p, const char *id, bool other)
+{
+    for (size_t i = 0; i < p->body->n_moves; i++) {
+        const char *drain = find_served_drain(a, p, &p->items[i]);
+        if (drain == NULL || text_is(drain, id) == other)
+            continue;
+        const Skein__HostAdmin *host = admin_host(state_admin(a->state), p->items[i].move->from);
+        if ((msec)host->since_ms <= p->made_at) /* otherwise it served an earlier drain */
+            return true;
+    }
+    return false;
+}
+
+/* A rolling update approves only a plan that serves no other drain. If a shared plan waits for
+ * approval, this returns the ID of the update's drain, which then gets a plan of its own.
+ * If the previous plan was not approved either, for example because of an approval rule, the drains
+ * keep their shared plan, so that they do not replace each other's plans in turn. */
+static const char *find_drain_to_plan_alone(const struct arbiter *a)
+{
+    const Skein__Roll *roll = state_roll(a->state);
+    const struct plan *shared = NULL;
+    if (roll_is_over(roll) || !text_is(a->drain_policy, ADMIN_DRAIN_POLICY))
+        return NULL;
+    FOR_EACH_PLAN_NEWEST_FIRST (p, a->state) {
+        if (!text_is(a->drain_policy, p->body->policy) || !serves_drain(a, p, roll->id, false))
+            continue;
+        if (shared != NULL)
+            return p->state == SKEIN__PLAN_STATE__PLAN_SUPERSEDED ? NULL : roll->id;
+        if (!plan_state_waits(p->state) || !serves_drain(a, p, roll->id, true))
+            return NULL;
+        shared = p;
+    }
+    return shared != NULL ? roll->id : NULL;
+}
+
 /* A cordoned host still accepts no VM, but the drain policy does not empty it. */
 static void hide_occupied_drains(const struct arbiter *a, struct fleet_model *fleet)
 {
     _cleanup_json_ json_t *occupied = list_occupied_drains(a);
+    const char *alone = find_drain_to_plan_alone(a);
     FOR_EACH_FLEET_HOST (host, fleet) {
         bool is_source = host->state == HOST_DRAINING || host->state == HOST_MAINTENANCE;
-        if (is_source && find_drain_plan(a, occupied, host->name) != NULL)
+        bool gives_way = alone != NULL && !text_is(find_drain(a, host->name), alone);
+        if (is_source && (gives_way || find_drain_plan(a, occupied, host->name) != NULL))
             host->state = HOST_CORDONED;
     }
 }

@@ -102,6 +102,72 @@ static void a_paused_drain_holds_only_its_own_hosts(void **state _unused_)
     assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
 }
 
+/* A rolling update begins to drain hv1. */
+static void start_rolling_update(struct world *w)
+{
+    static const Skein__RollStage stages[] = {ROLL_STAGE(WAITS), ROLL_STAGE(DRAINS)};
+    char *host = (char *)"hv1";
+    say(w, "ada", TRUST_ADMIN,
+        json_pack("{s:s, s:s, s:[s]}", "type", "roll", "program", "patch", "hosts", host));
+    for (size_t i = 0; i < ARRAY_SIZE(stages); i++) {
+        Skein__RollStep step = SKEIN__ROLL_STEP__INIT;
+        Skein__Entry entry = SKEIN__ENTRY__INIT;
+        step.roll = state_roll(leaders_state(w))->id;
+        step.hosts = &host;
+        step.n_hosts = 1;
+        CODEC_SET(&step, stage, stages[i]);
+        CODEC_SET(&entry, at_ms, (uint64_t)wall(w));
+        entry.kind_case = SKEIN__ENTRY__KIND_ROLL;
+        entry.roll = &step;
+        assert_int_equal(apply_entry(w, CODEC_COPY(&entry)), ERR_OK);
+    }
+}
+
+static void roll_beside_a_waiting_drain(struct world *w)
+{
+    order(w, "drain", "hv2");
+    assert_int_equal(count_proposed(w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 3);
+    start_rolling_update(w);
+}
+
+static void a_waiting_drain_does_not_stall_a_rolling_update(void **state _unused_)
+{
+    WITH_CLUSTER(3);
+    roll_beside_a_waiting_drain(&w);
+    world_run(&w, 2 * MINUTE);
+    for (int vm = 0; vm < VMS; vm++)
+        assert_int_not_equal(w.vm_at[vm], 0);
+    assert_int_equal(newest(&w)->state, S(PENDING_APPROVAL));
+    assert_int_equal(newest(&w)->body->n_moves, 3);
+    assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
+}
+
+static void a_rolling_update_that_needs_approvers_shares_its_plan(void **state _unused_)
+{
+    WITH_CLUSTER(3);
+    WITH_RULES("[{\"name\": \"two\", \"approvers\": 2}]");
+    roll_beside_a_waiting_drain(&w);
+    world_run(&w, 2 * MINUTE);
+    const struct plan *shared = newest(&w);
+    world_run(&w, 2 * MINUTE);
+    assert_int_equal(shared->state, S(PENDING_APPROVAL));
+    assert_int_equal(shared->body->n_moves, 6);
+}
+
+static void a_rolling_update_does_not_wait_for_the_plan_of_another_policy(void **state _unused_)
+{
+    size_t len;
+    WITH_CLUSTER(3);
+    _cleanup_(freep) char *body =
+        body_of_kind("beta", WORK_OPTIMISE, NULL, &(struct test_move){0, 1, "hv2", "hv1"}, 1, &len);
+    start_rolling_update(&w);
+    assert_int_equal(apply_entry(&w, test_put(wall(&w), body, len, NULL, NULL)), ERR_OK);
+    world_run(&w, 1500);
+    assert_int_equal(newest(&w)->state, S(PENDING_APPROVAL));
+    const char *news = leader_roll_news(w.voters[w.leader].d, NULL, leaders_state(&w), "hv1");
+    assert_non_null(strstr(news, "is still on the host"));
+}
+
 static void a_vm_that_is_taken_from_a_drain_is_skipped_and_returns(void **state _unused_)
 {
     WITH_CLUSTER(4);
@@ -239,6 +305,9 @@ int main(void)
         cmocka_unit_test(a_relief_leaves_its_hosts_to_the_earlier_one),
         cmocka_unit_test(an_evacuation_does_not_wait_for_a_silent_destination),
         cmocka_unit_test(a_paused_drain_holds_only_its_own_hosts),
+        cmocka_unit_test(a_waiting_drain_does_not_stall_a_rolling_update),
+        cmocka_unit_test(a_rolling_update_that_needs_approvers_shares_its_plan),
+        cmocka_unit_test(a_rolling_update_does_not_wait_for_the_plan_of_another_policy),
         cmocka_unit_test(a_vm_that_is_taken_from_a_drain_is_skipped_and_returns),
         cmocka_unit_test(a_plan_outside_its_window_claims_no_unstarted_vm),
     };
