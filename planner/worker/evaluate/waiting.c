@@ -29,6 +29,15 @@ int waiting_moves(const struct evaluation *e, struct planner_move **ret)
     return n;
 }
 
+/* Counts the migrations that empty no source, and so can only make room. */
+static int count_side_moves(const struct evaluation *e, const struct planner_result *r)
+{
+    int n = 0;
+    for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++)
+        n += is_move(a) && !e->is_source[a->from];
+    return n;
+}
+
 /* By the measure of the goal, does the old do no worse than the new? Balance may be worse by 2 %,
  * so that noise does not decide. */
 bool waiting_is_as_good(const struct evaluation *e, const struct planner_problem *p,
@@ -38,7 +47,9 @@ bool waiting_is_as_good(const struct evaluation *e, const struct planner_problem
     case PLANNER_RELIEVE:
         return wake_missing_relief(p, old) <= wake_missing_relief(p, new);
     case PLANNER_DRAIN:
-        return old->n_actions >= new->n_actions;
+        /* The old plan may still empty a host whose drain has ended. */
+        return old->n_actions >= new->n_actions &&count_side_moves(e, old) <=
+               count_side_moves(e, new);
     case PLANNER_CONSOLIDATE:
         return old->hosts_used_after <= new->hosts_used_after;
     case PLANNER_BALANCE:

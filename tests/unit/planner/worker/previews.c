@@ -194,6 +194,27 @@ static void a_waiting_plan_hides_no_obstacle(void **state _unused_)
     assert_true(blocked > 10);
 }
 
+static void a_waiting_plan_for_another_host_is_not_kept(void **state _unused_)
+{
+    size_t moves = 0;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        _cleanup_(trial_done) struct trial t;
+        trial_begin(&t, seed);
+        _cleanup_json_ json_t *request = json_pack("{s:s, s:[s]}", "kind", "drain", "hosts", "h0");
+        _cleanup_json_ json_t *first = answer(&t, json_incref(request));
+        _cleanup_json_ json_t *other =
+            answer(&t, json_pack("{s:s, s:[s, s]}", "kind", "drain", "hosts", "h0", "h1"));
+        json_object_set_new(t.snapshot, "decision_state",
+                            json_pack("{s:[{s:O, s:O}]}", "waiting", "policy",
+                                      outcome(other, "policy"), "moves", outcome(other, "moves")));
+        _cleanup_json_ json_t *second = answer(&t, json_incref(request));
+        size_t n = json_array_size(outcome(first, "moves"));
+        assert_int_equal(json_array_size(outcome(second, "moves")), n);
+        moves += n;
+    }
+    assert_true(moves > 10);
+}
+
 /* A rolling update asks for its first wave only after its hosts have woken. */
 static void wake_hosts(struct trial *t, const json_t *names)
 {
@@ -368,6 +389,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_drain_does_what_its_preview_shows),
         cmocka_unit_test(a_waiting_plan_hides_no_obstacle),
+        cmocka_unit_test(a_waiting_plan_for_another_host_is_not_kept),
         cmocka_unit_test(a_rolling_update_begins_as_forecast),
         cmocka_unit_test(a_site_drain_begins_as_forecast),
         cmocka_unit_test(a_site_forecast_advises_to_map_a_missing_pool),
