@@ -7,6 +7,7 @@
 
 /* Only the leader receives every change of a host's capability. */
 #define CAPABILITY_FRESH_MS 120000
+#define HISTORY_MS ((msec)THERMAL_SAMPLES * 60000)
 
 static enum thermal_presence presence_of(const struct view_host *host, const struct state *state,
                                          const struct step *s)
@@ -78,6 +79,9 @@ static void recall_hot_air(const struct state *state, const struct settings *set
         return;
     if (host->earlier_baseline == QUANTITY_UNKNOWN)
         host->earlier_baseline = status->baseline_millicelsius;
+    /* The record of a host that is still listed as on was true until a moment ago. */
+    bool is_recent = status->phase == HOST_PHASE(ON) || wall - (msec)status->heard_ms < HISTORY_MS;
+    host->left_hot_air = host->presence != THERMAL_RUNNING && is_recent;
     const Skein__HostDetail *last = state_power(state, host->name)->detail;
     if (host->presence != THERMAL_IN_STANDBY || host->inlet != QUANTITY_UNKNOWN || last == NULL)
         return;

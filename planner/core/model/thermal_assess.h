@@ -67,6 +67,7 @@ struct thermal_host {
     milli cores, used_cores;
     int64_t used_mib, migration_mbps; /* whole numbers */
     milli earlier_baseline;           /* see thermal_baseline_to_keep() */
+    bool left_hot_air; /* a record shows that it stopped reporting in hot air within the hour */
     struct thermal_series cpu_past, inlet_past, outlet_past, util_past;
     struct thermal_memory memory; /* thermal_assess() updates it */
 

@@ -215,6 +215,16 @@ bool thermal_measures(const struct thermal_host *h)
            !h->air.is_doubted;
 }
 
+bool thermal_was_lost_in_hot_air(const struct thermal_host *h)
+{
+    if (h->presence != THERMAL_ABSENT || h->ignores_inlet)
+        return false;
+    /* A history that includes the rise is better than the record, as it exposes a broken sensor. */
+    struct thermal_range hour = thermal_range_of(&h->inlet_past, THERMAL_SAMPLES);
+    bool has_missed_rise = hour.n == 0 || hour.lowest >= AIR_HOT_FROM;
+    return (hour.n > 0 && h->air.is_gradual) || (has_missed_rise && h->left_hot_air);
+}
+
 bool thermal_slept_in_hot_air(const struct thermal_host *h)
 {
     return h->presence == THERMAL_IN_STANDBY && h->air.is_hot;

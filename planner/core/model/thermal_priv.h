@@ -34,6 +34,7 @@ milli thermal_util_percent(const struct thermal_host *host);
 void thermal_read_inlet(struct thermal_host *host); /* sets host->air */
 void thermal_set_baseline(struct thermal_host *host, milli baseline);
 bool thermal_measures(const struct thermal_host *host); /* it runs, and its reading is used */
+bool thermal_was_lost_in_hot_air(const struct thermal_host *h); /* within the hour */
 bool thermal_slept_in_hot_air(const struct thermal_host *host);
 bool thermal_was_hot_recently(const struct thermal_host *host);
 bool thermal_inlet_is_frozen(const struct thermal_host *host, size_t minutes);

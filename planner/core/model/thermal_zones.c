@@ -86,10 +86,10 @@ void thermal_zones_count(struct thermal_zones *zones, const struct thermal_host 
             if (thermal_slept_in_hot_air(&hosts[i])) {
                 z->n_hot_sleepers++;
                 z->n_recent_sleepers +=
+                    hosts[i].left_hot_air ||
                     thermal_range_of(&hosts[i].inlet_past, THERMAL_SAMPLES).n > 0;
             }
-            z->n_lost_in_heat += hosts[i].presence == THERMAL_ABSENT && hosts[i].air.is_gradual &&
-                                 thermal_range_of(&hosts[i].inlet_past, THERMAL_SAMPLES).n > 0;
+            z->n_lost_in_heat += thermal_was_lost_in_hot_air(&hosts[i]);
             if (thermal_measures(&hosts[i]))
                 count_reading(z, &hosts[i].air);
         }

@@ -345,6 +345,25 @@ static void a_host_that_slept_through_the_failure_shares_the_hot_air(void **stat
     assert_int_equal(verdict_of(ROOM_B).state, THERMAL_OK);
 }
 
+static void a_room_stays_hot_for_a_restarted_agent(void **state _unused_)
+{
+    for (size_t i = 0; i < ROOM_B; i++)
+        put_into_standby(i);
+    hosts[0].presence = THERMAL_ABSENT;
+    assert_int_equal(verdict_of(1).state, THERMAL_OK);
+    hosts[0].left_hot_air = true;
+    assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
+
+    hosts[0].inlet = 40000;
+    hosts[0].earlier_baseline = 22000;
+    fill(&hosts[0].inlet_past, 22000); /* the agent has seen the sensor jump */
+    assert_int_equal(verdict_of(1).state, THERMAL_OK);
+
+    hosts[0].inlet_past.n = 0;
+    hosts[0].presence = THERMAL_IN_STANDBY;
+    assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
+}
+
 static void the_baseline_is_kept_as_soon_as_rising_air_is_hot(void **state _unused_)
 {
     warm_room(7);
@@ -377,6 +396,7 @@ int main(void)
         cmocka_unit_test_setup(a_last_reading_expires_and_can_be_overruled, set_up),
         cmocka_unit_test_setup(the_air_must_stay_cool, set_up),
         cmocka_unit_test_setup(a_host_that_slept_through_the_failure_shares_the_hot_air, set_up),
+        cmocka_unit_test_setup(a_room_stays_hot_for_a_restarted_agent, set_up),
         cmocka_unit_test_setup(the_baseline_is_kept_as_soon_as_rising_air_is_hot, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
