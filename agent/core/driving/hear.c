@@ -252,6 +252,24 @@ static bool is_news(struct step *s, const struct plan *p, const struct plan_item
     return false;
 }
 
+/* Acknowledges a report that changes nothing. A source whose action needs an operator also learns
+ * if the action is closed: the reply has its outcome, or PENDING if the plan is no longer stored.
+ */
+static void acknowledge_report(struct step *s, const char *host, uint64_t id,
+                               const struct plan_item *item, const Skein__ActionReport *report)
+{
+    Skein__ActionReport known = SKEIN__ACTION_REPORT__INIT;
+    known.plan = report->plan;
+    known.action = report->action;
+    CODEC_SET(&known, state, item != NULL ? plan_item_state(item) : PENDING);
+    Skein__Reply reply = SKEIN__REPLY__INIT;
+    reply.kind_case = SKEIN__REPLY__KIND_REPORT;
+    reply.report = &known;
+    bool is_closed =
+        item == NULL || (plan_action_ended(known.state) && known.state != NEEDS_OPERATOR);
+    effect_reply(s, host, id, report->state == NEEDS_OPERATOR && is_closed ? &reply : NULL, NULL);
+}
+
 void driver_report(struct driver *driver, struct step *s, const struct view *view,
                    const struct state *state, const char *host, uint64_t id,
                    const Skein__ActionReport *report)
@@ -268,7 +286,7 @@ void driver_report(struct driver *driver, struct step *s, const struct view *vie
     const struct plan_item *item = p != NULL ? plan_item(p, report->action) : NULL;
     if (item == NULL) {
         effect_trace(s, "duty: %s reported the status of an unknown action", host);
-        effect_reply(s, host, id, NULL, NULL);
+        acknowledge_report(s, host, id, NULL, report);
         return;
     }
     if (!may_report(item, host)) {
@@ -284,10 +302,12 @@ void driver_report(struct driver *driver, struct step *s, const struct view *vie
     char key[LEADER_KEY_SIZE];
     term_action_key(key, p->body->id, report->action);
     if (!is_news(s, p, item, report)) {
-        bool stop = p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING && plan_item_live(item);
-        if (stop)
+        if (p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING && plan_item_live(item)) {
             err_set(&err, ERR_CANCELLED, "plan %s is being cancelled", p->body->id);
-        effect_reply(s, host, id, NULL, &err);
+            effect_reply(s, host, id, NULL, &err);
+        } else {
+            acknowledge_report(s, host, id, item, report);
+        }
         return;
     }
     if (term_is_busy(driver->term, key))

@@ -26,6 +26,13 @@ static bool is_clear(const struct driver *driver, const struct step *s, const st
     return lists_vms && view_vm_on(view, end, uuid) == NULL;
 }
 
+/* A source that reports an outcome itself also reports when that changes. Its report includes
+ * evidence, unlike that of a leader on the same host. */
+static bool was_reported_by_source(const struct plan_item *item)
+{
+    return text_is(item->report->reporter, item->move->from) && is_nonempty(item->report->evidence);
+}
+
 /* The one host where the VM of a move that needed an operator runs now; NULL: not known, or its
  * source, which sees both ends, will tell. */
 static const char *runs_at_last(const struct driver *driver, const struct step *s,
@@ -39,10 +46,8 @@ static const char *runs_at_last(const struct driver *driver, const struct step *
     if (m->type != PLAN_MIGRATE || !runs)
         return NULL;
     bool at_source = strcmp(host->name, m->from) == 0, arrived = strcmp(host->name, m->to) == 0;
-    /* Its own word comes with what it has seen; a planner on the same host has seen nothing. */
-    bool source_said = strcmp(item->report->reporter, m->from) == 0 &&
-                       item->report->evidence != NULL && item->report->evidence[0] != '\0';
-    if ((at_source && source_said) || (arrived && view_find(view, m->from) != NULL))
+    if ((at_source && was_reported_by_source(item)) ||
+        (arrived && view_find(view, m->from) != NULL))
         return NULL;
     return (at_source || is_clear(driver, s, view, state, m->from, m->uuid)) &&
                    (arrived || is_clear(driver, s, view, state, m->to, m->uuid))
@@ -76,6 +81,24 @@ static bool end_if_deletion_is_confirmed(const struct drive *v)
     return true;
 }
 
+/* A source that never began the migration reports nothing. The VM of an offline migration is shut
+ * off on the source in any case, so that proves nothing. */
+static bool fail_if_shut_off_on_source(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    if (m->type != PLAN_MIGRATE || m->how.mode == MIGRATE_OFFLINE || was_reported_by_source(v->i))
+        return false;
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    bool is_shut_off = vm != NULL && vm->state == SKEIN__VM_STATE__VM_STOPPED &&
+                       view_fresh(view_find(v->view, m->from), v->s->now, LEADER_SEEN_MS);
+    if (!is_shut_off || !is_clear(v->driver, v->s, v->view, v->state, m->to, m->uuid))
+        return false;
+    _cleanup_(freep) char *why =
+        xasprintf("the VM was not migrated, and is shut off on %s", m->from);
+    driver_found(v, FAILED, ERR_CONFLICT, why, "the VM is not on the destination");
+    return true;
+}
+
 void driver_revisit(struct driver *driver, struct step *s, const struct view *view,
                     const struct state *state, const struct plan *p)
 {
@@ -83,7 +106,7 @@ void driver_revisit(struct driver *driver, struct step *s, const struct view *vi
         const struct plan_item *item = &p->items[i];
         struct drive v = {driver, s, view, state, p, item, NULL, NULL};
         if (plan_item_state(item) != NEEDS_OPERATOR || facts_settle_late(&v) ||
-            end_if_deletion_is_confirmed(&v))
+            end_if_deletion_is_confirmed(&v) || fail_if_shut_off_on_source(&v))
             continue;
         const char *host = runs_at_last(driver, s, view, state, item);
         if (host == NULL)

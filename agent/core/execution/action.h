@@ -156,7 +156,8 @@ struct action {
     uint64_t migrate; /* its token */
     uint64_t request; /* reserve or report that is awaited */
     char request_to[HV_NAME_MAX];
-    unsigned tries; /* of the report */
+    unsigned tries;           /* of the report */
+    bool is_closed_by_leader; /* it needs an operator here, but no finding says so */
 
     /* while it runs */
     msec run_until_mono;

@@ -378,6 +378,18 @@ static bool synchronous_writes_crash(const struct view *view, const char *host, 
     return defect_affects(QEMU_SYNCHRONOUS_MIRROR_CRASHES, &running);
 }
 
+/* The leader can close an action on facts that this host lacks, such as a restart of the VM on a
+ * third host. The answer to a repeated report shows whether it has. */
+static void ask_about_open_actions(struct exec *e, struct step *s, const char *uuid)
+{
+    for (size_t i = 0; i < e->n && e->leader[0] != '\0'; i++) {
+        struct action *a = e->actions[i];
+        bool is_open = a->state == EXEC_NEEDS_OPERATOR && !a->is_closed_by_leader;
+        if (is_open && a->type == PLAN_MIGRATE && text_is(a->record->uuid, uuid))
+            exec_send_report(e, a, s, action_report(a, s));
+    }
+}
+
 void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
                 const Skein__StartAction *start, bool query_only)
 {
@@ -407,6 +419,8 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
         restart_verify(e, s, body, move, start, &definition, &err) < 0) {
         verify_refused(&e->refusals, s, "start.refused", from, permit, &err);
         effect_reply(s, from, id, NULL, &err);
+        if (err.code == ERR_CONFLICT && move != NULL)
+            ask_about_open_actions(e, s, move->uuid);
         return;
     }
     struct action *a = find(e, permit->plan, permit->action);
@@ -496,7 +510,11 @@ static bool report_reply(struct action *a, struct step *s, const char *from,
     if (!action_is_terminal(a) || a->request == 0 || a->request != reply->id ||
         strcmp(from, a->request_to) != 0)
         return false;
-    if (reply->code == NULL || reply->code[0] == '\0') {
+    if (reply->kind_case == SKEIN__REPLY__KIND_REPORT) {
+        /* A paused copy on the destination is this host's to remove, unless facts rule it out. */
+        a->is_closed_by_leader = plan_action_ended(reply->report->state) || !a->move.handover;
+    }
+    if (!is_nonempty(reply->code) && !a->record->reported) {
         a->record->has_reported = a->record->reported = 1;
         action_journal(a, s, a->record->state);
     }

@@ -745,6 +745,17 @@ static bool is_on(const struct action *a, const struct glance *g, const struct h
            (g->seen.persistent || !a->record->persistent) && compared;
 }
 
+/* The destination may be in standby or gone for good. The VM has to be able to leave this host all
+ * the same, and no finding would tell an operator what prevents that. */
+static void end_if_closed_by_leader(struct action *a, struct step *s)
+{
+    bool is_idle = a->here.known && !a->here.seen.job && !a->migrating && !carry_is_pending(a, s);
+    if (a->is_closed_by_leader && is_idle && is_live(a, &a->here.seen) && has_its_disks(a, s) &&
+        transfer_is_finished(a, s, false))
+        action_resolved(a, s, false,
+                        "the VM is on the source, and the leader has closed the action");
+}
+
 void settle_watch(struct action *a, struct step *s)
 {
     if (a->round)
@@ -764,7 +775,11 @@ void settle_watch(struct action *a, struct step *s)
     bool has_locks = a->migrate != 0 && !a->move.unlocked && !a->move.handover;
     if (has_locks && a->here.known && !here->job && !a->there.known)
         has_its_disks(a, s); /* after a stuck call, the VM must not wait for the destination */
-    bool known = a->here.known && a->there.known && !here->job && !there->job;
+    if (!a->there.known) {
+        end_if_closed_by_leader(a, s);
+        return;
+    }
+    bool known = a->here.known && !here->job && !there->job;
     bool moved = known && is_on(a, &a->there, here) && has_kept_definition(a);
     bool idle = known && !a->migrating && !carry_is_pending(a, s);
     if (!moved && !(idle && is_on(a, &a->here, there) && has_its_disks(a, s)))

@@ -205,6 +205,24 @@ static void observe_alone(struct world *w, struct action *a, const char *reason,
     }
 }
 
+static void an_action_that_the_leader_has_closed_needs_no_destination(void **state _unused_)
+{
+    struct world w;
+    world_init(&w, 1);
+    struct action *a = settling_action(7);
+    a->state = EXEC_NEEDS_OPERATOR;
+    observe_alone(&w, a, "", 60000);
+    assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
+    a->is_closed_by_leader = a->migrating = true;
+    observe_alone(&w, a, "", 60000);
+    assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
+    a->migrating = false;
+    observe_alone(&w, a, "", 500);
+    assert_int_equal(a->state, EXEC_UNDONE);
+    action_free(a);
+    world_done(&w);
+}
+
 static void a_stuck_call_is_reported_while_the_destination_is_down(void **state _unused_)
 {
     const struct {
@@ -252,6 +270,7 @@ int main(void)
         cmocka_unit_test(a_definition_made_during_the_migration_is_kept),
         cmocka_unit_test(a_migration_call_that_never_returns_needs_an_operator),
         cmocka_unit_test(an_action_needs_an_operator_until_the_destination_has_the_definition),
+        cmocka_unit_test(an_action_that_the_leader_has_closed_needs_no_destination),
         cmocka_unit_test(a_stuck_call_is_reported_while_the_destination_is_down),
         cmocka_unit_test(a_definition_that_may_be_on_its_way_is_waited_for),
     };

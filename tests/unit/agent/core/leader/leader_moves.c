@@ -480,6 +480,41 @@ static void source_needs_operator(struct world *w, const char *why)
     world_run(w, 300);
 }
 
+/* Returns the state with which the leader answers a source that needs an operator, or -1. */
+static int answer_to_source(struct world *w, const char *plan)
+{
+    Skein__ActionReport r = SKEIN__ACTION_REPORT__INIT;
+    r.plan = (char *)plan;
+    r.action = (char *)"s1-0";
+    CODEC_SET(&r, state, A(NEEDS_OPERATOR));
+    r.permit = first_item(w)->permit->id;
+    Skein__Frame *frame = NULL;
+    struct err err;
+    WITH_STEP(w, 0, {
+        driver_report(leader_get_driver(me->d), s, me->view, me->st, "hv1", 99, &r);
+        const struct effect *last = &s->out->items[s->out->n - 1];
+        assert_ok(codec_frame(last->data, last->len, &frame, &err), &err);
+    });
+    const Skein__Reply *reply = frame->reply;
+    int state = reply->kind_case == SKEIN__REPLY__KIND_REPORT ? (int)reply->report->state : -1;
+    skein_frame_free(frame);
+    return state;
+}
+
+static void the_source_learns_that_its_action_is_closed(void **state _unused_)
+{
+    WITH_WORLD(27);
+    run_to_start(&w);
+    w.journals[0].forgotten = w.journals[0].ended = true;
+    w.vm_moves_to[0] = -1;
+    source_needs_operator(&w, "the VM is on neither host");
+    assert_int_equal(answer_to_source(&w, newest(&w)->body->id), -1);
+    w.vm_at[0] = 3;
+    world_run(&w, 3 * LEADER_REVISIT_MS);
+    assert_int_equal(answer_to_source(&w, newest(&w)->body->id), A(FAILED));
+    assert_int_equal(answer_to_source(&w, "0123456789ab"), A(PENDING));
+}
+
 /* An operator took it to a third host meanwhile: nothing is left to decide. */
 static void a_vm_that_somebody_moved_needs_no_operator(void **state)
 {
@@ -538,6 +573,22 @@ static void what_the_planner_gave_up_ends_when_it_is_seen(void **state)
     assert_int_equal(plan_item_state(first_item(&w)), A(FAILED));
     assert_string_equal(first_item(&w)->report->message, "the VM still runs on hv1, as before");
     assert_int_equal(first_item(&w)->report->ended_at_ms, ended); /* no new failure */
+}
+
+static void an_abandoned_migration_fails_if_the_vm_is_shut_off_on_the_source(void **state _unused_)
+{
+    WITH_WORLD(17);
+    w.faults.failure = 100;
+    run_to_start(&w);
+    w.host_up[0] = false;
+    elect(&w, 1);
+    world_run(&w, 12 * MINUTE);
+    assert_int_equal(plan_item_state(first_item(&w)), A(NEEDS_OPERATOR));
+    w.journals[0].forgotten = w.stopped[0] = w.host_up[0] = true;
+    world_run(&w, 2 * LEADER_REVISIT_MS);
+    assert_int_equal(plan_item_state(first_item(&w)), A(FAILED));
+    assert_string_equal(first_item(&w)->report->message,
+                        "the VM was not migrated, and is shut off on hv1");
 }
 
 /* It sees both ends, and tells when it is put right. */
@@ -720,7 +771,9 @@ int main(void)
         cmocka_unit_test(strangers_reports_are_refused),
         cmocka_unit_test(a_vm_that_somebody_moved_needs_no_operator),
         cmocka_unit_test(a_vm_that_somebody_moved_ends_what_is_forgotten),
+        cmocka_unit_test(the_source_learns_that_its_action_is_closed),
         cmocka_unit_test(what_the_planner_gave_up_ends_when_it_is_seen),
+        cmocka_unit_test(an_abandoned_migration_fails_if_the_vm_is_shut_off_on_the_source),
         cmocka_unit_test(what_the_source_gave_up_is_left_to_it),
         cmocka_unit_test(a_late_success_is_believed),
         cmocka_unit_test(a_planner_that_is_the_source_ends_it_too),
