@@ -98,6 +98,10 @@ static void make_manual(struct sim *s, const char *policy)
     _cleanup_json_ json_t *commands = json_array();
     _cleanup_(freep) struct order *order = xcalloc(1, sizeof *order);
     struct err err;
+    const Skein__PolicyRecord *record = library_find(state_library(s->witness), policy);
+    if (record != NULL && record->switched_to != NULL)
+        json_array_append_new(commands, json_pack("{s:s, s:s, s:s}", "type", "policy-switch",
+                                                  "policy", policy, "to", "on"));
     for (size_t i = state_orders(s->witness, &orders); i-- > 0;)
         if (state_read_order(orders[i], order, &err) == 0 && text_is(order->policy, policy))
             json_array_append_new(

@@ -87,9 +87,11 @@ const struct protection *leader_get_ha_restart_forecast(const struct leader *d _
     return NULL;
 }
 
+static const json_t *state_of_each_rule;
+
 const json_t *leader_get_rule_state(const struct leader *d _unused_, const char *rule _unused_)
 {
-    return NULL;
+    return state_of_each_rule;
 }
 
 void leader_filter_preexisting_ha_risks(const struct leader *d _unused_,

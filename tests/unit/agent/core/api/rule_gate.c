@@ -1,5 +1,8 @@
-/* A rule with a new field is refused until every voter can read that field. */
+/* Rules in the API: a new field is refused until every voter can read it, and a violation has a
+ * remedy. */
 #include "tests/unit/agent/core/api/api_fixture.h"
+
+#include "proto/json_read.h"
 
 static void post_rule(struct world *w, const char *fields)
 {
@@ -51,11 +54,28 @@ static void released_fields_do_not_wait(void **state _unused_)
     world_free(w);
 }
 
+static void a_violation_names_the_policy_that_is_off(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_json_ json_t *violated = json_pack("{s:b, s:s}", "violated", true, "message", "");
+    post_rule(w, "\"type\":\"anti-affinity\"," SELECT);
+    commit_proposal(w);
+    state_of_each_rule = violated;
+    call(w, "GET", "/v1/status", NULL, NULL);
+    state_of_each_rule = NULL;
+    _cleanup_json_ json_t *status = answered(w, 200);
+    const json_t *finding =
+        json_find_object_by_string(json_at(status, "health"), "code", "SKEIN_RULE_VIOLATED");
+    assert_non_null(strstr(text_in(finding, "remedy"), "skein policy manual enforce_rules"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_fields_wait_for_all_voters),
         cmocka_unit_test(released_fields_do_not_wait),
+        cmocka_unit_test(a_violation_names_the_policy_that_is_off),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
