@@ -25,32 +25,30 @@
 
 // clang-format off
 
-/* The checks of the invariants: constant, name, whether it is binding, and what it requires.
- * A violation of a binding check fails the seed. The others are known to fail on some seeds, and
- * are only reported, unless --bind names them. Make a check binding when the product passes it. */
+/* The checks of the invariants: constant, name, and what it requires. */
 #define ALL_CHECKS(X) \
-    X(P_LONE_PLAN, "P1", true, "the only open plan proceeds while all hosts are well") \
-    X(P_PLAN, "P2", true, "any approved migration starts") \
-    X(P_DRAIN, "P3", true, "VMs leave a draining host") \
-    X(P_EVACUATION, "P4", true, "VMs leave a room that has lost its cooling") \
-    X(P_RESTART, "P5", true, "protected VMs restart") \
-    X(P_REQUEST, "P6", true, "only open work of at least equal priority refuses a request") \
-    X(P_VOTER, "P7", true, "a dead voter is replaced") \
-    X(P_CLUSTER, "P8", true, "a cluster shutdown or start reaches every VM") \
-    X(T_STATE, "T1", true, "an accepted command has changed the replicated state") \
-    X(T_RESTRICTION, "T2", true, "no migration begins against a freeze or a cordon") \
-    X(T_ACTION, "T3", true, "a successful action has taken place") \
-    X(T_CANCEL, "T4", true, "a cancelled plan ends") \
-    X(T_CLUSTER, "T5", true, "no VM runs after a cluster shutdown") \
-    X(T_ROLL, "T6", true, "a rolling update runs its program, and only on empty hosts") \
-    X(T_HOSTS, "T7", true, "exactly the members are listed, each in its true state or as unknown") \
-    X(T_HEALTH, "T8", true, "a dead host, a hot room and a VM that is down are findings") \
-    X(T_HEAT, "T9", false, "automatic work uses no room that was reported to be failing") \
-    X(T_WAKE, "T10", true, "no wake command is sent during a freeze, or to a removed host") \
-    X(T_RESTART, "T11", true, "a restart of all agents changes no verdict") \
-    X(R_RESTRICTION, "R1", true, "the remedy for a user's restriction lifts it") \
-    X(R_REST, "R2", true, "all plans and rolling updates end") \
-    X(R_HEALTH, "R3", false, "the health becomes OK")
+    X(P_LONE_PLAN, "P1", "the only open plan proceeds while all hosts are well") \
+    X(P_PLAN, "P2", "any approved migration starts") \
+    X(P_DRAIN, "P3", "VMs leave a draining host") \
+    X(P_EVACUATION, "P4", "VMs leave a room that has lost its cooling") \
+    X(P_RESTART, "P5", "protected VMs restart") \
+    X(P_REQUEST, "P6", "only open work of at least equal priority refuses a request") \
+    X(P_VOTER, "P7", "a dead voter is replaced") \
+    X(P_CLUSTER, "P8", "a cluster shutdown or start reaches every VM") \
+    X(T_STATE, "T1", "an accepted command has changed the replicated state") \
+    X(T_RESTRICTION, "T2", "no migration begins against a freeze or a cordon") \
+    X(T_ACTION, "T3", "a successful action has taken place") \
+    X(T_CANCEL, "T4", "a cancelled plan ends") \
+    X(T_CLUSTER, "T5", "no VM runs after a cluster shutdown") \
+    X(T_ROLL, "T6", "a rolling update runs its program, and only on empty hosts") \
+    X(T_HOSTS, "T7", "exactly the members are listed, each in its true state or as unknown") \
+    X(T_HEALTH, "T8", "a dead host, a hot room and a VM that is down are findings") \
+    X(T_HEAT, "T9", "automatic work uses no room that was reported to be failing") \
+    X(T_WAKE, "T10", "no wake command is sent during a freeze, or to a removed host") \
+    X(T_RESTART, "T11", "a restart of all agents changes no verdict") \
+    X(R_RESTRICTION, "R1", "the remedy for a user's restriction lifts it") \
+    X(R_REST, "R2", "all plans and rolling updates end") \
+    X(R_HEALTH, "R3", "the health becomes OK")
 
 /* Constant, name, and the percentage of seeds that enable it. */
 #define ALL_FEATURES(X) \
@@ -96,9 +94,7 @@ enum all_feature { ALL_FEATURES(ALL_CONSTANT) ALL_FEATURE_COUNT };
 
 /* The sums over all seeds. */
 struct all_report {
-    bool is_bound[ALL_CHECK_COUNT];                          /* by --bind */
     unsigned judged[ALL_CHECK_COUNT];                        /* seeds in which the check applied */
-    unsigned violated[ALL_CHECK_COUNT];                      /* seeds */
     unsigned overlaps[ALL_FEATURE_COUNT][ALL_FEATURE_COUNT]; /* seeds */
     unsigned accepted[ALL_COMMANDS_MAX];                     /* by the index of signed_row() */
 };
@@ -154,7 +150,6 @@ struct all_sim {
     json_t *answer;   /* owned */
 
     bool judged[ALL_CHECK_COUNT];
-    msec violated_at[ALL_CHECK_COUNT];
     bool overlapped[ALL_FEATURE_COUNT][ALL_FEATURE_COUNT];
 };
 
@@ -245,15 +240,13 @@ void all_come_to_rest(struct sim *s);
 
 /* ---- all_report.c ---- */
 
-/* Records that the check has applied, and a violation unless `holds`. */
+/* Records that the check has applied, and fails the seed unless `holds`. */
 void all_require(struct sim *s, enum all_check check, bool holds, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 /* Advances the clock while `is_due`, and resets it otherwise. Returns true once, at the limit. */
 bool all_watch(msec *clock, bool is_due, msec elapsed, msec limit);
 void all_note_overlaps(struct sim *s);
 void all_add_to_report(const struct sim *s);
-/* Binds one check ("P3"), one invariant ("P") or all (""). Returns false for another name. */
-bool all_bind(struct all_report *report, const char *name);
 /* Returns a type of command that is neither accepted nor exempt, or NULL. */
 const char *all_find_uncovered_command(const struct all_report *report);
 /* Returns false if some pair of features has never overlapped. */

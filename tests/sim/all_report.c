@@ -4,28 +4,16 @@
 #include "tests/lib/signed_samples.h"
 #include "tests/sim/all.h"
 
-#define REPEAT_MS (2 * ALL_MINUTE_MS) /* closer violations of a check mostly have one cause */
-
-#define CHECK_ROW(constant, name, is_binding, text) {name, text, is_binding},
+#define CHECK_ROW(constant, name, text) {name, text},
 #define FEATURE_NAME(constant, name, percent) name,
 
 static const struct {
     const char *name, *text;
-    bool is_binding;
 } checks[] = {ALL_CHECKS(CHECK_ROW)};
 
 static const char *const feature_names[] = {ALL_FEATURES(FEATURE_NAME)};
 
 /* ---- violations ---- */
-
-bool all_bind(struct all_report *report, const char *name)
-{
-    bool is_found = false;
-    for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
-        if (strlen(name) > 1 ? text_is(checks[i].name, name) : starts_with(checks[i].name, name))
-            is_found = report->is_bound[i] = true;
-    return is_found;
-}
 
 void all_require(struct sim *s, enum all_check check, bool holds, const char *fmt, ...)
 {
@@ -37,13 +25,7 @@ void all_require(struct sim *s, enum all_check check, bool holds, const char *fm
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
-    msec *last = &s->all->violated_at[check];
-    if (checks[check].is_binding || s->conf.report->is_bound[check])
-        sim_fail(s, "invariant %s is broken: %s", checks[check].name, text);
-    else if (*last == 0 || s->now - *last >= REPEAT_MS || s->conf.trace)
-        printf("not binding: %s, seed %llu at %lld s: %s\n", checks[check].name,
-               (unsigned long long)s->seed, (long long)(s->now - SIM_START) / 1000, text);
-    *last = s->now;
+    sim_fail(s, "invariant %s is broken: %s", checks[check].name, text);
 }
 
 bool all_watch(msec *clock, bool is_due, msec elapsed, msec limit)
@@ -130,10 +112,8 @@ void all_note_overlaps(struct sim *s)
 void all_add_to_report(const struct sim *s)
 {
     struct all_report *report = s->conf.report;
-    for (int i = 0; i < ALL_CHECK_COUNT; i++) {
+    for (int i = 0; i < ALL_CHECK_COUNT; i++)
         report->judged[i] += s->all->judged[i];
-        report->violated[i] += s->all->violated_at[i] != 0;
-    }
     for (int a = 0; a < ALL_FEATURE_COUNT; a++)
         for (int b = 0; b <= a; b++)
             report->overlaps[a][b] += s->all->overlapped[a][b];
@@ -150,11 +130,9 @@ const char *all_find_uncovered_command(const struct all_report *report)
 
 static void print_checks(const struct all_report *report)
 {
-    puts("\nSeeds that violated each check, of those in which it applied:");
+    puts("\nSeeds in which each check applied:");
     for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
-        printf(
-            "%-3s %4u of %4u  %-8s  %s\n", checks[i].name, report->violated[i], report->judged[i],
-            checks[i].is_binding || report->is_bound[i] ? "binding" : "reported", checks[i].text);
+        printf("%-3s %4u  %s\n", checks[i].name, report->judged[i], checks[i].text);
 }
 
 static void print_commands(const struct all_report *report)

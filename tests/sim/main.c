@@ -16,8 +16,7 @@ static const char *const help =
     "  --ha            with high availability: hosts fail, and their VMs are restarted\n"
     "  --days          two days with the shipped policies, standby, load, heat and failures\n"
     "  --all           every feature together, with checks of progress and truth\n"
-    "  --bind[=CHECK]  with --all: fail on every check, or on those such as P3 or T, even if\n"
-    "                  tests/sim/all.h lists them as not binding; can be repeated\n"
+    "  --bind[=CHECK]  no effect, because every check is binding\n"
     "  --cover         with --all: stop once every command has been accepted, or else fail\n"
     "  --scenario NAME play a scripted incident with high availability; \"all\" plays each one\n"
     "  --quiet         no faults\n"
@@ -69,11 +68,8 @@ static int read_options(int argc, char **argv, struct options *o)
     *o = (struct options){.from = 1, .n = 100};
     uint64_t number = 0;
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        if (c == 'b') {
-            if (!all_bind(&o->report, or_empty(optarg)))
-                return -1;
+        if (c == 'b')
             continue;
-        }
         if (c == 'A') {
             o->conf.report = &o->report;
             o->conf.ha = o->conf.days = true;
