@@ -235,6 +235,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/kept_disks.c
     agent/io/libvirt/storage/leftovers.c
     agent/io/libvirt/storage/leftovers_release.c
+    agent/io/libvirt/storage/open_images.c
     agent/io/libvirt/storage/rbd.c
     agent/io/libvirt/storage/rbd_watch.c
     agent/io/libvirt/storage/writers.c

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "agent/io/libvirt/observe/observer.h"
+#include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/definition.h"
 #include "agent/io/libvirt/vm/state.h"
@@ -16,7 +17,7 @@
 #define BATCH_SIZE 128        /* domains that one observation measures, and whose disks it checks */
 #define ROUTINE_BATCH_SIZE 2  /* unchanged domains that one observation describes again */
 #define ROUTINE_ROUNDS 30     /* minimum age of their descriptions */
-#define RECHECK_ROUNDS 3      /* for a VM that is blocked by a job or by snapshots */
+#define RECHECK_ROUNDS 3      /* for a VM that is blocked by a job, snapshots or a replaced image */
 
 #define MEASURE_APART_MS 500 /* events can trigger ten observations in a second */
 #define MEASUREMENTS_EXPIRE_MS 600000
@@ -253,7 +254,7 @@ static void check_migrations(struct observer *o)
     }
 }
 
-/* No event reports the end of a job, or the deletion of a snapshot. */
+/* No event reports the end of a job, the deletion of a snapshot, or the return of an image. */
 static bool has_blocker_to_recheck(const struct observer *o, const struct known_domain *k)
 {
     const Skein__VmDetail *vm = k->description.xml.vm;
@@ -264,7 +265,7 @@ static bool has_blocker_to_recheck(const struct observer *o, const struct known_
         return true; /* describe() aborts the migration */
     return o->round - k->described_in >= RECHECK_ROUNDS &&
            (has_backup || state_is_blocked_by(vm, FIT_SNAPSHOTS) ||
-            state_is_blocked_by(vm, FIT_JOB_RUNS));
+            state_is_blocked_by(vm, FIT_JOB_RUNS) || open_images_find_blocker(vm) != NULL);
 }
 
 /* The VM may have started on a mount that was not known yet. */

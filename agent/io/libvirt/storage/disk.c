@@ -9,6 +9,7 @@
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "proto/base/clock.h"
 #include "proto/codec.h"
@@ -125,7 +126,7 @@ static int describe_copy(virDomainPtr dom, const struct disk_state *s, const str
     _cleanup_(subject_done) struct subject subject = {0};
     _cleanup_(disk_chains_done) struct disk_chains chains = {0};
     if (mounts_verify(s->pools.mounts, s->copy, err) < 0 || subject_read(dom, &subject, err) < 0 ||
-        disks_verify_mounts(subject.d.vm, err) < 0 ||
+        disks_verify_mounts(subject.d.vm, err) < 0 || open_images_verify(dom, err) < 0 ||
         disk_chains_parse(subject.text, &chains, err) < 0)
         return -(int)err->code;
     const struct disk_move check = {subject.d.vm, &move->how, move->to, NULL};

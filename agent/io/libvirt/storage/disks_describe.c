@@ -12,6 +12,7 @@
 #include "agent/io/host/storage/mounts.h"
 #include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/storage/writers.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "proto/codec.h"
@@ -333,6 +334,8 @@ void disks_describe(virDomainPtr dom, const char *text, const struct host_pools 
     }
     if (vm->manager != NULL)
         return;
+    if (d->active)
+        open_images_describe(dom, pools->mounts, &chains, d);
     writers_describe(&(struct writers_host){pools->mounts, WRITERS_RUN_DIRECTORY}, text, vm);
     arrival_describe(pools, text, vm);
     arrival_describe(pools, next, vm);

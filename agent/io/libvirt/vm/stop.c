@@ -2,6 +2,7 @@
 #include <libvirt/libvirt-qemu.h>
 
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/vm/backup.h"
 
 #define GUEST_AGENT_TIMEOUT_S                                                                      \
@@ -38,6 +39,9 @@ static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err 
                                           : "the VM is not running");
     /* Stopping the VM would interrupt the block commit of a running backup. */
     if (backup_check_none_in_progress(call.lv, call.dom, err) < 0)
+        return -(int)err->code;
+    /* Only this QEMU process may still have the data of a deleted or replaced image. */
+    if (open_images_verify(call.dom, err) < 0)
         return -(int)err->code;
     if (saves && virDomainManagedSave(call.dom, VIR_DOMAIN_SAVE_RUNNING) < 0)
         return libvirt_error(err, "saving VM %s", uuid);
