@@ -126,7 +126,7 @@ static int follow(const struct cli *cli, const struct drain_args *a,
     if (rc == 0 && a->wait.given && shut_off != NULL) {
         limit = limit > 0 ? MAX(limit - (clock_mono() - began), 1) : 0;
         rc = follow_shut_off(cli, hosts, shut_off, limit, to, records, err);
-    } else if (a->wait.given) {
+    } else if (a->wait.given && shut_off == NULL) {
         _cleanup_json_ json_t *staying = shut_off_of_records(records);
         shut_off_print(to, staying);
     }

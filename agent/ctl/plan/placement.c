@@ -203,6 +203,12 @@ void placement_print_hosts(const json_t *answer, bool all, FILE *to)
                 total - shown);
 }
 
+static bool is_start_from_lost_host(const json_t *answer)
+{
+    return json_path_equals(answer, "kind", "start") &&
+           json_find_object_by_string(json_at(answer, "rejected"), "code", "SOURCE_STATE") != NULL;
+}
+
 /* Such as "no host can take web1 (MEMORY on 2 hosts, RULE_RUN_ON on 1 host)". Tools such as
  * Ansible may show only this line. To be freed. */
 static char *refusal_text(const json_t *answer)
@@ -233,6 +239,11 @@ static char *refusal_text(const json_t *answer)
     else if (sleeper != NULL)
         buf_addf(&text, "; it fits if you wake %s from standby; try: %s", sleepers,
                  SHELL("skein host wake %s", sleeper));
+    else if (is_start_from_lost_host(answer))
+        buf_addf(
+            &text, "; if its host has failed and the VM is protected, try: %s",
+            SHELL("skein ha restart %s", shell_choose_vm_name_or_uuid(text_at(answer, "vm.name"),
+                                                                      text_at(answer, "vm.uuid"))));
     return buf_take(&text);
 }
 

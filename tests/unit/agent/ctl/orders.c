@@ -272,6 +272,25 @@ static void test_drain_ends(void **unused _unused_)
     assert_non_null(strstr(complained, "error: CANCELLED: the drain was stopped"));
 }
 
+static void test_unfinished_drain_does_not_advise_its_own_option(void **unused _unused_)
+{
+    can_drain(RECORD("wait\",\"shut_off\":[{\"vm\":\"old\",\"host\":\"hv1\"}],\"x\":\"", BIG, "",
+                     "{\"id\":\"123456789abc\",\"state\":\"PENDING_APPROVAL\"}"));
+    assert_int_equal(skein("drain --key @olga.key --include-shut-off --wait=1 hv1"), 1);
+    assert_says("1 VM left, and 1 shut off");
+    assert_null(strstr(printed, "--include-shut-off"));
+}
+
+static void test_start_from_a_failed_host_names_the_restart(void **unused _unused_)
+{
+    can_status();
+    answer_with("POST", "/v1/placements", 200,
+                "{\"kind\":\"start\",\"vm\":{\"name\":\"old\",\"host\":\"hv1\"},"
+                "\"rejected\":[{\"host\":\"hv2\",\"code\":\"SOURCE_STATE\"}]}");
+    assert_int_equal(skein("vm start --key @olga.key old"), 1);
+    assert_non_null(strstr(complained, "try: skein ha restart old\n"));
+}
+
 /* What moves already is no obstacle, and what comes to a host leaves it again. */
 static void test_drain_knows_what_moves_already(void **unused _unused_)
 {
@@ -547,6 +566,8 @@ int main(int argc, char **argv)
         TEST(test_drain_signs_and_names_the_plan),
         TEST(test_drain_says_what_becomes_of_single_vms),
         TEST(test_drain_ends),
+        TEST(test_unfinished_drain_does_not_advise_its_own_option),
+        TEST(test_start_from_a_failed_host_names_the_restart),
         TEST(test_drain_knows_what_moves_already),
         TEST(test_drain_follow_and_list_sign_nothing),
         TEST(test_alarm_acknowledge),
