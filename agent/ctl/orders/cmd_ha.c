@@ -398,7 +398,9 @@ static CLI_COMMAND(
     "       skein ha restart --host HOST\n\n"
     "Start protected VMs that Skein does not restart automatically: a VM that has panicked,\n"
     "a VM that has crashed or was interrupted repeatedly, or a VM that was shut off when its host\n"
-    "failed. Skein chooses the host. Requires the operator or admin role.\n\n",
+    "failed. Skein chooses the host. Requires the operator or admin role.\n\n"
+    "A VM that starts on another host loses the memory that virsh managedsave has saved on the\n"
+    "failed host. To keep that memory, wait for the host to return.\n\n",
     OPTION("--host HOST", a.host, "all VMs of this host that are down"), SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein ha restart db1\n"))
 {
