@@ -50,6 +50,7 @@ foreach(name test_agent_io_state test_agent_io_needs test_agent_io_needs_files t
 endforeach()
 target_link_libraries(test_agent_io_observe PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_open_images PRIVATE skein_libvirt)
+target_link_libraries(test_agent_io_kept_metadata PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_reception PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_stop PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_writers PRIVATE skein_libvirt)

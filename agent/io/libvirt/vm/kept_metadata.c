@@ -9,12 +9,30 @@
 
 #define HASH_DOMAIN "skein.metadata/1"
 
+/* A snapshot that fails does not keep the script from restoring the others. */
+static const char script_start[] = "status=0\n"
+                                   "validate=--redefine-validate\n"
+                                   "[ \"${1-}\" != --no-validate ] || validate=\n"
+                                   "refused=\n";
+
+/* A crash leaves unusable bitmaps in the image, whose names a new checkpoint cannot take. libvirt
+ * removes a bitmap only together with its checkpoint, which must be redefined for that. */
+static const char script_end[] =
+    "[ -z \"$refused\" ] || {\n"
+    "    status=1\n"
+    "    echo 'If the bitmaps are broken, as after a crash, the next backup must be a full one.'\n"
+    "    echo 'Remove the old bitmaps first: run this script with --no-validate, and then'\n"
+    "    echo 'virsh checkpoint-delete for each checkpoint (with --metadata if it has no "
+    "bitmap).'\n"
+    "} >&2\n"
+    "exit $status\n";
+
 /* The delimiter is the hash of the XML, so that no text in the XML can end the here-document. */
-static void add_standard_input(struct buf *script, const char *xml)
+static void add_standard_input(struct buf *script, const char *xml, const char *on_failure)
 {
     char delimiter[HASH_HEX_SIZE];
     hash_domain_hex(HASH_DOMAIN, xml, strlen(xml), delimiter);
-    buf_addf(script, " <<'%s'\n%s\n%s\n", delimiter, xml, delimiter);
+    buf_addf(script, " <<'%s' || %s\n%s\n%s\n", delimiter, on_failure, xml, delimiter);
 }
 
 static int add_snapshots(struct buf *script, virDomainPtr dom, const char *uuid, struct err *err)
@@ -31,7 +49,7 @@ static int add_snapshots(struct buf *script, virDomainPtr dom, const char *uuid,
         shell_append_quoted_printf(script, "virsh snapshot-create %s /dev/stdin --redefine", uuid);
         if (virDomainSnapshotIsCurrent(list.items[i], 0) == 1)
             buf_adds(script, " --current");
-        add_standard_input(script, xml);
+        add_standard_input(script, xml, "status=1");
     }
     return 0;
 }
@@ -49,8 +67,8 @@ static int add_checkpoints(struct buf *script, virDomainPtr dom, const char *uui
         if (xml == NULL)
             return libvirt_error(err, "cannot read a checkpoint");
         shell_append_quoted_printf(
-            script, "virsh checkpoint-create %s /dev/stdin --redefine --redefine-validate", uuid);
-        add_standard_input(script, xml);
+            script, "virsh checkpoint-create %s /dev/stdin --redefine $validate", uuid);
+        add_standard_input(script, xml, "refused=1");
     }
     return 0;
 }
@@ -82,11 +100,13 @@ int kept_metadata_save(const struct libvirt *lv, virDomainPtr dom, const struct 
                        struct err *err)
 {
     _cleanup_(buf_done) struct buf script = {0};
+    buf_adds(&script, script_start);
     if (add_snapshots(&script, dom, move->uuid, err) < 0 ||
         add_checkpoints(&script, dom, move->uuid, err) < 0)
         return -(int)err->code;
-    if (script.len == 0)
+    if (script.len == strlen(script_start))
         return 0;
+    buf_adds(&script, script_end);
     if (lv->state_dir == NULL)
         return err_set(err, ERR_UNSUPPORTED, "the agent has no state directory");
     return store_script(lv->state_dir, move, &script, err);
