@@ -4,6 +4,9 @@
  * must run at the end. */
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/cluster.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "tests/sim/days.h"
 #include "tests/sim/ha.h"
 #include "tests/sim/host_scenarios.h"
 
@@ -332,6 +335,48 @@ static void shutdown_with_dead_host(struct sim *s)
     sim_wait(s, 2 * MINUTE);
 }
 
+static bool has_finding(struct sim *s, const char *code, int host)
+{
+    _cleanup_json_ json_t *status = days_get_status(s);
+    const json_t *finding = json_find_object_by_string(json_at(status, "health"), "code", code);
+    return json_path_equals(finding, "about", s->hosts[host].name);
+}
+
+/* Two hosts with unprotected VMs miss the cluster start. One boots late, and one is broken. */
+static void start_with_slow_host(struct sim *s)
+{
+    int slow = last_host(s) - 1, broken = last_host(s);
+    s->people.order = false;
+    s->ha->is_disabled = true;
+    people_command(s, json_pack("{s:s}", "type", "ha-disable"));
+    sim_wait(s, 10000);
+    switch_cluster(s, true);
+    sim_wait(s, MINUTE);
+    expect(s, is_cluster_down(s), "the shutdown ends");
+    ha_power_off(s, &s->hosts[slow], 15 * MINUTE);
+    ha_power_off(s, &s->hosts[broken], HA_FOR_GOOD);
+    switch_cluster(s, false);
+    sim_wait(s, 14 * MINUTE);
+    expect(s, has_finding(s, "SKEIN_START_WAITS", slow), "the health names the awaited host");
+    sim_wait(s, 2 * MINUTE);
+    for (int vm = slow; vm < s->n_vms; vm += s->n_hosts)
+        expect(s, ha_running_on(s, vm) == slow, "the VMs of the late host start");
+    expect(s, has_finding(s, "SKEIN_START_WAITS", broken), "the start still waits for the other");
+    for (int i = 0; i < 10; i++) { /* the command may be sent to the broken host */
+        people_command(
+            s, json_pack("{s:s, s:[s]}", "type", "maintenance", "hosts", s->hosts[broken].name));
+        sim_wait(s, 1000);
+    }
+    expect(s, state_get_cluster_shutdown_or_start(s->witness) == NULL,
+           "maintenance mode ends the wait");
+    expect(s, has_finding(s, "SKEIN_VMS_DOWN", broken), "the remaining VMs are reported as down");
+    ha_power_on(s, &s->hosts[broken]);
+    sim_wait(s, MINUTE);
+    for (int vm = broken; vm < s->n_vms; vm += s->n_hosts)
+        ha_user_starts(s, broken, vm);
+    sim_wait(s, 10000);
+}
+
 /* The seed chooses whether the host hangs before or after the restore. No drill is repeated. */
 static void fence_after_restore(struct sim *s)
 {
@@ -396,6 +441,7 @@ static const struct ha_scenario scenarios[] = {
     {"cancelled-shutdown", 4, .play = cancelled_shutdown},
     {"shutdown-without-agent", 4, .play = shutdown_without_agent, .voters = 3},
     {"shutdown-with-dead-host", 4, .play = shutdown_with_dead_host, .voters = 3},
+    {"start-with-slow-host", 5, .play = start_with_slow_host, .voters = 3},
     {"fence-after-restore", 4, .play = fence_after_restore, .voters = 3},
     {"gossip-disagrees", 4, .play = gossip_disagrees, .voters = 3},
 };

@@ -4,6 +4,10 @@
 #include "agent/core/api/metrics.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/leader/start_hosts.h"
+#include "agent/core/state/cluster.h"
+#include "agent/core/state/hosts.h"
+#include "proto/base/shell.h"
 #include "proto/json_read.h"
 
 #define FIRST_REPORT_MS 20000 /* from the start of an agent until the inventory has its VMs */
@@ -203,6 +207,28 @@ static void check_faults_on_host(const struct api_context *c, Skein__VmRecord *c
     }
 }
 
+/* Reports the VMs that a cluster start cannot start until their host returns. */
+static void check_start_on_host(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
+                                json_t *health)
+{
+    const char *host = vms[0]->host;
+    _cleanup_(names_done) struct names names = {0};
+    for (size_t i = 0; i < n; i++)
+        if (state_vm_starts_with_cluster(c->state, vms[i]))
+            names_add(&names, vms[i]);
+    if (names.n == 0 || start_hosts_judge(c->view, c->state, host) != START_HOST_AWAITED)
+        return;
+    json_t *finding =
+        health_finding(CHECK_START_WAITS, host,
+                       json_sprintf("the cluster start waits for %s to start %zu %s: %s", host,
+                                    names.n, vms_word(names.n), names_text(&names)));
+    if (host_record_phase(state_power(c->state, host)) == HOST_PHASE(STANDBY))
+        json_object_set_new(finding, "remedy",
+                            json_sprintf("run: %s", SHELL("skein host wake %s", host)));
+    json_array_append_new(health, finding);
+    health_set_extent(health, names.n);
+}
+
 typedef size_t list_vms(const struct ha *ha, Skein__VmRecord *const **ret);
 typedef void check_vms(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
                        json_t *health);
@@ -284,6 +310,9 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
     name_vms_of_silent_hosts(ha, health);
     check_by_host(c, ha_down_vms, check_down_on_host, health);
     check_by_host(c, ha_list_faulty_vms, check_faults_on_host, health);
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);
+    if (power != NULL && power->stage == POWER_STAGE(STARTING))
+        check_by_host(c, ha_vms, check_start_on_host, health);
     size_t protected_vms = count_coverage(ha, &unprotected);
     if (ha_consent(ha) != NULL)
         check_protection(c, &unprotected, health);

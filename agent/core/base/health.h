@@ -218,6 +218,9 @@
       "wait for the freeze to expire, or as its author or an admin, run: skein unfreeze @")        \
     X(CLUSTER_SHUT_DOWN, "warning", "the cluster is shut down",                                    \
       "switch the hosts on, then run: skein cluster start")                                        \
+    X(START_WAITS, "error", "a cluster start waits for a host",                                    \
+      "switch on @, and check its agent and libvirt; if it stays off, run: skein host "            \
+      "maintenance @")                                                                             \
     X(STATE_LOST, "error", "the cluster has lost its state",                                       \
       "restore a backup, such as one in /var/lib/skein-backups on a voter: skein cluster restore " \
       "FILE; without a backup, run: skein cluster restore --empty")                                \

@@ -2,6 +2,7 @@
 #include "agent/core/ha/whole.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/shutdown_proof.h"
+#include "agent/core/leader/start_hosts.h"
 #include "agent/core/planning/start_order.h"
 #include "agent/core/state/cluster.h"
 #include "proto/json_read.h"
@@ -10,7 +11,8 @@
 #define LOOK_EVERY_MS 300
 #define LOOK_MS_PER_HOST 5
 #define UUIDS_MAX 2000 /* maximum length of each VM list in one step */
-/* After this time without progress, a cluster start leaves the remaining VMs to the operator. */
+/* After this time without progress, a cluster start leaves the VMs that fail to start on a running
+ * host to the operator. */
 #define GIVE_UP_MS 600000
 
 struct round {
@@ -96,16 +98,42 @@ static bool may_start(const struct round *r, const Skein__VmRecord *vm)
            start_order_check_dependencies_ready(&c, vm, detail, &why) == 0;
 }
 
+static enum start_host judge_host(const struct round *r, const Skein__VmRecord *vm)
+{
+    return start_hosts_judge(r->view, r->state, vm->host);
+}
+
 /* A guest can finish its shutdown while its agent or libvirt is away, and a returning host is
  * reachable before it has listed its VMs again. */
 static bool is_known_to_run(const struct round *r, const Skein__VmRecord *vm)
 {
-    if (!is_seen_running(r, vm))
+    if (!is_seen_running(r, vm) || judge_host(r, vm) != START_HOST_READY)
         return false;
     const struct view_host *h = view_find(r->view, vm->host);
-    if (h->summary == NULL || !h->summary->hypervisor_ok)
-        return false;
     return h->own || h->detail_mono >= MAX(h->link_changed_mono, r->d->term->trusted_since);
+}
+
+/* A host that has just returned gets the whole time to start its VMs. */
+static void note_returned_hosts(const struct round *r, Skein__VmRecord *const *vms, size_t n_vms)
+{
+    size_t n_awaited = 0;
+    for (size_t i = 0; i < n_vms; i++)
+        n_awaited +=
+            vms[i]->parking != HA_PARKING(NONE) && judge_host(r, vms[i]) == START_HOST_AWAITED;
+    if (n_awaited != r->d->cluster_power.n_awaited)
+        r->d->cluster_power.started_at = r->s->now.mono;
+    r->d->cluster_power.n_awaited = n_awaited;
+}
+
+static bool should_give_up(const struct round *r, const Skein__VmRecord *vm, bool may_stop)
+{
+    enum start_host host = judge_host(r, vm);
+    if (host == START_HOST_AWAITED)
+        return false;
+    if (host == START_HOST_WRITTEN_OFF)
+        return true;
+    msec progress_at = MAX(r->d->cluster_power.progress_at, r->d->cluster_power.started_at);
+    return !may_stop && r->s->now.mono - MAX(progress_at, r->d->term->began) >= GIVE_UP_MS;
 }
 
 static void plan_start(struct round *r)
@@ -114,6 +142,7 @@ static void plan_start(struct round *r)
     r->step.ends = true;
     Skein__VmRecord *const *vms = NULL;
     size_t n_vms = ha_vms(state_ha(r->state), &vms);
+    note_returned_hosts(r, vms, n_vms);
     for (size_t i = 0; i < n_vms; i++) {
         Skein__VmRecord *vm = vms[i];
         if (vm->parking == HA_PARKING(NONE))
@@ -126,7 +155,10 @@ static void plan_start(struct round *r)
         if (vm->n_holders == 0 && !is_starting) {
             if (may_start(r, vm))
                 add_uuid(r->step.due, &r->step.n_due, vm);
-        } else if ((is_known_to_run(r, vm) && !may_stop) || idle >= GIVE_UP_MS) {
+        } else if (is_known_to_run(r, vm) && !may_stop) {
+            add_uuid(r->step.done, &r->step.n_done, vm);
+            r->d->cluster_power.started_at = r->s->now.mono;
+        } else if (should_give_up(r, vm, may_stop)) {
             add_uuid(r->step.done, &r->step.n_done, vm);
         }
     }

@@ -61,6 +61,8 @@ struct leader {
     struct {
         uint64_t index;            /* log index of the cluster shutdown or start */
         msec look_at, progress_at; /* mono */
+        msec started_at;           /* mono: when a VM last started, or an awaited host returned */
+        size_t n_awaited;          /* the VMs whose hosts are awaited */
         msec down_since; /* mono: when this leader first saw the shutdown; 0: there is none */
     } cluster_power;
 

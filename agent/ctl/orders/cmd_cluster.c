@@ -262,9 +262,8 @@ static CLI_COMMAND(
     if (wait_for(cli, poll_started, vms, "VMs that have not started yet", deadline, err) < 0) {
         cli_failed(err);
         if (err->code != ERR_CANCELLED)
-            fputs(
-                "The shutdown has ended. For the reasons, see skein ha status and skein events.\n",
-                stderr);
+            fputs("The shutdown has ended. For the reasons, see skein status and skein events.\n",
+                  stderr);
         return 1;
     }
     return cli_print_result(cli, answer, "The cluster has started, and all its VMs are running.\n");

@@ -1,0 +1,16 @@
+#include "agent/core/leader/start_hosts.h"
+
+#include "agent/core/state/hosts.h"
+
+enum start_host start_hosts_judge(const struct view *view, const struct state *state,
+                                  const char *host)
+{
+    const struct view_host *h = view_find(view, host);
+    bool is_reachable = h != NULL && (h->own || view_reachable(h));
+    if (is_reachable && h->summary != NULL && h->summary->hypervisor_ok)
+        return START_HOST_READY;
+    if (state_host_is_removed(state, host) ||
+        admin_host_state(state_admin(state), host) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        return START_HOST_WRITTEN_OFF;
+    return h != NULL ? START_HOST_AWAITED : START_HOST_UNLISTED;
+}

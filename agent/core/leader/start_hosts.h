@@ -1,0 +1,18 @@
+/* start_hosts.h - which hosts a cluster start waits for (state/cluster.h). */
+#ifndef SKEIN_AGENT_CORE_LEADER_START_HOSTS_H
+#define SKEIN_AGENT_CORE_LEADER_START_HOSTS_H
+
+#include "agent/core/fleet/view.h"
+#include "agent/core/state/state.h"
+
+enum start_host {
+    START_HOST_READY,       /* its agent and its hypervisor respond */
+    START_HOST_AWAITED,     /* without a time limit, because nobody knows how long a boot takes */
+    START_HOST_WRITTEN_OFF, /* it is away, and a user has removed it or put it into maintenance */
+    START_HOST_UNLISTED,    /* only the inventory knows it, so no finding could name it */
+};
+
+enum start_host start_hosts_judge(const struct view *view, const struct state *state,
+                                  const char *host);
+
+#endif
