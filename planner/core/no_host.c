@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/conflict.h"
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/lower_classes.h"
 #include "planner/core/solve.h"
 #include "proto/base/util.h"
@@ -55,11 +56,34 @@ static bool frees_room(const struct model *m, int host, enum fit_code code)
     return false;
 }
 
+/* An offline host may only be restarting. Returns true unless what is known about it rules out
+ * the VM. The other states that close a host last until an operator changes them. */
+static bool may_accept_when_back(const struct solve *x, int vm, int host, enum fit_code code)
+{
+    const struct model *m = x->l->m;
+    bool is_offline = code == FIT_HOST_STATE && m->hosts[host].state == HOST_OFFLINE;
+    if (!is_offline || lower_place_rule(x->l, vm, host) != MODEL_NONE)
+        return false;
+    bool copies = copy_rule_allows_disk_copy(x->p, vm);
+    struct fit_at at = {0};
+    struct fit_refusal why;
+    while ((code = fit_next(m, vm, m->vms[vm].host, host, copies, &at, &why)) != FIT_OK)
+        if (refusal_get(code)->lasts == FINAL)
+            return false;
+    return true;
+}
+
+/* Returns true if a refusal with a final code may end without an operator's help. */
+static bool may_end_by_itself(const struct solve *x, int vm, int host, enum fit_code code)
+{
+    return frees_room(x->l->m, host, code) || may_accept_when_back(x, vm, host, code);
+}
+
 /* A shortcut that formats no message, for a VM that most of a large fleet refuses. */
 static bool is_incompatible_for_good(const struct solve *x, int vm, int host)
 {
     enum fit_code c = lower_class_check_compatibility(x->l, vm, host);
-    return c != FIT_OK && refusal_get(c)->lasts == FINAL && !frees_room(x->l->m, host, c);
+    return c != FIT_OK && refusal_get(c)->lasts == FINAL && !may_end_by_itself(x, vm, host, c);
 }
 
 /* A host is out of the question where one of the block is refused there for good, or where they
@@ -73,7 +97,7 @@ static bool host_may_do(struct solve *x, const int *vms, int n, int host)
         enum fit_code c = lower_explain(x->l, x->s, vms[i], host, code, &why);
         if (c == FIT_OK)
             continue;
-        if (refusal_is_final(code) && !frees_room(x->l->m, host, c))
+        if (refusal_is_final(code) && !may_end_by_itself(x, vms[i], host, c))
             return false;
         refused = true;
     }
@@ -136,7 +160,8 @@ static bool explain_conflict(struct solve *x, int vm, int least)
                n == 1 ? "" : "s", names, n == 1 ? "" : " together", vm_label(&x->l->m->vms[vm]));
     r->n_rules = MIN(n, PLANNER_CONFLICT_MAX);
     memcpy(r->rules, rules, (size_t)r->n_rules * sizeof *rules);
-    r->passes = members_may_move(x, vm, rules, n);
+    bool is_movable = x->l->movable[vm] == FIT_OK;
+    r->passes = members_may_move(x, vm, rules, n) || (is_movable && some_host_may_do(x, vm));
     _cleanup_(freep) char *any = xasprintf("%s%s", n == 1 ? "" : "one of ", names);
     fit_suggest_relaxing_rule(&r->why, FIT_RULES_CONFLICT, &x->l->m->rules[rules[0]], any);
     return true;

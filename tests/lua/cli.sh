@@ -407,6 +407,23 @@ make asleep "$tmp/one.lua" "$tmp/asleep.snapshot"
 is asleep '[.body.steps[].actions[] | select(.type == "migrate")] | length' 1
 is asleep '[.body.steps[].actions[] | select(.type == "shutdown")] | length' 0
 
+# Nor while a host that could take it is offline or cannot receive VMs.
+# stopped NAME FILTER VMS: the drain of the edited snapshot shuts down exactly these VMs.
+stopped() {
+    edit hot-host "$1" "$drained | .vms |= map(select(.name == \"web1\" or .name == \"web2\")) | .rules = [] | $2"
+    make "$1" "$tmp/w.lua" "$tmp/$1.snapshot"
+    is "$1" '[.body.steps[].actions[] | select(.type == "shutdown") | .vm] | join(" ")' "$3"
+}
+licensed='.rules = [{name: "licence", type: "run-on", vms: ["web2"], hosts: ["hv1", "hv2"]}]'
+far="$web2.networks = [\"far\"] | .hosts[0].networks += [\"far\"]"
+stopped offline "$licensed | .hosts[1].state = \"offline\"" ""
+stopped deaf "$licensed | .hosts[1].cannot_receive = \"libvirtd is down\"" ""
+stopped alone '.hosts[1:][].state = "offline"' ""
+stopped network "$far | .hosts[1] |= (.state = \"offline\" | .networks += [\"far\"])" ""
+stopped cordoned "$licensed | .hosts[1].state = \"cordoned\"" web2
+stopped forbidden "$licensed | .hosts[1].state = \"cordoned\" | .hosts[2].state = \"offline\"" web2
+stopped unsuitable "$far | .hosts[1].state = \"offline\"" web2
+
 # A policy knows beforehand what the plan will expect of a move.
 sed 's/^return P/function P.objective(c) return { max_moves = 1 } end\
 function P.score(c, vm, host) return 50, "%.0f ms", vm:seconds_to(host) * 1000 end\n&/' "$tmp/w.lua" >"$tmp/timed.lua"
