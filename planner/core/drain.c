@@ -246,21 +246,38 @@ static void place_within_n_plus(struct solve *x, const struct waiting *list, int
     survive_free(survive);
 }
 
+static void explain_if_left(struct solve *x, int vm)
+{
+    if (x->s->at[vm] != x->s->in->initial[vm])
+        return;
+    if (!solve_may_move(x, vm) && suits_a_host(x, vm))
+        solve_refuse_limit(x, vm);
+    else
+        solve_explain_vm(x, vm);
+}
+
+/* The search moves a block through its root, but each VM that stays needs its own refusal. */
+static void explain_followers(struct solve *x)
+{
+    for (int i = 0; i < x->p->n_sources; i++) {
+        const struct model_host *h = &x->l->m->hosts[x->p->sources[i]];
+        for (int k = 0; k < h->n_vms; k++) {
+            int vm = h->vms[k];
+            if (x->l->block[vm] != vm && x->l->movable[vm] == FIT_OK)
+                explain_if_left(x, vm);
+        }
+    }
+}
+
 static void drain(struct solve *x, struct waiting *list, int n)
 {
     qsort(list, (size_t)n, sizeof *list, by_difficulty);
     if (differ_in_precedence(list, n) && !all_would_go(x, list, n))
         qsort(list, (size_t)n, sizeof *list, by_precedence);
     place_within_n_plus(x, list, n);
-    for (int i = 0; i < n; i++) {
-        int vm = list[i].vm;
-        if (x->s->at[vm] != x->s->in->initial[vm])
-            continue;
-        if (!solve_may_move(x, vm) && suits_a_host(x, vm))
-            solve_refuse_limit(x, vm);
-        else
-            solve_explain_vm(x, vm);
-    }
+    for (int i = 0; i < n; i++)
+        explain_if_left(x, list[i].vm);
+    explain_followers(x);
 }
 
 void solve_drain(struct solve *x)

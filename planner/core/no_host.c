@@ -7,6 +7,7 @@
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/lower_classes.h"
 #include "planner/core/solve.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 struct planner_refusal *solve_refuse(struct solve *x, int vm, int host, const char *code)
@@ -104,6 +105,35 @@ static bool host_may_do(struct solve *x, const int *vms, int n, int host)
     return refused || solve_block_delta(x, vms[0], host) != STATE_INFEASIBLE;
 }
 
+static bool has_stopping_fallback(const struct model *m, int vm)
+{
+    const struct model_vm *v = &m->vms[vm];
+    const char *ordered =
+        v->drain_fallback != NULL ? v->drain_fallback : m->hosts[v->host].drain_fallback;
+    return text_is(ordered, "shutdown") || text_is(ordered, "suspend");
+}
+
+/* Returns true if another VM of the block may soon release this one: its obstacle is temporary,
+ * or its fallback stops it first. VMs that cannot migrate go first, and so does the block's root.
+ */
+static bool partner_may_release(const struct solve *x, int vm)
+{
+    int n;
+    const int *vms = solve_block(x->l, vm, &n);
+    for (int i = 0; i < n; i++) {
+        enum fit_code code = x->l->movable[vms[i]];
+        if (vms[i] == vm || code == FIT_NOT_CANDIDATE)
+            continue;
+        bool is_fixed = code != FIT_OK;
+        bool goes_first = is_fixed || vms[i] == x->l->block[vm];
+        if (is_fixed && refusal_get(code)->lasts == PASSES)
+            return true;
+        if (goes_first && has_stopping_fallback(x->l->m, vms[i]))
+            return true;
+    }
+    return false;
+}
+
 /* Only drains ask: they may stop what will find no host. */
 static bool some_host_may_do(struct solve *x, int vm)
 {
@@ -111,6 +141,8 @@ static bool some_host_may_do(struct solve *x, int vm)
     const int *vms = solve_block(x->l, vm, &n);
     if (x->p->mode != PLANNER_DRAIN)
         return false;
+    if (partner_may_release(x, vm))
+        return true;
     bool may = solve_out_of_effort(x); /* one may not have been tried */
     for (int h = 0; h < x->l->m->n_hosts && !may; h++)
         may = h != x->s->at[vm] && !is_incompatible_for_good(x, vm, h) && host_may_do(x, vms, n, h);

@@ -424,6 +424,13 @@ stopped cordoned "$licensed | .hosts[1].state = \"cordoned\"" web2
 stopped forbidden "$licensed | .hosts[1].state = \"cordoned\" | .hosts[2].state = \"offline\"" web2
 stopped unsuitable "$far | .hosts[1].state = \"offline\"" web2
 
+# Both VMs of an affinity rule get a refusal. Only one is stopped, because the other can then migrate.
+pair='.rules = [{name: "pair", type: "affinity", vms: ["web1", "web2"]}]'
+for vm in web1 web2; do
+    stopped "pair-$vm" "$pair | (.vms[] | select(.name == \"$vm\")).devices = [\"gpu\"]" "$vm"
+    is "pair-$vm" '[.body.refused[] | select(.host == null) | .vm] | sort | join(" ")' "web1 web2"
+done
+
 # A policy knows beforehand what the plan will expect of a move.
 sed 's/^return P/function P.objective(c) return { max_moves = 1 } end\
 function P.score(c, vm, host) return 50, "%.0f ms", vm:seconds_to(host) * 1000 end\n&/' "$tmp/w.lua" >"$tmp/timed.lua"
