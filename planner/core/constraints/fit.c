@@ -293,8 +293,12 @@ static enum fit_code check_host_state(const struct model_host *h, struct fit_ref
     if (h->state == HOST_UNKNOWN)
         return fit_refuse(ret, FIT_UNKNOWN_HOST_STATE, "the state of %s is not known", h->name);
     if (h->state != HOST_UP) {
-        enum fit_code c =
-            fit_refuse(ret, FIT_HOST_STATE, "%s is %s", h->name, host_state_name(h->state));
+        bool is_noun = h->state == HOST_MAINTENANCE || h->state == HOST_QUARANTINE;
+        enum fit_code c = fit_refuse(ret, FIT_HOST_STATE, "%s is %s%s", h->name,
+                                     is_noun ? "in " : "", host_state_name(h->state));
+        if (h->state == HOST_OFFLINE)
+            return fit_relax(ret, c, "host_state", QUANTITY_UNKNOWN, "up", "bring %s back up",
+                             h->name);
         if (h->state == HOST_STANDBY)
             return fit_relax(ret, c, "host_state", QUANTITY_UNKNOWN, "up",
                              "wake %s (skein host wake)", h->name);
