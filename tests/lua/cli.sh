@@ -408,26 +408,26 @@ is asleep '[.body.steps[].actions[] | select(.type == "migrate")] | length' 1
 is asleep '[.body.steps[].actions[] | select(.type == "shutdown")] | length' 0
 
 # Nor while a host that could take it is offline or cannot receive VMs.
-# stopped NAME FILTER VMS: the drain of the edited snapshot shuts down exactly these VMs.
-stopped() {
+# shuts_down NAME FILTER VMS: the drain of the edited snapshot shuts down exactly these VMs.
+shuts_down() {
     edit hot-host "$1" "$drained | .vms |= map(select(.name == \"web1\" or .name == \"web2\")) | .rules = [] | $2"
     make "$1" "$tmp/w.lua" "$tmp/$1.snapshot"
     is "$1" '[.body.steps[].actions[] | select(.type == "shutdown") | .vm] | join(" ")' "$3"
 }
 licensed='.rules = [{name: "licence", type: "run-on", vms: ["web2"], hosts: ["hv1", "hv2"]}]'
 far="$web2.networks = [\"far\"] | .hosts[0].networks += [\"far\"]"
-stopped offline "$licensed | .hosts[1].state = \"offline\"" ""
-stopped deaf "$licensed | .hosts[1].cannot_receive = \"libvirtd is down\"" ""
-stopped alone '.hosts[1:][].state = "offline"' ""
-stopped network "$far | .hosts[1] |= (.state = \"offline\" | .networks += [\"far\"])" ""
-stopped cordoned "$licensed | .hosts[1].state = \"cordoned\"" web2
-stopped forbidden "$licensed | .hosts[1].state = \"cordoned\" | .hosts[2].state = \"offline\"" web2
-stopped unsuitable "$far | .hosts[1].state = \"offline\"" web2
+shuts_down offline "$licensed | .hosts[1].state = \"offline\"" ""
+shuts_down deaf "$licensed | .hosts[1].cannot_receive = \"libvirtd is down\"" ""
+shuts_down alone '.hosts[1:][].state = "offline"' ""
+shuts_down network "$far | .hosts[1] |= (.state = \"offline\" | .networks += [\"far\"])" ""
+shuts_down cordoned "$licensed | .hosts[1].state = \"cordoned\"" web2
+shuts_down forbidden "$licensed | .hosts[1].state = \"cordoned\" | .hosts[2].state = \"offline\"" web2
+shuts_down unsuitable "$far | .hosts[1].state = \"offline\"" web2
 
 # Both VMs of an affinity rule get a refusal. Only one is stopped, because the other can then migrate.
 pair='.rules = [{name: "pair", type: "affinity", vms: ["web1", "web2"]}]'
 for vm in web1 web2; do
-    stopped "pair-$vm" "$pair | (.vms[] | select(.name == \"$vm\")).devices = [\"gpu\"]" "$vm"
+    shuts_down "pair-$vm" "$pair | (.vms[] | select(.name == \"$vm\")).devices = [\"gpu\"]" "$vm"
     is "pair-$vm" '[.body.refused[] | select(.host == null) | .vm] | sort | join(" ")' "web1 web2"
 done
 
