@@ -50,6 +50,17 @@ static bool drain_taken_back(const struct driver *driver, const struct state *st
            roll_is_over(state_roll(state));
 }
 
+/* Returns true for a plan that migrates VMs back to a restored host that no longer expects any. */
+static bool is_return_withdrawn(const struct state *state, const struct plan *p)
+{
+    if (work_kind_of(p->body) != WORK_RESTORE || p->put->n_origins == 0)
+        return false;
+    for (size_t i = 0; i < p->body->n_moves; i++)
+        if (admin_orderer(state_admin(state), p->body, &p->body->moves[i]) != NULL)
+            return false;
+    return true;
+}
+
 /* Approves a plan that a standing order or the approval of an earlier plan covers. */
 static void use_order(struct driver *driver, struct step *s, const struct state *state,
                       const struct plan *p)
@@ -78,6 +89,8 @@ static void tend_waiting(struct driver *driver, struct step *s, const struct vie
     }
     if (drain_taken_back(driver, state, p))
         err_set(&why, ERR_STALE, "%s is not being drained any more", p->body->moves[0].from);
+    else if (is_return_withdrawn(state, p))
+        err_set(&why, ERR_STALE, "no VMs are to return to %s any more", p->put->origins[0]->host);
     else if (successor != NULL)
         err_set(&why, ERR_STALE, "replaced by plan %s", successor->body->id);
     else if (proposal_check_waiting(&a, p, &why) == 0)

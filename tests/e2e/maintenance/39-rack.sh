@@ -71,7 +71,10 @@ check "one host is given back" skein restore hv2 $(as operator)
 check "a plan would return its VMs" wait_until 30 plan_waits restore
 check "that plan is rejected" skein plan reject "$(cat "$WORK/plan")" --yes $(as approver)
 check "no VM is due to return any more" eval 'skein drain --list -o json | jq -e "map(.host) == [\"hv1\"]"'
-check "the other host is given back without its VMs" skein restore --no-return hv1 $(as operator)
+check "the other host is given back" skein restore hv1 $(as operator)
+check "a plan would return its VMs too" wait_until 30 plan_waits restore
+check "the operator decides against the return" skein restore --no-return hv1 $(as operator)
+check "which ends that plan" wait_until 10 plan_is "$(cat "$WORK/plan")" SUPERSEDED
 sleep 5
 check "nothing comes home" eval 'left 1 && ! plan_waits restore'
 check "both hosts are up" eval 'skein hosts -o json | jq -e "all(.hosts[]; .state == \"up\")"'
