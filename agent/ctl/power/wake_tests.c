@@ -115,6 +115,30 @@ static bool depends_on_host(const struct cli *cli, const char *host)
     return !cli->fails_over && json_path_equals(status, "host", host);
 }
 
+static bool is_in_test(const struct steps *s, const char *name)
+{
+    _cleanup_json_ json_t *hosts = wake_tests_list_interrupted(s->cli);
+    return json_list_contains(hosts, name);
+}
+
+static int restore_host(const struct steps *s, const char *name, struct err *err)
+{
+    if (!is_in_test(s, name))
+        return 0;
+    if (!run_on_host(s, cmd_restore, "restore", name, "Restoring")) {
+        _cleanup_json_ json_t *host = fetch_host(s, name);
+        if (!json_path_equals(host, "state", "up"))
+            return err_set(err, ERR_UNAVAILABLE, "%s is still drained", name);
+    }
+    /* A VM that cannot migrate back stays away. Its later return would wait for an approval that
+     * nobody expects, and would postpone the night's plans until then. */
+    if (is_in_test(s, name)) {
+        steps_print(s, "    Leaving the VMs that cannot return on their current hosts\n");
+        steps_run(s, cmd_restore, json_pack("[s, s, s]", "restore", "--no-return", name));
+    }
+    return 0;
+}
+
 /* Returns 1 if the host has passed, and 0 if it has failed but is in service again. */
 static int test_host(const struct steps *s, const char *name, struct err *err)
 {
@@ -142,16 +166,7 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
             err, ERR_UNAVAILABLE,
             "%s has not returned, so no further host is tested; to find the cause, run: %s", name,
             SHELL("skein bmc check %s", name));
-    _cleanup_json_ json_t *drained = wake_tests_list_interrupted(s->cli);
-    if (!json_list_contains(drained, name))
-        return passed;
-    if (run_on_host(s, cmd_restore, "restore", name, "Restoring"))
-        return passed;
-    /* A VM that cannot migrate back does not make the host unusable. */
-    _cleanup_json_ json_t *restored = fetch_host(s, name);
-    if (json_path_equals(restored, "state", "up"))
-        return passed;
-    return err_set(err, ERR_UNAVAILABLE, "%s is still drained", name);
+    return restore_host(s, name, err) < 0 ? -(int)err->code : passed;
 }
 
 /* Waits for a leader, and returns its term, or 0. */

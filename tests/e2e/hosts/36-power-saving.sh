@@ -78,9 +78,11 @@ at_exit kill $!
 check "a wrong parameter is refused at once" prints "Mars" exits 1 skein power enable --yes --zone Mars $(as admin)
 check "a dry run estimates the saving" shows '.voters == 3 and .saving_watts >= 120 and (.enabled | not)' power enable --dry-run
 check "and allows for the reserve" prints "no host can enter standby" exits 1 skein power enable --dry-run --param n_plus=4
-check "an interrupted run has left a host drained" skein drain --reason "wake test for power saving" "$sleeper" $(as admin)
+check "an interrupted run has left a host drained" skein drain --wait --reason "wake test for power saving" "$sleeper" $(as admin)
 check "the status names the remedy" prints "has not finished" skein power status -o json
+check "its VM cannot return" skein vm hold --for 1d --reason backup "vm${sleeper#hv}" $(as admin)
 check "one command resumes it" shows ".enabled and .passed == [\"$sleeper\"]" power enable --yes --zone UTC $(as admin)
+check "and leaves no return for later" omits "has not finished" skein power status -o json
 check "three voters remain" shows '.voters | length == 3' status
 check "the BMCs may not fence" shows '.devices == []' fence list
 powers_off() { wait_until 20 test -e "$SIM_FOLDER/off/$sleeper" || { skein why night_consolidation && false; }; }
