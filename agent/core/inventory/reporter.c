@@ -7,6 +7,9 @@
 #include "proto/base/sorted.h"
 #include "proto/canon.h"
 
+/* In a large fleet, the leader holds a series of settings back for up to a minute (leader/tell.c).
+ */
+#define TAGS_LAG_MS 90000
 #define REQUEST_TIMEOUT_MS 3000
 #define RETRY_MS 250 /* doubles with each failure, except while a claim waits */
 #define RETRY_MAX_MS 30000
@@ -160,8 +163,11 @@ static void take_synced(struct reporter *r, struct step *s, const Skein__Invento
     r->synced = (Skein__InventorySynced *)codec_copy(&m->base);
     if (m->n_vms > 0)
         qsort(r->synced->vms, m->n_vms, sizeof(Skein__VmRecord *), compare_records);
-    if (!same_consent)
+    if (!same_consent) {
         verify_consent(r, s);
+        r->consent_number++;
+        r->tags_due_by = s->now.mono + TAGS_LAG_MS;
+    }
     r->synced_at = s->now.mono;
     r->has_foreign = !r->request_is_statement || list_foreign(r, s->conf->host, NULL) == 0;
     r->outdated = !take_all_protected(r, m) || !r->has_foreign || r->announced > m->revision;
@@ -406,6 +412,8 @@ void reporter_observed(struct reporter *r, struct step *s)
     r->dirty = true;
     _cleanup_json_ json_t *sites = sites_read(s->conf->settings);
     replace_copy(&r->site, sites_of_host(sites, r->view, s->conf->host));
+    if (s->now.mono >= r->tags_due_by)
+        r->tags_due_by = 0;
     reporter_vms_observe(r, s);
     for (size_t i = 0; i < r->n_claims; i++) {
         const struct claim *c = &r->claims[i];

@@ -26,8 +26,9 @@ struct local_vm {
     uint64_t down_since_ms; /* of the last interruption in the VM's record */
     uint64_t doubted_in;    /* the number of observations that had begun when that was revoked */
 
-    msec ungated_since; /* mono: since when it waits for the start gate; 0: it does not */
-    msec offered_at;    /* mono: when its definition was last sent */
+    msec ungated_since;   /* mono: since when it waits for the start gate; 0: it does not */
+    msec offered_at;      /* mono: when its definition was last sent */
+    uint64_t selected_by; /* the consent_number of the last consent that selected it; 0: none */
 };
 
 enum claim_state { CLAIM_WAITING, CLAIM_GRANTED, CLAIM_REFUSED };
@@ -66,6 +67,8 @@ struct reporter {
     msec synced_at;                 /* mono */
     struct ha_consent *consent;     /* owned; NULL: none, or not accepted */
     struct err consent_problem;
+    uint64_t consent_number; /* counts the consents that the leader has sent */
+    msec tags_due_by; /* mono: until then, tags may be older than the consent; 0: that has passed */
     uint64_t consent_trust;   /* the trust number that it was verified with */
     struct buf all_protected; /* as from ha_list_protected() ... */
     uint64_t all_revision;    /* ... as of this revision */

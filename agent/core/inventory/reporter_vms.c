@@ -268,14 +268,24 @@ void reporter_hv(struct reporter *r, struct step *s, const struct hv_result *res
 
 /* ---- protection ---- */
 
+/* A new consent reaches a host sooner than the tags that were signed before it. A protected VM
+ * therefore stays selected until those tags are due, or else a host failure would leave it down. */
+static bool is_selected(const struct reporter *r, const struct local_vm *vm)
+{
+    if (ha_consent_selects(r->consent, vm->detail))
+        return true;
+    const Skein__VmRecord *record = reporter_record(r, vm->uuid);
+    bool may_await_tags = r->tags_due_by != 0 && vm->selected_by != r->consent_number;
+    return may_await_tags && record != NULL && record->protect;
+}
+
 /* Everything but the start gate. The VM must have been read. */
 static const char *find_obstacle(const struct reporter *r, const struct local_vm *vm)
 {
     const char *obstacle = ha_obstacle_of(vm->detail);
     /* Report another manager's VM as managed even if HA does not select it, because a cluster
      * shutdown must recognise and skip such VMs. */
-    if (vm->detail->manager == NULL && r->consent != NULL &&
-        !ha_consent_selects(r->consent, vm->detail))
+    if (vm->detail->manager == NULL && r->consent != NULL && !is_selected(r, vm))
         return HA_OBSTACLE_NOT_SELECTED;
     if (obstacle != NULL)
         return obstacle;
@@ -315,6 +325,8 @@ char *reporter_gate_list(const struct reporter *r, const char *host)
 static bool decide_protection(const struct reporter *r, const struct step *s, struct local_vm *vm,
                               const Skein__VmRecord *record, Skein__VmReport *report)
 {
+    if (r->consent != NULL && ha_consent_selects(r->consent, vm->detail))
+        vm->selected_by = r->consent_number;
     bool wanted = wants_protection(r, vm) && !ha_failed_unprotected(record);
     bool gated = r->gate_list != NULL && strstr(r->gate_list, vm->uuid) != NULL;
     report->has_protect = report->protect = wanted && gated;
