@@ -94,6 +94,10 @@ int live_cluster_fetch(const struct cli *cli, struct live_cluster *ret, struct e
         cli_call(cli, "/v1/ha?host=-", NULL, &ha, err) < 0)
         return -(int)err->code;
     configuration_set_ha(&ret->config, json_at(ha, "consent"));
+    /* A consent that is no longer accepted differs from every file, so that it is signed again. */
+    if (text_at(ha, "consent.problem") != NULL)
+        json_put_string(json_at(ret->config.items[CONFIG_HA], CONFIG_HA_ITEM), "problem",
+                        text_at(ha, "consent.problem"));
     return 0;
 }
 

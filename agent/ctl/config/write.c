@@ -156,7 +156,8 @@ json_t *configuration_export(const struct live_cluster *live, json_t *files)
                         json_at(versions, "shadow"), files);
         json_object_set_new(policies, name, item);
     }
-    json_object_update(document, c->items[CONFIG_HA]);
+    json_object_update_new(document, json_deep_copy(c->items[CONFIG_HA]));
+    json_object_del(json_at(document, CONFIG_HA_ITEM), "problem");
     if (json_object_size(c->items[CONFIG_BMC]) > 0)
         export_bmcs(document, c->items[CONFIG_BMC]);
     return document;
