@@ -273,6 +273,20 @@ static size_t count_coverage(const struct ha *ha, struct names *unprotected)
     return n;
 }
 
+/* Returns true if the cluster has VMs, but its tags select none of them. */
+static bool selects_no_vm(const struct ha *ha)
+{
+    Skein__VmRecord *const *vms = NULL;
+    bool has_unselected = false;
+    for (size_t i = ha_vms(ha, &vms); i-- > 0;) {
+        if (text_is(vms[i]->obstacle, HA_OBSTACLE_NOT_SELECTED))
+            has_unselected = true;
+        else if (!text_is(vms[i]->obstacle, HA_OBSTACLE_MANAGED))
+            return false;
+    }
+    return has_unselected;
+}
+
 static void check_protection(const struct api_context *c, struct names *unprotected, json_t *health)
 {
     const char *problem = c->reporter != NULL ? reporter_consent_problem(c->reporter) : NULL;
@@ -290,6 +304,9 @@ static void check_protection(const struct api_context *c, struct names *unprotec
                         json_sprintf("%zu running %s not protected: %s", n,
                                      n == 1 ? "VM is" : "VMs are", names_text(unprotected)));
         health_set_extent(health, n);
+    } else if (selects_no_vm(state_ha(c->state))) {
+        api_add_finding(health, CHECK_HA_UNPROTECTED, "",
+                        json_string("no VM is protected, because none has a selected tag"));
     }
 }
 
