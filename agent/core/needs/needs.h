@@ -142,6 +142,12 @@ bool needs_site_is_vacated(const struct needs *needs, const struct step *s, cons
 
 /* ---- store.c ---- */
 
+/* Returns the names of the approval rules that would apply if this move had a plan of its own.
+ * Returns NULL if the plan must stay whole, because its parts would evade a rule for large plans.
+ */
+json_t *needs_list_approval_rules(const struct state *state, const struct view *view,
+                                  const struct plan_body *body, size_t move);
+
 void needs_store_plan(struct needs *needs, struct step *s, const struct view *view,
                       const struct state *state, const struct question *q,
                       const struct evaluated *answer, const struct plan_body *body,

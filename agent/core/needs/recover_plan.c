@@ -52,9 +52,41 @@ static json_t *list_actions(const struct recovery_round *r, const json_t *wake)
     return actions;
 }
 
+/* An approval rule for some VMs must not delay the others. Keeps the actions to which the same
+ * rules apply, preferring the fewest rules, and leaves the rest to the next round. */
+static void keep_actions_with_same_approvals(const struct recovery_round *r, json_t *actions)
+{
+    size_t n = json_array_size(actions);
+    _cleanup_(freep) struct plan_move *moves = xcalloc(n + 1, sizeof *moves);
+    JSON_EACH_AT (i, action, actions) {
+        const char *host = text_of(action, "host"); /* of a wake action */
+        moves[i] =
+            (struct plan_move){.uuid = (char *)text_of(action, "uuid"),
+                               .from = (char *)text_or(action, "from", host),
+                               .to = (char *)text_or(action, "to", host),
+                               .definition_digest = (char *)text_at(action, "definition_digest")};
+    }
+    const struct plan_body body = {
+        .class = (char *)PLAN_CLASS_RECOVERY, .moves = moves, .n_moves = n};
+    _cleanup_json_ json_t *rules_by_action = json_array();
+    const json_t *fewest = NULL;
+    for (size_t i = 0; i < n; i++) {
+        json_t *rules = needs_list_approval_rules(r->state, r->view, &body, i);
+        if (rules == NULL)
+            return;
+        json_array_append_new(rules_by_action, rules);
+        if (fewest == NULL || json_array_size(rules) < json_array_size(fewest))
+            fewest = rules;
+    }
+    for (size_t i = n; i-- > 0;)
+        if (!json_equal(json_array_get(rules_by_action, i), fewest))
+            json_array_remove(actions, i);
+}
+
 static int propose(const struct recovery_round *r, struct question *q, json_t *actions,
                    struct err *err)
 {
+    keep_actions_with_same_approvals(r, actions);
     const json_t *first = json_array_get(actions, 0);
     _cleanup_(freep) char *reason = xasprintf("restart of interrupted VMs: %s",
                                               json_string_value(json_object_get(first, "reason")));

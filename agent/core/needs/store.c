@@ -1,9 +1,11 @@
 /* store.c - the one way in which a new plan enters the replicated state. */
 #include <stdio.h>
 
+#include "agent/core/ha/signed.h"
 #include "agent/core/needs/needs.h"
 #include "agent/core/orders/tags.h"
 #include "proto/base/tidy.h"
+#include "proto/codec.h"
 
 #define ORIGIN_REASON_MAX 200
 
@@ -46,13 +48,32 @@ static void add_origins(const struct state *state, const struct plan_body *body,
     }
 }
 
+/* A restarted VM has the tags of its stored definition, by which the destination judges it too. A
+ * leader that was elected after the failure has no other knowledge of the VM. */
+static bool vm_has_tags(const struct gate_rule *rule, const struct state *state,
+                        const struct view *view, const struct plan_move *move)
+{
+    const struct view_host *host;
+    const Skein__VmDetail *vm = view_vm(view, move->uuid, &host);
+    const Skein__VmRecord *record = ha_vm(state_ha(state), move->uuid);
+    _cleanup_(decoded_freep) ProtobufCMessage *stored = NULL;
+    struct err ignored;
+    bool is_restart =
+        move->definition_digest != NULL && record != NULL && record->definition != NULL;
+    if (is_restart && rule->n_tags > 0 &&
+        host_signed_peek(record->definition, &skein__vm_definition__descriptor, &stored,
+                         &ignored) == 0)
+        vm = ((const Skein__VmDefinition *)stored)->vm;
+    return tags_vm_matches(state_settings(state), rule, vm);
+}
+
 /* Is it about this move's VM, and about one of its hosts, by their tags? */
-static bool is_tagged(const struct gate_rule *rule, const struct settings *settings,
+static bool is_tagged(const struct gate_rule *rule, const struct state *state,
                       const struct view *view, const struct plan_move *move)
 {
-    const struct view_host *host, *from = view_find(view, move->from),
-                                  *to = view_find(view, move->to);
-    return tags_vm_matches(settings, rule, view_vm(view, move->uuid, &host)) &&
+    const struct settings *settings = state_settings(state);
+    const struct view_host *from = view_find(view, move->from), *to = view_find(view, move->to);
+    return vm_has_tags(rule, state, view, move) &&
            (tags_host_matches(settings, rule, move->from, from != NULL ? from->capability : NULL) ||
             tags_host_matches(settings, rule, move->to, to != NULL ? to->capability : NULL));
 }
@@ -69,11 +90,33 @@ static char **tag_gates(const struct state *state, const struct view *view,
         const struct gate_rule *r = &rules->rules[i];
         bool tagged = false;
         for (size_t k = 0; r->n_tags + r->n_host_tags > 0 && !tagged && k < body->n_moves; k++)
-            tagged = is_tagged(r, state_settings(state), view, &body->moves[k]);
+            tagged = is_tagged(r, state, view, &body->moves[k]);
         if (tagged)
             names[(*ret_n)++] = r->name;
     }
     return names;
+}
+
+json_t *needs_list_approval_rules(const struct state *state, const struct view *view,
+                                  const struct plan_body *body, size_t move)
+{
+    const struct gate_rules *rules = state_gates(state);
+    const struct plan_body alone = {
+        .class = body->class, .moves = &body->moves[move], .n_moves = 1};
+    _cleanup_json_ json_t *names = json_array();
+    for (size_t i = 0; rules != NULL && i < rules->n; i++) {
+        struct gate_rule rule = rules->rules[i];
+        const struct gate_facts as_if_tagged = {.rules = &rule.name, .n_rules = 1};
+        if (rule.min_actions > 1) {
+            if (!gate_rule_concerns(&rule, body, &as_if_tagged))
+                continue;
+            return NULL;
+        }
+        if (gate_rule_concerns(&rule, &alone, &as_if_tagged) &&
+            is_tagged(&rule, state, view, alone.moves))
+            json_array_append_new(names, json_string(rule.name));
+    }
+    return TAKE_PTR(names);
 }
 
 void needs_store_plan(struct needs *needs, struct step *s, const struct view *view,
