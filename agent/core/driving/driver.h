@@ -246,6 +246,9 @@ void driver_runs_forget_ended(struct driver *driver, const struct state *state);
 /* Checks whether the host can still take the VM of this start action. Returns false while a task
  * is working on that. Otherwise sets *ret to the obstacle, or to ERR_OK. */
 bool driver_start_check(const struct drive *v, struct err *ret);
+/* Returns true if an HA restart needs that check, because an approval rule may have delayed it or a
+ * placement rule has changed. Other restarts directly follow their planning, and must not wait. */
+bool driver_restart_may_be_outdated(const struct drive *v);
 
 /* ---- validate.c ---- */
 

@@ -226,7 +226,9 @@ bool driver_validate(const struct drive *v)
                                         "stopping VMs in an emergency", "stop the VMs yourself",
                                         &why) < 0)
         return hold_back(v, RECHECK_REFUSED, why.msg);
-    if (m->type == PLAN_START && (by_policy || work_kind_of(v->p->body) == WORK_USER)) {
+    bool is_chosen_start =
+        m->type == PLAN_START && (by_policy || work_kind_of(v->p->body) == WORK_USER);
+    if (is_chosen_start || driver_restart_may_be_outdated(v)) {
         if (v->s->now.mono < v->run->next_validation || driver_action_busy(v))
             return false;
         if (check_definitions(v, &why) < 0)
