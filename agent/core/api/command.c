@@ -107,10 +107,13 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
                            json_string_value(item));
     }
     JSON_EACH (item, json_object_get(doc, "vms")) {
-        if (view_vm(c->view, json_string_value(item), &at) == NULL &&
-            !json_list_contains(json_at(before, "vms"), json_string_value(item)))
+        const char *uuid = json_string_value(item);
+        /* Only the inventory has the VMs of a host that failed before this leader's election. */
+        bool is_known =
+            view_vm(c->view, uuid, &at) != NULL || ha_vm(state_ha(c->state), uuid) != NULL;
+        if (!is_known && !json_list_contains(json_at(before, "vms"), uuid))
             return err_set(err, ERR_NOT_FOUND, "VM %s is not on any known host; try: skein vms",
-                           json_string_value(item));
+                           uuid);
     }
     return 0;
 }
