@@ -208,10 +208,7 @@ fence() { # VERDICT: of what hv1 sends to these ports
 unfence() { lab exec hv2 nft delete table inet fence; }
 if unshare --net nft add table inet trial 2>/dev/null; then
     lab guest add fenced --host hv1 --memory 64
-    recalls_only_the_failure() {
-        doctor fenced hv2 | jq -e '[.findings[].evidence] | ., . == ["the last migration to hv2 failed"]'
-    }
-    check "another guest gets only advice about that failure" wait_until 20 recalls_only_the_failure
+    check "nothing is in the way of another guest" wait_until 20 prints "nothing is in the way" skein_on hv1 doctor fenced hv2
     fence drop
     check "ports whose packets are dropped are found" finds PORTS_CLOSED fenced hv2
     check "with the address and the port" eval 'doctor fenced hv2 | jq -r ".findings[].evidence" | has -F "10.78.0.2:49152"'
