@@ -76,9 +76,8 @@ END
 virsh_on hv1 start uefi
 lab exec hv2 sh -c 'mkdir /run/iso /run/export; setsid bindfs -f /run/export /run/iso </dev/null >/dev/null 2>&1 & echo $! >/run/iso.pid'
 wait_until 10 lab exec hv2 mountpoint -q /run/iso
-virsh_on hv2 pool-create-as iso dir --target /run/iso
 wait_until 10 guests_seen 3 hv1 >/dev/null
-sleep 5 # until hv2 has listed the pool
+virsh_on hv2 pool-create-as iso dir --target /run/iso # it usually hangs before the agent has listed it
 lab exec hv2 sh -c "kill -STOP \$(cat /run/iso.pid)"
 virsh_on hv2 pool-refresh iso >/dev/null &
 check "a hung pool is named" wait_until 30 health 'any(.code == "SKEIN_POOL_UNRESPONSIVE" and .about == "iso")'

@@ -105,19 +105,26 @@ static struct pool_source *get_source(virConnectPtr conn)
     return source;
 }
 
-/* If a pool already hangs when the agent starts, libvirt's state files are the only list. */
-static void read_state_files(struct pool_source *source)
+/* If a pool hangs before it has ever been listed, only libvirt's state files name it. */
+static void add_pools_from_state_files(struct pool_source *source)
 {
+    if (strstr(source->uri, ":///system") == NULL)
+        return;
     FOR_EACH_DIR_ENTRY (entry, directory, STATE_DIRECTORY) {
+        if (!ends_with(entry->d_name, ".xml"))
+            continue;
+        _cleanup_(freep) char *pool =
+            xasprintf("%.*s", (int)(strlen(entry->d_name) - strlen(".xml")), entry->d_name);
+        if (FIND_BY_TEXT(source->list.items, source->list.n, name, pool) != NULL)
+            continue;
         _cleanup_(freep) char *path = xasprintf(STATE_DIRECTORY "/%s", entry->d_name);
-        _cleanup_(freep) char *text = ends_with(path, ".xml") ? probe_read_text(path) : NULL;
+        _cleanup_(freep) char *text = probe_read_text(path);
         const char *begin = strstr(or_empty(text), "<pool ");
         const char *end = strstr(or_empty(begin), "</poolstate>");
         if (end == NULL)
             continue;
-        const struct listed_pool p = {
-            .name = xasprintf("%.*s", (int)(strlen(entry->d_name) - strlen(".xml")), entry->d_name),
-            .xml = xasprintf("%.*s", (int)(end - begin), begin)};
+        const struct listed_pool p = {.name = TAKE_PTR(pool),
+                                      .xml = xasprintf("%.*s", (int)(end - begin), begin)};
         ARRAY_PUSH(source->list.items, source->list.n, p);
         source->has_list = true;
     }
@@ -144,9 +151,11 @@ static bool wait_for_answer(struct pool_source *source)
 
 static int get_list(struct pool_source *source, struct pool_list *ret, struct err *err)
 {
-    if (!source->has_list && strstr(source->uri, ":///system") != NULL)
-        read_state_files(source);
+    if (!source->has_list)
+        add_pools_from_state_files(source);
     bool has_answered = wait_for_answer(source);
+    if (!has_answered)
+        add_pools_from_state_files(source);
     if (has_answered && source->failure.code != ERR_OK) {
         *err = source->failure;
         return -(int)err->code;
