@@ -73,7 +73,8 @@ return P
 END
 chmod 755 "$WORK" && chmod 644 "$WORK/movable.lua"
 plan_by_policy() {
-    skein status --save - >"$WORK/snapshot.json"
+    # The lab's hosts report the pressure of this machine, which would forbid an optional migration while it is busy.
+    skein status --save - | jq 'del(.hosts[].pressure)' >"$WORK/snapshot.json"
     skein plan make --snapshot "$WORK/snapshot.json" --policy "$WORK/movable.lua"
 }
 lab guest add db --host hv1 --memory 32
