@@ -48,8 +48,8 @@ bool waiting_is_as_good(const struct evaluation *e, const struct planner_problem
         return wake_missing_relief(p, old) <= wake_missing_relief(p, new);
     case PLANNER_DRAIN:
         /* The old plan may still empty a host whose drain has ended. */
-        return old->n_actions >= new->n_actions &&count_side_moves(e, old) <=
-               count_side_moves(e, new);
+        return count_side_moves(e, old) <= count_side_moves(e, new) &&
+               old->n_actions >= new->n_actions;
     case PLANNER_CONSOLIDATE:
         return old->hosts_used_after <= new->hosts_used_after;
     case PLANNER_BALANCE:
