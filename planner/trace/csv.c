@@ -8,8 +8,22 @@
 #define REPEATS_MAX 0.4     /* share of the readings; two rows for every time make 0.5 */
 #define STEP_MIN_SECONDS 60 /* finer samples are averaged; policies act on minutes */
 #define LOAD_MAX 1e6
-#define CORES_PER_VCPU_MAX 1.5 /* with QEMU's own threads, a VM uses more than its vCPUs */
-#define CONFLICTS_MAX 0.1      /* share of the readings; a clock change also repeats some times */
+#define CORES_PER_VCPU_MAX 1.5  /* with QEMU's own threads, a VM uses more than its vCPUs */
+#define CONFLICTS_MAX 0.1       /* share of the readings; a clock change also repeats some times */
+#define UNIX_TIME_MIN 100000000 /* in 1973; a smaller time counts from the start of the trace */
+
+static const struct {
+    const char *description;
+    double cores;
+    bool is_per_vcpu;
+} load_units[] = {
+    [LOAD_CORES] = {"cores", 1, false},
+    [LOAD_PERCENT] = {"a percentage of each VM's vCPUs", 0.01, true},
+    [LOAD_CORE_PERCENT] = {"a percentage of one core", 0.01, false},
+    [LOAD_FRACTION] = {"a fraction of each VM's vCPUs", 1, true},
+    [LOAD_PER_MILLE] = {"thousandths of each VM's vCPUs", 0.001, true},
+    [LOAD_MILLICORES] = {"millicores", 0.001, false},
+};
 
 /* A month of a large fleet has millions of these. */
 struct csv_reading {
@@ -23,8 +37,9 @@ struct table {
     struct csv_columns columns;
     struct csv_row row;
     enum time_format time_format;
-    char *file_vm;   /* the file's name without its directory and extension */
-    char *last_time; /* the text of `at`, which many rows repeat */
+    char *file_vm;     /* the file's name without its directory and extension */
+    char *last_time;   /* the text of `at`, which many rows repeat */
+    char *last_metric; /* already checked */
     uint32_t at;
     bool has_memory;
 };
@@ -35,6 +50,7 @@ static void table_done(struct table *t)
     csv_row_done(&t->row);
     free(t->file_vm);
     free(t->last_time);
+    free(t->last_metric);
 }
 
 void csv_import_done(struct csv_import *csv)
@@ -50,7 +66,8 @@ static int refuse_value(const char *option, const char *value, const char *valid
 int csv_check_options(const struct csv_options *o, struct err *err)
 {
     if (o->load_unit != NULL && csv_find_load_unit(o->load_unit) == LOAD_UNKNOWN)
-        return refuse_value("--load-unit", o->load_unit, "cores, percent or core-percent", err);
+        return refuse_value("--load-unit", o->load_unit, "cores, percent, fraction or core-percent",
+                            err);
     if (o->memory_unit != NULL && csv_find_memory_unit(o->memory_unit) == 0)
         return refuse_value("--memory-unit", o->memory_unit, "bytes, KiB, MiB, GiB or percent",
                             err);
@@ -59,6 +76,12 @@ int csv_check_options(const struct csv_options *o, struct err *err)
     if (o->time_zone != NULL && !o->zone_offset(o->time_zone, 0, &(int64_t){0}))
         return refuse_value("--time-zone", o->time_zone, "a name such as Europe/Berlin", err);
     return 0;
+}
+
+bool csv_is_unit_of_tables_only(const char *load_unit)
+{
+    enum load_unit unit = csv_find_load_unit(or_empty(load_unit));
+    return unit != LOAD_UNKNOWN && unit != LOAD_CORES && unit != LOAD_PERCENT;
 }
 
 /* ---- one table ---- */
@@ -78,9 +101,9 @@ static int take_load_unit(struct csv_import *csv, enum load_unit unit, struct er
     if (unit == LOAD_UNKNOWN || csv->options->load_unit != NULL)
         return 0;
     if (csv->load_unit != LOAD_UNKNOWN && csv->load_unit != (int)unit)
-        return err_set(
-            err, ERR_INVALID,
-            "the load is given both in cores and in percent; choose one with --load-unit");
+        return err_set(err, ERR_INVALID,
+                       "the load is given both as %s and as %s; choose one with --load-unit",
+                       load_units[csv->load_unit].description, load_units[unit].description);
     csv->load_unit = (int)unit;
     return 0;
 }
@@ -123,6 +146,26 @@ static int read_memory(struct table *t, struct csv_reading *reading, struct err 
     return 0;
 }
 
+static int read_descriptions(struct table *t, struct err *err)
+{
+    const char *metric = csv_field(&t->row, t->columns.metric);
+    const char *unit = csv_field(&t->row, t->columns.unit);
+    if (!text_is(metric, t->last_metric)) {
+        if (csv_names_other_metric(metric))
+            return err_set(err, ERR_INVALID,
+                           "the metric \"%.60s\" is not a CPU load; export only the CPU load",
+                           metric);
+        replace_copy(&t->last_metric, metric);
+    }
+    if (is_missing(unit) || t->csv->options->load_unit != NULL)
+        return 0;
+    enum load_unit found = csv_find_load_unit(unit);
+    if (found == LOAD_UNKNOWN)
+        return err_set(err, ERR_INVALID,
+                       "cannot use a load in \"%.40s\"; export it in percent or in cores", unit);
+    return take_load_unit(t->csv, found, err);
+}
+
 static int add_reading(struct table *t, int vm, const char *name, const char *load, struct err *err)
 {
     struct csv_import *csv = t->csv;
@@ -147,7 +190,7 @@ static int add_reading(struct table *t, int vm, const char *name, const char *lo
     struct csv_reading reading = {t->at, vm, (float)value, NAN};
     if (*suffix != '\0' && take_load_unit(csv, csv_find_load_unit(suffix), err) < 0)
         return -(int)err->code;
-    if (read_memory(t, &reading, err) < 0)
+    if (read_descriptions(t, err) < 0 || read_memory(t, &reading, err) < 0)
         return -(int)err->code;
     ARRAY_APPEND(csv->readings, csv->n, csv->cap, reading);
     return 0;
@@ -162,7 +205,16 @@ static int read_time(struct table *t, struct err *err)
     if (text_is(text, t->last_time))
         return 0;
     replace_copy(&t->last_time, text);
-    return csv_parse_time(text, t->time_format, t->csv->options, &t->at, err);
+    if (csv_parse_time(text, t->time_format, t->csv->options, &t->at, err) < 0)
+        return -(int)err->code;
+    /* The size of a Unix time shows its unit, even under a wrong title. */
+    bool is_unit_guessed = t->csv->options->time_format == NULL && t->at < UNIX_TIME_MIN;
+    if (is_unit_guessed && t->columns.may_not_count_seconds)
+        return err_set(err, ERR_INVALID,
+                       "\"%.60s\" does not seem to count seconds; export dates or seconds, or add "
+                       "--time-format seconds if it does",
+                       t->columns.header.fields[t->columns.time]);
+    return 0;
 }
 
 static int take_row(struct table *t, struct err *err)
@@ -277,7 +329,8 @@ static int settle_load_unit(struct csv_import *csv, struct err *err)
         return err_set(
             err, ERR_INVALID,
             "the load has no unit, and could be cores or a percentage of each VM's vCPUs; "
-            "add --load-unit cores or --load-unit percent");
+            "add --load-unit cores or --load-unit percent, or --load-unit fraction if 1 means all "
+            "vCPUs");
     csv->load_unit = LOAD_PERCENT;
     return 0;
 }
@@ -346,9 +399,8 @@ static int find_sample(int64_t at, int64_t first, int64_t step)
 
 static double cores_per_unit(const struct csv_import *csv, int vm)
 {
-    if (csv->load_unit == LOAD_PERCENT)
-        return vcpus_of(csv, vm) / 100;
-    return csv->load_unit == LOAD_CORE_PERCENT ? 0.01 : 1;
+    double cores = load_units[csv->load_unit].cores;
+    return load_units[csv->load_unit].is_per_vcpu ? cores * vcpus_of(csv, vm) : cores;
 }
 
 static void add_means(const struct csv_import *csv, int64_t first, int64_t step)
@@ -367,9 +419,6 @@ static void add_means(const struct csv_import *csv, int64_t first, int64_t step)
 
 int csv_finish(struct csv_import *csv, struct err *err)
 {
-    static const char *const units[] = {[LOAD_CORES] = "cores",
-                                        [LOAD_PERCENT] = "a percentage of each VM's vCPUs",
-                                        [LOAD_CORE_PERCENT] = "a percentage of one core"};
     int64_t first = INT64_MAX, last = 0;
     if (csv->n == 0)
         return 0; /* import_finish() explains this */
@@ -387,7 +436,8 @@ int csv_finish(struct csv_import *csv, struct err *err)
         import_set_period(csv->import, first * 1000, step * 1000,
                           find_sample(last, first, step) + 1, err) < 0)
         return -(int)err->code;
-    import_add_note(csv->import, "The CPU load is read as %s.", units[csv->load_unit]);
+    import_add_note(csv->import, "The CPU load is read as %s.",
+                    load_units[csv->load_unit].description);
     add_means(csv, first, step);
     return 0;
 }

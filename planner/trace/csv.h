@@ -15,6 +15,8 @@ struct csv_options {
 };
 
 int csv_check_options(const struct csv_options *options, struct err *err);
+/* True for the known units other than cores and percent. NULL is fine. */
+bool csv_is_unit_of_tables_only(const char *load_unit);
 
 struct csv_reading;
 

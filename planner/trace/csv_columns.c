@@ -10,6 +10,8 @@
 #define TITLE_ROWS_MAX 30 /* above the header */
 
 #define TIME_WORDS "time timestamp date datetime epoch ts"
+#define TIME_UNIT_WORDS                                                                            \
+    "ms msec millis milliseconds us microseconds ns nanoseconds min minutes h hours"
 #define USAGE_WORDS "load usage used use util utilization utilisation percent pct"
 #define MEMORY_WORDS "memory mem ram rss"
 #define SIZE_WORDS "capacity provisioned total count limit allocated configured size vcpus cpus"
@@ -53,9 +55,20 @@ enum load_unit csv_find_load_unit(const char *title)
 {
     if (strcasecmp(title, "core-percent") == 0)
         return LOAD_CORE_PERCENT;
+    if (strcasecmp(title, "fraction") == 0)
+        return LOAD_FRACTION;
+    if (has_word(title, "millicore millicores mcore mcores millicpu mcpu"))
+        return LOAD_MILLICORES;
+    if (strstr(title, "‰") != NULL || has_word(title, "permille mille"))
+        return LOAD_PER_MILLE;
     if (says_percent(title))
         return LOAD_PERCENT;
     return has_word(title, "cores") ? LOAD_CORES : LOAD_UNKNOWN;
+}
+
+bool csv_names_other_metric(const char *text)
+{
+    return has_word(text, MEMORY_WORDS " " OTHER_WORDS);
 }
 
 double csv_find_memory_unit(const char *title)
@@ -293,6 +306,21 @@ static void detect_vm_by_value(const struct import *im, struct csv_cursor cursor
     }
 }
 
+/* Under a title such as "Value", other columns can say what each row measures. */
+static void detect_descriptions(struct csv_columns *c)
+{
+    const char *load = c->header.fields[c->load];
+    for (int i = 0; i < c->header.n; i++) {
+        const char *title = c->header.fields[i];
+        if (!is_free(c, i))
+            continue;
+        if (c->load_unit == LOAD_UNKNOWN && strcasecmp(title, "unit") == 0)
+            c->unit = i;
+        if (strcasestr(load, "cpu") == NULL && has_word(title, "metric field"))
+            c->metric = i;
+    }
+}
+
 static int detect_measurements(const struct csv_options *o, struct csv_columns *c, struct err *err)
 {
     if (detect(c, "load", rate_load, &c->load, err) < 0)
@@ -312,6 +340,7 @@ static int detect_measurements(const struct csv_options *o, struct csv_columns *
         return -(int)err->code;
     c->memory_unit = csv_find_memory_unit(
         o->memory_unit != NULL ? o->memory_unit : csv_field(&c->header, c->memory));
+    detect_descriptions(c);
     return 0;
 }
 
@@ -320,7 +349,7 @@ int csv_read_columns(const struct csv_import *csv, struct csv_cursor *cursor, st
 {
     const struct csv_options *o = csv->options;
     const char *memory = text_is(o->memory_column, "none") ? NULL : o->memory_column;
-    c->date = c->time = c->vm = c->load = c->memory = CSV_NONE;
+    c->date = c->time = c->vm = c->load = c->memory = c->unit = c->metric = CSV_NONE;
     read_header(csv, cursor, &c->header);
     if (cursor->line == 0 && c->header.n == 0)
         return err_set(err, ERR_INVALID, "the file is empty");
@@ -337,6 +366,7 @@ int csv_read_columns(const struct csv_import *csv, struct csv_cursor *cursor, st
         detect_column_for_each_vm(csv->import, c);
     if (detect_time(c, err) < 0)
         return -(int)err->code;
+    c->may_not_count_seconds = has_word(c->header.fields[c->time], TIME_UNIT_WORDS);
     if (c->vms != NULL)
         return 0;
     if (detect(c, "vm", rate_vm, &c->vm, err) < 0)

@@ -39,12 +39,17 @@ enum load_unit {
     LOAD_CORES,
     LOAD_PERCENT,      /* of the VM's vCPUs */
     LOAD_CORE_PERCENT, /* of one core, as in top */
+    LOAD_FRACTION,     /* of the VM's vCPUs, as in Grafana's raw data */
+    LOAD_PER_MILLE,    /* of the VM's vCPUs */
+    LOAD_MILLICORES,
 };
 
 struct csv_columns {
     struct csv_row header;
     int date, time, vm, load, memory; /* or CSV_NONE; date only if the time has two columns */
     int *vms;                         /* if each VM has a column: import_find_vm() of each title */
+    int unit, metric;                 /* or CSV_NONE; they describe a load whose title does not */
+    bool may_not_count_seconds;       /* the time's title names another unit */
     enum load_unit load_unit;
     double memory_unit; /* in MiB, or CSV_PERCENT; 0: unknown */
 };
@@ -56,6 +61,7 @@ int csv_read_columns(const struct csv_import *csv, struct csv_cursor *cursor,
 /* Also finds the VM in texts such as {domain="web1"} and "web1 (%)". */
 int csv_find_vm(const struct import *im, const char *text);
 enum load_unit csv_find_load_unit(const char *title);
+bool csv_names_other_metric(const char *text);
 double csv_find_memory_unit(const char *title);
 
 /* ---- csv_time.c ---- */

@@ -7,7 +7,8 @@
 /* Declares the options that are stored in a struct csv_options. */
 #define CSV_OPTIONS(o)                                                                             \
     OPTION("--load-unit UNIT", (o).load_unit,                                                      \
-           "Read the load as cores, as percent of a VM's vCPUs,\nor as core-percent (100 is one "  \
+           "Read the load as cores, as percent or fraction of a VM's\nvCPUs, or as core-percent "  \
+           "(100 is one "                                                                          \
            "core)"),                                                                               \
         OPTION("--load-column TITLE", (o).load_column,                                             \
                "For CSV: the title or number of the column with the CPU load"),                    \

@@ -42,8 +42,8 @@ static const char *find_misuse(const struct history_args *a)
         return "the options for CSV require --trace; the night's time zone is --zone";
     if (a->csv.load_unit != NULL && a->trace == NULL && a->load.cpu_query == NULL)
         return "--load-unit requires --trace or --query";
-    if (a->trace == NULL && strcasecmp(or_empty(a->csv.load_unit), "core-percent") == 0)
-        return "--load-unit core-percent requires --trace; divide the --query by 100 instead";
+    if (a->trace == NULL && csv_is_unit_of_tables_only(a->csv.load_unit))
+        return "this --load-unit requires --trace; scale the --query to cores or percent instead";
     if (a->price != NULL && !history_is_requested(a))
         return "--price requires --prometheus or --trace";
     if (a->voters != NULL && !consists_of(a->voters, "357", 1))
