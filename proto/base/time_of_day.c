@@ -20,10 +20,16 @@ char *time_of_day_to_24h(const char *text)
         struct tm at = {0};
         bool starts_time =
             isdigit((unsigned char)*p) && (p == text || !strchr("0123456789:.", p[-1]));
-        const char *end =
-            strptime(p, p[strspn(p, "0123456789")] == ':' ? "%I:%M %p" : "%I %p", &at);
+        const char *end = strptime(p, "%I:%M:%S %p", &at);
+        bool has_seconds = end != NULL;
+        if (!has_seconds) {
+            at = (struct tm){0};
+            end = strptime(p, p[strspn(p, "0123456789")] == ':' ? "%I:%M %p" : "%I %p", &at);
+        }
         if (starts_time && end != NULL && !isalpha((unsigned char)*end)) { /* not "America" */
             buf_addf(&out, "%02d:%02d", at.tm_hour, at.tm_min);
+            if (has_seconds)
+                buf_addf(&out, ":%02d", at.tm_sec);
             p = end;
         } else if (is_word_at(text, p, "midnight")) {
             buf_adds(&out, "00:00");

@@ -77,6 +77,7 @@ static void every_form_gives_the_same_loads(void **state _unused_)
          "1794549600,a,cpu.usage,2000,millicores",
          {0}},
         {"time,vm,unit,cpu %\n1794528000,a,sales,25\n1794549600,a,sales,50", {0}},
+        {"time,vm,cores\n11/13/2026 12:00:00 AM,a,1\n11/13/2026 6:00:00 AM,a,2", {0}},
         {"1794528000000,a,25\n1794549600000,a,50", {0}},
         {"time,vm,cpu max %,cpu mean %\n1794528000,a,99,25\n1794549600,a,99,50",
          {.load_column = "4"}},
