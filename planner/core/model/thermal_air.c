@@ -42,7 +42,9 @@ milli thermal_baseline_to_keep(const struct thermal_host *h)
 {
     /* Air that settles at a harmless level, as after a change of the set point, becomes normal. */
     milli harmless = MAX(h->air.limit - EVACUATE_BELOW_LIMIT, (milli)EVACUATE_FROM);
-    bool has_settled = h->air.celsius < harmless && h->air.trend < AIR_LEAST_TREND;
+    /* An agent that has just started sees no trend, however fast the air rises. */
+    bool has_trend = thermal_range_of(&h->inlet_past, THERMAL_SAMPLES).n >= AIR_TREND_MINUTES;
+    bool has_settled = h->air.celsius < harmless && has_trend && h->air.trend < AIR_LEAST_TREND;
     if (h->verdict.air != THERMAL_AIR_HOT || h->air.is_doubted || has_settled)
         return QUANTITY_UNKNOWN;
     return h->air.baseline;

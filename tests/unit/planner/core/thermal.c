@@ -369,6 +369,14 @@ static void the_baseline_is_kept_as_soon_as_rising_air_is_hot(void **state _unus
     warm_room(7);
     verdict_of(0);
     assert_int_equal(thermal_baseline_to_keep(&hosts[0]), 22000);
+
+    hosts[0].earlier_baseline = 22000;
+    hosts[0].inlet_past.n = 0; /* the agent has restarted */
+    verdict_of(0);
+    assert_int_equal(thermal_baseline_to_keep(&hosts[0]), 22000);
+    fill(&hosts[0].inlet_past, hosts[0].inlet);
+    verdict_of(0);
+    assert_int_equal(thermal_baseline_to_keep(&hosts[0]), UNKNOWN);
 }
 
 int main(void)
