@@ -10,7 +10,7 @@ bool facts_host_is_off(const struct view *view, const struct state *state, const
            (seen == NULL || !view_reachable(seen));
 }
 
-bool facts_vm_was_taken_to(const struct drive *v, const char *host)
+bool facts_vm_was_taken_to(const struct drive *v, const char *host, msec since)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (other, v->state) {
         if (other == v->p)
@@ -18,7 +18,7 @@ bool facts_vm_was_taken_to(const struct drive *v, const char *host)
         FOR_EACH_ITEM_OF_SUBJECT (item, other, v->i->move) {
             bool has_arrived = plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
                                strcmp(item->move->to, host) == 0;
-            if (has_arrived && (msec)item->report->ended_at_ms > v->p->made_at)
+            if (has_arrived && (msec)item->report->ended_at_ms > since)
                 return true;
         }
     }

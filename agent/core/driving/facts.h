@@ -8,8 +8,8 @@
 #include "agent/core/driving/driver.h"
 
 bool facts_host_is_off(const struct view *view, const struct state *state, const char *host);
-/* Returns true if another plan has migrated the VM to this host since v->p was made. */
-bool facts_vm_was_taken_to(const struct drive *v, const char *host);
+/* Returns true if another plan has migrated the VM to this host since that time (wall). */
+bool facts_vm_was_taken_to(const struct drive *v, const char *host, msec since);
 /* Proposes the result of an unfinished action if a fact decides it, and then returns true. */
 bool facts_settle_action(const struct drive *v);
 /* Does the same for an action that needs an operator. v->run may be NULL. */

@@ -99,6 +99,19 @@ static bool fail_if_shut_off_on_source(const struct drive *v)
     return true;
 }
 
+/* A source that never began this action will not report that another one has done its work. */
+static bool skip_if_migrated_by_another_plan(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    if (m->type != PLAN_MIGRATE || v->i->permit == NULL || was_reported_by_source(v->i) ||
+        !facts_vm_was_taken_to(v, m->to, (msec)v->i->permit->issued_at_ms) ||
+        !is_clear(v->driver, v->s, v->view, v->state, m->from, m->uuid))
+        return false;
+    _cleanup_(freep) char *why = xasprintf("another plan has migrated the VM to %s", m->to);
+    driver_found(v, SKEIN__ACTION_STATE__ACTION_SKIPPED, ERR_OK, why, "");
+    return true;
+}
+
 void driver_revisit(struct driver *driver, struct step *s, const struct view *view,
                     const struct state *state, const struct plan *p)
 {
@@ -106,7 +119,8 @@ void driver_revisit(struct driver *driver, struct step *s, const struct view *vi
         const struct plan_item *item = &p->items[i];
         struct drive v = {driver, s, view, state, p, item, NULL, NULL};
         if (plan_item_state(item) != NEEDS_OPERATOR || facts_settle_late(&v) ||
-            end_if_deletion_is_confirmed(&v) || fail_if_shut_off_on_source(&v))
+            end_if_deletion_is_confirmed(&v) || fail_if_shut_off_on_source(&v) ||
+            skip_if_migrated_by_another_plan(&v))
             continue;
         const char *host = runs_at_last(driver, s, view, state, item);
         if (host == NULL)

@@ -83,6 +83,29 @@ static void a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed(void 
     }
 }
 
+static void another_plan_ends_a_migration_that_needs_an_operator(void **state _unused_)
+{
+    WITH_CLUSTER(11);
+    w.slowness[1] = 60 * MINUTE;
+    const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, moves, 1);
+    world_run(&w, 5000);
+    w.host_up[1] = false;
+    w.vm_moves_to[1] = -1;
+    world_run(&w, 15 * MINUTE);
+    assert_int_equal(plan_item_state(&p->items[0]), A(NEEDS_OPERATOR));
+
+    w.journals[0].forgotten = w.journals[0].ended = w.host_up[1] = true;
+    w.slowness[1] = 0;
+    const struct plan *next = add_approved_plan(&w, "alpha", WORK_SAFETY, moves, 1);
+    start_plan(&w, next);
+    assert_int_equal(apply_entry(&w, test_permit(wall(&w), next, "s1-0", w.term, 1)), ERR_OK);
+    assert_int_equal(apply_entry(&w, test_report(wall(&w), next->body->id, "s1-0", A(SUCCEEDED))),
+                     ERR_OK);
+    w.vm_at[1] = 3;
+    world_run(&w, MINUTE);
+    assert_int_equal(plan_item_state(&p->items[0]), A(SKIPPED));
+}
+
 static void a_postdated_permit_delays_neither_a_plan_nor_its_cancellation(void **state _unused_)
 {
     for (int cancels = 0; cancels < 2; cancels++) {
@@ -193,6 +216,7 @@ int main(void)
         cmocka_unit_test(only_proof_ends_the_actions_of_a_dead_source),
         cmocka_unit_test(a_vm_that_is_deleted_after_its_arrival_has_migrated),
         cmocka_unit_test(a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed),
+        cmocka_unit_test(another_plan_ends_a_migration_that_needs_an_operator),
         cmocka_unit_test(a_postdated_permit_delays_neither_a_plan_nor_its_cancellation),
         cmocka_unit_test(a_plan_stalls_unless_a_user_has_paused_it),
         cmocka_unit_test(a_long_action_stalls_only_if_its_host_stops_responding),
