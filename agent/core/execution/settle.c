@@ -629,8 +629,27 @@ static void conclude_alone(struct action *a, struct step *s, bool sure)
     }
 }
 
+/* The VM was still running here after the job, and has stopped or vanished since. It has not
+ * migrated, although that is how the two hosts now look to the leader. */
+static bool has_stopped_after_staying(const struct action *a)
+{
+    bool has_stayed = a->agreed == SETTLED_ALONE && a->record->job_over && !a->migrating;
+    bool may_have_copy = a->move.unlocked || a->move.handover || carry_is(a);
+    bool is_at_rest = a->here.known && !a->here.seen.job && at_rest(&a->here.seen);
+    return has_stayed && !may_have_copy && is_at_rest && !a->there.known;
+}
+
 static void conclude(struct action *a, struct step *s)
 {
+    if (has_stopped_after_staying(a) && is_restored(a, s)) {
+        a->round = false;
+        keep_evidence(a);
+        if (a->here.seen.present)
+            stopped(a, s);
+        else
+            elsewhere(a, s, false);
+        return;
+    }
     if (a->move.handover && action_has_started(a))
         note_source_end(a, s);
     enum settled what = carry_settled(a, s, settle_decide(a));

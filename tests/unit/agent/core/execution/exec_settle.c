@@ -223,6 +223,27 @@ static void an_action_that_the_leader_has_closed_needs_no_destination(void **sta
     world_done(&w);
 }
 
+static void a_vm_that_stayed_and_was_then_deleted_has_not_migrated(void **state _unused_)
+{
+    for (int stays = 0; stays < 2; stays++) {
+        struct world w;
+        struct effects out = {0};
+        world_init(&w, 1);
+        struct action *a = settling_action(7);
+        a->journaled = true;
+        observe_alone(&w, a, "", stays ? 2000 : 0);
+        struct step s = step_of(&w, &w.hosts[0], &out);
+        a->round = true;
+        a->here = (struct glance){.done = true, .known = true};
+        a->there = (struct glance){.done = true};
+        settle_tick(a, &s);
+        assert_int_equal(a->state, stays ? EXEC_UNDONE : EXEC_SETTLE);
+        effects_clear(&out);
+        action_free(a);
+        world_done(&w);
+    }
+}
+
 static void a_stuck_call_is_reported_while_the_destination_is_down(void **state _unused_)
 {
     const struct {
@@ -271,6 +292,7 @@ int main(void)
         cmocka_unit_test(a_migration_call_that_never_returns_needs_an_operator),
         cmocka_unit_test(an_action_needs_an_operator_until_the_destination_has_the_definition),
         cmocka_unit_test(an_action_that_the_leader_has_closed_needs_no_destination),
+        cmocka_unit_test(a_vm_that_stayed_and_was_then_deleted_has_not_migrated),
         cmocka_unit_test(a_stuck_call_is_reported_while_the_destination_is_down),
         cmocka_unit_test(a_definition_that_may_be_on_its_way_is_waited_for),
     };
