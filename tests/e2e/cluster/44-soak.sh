@@ -29,4 +29,4 @@ soak() {
 }
 
 note "to repeat this run: $0 $*"
-check "the binding invariants hold" soak "$@" 3>&1
+check "the invariants hold" soak "$@" 3>&1

@@ -28,7 +28,7 @@ def movable_vms(cluster: Cluster, sources: list[Host]) -> set[str]:
 def watch(cluster: Cluster, work: str, sources: list[Host], excuses: set[str]) -> None:
     """Wait until the VMs have left. Time counts only while no migration runs, so no other work holds a link."""
     cluster.verdicts.counts["checks of progress"] += 1
-    limit = cluster.verdicts.limit(PROGRESS, STALL_SECONDS)
+    limit = STALL_SECONDS * cluster.verdicts.slack
     began = last_progress = time.monotonic()
     migrations = 0
     while remaining := movable_vms(cluster, sources):

@@ -153,8 +153,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=3, help="rounds for each seed (default: 3)")
     parser.add_argument("--steps", type=int, default=10, help="random steps in each round (default: 10)")
     parser.add_argument("--no-faults", action="store_true", help="draw only users' commands")
-    parser.add_argument("--strict", action="store_true", help="make all invariants binding")
-    parser.add_argument("--slack", type=float, default=1, help="multiply the binding time limits, for a busy machine")
+    parser.add_argument("--slack", type=float, default=1, help="multiply the time limits, for a busy machine")
     parser.add_argument("--logs", type=Path, help="keep the agents' logs in this directory")
     return parser.parse_args()
 
@@ -163,7 +162,7 @@ def main() -> int:
     options = parse_options()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.umask(0o077)
-    verdicts = Verdicts(options.strict, options.slack)
+    verdicts = Verdicts(options.slack)
     deadline = time.monotonic() + 60 * options.minutes
     try:
         for seed in itertools.count(options.seed):
@@ -176,7 +175,7 @@ def main() -> int:
         return 130
     finally:
         verdicts.print_summary()
-    return 1 if verdicts.has_failed() else 0
+    return 1 if verdicts.violations else 0
 
 
 if __name__ == "__main__":
