@@ -143,6 +143,17 @@ static void visit_host(struct sim *s, const char *name)
         all_press_power_button(s, sim_host_index(s, name));
 }
 
+/* All other hosts have returned by now, so only a removed host can still be lost. */
+static void confirm_removed_host(struct sim *s, const char *name)
+{
+    int host = sim_host_index(s, name);
+    if (!all_is_removed(s, host))
+        return;
+    if (all_is_powered(s, host))
+        ha_power_off(s, &s->hosts[host], 2 * LIMIT_MS);
+    ha_confirm(s, host);
+}
+
 /* The operator acts on the first phrase that a remedy contains, and then tries the next ones. */
 static const struct remedy {
     const char *phrase;
@@ -161,6 +172,7 @@ static const struct remedy {
     {"skein cluster start", .act = start_cluster},
     {"skein roll cancel", .act = cancel_roll},
     {"deleted the VM, run: skein plan cancel", .act = confirm_deletions},
+    {"skein ha confirm", .act = confirm_removed_host},
     {"start the VMs", .act = start_vms},
     {"skein ha acknowledge --host", .act = acknowledge_vms},
     {"virsh destroy and virsh start", .act = restart_panicked_vms},

@@ -89,8 +89,11 @@ static void hook_end(struct sim *s, struct hook *slot, bool passed)
     struct hook hook = *slot;
     slot->token = 0;
     s->ha->hosts[hook.host].hooks--;
-    if (s->ha->hosts[hook.host].off || s->hosts[hook.host].conf.boot != hook.boot)
+    if (s->ha->hosts[hook.host].off || s->hosts[hook.host].conf.boot != hook.boot) {
+        if (hook.incoming) /* the source's call ends when its peer is gone */
+            hook.done(s, &hook, false);
         return;
+    }
     s->counts->starts_refused += !passed;
     SIM_TRACE(s, "%s: the hook %s %s", s->hosts[hook.host].name, passed ? "passes" : "refuses",
               s->vm_names[hook.vm]);
