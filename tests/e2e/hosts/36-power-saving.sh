@@ -60,6 +60,13 @@ check "a wrong password is refused" prints "No BMC was stored" exits 1 add wrong
 check "two hosts cannot share a BMC" prints "same BMC address" exits 1 add x "${bmcs[1]}" "$leader=redfish://$address:8443"
 check "the BMCs are added" prints "Stored 2 of 2" add lab-secret "${bmcs[@]}"
 new_bmc_certificate "$WORK/$sleeper"
+bmc_is_quiet() { # an agent's check may have connected before the certificate changed
+    local before
+    before=$(grep -c GET "$WORK/$sleeper/log")
+    sleep 3
+    [ "$(grep -c GET "$WORK/$sleeper/log")" = "$before" ]
+}
+wait_until 20 bmc_is_quiet
 requests=$(grep -c GET "$WORK/$sleeper/log")
 check "another certificate is refused" prints "certificate has changed" exits 1 bmc check "$sleeper"
 check "also by a repeated skein bmc add" prints "add --new-certificate" exits 1 add lab-secret "${bmcs[1]}"
