@@ -62,7 +62,10 @@ int libvirt_error(struct err *err, const char *fmt, ...)
     FORMAT_ARGS(doing, sizeof doing, fmt);
     if (e == NULL || e->code == VIR_ERR_OK)
         return err_set(err, ERR_HYPERVISOR, "%s: libvirt failed without an error message", doing);
-    return err_set_cause(err, code_of(e->code), cause_of_hypervisor_text(e->message),
+    const char *cause = cause_of_hypervisor_text(e->message);
+    /* libvirt also reports a connection that breaks during the TLS handshake as a failed login. */
+    bool has_lost_peer = e->code == VIR_ERR_AUTH_FAILED && strcmp(cause, CAUSE_CONNECTION) == 0;
+    return err_set_cause(err, has_lost_peer ? ERR_UNAVAILABLE : code_of(e->code), cause,
                          "%s: %s (libvirt error %d)", doing,
                          e->message != NULL ? e->message : "no message", e->code);
 }

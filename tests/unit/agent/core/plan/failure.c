@@ -114,6 +114,18 @@ static void the_name_of_a_vm_does_not_change_the_diagnosis(void **state _unused_
     }
 }
 
+static void a_broken_handshake_is_a_lost_connection(void **state _unused_)
+{
+    assert_string_equal(
+        cause_of_hypervisor_text(
+            "authentication failed: TLS handshake failed Error in the pull function."),
+        CAUSE_CONNECTION);
+    assert_string_equal(
+        cause_of_hypervisor_text(
+            "authentication failed: TLS handshake failed A TLS fatal alert has been received."),
+        CAUSE_PERMISSION);
+}
+
 static void the_wording_of_a_coded_report_does_not_matter(void **state _unused_)
 {
     assert_string_equal(kind_of("a", "TIMEOUT", CAUSE_DEADLINE, "any text"), "deadline");
@@ -142,6 +154,7 @@ int main(void)
         cmocka_unit_test(real_messages_find_their_kind),
         cmocka_unit_test(a_refused_connection_leads_to_the_firewall),
         cmocka_unit_test(the_name_of_a_vm_does_not_change_the_diagnosis),
+        cmocka_unit_test(a_broken_handshake_is_a_lost_connection),
         cmocka_unit_test(the_wording_of_a_coded_report_does_not_matter),
         cmocka_unit_test(wrapping_keeps_the_cause_and_setting_clears_it),
     };
