@@ -7,7 +7,7 @@
 
 enum start_host {
     START_HOST_READY,       /* its agent and its hypervisor respond */
-    START_HOST_AWAITED,     /* without a time limit, because nobody knows how long a boot takes */
+    START_HOST_AWAITED,     /* without a time limit, because the duration of a boot is unknown */
     START_HOST_WRITTEN_OFF, /* it is away, and a user has removed it or put it into maintenance */
     START_HOST_UNLISTED,    /* only the inventory knows it, so no finding could name it */
 };

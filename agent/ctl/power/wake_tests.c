@@ -130,8 +130,8 @@ static int restore_host(const struct steps *s, const char *name, struct err *err
         if (!json_path_equals(host, "state", "up"))
             return err_set(err, ERR_UNAVAILABLE, "%s is still drained", name);
     }
-    /* A VM that cannot migrate back stays away. Its later return would wait for an approval that
-     * nobody expects, and would postpone the night's plans until then. */
+    /* A VM that cannot migrate back stays away. Its later return would wait for an unexpected
+     * approval, and would postpone the night's plans until then. */
     if (is_in_test(s, name)) {
         steps_print(s, "    Leaving the VMs that cannot return on their current hosts\n");
         steps_run(s, cmd_restore, json_pack("[s, s, s]", "restore", "--no-return", name));
