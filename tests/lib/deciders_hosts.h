@@ -263,6 +263,7 @@ static void show_host(struct world *w, int h)
     }
     Skein__HostCapability capability = SKEIN__HOST_CAPABILITY__INIT;
     capability.host = (char *)host_names[h];
+    capability.failure_domain = (char *)w->failure_domain;
     capability.has_store = summary.has_voters && !w->says_no_store[h];
     capability.store = w->stores[h];
     detail.summary = &summary;

@@ -412,15 +412,20 @@ static const char *domain_of(const struct drive *v, const char *host)
     return is_nonempty(domain) ? domain : host;
 }
 
-/* May a move rest on one of an earlier step? A VM that stayed takes room and counts for the rules
- * where it is: on its host and in that host's failure domain. Whatever moves elsewhere is as safe
- * as it was planned. */
+/* Returns true if an action may depend on one of an earlier step. A VM that stays occupies its
+ * host. It also counts for the rules of that host's failure domain, which the validation checks
+ * unless a new leader has never heard of the VM. */
 static bool may_rest_on(const struct drive *v, const struct plan_move *m,
                         const struct plan_move *earlier)
 {
-    return plan_move_same_subject(earlier, m) ||
-           (!plan_move_is_in_place(m) && !plan_move_is_in_place(earlier) &&
-            strcmp(domain_of(v, earlier->from), domain_of(v, m->to)) == 0);
+    if (plan_move_same_subject(earlier, m))
+        return true;
+    if (plan_move_is_in_place(m) || plan_move_is_in_place(earlier))
+        return false;
+    if (strcmp(earlier->from, m->to) == 0)
+        return true;
+    return strcmp(domain_of(v, earlier->from), domain_of(v, m->to)) == 0 &&
+           view_vm_on(v->view, earlier->from, earlier->uuid) == NULL;
 }
 
 /* The move of an earlier step that did not come about and that this one may rest on, or NULL. */

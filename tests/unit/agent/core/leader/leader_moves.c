@@ -285,6 +285,22 @@ static void a_dead_host_holds_up_no_others(void **state)
     assert_int_equal(plan_item_state(first_item(&w)), A(FAILED));
 }
 
+static void a_dead_source_does_not_block_its_failure_domain(void **state _unused_)
+{
+    const struct test_move two[] = {{0, 0, "hv1", "hv3"}, {1, 1, "hv2", "hv4"}};
+    WITH_WORLD(17);
+    w.failure_domain = "room1";
+    elect(&w, 1);
+    want(&w, 1, two, 2);
+    run_until(&w, S(PENDING_APPROVAL), MINUTE);
+    w.host_up[0] = false;
+    world_run(&w, 10000);
+    approve(&w);
+    run_until(&w, S(PARTIAL), 90000);
+    assert_int_equal(plan_item_state(first_item(&w)), A(CANCELLED));
+    assert_int_equal(plan_item_state(&newest(&w)->items[1]), A(SUCCEEDED));
+}
+
 static void a_dead_source_does_not_block_thermal_relief(void **state)
 {
     (void)state;
@@ -757,6 +773,7 @@ int main(void)
         cmocka_unit_test(a_guest_without_its_definition_has_not_moved),
         cmocka_unit_test(what_cannot_be_decided_needs_an_operator),
         cmocka_unit_test(a_dead_host_holds_up_no_others),
+        cmocka_unit_test(a_dead_source_does_not_block_its_failure_domain),
         cmocka_unit_test(a_dead_source_does_not_block_thermal_relief),
         cmocka_unit_test(a_cancelled_plan_ends_without_its_dead_host),
         cmocka_unit_test(a_source_that_forgot_is_looked_at),
