@@ -88,12 +88,18 @@ static void discard_low_baseline(struct thermal_host *h, const struct thermal_zo
         thermal_set_baseline(h, h->air.celsius);
 }
 
+/* Returns true if a neighbour measures hot air, or has entered standby in it within the hour. */
+static bool is_near_hot_air(const struct thermal_zone *rack)
+{
+    return rack->parent->n_alarms + rack->parent->n_recent_sleepers > 0;
+}
+
 /* A host that has just woken has not seen the air rise, so it takes the baseline of the others. */
 static void lend_baseline(const struct thermal_zones *zones, struct thermal_host *hosts, size_t n)
 {
     milli sum = 0, n_hot = 0;
     for (const struct thermal_host *h = hosts; h < hosts + n; h++)
-        if (thermal_measures(h) && h->air.is_hot) {
+        if ((thermal_measures(h) && h->air.is_hot) || thermal_slept_in_hot_air(h)) {
             sum += h->air.baseline;
             n_hot++;
         }
@@ -101,7 +107,7 @@ static void lend_baseline(const struct thermal_zones *zones, struct thermal_host
         struct thermal_host *h = &hosts[i];
         bool is_warm = thermal_measures(h) && h->air.celsius >= AIR_HOT_FROM;
         bool is_new = thermal_range_of(&h->inlet_past, THERMAL_SAMPLES).n < THERMAL_SETTLE_MINUTES;
-        if (is_warm && is_new && zones->of_host[i]->parent->n_alarms > 0)
+        if (is_warm && is_new && is_near_hot_air(zones->of_host[i]))
             thermal_set_baseline(h, MIN(h->air.baseline, sum / n_hot));
     }
 }

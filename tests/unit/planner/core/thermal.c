@@ -345,6 +345,21 @@ static void a_host_that_slept_through_the_failure_shares_the_hot_air(void **stat
     assert_int_equal(verdict_of(ROOM_B).state, THERMAL_OK);
 }
 
+static void a_host_that_boots_in_an_evacuated_room_finds_it_hot(void **state _unused_)
+{
+    warm_room(16);
+    hosts[0].presence = hosts[2].presence = THERMAL_IN_STANDBY;
+    put_into_standby(3);
+    hosts[1].inlet_past.n = 0;
+    hosts[ROOM_B].inlet_past.n = 0;
+    hosts[ROOM_B].inlet = 30000;
+    assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
+    assert_int_equal(verdict_of(3).state, THERMAL_STRAINED);
+    assert_int_equal(verdict_of(ROOM_B).state, THERMAL_OK);
+    hosts[1].inlet = 24000;
+    assert_int_equal(verdict_of(1).state, THERMAL_OK);
+}
+
 static void a_room_stays_hot_for_a_restarted_agent(void **state _unused_)
 {
     for (size_t i = 0; i < ROOM_B; i++)
@@ -404,6 +419,7 @@ int main(void)
         cmocka_unit_test_setup(a_last_reading_expires_and_can_be_overruled, set_up),
         cmocka_unit_test_setup(the_air_must_stay_cool, set_up),
         cmocka_unit_test_setup(a_host_that_slept_through_the_failure_shares_the_hot_air, set_up),
+        cmocka_unit_test_setup(a_host_that_boots_in_an_evacuated_room_finds_it_hot, set_up),
         cmocka_unit_test_setup(a_room_stays_hot_for_a_restarted_agent, set_up),
         cmocka_unit_test_setup(the_baseline_is_kept_as_soon_as_rising_air_is_hot, set_up),
     };
