@@ -1,7 +1,8 @@
 /* The agents' gossip under random troubles, with virtual time: after crashes, lost power,
  * standstills, partitions (also in one direction), goodbyes and lost packets all must agree on who
  * lives; what is a nuisance alone (short pauses, lost packets, links that are cut between hosts
- * that others see) kills nobody; and hosts that were cut off bury nobody when they return.
+ * that others see) kills nobody; and hosts that were cut off bury nobody when they return. A host
+ * that refutes its verdict in time stays alive.
  *
  *   test_agent_core_gossip_random SEED [SEEDS]   that seed alone, or so many from it on
  *
@@ -283,6 +284,30 @@ static const char *absence(uint64_t seed, bool *accused)
     return wrong;
 }
 
+/* ---- a host that answers after its verdict ---- */
+
+/* The pause of 2.6 s that must kill nobody, and 0.2 s more until a busy host has answered. */
+#define LATE_ANSWER_US 2800000
+#define LATE_ANSWER_TRIES 200 /* about one pause in six leads to a verdict */
+
+/* Only the last call saves such a host. The pauses of nuisance() end before any verdict. */
+static const char *late_answer(uint64_t seed)
+{
+    struct net net;
+    struct watch w;
+    start_all(&net, &w, 3 + (uint32_t)(seed % 10), 3, seed);
+    net.on_sentence = watch_sentences;
+    for (int i = 0; i < LATE_ANSWER_TRIES && !w.accused; i++) {
+        net_run(&net, net.now + (usec)(net_random(&net) % SECOND)); /* any phase of a round */
+        net_pause(&net, (uint32_t)(net_random(&net) % net.n), LATE_ANSWER_US);
+        net_run(&net, net.now + 10 * SECOND);
+    }
+    net_done(&net);
+    if (!w.accused)
+        return "no pause leads to a verdict, so the last call is not tested";
+    return w.false_deaths > 0 ? "a death although the host refuted its verdict in time" : NULL;
+}
+
 /* ---- seeds ---- */
 
 /* Ten that fail tell enough; and one history in a hundred in which somebody who lives is said to be
@@ -297,6 +322,8 @@ static unsigned histories(uint64_t first, uint64_t n)
             wrong = nuisance(seed, &accused);
         if (wrong == NULL)
             wrong = absence(seed, &accused);
+        if (wrong == NULL)
+            wrong = late_answer(seed);
         accusing += accused;
         if (wrong == NULL && accusing > MAX(n / 100, (uint64_t)1)) {
             wrong = "who lives is said to be dead too often";
