@@ -46,6 +46,7 @@
     X(T_HEAT, "T9", "automatic work uses no room that was reported to be failing") \
     X(T_WAKE, "T10", "no wake command is sent during a freeze, or to a removed host") \
     X(T_RESTART, "T11", "a restart of all agents changes no verdict") \
+    X(T_EMPTY, "T12", "no VM is migrating to a drained host that is reported as empty") \
     X(R_RESTRICTION, "R1", "the remedy for a user's restriction lifts it") \
     X(R_REST, "R2", "all plans and rolling updates end") \
     X(R_HEALTH, "R3", "the health becomes OK")
@@ -236,6 +237,7 @@ void all_check_migration(struct sim *s, const struct migration *m);
 void all_check_wake(struct sim *s, int waker, int host);
 void all_check_cancellations(struct sim *s);
 void all_check_listings(struct sim *s, msec elapsed); /* sends requests */
+void all_check_drains(struct sim *s);                 /* sends requests */
 void all_come_to_rest(struct sim *s);
 
 /* ---- all_report.c ---- */

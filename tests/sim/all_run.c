@@ -61,6 +61,7 @@ static void check_step(struct sim *s, struct later *l)
 void all_wait(struct sim *s)
 {
     sim_wait(s, ALL_STEP_MS);
+    all_check_drains(s);
     if (s->now - s->all->listed_at < LISTING_EVERY_MS || s->failed)
         return;
     s->all->listed_at = s->now;

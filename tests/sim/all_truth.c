@@ -265,6 +265,40 @@ static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
         all_require(s, T_HEALTH, false, "%s is down, but the health is OK", s->vm_names[vm]);
 }
 
+/* Users power a host off as soon as its drain has no VMs left. */
+static void check_empty_host(struct sim *s, const json_t *drain)
+{
+    int host = sim_host_index(s, text_of(drain, "host"));
+    bool is_drained = list_has_word("draining maintenance", ' ', text_of(drain, "state"));
+    bool is_empty =
+        json_array_size(json_at(drain, "vms")) == 0 && number_at(drain, "unlisted") == 0;
+    if (!is_drained || !is_empty || all_is_open(s, host) || !all_is_well(s, host))
+        return;
+    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++) {
+        bool arrives = m->active && !m->aborted && !m->by_hand && m->to == host;
+        all_require(s, T_EMPTY, !arrives, "%s is reported as empty while %s migrates to it",
+                    s->hosts[host].name, s->vm_names[m->vm]);
+    }
+}
+
+static bool has_migration_to_closed_host(const struct sim *s)
+{
+    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)
+        if (m->active && !all_is_open(s, m->to))
+            return true;
+    return false;
+}
+
+void all_check_drains(struct sim *s)
+{
+    if (!has_migration_to_closed_host(s) || !all_has_stable_leader(s))
+        return;
+    s->all->judged[T_EMPTY] = true;
+    _cleanup_json_ json_t *drains = all_get(s, "/v1/maintenance");
+    JSON_EACH (drain, json_at(drains, "hosts"))
+        check_empty_host(s, drain);
+}
+
 void all_check_listings(struct sim *s, msec elapsed)
 {
     if (!all_has_stable_leader(s))

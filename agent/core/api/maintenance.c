@@ -1,5 +1,6 @@
 /* maintenance.c - shows the hosts in maintenance, and the progress of their drains. */
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/arrivals.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
@@ -126,9 +127,20 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
 static size_t count_moving(const struct api_context *c, const char *host)
 {
     size_t n = 0;
-    for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);)
-        n += plan_item_live(at.item) && strcmp(at.item->move->from, host) == 0;
+    for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);) {
+        const struct plan_move *m = at.item->move;
+        n += plan_item_live(at.item) && (text_is(m->from, host) || text_is(m->to, host));
+    }
     return n;
+}
+
+/* A drain has to move these VMs too, and every client takes a host without VMs to be empty. */
+static void add_arrivals(const struct api_context *c, const char *host, json_t *vms)
+{
+    _cleanup_json_ json_t *arrivals = api_list_arrivals(c, host);
+    JSON_EACH (vm, arrivals)
+        json_array_append_new(vms, json_pack("{s:s, s:s, s:b}", "vm", text_of(vm, "vm"), "uuid",
+                                             text_of(vm, "uuid"), "arrives", true));
 }
 
 /* [{"vm", "uuid", "fallback"}]: of single VMs. */
@@ -163,6 +175,8 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "plans", plans_json(c, r->host, blocked, vms));
     add_outcome(c, o, blocked, vms);
     json_object_set_new(o, "blocked", blocked);
+    if (admin_drains(state_admin(c->state), r->host))
+        add_arrivals(c, r->host, vms);
     return o;
 }
 

@@ -1,6 +1,7 @@
 /* api/show.c - hosts, VMs, plans and reports as JSON. */
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/arrivals.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/base/memory.h"
 #include "agent/core/findings/plan_drift.h"
@@ -165,7 +166,8 @@ int api_show_vms(const struct api_context *c, const struct api_request *r, json_
     api_mark_vms(c, vms);
     if (api_keep_having(r->query, &vms, err) < 0 || api_keep_fields(r->query, &vms, err) < 0)
         return -(int)err->code;
-    *ret = json_pack("{s:O, s:b}", "vms", vms, "partial", !api_leads(c));
+    *ret = json_pack("{s:O, s:o, s:b}", "vms", vms, "arrivals", api_list_arrivals(c, host),
+                     "partial", !api_leads(c));
     return 0;
 }
 

@@ -65,6 +65,12 @@ static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_sh
                            text_or(vm, "name", "?"), paused ? "is paused" : "runs", host,
                            SHELL("skein drain %s", host));
     }
+    JSON_EACH (vm, json_at(doc, "arrivals")) {
+        const char *host = text_at(vm, "host");
+        if (!allow_active && drain_names(&hosts, host))
+            return err_set(err, ERR_CONFLICT, "VM %.64s is on its way to %s; try: %s, or --force",
+                           text_or(vm, "vm", "?"), host, SHELL("skein drain %s", host));
+    }
     *ret_shut_off = shut_off_of_vms(vms, &hosts);
     return 0;
 }

@@ -30,7 +30,7 @@ struct watch {
 
 struct seen {
     json_t *records; /* of our hosts; owned */
-    size_t vms, moving, blocked, plans, shut_off;
+    size_t vms, arriving, moving, blocked, plans, shut_off;
     bool taken_back;  /* a host of ours is not being drained */
     size_t bound;     /* of those VMs: may not be skipped */
     const char *plan; /* the oldest plan that has not ended: id ... */
@@ -58,8 +58,10 @@ static void add_record(struct seen *s, json_t *record)
     s->shut_off += json_array_size(json_object_get(record, "shut_off"));
     s->moving += (size_t)MAX(number_at(record, "moving"), 0);
     s->plans += json_array_size(plans);
-    JSON_EACH (vm, json_object_get(record, "vms"))
+    JSON_EACH (vm, json_object_get(record, "vms")) {
         s->bound += !may_stay(record, vm);
+        s->arriving += json_path_is_true(vm, "arrives");
+    }
     JSON_EACH (vm, json_object_get(record, "blocked"))
         if (json_path_equals(vm, "code", "BACKUP"))
             s->backup = text_or(vm, "message", "a VM is being backed up");
@@ -146,6 +148,8 @@ static void say_seen(struct watch *w, const struct seen *s)
     }
     struct buf line = {0};
     buf_addf(&line, "%zu VM%s left", s->vms, s->vms == 1 ? "" : "s");
+    if (s->arriving > 0)
+        buf_addf(&line, ", %zu still arriving", s->arriving);
     if (s->blocked > 0)
         buf_addf(&line, ", %zu cannot move", s->blocked);
     if (s->shut_off > 0)
@@ -153,7 +157,7 @@ static void say_seen(struct watch *w, const struct seen *s)
     if (waits)
         buf_addf(&line, "; plan %s waits for an approval; try: %s", s->plan,
                  SHELL("skein plan approve %s", s->plan));
-    else if (s->vms > s->blocked)
+    else if (s->vms > s->blocked + s->arriving)
         buf_adds(&line, "; planning");
     else if (s->backup != NULL)
         buf_addf(&line, "; waiting for a backup (%s)", s->backup);
@@ -208,7 +212,8 @@ static int judge(struct watch *w, const struct seen *s, enum drain_until until, 
                        "the drain was stopped, or was never started; try: skein drain --list");
     if (s->vms == 0 && quiet)
         return 1;
-    if (until == DRAIN_PLANNED && (s->plans > 0 || now - begun >= PLANNED_MS))
+    bool only_arrivals = s->vms > 0 && s->vms == s->arriving; /* nothing can be planned yet */
+    if (until == DRAIN_PLANNED && (s->plans > 0 || only_arrivals || now - begun >= PLANNED_MS))
         return 1;
     if (!quiet) {
         w->idle_since = 0;

@@ -17,6 +17,7 @@
 
 #define WAIT_S 120       /* for a new leader or voter */
 #define FORGET_WAIT_S 60 /* until the other hosts notice that the agent has stopped */
+#define REPORT_WAIT_S 10 /* until the hosts have reported their VMs */
 #define NAMES_MAX 300    /* characters of VM names in a message */
 
 struct removal {
@@ -60,6 +61,9 @@ static int look_at_vms(struct removal *r, struct err *err)
         if (json_path_equals(vm, "host", r->host))
             buf_addf(to, "%s%s", to->len > 0 ? ", " : "", text_or(vm, "name", "?"));
     }
+    JSON_EACH (vm, json_at(doc, "arrivals"))
+        if (r->alive && json_path_equals(vm, "host", r->host))
+            buf_addf(&r->active, "%s%s", r->active.len > 0 ? ", " : "", text_or(vm, "vm", "?"));
     int64_t counted = number_at(
         json_find_object_by_string(json_object_get(r->hosts, "hosts"), "name", r->host), "vms");
     if (!r->alive && r->active.len + r->shut_off.len == 0 && counted > 0 &&
@@ -235,6 +239,17 @@ static int wake(struct removal *r, struct err *err)
     return 0;
 }
 
+/* The hosts report the last migration a little later. */
+static int wait_until_empty(struct removal *r, struct err *err)
+{
+    for (int second = 0; second < REPORT_WAIT_S; second++) {
+        if (look_at_vms(r, err) == 0 && check_vms(r, err) == 0)
+            return 0;
+        sleep(1);
+    }
+    return -(int)err->code;
+}
+
 static int drain(struct removal *r, struct err *err)
 {
     _cleanup_json_ json_t *words = json_pack("[s, s, s, s]", "drain", r->host, "--yes", "--wait");
@@ -245,13 +260,7 @@ static int drain(struct removal *r, struct err *err)
                        "%s could not be drained and was not removed; fix the cause above and run "
                        "this command again, or end the drain with skein restore",
                        r->host);
-    for (int second = 0; second < 10;
-         second++) { /* the hosts report the last move a little later */
-        if (look_at_vms(r, err) == 0 && check_vms(r, err) == 0)
-            return 0;
-        sleep(1);
-    }
-    return -(int)err->code;
+    return wait_until_empty(r, err);
 }
 
 /* A cluster-wide issuer.from overrides the agent.conf files, which now name the new issuer. */
@@ -375,7 +384,8 @@ static int forget_in_contexts(const struct removal *r, struct err *err)
 }
 
 /* The issuer role moves first, so that the voters sign their successors with certificates that stay
- * valid. The certificates are revoked last, because a voter needs them to hand over its seat. */
+ * valid. The certificates are revoked last, because a voter needs them to hand over its seat. A
+ * host that needed no drain accepts VMs until its maintenance begins, so it is checked again. */
 static int carry_out(struct removal *r, struct err *err)
 {
     struct err ignored;
@@ -385,6 +395,7 @@ static int carry_out(struct removal *r, struct err *err)
         (r->alive && r->active.len + r->shut_off.len > 0 && (rc = drain(r, err)) < 0) ||
         (r->issues && r->has_ssh && (rc = hand_over_issuer(r, err)) < 0) ||
         (r->listed && (rc = order(r, "maintenance", WAIT_S, err)) < 0) ||
+        (r->alive && (rc = wait_until_empty(r, err)) < 0) ||
         (r->votes && r->replaceable && (rc = hand_over_vote(r, err)) < 0) ||
         (rc = fleet_drop(r->directory, r->host, err)) < 0)
         return rc;

@@ -143,9 +143,11 @@ static void test_maintenance_wants_an_empty_host(void **unused _unused_)
     can_status();
     answer_with("GET", "/v1/vms", 200,
                 "{\"vms\":[{\"name\":\"web1\",\"host\":\"hv1\",\"state\":\"running\"},"
-                "{\"name\":\"old\",\"host\":\"hv2\",\"state\":\"stopped\"}]}");
+                "{\"name\":\"old\",\"host\":\"hv2\",\"state\":\"stopped\"}],"
+                "\"arrivals\":[{\"vm\":\"web1\",\"host\":\"hv3\"}]}");
     answer_with("POST", "/v1/maintenance", 200, "{\"person\":\"olga\"}");
     expect_error("maintenance --key @olga.key hv1", 1, "CONFLICT: VM web1 runs on hv1");
+    expect_error("maintenance --key @olga.key hv3", 1, "CONFLICT: VM web1 is on its way to hv3");
     assert_null(posted);
     expect("maintenance --key @olga.key hv2", 0,
            "hv2 is in maintenance, by olga\n1 VM is shut off:\n  old stays on hv2\n"

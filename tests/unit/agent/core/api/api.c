@@ -249,7 +249,15 @@ static void test_progress_of_a_running_move(void **unused _unused_)
     assert_string_equal(text_in(flight, "vm"), "web1");
     assert_int_equal(json_integer_value(json_object_get(flight, "percent")), 40);
     assert_int_equal(json_integer_value(json_object_get(flight, "eta_ms")), 8000);
+    call(w, "GET", "/v1/vms", NULL, NULL);
+    _cleanup_json_ json_t *migrating = answered(w, 200);
+    const json_t *arrivals = json_object_get(migrating, "arrivals");
+    assert_int_equal(json_array_size(arrivals), 1);
+    assert_string_equal(text_in(json_array_get(arrivals, 0), "host"), "hv2");
     add_host(w, "hv2", true); /* both hosts now report the VM */
+    call(w, "GET", "/v1/vms", NULL, NULL);
+    _cleanup_json_ json_t *arrived = answered(w, 200);
+    assert_int_equal(json_array_size(json_object_get(arrived, "arrivals")), 0);
     _cleanup_json_ json_t *switching = api_status(&w->c);
     assert_int_equal(json_integer_value(json_object_get(switching, "vms")), 1);
     call(w, "GET", "/v1/report", NULL, NULL);

@@ -121,6 +121,11 @@ bool term_has_report(const struct term *d _unused_, const struct view_host *host
     return false;
 }
 
+bool term_has_just_migrated(const struct step *s _unused_, const struct plan_item *item)
+{
+    return plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
+}
+
 int planning_placement_ready(const struct planning *d _unused_, const struct step *s _unused_,
                              const struct view *view _unused_, const struct state *state _unused_,
                              struct err *err)
