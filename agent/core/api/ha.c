@@ -212,7 +212,7 @@ static json_t *names_json(const char (*names)[HA_NAME_SIZE], size_t n)
     return list;
 }
 
-static json_t *consent_json(const struct api_context *c)
+json_t *api_ha_consent_json(const struct api_context *c)
 {
     const struct ha_consent *k = ha_consent(state_ha(c->state));
     const Skein__Vote *vote = ha_consent_vote(state_ha(c->state));
@@ -244,7 +244,7 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
         "definition_bytes", (json_int_t)ha_definition_bytes(ha), "definition_bytes_max",
         (json_int_t)ha_definition_bytes_max(state_has_large_tables(c->state)));
     *ret = json_pack("{s:b, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "enabled",
-                     ha_consent(ha) != NULL, "consent", consent_json(c), "voters",
+                     ha_consent(ha) != NULL, "consent", api_ha_consent_json(c), "voters",
                      (json_int_t)c->step->conf->n_voters, "old_voters", old_hosts(c, true),
                      "old_hosts", old_hosts(c, false), "inventory", inventory, "hosts", list,
                      "fencing", api_fencing_json(c, only), "vms", vms_json(c, only));

@@ -9,6 +9,8 @@
 api_show api_show_ha, api_show_definition;
 /* Adds "availability" to those VMs of GET /v1/vms that are down or on an unreachable host. */
 void api_mark_vms(const struct api_context *c, json_t *vms);
+/* The "consent" of GET /v1/ha; JSON null if high availability is disabled. */
+json_t *api_ha_consent_json(const struct api_context *c);
 /* What only the leader can check before it proposes the command. */
 int api_check_ha(const struct api_context *c, const struct ha_command *command, struct err *err);
 

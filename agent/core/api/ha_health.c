@@ -7,6 +7,7 @@
 #include "agent/core/leader/start_hosts.h"
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/hosts.h"
+#include "planner/core/model/ha_options.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 
@@ -310,6 +311,20 @@ static void check_protection(const struct api_context *c, struct names *unprotec
     }
 }
 
+/* skein ha enable replaces all options, so the remedy repeats the current ones. Hosts report this
+ * finding too, if their skein-hostd refuses the signature. */
+static void add_options_to_remedies(const struct api_context *c, json_t *health)
+{
+    JSON_EACH (finding, health) {
+        if (!json_path_equals(finding, "code", "SKEIN_HA_INEFFECTIVE"))
+            continue;
+        _cleanup_json_ json_t *consent = api_ha_consent_json(c);
+        _cleanup_(freep) char *options = ha_options_text(consent);
+        json_object_set_new(finding, "remedy",
+                            json_sprintf("as an admin, run: skein ha enable %s", options));
+    }
+}
+
 void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
 {
     const struct ha *ha = state_ha(c->state);
@@ -331,8 +346,10 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
     if (power != NULL && power->stage == POWER_STAGE(STARTING))
         check_by_host(c, ha_vms, check_start_on_host, health);
     size_t protected_vms = count_coverage(ha, &unprotected);
-    if (ha_consent(ha) != NULL)
+    if (ha_consent(ha) != NULL) {
         check_protection(c, &unprotected, health);
+        add_options_to_remedies(c, health);
+    }
     if (ha_is_full(ha))
         api_add_finding(health, CHECK_INVENTORY_FULL, "",
                         json_sprintf("the VM inventory is full with %zu VMs; "

@@ -41,7 +41,7 @@
     X(START_ORDER, "warning", "a VM's start order is invalid",                                     \
       "correct the tags ha.after and ha.after-timeout; to list them, run: skein vm tag @")         \
     X(HA_INEFFECTIVE, "error", "the signature that enabled high availability is no longer valid",  \
-      "as an admin, run: skein ha enable")                                                         \
+      "as an admin, run skein ha enable with the options that skein ha status shows")              \
     X(INVENTORY_FULL, "warning", "the VM inventory is full",                                       \
       "undefine unused VMs, or delete the VMs of scrapped hosts with skein ha forget")             \
     X(TABLE_FILLING, "warning", "a table of the cluster state is nearly full",                     \

@@ -33,7 +33,9 @@ static const struct ha_obstacle obstacles[] = {
      "upgrade Skein on that host"},
     {HA_OBSTACLE_PENDING, "the VM's host has not reported its protection yet",
      "wait a few seconds, and check that the host is up"},
-    {HA_OBSTACLE_FAILED_UNPROTECTED, "the VM was not protected when its host failed",
+    {HA_OBSTACLE_FAILED_UNPROTECTED,
+     "the VM was not protected at the time of the failure, or high availability was disabled "
+     "afterwards",
      "start the VM with virsh when its host is back, or see skein ha definition --help"},
 };
 

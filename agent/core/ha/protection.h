@@ -34,8 +34,9 @@ struct ha_obstacle {
 const struct ha_obstacle *ha_obstacle_describe(const char *code);
 /* The first obstacle that a VM's details show, or NULL. */
 const char *ha_obstacle_of(const Skein__VmDetail *vm);
-/* True if the VM is down, and was not protected when its host failed. Such a VM must not become
- * protected before it runs or is acknowledged, because that would restart it. vm may be NULL. */
+/* True if the VM is down, and was not protected when its host failed or has lost its protection
+ * since. Such a VM must not become protected before it runs or is acknowledged, because that would
+ * restart it. vm may be NULL. */
 bool ha_failed_unprotected(const Skein__VmRecord *vm);
 
 #endif

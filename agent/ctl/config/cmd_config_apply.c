@@ -4,6 +4,7 @@
 #include "agent/ctl/config/bmcs.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/config/difference.h"
+#include "agent/ctl/orders/ha.h"
 #include "proto/json_write.h"
 
 #define PROGRESS_STEPS 20 /* between two lines of progress */
@@ -125,14 +126,25 @@ static int send_steps(const struct cli *cli, const struct comparison *c,
     return 0;
 }
 
-/* Prints the difference unless `to` is NULL, and returns it as JSON. */
-static json_t *show(const struct difference *d, FILE *to)
+static void warn_of_steps(const struct cli *cli, const json_t *steps)
 {
+    struct err err;
+    JSON_EACH (step, steps)
+        if (json_path_equals(step, "command.type", "ha-disable") &&
+            ha_warn_before_disabling(cli, &err) < 0)
+            fprintf(stderr, "warning: cannot check for lost hosts: %s\n", err.msg);
+}
+
+/* Prints the difference unless `to` is NULL, and returns it as JSON. */
+static json_t *show(const struct cli *cli, const struct comparison *c, FILE *to)
+{
+    const struct difference *d = &c->difference;
     json_t *result = difference_to_json(d);
     if (to != NULL) {
         fputs(text_of(result, "diff"), to);
         fflush(to);
     }
+    warn_of_steps(cli, c->steps);
     JSON_EACH_MEMBER (key, why, d->uncompared)
         fprintf(stderr, "warning: the secret %s was not compared: %s\n", key,
                 json_string_value(why));
@@ -171,7 +183,7 @@ CLI_COMMAND(
         cli_failed(err);
         return DIFF_ERROR;
     }
-    _cleanup_json_ json_t *result = show(&c.difference, cli->format == CLI_JSON ? NULL : stdout);
+    _cleanup_json_ json_t *result = show(cli, &c, cli->format == CLI_JSON ? NULL : stdout);
     if (cli->format == CLI_JSON)
         cli_print_json(result);
     return c.difference.n_changes > 0 ? DIFF_DRIFT : DIFF_SAME;
@@ -207,7 +219,7 @@ CLI_COMMAND(
     FILE *to = stdout;
     if (cli->format == CLI_JSON)
         to = signs && !a.sign.yes ? stderr : NULL;
-    _cleanup_json_ json_t *result = show(&c.difference, to);
+    _cleanup_json_ json_t *result = show(cli, &c, to);
     if (n == 0)
         return cli_print_result(cli, result, "The configuration is unchanged.\n");
     if (a.dry_run)

@@ -8,6 +8,7 @@
 #include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/ha_options.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/base/names.h"
 #include "proto/base/shell.h"
@@ -18,6 +19,7 @@
 #define FENCE_TIMEOUT_MAX_S 3600
 #define FENCES_PER_HOUR_MAX 100
 #define HOSTS_NAMED 10 /* in one warning */
+#define VMS_NAMED 10   /* in one warning */
 
 /* ---- signing ---- */
 
@@ -193,7 +195,7 @@ static CLI_COMMAND(
         return report(cli, answer, "High availability is enabled, and its options are unchanged.");
     }
     if (json_is_true(json_object_get(ha, "enabled"))) {
-        _cleanup_(freep) char *previous = ha_options_text(ha);
+        _cleanup_(freep) char *previous = ha_options_text(json_at(ha, "consent"));
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
     } else {
         warn_of_firewall_reload(cli);
@@ -220,6 +222,40 @@ static void warn_of_lost_hosts(const json_t *ha)
                     text_or(h, "host", "?"));
 }
 
+static bool may_need_restart(const json_t *vm)
+{
+    return json_path_is_true(vm, "protected") && (json_path_equals(vm, "availability", "down") ||
+                                                  json_path_equals(vm, "availability", "unknown"));
+}
+
+/* Only its host can protect a VM again, and only after the VM has run or was acknowledged. */
+static void warn_of_abandoned_vms(const json_t *ha)
+{
+    _cleanup_(buf_done) struct buf names = {0};
+    size_t n = 0;
+    JSON_EACH (vm, json_object_get(ha, "vms"))
+        if (may_need_restart(vm) && n++ < VMS_NAMED)
+            buf_addf(&names, "%s%s", n > 1 ? ", " : "", text_or(vm, "name", "?"));
+    if (n > VMS_NAMED)
+        buf_addf(&names, " and %zu more", n - VMS_NAMED);
+    if (n > 0)
+        fprintf(stderr,
+                "warning: disabling high availability gives up the restart of the VMs that are "
+                "down or unreachable, even if you enable it again: %s\n",
+                names.data);
+}
+
+int ha_warn_before_disabling(const struct cli *cli, struct err *err)
+{
+    _cleanup_json_ json_t *ha = NULL;
+    if (ha_fetch(cli, NULL, &ha, err) < 0)
+        return -(int)err->code;
+    text_tidy_json(&ha);
+    warn_of_lost_hosts(ha);
+    warn_of_abandoned_vms(ha);
+    return 0;
+}
+
 static CLI_COMMAND(
     cmd_disable, struct sign_args, sign, (.name = "ha disable", .formats = CLI_JSON),
     "usage: skein ha disable\n\n"
@@ -227,11 +263,8 @@ static CLI_COMMAND(
     "and the cluster keeps its inventory of VMs. Requires the admin role.\n\n",
     SIGNED_BY(sign), EXAMPLES("  skein ha disable --reason \"moving to another data centre\"\n"))
 {
-    _cleanup_json_ json_t *ha = NULL;
-    if (ha_fetch(cli, NULL, &ha, err) < 0)
+    if (ha_warn_before_disabling(cli, err) < 0)
         return cli_failed(err);
-    text_tidy_json(&ha);
-    warn_of_lost_hosts(ha);
     return submit(cli, &sign, json_pack("{s:s}", "type", "ha-disable"),
                   "High availability is disabled.");
 }

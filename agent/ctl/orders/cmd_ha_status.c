@@ -8,6 +8,7 @@
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/ha_options.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -38,24 +39,6 @@ static void print_names(const json_t *list)
         printf(" and %zu more", json_array_size(list) - NAMED_HOSTS);
 }
 
-static void add_option(struct buf *text, const json_t *list, const char *first, const char *next)
-{
-    JSON_EACH_AT (i, item, list)
-        buf_addf(text, "%s%s", i == 0 ? first : next, SHELL("%s", json_string_value(item)));
-}
-
-char *ha_options_text(const json_t *ha)
-{
-    struct buf text = {0};
-    buf_addf(&text, "--fence-timeout %llds --fences-per-hour %lld%s",
-             (long long)number_at(ha, "consent.fence_timeout_s"),
-             (long long)number_at(ha, "consent.fences_per_hour"),
-             json_path_is_true(ha, "consent.power_on") ? " --power-on" : "");
-    add_option(&text, json_at(ha, "consent.fencers"), " --fencers ", ",");
-    add_option(&text, json_at(ha, "consent.tags"), " --tag ", " --tag ");
-    return buf_take(&text);
-}
-
 static void print_consent(const json_t *ha)
 {
     const json_t *tags = json_at(ha, "consent.tags");
@@ -68,11 +51,11 @@ static void print_consent(const json_t *ha)
     print_names(tags);
     printf(" (by %s at %.19sZ).\n", text_or(ha, "consent.person", "?"),
            text_or(ha, "consent.at", "?"));
-    _cleanup_(freep) char *options = ha_options_text(ha);
+    _cleanup_(freep) char *options = ha_options_text(json_at(ha, "consent"));
     printf("Options: %s\n", options);
     if (text_at(ha, "consent.problem") != NULL)
-        printf("No VM is restarted: %s. As an admin, run skein ha enable again.\n",
-               text_at(ha, "consent.problem"));
+        printf("No VM is restarted: %s. As an admin, run: skein ha enable %s\n",
+               text_at(ha, "consent.problem"), options);
 }
 
 /* Prints the label and the hosts on one line, or nothing if the list is empty. */

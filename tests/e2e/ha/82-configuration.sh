@@ -2,8 +2,8 @@
 # On simulated hosts: high availability while its tags, placement rules, approval rules and signer change.
 #
 # needs: simulated
-# duration: 60
-# covers: agent/core/inventory/ agent/core/needs/recover_plan agent/core/needs/store agent/core/driving/start_check agent/ctl/config/live
+# duration: 75
+# covers: agent/core/inventory/ agent/core/needs/recover_plan agent/core/needs/store agent/core/driving/start_check agent/ctl/config/live agent/ctl/orders/cmd_ha
 # shellcheck disable=SC2046
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -52,6 +52,8 @@ sim skein hv1 user add --directory "$identity" --roles admin --out "$SIM_FOLDER/
 check "a second admin enables high availability" skein ha enable --yes --tag critical --power-on --key "$SIM_FOLDER/ci/ci.key"
 sim skein hv1 user remove --directory "$identity" ci $(as admin)
 check "it stops when that admin is removed" wait_until 30 finding SKEIN_HA_INEFFECTIVE
+remedy() { skein status -o json | jq -r '.health[] | select(.code == "SKEIN_HA_INEFFECTIVE").remedy'; }
+check "the remedy keeps the options" prints "skein ha enable --fence-timeout 7s --fences-per-hour 1 --power-on --tag critical" remedy
 skein config export >"$SIM_FOLDER/exported.yaml"
 check "the export has only the configuration" lacks problem "$SIM_FOLDER/exported.yaml"
 check "the cluster differs from it" exits 1 skein config diff "$SIM_FOLDER/exported.yaml"
@@ -68,6 +70,12 @@ db=db${lost#hv} web=web${lost#hv} EYE=hv$((${lost#hv} % 3 + 1))
 runs() { world | jq -e --arg g "$1" '.guests[] | select(.name == $g) | .running == 1'; }
 waiting_plan() { skein plan list -o json | jq -er '[.plans[] | select(.state == "PENDING_APPROVAL")][0].id // empty'; }
 sim power "$lost" off
+echo 'ha: {enabled: no}' >"$SIM_FOLDER/off.yaml"
+warns_of() { # VMS COMMAND...
+    local output
+    output=$("${@:2}" 2>&1) && [[ $output == *"gives up the restart"*"enable it again: $1"* ]]
+}
+check "a file that disables it warns of the lost VMs" wait_until 60 warns_of "$db, $web" skein config apply --dry-run "$SIM_FOLDER/off.yaml"
 check "the leader's host is confirmed to be off" wait_until 60 admin ha confirm --yes "$lost"
 check "the VM without an approval rule restarts" wait_until 30 runs "$web"
 check "the other VM has a plan of its own" wait_until 30 waiting_plan
@@ -83,3 +91,16 @@ check "a new plan follows" wait_until 30 waiting_plan
 check "and is approved" skein plan approve --yes "$(waiting_plan)" $(as approver)
 check "the VM restarts" wait_until 30 runs "$db"
 check "on the other host" test "$(guest_host "$db")" != "$forbidden"
+
+# ---- disabled and enabled again while a host is lost ----
+
+sim power "$lost" on
+check "the host returns" wait_until 60 eval '! finding SKEIN_HOST_LOST && protects 6'
+lost=$(guest_host "$db")
+EYE=hv$((${lost#hv} % 3 + 1))
+vm_state() { skein ha status -o json | jq -e --arg vm "$db" ".vms[] | select(.name == \$vm) | $1"; }
+sim power "$lost" off
+check "another host is lost" wait_until 60 vm_state '.availability == "unknown"'
+check "skein ha disable warns of its VMs" warns_of db admin ha disable --yes
+check "the file enables it again" admin config apply --yes "$file"
+check "the VMs' reason names the cause" wait_until 30 vm_state '.obstacle.reason | contains("disabled afterwards")'
