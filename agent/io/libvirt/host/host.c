@@ -166,10 +166,22 @@ static bool recent_get(const char *key, Skein__HostCapability **ret)
     return *ret != NULL;
 }
 
+/* A host's capability takes about 20 KB. The caller holds the lock. */
+static void recent_drop_expired(void)
+{
+    for (size_t i = 0; i < RECENT_SLOTS; i++) {
+        if (clock_mono() < recent[i].expires_at)
+            continue;
+        free(TAKE_PTR(recent[i].key));
+        host_capability_drop(&recent[i].cap);
+    }
+}
+
 static void recent_put(const char *key, const Skein__HostCapability *cap)
 {
     static size_t next;
     pthread_mutex_lock(&recent_lock);
+    recent_drop_expired();
     size_t i = next++ % RECENT_SLOTS;
     replace_copy(&recent[i].key, key);
     host_capability_drop(&recent[i].cap);
