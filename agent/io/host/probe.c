@@ -213,6 +213,29 @@ bool probe_mount_of(const char *mounts, const char *path, struct probe_mount *re
     return probe_mount_next(&best, ret);
 }
 
+/* A line is "ID PARENT DEVICE ROOT MOUNT_POINT OPTIONS [TAG]... - TYPE SOURCE SUPER_OPTIONS", as
+ * proc(5) describes. Both lists of options begin with "ro" or "rw". */
+bool probe_is_read_only(const char *mountinfo, const char *mount_point)
+{
+    enum { FIELDS_TO_MOUNT_POINT = 5, FIELDS_TO_SUPER_OPTIONS = 3 };
+
+    char field[PATH_MAX];
+    bool is_read_only = false;
+    for (; *mountinfo != '\0'; mountinfo = skip_line(mountinfo)) {
+        const char *s = mountinfo;
+        for (int i = 0; i < FIELDS_TO_MOUNT_POINT; i++)
+            s = mount_field(s, field, sizeof field);
+        if (strcmp(field, mount_point) != 0)
+            continue;
+        while (field[0] != '\0' && strcmp(field, "-") != 0)
+            s = mount_field(s, field, sizeof field);
+        for (int i = 0; i < FIELDS_TO_SUPER_OPTIONS; i++)
+            s = mount_field(s, field, sizeof field);
+        is_read_only = strncmp(field, "ro", 2) == 0; /* a later line covers an earlier one */
+    }
+    return is_read_only;
+}
+
 char *probe_follow(const char *mounts, const char *path)
 {
     char done[PATH_MAX] = "", link[PATH_MAX];

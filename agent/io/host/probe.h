@@ -46,6 +46,11 @@ bool probe_mount_next(const char **mounts, struct probe_mount *ret);
 /* The one that path (absolute, clean) stands on. False: none. */
 bool probe_mount_of(const char *mounts, const char *path, struct probe_mount *ret);
 
+/* Returns true if the file system on top of the mount point is read-only. mountinfo is the text of
+ * /proc/self/mountinfo. The flags of the mount itself do not count, because a service's sandbox
+ * sets them. A read-only bind mount of a writable file system is therefore not detected. */
+bool probe_is_read_only(const char *mountinfo, const char *mount_point);
+
 /* Where path leads by this host's symbolic links; the caller frees it. Links on a shared file
  * system are not followed, for that would touch it. */
 char *probe_follow(const char *mounts, const char *path);

@@ -145,6 +145,11 @@ virsh_on hv1 pool-define-as gone dir --target /nonexistent >/dev/null
 virsh_on hv1 pool-autostart gone >/dev/null
 check "a pool that did not start with its host is found" finds POOL_INACTIVE
 virsh_on hv1 pool-undefine gone >/dev/null
+# Storage of its own, because the guests have files open on /srv/shared.
+lab exec hv1 sh -c 'mkdir -p /run/media /run/media-source && bindfs -o ro,subtype=glusterfs /run/media-source /run/media'
+check "so is shared storage that is mounted read-only" prints "shared mount /run/media is read-only" doctor
+lab exec hv1 umount /run/media
+check "but writable storage is not" omits "is read-only" doctor
 virsh_on hv1 net-autostart vms >/dev/null
 virsh_on hv1 net-destroy vms >/dev/null
 check "so is a network" finds NETWORK_INACTIVE

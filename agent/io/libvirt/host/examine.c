@@ -4,6 +4,7 @@
 
 #include "agent/io/config/host_security.h"
 #include "agent/io/config/libvirt_conf.h"
+#include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host/pool_list.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/rbd.h"
@@ -32,6 +33,25 @@ static void examine_pools(virConnectPtr conn, struct hv_findings *f)
                         "storage pool %s has autostart enabled but is not active, so VMs with a "
                         "disk in it cannot migrate to this host",
                         virStoragePoolGetName(pool));
+    }
+}
+
+/* This is only advice, because a share of installation media is often read-only on purpose. */
+static void examine_mounts(struct hv_findings *f)
+{
+    _cleanup_(freep) char *mounts = probe_mounts();
+    _cleanup_(freep) char *mountinfo = probe_read_text("/proc/self/mountinfo");
+    if (mounts == NULL || mountinfo == NULL)
+        return;
+    const char *rest = mounts;
+    for (struct probe_mount m, later; probe_mount_next(&rest, &m);) {
+        bool is_covered =
+            probe_mount_of(rest, m.target, &later) && strcmp(later.target, m.target) == 0;
+        if (m.shared && !is_covered && probe_is_read_only(mountinfo, m.target))
+            finding_advise(f, "STORAGE", "if it holds VM disks, mount it read-write",
+                           "shared mount %s is read-only, so VMs that write to a disk on it cannot "
+                           "migrate to this host",
+                           m.target);
     }
 }
 
@@ -112,6 +132,7 @@ static void examine_postcopy(virConnectPtr conn, struct hv_findings *f)
 void libvirt_examine_host(virConnectPtr conn, struct sensors *sensors, struct hv_findings *ret)
 {
     examine_pools(conn, ret);
+    examine_mounts(ret);
     examine_networks(conn, ret);
     examine_secrets(conn, ret);
     examine_processor(conn, ret);
