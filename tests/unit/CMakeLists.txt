@@ -33,7 +33,8 @@ foreach(file ${tests})
 endforeach()
 
 # The command line is tried against the agent's real HTTP server.
-foreach(name test_agent_ctl_client test_agent_ctl_signing test_agent_ctl_orders test_agent_ctl_replay)
+foreach(name test_agent_ctl_client test_agent_ctl_cluster test_agent_ctl_signing test_agent_ctl_orders
+        test_agent_ctl_replay)
     if(TARGET ${name})
         target_link_libraries(${name} PRIVATE skein_agent_io)
     endif()

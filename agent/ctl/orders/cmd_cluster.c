@@ -29,6 +29,19 @@ struct power_args {
 typedef int poll_function(const struct cli *cli, const json_t *vms, json_t *pending,
                           struct err *err);
 
+/* Returns the first names of the list as a new string. */
+static char *join_first_names(const json_t *names)
+{
+    _cleanup_json_ json_t *shown = json_array();
+    for (size_t i = 0; i < MIN(json_array_size(names), (size_t)NAMES_SHOWN); i++)
+        json_array_append(shown, json_array_get(names, i));
+    if (json_array_size(names) > NAMES_SHOWN)
+        json_array_append_new(shown, json_string("..."));
+    char *text = json_join(shown, ", ");
+    text_tidy(text);
+    return text;
+}
+
 /* Polls until `poll` returns 1 or the deadline passes. Retries after errors, as in an election. */
 static int wait_for(const struct cli *cli, poll_function *poll, const json_t *vms, const char *what,
                     msec deadline, struct err *err)
@@ -41,17 +54,13 @@ static int wait_for(const struct cli *cli, poll_function *poll, const json_t *vm
             return 0;
         if (rc == -ERR_CANCELLED)
             return rc;
-        while (json_array_size(pending) > NAMES_SHOWN)
-            json_array_remove(pending, NAMES_SHOWN);
-        _cleanup_(freep) char *names = json_join(pending, ", ");
-        const char *more = n > NAMES_SHOWN ? ", ..." : "";
-        text_tidy(names);
+        _cleanup_(freep) char *names = join_first_names(pending);
         if (args_now() >= deadline && rc < 0)
             return rc;
         if (args_now() >= deadline)
-            return err_set(err, ERR_TIMEOUT, "%s (%zu): %s%s", what, n, names, more);
+            return err_set(err, ERR_TIMEOUT, "%s (%zu): %s", what, n, names);
         if (n > 0 && n != shown)
-            fprintf(stderr, "%s (%zu): %s%s\n", what, n, names, more);
+            fprintf(stderr, "%s (%zu): %s\n", what, n, names);
         shown = n;
     }
 }
@@ -127,25 +136,57 @@ static int poll_hosts(const struct cli *cli, const json_t *vms, json_t *pending,
     return json_array_size(pending) == 0;
 }
 
+static bool is_down(const json_t *vm)
+{
+    return json_path_equals(vm, "availability", "down");
+}
+
+/* The state of a VM on a failed or unreachable host is only the last one that was reported. */
+static bool is_known_to_run(const json_t *vm)
+{
+    return runs(vm) && !is_down(vm) && !json_path_equals(vm, "availability", "unknown");
+}
+
+/* Skein does not restart an unprotected VM that is down, so there is no point in waiting for it. */
+static int check_none_down(const json_t *vms, struct err *err)
+{
+    _cleanup_json_ json_t *down = json_array();
+    JSON_EACH (vm, vms)
+        if (is_down(vm))
+            json_array_append(down, json_at(vm, "name"));
+    if (json_array_size(down) == 0)
+        return 1;
+    _cleanup_(freep) char *names = join_first_names(down);
+    return err_set(err, ERR_CANCELLED,
+                   "the cluster has started, but unprotected VMs are still down (%zu): %s; start "
+                   "them with skein vm start, or run skein ha acknowledge",
+                   json_array_size(down), names);
+}
+
 /* Polls until all VMs run. After a cancelled shutdown, a running guest may still shut down, so it
- * stays pending until it has restarted or the shutdown's timeout has passed. */
+ * stays pending until it has restarted or the shutdown's timeout has passed. A VM that was already
+ * down at the shutdown, as after an incomplete start, is not in `vms` but must run as well. */
 static int poll_started(const struct cli *cli, const json_t *vms, json_t *pending, struct err *err)
 {
-    _cleanup_json_ json_t *cluster = NULL, *doc = NULL, *running = json_object();
+    _cleanup_json_ json_t *cluster = NULL, *doc = NULL, *awaited = json_object();
     if (cli_call(cli, CLUSTER_ROUTE, NULL, &cluster, err) < 0 ||
         cli_call(cli, "/v1/vms", NULL, &doc, err) < 0)
         return -(int)err->code;
     if (is_shut_down(cluster))
         return err_set(err, ERR_CANCELLED, "a user has shut the cluster down again");
-    JSON_EACH (vm, json_at(doc, "vms"))
-        if (runs(vm))
-            json_object_set_new(running, text_of(vm, "uuid"), json_true());
-    JSON_EACH (vm, json_at(cluster, "vms"))
-        json_object_del(running, text_of(vm, "uuid"));
     JSON_EACH (vm, vms)
-        if (json_object_get(running, text_of(vm, "uuid")) == NULL)
-            json_array_append(pending, json_at(vm, "name"));
-    return json_array_size(pending) == 0;
+        json_object_set(awaited, text_of(vm, "uuid"), json_at(vm, "name"));
+    JSON_EACH (vm, json_at(doc, "vms")) {
+        if (is_known_to_run(vm))
+            json_object_del(awaited, text_of(vm, "uuid"));
+        else if (is_down(vm) && json_path_is_true(vm, "protected"))
+            json_object_set(awaited, text_of(vm, "uuid"), json_at(vm, "name"));
+    }
+    JSON_EACH (vm, json_at(cluster, "vms"))
+        json_object_set(awaited, text_of(vm, "uuid"), json_at(vm, "name"));
+    JSON_EACH_MEMBER (uuid, name, awaited)
+        json_array_append(pending, name);
+    return json_array_size(pending) > 0 ? 0 : check_none_down(json_at(doc, "vms"), err);
 }
 
 /* ---- the commands ---- */
@@ -217,6 +258,18 @@ static int poll_leader(const struct cli *cli, const json_t *unused _unused_, jso
     return rc < 0 ? rc : 1;
 }
 
+static void warn_if_start_is_unfinished(const json_t *vms)
+{
+    _cleanup_json_ json_t *waiting = json_array();
+    JSON_EACH (vm, vms)
+        json_array_append(waiting, json_at(vm, "name"));
+    if (json_array_size(waiting) == 0)
+        return;
+    _cleanup_(freep) char *names = join_first_names(waiting);
+    fprintf(stderr, "warning: an earlier start still waits for VMs (%zu): %s\n",
+            json_array_size(waiting), names);
+}
+
 static CLI_COMMAND(
     cmd_start_cluster, struct power_args, a, (.name = "cluster start", .formats = CLI_JSON),
     "usage: skein cluster start [--key FILE] [--timeout TIME] [--force]\n\n"
@@ -244,8 +297,10 @@ static CLI_COMMAND(
         cli_call(cli, CLUSTER_ROUTE, NULL, &cluster, err) < 0)
         return cli_failed(err);
     const json_t *vms = json_at(cluster, "vms");
-    if (!is_shut_down(cluster))
+    if (!is_shut_down(cluster)) {
+        warn_if_start_is_unfinished(vms);
         return cli_print_result(cli, cluster, "The cluster is not shut down.\n");
+    }
     if (wait_for(cli, poll_hosts, vms, "hosts that are not up", deadline, err) < 0 && !a.force) {
         cli_failed(err);
         fputs("Nothing was started. To start without these hosts, use --force.\n", stderr);

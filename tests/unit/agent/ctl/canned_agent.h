@@ -27,6 +27,7 @@ struct canned {
     const char *method, *path;
     unsigned status;
     char *body; /* owned */
+    bool is_single_use, is_used;
 };
 
 static struct world world; /* keys of persons */
@@ -58,9 +59,13 @@ static inline void on_call(void *arg, uint64_t token, const Skein__ApiCall *call
     calls++;
     _cleanup_(freep) char *target = xasprintf("%s%s%s", call->path, call->query != NULL ? "?" : "",
                                               call->query != NULL ? call->query : "");
-    for (size_t i = 0; i < n_answers && found == NULL; i++)
-        if (strcmp(answers[i].method, call->method) == 0 && strcmp(answers[i].path, target) == 0)
-            found = &answers[i];
+    for (size_t i = 0; i < n_answers && found == NULL; i++) {
+        struct canned *a = &answers[i];
+        if (a->is_used || strcmp(a->method, call->method) != 0 || strcmp(a->path, target) != 0)
+            continue;
+        a->is_used = a->is_single_use;
+        found = a;
+    }
     /* Unless a preview is canned, this agent is one of version 0.3.0. */
     if (found == NULL && strcmp(call->path, "/v1/previews") == 0)
         found = &no_previews;
@@ -116,7 +121,17 @@ static inline void answer_with(const char *method, const char *path, unsigned st
     pthread_mutex_lock(&lock);
     assert_true(n_answers < ANSWERS_MAX);
     memmove(&answers[1], &answers[0], n_answers++ * sizeof *answers);
-    answers[0] = (struct canned){method, path, status, xstrdup(body)};
+    answers[0] =
+        (struct canned){.method = method, .path = path, .status = status, .body = xstrdup(body)};
+    pthread_mutex_unlock(&lock);
+}
+
+/* Answers one GET request. The previous answer to the path then counts again. */
+static inline void answer_once(const char *path, const char *body)
+{
+    answer_with("GET", path, 200, body);
+    pthread_mutex_lock(&lock);
+    answers[0].is_single_use = true;
     pthread_mutex_unlock(&lock);
 }
 
