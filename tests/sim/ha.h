@@ -68,6 +68,7 @@ struct ha_sim_vm {
     bool down_by_crash;       /* the voters have recorded a crash, and it has not started since */
     bool lost_host;           /* a host has failed under it since the last power cut of all hosts */
     unsigned priority;        /* 0: the default */
+    bool is_gold;             /* its metadata has the tag tier=gold, and no start order */
     bool must_wait;           /* for the VM before it in the start order ... */
     uint64_t outage;          /* ... in the outage with this down_since_ms ... */
     msec waits_since;         /* ... which the voters recorded at this time */

@@ -66,11 +66,18 @@ void ha_hosts_make(struct sim *s)
 
 void ha_add_metadata(const struct sim *s, int vm, Skein__VmDetail *detail)
 {
-    static Skein__Tag after = SKEIN__TAG__INIT, timeout = SKEIN__TAG__INIT;
-    static Skein__Tag *tags[] = {&after, &timeout};
+    static Skein__Tag after = SKEIN__TAG__INIT, timeout = SKEIN__TAG__INIT, gold = SKEIN__TAG__INIT;
+    static Skein__Tag *tags[] = {&after, &timeout}, *gold_tags[] = {&gold};
     static char seconds[16];
     detail->priority = s->ha->vms[vm].priority;
     detail->has_priority = detail->priority != 0;
+    if (s->ha->vms[vm].is_gold) {
+        gold.key = (char *)"tier";
+        gold.value = (char *)"gold";
+        detail->tags = gold_tags;
+        detail->n_tags = ARRAY_SIZE(gold_tags);
+        return;
+    }
     if (!s->ha->has_order || vm != HA_AFTER_VM)
         return;
     snprintf(seconds, sizeof seconds, "%ds", HA_AFTER_TIMEOUT_S);

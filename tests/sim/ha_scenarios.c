@@ -3,6 +3,7 @@
  * number N runs on host N modulo the number of hosts. The invariants apply throughout, and all VMs
  * must run at the end. */
 #include "agent/core/fleet/view.h"
+#include "agent/core/planning/start_order.h"
 #include "agent/core/state/cluster.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -377,6 +378,40 @@ static void start_with_slow_host(struct sim *s)
     sim_wait(s, 10000);
 }
 
+/* A protected VM's host misses the cluster start. A rule keeps that VM apart from the unprotected
+ * VMs on hosts 1 and 2, which start after it. Only host 0 can therefore take it. */
+static void start_keeps_rules(struct sim *s)
+{
+    int missing = last_host(s), first = missing;
+    s->people.order = false;
+    s->ha->is_disabled = true;
+    s->ha->hosts[missing].bmc = BMC_DEAD;
+    json_t *values = json_object();
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        _cleanup_(freep) char *tag = xasprintf("tag.vm.%s/" START_ORDER_TAG, s->uuids[vm]);
+        s->ha->vms[vm].is_gold = vm != 1 && vm != 2;
+        if (!s->ha->vms[vm].is_gold)
+            json_object_set_new(values, tag, json_string(s->uuids[first]));
+    }
+    people_command(s, json_pack("{s:s, s:o}", "type", "config-set", "values", values));
+    sim_wait(s, 3000);
+    people_command(s, json_pack("{s:s, s:b, s:[s]}", "type", "ha-enable", "until_revoked", true,
+                                "tags", "tier=gold"));
+    people_command(s, json_pack("{s:s, s:{s:s, s:s, s:[s, s, s]}}", "type", "rule-add", "rule",
+                                "name", "apart", "type", "anti-affinity", "vms", s->uuids[first],
+                                s->uuids[1], s->uuids[2]));
+    sim_wait(s, 2 * MINUTE); /* a VM stays protected while its tags may still arrive */
+    expect(s, !ha_vm(state_ha(s->witness), s->uuids[1])->protect,
+           "a VM without the tag is unprotected");
+    switch_cluster(s, true);
+    sim_wait(s, MINUTE);
+    expect(s, is_cluster_down(s), "the shutdown ends");
+    ha_power_off(s, &s->hosts[missing], HA_FOR_GOOD);
+    switch_cluster(s, false);
+    expect_all_run(s, 2 * MINUTE, "all VMs run after the start");
+    expect(s, ha_running_on(s, first) == 0, "the restart keeps the rule with the VMs that follow");
+}
+
 /* The seed chooses whether the host hangs before or after the restore. No drill is repeated. */
 static void fence_after_restore(struct sim *s)
 {
@@ -442,6 +477,7 @@ static const struct ha_scenario scenarios[] = {
     {"shutdown-without-agent", 4, .play = shutdown_without_agent, .voters = 3},
     {"shutdown-with-dead-host", 4, .play = shutdown_with_dead_host, .voters = 3},
     {"start-with-slow-host", 5, .play = start_with_slow_host, .voters = 3},
+    {"start-keeps-rules", 4, .play = start_keeps_rules, .voters = 3},
     {"fence-after-restore", 4, .play = fence_after_restore, .voters = 3},
     {"gossip-disagrees", 4, .play = gossip_disagrees, .voters = 3},
 };

@@ -125,6 +125,18 @@ static void close_old_hosts(const struct recovery_round *r, struct fleet_model *
     }
 }
 
+/* A VM on a missing host is left out, because that host may never return. */
+static void account_for_cluster_start(const struct recovery_round *r, struct fleet_model *fleet)
+{
+    _cleanup_json_ json_t *uuids = recovery_list_vms_of_cluster_start(r);
+    JSON_EACH_MEMBER (uuid, unused, uuids) {
+        struct model_vm *vm = fleet_find_vm(fleet, uuid);
+        const struct model_host *host = vm != NULL ? fleet_find_host(fleet, vm->home_name) : NULL;
+        if (host != NULL && host->state != HOST_OFFLINE && vm->state == VM_STOPPED)
+            vm->state = VM_RUNNING;
+    }
+}
+
 /* Removes the VMs that are only expected to fail, so that they are not reported as waiting. */
 static void drop_expected(struct recovery_round *r)
 {
@@ -168,6 +180,7 @@ struct fleet_model *recovery_take_snapshot(const struct recovery_round *r, struc
     planning_add_guards(r->needs->planning, r->state, fleet->terms);
     planning_drop_back_off(fleet->terms);
     close_old_hosts(r, fleet);
+    account_for_cluster_start(r, fleet);
     restart_plan_prepare(fleet, r->vms, r->n_vms);
     if (snapshot_text(fleet, r->view, r->s->now, &q->snapshot, &q->snapshot_len, err) < 0)
         return NULL;

@@ -87,6 +87,10 @@ void recovery_add_vms_to_restart(struct recovery_round *r);
 /* The VMs that earlier plans are starting take capacity, and count for the rules. */
 void recovery_account_for_starting_vms(struct recovery_round *r);
 
+/* Returns {UUID: true} for the unprotected VMs that a cluster start has yet to start. They start on
+ * their own hosts without a search, so a restart must treat them as if they were running. */
+json_t *recovery_list_vms_of_cluster_start(const struct recovery_round *r);
+
 /* Adds the higher-priority VMs of hosts that have just failed or rebooted. Call this last. */
 void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r);
 /* Returns {UUID: true} for the VMs that are down, and the protected VMs of unreachable hosts. */

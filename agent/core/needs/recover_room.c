@@ -76,7 +76,7 @@ json_t *recovery_list_unmovable_vms(const struct recovery_round *r)
     if (!may_migrate(r))
         return NULL;
     const struct arbiter a = planning_get_arbiter(r->needs->planning, r->s, r->view, r->state);
-    json_t *vms = json_object();
+    json_t *vms = recovery_list_vms_of_cluster_start(r); /* they may not be running yet */
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
         _cleanup_json_ json_t *claimed = claims_list_vms(&a, p, work_get(WORK_MAKE_ROOM)->priority);
         JSON_EACH (uuid, claimed)

@@ -1,6 +1,7 @@
 /* needs/recover_vms.c - selects the VMs of a recovery round. */
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/needs/recover_priv.h"
+#include "agent/core/state/cluster.h"
 
 #define RETURNING_MS 8000   /* a VM waits this long for its own host */
 #define UNREPORTED_MS 10000 /* a host may not have reported a VM that it has just started */
@@ -129,6 +130,19 @@ void recovery_account_for_starting_vms(struct recovery_round *r)
         vm->planned = true;
         last = m->uuid;
     }
+}
+
+json_t *recovery_list_vms_of_cluster_start(const struct recovery_round *r)
+{
+    json_t *uuids = json_object();
+    if (state_get_cluster_shutdown_or_start(r->state) == NULL)
+        return uuids;
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms(state_ha(r->state), &vms);
+    for (size_t i = 0; i < n_vms; i++)
+        if (!vms[i]->protect && state_vm_starts_with_cluster(r->state, vms[i]))
+            json_object_set_new(uuids, vms[i]->uuid, json_true());
+    return uuids;
 }
 
 uint32_t recovery_get_vm_priority(const struct restart_vm *vm)
