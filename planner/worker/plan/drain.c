@@ -102,6 +102,9 @@ static json_t *blocked_vm(const struct plan_request *request, const struct drain
         message = why->why.message;
         if (why->why.relax[0] != '\0')
             relax = why->why.relax;
+    } else if (d->model->hosts[vm->host].state == HOST_OFFLINE) {
+        code = fit_code_name(FIT_SOURCE_STATE);
+        message = "its host is offline";
     } else if (r->n_actions == 0) {
         message = r->reason;
     }

@@ -167,6 +167,17 @@ static void test_drain_preview_shows_the_settings(void **unused _unused_)
     assert_says("sends memory on 4 connections\n");
 }
 
+static void test_drain_preview_names_an_offline_host(void **unused _unused_)
+{
+    _cleanup_json_ json_t *doc = json_loads(snapshot, 0, NULL);
+    json_object_set_new(json_array_get(json_object_get(doc, "hosts"), 0), "state",
+                        json_string("offline"));
+    _cleanup_(freep) char *text = json_dumps(doc, 0);
+    answer_with("GET", "/v1/snapshot", 200, text);
+    assert_int_equal(skein("drain --dry-run hv1"), 0);
+    assert_says("web1 on hv1: SOURCE_STATE: its host is offline");
+}
+
 static void test_drain_says_first_what_stays(void **unused _unused_)
 {
     answer_with("GET", "/v1/snapshot", 200, snapshot);
@@ -565,6 +576,7 @@ int main(int argc, char **argv)
         TEST(test_maintenance_wants_an_empty_host),
         TEST(test_drain_says_first_what_stays),
         TEST(test_drain_preview_shows_the_settings),
+        TEST(test_drain_preview_names_an_offline_host),
         TEST(test_drain_signs_and_names_the_plan),
         TEST(test_drain_says_what_becomes_of_single_vms),
         TEST(test_drain_ends),
