@@ -13,7 +13,8 @@ import { planParts } from './plan.js'
  * @typedef {object} Drain
  * @property {string} host
  * @property {string} state
- * @property {Named[]} vms those that still run there
+ * @property {Named[]} vms those that still run there, or are arriving
+ * @property {number} [unlisted] further VMs, whose names are not known
  * @property {Named[]} away those that have left
  * @property {number} moving
  * @property {string | null} deadline
@@ -43,15 +44,16 @@ export function drainCard(work, view) {
   const { host, state, vms, away } = work
   /** @param {string} label @param {string} type */
   const button = (label, type) => orderButton(view, label, '/v1/maintenance', { type, hosts: [host] })
-  const all = vms.length + away.length
+  const left = vms.length + (work.unlisted ?? 0)
+  const all = left + away.length
   return card([hostLink(host), ' ', badge(state)],
     h('p', { class: 'small' }, `Requested by ${signedBy(work)}`, work.deadline && ` · deadline ${time(work.deadline)}`),
-    h('p', {}, state === 'cordoned' ? `The host accepts no new VMs. It runs ${count(vms.length, 'VM')}.`
+    h('p', {}, state === 'cordoned' ? `The host accepts no new VMs. It runs ${count(left, 'VM')}.`
       : [h('progress', { max: all || 1, value: all ? away.length : 1, 'aria-label': `VMs that have left ${host}` }),
-          vms.length === 0 ? `The host is empty after migrating ${count(away.length, 'VM')}.` : `${away.length} of ${count(all, 'VM')} have left, ${work.moving} migrating now.`]),
+          left === 0 ? `The host is empty after migrating ${count(away.length, 'VM')}.` : `${away.length} of ${count(all, 'VM')} have left, ${work.moving} migrating now.`]),
     h('ul', { class: 'steps' }, work.plans.map((plan) => h('li', {}, badge(plan.state), ' ', planLink(plan.id, `${plan.reason} (${count(plan.actions, 'action')})`)))),
     h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'VMs that cannot migrate'), refusals(work.blocked)]),
-    h('p', {}, state === 'draining' && vms.length === 0 && button('Begin maintenance', 'maintenance'),
+    h('p', {}, state === 'draining' && left === 0 && button('Begin maintenance', 'maintenance'),
       state === 'cordoned' ? button('Uncordon', 'uncordon') : button('Restore the host and migrate its VMs back', 'restore')))
 }
 
