@@ -245,7 +245,10 @@ static bool is_ours(const struct rolling *v, Skein__RollHost *h)
         xasprintf("it is %s%s%s", admin_state_name(admin_host_state(admin, h->host)),
                   r != NULL ? " by " : "", r != NULL ? r->vote->person : "");
     if (taken)
-        stop(v, h, false, "was cordoned, drained or restored by a user during its update", now);
+        stop(v, h, false,
+             "was cordoned, drained or restored by a user during its update, so it can only be "
+             "skipped",
+             now);
     else
         advance(v, h, ROLL_STAGE(LEFT), now);
     return false;
