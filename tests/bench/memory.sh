@@ -1,19 +1,20 @@
 #!/usr/bin/env bash
-# An agent at rest stays within 4 MB of its own memory, on real hypervisors, voters and planner too; and near that after work.
+# Checks the agent's own memory on real hypervisors, at rest and after work, on the voters and the leader.
 # Its own is what no other process shares and no file backs (Anonymous and Swap of /proc/PID/smaps_rollup): heap, stacks, and
 # the pages of libraries that it has written to. Processes that it keeps count with it. As root.
 #
 # usage: memory.sh [--moves N] [--guests N]      (30 moves of 3 guests, about 15 minutes)
-# With AGENT_HOSTD=1, the agent uses skein-hostd, and both together may have 3 MiB more.
+# With AGENT_HOSTD=1, the agent uses skein-hostd as in the packages, and the limit applies to both together.
 # shellcheck disable=SC2016,SC2034,SC2154 # the hosts' shells expand them; lib/mesh.sh reads PEOPLE and sets plan
 set -eu
 . "$(dirname "$0")/../e2e/lib/lib.sh"
 . "$(dirname "$0")/../e2e/lib/lab.sh"
 . "$(dirname "$0")/../e2e/lib/mesh.sh"
 
-LIMIT=4000000
+# The limits detect regressions: they lie a few percent above the figures in docs/reference/performance.md.
+LIMIT=4700000
 layout=--single-process
-[ "${AGENT_HOSTD:-0}" = 0 ] || layout=--hostd LIMIT=$((LIMIT + 3 * 1024 * 1024))
+[ "${AGENT_HOSTD:-0}" = 0 ] || layout=--hostd LIMIT=6300000
 A_MOVE=25000 # more is allowed for each: voters keep ended plans with their signatures, hosts their journal and events
 REST=75 # seconds: an agent gives back what it no longer needs once a minute
 WORKER_REST=600 # seconds: the process that starts the leader's workers stays for this long after a request
