@@ -3,6 +3,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/routine.h"
 #include "agent/core/api/thermal_health.h"
+#include "agent/core/api/unobservable.h"
 #include "agent/core/findings/causes.h"
 #include "agent/core/state/alarms.h"
 #include "proto/codec.h"
@@ -171,9 +172,13 @@ static void propose_change(struct step *s, const Skein__Acknowledgement *ack, bo
     effect_propose(s, OWNER_API, &entry);
 }
 
-/* A host in standby reports no failed fan, but that does not mean that the fan was replaced. */
+/* An acknowledgement about a host also lasts until that host is back, whatever its code. */
 static bool is_unobservable(const struct api_context *c, const char *key)
 {
+    const struct alarm_observer observer = {c->view, c->step->conf, c->step->now,
+                                            c->leader_changed_mono};
+    if (alarm_is_unobservable(&observer, key))
+        return true;
     const char *space = strchr(key, ' ');
     const struct view_host *host = space != NULL ? view_find(c->view, space + 1) : NULL;
     if (host == NULL)

@@ -14,9 +14,6 @@
 
 #define EMERGENCY_CONTINUES_MS ((msec)5 * 60000)
 
-#define BLOCKED_MS ((msec)15 * 60000)          /* longer than a host needs to cool after a plan */
-#define BLOCKED_COOLDOWN_MS ((msec)35 * 60000) /* longer than the shipped policies' cooldowns */
-
 static msec cooldown_time(const struct needs *needs, const char *policy)
 {
     return planning_is_drain_policy(needs->planning, policy) ? 0 : LEADER_COOLDOWN_MS;
@@ -373,7 +370,7 @@ static void track_blocked(struct evaluator *e, const struct step *s, const json_
         return;
     }
     bool cools = json_find_object_by_string(json_at(body, "refused"), "code", "COOLDOWN") != NULL;
-    msec delay = timer_period(&s->now, cools ? BLOCKED_COOLDOWN_MS : BLOCKED_MS);
+    msec delay = timer_period(&s->now, cools ? LEADER_BLOCKED_COOLDOWN_MS : LEADER_BLOCKED_MS);
     if (e->blocked_since == 0)
         e->blocked_since = MAX(s->now.mono, (msec)1);
     e->blocked = e->blocked || s->now.mono - e->blocked_since >= delay;

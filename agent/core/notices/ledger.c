@@ -69,15 +69,18 @@ static void note_difference(const struct ledger *l, json_t *since, const char *k
                         json_integer(before != NULL ? json_integer_value(before) : now));
 }
 
-static void update_differences(struct ledger *l, const json_t *wanted, const json_t *told, msec now)
+static void update_differences(struct ledger *l, const json_t *wanted, const json_t *unobservable,
+                               const json_t *told, msec now)
 {
     json_t *since = json_object();
     JSON_EACH_MEMBER (key, notice, wanted)
         if (json_object_get(told, key) == NULL && !finding_is_acknowledged(notice))
             note_difference(l, since, key, now);
-    JSON_EACH_MEMBER (key, unused, told)
-        if (json_object_get(wanted, key) == NULL && !wanted_perhaps(wanted, key))
+    JSON_EACH_MEMBER (key, unused, told) {
+        bool is_unknown = json_object_get(unobservable, key) != NULL || wanted_perhaps(wanted, key);
+        if (json_object_get(wanted, key) == NULL && !is_unknown)
             note_difference(l, since, key, now);
+    }
     json_decref(l->since);
     l->since = since;
 }
@@ -116,11 +119,12 @@ static json_t *gather(const json_t *selected, const json_t *wanted, const struct
     return notices;
 }
 
-json_t *ledger_due(struct ledger *l, const json_t *wanted, const struct state *state, msec now)
+json_t *ledger_due(struct ledger *l, const json_t *wanted, const json_t *unobservable,
+                   const struct state *state, msec now)
 {
     _cleanup_json_ json_t *keys = keys_of(l->told);
     skein__told__free_unpacked(TAKE_PTR(l->next), NULL);
-    update_differences(l, wanted, keys, now);
+    update_differences(l, wanted, unobservable, keys, now);
     const struct notice_changes changes = {wanted, keys, l->since, now, l->after};
     _cleanup_json_ json_t *selected = notice_changes_select(&changes);
     _cleanup_json_ json_t *notices = gather(selected, wanted, state, keys);

@@ -18,8 +18,10 @@ void ledger_free(struct ledger *l); /* NULL is fine */
 DEFINE_CLEANUP(struct ledger, ledger_free)
 
 /* wanted: wanted.h. now: mono. The message that is due, {"id", "notices": [...]}, the gravest
- * first; a new reference, or NULL. The same message has the same id with every planner. */
-json_t *ledger_due(struct ledger *l, const json_t *wanted, const struct state *state, msec now);
+ * first; a new reference, or NULL. The same message has the same id with every planner.
+ * unobservable: an object with the keys that must not be reported as over, or NULL. */
+json_t *ledger_due(struct ledger *l, const json_t *wanted, const json_t *unobservable,
+                   const struct state *state, msec now);
 /* The receiver has taken the message that was due last. */
 void ledger_taken(struct ledger *l);
 /* What it knows; borrowed until the next call. */

@@ -23,6 +23,10 @@
 /* An action that validation refuses for this long is cancelled. Five observations of a host: one
  * outlying measurement must not cost an approval. */
 #define LEADER_INVALID_MS 15000
+/* A policy that moves nothing for this long is blocked: longer than a host needs to cool after a
+ * plan, or, if a cooldown refuses its moves, than the shipped policies' cooldowns. */
+#define LEADER_BLOCKED_MS ((msec)15 * 60000)
+#define LEADER_BLOCKED_COOLDOWN_MS ((msec)35 * 60000)
 #define LEADER_CHECK_FINDINGS 3 /* of a body that the checker refused, in the audit */
 
 #define LEADER_PROPOSAL_MS 10000   /* a proposal without an answer for so long may be made again */

@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "agent/core/api/unobservable.h"
 #include "agent/core/base/health_report.h"
 #include "agent/core/findings/quorum.h"
 #include "agent/core/notices/forms.h"
@@ -12,6 +13,7 @@
 #include "agent/io/integrations/webhook.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -161,7 +163,8 @@ struct channel {
 struct notifier {
     struct notifier_conf conf;
     uv_timer_t timer;
-    msec looked_at;           /* mono */
+    msec looked_at;   /* mono */
+    msec followed_at; /* mono: when this host last was not the leader; 0: not since opening */
     struct channel *channels; /* n_to as planner, then n_to of the planner's absence */
 };
 
@@ -213,7 +216,48 @@ static void errand_done(void *channel, void *errand)
         have_it_kept(n, c);
 }
 
-static void tend(struct notifier *n, struct channel *c, const json_t *wanted, msec now)
+static char *make_failure_key(const struct channel *c)
+{
+    return xasprintf("%s %s", health_check(CHECK_RECEIVER_FAILS)->code, c->name);
+}
+
+/* Only a delivery shows that a receiver works again, so a new leader continues the failure that the
+ * receivers were told about. */
+static void inherit_failure(const struct notifier *n, struct channel *c, msec now)
+{
+    _cleanup_(freep) char *key = make_failure_key(c);
+    for (size_t i = 0; i < n->conf.settings->n_to; i++) {
+        const Skein__Told *kept = state_told(node_state(n->conf.node), n->channels[i].digest);
+        if (kept == NULL || !texts_contain_n((const char *const *)kept->keys, kept->n_keys, key))
+            continue;
+        err_set(&c->failure, ERR_UNAVAILABLE, "the last attempt of the previous leader failed");
+        c->retry_at = now;
+        return;
+    }
+}
+
+/* Returns the keys that the receiver knows, and whose absence from the status proves nothing. */
+static json_t *find_unobservable(const struct notifier *n, const struct channel *c,
+                                 struct moment now)
+{
+    const struct alarm_observer observer = {node_view(n->conf.node), n->conf.host, now,
+                                            n->followed_at};
+    const Skein__Told *told = ledger_told(c->ledger);
+    json_t *keys = json_object();
+    for (size_t i = 0; i < told->n_keys; i++)
+        if (alarm_is_unobservable(&observer, told->keys[i]))
+            json_object_set_new(keys, told->keys[i], json_true());
+    /* A failure reaches the status only with this host's next report. */
+    for (size_t i = 0; i < n->conf.settings->n_to; i++) {
+        _cleanup_(freep) char *key = make_failure_key(&n->channels[i]);
+        if (n->channels[i].failure.code != ERR_OK)
+            json_object_set_new(keys, key, json_true());
+    }
+    return keys;
+}
+
+static void tend(struct notifier *n, struct channel *c, const json_t *wanted,
+                 const json_t *unobservable, msec now)
 {
     const struct background_conf conf = {.run = errand_run,
                                          .drop = errand_free,
@@ -223,7 +267,8 @@ static void tend(struct notifier *n, struct channel *c, const json_t *wanted, ms
     struct err err = {0};
     if (c->sending != NULL)
         return;
-    _cleanup_json_ json_t *message = ledger_due(c->ledger, wanted, node_state(n->conf.node), now);
+    _cleanup_json_ json_t *message =
+        ledger_due(c->ledger, wanted, unobservable, node_state(n->conf.node), now);
     if (message == NULL &&
         now >= c->retry_at + RETRY_SLACK_MS + (msec)n->conf.settings->after_s * 1000)
         c->failure.code = ERR_OK; /* there is nothing to retry with, so it could never end */
@@ -238,21 +283,31 @@ static void tend(struct notifier *n, struct channel *c, const json_t *wanted, ms
 
 /* A ledger outlives this agent's time as planner until what is under way has come back: should it
  * plan again at once, it knows what was taken. */
-static void tend_as_planner(struct notifier *n, struct channel *c, const json_t *wanted, msec now)
+static void follow_role(struct notifier *n, struct channel *c, bool leads, msec now)
 {
     const Skein__Told *kept = state_told(node_state(n->conf.node), c->digest);
     bool outrun =
         c->ledger != NULL && kept != NULL && kept->number > ledger_told(c->ledger)->number;
-    if (c->sending == NULL && (wanted == NULL || outrun))
+    if (c->sending == NULL && (!leads || outrun))
         ledger_free(TAKE_PTR(c->ledger));
-    if (wanted == NULL) {
+    if (!leads) {
         c->failure.code = ERR_OK;
         return;
     }
-    if (c->ledger == NULL)
-        c->ledger = ledger_for(n, c, kept);
+    if (c->ledger != NULL)
+        return;
+    c->ledger = ledger_for(n, c, kept);
+    /* A leader that opens the notifier has new settings, which may have replaced the receiver. */
+    if (n->followed_at != 0)
+        inherit_failure(n, c, now);
+}
+
+static void tend_as_planner(struct notifier *n, struct channel *c, const json_t *wanted,
+                            struct moment now)
+{
+    _cleanup_json_ json_t *unobservable = find_unobservable(n, c, now);
     have_it_kept(n, c);
-    tend(n, c, wanted, now);
+    tend(n, c, wanted, unobservable, now.mono);
 }
 
 /* The notification that there is no leader, with the names of the missing voters. */
@@ -307,9 +362,14 @@ static void look(uv_timer_t *timer)
     _cleanup_json_ json_t *absence = json_object();
     if (orphan)
         put_absence(absence, wanted, status);
+    if (!plans)
+        n->followed_at = now.mono;
+    for (size_t i = 0; i < s->n_to; i++)
+        follow_role(n, &n->channels[i], plans, now.mono);
     for (size_t i = 0; i < s->n_to; i++) {
-        tend_as_planner(n, &n->channels[i], plans ? wanted : NULL, now.mono);
-        tend(n, &n->channels[s->n_to + i], absence, now.mono);
+        if (plans)
+            tend_as_planner(n, &n->channels[i], wanted, now);
+        tend(n, &n->channels[s->n_to + i], absence, NULL, now.mono);
     }
     bool large = json_integer_value(json_object_get(status, "vms")) > LARGE_VMS;
     uv_timer_start(timer, look, plans && !large ? LOOK_MS : LOOK_SLOW_MS, 0);
@@ -322,6 +382,8 @@ struct notifier *notifier_open(const struct notifier_conf *conf)
         return NULL;
     struct notifier *n = xcalloc(1, sizeof *n);
     n->conf = *conf;
+    if (strcmp(node_planner(conf->node), conf->host->host) != 0)
+        n->followed_at = clock_since_power();
     n->channels = xcalloc(2 * n_to, sizeof *n->channels);
     for (size_t i = 0; i < 2 * n_to; i++) {
         struct channel *c = &n->channels[i];

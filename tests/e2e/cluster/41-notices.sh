@@ -76,11 +76,14 @@ first=$(planner_now)
 check "the log names the receiver that fails" wait_until 10 grep -q 'cannot deliver notifications to notices.to\[2\] (json): 127.0.0.1 returned status 503' "$STATE/hosts/$first/agent.log"
 check "but not its secret" lacks s3cret "$STATE/hosts/$first/agent.log"
 
+check "the other receivers hear of it" wait_until 20 once open SKEIN_RECEIVER_FAILS 'notices.to[2]'
+
 sim agent kill "$first"
 check "another one plans" wait_until 20 planner_other_than "$first"
 check "it tells that the first is silent" wait_until 30 once open SKEIN_HOST_SILENT "$first"
 check "but not again that the plan waits" once open SKEIN_PLAN_WAITS "$plan"
 check "and it knows the alert" firing 1
+check "the receiver that still fails is not reported as repaired" test "$(told over SKEIN_RECEIVER_FAILS 'notices.to[2]')" = 0
 rm "$GOT/is-down"
 check "the receiver that is back hears of it" wait_until 30 once open SKEIN_PLAN_WAITS "$plan" down
 sim agent start "$first"

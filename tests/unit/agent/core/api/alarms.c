@@ -1,6 +1,7 @@
 /* The ranked list of findings: its order, routine work, and acknowledgements. */
 #include "agent/core/api/alarms.h"
 #include "agent/core/api/thermal_health.h"
+#include "agent/core/api/unobservable.h"
 #include "agent/core/base/health.h"
 #include "proto/json_read.h"
 #include "tests/unit/agent/core/api/api_fixture.h"
@@ -267,6 +268,72 @@ static void a_cooling_failure_returns_if_any_figure_gets_worse(void **state _unu
     assert_false(thermal_incident_is_worse(20034, 31035));
 }
 
+/* ---- alarms that cannot be observed ---- */
+
+static bool is_unobservable(struct world *w, const char *key)
+{
+    const struct alarm_observer observer = {w->view, &w->conf, w->step.now,
+                                            w->c.leader_changed_mono};
+    return alarm_is_unobservable(&observer, key);
+}
+
+/* The host still has the CPU's own sensor. */
+static void report_failed_bmc(struct world *w)
+{
+    Skein__BmcStatus failure = SKEIN__BMC_STATUS__INIT;
+    Skein__HostCapability capability = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    capability.host = summary.host = "hv2";
+    capability.bmc_sensors = &failure;
+    CODEC_SET(&summary, incarnation, WALL);
+    CODEC_SET(&summary, sequence, ++w->token);
+    CODEC_SET(&summary, hypervisor_ok, true);
+    CODEC_SET(&summary, cpu_millicelsius, 50000);
+    detail.summary = &summary;
+    detail.capability = &capability;
+    view_detail(w->view, &detail, w->step.now, false);
+}
+
+static void a_missing_reading_resolves_nothing(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    report(w, WALL, true, NULL);
+    assert_false(is_unobservable(w, "SKEIN_HOT_CPU hv2"));
+    assert_false(is_unobservable(w, "SKEIN_PART_FAILED hv2"));
+    assert_false(is_unobservable(w, "SKEIN_PART_FAILED removed"));
+
+    report(w, WALL, false, NULL);
+    assert_true(is_unobservable(w, "SKEIN_HOT_CPU hv2"));
+    assert_true(is_unobservable(w, "SKEIN_PART_FAILED hv2"));
+    assert_false(is_unobservable(w, "SKEIN_HOST_SILENT hv2"));
+
+    advance(w, 60000); /* as in standby */
+    assert_false(is_unobservable(w, "SKEIN_HOT_CPU hv2"));
+    assert_true(is_unobservable(w, "SKEIN_PART_FAILED hv2"));
+
+    report_failed_bmc(w);
+    assert_false(is_unobservable(w, "SKEIN_HOT_CPU hv2"));
+    assert_true(is_unobservable(w, "SKEIN_HOT_INLET hv2"));
+    assert_true(is_unobservable(w, "SKEIN_PART_FAILED hv2"));
+    world_free(w);
+}
+
+static void a_new_leader_resolves_nothing_before_its_timers_have_run(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    w->c.leader_changed_mono = w->step.now.mono;
+    advance(w, 4 * 60000);
+    assert_true(is_unobservable(w, "SKEIN_PLAN_STALLED 0123456789ab"));
+    assert_false(is_unobservable(w, "SKEIN_FROZEN f"));
+    advance(w, 30 * 60000);
+    assert_false(is_unobservable(w, "SKEIN_PLAN_STALLED 0123456789ab"));
+    assert_true(is_unobservable(w, "SKEIN_POLICY_BLOCKED balance"));
+    advance(w, 3 * 60000);
+    assert_false(is_unobservable(w, "SKEIN_POLICY_BLOCKED balance"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -277,6 +344,8 @@ int main(void)
         cmocka_unit_test(a_vacated_host_has_time_for_a_slow_boot),
         cmocka_unit_test(an_acknowledgement_ends_in_three_ways),
         cmocka_unit_test(a_cooling_failure_returns_if_any_figure_gets_worse),
+        cmocka_unit_test(a_missing_reading_resolves_nothing),
+        cmocka_unit_test(a_new_leader_resolves_nothing_before_its_timers_have_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,7 +19,7 @@ static void expect(struct ledger *l, struct world *w, const json_t *health, msec
                    const char *expected)
 {
     _cleanup_json_ json_t *wanted = wanted_now(health, w->state, WALL + at, NULL, 0);
-    _cleanup_json_ json_t *message = ledger_due(l, wanted, w->state, at);
+    _cleanup_json_ json_t *message = ledger_due(l, wanted, NULL, w->state, at);
     struct buf b = {0};
     for (size_t i = 0; i < json_array_size(json_object_get(message, "notices")); i++) {
         const json_t *n = json_array_get(json_object_get(message, "notices"), i);
@@ -139,12 +139,12 @@ static void the_morning_summary_has_its_own_message(void **state _unused_)
     find(health, CHECK_HOT_CPU, "hv3");
     _cleanup_json_ json_t *wanted = wanted_now(health, w->state, WALL, NULL, 0);
     wanted_add_summary(wanted, summary, NULL, 0);
-    _cleanup_json_ json_t *first = ledger_due(l, wanted, w->state, 0);
+    _cleanup_json_ json_t *first = ledger_due(l, wanted, NULL, w->state, 0);
     assert_string_equal(text_in(first, "notices.0.code"), "SKEIN_HOT_CPU");
     assert_null(text_in(first, "notices.1.code"));
     ledger_taken(l);
 
-    _cleanup_json_ json_t *second = ledger_due(l, wanted, w->state, 0);
+    _cleanup_json_ json_t *second = ledger_due(l, wanted, NULL, w->state, 0);
     const struct receiver mail = {.form = FORM_MAIL, .address = "ops@example.org"};
     _cleanup_(freep) char *text =
         form_render(&mail, &(struct form_context){"dc1", "", "skein@hv1", WALL}, second);
@@ -166,6 +166,22 @@ static void a_silent_host_has_not_become_cool(void **state _unused_)
     expect(l, w, silent, 2 * AFTER, true, "");
     expect(l, w, silent, 3 * AFTER, true, "open SKEIN_HOST_SILENT hv3");
     expect(l, w, silent, 9 * AFTER, true, "");
+    world_free(w);
+}
+
+static void an_unobservable_alarm_is_not_over(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_(ledger_freep) struct ledger *l = ledger_new("r", NULL, AFTER);
+    _cleanup_json_ json_t *hot = json_array(), *nothing = json_object();
+    _cleanup_json_ json_t *unobservable = json_pack("{s:b}", "SKEIN_HOT_CPU hv3", true);
+    find(hot, CHECK_HOT_CPU, "hv3");
+    expect(l, w, hot, 0, true, "");
+    expect(l, w, hot, AFTER, true, "open SKEIN_HOT_CPU hv3");
+    assert_null(ledger_due(l, nothing, unobservable, w->state, 2 * AFTER));
+    assert_null(ledger_due(l, nothing, unobservable, w->state, 9 * AFTER));
+    expect(l, w, NULL, 10 * AFTER, true, "");
+    expect(l, w, NULL, 11 * AFTER, true, "over SKEIN_HOT_CPU hv3");
     world_free(w);
 }
 
@@ -245,7 +261,7 @@ static char *render(const char *to, const char *name, size_t n)
         find(health, CHECK_RUNS_TWICE, vm);
     }
     _cleanup_json_ json_t *wanted = wanted_now(health, w->state, WALL, NULL, 0);
-    _cleanup_json_ json_t *message = ledger_due(l, wanted, w->state, 0);
+    _cleanup_json_ json_t *message = ledger_due(l, wanted, NULL, w->state, 0);
     assert_ok(receiver_parse(to, &r, &err), &err);
     world_free(w);
     const struct form_context c = {"dc1", "https://hv1:7443/", "skein@hv1", 1798221600000};
@@ -331,6 +347,7 @@ int main(void)
         cmocka_unit_test(an_acknowledged_alarm_is_quiet_until_it_returns),
         cmocka_unit_test(the_morning_summary_has_its_own_message),
         cmocka_unit_test(a_silent_host_has_not_become_cool),
+        cmocka_unit_test(an_unobservable_alarm_is_not_over),
         cmocka_unit_test(the_next_planner_goes_on_from_the_state),
         cmocka_unit_test(approvers_are_reminded_before_a_plan_expires),
         cmocka_unit_test(ignored_codes_are_not_wanted),
