@@ -209,3 +209,33 @@ tests:
       - eval_time: 20m
         alertname: SkeinHealthWarning # one is acknowledged, and the other is a consequence
         exp_alerts: []
+  # hv2 is in standby, hv3 has failed, and the failure of hv4 is acknowledged.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="skein",instance="a:7443"}', values: '1x60'}
+      - {series: 'up{job="skein",instance="b:7443"}', values: '1 0x60'}
+      - {series: 'up{job="skein",instance="c:7443"}', values: '1 0x60'}
+      - {series: 'up{job="skein",instance="d:7443"}', values: '1 0x60'}
+      - {series: 'skein_member_info{instance="b:7443",member="hv2"}', values: '1 stale'}
+      - {series: 'skein_member_info{instance="c:7443",member="hv3"}', values: '1 stale'}
+      - {series: 'skein_member_info{instance="d:7443",member="hv4"}', values: '1 stale'}
+      - {series: 'skein_member_standby{instance="a:7443",member="hv2"}', values: '1x30 stale'}
+      - {series: 'skein_health_acknowledged{instance="a:7443",code="SKEIN_HOST_SILENT",about="hv4"}', values: '1x60'}
+    promql_expr_test:
+      - eval_time: 30m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="SkeinAgentDown",instance="c:7443"}', value: 1}
+      - eval_time: 35m # the standby has ended, but hv2 is still down
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="SkeinAgentDown",instance="b:7443"}', value: 1}
+          - {labels: '{alertname="SkeinAgentDown",instance="c:7443"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="kvm",instance="a:7443"}', values: '1x10'}
+    promql_expr_test:
+      - eval_time: 6m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="SkeinNotScraped"}', value: 1}

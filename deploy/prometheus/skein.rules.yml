@@ -119,13 +119,32 @@ groups:
           summary: "plan {{ $labels.plan }} ({{ $labels.class }}) is not approved yet and expires soon"
           description: "Review with skein plan show {{ $labels.plan }}, then run: skein plan approve {{ $labels.plan }}"
 
+      # Remembers the host name of each target while the target is down.
+      - record: instance:skein_member_info:last
+        expr: >-
+          (max by (instance, member) (skein_member_info)
+            or on (instance) max by (instance, member) (last_over_time(instance:skein_member_info:last[1d])))
+          and on (instance) up{job="skein"}
+
+      # A host in standby is down on purpose, and so is one whose SKEIN_HOST_SILENT is acknowledged.
       - alert: SkeinAgentDown
-        expr: up{job="skein"} == 0
+        expr: >-
+          up{job="skein"} == 0 unless on (instance) (instance:skein_member_info:last and on (member)
+            (skein_member_standby or label_replace(skein_health_acknowledged{code="SKEIN_HOST_SILENT"}, "member", "$1", "about", "(.*)")))
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "the agent on {{ $labels.instance }} is not responding"
           description: "VMs on the host are not affected. Skein migrates no VM to or from the host until the agent is back."
+
+      # Without targets, every other rule is silent.
+      - alert: SkeinNotScraped
+        expr: absent(up{job="skein"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus scrapes no Skein agent"
+          description: "Check that the scrape job is named skein and has targets."
 
       - alert: SkeinElections
         expr: changes(max(skein_raft_term)[1h:1m]) > 5

@@ -206,6 +206,8 @@ json_t *api_text(const char *text);
 bool api_leads(const struct api_context *c);
 /* Appends a health_finding() to the list. Takes ownership of `message`. */
 void api_add_finding(json_t *health, enum check check, const char *about, json_t *message);
+/* A host that is not a voter remembers the last leader, because no voter announces its loss. */
+bool api_has_no_leader(const struct api_context *c);
 /* Why there is no planner, in one line; for c->leader "". */
 void api_no_planner(const struct api_context *c, struct err *err);
 /* What nearly every list of this host needs: {vm, from, to, state, percent...} of running actions.

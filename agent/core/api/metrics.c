@@ -97,7 +97,8 @@ static void own_cooling(struct buf *b, const struct view_host *host)
 {
     const struct view_thermal *thermal = view_thermal_of(host, false);
     const Skein__HostCapability *c = host->capability;
-    gauge_if(b, true, "skein_host_thermal_state",
+    bool has_reading = host->summary->has_cpu_millicelsius || host->summary->has_inlet_millicelsius;
+    gauge_if(b, thermal != NULL || has_reading, "skein_host_thermal_state",
              "Thermal state: 0 ok, 1 suspect, 2 strained, 3 overheating, 4 failing.",
              thermal != NULL ? thermal->verdict.state : THERMAL_OK);
     if (c == NULL)
@@ -176,6 +177,22 @@ static void mesh(const struct api_context *c, struct buf *b)
                    (double)g.slow);
 }
 
+/* With these two, a rule can tell which scrape target is down on purpose. */
+static void members(const struct api_context *c, struct buf *b)
+{
+    metrics_family(b, "skein_member_info", "gauge",
+                   "Always 1; the member label gives the name of this host.");
+    sample_with_label(b, "skein_member_info", "member", c->step->conf->host, 1);
+    metrics_family(b, "skein_member_standby", "gauge",
+                   "1 for each host that is in standby or is waking up. Only the leader reports "
+                   "this metric.");
+    if (!api_leads(c))
+        return;
+    FOR_EACH_VIEW_HOST (h, c->view)
+        if (fleet_host_state(h, c->state, c->step) == HOST_STANDBY)
+            sample_with_label(b, "skein_member_standby", "member", h->name, 1);
+}
+
 static void raft(const struct api_context *c, struct buf *b)
 {
     metrics_single(b, "skein_raft_voter", "gauge", "1 if this host is a voter.",
@@ -186,7 +203,7 @@ static void raft(const struct api_context *c, struct buf *b)
                    "Index of the latest Raft log entry that this agent has applied.",
                    (double)state_index(c->state));
     metrics_single(b, "skein_planner_known", "gauge", "1 if this agent knows the current leader.",
-                   c->leader[0] != '\0');
+                   !api_has_no_leader(c));
     metrics_single(b, "skein_planner", "gauge", "1 if this host is the leader.", api_leads(c));
 }
 
@@ -353,6 +370,7 @@ void metrics_render(const struct api_context *c, const struct tally *tally, stru
     own_host(ret, view_find(c->view, c->step->conf->host));
     host_state(c, ret);
     mesh(c, ret);
+    members(c, ret);
     raft(c, ret);
     plans(c, ret);
     api_ha_metrics(c, ret);

@@ -105,8 +105,7 @@ void api_no_planner(const struct api_context *c, struct err *err)
                             "permanently lost, see skein recover");
 }
 
-/* A host that is not a voter remembers the last leader, because no voter announces its loss. */
-static bool has_no_leader(const struct api_context *c)
+bool api_has_no_leader(const struct api_context *c)
 {
     return c->leader[0] == '\0' || votes_lost(c) > c->step->conf->n_voters / 2 ||
            quorum_is_lost(c->view, c->step->conf, c->leader, c->step->now);
@@ -524,11 +523,12 @@ json_t *api_status(const struct api_context *c)
     json_t *o =
         json_pack("{s:s, s:s, s:s, s:s, s:n}", "cluster", conf->cluster, "cluster_uuid",
                   conf->cluster_uuid, "host", conf->host, "version", skein_version, "idle_reason");
-    json_object_set_new(o, "planner",
-                        c->leader[0] == '\0' ? json_null()
-                                             : json_pack("{s:s, s:I}", "host", c->leader, "term",
-                                                         (json_int_t)c->term));
-    if (has_no_leader(c)) {
+    bool has_no_leader = api_has_no_leader(c);
+    json_object_set_new(
+        o, "planner",
+        has_no_leader ? json_null()
+                      : json_pack("{s:s, s:I}", "host", c->leader, "term", (json_int_t)c->term));
+    if (has_no_leader) {
         struct err why;
         api_no_planner(c, &why);
         json_object_set_new(o, "idle_reason", json_string(why.msg));

@@ -1,7 +1,6 @@
 /* What an agent counts, and how its numbers are written. */
-#include "tests/lib/test.h"
-
 #include "agent/core/api/metrics.h"
+#include "tests/unit/agent/core/api/api_fixture.h"
 
 static void record(struct tally *t, const char *text)
 {
@@ -70,6 +69,69 @@ static void a_sample_is_written_as_prometheus_reads_it(void **state _unused_)
                                 "skein_x{a=\"b\"} 0.25\nskein_x 274877906944\n");
 }
 
+static bool has_line(struct world *w, const char *start)
+{
+    static const struct tally nothing;
+    _cleanup_(buf_done) struct buf b = {0};
+    _cleanup_(freep) char *line = xasprintf("\n%s", start);
+    struct exec *exec = exec_new(w->view, w->state);
+    struct reserve *reserve = reserve_new(w->view, w->state);
+    struct api_context context = w->c;
+    context.exec = exec;
+    context.reserve = reserve;
+    metrics_render(&context, &nothing, &b);
+    reserve_free(reserve);
+    exec_free(exec);
+    return strstr(b.data, line) != NULL;
+}
+
+static void report(struct world *w, const char *host, Skein__HostState state, bool has_temperature)
+{
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    summary.host = (char *)host;
+    CODEC_SET(&summary, incarnation, 1);
+    CODEC_SET(&summary, sequence, 2);
+    CODEC_SET(&summary, state, state);
+    summary.has_cpu_millicelsius = has_temperature;
+    summary.cpu_millicelsius = 50000;
+    detail.summary = &summary;
+    view_detail(w->view, &detail, w->step.now, strcmp(host, w->conf.host) == 0);
+}
+
+static void a_host_without_a_temperature_is_not_cool(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    assert_false(has_line(w, "skein_host_thermal_state "));
+    report(w, "hv1", SKEIN__HOST_STATE__HOST_UP, true);
+    assert_true(has_line(w, "skein_host_thermal_state 0\n"));
+    world_free(w);
+}
+
+static void a_leader_that_was_lost_with_the_quorum_is_not_known(void **state _unused_)
+{
+    struct world *w = world_new("hv2");
+    assert_true(has_line(w, "skein_planner_known 1\n"));
+    view_peer(w->view, "hv2", false, w->step.now);
+    w->step.now.mono += 60000;
+    assert_true(has_line(w, "skein_planner_known 0\n"));
+    _cleanup_json_ json_t *status = api_status(&w->c);
+    assert_true(json_is_null(json_object_get(status, "planner")));
+    world_free(w);
+}
+
+static void the_leader_lists_the_hosts_in_standby(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    assert_true(has_line(w, "skein_member_info{member=\"hv1\"} 1\n"));
+    assert_false(has_line(w, "skein_member_standby{"));
+    report(w, "hv2", SKEIN__HOST_STATE__HOST_STANDBY, false);
+    view_peer(w->view, "hv2", false, w->step.now);
+    w->step.now.mono += 60000;
+    assert_true(has_line(w, "skein_member_standby{member=\"hv2\"} 1\n"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -77,6 +139,9 @@ int main(void)
         cmocka_unit_test(only_measured_moves_enter_the_histograms),
         cmocka_unit_test(ends_of_moves_are_counted_from_0),
         cmocka_unit_test(a_sample_is_written_as_prometheus_reads_it),
+        cmocka_unit_test(a_host_without_a_temperature_is_not_cool),
+        cmocka_unit_test(a_leader_that_was_lost_with_the_quorum_is_not_known),
+        cmocka_unit_test(the_leader_lists_the_hosts_in_standby),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
