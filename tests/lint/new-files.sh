@@ -23,6 +23,7 @@ lint() {
     tests/sim/mutants/*.patch | .github/workflows/*) ;;
     # The build parses these, and lintian checks the packages.
     *.proto | *.cmake | deploy/debian/*.install | deploy/debian/*.links | deploy/debian/*.docs | deploy/debian/*.doc-base) ;;
+    deploy/debian/*.lintian-overrides) ;;
     *.lua) luacheck -q --no-color --std lua54 --no-global --no-unused-args --no-max-line-length -- "$1" ;;
     *.js | *.mjs) tests/page/install && tests/page/node_modules/.bin/eslint -c tests/page/eslint.config.js "$1" ;;
     *.json) jq empty "$1" ;;
