@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A shortened night on real hosts with night_consolidation as it is shipped: the policy packs the guests and puts hv4
 # into standby. The guests that start in the morning use up the N+1 reserve, and the policy wakes hv4.
+# The hosts of a lab report the load of the whole machine, so nothing is packed while other work saturates it.
 #
 # needs: lab
 # duration: 600
