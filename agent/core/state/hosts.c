@@ -140,11 +140,14 @@ bool host_power_action_has_failed(const struct plan_item *item)
     if (state == SKEIN__ACTION_STATE__ACTION_CANCELLED) /* no running host could send the command */
         return item->move->type == PLAN_WAKE &&
                text_is(item->report->code, err_name(ERR_UNAVAILABLE));
-    /* The loss of the host that sent the command says nothing about the host in standby, unless two
-     * attempts have failed before. */
+    if (state != SKEIN__ACTION_STATE__ACTION_FAILED)
+        return false;
+    /* Neither the loss of the host that sent the command nor a user's order, such as maintenance,
+     * says anything about the host in standby, unless two attempts have failed before. */
+    bool was_interrupted = text_is(item->report->cause, CAUSE_HOST_AWAY) ||
+                           text_is(item->report->code, err_name(ERR_CANCELLED));
     bool has_failed_twice = item->permit != NULL && item->permit->attempt > 2;
-    return state == SKEIN__ACTION_STATE__ACTION_FAILED &&
-           (has_failed_twice || !text_is(item->report->cause, CAUSE_HOST_AWAY));
+    return has_failed_twice || !was_interrupted;
 }
 
 static void forget_failures(Skein__HostPower *record)

@@ -420,6 +420,33 @@ static void a_failure_counts_once_and_ends_with_the_membership(void **state _unu
     }
 }
 
+/* Returns the number of recorded failures after a wake-up has failed with this code. */
+static unsigned count_failures_after_wake(enum err_code code)
+{
+    struct fixture f;
+    begin(&f);
+    assert_ok(correct(&f, HOST_PHASE(UNKNOWN), HOST_PHASE(ON)), &f.err);
+    assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(RUNNING), "hv3")), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(SUCCEEDED), NULL)), &f.err);
+    Skein__Entry *wake = test_permit(NOW, f.p, "s2-1", 1, 1);
+    replace_copy(&wake->permit->source, "hv2");
+    assert_ok(apply(&f, wake), &f.err);
+    Skein__Entry *end = report(&f, "s2-1", A(FAILED), NULL);
+    replace_copy(&end->report->code, err_name(code));
+    assert_ok(apply(&f, end), &f.err);
+    const Skein__PowerFailures *failures = state_power(f.st, "hv3")->wake_failures;
+    unsigned count = failures != NULL ? failures->count : 0;
+    state_free(f.st);
+    return count;
+}
+
+static void a_wake_up_that_maintenance_ends_is_not_a_failure_of_the_host(void **state _unused_)
+{
+    assert_int_equal(count_failures_after_wake(ERR_TIMEOUT), 1);
+    assert_int_equal(count_failures_after_wake(ERR_CANCELLED), 0); /* state_check_power_on() */
+}
+
 static void a_site_is_not_empty_until_its_hosts_say_so(void **state _unused_)
 {
     struct fixture f;
@@ -448,6 +475,7 @@ int main(void)
         cmocka_unit_test(a_standby_of_an_older_version_ends_with_a_manual_power_on),
         cmocka_unit_test(a_late_report_does_not_bring_a_removed_host_back),
         cmocka_unit_test(a_failure_counts_once_and_ends_with_the_membership),
+        cmocka_unit_test(a_wake_up_that_maintenance_ends_is_not_a_failure_of_the_host),
         cmocka_unit_test(a_site_is_not_empty_until_its_hosts_say_so),
         cmocka_unit_test(bodies_have_actions_of_hosts),
         cmocka_unit_test(a_host_is_switched_once_a_step),
