@@ -319,9 +319,8 @@ static void add_options_to_remedies(const struct api_context *c, json_t *health)
         if (!json_path_equals(finding, "code", "SKEIN_HA_INEFFECTIVE"))
             continue;
         _cleanup_json_ json_t *consent = api_ha_consent_json(c);
-        _cleanup_(freep) char *options = ha_options_text(consent);
-        json_object_set_new(finding, "remedy",
-                            json_sprintf("as an admin, run: skein ha enable %s", options));
+        _cleanup_(freep) char *command = ha_options_build_command(consent);
+        json_object_set_new(finding, "remedy", json_sprintf("as an admin, run: %s", command));
     }
 }
 

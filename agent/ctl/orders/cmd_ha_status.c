@@ -53,9 +53,11 @@ static void print_consent(const json_t *ha)
            text_or(ha, "consent.at", "?"));
     _cleanup_(freep) char *options = ha_options_text(json_at(ha, "consent"));
     printf("Options: %s\n", options);
-    if (text_at(ha, "consent.problem") != NULL)
-        printf("No VM is restarted: %s. As an admin, run: skein ha enable %s\n",
-               text_at(ha, "consent.problem"), options);
+    if (text_at(ha, "consent.problem") == NULL)
+        return;
+    _cleanup_(freep) char *command = ha_options_build_command(json_at(ha, "consent"));
+    printf("No VM is restarted: %s. As an admin, run: %s\n", text_at(ha, "consent.problem"),
+           command);
 }
 
 /* Prints the label and the hosts on one line, or nothing if the list is empty. */

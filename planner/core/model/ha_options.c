@@ -20,3 +20,12 @@ char *ha_options_text(const json_t *consent)
     add_option(&text, json_at(consent, "tags"), " --tag ", " --tag ");
     return buf_take(&text);
 }
+
+char *ha_options_build_command(const json_t *consent)
+{
+    struct buf command = {0};
+    _cleanup_(freep) char *options = ha_options_text(consent);
+    buf_adds(&command, "skein ha enable ");
+    buf_adds(&command, options);
+    return buf_take(&command);
+}

@@ -7,5 +7,7 @@
 /* Returns the options that reproduce the "consent" of GET /v1/ha, quoted for a shell. The caller
  * frees the text. */
 char *ha_options_text(const json_t *consent);
+/* Returns the quoted command that enables high availability with these options; to be freed. */
+char *ha_options_build_command(const json_t *consent);
 
 #endif
