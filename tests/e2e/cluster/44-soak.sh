@@ -8,6 +8,7 @@
 # timeout: 7200
 # build: sanitized
 set -eu
+[[ ! ${1-} =~ ^(-h|--help)$ ]] || exec python3 -B "$(dirname "$0")/../lib/soak/soak.py" --help
 . "$(dirname "$0")/../lib/lib.sh"
 
 if [ $# = 0 ] && [ "${SKEIN_TEST_FORM-}" = nightly ]; then
@@ -24,7 +25,7 @@ export LSAN_OPTIONS=suppressions=$WORK/suppressions PATH=$PATH:/usr/sbin:/sbin
 soak() {
     unshare --net --pid --fork --kill-child --mount-proc \
         bash -ec 'mount -t tmpfs -o mode=755 soak /run; mount -t tmpfs soak /dev/shm; "$@"; exit' soak \
-        python3 -B "$E2E/lib/soak/soak.py" --build "${SKEIN_BUILD:-$REPO/build}" "$@" 2>&1 |
+        python3 -B "$E2E/lib/soak/soak.py" "$@" 2>&1 |
         (trap '' INT TERM && sed -u 's/^/# /') >&3 # an interrupted soak still prints its summary
 }
 

@@ -32,6 +32,7 @@ from truth import check_truth
 from verdicts import SAFETY, Verdicts, log, wait_for
 
 Step = Callable[[Cluster], None]
+DEFAULT_BUILD = Path(__file__).resolve().parents[4] / "build"
 FEATURE_PROBABILITY = 0.75
 HEALING_PROBABILITY = 0.25  # of each disturbance, after each step
 GROUP_STEPS = 5
@@ -143,19 +144,31 @@ def run_seed(seed: int, directory: Path, options: argparse.Namespace, verdicts: 
                 shutil.copy(path, options.logs / f"{seed}-{path.name}")
 
 
+def positive_integer(text: str) -> int:
+    if int(text) < 1:
+        raise ValueError(text)
+    return int(text)
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="44-soak.sh", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", type=Path, required=True, help="the build directory")
+    parser.add_argument("--build", type=Path, default=os.environ.get("SKEIN_BUILD", DEFAULT_BUILD),
+                        help="the build directory (default: SKEIN_BUILD, or else build)")
     parser.add_argument("--seed", type=int, default=1, help="the first seed (default: 1)")
     parser.add_argument("--minutes", type=float, default=0, help="start further seeds for this long")
     parser.add_argument("--hosts", type=int, default=7, choices=range(4, 31), metavar="N", help="4 to 30 (default: 7)")
-    parser.add_argument("--rounds", type=int, default=3, help="rounds for each seed (default: 3)")
-    parser.add_argument("--steps", type=int, default=10, help="random steps in each round (default: 10)")
+    parser.add_argument("--rounds", type=positive_integer, default=3, help="rounds for each seed (default: 3)")
+    parser.add_argument("--steps", type=positive_integer, default=10, help="random steps in each round (default: 10)")
     parser.add_argument("--no-faults", action="store_true", help="draw only users' commands")
     parser.add_argument("--slack", type=float, default=1, help="multiply the time limits, for a busy machine")
     parser.add_argument("--logs", type=Path, help="keep the agents' logs in this directory")
-    return parser.parse_args()
+    options = parser.parse_args()
+    if not options.slack > 0:
+        parser.error("--slack must be greater than 0")
+    if not (options.build / "bin/skein-agent").is_file():
+        parser.error(f"{options.build}/bin/skein-agent does not exist; build it, or pass another directory to --build")
+    return options
 
 
 def main() -> int:
