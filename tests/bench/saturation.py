@@ -31,13 +31,10 @@ def sim(*arguments: object) -> str:
 
 
 def start_cluster(root: pathlib.Path, options: argparse.Namespace) -> None:
-    cluster, power, settings = root / "dc1", root / "power", root / "agents"
+    cluster = root / "dc1"
     os.environ.update(SKEIN_SIM_ROOT=str(root), SKEIN_SIM=cluster.name, SKEIN_KEY=f"{cluster}/people/admin.key")
-    power.write_text(f'#!/bin/sh\nexec "{SIM}" power "$2" "$1"\n')
-    power.chmod(0o755)
-    settings.write_text(f'power = {{ driver = "command"; command = "{power}"; }};\n')
     sim("up", "--hosts", options.hosts, "--guests", VMS_PER_HOST * options.hosts, "--seed", options.seed,
-        "--world", f"--rooms={ROOMS}", "--speed", options.speed, "--voters", 3, "--agent-config", settings)
+        "--world", f"--rooms={ROOMS}", "--speed", options.speed, "--voters", 3, "--power")
 
     # All agents share this machine's CPUs, so the default timeout would cause elections.
     sim("agent", "stop")

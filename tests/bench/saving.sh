@@ -54,15 +54,11 @@ let_policy_act() {
     done
 }
 
-# shellcheck disable=SC2016 # the script's own arguments
-printf '#!/bin/sh\nexec "%s/deploy/sim" power "$2" "$1"\n' "$repo" >"$SKEIN_SIM_ROOT/power"
-chmod 755 "$SKEIN_SIM_ROOT/power"
-echo "power = { driver = \"command\"; command = \"$SKEIN_SIM_ROOT/power\"; };" >"$SKEIN_SIM_ROOT/agents"
 read -ra fleet <<<"${FLEET:---hosts 6 --guests 36}"
 read -ra params <<<"${PARAMS-}"
 fleet+=(--speed 60 --at "$(date -ud "-$days days" +%FT08:00:00Z)")
 sim --name baseline up "${fleet[@]}" --no-agents >/dev/null
-sim up "${fleet[@]}" --voters 3 --agent-config "$SKEIN_SIM_ROOT/agents" >/dev/null
+sim up "${fleet[@]}" --voters 3 --power >/dev/null
 
 # Only a host that has passed a wake test can enter standby. Its VMs return afterwards.
 retry skein config set energy.price "0.30 EUR"

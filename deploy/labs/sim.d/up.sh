@@ -59,15 +59,25 @@ start_world() {
     jq -r '.hosts[].name' "$STATE/hosts.json" >"$STATE/names"
 }
 
+# An agent calls its power command with "standby HOST" or "wake HOST".
+add_power_driver() {
+    local build
+    build=$(readlink -m "$BUILD")
+    cat >"$STATE/power" <<END
+#!/usr/bin/env bash
+SKEIN_SIM_ROOT=${ROOT@Q} SKEIN_BUILD=${build@Q} exec ${HERE@Q}/sim --name $NAME power "\$2" "\$1"
+END
+    chmod 700 "$STATE/power"
+    printf '\npower = { driver = "command"; command = "%s"; };\n' "$STATE/power" >>"$STATE/agent.extra"
+}
+
 # Sets the variables of cmd_up from its arguments.
 read_up() {
     while [ $# -gt 0 ]; do
         case $1 in
-        --no-agents | --https)
-            if [ "$1" = --https ]; then https=1; else agents=""; fi
-            shift
-            continue
-            ;;
+        --no-agents) agents="" && shift && continue ;;
+        --https) https=1 && shift && continue ;;
+        --power) power=1 && shift && continue ;;
         --hosts | --guests | --seed | --snapshot | --speed | --at | --world | --policies | --evaluate | --agents | --voters | --replace-after | --agent-config | --build) need $# "$1" ;;
         *) usage "up: unknown argument '$1'" ;;
         esac
@@ -91,7 +101,7 @@ read_up() {
 }
 
 cmd_up() {
-    local world=() hosts="" agents=1 n_agents="" policies="" evaluate=2 extra="" build="" https="" voters="" replace=""
+    local world=() hosts="" agents=1 n_agents="" policies="" evaluate=2 extra="" build="" https="" power="" voters="" replace=""
     read_up "$@"
     [ "$n_agents" != 0 ] || agents=""
     [ -z "$extra" ] || [ -r "$extra" ] || die "cannot read $extra"
@@ -109,6 +119,7 @@ cmd_up() {
     echo "$policies" >"$STATE/policies"
     echo "$evaluate" >"$STATE/evaluate"
     [ -z "$extra" ] || cp "$extra" "$STATE/agent.extra"
+    [ -z "$power" ] || add_power_driver
     echo "$https" >"$STATE/https"
     echo "$voters" >"$STATE/voters"
     echo "$replace" >"$STATE/replace"

@@ -16,19 +16,14 @@ jq -n 'def vm($n; $name; $host; $state): {name: $name, uuid: "00000000-0000-4000
     hosts: [range(1; 8) | {name: "hv\(.)", state: "up", cpu: {cores: 16}, memory: {total_mib: (if . == 6 then 16384 else 8192 end)},
         power: {wake_seconds: 2}}],
     vms: [vm(1; "web"; "hv1"; "running"), vm(2; "report"; "hv2"; "stopped")]}' >"$SIM_FOLDER/fleet"
-cat >"$SIM_FOLDER/power" <<END
-#!/bin/sh
-exec "$REPO/deploy/sim" power "\$2" "\$1"
-END
 cat >"$SIM_FOLDER/agents" <<END
-power = { driver = "command"; command = "$SIM_FOLDER/power"; };
 gates = { hooks = "$SIM_FOLDER/hooks"; };
 END
 mkdir -p "$SIM_FOLDER/hooks/roll"
 printf '#!/bin/sh\n' >"$SIM_FOLDER/hooks/roll/patch"
-chmod -R 755 "$SIM_FOLDER/power" "$SIM_FOLDER/hooks"
+chmod -R 755 "$SIM_FOLDER/hooks"
 chmod 644 "$SIM_FOLDER/fleet" "$SIM_FOLDER/agents"
-check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --evaluate 1 --agent-config "$SIM_FOLDER/agents"
+check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --evaluate 1 --power --agent-config "$SIM_FOLDER/agents"
 echo hv1 >"$WORK/eye" # the agent of a host in standby does not answer
 check "the guests are known" wait_until 60 guests_known 1
 

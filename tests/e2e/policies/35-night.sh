@@ -14,19 +14,12 @@ jq -n '{schema: "skein.snapshot/1", cluster: "test", taken_at: "2026-11-22T19:00
         power: {can_wake: true, wake_seconds: 120, standby_allowed: true}, migration_mbps: 25000}],
     vms: [range(24) | {name: "vm\(.)", uuid: "00000000-0000-4000-8000-0000000000\(. + 10)", host: "hv1", state: "running",
         vcpus: 4, cpu_used_cores: 1.2, memory_mib: 8192, memory_used_mib: 6000, dirty_mib_s: 10, wset_mib: 200}]}' >"$SIM_FOLDER/fleet"
-# What a host's agent runs is the simulator's own switch; the agent of a host that sleeps stands still.
-cat >"$SIM_FOLDER/power" <<END
-#!/bin/sh
-exec "$REPO/deploy/sim" power "\$2" "\$1"
-END
 cat >"$SIM_FOLDER/agents" <<END
-power = { driver = "command"; command = "$SIM_FOLDER/power"; };
 limits = { total = 8; inflow_per_host = 6; outflow_per_host = 8; };
 END
-chmod 755 "$SIM_FOLDER/power"
 chmod 644 "$SIM_FOLDER/fleet" "$SIM_FOLDER/agents"
 check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --world --daily --speed 20 --voters 3 --evaluate 1 \
-    --policies thermal_relief,night_consolidation --agent-config "$SIM_FOLDER/agents"
+    --policies thermal_relief,night_consolidation --power --agent-config "$SIM_FOLDER/agents"
 check "all guests are known" wait_until 60 guests_known 24
 
 none_can_wake() { skein hosts -o json | jq -e '(.hosts | length) == 9 and all(.hosts[]; .power.can_wake != true)'; }

@@ -21,9 +21,8 @@ jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-24T12:00:00Z",
         temperature: {inlet_celsius: 24, inlet_max_celsius: 42}}],
     vms: [range(9) | {name: "vm\(.)", uuid: "00000000-0000-4000-8000-00000000000\(.)", host: "hv\(. % 3 * 2 + 1)",
         state: "running", persistent: true, vcpus: 2, cpu_used_cores: 1, memory_mib: 4096}]}' >"$SIM_FOLDER/fleet"
-printf '#!/bin/sh\nexec "%s/deploy/sim" power "$2" "$1"\n' "$REPO" >"$SIM_FOLDER/power"
-echo "power = { driver = \"command\"; command = \"$SIM_FOLDER/power\"; }; limits = { min_up_s = 60; };" >"$SIM_FOLDER/agents"
-chmod a+rx "$SIM_FOLDER"/{fleet,power,agents}
+echo "limits = { min_up_s = 60; };" >"$SIM_FOLDER/agents"
+chmod a+rx "$SIM_FOLDER"/{fleet,agents}
 
 # shellcheck disable=SC2046
 by() { skein "${@:2}" $(as "$1"); }
@@ -35,7 +34,7 @@ was_woken() { skein plan list -o json | jq -e 'any(.plans[]; .state == "SUCCEEDE
 passes_wake_test() { by approver plan approve --yes --wait=120 "$(by operator drill "$1")"; }
 
 check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet" --speed "$SPEED" --voters 3 --evaluate 3 \
-    --replace-after 60 --policies thermal_relief --agent-config "$SIM_FOLDER/agents"
+    --replace-after 60 --policies thermal_relief --power --agent-config "$SIM_FOLDER/agents"
 echo hv3 >"$WORK/eye"
 check "and knows its VMs" wait_until 60 guests_known 9
 for host in hv2 hv4 hv6; do check "$host passes its wake test" passes_wake_test "$host"; done
