@@ -26,7 +26,7 @@ done
 
 # once more over what still stands, and interrupted while agents start or work
 interrupted() {
-    local pid
+    local pid status=0
     set -m
     quickstart --hosts 6 >"$WORK/out" 2>&1 &
     pid=$!
@@ -34,8 +34,9 @@ interrupted() {
     wait_until 60 grep -q "a real agent for each host" "$WORK/out"
     sleep 2
     kill -INT -- "-$pid"
-    wait "$pid" || [ $? = 130 ]
+    wait "$pid" || status=$?
     cat "$WORK/out"
+    [ "$status" = 130 ]
 }
 check "interrupted" interrupted
 check "nothing is left then" wait_until 10 nothing_left
