@@ -126,6 +126,13 @@ static bool reachable(const struct drive *v, const char *host)
     return h != NULL && view_reachable(h);
 }
 
+static bool has_working_hypervisor(const struct drive *v, const char *name)
+{
+    const struct view_host *host = view_find(v->view, name);
+    return reachable(v, name) && host != NULL && host->summary != NULL &&
+           host->summary->hypervisor_ok;
+}
+
 /* Those who have a part in it. */
 static bool hosts_reachable(const struct drive *v)
 {
@@ -221,12 +228,14 @@ static unsigned moved_by_hand(const struct drive *v, const struct view_host *to,
     return n;
 }
 
-/* Only the destination shows such a migration. The source reports the VM as running. */
+/* Only the destination shows such a migration. The source reports the VM as running. The last
+ * report of a failed destination would show its incoming VMs forever. */
 static unsigned departures_by_hand(const struct drive *v)
 {
     unsigned n = 0;
     FOR_EACH_VIEW_HOST (host, v->view)
-        if (host->n_incoming > 0 && strcmp(host->name, v->i->move->from) != 0)
+        if (host->n_incoming > 0 && strcmp(host->name, v->i->move->from) != 0 &&
+            has_working_hypervisor(v, host->name))
             n += moved_by_hand(v, host, v->i->move->from);
     return n;
 }
@@ -478,13 +487,6 @@ static bool can_be_replanned(const struct drive *v)
 {
     bool is_necessary = v->p->body->policy[0] != '\0' && !work_of(v->p->body)->is_preference;
     return is_necessary && v->i->move->type == PLAN_MIGRATE && !plan_item_live(v->i);
-}
-
-static bool has_working_hypervisor(const struct drive *v, const char *name)
-{
-    const struct view_host *host = view_find(v->view, name);
-    return reachable(v, name) && host != NULL && host->summary != NULL &&
-           host->summary->hypervisor_ok;
 }
 
 /* Returns true if another migration between working hosts may need this one's slot. */

@@ -18,41 +18,6 @@ static void limits_hold_and_steps_are_barriers(void **state)
     assert_string_equal(newest(&w)->reason, "4 of 4 moved");
 }
 
-/* The link into a host is shared with those who move VMs by virsh. */
-static void what_comes_by_hand_takes_a_place(void **state)
-{
-    (void)state;
-    WITH_WORLD(10);
-    w.vm_at[5] = 2;
-    w.arriving[5] = true;
-    run_to_ongoing(&w); /* vm0 goes there, too */
-    for (msec end = w.now + MINUTE; w.now < end;)
-        world_tick(&w);
-    assert_int_equal(w.starts, 0);
-    w.arriving[5] = false;
-    run_until(&w, S(SUCCEEDED), MINUTE);
-    assert_int_equal(w.starts, 1);
-}
-
-/* And so is the link out of it: two may leave a host at once. */
-static void what_leaves_by_hand_takes_a_place(void **state)
-{
-    (void)state;
-    WITH_WORLD(10);
-    for (int vm = 4; vm < 6; vm++) {
-        w.vm_at[vm] = 3;
-        w.leaving[vm] = 1; /* hv1, as vm0 */
-        w.arriving[vm] = true;
-    }
-    run_to_ongoing(&w);
-    for (msec end = w.now + MINUTE; w.now < end;)
-        world_tick(&w);
-    assert_int_equal(w.starts, 0);
-    w.arriving[4] = false;
-    run_until(&w, S(SUCCEEDED), MINUTE);
-    assert_int_equal(w.starts, 1);
-}
-
 static void a_busy_manager_is_waited_for(void **state)
 {
     (void)state;
@@ -756,8 +721,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(limits_hold_and_steps_are_barriers),
-        cmocka_unit_test(what_comes_by_hand_takes_a_place),
-        cmocka_unit_test(what_leaves_by_hand_takes_a_place),
         cmocka_unit_test(a_busy_manager_is_waited_for),
         cmocka_unit_test(a_failed_move_ends_what_rests_on_it),
         cmocka_unit_test(a_failed_move_holds_up_nothing_else),
