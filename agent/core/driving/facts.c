@@ -127,8 +127,9 @@ static bool succeed_if_removed_after_arrival(const struct drive *v)
     return true;
 }
 
-/* The source cannot confirm the arrival if the destination has failed right after it. */
-static bool succeed_if_interrupted_on_destination(const struct drive *v)
+/* The source cannot confirm the arrival if the destination has failed right after it. The restart
+ * does not prove an arrival either, because a user may have deleted the VM on the source. */
+static bool end_if_interrupted_on_destination(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     bool is_undecided = plan_item_state(v->i) == SKEIN__ACTION_STATE__ACTION_UNKNOWN;
@@ -137,9 +138,13 @@ static bool succeed_if_interrupted_on_destination(const struct drive *v)
     const struct plan *recovery = find_recovery_from(v, m->to);
     if (recovery == NULL || recovery->made_at < (msec)v->i->permit->issued_at_ms)
         return false;
-    driver_found(v, SKEIN__ACTION_STATE__ACTION_SUCCEEDED, ERR_OK,
-                 "the destination failed after the migration",
-                 "high availability has taken over the VM from the destination");
+    const char *evidence = "high availability has taken over the VM from the destination";
+    if (v->run->has_arrived)
+        driver_found(v, SKEIN__ACTION_STATE__ACTION_SUCCEEDED, ERR_OK,
+                     "the destination failed after the migration", evidence);
+    else
+        driver_found_cause(v, SKEIN__ACTION_STATE__ACTION_FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY,
+                           "the destination failed before it reported the VM's arrival", evidence);
     return true;
 }
 
@@ -188,7 +193,7 @@ bool facts_settle_action(const struct drive *v)
         fail_if_restarted_elsewhere(v))
         return true;
     return fail_if_source_is_off(v) || succeed_if_removed_after_arrival(v) ||
-           succeed_if_interrupted_on_destination(v);
+           end_if_interrupted_on_destination(v);
 }
 
 bool facts_settle_late(const struct drive *v)
