@@ -287,7 +287,7 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
     view->last_mono = MAX(view->last_mono, now.mono);
     Skein__HostSummary *copy = CODEC_COPY(summary);
     summary_sanitize(copy);
-    if (view->n <= THERMAL_EAGER_HOSTS)
+    if (view->n <= THERMAL_EAGER_HOSTS || e->summary == NULL)
         view->thermal_due = 0;
     trend_add(&e->trend, copy, now);
     history_host(view->history, copy, moment_world(&now));

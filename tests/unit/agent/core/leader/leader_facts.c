@@ -60,6 +60,49 @@ static void a_vm_that_is_deleted_after_its_arrival_has_migrated(void **state _un
     assert_int_equal(plan_item_state(&p->items[0]), A(SUCCEEDED));
 }
 
+/* The fixture cannot write a restart, so this edits a migration. */
+static void add_recovery_from(struct world *w, const char *host)
+{
+    struct plan *p =
+        add_approved_plan(w, "beta", WORK_SAFETY, &(struct test_move){0, 1, "hv2", "hv3"}, 1);
+    replace_copy(&p->body->class, work_get(WORK_RECOVERY)->class);
+    replace_copy(&p->body->moves[0].previous, host);
+}
+
+static void a_restart_from_the_destination_does_not_prove_an_arrival(void **state _unused_)
+{
+    for (int has_arrived = 0; has_arrived < 2; has_arrived++) {
+        WITH_CLUSTER(12);
+        const struct plan *p = start_endless_migration(&w);
+        if (has_arrived)
+            w.vm_at[1] = 3;
+        world_run(&w, 2000);
+        w.host_up[1] = w.host_up[3] = false;
+        w.vm_moves_to[1] = -1;
+        world_run(&w, 20000);
+        assert_int_equal(plan_item_state(&p->items[0]), A(UNKNOWN));
+        add_recovery_from(&w, "hv4");
+        world_run(&w, 2000);
+        assert_int_equal(plan_item_state(&p->items[0]), has_arrived ? A(SUCCEEDED) : A(FAILED));
+    }
+}
+
+static void a_restarted_leader_waits_for_hosts_that_gossip_has_not_named(void **state _unused_)
+{
+    WITH_CLUSTER(13);
+    elect(&w, 1);
+    world_run(&w, 3000);
+    struct voter *leader = &w.voters[1];
+    struct step s = {.conf = &leader->conf, .now = {.mono = w.now, .wall = wall(&w)}};
+    view_protocol_version(leader->view, "remembered", VIEW_SPEAKS);
+    assert_true(term_knows_fleet(leader->d->term, &s, leader->view));
+
+    leader->conf.incarnation = (uint64_t)(wall(&w) - 4000);
+    assert_false(term_knows_fleet(leader->d->term, &s, leader->view));
+    view_member(leader->view, "remembered", &(struct view_member){.gone = true});
+    assert_true(term_knows_fleet(leader->d->term, &s, leader->view));
+}
+
 static void a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed(void **state _unused_)
 {
     enum { SILENT, WITHOUT_HYPERVISOR, WORKING };
@@ -215,6 +258,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_proof_ends_the_actions_of_a_dead_source),
         cmocka_unit_test(a_vm_that_is_deleted_after_its_arrival_has_migrated),
+        cmocka_unit_test(a_restart_from_the_destination_does_not_prove_an_arrival),
+        cmocka_unit_test(a_restarted_leader_waits_for_hosts_that_gossip_has_not_named),
         cmocka_unit_test(a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed),
         cmocka_unit_test(another_plan_ends_a_migration_that_needs_an_operator),
         cmocka_unit_test(a_postdated_permit_delays_neither_a_plan_nor_its_cancellation),
