@@ -209,12 +209,21 @@ static char *describe_changes(const json_t *changes)
     return buf_take(&text);
 }
 
+static int switch_policies_off(const struct steps *s, const json_t *policies, struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    if (sign_open(s->cli, &s->sign, &signer, err) < 0)
+        return -(int)err->code;
+    JSON_EACH_MEMBER (name, mode, policies)
+        if (policy_send_automation_level_command(s->cli, signer, name, "off", err) < 0)
+            return -(int)err->code;
+    return 0;
+}
+
 static int disable(const struct steps *s, const json_t *changes, struct err *err)
 {
-    JSON_EACH_MEMBER (name, mode, json_at(changes, "policies"))
-        if (!steps_run(s, cmd_policy, json_pack("[s, s, s]", "policy", "off", name)))
-            return err_set(err, ERR_UNAVAILABLE, "cannot switch %s off", name);
-    if (wait_for_policy_plans(s, json_at(changes, "policies"), err) < 0 ||
+    if (switch_policies_off(s, json_at(changes, "policies"), err) < 0 ||
+        wait_for_policy_plans(s, json_at(changes, "policies"), err) < 0 ||
         list_sleepers(s, json_at(changes, "wake"), err) < 0 ||
         wake_hosts(s, json_at(changes, "wake"), err) < 0)
         return -(int)err->code;

@@ -96,7 +96,9 @@ powers_off() { wait_until 20 test -e "$SIM_FOLDER/off/$sleeper" || { skein why n
 check "the policy powers the host off" powers_off
 check "skein why says when that ends" wait_until 30 prints "in standby until the cluster needs it" skein why "$sleeper"
 check "the status shows that power saving is on" prints "Power saving is on" skein power status
-check "the opposite command succeeds" shows ".wake == [\"$sleeper\"]" power disable --yes $(as admin)
+disables_saving() { shows ".wake == [\"$sleeper\"]" power disable --yes $(as admin) 2>"$WORK/messages" || ! cat "$WORK/messages"; }
+check "the opposite command succeeds" disables_saving
+check "it does not say that hosts stay in standby" omits "stay there" cat "$WORK/messages"
 check "and has woken the host" test ! -e "$SIM_FOLDER/off/$sleeper"
 check "five hosts vote again" wait_until 30 shows '.voters | length == 5' status
 check "no guest was harmed" all_guests_well
