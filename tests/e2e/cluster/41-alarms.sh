@@ -19,8 +19,6 @@ has_ended() { # CODE
     received 'length == 2 and (.[1] | all(startswith("over")))' && : >"$NOTICES"
 }
 
-# BMCs are monitored even if they do not wake the hosts.
-echo "power = { driver = \"command\"; command = \"$SIM_FOLDER/power\"; };" >>"$SIM_FOLDER/agents"
 start_cluster
 echo hv3 >"$WORK/eye"
 check "high availability is enabled" admin ha enable --yes

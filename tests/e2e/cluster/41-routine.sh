@@ -13,7 +13,6 @@ set -eu
 
 had_no_alarm() { shows '[.records[] | select(.event == "alarm") | .at + " " + .reason] | ., . == []' history --limit 1000; }
 
-echo "power = { driver = \"command\"; command = \"$SIM_FOLDER/power\"; };" >>"$SIM_FOLDER/agents"
 start_cluster
 leader=$(planner_now)
 echo "$leader" >"$WORK/eye"

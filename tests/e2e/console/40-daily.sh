@@ -21,15 +21,9 @@ jq -n '{schema: "skein.snapshot/1", cluster: "test", taken_at: (now | todate),
         | to_entries | map({name: .value[0], host: "hv\(.value[1])", state: (.value[2] // "running"), persistent: true, vcpus: 4,
             uuid: "00000000-0000-4000-8000-00000000000\(.key)", memory_mib: 512, cpu_used_cores: 2}
             + if .value[0] == "web2" then {hold_until: "2099-01-01T00:00:00Z"} else {} end)}' >"$SIM_FOLDER/fleet"
-cat >"$SIM_FOLDER/power" <<END
-#!/bin/sh
-exec "$REPO/deploy/sim" power "\$2" "\$1"
-END
-echo "power = { driver = \"command\"; command = \"$SIM_FOLDER/power\"; };" >"$SIM_FOLDER/agents"
-chmod 755 "$SIM_FOLDER/power"
-chmod 644 "$SIM_FOLDER/fleet" "$SIM_FOLDER/agents"
+chmod 644 "$SIM_FOLDER/fleet"
 check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --evaluate 1 --policies thermal_relief \
-    --agent-config "$SIM_FOLDER/agents" ${PASSKEY:+--https}
+    --power ${PASSKEY:+--https}
 IDENTITY=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}/pki
 change_roster() { # OPTION...
     sim skein hv1 roster set --directory "$IDENTITY" "$@" && sim skein hv1 cert publish --directory "$IDENTITY"

@@ -10,7 +10,6 @@ jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-24T21:50:00Z",
     vms: [range(1; 6) | {name: "vm\(.)", uuid: "00000000-0000-4000-8000-00000000000\(.)", host: "hv\(.)", state: "running",
         persistent: true, vcpus: 1, cpu_used_cores: 0.2, memory_mib: 1024}]}' >"$SIM_FOLDER/fleet"
 mkdir -p "$SIM_FOLDER/hooks/roll"
-printf '#!/bin/sh\nexec "%s/deploy/sim" power "$2" "$1"\n' "$REPO" >"$SIM_FOLDER/power"
 printf '#!/bin/sh\nfor to in off on; do "%s/deploy/sim" power "$SKEIN_HOST" $to; done\n' "$REPO" >"$SIM_FOLDER/hooks/roll/reboot"
 printf '#!/bin/sh\ncat >>%s\n' "$NOTICES" >"$SIM_FOLDER/receiver"
 cat >"$SIM_FOLDER/agents" <<END
@@ -19,7 +18,7 @@ gates = { hooks = "$SIM_FOLDER/hooks"; };
 fence = { directory = "$SIM_FOLDER/devices"; };
 END
 install -m 666 /dev/null "$NOTICES"
-chmod -R 755 "$SIM_FOLDER"/{fleet,power,receiver,agents,hooks}
+chmod -R 755 "$SIM_FOLDER"/{fleet,receiver,agents,hooks}
 
 admin() { skein "$@" $(as admin); }
 eventually() { wait_until 240 eval "${*@Q} || ! sleep 2"; }
@@ -27,7 +26,7 @@ shows() { skein "${@:2}" -o json | jq -e "$1"; }
 received() { jq -cse "map([.notices[] | \"\(.state) \(.code)\"]) | ., ($1)" "$NOTICES"; }
 
 start_cluster() {
-    check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet" --speed 20 --evaluate 3 --agent-config "$SIM_FOLDER/agents"
+    check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet" --speed 20 --evaluate 3 --power --agent-config "$SIM_FOLDER/agents"
     check "and knows its VMs" eventually guests_known 5
     as_user "${SKEIN_BUILD:-$REPO/build}/bin/skein" roster set --directory "$STATE/pki" --one-person yes >/dev/null
     check "the admin needs no second user" eventually skein cert publish --directory "$STATE/pki"

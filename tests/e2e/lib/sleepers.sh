@@ -6,17 +6,11 @@ jq -n '{schema: "skein.snapshot/1", cluster: "records", taken_at: "2026-11-22T23
     vms: [{name: "web", uuid: "00000000-0000-4000-8000-000000000001", host: "hv1", state: "running", vcpus: 1, memory_mib: 1024}],
     hosts: [range(1; 7) | {name: "hv\(.)", state: "up", cpu: {cores: 16}, memory: {total_mib: 8192}, power: {wake_seconds: 2}}]}' \
     >"$SIM_FOLDER/fleet"
-cat >"$SIM_FOLDER/power" <<END
-#!/bin/sh
-exec "$REPO/deploy/sim" power "\$2" "\$1"
-END
-echo "power = { driver = \"command\"; command = \"$SIM_FOLDER/power\"; };" >"$SIM_FOLDER/agents"
-chmod 755 "$SIM_FOLDER/power"
-chmod 644 "$SIM_FOLDER/fleet" "$SIM_FOLDER/agents"
+chmod 644 "$SIM_FOLDER/fleet"
 
 # shellcheck disable=SC2120 # the options of deploy/sim up are optional
 start_cluster() {
-    sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --agent-config "$SIM_FOLDER/agents" "$@"
+    sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --power "$@"
     echo hv1 >"$WORK/eye" # the voters are hv1, hv3 and hv5
 }
 
