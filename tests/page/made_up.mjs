@@ -266,6 +266,8 @@ await run({
     await shows(page, '.next', /shut down the VMs that you can spare.*will not finish/)
     answers['/v1/plans'].plans.shift()
     await shows(page, '.next', 'No evacuation is planned')
+    Object.assign(cooling, { vms: 0, unreachable_hosts: 2 })
+    await shows(page, '.incident', /2 hosts became unreachable in hot air.*evacuateunknown/)
     status.health[0].acknowledged = { person: 'anna' }
     await shows(page, '.verdict', /No new alarms.*1 acknowledged/)
     await shows(page, '#host-hv2 .name', 'inlet 23 °C')

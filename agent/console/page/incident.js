@@ -61,7 +61,10 @@ function coolingStep(view, cooling, hot) {
   const running = plans.find((plan) => plan.state === 'ONGOING')
   const obstacle = status.health.find((one) => PLANNING_OBSTACLES.includes(one.code))
   const shedLoad = 'Restore the cooling, or shut down the VMs that you can spare.'
-  if (cooling.vms === 0) return { text: 'Restore the cooling.', detail: 'No VM runs on these hosts any more.' }
+  if (cooling.vms === 0) {
+    const detail = cooling.unreachable_hosts ? `${count(cooling.unreachable_hosts, 'host')} became unreachable in hot air.` : 'No VM runs on these hosts any more.'
+    return { text: 'Restore the cooling.', detail }
+  }
   if (status.stale) return NO_LEADER
   if (waiting) {
     const covered = actionsOf(waiting).filter((one) => one.uuid && hot.has(one.from ?? one.host)).length
@@ -85,7 +88,7 @@ function coolingTimes(cooling) {
   let leftText = left === undefined ? 'unknown' : `${Math.max(1, Math.floor(left))} min`
   let neededText = needed === undefined ? 'no cool host' : `${Math.floor(needed) + 1} min`
   if (left === 0) leftText = 'reached'
-  if (vms === 0) neededText = 'done'
+  if (vms === 0) neededText = cooling.unreachable_hosts ? 'unknown' : 'done'
   return [['Time to the limit', h('span', { class: isTooSlow(cooling) && 'warning' }, leftText)], ['Time to evacuate', neededText]]
 }
 
@@ -104,7 +107,8 @@ function evacuated(view, hot) {
 /** @param {View} view @param {Cooling} cooling @returns {Panel} */
 function coolingPanel(view, cooling) {
   const { zone, inlet_celsius: inlet, limit_celsius: limit, celsius_per_minute: trend = 0 } = cooling
-  const hosts = view.fleet.hosts.filter((host) => host.thermal?.air === 'hot')
+  const affected = new Set(openAlarms(view.fleet.status).find((one) => one.cooling)?.hosts)
+  const hosts = view.fleet.hosts.filter((host) => host.thermal?.air === 'hot' || affected.has(host.name))
   const hot = new Set(hosts.map((host) => host.name))
   const safe = evacuated(view, hot)
   /** @type {import('./types.js').Vm[] | undefined} */

@@ -115,7 +115,7 @@
  * @typedef {{code: string, severity: string, message: string, about?: string, remedy?: string, extent?: number, hosts?: string[], cause?: {code: string, about: string}, acknowledged?: Acknowledgement, returned?: Acknowledgement, cooling?: Cooling}} Finding
  * @typedef {{person: string, until: string, comment: string, because?: string}} Acknowledgement
  *
- * @typedef {{zone: string, vms: number, minutes_left?: number, evacuation_minutes?: number, inlet_celsius?: number, limit_celsius?: number, celsius_per_minute?: number}} Cooling
+ * @typedef {{zone: string, vms: number, unreachable_hosts?: number, minutes_left?: number, evacuation_minutes?: number, inlet_celsius?: number, limit_celsius?: number, celsius_per_minute?: number}} Cooling
  *
  * @typedef {object} Status
  * @property {string} cluster

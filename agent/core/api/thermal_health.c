@@ -17,11 +17,16 @@
 #define EXTENT_AT_LIMIT 1000
 
 struct incident {
-    size_t n_hosts, n_vms;
+    size_t n_hosts, n_unreachable, n_vms;
     struct buf zone;                    /* the smallest zone that contains all of these hosts */
     const struct view_thermal *hottest; /* of the running hosts with an inlet sensor; or NULL */
     milli minutes_left, evacuation_minutes;
 };
+
+static bool is_in_incident(const struct view_thermal *t)
+{
+    return t != NULL && (t->verdict.air == THERMAL_AIR_HOT || t->air.was_hot_when_lost);
+}
 
 static void widen_zone(struct buf *zone, const char *other)
 {
@@ -39,6 +44,7 @@ static void add_to_incident(struct incident *incident, const struct view_host *h
         buf_adds(&incident->zone, or_empty(t->zone));
     widen_zone(&incident->zone, t->zone);
     incident->evacuation_minutes = t->evacuation_minutes;
+    incident->n_unreachable += t->air.was_hot_when_lost;
     if (t->presence != THERMAL_RUNNING)
         return;
     incident->n_vms += host->summary->vms;
@@ -55,6 +61,8 @@ static json_t *describe_incident(const struct incident *incident)
     if (incident->zone.len > 0)
         buf_addf(&text, "%s: ", incident->zone.data);
     buf_addf(&text, "cooling failure on %zu hosts", incident->n_hosts);
+    if (incident->n_unreachable > 0)
+        buf_addf(&text, " (%zu unreachable)", incident->n_unreachable);
     if (incident->hottest != NULL)
         buf_addf(&text, "; the inlet air is at up to %.0f °C (%+.1f °C/min)",
                  thermal_units(incident->hottest->air.celsius),
@@ -68,7 +76,9 @@ static json_t *describe_incident(const struct incident *incident)
                  (long long)MAX(incident->minutes_left / 1000, (milli)1));
 
     const char *plural = incident->n_vms == 1 ? "" : "s";
-    if (incident->n_vms == 0)
+    if (incident->n_vms == 0 && incident->n_unreachable > 0)
+        buf_adds(&text, "; no VM runs on a reachable host there");
+    else if (incident->n_vms == 0)
         buf_adds(&text, "; no VM runs there");
     else if (incident->evacuation_minutes == QUANTITY_UNKNOWN)
         buf_addf(&text, "; there is no cool host for %zu VM%s", incident->n_vms, plural);
@@ -83,6 +93,9 @@ static void attach_figures(const struct incident *incident, json_t *health)
 {
     json_t *figures = json_pack("{s:s, s:I}", "zone", or_empty(incident->zone.data), "vms",
                                 (json_int_t)incident->n_vms);
+    if (incident->n_unreachable > 0)
+        json_object_set_new(figures, "unreachable_hosts",
+                            json_integer((json_int_t)incident->n_unreachable));
     if (incident->minutes_left != INT64_MAX)
         json_object_set_new(figures, "minutes_left", canon_milli(incident->minutes_left));
     if (incident->evacuation_minutes != QUANTITY_UNKNOWN)
@@ -187,9 +200,12 @@ static void check_host(const struct settings *settings, const struct view_host *
                         health);
     }
     check_sensors(host, t, health);
-    if (t->verdict.air == THERMAL_AIR_HOT && has_incident)
+    if (is_in_incident(t) && has_incident)
         return;
-    if (t->verdict.state == THERMAL_OVERHEATING) {
+    if (t->air.was_hot_when_lost) {
+        add_host_finding(health, CHECK_HOT_INLET, host, "unreachable",
+                         "its inlet air was hot when it last reported");
+    } else if (t->verdict.state == THERMAL_OVERHEATING) {
         add_host_finding(health, CHECK_HOT_CPU, host, state, t->reason);
         if (host->summary != NULL)
             health_set_extent(health, (size_t)MAX(host->summary->cpu_millicelsius, 0) / 1000);
@@ -234,7 +250,7 @@ static void add_incident_finding(const struct view *view, const struct incident 
     const char *sleeper = NULL;
     FOR_EACH_VIEW_HOST (host, view) {
         const struct view_thermal *t = view_thermal_of(host, false);
-        if (t != NULL && t->verdict.air == THERMAL_AIR_HOT)
+        if (is_in_incident(t))
             json_array_append_new(hosts, json_string(host->name));
         if (t != NULL && t->verdict.cause == THERMAL_BY_LAST_READING)
             sleeper = host->name;
@@ -252,7 +268,7 @@ void api_check_thermal(const struct api_context *c, json_t *health)
     fleet_update_thermal(c->view, c->state, c->step);
     FOR_EACH_VIEW_HOST (host, c->view) {
         const struct view_thermal *t = view_thermal_of(host, false);
-        if (t != NULL && t->verdict.air == THERMAL_AIR_HOT)
+        if (is_in_incident(t))
             add_to_incident(&incident, host, t);
     }
     bool has_incident = incident.n_hosts > 1;

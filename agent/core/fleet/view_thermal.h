@@ -16,7 +16,7 @@ struct view_thermal {
     char *reason, *zone;      /* owned */
 };
 
-/* Returns NULL if the host's state is ok, and `create` is false. */
+/* Without `create`, returns NULL if the host's state is ok and it was not lost in hot air. */
 struct view_thermal *view_thermal_of(const struct view_host *host, bool create);
 void view_thermal_clear(const struct view_host *host);
 

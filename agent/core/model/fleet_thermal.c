@@ -94,7 +94,7 @@ static void recall_hot_air(const struct state *state, const struct settings *set
 static void store_result(const struct view_host *host, const struct thermal_host *result,
                          milli evacuation_minutes)
 {
-    if (result->verdict.state == THERMAL_OK) {
+    if (result->verdict.state == THERMAL_OK && !result->air.was_hot_when_lost) {
         view_thermal_clear(host);
         return;
     }
@@ -146,7 +146,7 @@ void fleet_add_thermal(struct fleet_model *fleet, const struct view *view,
     FOR_EACH_FLEET_HOST (h, fleet) {
         const struct view_host *host = view_find(view, h->name);
         const struct view_thermal *record = host != NULL ? view_thermal_of(host, false) : NULL;
-        if (record == NULL)
+        if (record == NULL || record->verdict.state == THERMAL_OK)
             continue;
         h->thermal = record->verdict;
         h->thermal.reason = fleet_copy_text(fleet, record->reason);

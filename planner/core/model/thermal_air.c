@@ -152,6 +152,13 @@ static void judge_by_neighbours(struct thermal_host *h, const struct thermal_zon
     }
 }
 
+/* Heat can shut down every host of a room, which must not end the cooling failure. */
+static void judge_lost_host(struct thermal_host *h, const struct thermal_zone *rack)
+{
+    bool has_cooled = rack->depth > 0 && rack->n_measuring > 0 && rack->n_hot == 0;
+    h->air.was_hot_when_lost = thermal_was_lost_in_hot_air(h) && !has_cooled;
+}
+
 static void judge_zones(struct thermal_host *hosts, size_t n)
 {
     _cleanup_(thermal_zones_done) struct thermal_zones zones = {0};
@@ -176,9 +183,12 @@ static void judge_zones(struct thermal_host *hosts, size_t n)
             count_hot_host(zones.of_host[i], &hosts[i]);
         }
     thermal_weigh_evidence(&zones, hosts, n);
-    for (size_t i = 0; i < n; i++)
-        if (!thermal_measures(&hosts[i]) && hosts[i].presence != THERMAL_ABSENT)
+    for (size_t i = 0; i < n; i++) {
+        if (hosts[i].presence == THERMAL_ABSENT)
+            judge_lost_host(&hosts[i], zones.of_host[i]);
+        else if (!thermal_measures(&hosts[i]))
             judge_by_neighbours(&hosts[i], zones.of_host[i]);
+    }
     for (size_t i = 0; i < n; i++)
         if (hosts[i].presence == THERMAL_RUNNING && hosts[i].verdict.state == THERMAL_OK)
             thermal_check_refuge(&hosts[i], zones.of_host[i]);

@@ -44,8 +44,9 @@ struct thermal_air {
     milli hot_from;   /* cooler air is never hot */
     bool is_accepted; /* the air has been steady at a safe level */
     bool is_hot, is_rising;
-    bool is_gradual; /* it has warmed over minutes, whereas a broken sensor jumps */
-    bool is_doubted; /* the reading is not used */
+    bool is_gradual;        /* it has warmed over minutes, whereas a broken sensor jumps */
+    bool is_doubted;        /* the reading is not used */
+    bool was_hot_when_lost; /* the host is unreachable, and no neighbour shows that it has cooled */
 };
 
 /* What an assessment passes to the next, because the evidence can disappear. Start with {0}. */

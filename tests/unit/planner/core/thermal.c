@@ -379,6 +379,24 @@ static void a_room_stays_hot_for_a_restarted_agent(void **state _unused_)
     assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
 }
 
+static void a_room_stays_hot_when_all_its_hosts_are_lost(void **state _unused_)
+{
+    warm_room(16);
+    for (size_t i = 0; i <= ROOM_B; i++)
+        hosts[i].presence = THERMAL_ABSENT;
+    verdict_of(0);
+    assert_true(hosts[0].air.was_hot_when_lost);
+    assert_false(hosts[ROOM_B].air.was_hot_when_lost);
+
+    for (size_t i = 1; i < ROOM_B; i++) {
+        hosts[i].presence = THERMAL_RUNNING;
+        hosts[i].inlet = 22000;
+        hosts[i].inlet_past.n = 0;
+    }
+    verdict_of(0);
+    assert_false(hosts[0].air.was_hot_when_lost);
+}
+
 static void the_baseline_is_kept_as_soon_as_rising_air_is_hot(void **state _unused_)
 {
     warm_room(7);
@@ -421,6 +439,7 @@ int main(void)
         cmocka_unit_test_setup(a_host_that_slept_through_the_failure_shares_the_hot_air, set_up),
         cmocka_unit_test_setup(a_host_that_boots_in_an_evacuated_room_finds_it_hot, set_up),
         cmocka_unit_test_setup(a_room_stays_hot_for_a_restarted_agent, set_up),
+        cmocka_unit_test_setup(a_room_stays_hot_when_all_its_hosts_are_lost, set_up),
         cmocka_unit_test_setup(the_baseline_is_kept_as_soon_as_rising_air_is_hot, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
