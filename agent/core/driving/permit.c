@@ -104,7 +104,10 @@ static bool is_in_place(const struct drive *v)
         v->run->astray_since = v->s->now.mono;
     }
     bool has_lasted = v->s->now.mono - v->run->astray_since >= LEADER_PROOF_MS;
-    if (place == PLACE_UNSURE || !(has_lasted || facts_vm_was_taken_to(v, host, v->p->made_at)))
+    /* A plan that has moved the VM may also have put the source into standby. */
+    if (facts_vm_was_taken_to(v, host, v->p->made_at))
+        place = strcmp(host, v->i->move->to) == 0 ? PLACE_DESTINATION : PLACE_ELSEWHERE;
+    else if (place == PLACE_UNSURE || !has_lasted)
         return false;
     char text[HV_NAME_MAX + 64];
     if (place == PLACE_GONE)

@@ -149,6 +149,20 @@ static void another_plan_ends_a_migration_that_needs_an_operator(void **state _u
     assert_int_equal(plan_item_state(&p->items[0]), A(SKIPPED));
 }
 
+static void a_vm_that_another_plan_took_from_a_silent_source_is_skipped(void **state _unused_)
+{
+    WITH_CLUSTER(14);
+    const struct test_move elsewhere = {0, 1, "hv2", "hv3"};
+    const struct plan *first = add_approved_plan(&w, "alpha", WORK_SAFETY, &elsewhere, 1);
+    RUN_UNTIL(&w, MINUTE, first->state == S(SUCCEEDED));
+    w.host_up[1] = false;
+    world_run(&w, 30000);
+    struct plan *second = add_approved_plan(&w, "beta", WORK_SAFETY, moves, 1);
+    second->made_at = first->made_at; /* it has waited for the first plan */
+    world_run(&w, 5000);
+    assert_int_equal(plan_item_state(&second->items[0]), A(SKIPPED));
+}
+
 static void a_postdated_permit_delays_neither_a_plan_nor_its_cancellation(void **state _unused_)
 {
     for (int cancels = 0; cancels < 2; cancels++) {
@@ -262,6 +276,7 @@ int main(void)
         cmocka_unit_test(a_restarted_leader_waits_for_hosts_that_gossip_has_not_named),
         cmocka_unit_test(a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed),
         cmocka_unit_test(another_plan_ends_a_migration_that_needs_an_operator),
+        cmocka_unit_test(a_vm_that_another_plan_took_from_a_silent_source_is_skipped),
         cmocka_unit_test(a_postdated_permit_delays_neither_a_plan_nor_its_cancellation),
         cmocka_unit_test(a_plan_stalls_unless_a_user_has_paused_it),
         cmocka_unit_test(a_long_action_stalls_only_if_its_host_stops_responding),
