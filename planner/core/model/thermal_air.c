@@ -113,8 +113,9 @@ static void judge_by_neighbours(struct thermal_host *h, const struct thermal_zon
     while (z->n_measuring == 0 && z->parent != NULL)
         z = z->parent;
     bool slept_in_hot_air = thermal_slept_in_hot_air(h);
-    bool has_missed_heat =
-        h->presence == THERMAL_IN_STANDBY && !h->ignores_inlet && h->air.celsius < AIR_HOT_FROM;
+    bool is_overruled =
+        h->ignores_inlet || (h->inlet_limits.is_tagged && h->air.celsius >= AIR_HOT_FROM);
+    bool has_missed_heat = h->presence == THERMAL_IN_STANDBY && !is_overruled;
     bool is_mostly_hot = z->hottest != NULL && 2 * z->n_hot > z->n_measuring;
     bool shares_air = z == rack || z->n_hot_children >= 2 || slept_in_hot_air;
     if ((is_mostly_hot && shares_air) || (h->memory.misses_heat && z->hottest != NULL)) {

@@ -338,6 +338,8 @@ static void a_host_that_slept_through_the_failure_shares_the_hot_air(void **stat
     put_into_standby(3);
     assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
     assert_int_equal(verdict_of(3).state, THERMAL_STRAINED);
+    hosts[1].inlet = 28000; /* it entered standby when the air had begun to rise */
+    assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
     hosts[0].presence = hosts[2].presence = THERMAL_ABSENT;
     assert_int_equal(verdict_of(1).air, THERMAL_AIR_HOT);
     for (size_t i = ROOM_B; i < N_HOSTS; i++)
