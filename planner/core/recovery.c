@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/model/fitness.h"
 #include "planner/core/plan/applied.h"
 #include "proto/base/order.h"
 #include "proto/base/util.h"
@@ -221,8 +222,15 @@ static int prefer_running_hosts(struct search *x, const struct recovery *running
 
 /* ---- migrations that make room ---- */
 
-/* Rejects hosts that would need a disk copy. Restarts and the migrations for them copy no disks. */
-static void judge_without_copies(void *ctx, int vm, int host, struct planner_verdict *ret)
+/* A restart may use a failing room as its last resort, but a running VM is safer where it is. */
+static bool would_enter_hot_air(const struct search *x, int vm, int host)
+{
+    return !x->failed[vm] && fitness_is_in_hot_air(&x->m->hosts[host]) &&
+           !fitness_is_in_hot_air(&x->m->hosts[x->m->vms[vm].host]);
+}
+
+/* Restarts and the migrations for them copy no disks. */
+static void judge_room_making(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     const struct search *x = ctx;
     *ret = (struct planner_verdict){0};
@@ -232,6 +240,8 @@ static void judge_without_copies(void *ctx, int vm, int host, struct planner_ver
         ret->reject = true;
         snprintf(ret->code, sizeof ret->code, "%s", fit_code_name(FIT_LOCAL_DISK));
     }
+    if (!ret->reject && would_enter_hot_air(x, vm, host))
+        *ret = (struct planner_verdict){.reject = true, .code = "HOT_INLET"};
 }
 
 /* Reduces the drain result to the migrations of running VMs. Marks a restart as delayed if those
@@ -314,7 +324,7 @@ static int try_migrating(struct search *x, struct recovery *best, struct err *er
     problem.mode = PLANNER_DRAIN;
     problem.candidate = candidate;
     problem.effort = ROOM_EFFORT;
-    problem.judge = judge_without_copies;
+    problem.judge = judge_room_making;
     problem.judge_ctx = x;
     if (run(x, &problem, &other, err) < 0)
         return -(int)err->code;

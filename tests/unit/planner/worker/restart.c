@@ -173,6 +173,15 @@ static bool fail_first_host(uint64_t seed)
     assert_ok(recovery_plan_restarts(&problem, &then, &err), &err);
     if (recovery_compare_results(&then, &full) < 0)
         fail_msg("seed %llu: the migrations did not make the room", (unsigned long long)seed);
+
+    int hot = full.room->actions[0].to;
+    _cleanup_(recovery_done) struct recovery in_heat = {0};
+    m->hosts[hot].thermal.air = THERMAL_AIR_HOT;
+    problem.model = m;
+    problem.may_migrate = all;
+    assert_ok(recovery_plan_restarts(&problem, &in_heat, &err), &err);
+    for (int i = 0; in_heat.room != NULL && i < in_heat.room->n_actions; i++)
+        assert_int_not_equal(in_heat.room->actions[i].to, hot);
     return true;
 }
 
