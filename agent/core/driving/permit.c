@@ -399,6 +399,22 @@ static bool retry_due(const struct drive *v)
     return !is_within(v->s->now.wall, (msec)v->i->report->ended_at_ms, pause);
 }
 
+static bool long_gone(const struct drive *v, const char *host, msec patience)
+{
+    const struct view_host *h = view_find(v->view, host);
+    return !reachable(v, host) && h != NULL &&
+           view_silence(h, v->s->now) >= timer_timeout(&v->s->now, patience);
+}
+
+/* A plan waits for an unreachable host once, not once for each of its steps. */
+static bool has_plan_waited(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    msec patience = timer_timeout(&v->s->now, LEADER_UNKNOWN_MS);
+    return !plan_move_is_power(m) && sat_sub(v->s->now.wall, v->p->changed_at) >= patience &&
+           (long_gone(v, m->from, LEADER_UNKNOWN_MS) || long_gone(v, m->to, LEADER_UNKNOWN_MS));
+}
+
 static void wait_for_hosts(const struct drive *v)
 {
     if (v->run->blocked_since == 0)
@@ -408,7 +424,7 @@ static void wait_for_hosts(const struct drive *v)
         driver_keep_last_failure(v);
         return;
     }
-    if (waited < timer_timeout(&v->s->now, LEADER_UNKNOWN_MS) &&
+    if (waited < timer_timeout(&v->s->now, LEADER_UNKNOWN_MS) && !has_plan_waited(v) &&
         (plan_move_is_power(v->i->move) || !driver_holds_up_others(v)))
         return;
     char text[2 * HV_NAME_MAX + 64];
@@ -447,13 +463,6 @@ static const struct plan_item *rests_on(const struct drive *v)
         if (may_rest_on(v, v->i->move, v->pass->failed[i]->move))
             return v->pass->failed[i];
     return NULL;
-}
-
-static bool long_gone(const struct drive *v, const char *host, msec patience)
-{
-    const struct view_host *h = view_find(v->view, host);
-    return !reachable(v, host) && h != NULL &&
-           view_silence(h, v->s->now) >= timer_timeout(&v->s->now, patience);
 }
 
 /* An open plan occupies the scope of its policy, and its permits occupy migration slots. */

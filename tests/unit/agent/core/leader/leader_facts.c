@@ -163,6 +163,17 @@ static void a_vm_that_another_plan_took_from_a_silent_source_is_skipped(void **s
     assert_int_equal(plan_item_state(&second->items[0]), A(SKIPPED));
 }
 
+static void a_plan_waits_only_once_for_an_unreachable_host(void **state _unused_)
+{
+    WITH_CLUSTER(15);
+    w.host_up[3] = false;
+    const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, moves, 2);
+    world_run(&w, LEADER_UNKNOWN_MS - MINUTE);
+    assert_int_equal(plan_item_state(&p->items[0]), A(PENDING));
+    world_run(&w, 2 * MINUTE);
+    assert_int_equal(plan_item_state(&p->items[1]), A(CANCELLED));
+}
+
 static void a_postdated_permit_delays_neither_a_plan_nor_its_cancellation(void **state _unused_)
 {
     for (int cancels = 0; cancels < 2; cancels++) {
@@ -277,6 +288,7 @@ int main(void)
         cmocka_unit_test(a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed),
         cmocka_unit_test(another_plan_ends_a_migration_that_needs_an_operator),
         cmocka_unit_test(a_vm_that_another_plan_took_from_a_silent_source_is_skipped),
+        cmocka_unit_test(a_plan_waits_only_once_for_an_unreachable_host),
         cmocka_unit_test(a_postdated_permit_delays_neither_a_plan_nor_its_cancellation),
         cmocka_unit_test(a_plan_stalls_unless_a_user_has_paused_it),
         cmocka_unit_test(a_long_action_stalls_only_if_its_host_stops_responding),
