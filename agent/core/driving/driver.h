@@ -88,6 +88,8 @@ struct driver {
     size_t n_inquiries, cap_inquiries;
     struct validation *validations; /* one per plan; see driving/validate.c */
     size_t n_validations, cap_validations;
+    /* {HOST: the priority of a migration that waits for the host's next slot in this tick} */
+    json_t *full_sources, *full_destinations;
     uint64_t ticks;               /* counts the calls of leader_tick() */
     uint64_t constraints_version; /* counts the changes that outdate a validation in progress */
     unsigned slot_priority; /* in this tick, only work of this priority or better takes a slot */

@@ -4,7 +4,10 @@
 
 struct driver *driver_new(struct planning *planning)
 {
-    const struct driver driver = {.term = planning->term, .planning = planning};
+    const struct driver driver = {.term = planning->term,
+                                  .planning = planning,
+                                  .full_sources = json_object(),
+                                  .full_destinations = json_object()};
     return xmemdup(&driver, sizeof driver);
 }
 
@@ -14,6 +17,8 @@ void driver_free(struct driver *driver)
     free(driver->runs);
     free(driver->inquiries);
     free(driver->validations);
+    json_decref(driver->full_sources);
+    json_decref(driver->full_destinations);
     free(driver);
 }
 
@@ -149,6 +154,8 @@ void driver_tend_plans(struct driver *driver, struct step *s, const struct view 
     driver_validations_forget(driver, state);
     driver->ticks++;
     driver->slot_priority = WORK_PRIORITY_LAST;
+    json_object_clear(driver->full_sources);
+    json_object_clear(driver->full_destinations);
     for (unsigned priority = WORK_PRIORITY_FIRST; priority <= WORK_PRIORITY_LAST; priority++)
         FOR_EACH_PLAN (p, state)
             if (!plan_state_ended(p->state) && arbiter_get_priority(&a, p->body) == priority)

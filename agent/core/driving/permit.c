@@ -303,6 +303,31 @@ static bool rolling_step_has_room(const struct drive *v, struct places n)
     return (!is_link_full && !is_cpu_busy) || is_known_to_be_short(v);
 }
 
+static const char OUTFLOW_LIMIT[] =
+    "limits.outflow_per_host, because other VMs are leaving its host";
+static const char INFLOW_LIMIT[] =
+    "limits.inflow_per_host, because other VMs are migrating to its destination";
+static const char TOTAL_LIMIT[] = "limits.total, because other VMs are migrating";
+
+static bool is_wanted_by_urgent_work(const struct drive *v, const json_t *hosts, const char *host)
+{
+    const json_t *priority = json_object_get(hosts, host);
+    return priority != NULL && json_integer_value(priority) < v->pass->priority;
+}
+
+/* A drain may have higher limits than a more urgent plan. It would then take every slot that
+ * becomes free, and the urgent plan would never get below its own limit. */
+static void claim_next_slot(const struct drive *v, const char *limit)
+{
+    const struct plan_move *m = v->i->move;
+    if (limit == OUTFLOW_LIMIT)
+        json_object_set_new(v->driver->full_sources, m->from, json_integer(v->pass->priority));
+    else if (limit == INFLOW_LIMIT)
+        json_object_set_new(v->driver->full_destinations, m->to, json_integer(v->pass->priority));
+    else if (limit == TOTAL_LIMIT)
+        v->driver->slot_priority = MIN(v->driver->slot_priority, v->pass->priority);
+}
+
 /* Returns the limit that keeps the action from starting now, or NULL. */
 static const char *reached_limit(const struct drive *v)
 {
@@ -315,7 +340,9 @@ static const char *reached_limit(const struct drive *v)
         return NULL;
     const struct node_conf *c = v->driver->term->conf;
     const struct migration_choice *how = &v->i->move->how;
-    if (v->pass->priority > v->driver->slot_priority)
+    if (v->pass->priority > v->driver->slot_priority ||
+        is_wanted_by_urgent_work(v, v->driver->full_sources, v->i->move->from) ||
+        is_wanted_by_urgent_work(v, v->driver->full_destinations, v->i->move->to))
         return "a more urgent plan, which gets the next migration slot";
     if (v->driver->term->permits_held_for_group == c->group.number &&
         v->s->now.mono < v->driver->term->permits_held_until)
@@ -326,12 +353,12 @@ static const char *reached_limit(const struct drive *v)
     if (!driver_link_has_room(v))
         return "the budget or time window of the link between the sites";
     if (n.out + departures_by_hand(v) >= concurrency_effective_limit(c, c->limit_outflow, how))
-        return "limits.outflow_per_host, because other VMs are leaving its host";
+        return OUTFLOW_LIMIT;
     n.in += moved_by_hand(v, view_find(v->view, v->i->move->to), NULL);
     if (n.in >= concurrency_effective_limit(c, c->limit_inflow, how))
-        return "limits.inflow_per_host, because other VMs are migrating to its destination";
+        return INFLOW_LIMIT;
     if (n.total >= concurrency_effective_limit(c, c->limit_total, how))
-        return "limits.total, because other VMs are migrating";
+        return TOTAL_LIMIT;
     return NULL;
 }
 
@@ -649,6 +676,7 @@ void driver_drive_pending(const struct drive *v)
     if (waits_for_manager(v))
         return;
     v->run->limit = reached_limit(v);
+    claim_next_slot(v, v->run->limit);
     v->run->is_ready = v->run->limit == NULL;
     if (v->run->is_ready)
         permit_if_valid(v);
