@@ -10,6 +10,21 @@ bool facts_host_is_off(const struct view *view, const struct state *state, const
            (seen == NULL || !view_reachable(seen));
 }
 
+bool facts_host_is_reachable(const struct drive *v, const char *host)
+{
+    if (strcmp(host, v->driver->term->conf->host) == 0)
+        return true;
+    const struct view_host *h = view_find(v->view, host);
+    return h != NULL && view_reachable(h);
+}
+
+bool facts_hypervisor_works(const struct drive *v, const char *name)
+{
+    const struct view_host *host = view_find(v->view, name);
+    return facts_host_is_reachable(v, name) && host != NULL && host->summary != NULL &&
+           host->summary->hypervisor_ok;
+}
+
 bool facts_vm_was_taken_to(const struct drive *v, const char *host, msec since)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (other, v->state) {

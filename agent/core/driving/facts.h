@@ -15,4 +15,7 @@ bool facts_settle_action(const struct drive *v);
 /* Does the same for an action that needs an operator. v->run may be NULL. */
 bool facts_settle_late(const struct drive *v);
 
+bool facts_host_is_reachable(const struct drive *v, const char *host);
+bool facts_hypervisor_works(const struct drive *v, const char *name);
+
 #endif
