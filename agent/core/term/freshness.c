@@ -3,8 +3,6 @@
 #include "agent/core/model/snapshot.h"
 #include "agent/core/term/term.h"
 
-#define FIRST_REPORTS_MS (2 * (msec)LEADER_SEEN_MS) /* how long a new leader waits for them */
-
 bool term_time_known(const struct term *term, const struct step *s)
 {
     return !term->conf->simulated || s->now.clock.speed_milli != 0;
@@ -38,14 +36,15 @@ bool term_is_recent(const struct step *s, msec wall, msec world_time)
 static bool may_be_up(const struct view_host *host, const struct step *s)
 {
     msec uptime = sat_sub(s->now.wall, sat_signed(s->conf->incarnation));
-    return view_reachable(host) || (!host->member && !host->own && uptime < FIRST_REPORTS_MS);
+    return view_reachable(host) ||
+           (!host->member && !host->own && uptime < LEADER_FIRST_REPORTS_MS);
 }
 
 bool term_knows_fleet(const struct term *term, const struct step *s, const struct view *view)
 {
     if (!term_time_known(term, s))
         return false;
-    if (s->now.mono - term->began >= FIRST_REPORTS_MS)
+    if (s->now.mono - term->began >= LEADER_FIRST_REPORTS_MS)
         return true;
     FOR_EACH_VIEW_HOST (h, view)
         if (may_be_up(h, s) && !term_has_report(term, h))

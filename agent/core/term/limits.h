@@ -19,6 +19,8 @@
 #define LEADER_STAND_MS 30000 /* ... and so much time between the first and the last of them */
 /* until hosts have told where VMs are after a plan: policies wait for it */
 #define LEADER_SEEN_MS 6000
+/* How long a new leader waits for the first report of each host. */
+#define LEADER_FIRST_REPORTS_MS (2 * (msec)LEADER_SEEN_MS)
 #define LEADER_SETTLE_MS 30000 /* of the world: a policy rests after its plan was carried out */
 /* An action that validation refuses for this long is cancelled. Five observations of a host: one
  * outlying measurement must not cost an approval. */
