@@ -62,6 +62,25 @@ static bool hold_back_after_check(const struct drive *v, const struct err *why)
     return hold_back(v, why->code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why->msg);
 }
 
+/* A permit would occupy migration slots that the source cannot use. The action waits long enough
+ * for libvirtd to restart, and is then refused so that the rest of the plan can continue. */
+static bool source_hypervisor_responds(const struct drive *v)
+{
+    const struct view_host *from = view_find(v->view, v->i->move->from);
+    struct run *r = v->run;
+    if (from == NULL || from->summary == NULL || !from->summary->has_hypervisor_ok ||
+        from->summary->hypervisor_ok) {
+        r->outage_since = 0;
+        return true;
+    }
+    if (r->outage_since == 0)
+        r->outage_since = MAX(v->s->now.mono, (msec)1);
+    bool may_return = v->s->now.mono - r->outage_since < LEADER_HELD_UP_MS;
+    struct err why;
+    err_set(&why, ERR_UNAVAILABLE, "the hypervisor of %s is not responding", from->name);
+    return hold_back(v, may_return ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
+}
+
 /* A backup or another job on the VM ends by itself. The action waits for as long as its approvals
  * are valid, and uses up no attempts. */
 static int check_jobs(const struct drive *v, struct err *err)
@@ -248,6 +267,8 @@ bool driver_validate(const struct drive *v)
     }
     if (v->s->now.mono < v->run->next_validation || driver_action_busy(v) ||
         !term_knows_fleet(v->driver->term, v->s, v->view) || verdicts_are_awaited(v))
+        return false;
+    if (m->type == PLAN_MIGRATE && !source_hypervisor_responds(v))
         return false;
     if (m->type == PLAN_MIGRATE &&
         (check_jobs(v, &why) < 0 || check_storage(v, &why) < 0 ||

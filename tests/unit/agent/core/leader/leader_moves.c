@@ -92,6 +92,25 @@ static void a_busy_source_gets_more_time(void **state)
     assert_in_range(first_item(&w)->permit->attempt, LEADER_ATTEMPTS + 1, LEADER_ATTEMPTS_LATE);
 }
 
+static void a_source_without_a_hypervisor_frees_its_slot(void **state _unused_)
+{
+    for (int returns = 0; returns < 2; returns++) {
+        WITH_WORLD(13);
+        w.start_refusal = ERR_EXPIRED;
+        run_to_ongoing(&w);
+        world_run(&w, 1000);
+        assert_int_equal(plan_item_state(first_item(&w)), A(PERMITTED));
+        w.hypervisor_down[0] = true;
+        world_run(&w, 90000);
+        assert_int_equal(plan_item_state(first_item(&w)), A(PENDING));
+        assert_int_equal(first_item(&w)->permit->attempt, 1);
+        w.start_refusal = ERR_OK;
+        w.hypervisor_down[0] = !returns;
+        run_until(&w, returns ? S(SUCCEEDED) : S(FAILED), 90000);
+        assert_int_equal(w.starts, returns);
+    }
+}
+
 static void a_refusal_for_now_is_tried_again(void **state)
 {
     (void)state;
@@ -349,6 +368,7 @@ int main(void)
         cmocka_unit_test(a_failed_move_holds_up_nothing_else),
         cmocka_unit_test(a_refusal_for_good_fails_the_action),
         cmocka_unit_test(a_busy_source_gets_more_time),
+        cmocka_unit_test(a_source_without_a_hypervisor_frees_its_slot),
         cmocka_unit_test(a_refusal_for_now_is_tried_again),
         cmocka_unit_test(four_permits_are_enough),
         cmocka_unit_test(what_held_a_move_up_is_said),
