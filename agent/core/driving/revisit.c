@@ -33,6 +33,18 @@ static bool was_reported_by_source(const struct plan_item *item)
     return text_is(item->report->reporter, item->move->from) && is_nonempty(item->report->evidence);
 }
 
+/* A source has no record of the migration if it was reinstalled or its journal was lost. It is
+ * then idle, and has not reported an intact VM on the destination although it has had time to. */
+static bool source_may_report_arrival(const struct step *s, const struct view_host *source,
+                                      const Skein__VmDetail *vm)
+{
+    if (source == NULL)
+        return false;
+    bool is_intact = vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent;
+    return !is_intact || source->summary == NULL || source->summary->in_flight > 0 ||
+           s->now.mono - source->link_changed_mono < LEADER_HELD_UP_MS;
+}
+
 /* The one host where the VM of a move that needed an operator runs now; NULL: not known, or its
  * source, which sees both ends, will tell. */
 static const char *runs_at_last(const struct driver *driver, const struct step *s,
@@ -47,7 +59,7 @@ static const char *runs_at_last(const struct driver *driver, const struct step *
         return NULL;
     bool at_source = strcmp(host->name, m->from) == 0, arrived = strcmp(host->name, m->to) == 0;
     if ((at_source && was_reported_by_source(item)) ||
-        (arrived && view_find(view, m->from) != NULL))
+        (arrived && source_may_report_arrival(s, view_find(view, m->from), vm)))
         return NULL;
     return (at_source || is_clear(driver, s, view, state, m->from, m->uuid)) &&
                    (arrived || is_clear(driver, s, view, state, m->to, m->uuid))
@@ -131,7 +143,7 @@ void driver_revisit(struct driver *driver, struct step *s, const struct view *vi
                  stayed ? "the VM still runs on %s, as before" : LEADER_MOVED_BY_HAND, host);
         if (strcmp(host, item->move->to) == 0)
             driver_found(&v, SUCCEEDED, ERR_OK, "",
-                         "the VM runs on the destination; the source has left the cluster");
+                         "the VM runs on the destination; the source can no longer report");
         else
             driver_found(&v, FAILED, ERR_CONFLICT, text, "");
     }
