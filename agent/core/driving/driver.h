@@ -49,7 +49,6 @@ struct run {
     int astray;           /* pending: where the VM is instead; enum vm_place */
     msec astray_since;    /* mono; 0: it is in its place */
     msec blocked_since;   /* mono; 0: nothing is in the way */
-    msec outage_since;    /* mono: the source's hypervisor stopped responding; 0: it responds */
     msec manager_since;   /* mono: it first waited for its VM's manager; 0: never */
     msec cleanup_by;      /* mono: a retry stops waiting for a busy manager; 0: it is not busy */
     struct err invalid;   /* why validation holds the action back; ERR_OK: it does not */

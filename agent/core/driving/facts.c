@@ -25,6 +25,12 @@ bool facts_hypervisor_works(const struct drive *v, const char *name)
            host->summary->hypervisor_ok;
 }
 
+bool facts_hypervisor_is_down(const struct drive *v, const char *name)
+{
+    const struct view_host *host = view_find(v->view, name);
+    return facts_host_is_reachable(v, name) && host != NULL && host->outage_mono != 0;
+}
+
 bool facts_vm_was_taken_to(const struct drive *v, const char *host, msec since)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (other, v->state) {

@@ -17,5 +17,7 @@ bool facts_settle_late(const struct drive *v);
 
 bool facts_host_is_reachable(const struct drive *v, const char *host);
 bool facts_hypervisor_works(const struct drive *v, const char *name);
+/* Returns true if the host is reachable, and reports that its hypervisor does not respond. */
+bool facts_hypervisor_is_down(const struct drive *v, const char *name);
 
 #endif

@@ -190,9 +190,12 @@ static bool retry_due(const struct drive *v)
     return !is_within(v->s->now.wall, (msec)v->i->report->ended_at_ms, pause);
 }
 
+/* A host is also gone while its hypervisor does not respond. */
 static bool long_gone(const struct drive *v, const char *host, msec patience)
 {
     const struct view_host *h = view_find(v->view, host);
+    if (facts_hypervisor_is_down(v, host))
+        return v->s->now.mono - h->outage_mono >= timer_timeout(&v->s->now, patience);
     return !facts_host_is_reachable(v, host) && h != NULL &&
            view_silence(h, v->s->now) >= timer_timeout(&v->s->now, patience);
 }
@@ -280,7 +283,7 @@ static bool delays_later_step(const struct drive *v)
         const struct plan_move *later = p->items[i].move;
         if (later->step > m->step && !plan_action_ended(plan_item_state(&p->items[i])) &&
             facts_host_is_reachable(v, later->from) && facts_host_is_reachable(v, later->to) &&
-            !may_rest_on(v, later, m))
+            !facts_hypervisor_is_down(v, later->from) && !may_rest_on(v, later, m))
             return true;
     }
     return false;
@@ -385,6 +388,18 @@ static int check_relief_can_wait(const struct drive *v, struct err *err)
     return 0;
 }
 
+/* A migration waits as long for its source's hypervisor as for an unreachable host. */
+static int check_hypervisor_can_be_awaited(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    if (m->type != PLAN_MIGRATE || !facts_hypervisor_is_down(v, m->from))
+        return 0;
+    if (!driver_holds_up_others(v) && !long_gone(v, m->from, LEADER_UNKNOWN_MS))
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE, "the hypervisor of %s has not responded for too long",
+                   m->from);
+}
+
 static int check_earlier_steps(const struct drive *v, struct err *err)
 {
     const struct plan_item *earlier = rests_on(v);
@@ -438,6 +453,10 @@ void driver_drive_pending(const struct drive *v)
         return;
     }
     v->run->blocked_since = 0;
+    if (check_hypervisor_can_be_awaited(v, &err) < 0) {
+        driver_found(v, CANCELLED, err.code, err.msg, "");
+        return;
+    }
     if (waits_for_manager(v))
         return;
     v->run->limit = slots_find_limit(v);

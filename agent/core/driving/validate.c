@@ -3,6 +3,7 @@
 
 #include "agent/core/driving/drive_pass.h"
 #include "agent/core/driving/driver.h"
+#include "agent/core/driving/facts.h"
 #include "agent/core/driving/verdicts.h"
 #include "agent/core/execution/rekey_guard.h"
 #include "agent/core/findings/defined_twice.h"
@@ -62,23 +63,13 @@ static bool hold_back_after_check(const struct drive *v, const struct err *why)
     return hold_back(v, why->code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why->msg);
 }
 
-/* A permit would occupy migration slots that the source cannot use. The action waits long enough
- * for libvirtd to restart, and is then refused so that the rest of the plan can continue. */
-static bool source_hypervisor_responds(const struct drive *v)
+/* A permit would occupy migration slots that the source cannot use. */
+static int check_source_hypervisor(const struct drive *v, struct err *err)
 {
-    const struct view_host *from = view_find(v->view, v->i->move->from);
-    struct run *r = v->run;
-    if (from == NULL || from->summary == NULL || !from->summary->has_hypervisor_ok ||
-        from->summary->hypervisor_ok) {
-        r->outage_since = 0;
-        return true;
-    }
-    if (r->outage_since == 0)
-        r->outage_since = MAX(v->s->now.mono, (msec)1);
-    bool may_return = v->s->now.mono - r->outage_since < LEADER_HELD_UP_MS;
-    struct err why;
-    err_set(&why, ERR_UNAVAILABLE, "the hypervisor of %s is not responding", from->name);
-    return hold_back(v, may_return ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
+    if (!facts_hypervisor_is_down(v, v->i->move->from))
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE, "the hypervisor of %s is not responding",
+                   v->i->move->from);
 }
 
 /* A backup or another job on the VM ends by itself. The action waits for as long as its approvals
@@ -268,12 +259,10 @@ bool driver_validate(const struct drive *v)
     if (v->s->now.mono < v->run->next_validation || driver_action_busy(v) ||
         !term_knows_fleet(v->driver->term, v->s, v->view) || verdicts_are_awaited(v))
         return false;
-    if (m->type == PLAN_MIGRATE && !source_hypervisor_responds(v))
-        return false;
     if (m->type == PLAN_MIGRATE &&
-        (check_jobs(v, &why) < 0 || check_storage(v, &why) < 0 ||
-         check_replaced_disks(v, &why) < 0 || driver_check_link(v, &why) < 0 ||
-         check_single_connection(v, &why) < 0))
+        (check_source_hypervisor(v, &why) < 0 || check_jobs(v, &why) < 0 ||
+         check_storage(v, &why) < 0 || check_replaced_disks(v, &why) < 0 ||
+         driver_check_link(v, &why) < 0 || check_single_connection(v, &why) < 0))
         return hold_back_after_check(v, &why);
     /* The plan must not wait for the load to fall, because it would block the relief. */
     if (m->type == PLAN_STANDBY && check_departure(v, &why) < 0)

@@ -276,6 +276,15 @@ static void note_start(struct view_host *host, const Skein__HostSummary *next, s
         host->booting_mono = 0;
 }
 
+/* Call this after note_start(). An outage from before a boot or a wake-up does not count. */
+static void note_outage(struct view_host *host, const Skein__HostSummary *next, struct moment now)
+{
+    if (!next->has_hypervisor_ok || next->hypervisor_ok)
+        host->outage_mono = 0;
+    else if (host->outage_mono == 0 || host->outage_mono < host->booting_mono)
+        host->outage_mono = MAX(now.mono, (msec)1);
+}
+
 static void summary_take(struct view *view, struct entry *e, const Skein__HostSummary *summary,
                          struct moment now, bool own)
 {
@@ -284,6 +293,7 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
         return;
     e->host.revoked = false;
     note_start(&e->host, summary, now);
+    note_outage(&e->host, summary, now);
     view->last_mono = MAX(view->last_mono, now.mono);
     Skein__HostSummary *copy = CODEC_COPY(summary);
     summary_sanitize(copy);

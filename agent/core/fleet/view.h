@@ -89,6 +89,7 @@ struct view_host {
     msec added_mono;   /* about when it entered this view; 0: before any report */
     msec started_mono; /* its first report after a recent start or wake-up; 0: none was seen */
     msec booting_mono; /* the same until its hypervisor responds, and then 0 */
+    msec outage_mono;  /* its first report that its hypervisor does not respond; 0: it responds */
 };
 
 size_t view_count(const struct view *view);

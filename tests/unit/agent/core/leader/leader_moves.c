@@ -106,9 +106,27 @@ static void a_source_without_a_hypervisor_frees_its_slot(void **state _unused_)
         assert_int_equal(first_item(&w)->permit->attempt, 1);
         w.start_refusal = ERR_OK;
         w.hypervisor_down[0] = !returns;
-        run_until(&w, returns ? S(SUCCEEDED) : S(FAILED), 90000);
+        run_until(&w, returns ? S(SUCCEEDED) : S(FAILED), returns ? MINUTE : 10 * MINUTE);
         assert_int_equal(w.starts, returns);
     }
+}
+
+static void a_source_without_a_hypervisor_does_not_delay_later_steps(void **state _unused_)
+{
+    const struct test_move moves[] = {
+        {0, 0, "hv1", "hv3"}, {1, 4, "hv1", "hv3"}, {2, 1, "hv2", "hv4"}};
+    WITH_WORLD(13);
+    want(&w, 3, moves, 3);
+    run_until(&w, S(PENDING_APPROVAL), 10000);
+    w.n_wanted = 0;
+    w.hypervisor_down[0] = true;
+    world_run(&w, 2000);
+    approve(&w);
+    world_run(&w, 35000);
+    assert_int_equal(plan_item_state(first_item(&w)), A(PENDING));
+    world_run(&w, 20000);
+    assert_int_equal(plan_item_state(first_item(&w)), A(CANCELLED));
+    assert_int_equal(w.starts, 1);
 }
 
 static void a_refusal_for_now_is_tried_again(void **state)
@@ -369,6 +387,7 @@ int main(void)
         cmocka_unit_test(a_refusal_for_good_fails_the_action),
         cmocka_unit_test(a_busy_source_gets_more_time),
         cmocka_unit_test(a_source_without_a_hypervisor_frees_its_slot),
+        cmocka_unit_test(a_source_without_a_hypervisor_does_not_delay_later_steps),
         cmocka_unit_test(a_refusal_for_now_is_tried_again),
         cmocka_unit_test(four_permits_are_enough),
         cmocka_unit_test(what_held_a_move_up_is_said),
