@@ -9,6 +9,13 @@
 #define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
 #define NEEDS_OPERATOR SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR
 
+/* A new leader may still have a host's VMs from an earlier term, beside a fresh summary. */
+static bool has_current_vms(const struct driver *driver, const struct step *s,
+                            const struct view_host *host)
+{
+    return term_has_report(driver->term, host) && view_fresh(host, s->now, LEADER_SEEN_MS);
+}
+
 /* Is this end of a move known not to have the VM? One that was forgotten has nothing; to a planner
  * that has just begun, hosts are only not known yet. */
 static bool is_clear(const struct driver *driver, const struct step *s, const struct view *view,
@@ -21,8 +28,8 @@ static bool is_clear(const struct driver *driver, const struct step *s, const st
     const struct view_host *host = view_find(view, end);
     if (host == NULL)
         return s->now.mono - driver->term->began >= LEADER_HELD_UP_MS;
-    bool lists_vms = view_fresh(host, s->now, LEADER_SEEN_MS) && host->summary != NULL &&
-                     host->summary->hypervisor_ok;
+    bool lists_vms =
+        has_current_vms(driver, s, host) && host->summary != NULL && host->summary->hypervisor_ok;
     return lists_vms && view_vm_on(view, end, uuid) == NULL;
 }
 
@@ -35,11 +42,14 @@ static bool was_reported_by_source(const struct plan_item *item)
 
 /* A source has no record of the migration if it was reinstalled or its journal was lost. It is
  * then idle, and has not reported an intact VM on the destination although it has had time to. */
-static bool source_may_report_arrival(const struct step *s, const struct view_host *source,
-                                      const Skein__VmDetail *vm)
+static bool source_may_report_arrival(const struct step *s, const struct view *view,
+                                      const struct plan_item *item, const Skein__VmDetail *vm)
 {
+    const struct view_host *source = view_find(view, item->move->from);
     if (source == NULL)
         return false;
+    if (was_reported_by_source(item))
+        return true;
     bool is_intact = vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent;
     return !is_intact || source->summary == NULL || source->summary->in_flight > 0 ||
            s->now.mono - source->link_changed_mono < LEADER_HELD_UP_MS;
@@ -54,12 +64,12 @@ static const char *runs_at_last(const struct driver *driver, const struct step *
     const struct plan_move *m = item->move;
     const struct view_host *host;
     const Skein__VmDetail *vm = view_vm(view, m->uuid, &host);
-    bool runs = driver_vm_is_live(vm) && view_fresh(host, s->now, LEADER_SEEN_MS);
+    bool runs = driver_vm_is_live(vm) && has_current_vms(driver, s, host);
     if (m->type != PLAN_MIGRATE || !runs)
         return NULL;
     bool at_source = strcmp(host->name, m->from) == 0, arrived = strcmp(host->name, m->to) == 0;
     if ((at_source && was_reported_by_source(item)) ||
-        (arrived && source_may_report_arrival(s, view_find(view, m->from), vm)))
+        (arrived && source_may_report_arrival(s, view, item, vm)))
         return NULL;
     return (at_source || is_clear(driver, s, view, state, m->from, m->uuid)) &&
                    (arrived || is_clear(driver, s, view, state, m->to, m->uuid))
@@ -102,7 +112,7 @@ static bool fail_if_shut_off_on_source(const struct drive *v)
         return false;
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     bool is_shut_off = vm != NULL && vm->state == SKEIN__VM_STATE__VM_STOPPED &&
-                       view_fresh(view_find(v->view, m->from), v->s->now, LEADER_SEEN_MS);
+                       has_current_vms(v->driver, v->s, view_find(v->view, m->from));
     if (!is_shut_off || !is_clear(v->driver, v->s, v->view, v->state, m->to, m->uuid))
         return false;
     _cleanup_(freep) char *why =
