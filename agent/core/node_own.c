@@ -155,9 +155,8 @@ static void tell_summary(struct node *node, struct step *s, const Skein__HostSum
     membership_tell(node->membership, s, summary, urgent);
     send_summary_to_voters(node, s, summary);
     /* Without observations, this host would take itself for unreachable. */
-    const struct view_host *own = view_find(node->view, s->conf->host);
-    if (!node->hypervisor_ok && own != NULL && own->summary != NULL)
-        view_summary(node->view, summary, s->now, 0);
+    if (node->poll_failed)
+        view_own_summary(node->view, summary, s->now);
 }
 
 /* At once what is important, the rest when it is due. */

@@ -446,6 +446,10 @@ void driver_drive_pending(const struct drive *v)
             (void)is_in_place(v); /* skips the action if other work has moved the VM */
         return;
     }
+    if (check_hypervisor_can_be_awaited(v, &err) < 0) {
+        driver_found(v, CANCELLED, err.code, err.msg, "");
+        return;
+    }
     if (!retry_due(v))
         return;
     if (!is_in_place(v) || !hosts_reachable(v)) {
@@ -453,10 +457,6 @@ void driver_drive_pending(const struct drive *v)
         return;
     }
     v->run->blocked_since = 0;
-    if (check_hypervisor_can_be_awaited(v, &err) < 0) {
-        driver_found(v, CANCELLED, err.code, err.msg, "");
-        return;
-    }
     if (waits_for_manager(v))
         return;
     v->run->limit = slots_find_limit(v);

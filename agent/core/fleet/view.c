@@ -329,6 +329,11 @@ void view_summary(struct view *view, const Skein__HostSummary *summary, struct m
         summary_take(view, entry_get(view, summary->host), summary, then, false);
 }
 
+void view_own_summary(struct view *view, const Skein__HostSummary *summary, struct moment now)
+{
+    summary_take(view, entry_get(view, summary->host), summary, now, true);
+}
+
 void view_capability(struct view *view, const Skein__HostCapability *capability, struct moment now)
 {
     if (is_nonempty(capability->host))

@@ -26,6 +26,8 @@ void view_detail(struct view *view, const Skein__HostDetail *detail, struct mome
 void view_summary(struct view *view, const Skein__HostSummary *summary, struct moment now,
                   msec age); /* of what it says: relays hold it for a while */
 void view_capability(struct view *view, const Skein__HostCapability *capability, struct moment now);
+/* Records this agent's summary while its hypervisor gives no detail. */
+void view_own_summary(struct view *view, const Skein__HostSummary *summary, struct moment now);
 void view_protocol_version(struct view *view, const char *host, unsigned version);
 void view_peer(struct view *view, const char *host, bool up, struct moment now);
 

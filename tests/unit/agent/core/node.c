@@ -179,6 +179,18 @@ static void an_outage_of_the_hypervisor_is_logged_once(void **state _unused_)
     node_free(o.node);
 }
 
+static void a_host_reports_a_hypervisor_that_has_never_responded(void **state _unused_)
+{
+    struct one o;
+    begin(&o);
+    fail_next_poll(&o);
+    _cleanup_json_ json_t *answer = status(&o);
+    const json_t *health = json_object_get(answer, "health");
+    assert_non_null(json_find_object_by_string(health, "code", "SKEIN_HYPERVISOR_SILENT"));
+    assert_null(json_find_object_by_string(health, "code", "SKEIN_HOST_SILENT"));
+    node_free(o.node);
+}
+
 /* What was stamped before the world's speed was changed keeps its time. */
 static void the_past_keeps_its_time(void **state)
 {
@@ -512,6 +524,7 @@ int main(void)
         cmocka_unit_test(nothing_is_planned_before_the_worlds_time_is_known),
         cmocka_unit_test(the_clock_does_not_waver),
         cmocka_unit_test(an_outage_of_the_hypervisor_is_logged_once),
+        cmocka_unit_test(a_host_reports_a_hypervisor_that_has_never_responded),
         cmocka_unit_test(the_past_keeps_its_time),
         cmocka_unit_test(a_change_during_an_observation_causes_another),
         cmocka_unit_test(concurrent_migrations_delay_the_observation_of_a_change),
