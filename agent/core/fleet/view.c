@@ -604,9 +604,13 @@ void view_forget(struct view *view, const char *host)
 
 void view_add_recorded(struct view *view, const char *host, const Skein__HostStatus *status)
 {
-    if (view_find(view, host) != NULL)
-        return;
+    bool is_new = view_find(view, host) == NULL;
     struct entry *e = entry_get(view, host);
+    /* A leader that has never been connected to a failed voter still needs its version. */
+    if (last_speaks(view, host) == 0)
+        e->known_speaks = status->speaks;
+    if (!is_new)
+        return;
     e->host.heard_wall = (msec)MIN(status->heard_ms, (uint64_t)INT64_MAX / 2);
     set_domain(e, status->failure_domain);
     view->thermal_due = 0;

@@ -60,7 +60,7 @@ json_t *view_list_host_names(const struct view *view); /* a new list of all host
 void view_recall(struct view *view, const json_t *hosts);
 /* It is no host of ours any more. Nothing where it lives, as far as is known. */
 void view_forget(struct view *view, const char *host);
-/* Adds a host that only its replicated record knows. */
+/* Adds a host, or a host's protocol version, that only its replicated record knows. */
 void view_add_recorded(struct view *view, const char *host, const Skein__HostStatus *status);
 /* Notes that the host's certificate is revoked, until the host reports again. */
 void view_mark_revoked(struct view *view, const char *host);

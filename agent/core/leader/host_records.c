@@ -91,6 +91,7 @@ static void take_identity(const struct view_host *h, Skein__HostStatus *status)
     if (c == NULL)
         return;
     CODEC_SET(status, boot, c->boot);
+    CODEC_SET(status, speaks, c->speaks);
     status->certificate_serial = c->certificate_serial;
     status->failure_domain = c->failure_domain;
 }

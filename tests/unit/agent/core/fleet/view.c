@@ -409,6 +409,23 @@ static void the_version_of_an_absent_voter_survives_restarts(void **state)
     view_free(v);
 }
 
+static void the_record_supplies_the_version_of_a_voter_that_was_never_heard(void **state _unused_)
+{
+    struct view *v = view_new();
+    const char *voters[] = {"hv2"};
+    struct node_conf conf = {.voters = voters, .n_voters = ARRAY_SIZE(voters)};
+    Skein__HostStatus status = SKEIN__HOST_STATUS__INIT;
+    view_add_recorded(v, "hv2", &status);
+    assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    status.speaks = VIEW_SPEAKS;
+    view_add_recorded(v, "hv2", &status);
+    assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    view_protocol_version(v, "hv2", VIEW_SPEAKS - 1); /* the host returns with an older agent */
+    view_add_recorded(v, "hv2", &status);
+    assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    view_free(v);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -424,6 +441,7 @@ int main(void)
         cmocka_unit_test(a_host_that_stays_off_is_known_to_the_next_life),
         cmocka_unit_test(hosts_say_where_memory_goes),
         cmocka_unit_test(the_version_of_an_absent_voter_survives_restarts),
+        cmocka_unit_test(the_record_supplies_the_version_of_a_voter_that_was_never_heard),
         cmocka_unit_test(voters_speak_the_oldest_version_among_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
