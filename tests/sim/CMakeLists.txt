@@ -23,8 +23,8 @@ foreach(seed 167 224 313 403 582 1110 1475)
     add_test(NAME sim.days-seed-${seed} COMMAND simulate --days --seed ${seed})
     set_tests_properties(sim.days-seed-${seed} PROPERTIES LABELS "sim;slow")
 endforeach()
-foreach(seed 28 43 80 133 185 207 375 512 579 616 658 688 834 844 850 875 1014 1108 1122 1298 1594
-             1596 1641 1726 2000)
+foreach(seed 28 43 80 133 185 207 375 512 579 616 658 688 834 844 850 875 1014 1108 1122 1291 1298
+             1594 1596 1641 1726 2000)
     if(NOT SKEIN_SANITIZE)
         add_test(NAME sim.all-seed-${seed} COMMAND simulate --all --seed ${seed})
         set_tests_properties(sim.all-seed-${seed} PROPERTIES LABELS "sim;slow")

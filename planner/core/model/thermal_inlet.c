@@ -14,6 +14,7 @@
 #define HOT_RISE 5000            /* within an hour */
 #define CONFIRMING_RISE 3000     /* suffices beside a host whose air is hot */
 #define HOT_BELOW_CRITICAL 2000  /* such air is hot, however slowly it has risen */
+#define WARM_BELOW_CRITICAL 6000 /* the confirming rise suffices here after a restart */
 #define HARMLESS_BELOW_TAG 10000 /* of a limit that an operator has raised */
 
 /* The air must have been at its baseline or lower for this many minutes. */
@@ -94,8 +95,14 @@ static bool is_steady_and_safe(const struct thermal_host *h)
                         STEADY_RANGE);
 }
 
-/* After a power cut, the history can begin while the air is already warming. Returns the first
- * reading, as far as the rise between the next two confirms it, or else the present reading. */
+/* After a power cut, the history can begin while the air is already warming. */
+static bool has_short_history(const struct thermal_host *h)
+{
+    return thermal_range_of(&h->inlet_past, THERMAL_SAMPLES).n < THERMAL_SETTLE_MINUTES;
+}
+
+/* Returns the first reading of a short history, as far as the rise between the next two confirms
+ * it, or else the present reading. */
 static milli find_start_of_rise(const struct thermal_host *h, size_t n_samples, milli reading)
 {
     milli first[] = {reading, reading, reading};
@@ -103,7 +110,7 @@ static milli find_start_of_rise(const struct thermal_host *h, size_t n_samples, 
     for (size_t i = 0; i < n_samples && n < ARRAY_SIZE(first); i++)
         if (h->inlet_past.values[i] != THERMAL_NO_SAMPLE)
             first[n++] = h->inlet_past.values[i];
-    if (thermal_range_of(&h->inlet_past, THERMAL_SAMPLES).n >= THERMAL_SETTLE_MINUTES)
+    if (!has_short_history(h))
         return reading;
     /* So close to the limit, there is no time to wait for a confirmation. */
     if (reading >= h->inlet_limits.critical - AIR_NEAR_LIMIT)
@@ -138,8 +145,12 @@ static bool is_hot_at(const struct thermal_host *h, milli celsius, milli baselin
         return false;
     if (celsius >= MIN(h->air.limit, h->inlet_limits.critical - HOT_BELOW_CRITICAL))
         return true;
-    bool is_near_limit = celsius >= h->air.limit - AIR_NEAR_LIMIT;
-    return celsius - baseline >= (is_near_limit ? CONFIRMING_RISE : HOT_RISE);
+    if (celsius - baseline < CONFIRMING_RISE)
+        return false;
+    if (celsius - baseline >= HOT_RISE || celsius >= h->air.limit - AIR_NEAR_LIMIT)
+        return true;
+    /* A short history shows only a part of the rise. */
+    return celsius >= h->inlet_limits.critical - WARM_BELOW_CRITICAL && has_short_history(h);
 }
 
 bool thermal_was_hot_recently(const struct thermal_host *h)

@@ -284,6 +284,8 @@ static void a_rise_is_seen_soon_after_all_agents_have_restarted(void **state _un
     assert_short_history(5000, 31000, 31200, THERMAL_OK);
     assert_short_history(26000, 28600, 31200, THERMAL_FAILING);
     assert_short_history(22000, 22000, 39000, THERMAL_FAILING);
+    assert_short_history(30000, 31700, 33400, THERMAL_OK);
+    assert_short_history(34000, 35700, 37400, THERMAL_FAILING);
 }
 
 static void a_frozen_sensor_is_doubted_until_the_room_is_cool(void **state _unused_)
