@@ -543,13 +543,16 @@ json_t *api_status(const struct api_context *c)
         put_world(c, o);
     json_object_set_new(o, "voters", voters_json(c, health));
     put_hosts(c, o, health);
-    api_put_ha(c, o, health);
+    /* A former voter keeps the state that it last had, whose findings would never end. */
+    _cleanup_json_ json_t *outdated = json_array();
+    json_t *state_health = state_has_whole_log(c->state) ? health : outdated;
+    api_put_ha(c, o, state_health);
     put_mesh(c, o, health);
-    put_plans(c, o, health);
+    put_plans(c, o, state_health);
     put_orders(c, o, health);
-    put_roll(c, o, health);
+    put_roll(c, o, state_health);
     api_put_sites(c, o, health);
-    api_add_cluster_state_findings(c, health);
+    api_add_cluster_state_findings(c, state_health);
     if (!api_leads(c))
         api_check_guards(c, health);
     api_check_fencing(c, health);

@@ -43,8 +43,7 @@ const Skein__HostStatus *state_host_status(const struct state *st, const char *h
     const Skein__HostPower *record = st != NULL ? state_power(st, host) : NULL;
     if (record == NULL)
         return NULL;
-    bool has_whole_log = st->conf->n_voters == 0 || step_votes(st->conf, st->conf->host);
-    return has_whole_log ? record->status : NULL;
+    return state_has_whole_log(st) ? record->status : NULL;
 }
 
 bool state_host_is_removed(const struct state *st, const char *host)

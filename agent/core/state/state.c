@@ -7,8 +7,7 @@ struct state *state_new(const struct node_conf *conf)
 {
     struct state *st = xcalloc(1, sizeof *st);
     st->conf = conf;
-    bool votes = conf->n_voters == 0 || step_votes(conf, conf->host);
-    st->admin = admin_new(votes ? NULL : conf->host);
+    st->admin = admin_new(state_has_whole_log(st) ? NULL : conf->host);
     st->library = library_new();
     st->rulebook = rulebook_new();
     st->settings = settings_new();

@@ -46,6 +46,11 @@ const struct voter_group *state_next_group(const struct state *st)
     return next ? &st->next : NULL;
 }
 
+bool state_has_whole_log(const struct state *st)
+{
+    return st->conf->n_voters == 0 || step_votes(st->conf, st->conf->host);
+}
+
 void state_voters_changed(struct state *st)
 {
     const struct node_conf *conf = st->conf;

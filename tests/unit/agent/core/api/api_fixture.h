@@ -445,10 +445,9 @@ static inline void apply(struct world *w, Skein__Entry *entry)
 }
 
 /* A plan in the state; its digest in ret. */
-static inline void add_plan(struct world *w, const char *class, const char *request,
-                            char ret[HASH_HEX_SIZE])
+static inline void add_plan_with_body(struct world *w, char *text, const char *request,
+                                      char ret[HASH_HEX_SIZE])
 {
-    _cleanup_(freep) char *text = body_text(class);
     _cleanup_json_ json_t *body = json_loads(text, 0, NULL);
     struct err err = {0};
     assert_ok(canon_digest(PLAN_SCHEMA, body, ret, &err), &err);
@@ -467,6 +466,13 @@ static inline void add_plan(struct world *w, const char *class, const char *requ
     entry.kind_case = SKEIN__ENTRY__KIND_PLAN;
     entry.plan = &put;
     apply(w, &entry);
+}
+
+static inline void add_plan(struct world *w, const char *class, const char *request,
+                            char ret[HASH_HEX_SIZE])
+{
+    _cleanup_(freep) char *text = body_text(class);
+    add_plan_with_body(w, text, request, ret);
 }
 
 #define NONCE "00112233445566778899aabbccddeeff"

@@ -1,0 +1,123 @@
+/* Answers must not rest on a report or a copy of the state that events have overtaken. */
+#include "agent/core/api/arrivals.h"
+#include "proto/codec.h"
+#include "proto/json_read.h"
+#include "tests/unit/agent/core/api/api_fixture.h"
+
+static void add_start_plan(struct world *w, char digest[HASH_HEX_SIZE])
+{
+    _cleanup_(freep) char *migration_text = body_text("safety");
+    _cleanup_json_ json_t *body = json_loads(migration_text, 0, NULL);
+    json_t *action =
+        json_array_get(json_at(json_array_get(json_at(body, "steps"), 0), "actions"), 0);
+    json_object_set_new(action, "type", json_string("start"));
+    json_object_set_new(action, "from", json_string("hv2"));
+    _cleanup_(freep) char *text = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
+    add_plan_with_body(w, text, NULL, digest);
+}
+
+/* Approves and starts the plan, and reports the result of its only action. */
+static void run_plan(struct world *w, char *digest, char *source, Skein__ActionState result)
+{
+    _cleanup_(freep) char *id = xasprintf("%.12s", digest);
+    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s/approvals", id);
+    _cleanup_(freep) char *vote = approval("anna", TRUST_APPROVER, "approve", digest);
+    call(w, "POST", path, NULL, vote);
+    commit_proposal(w);
+
+    Skein__PlanChange change = SKEIN__PLAN_CHANGE__INIT;
+    change.plan = id;
+    CODEC_SET(&change, state, SKEIN__PLAN_STATE__PLAN_ONGOING);
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    entry.kind_case = SKEIN__ENTRY__KIND_CHANGE;
+    entry.change = &change;
+    apply(w, &entry);
+
+    Skein__Permit permit = SKEIN__PERMIT__INIT;
+    permit.id = NONCE;
+    permit.plan = id;
+    permit.digest = digest;
+    permit.action = "s1-1";
+    permit.source = source;
+    permit.destination = "hv2";
+    CODEC_SET(&permit, term, 4);
+    CODEC_SET(&permit, issued_at_ms, WALL);
+    CODEC_SET(&permit, expires_at_ms, WALL + 15000);
+    CODEC_SET(&permit, attempt, 1);
+    entry.kind_case = SKEIN__ENTRY__KIND_PERMIT;
+    entry.permit = &permit;
+    apply(w, &entry);
+
+    Skein__ActionReport report = SKEIN__ACTION_REPORT__INIT;
+    report.plan = id;
+    report.action = "s1-1";
+    report.reporter = source;
+    CODEC_SET(&report, state, result);
+    CODEC_SET(&report, ended_at_ms, WALL);
+    entry.kind_case = SKEIN__ENTRY__KIND_REPORT;
+    entry.report = &report;
+    apply(w, &entry);
+}
+
+static size_t count_arrivals(struct world *w)
+{
+    _cleanup_json_ json_t *arrivals = api_list_arrivals(&w->c, "hv2");
+    return json_array_size(arrivals);
+}
+
+static void a_host_is_not_empty_right_after_a_start(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    char digest[HASH_HEX_SIZE];
+    add_start_plan(w, digest);
+    run_plan(w, digest, "hv2", SKEIN__ACTION_STATE__ACTION_SUCCEEDED);
+    assert_int_equal(count_arrivals(w), 1);
+
+    Skein__PlanChange change = SKEIN__PLAN_CHANGE__INIT;
+    _cleanup_(freep) char *id = xasprintf("%.12s", digest);
+    change.plan = id;
+    CODEC_SET(&change, state, SKEIN__PLAN_STATE__PLAN_SUCCEEDED);
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    entry.kind_case = SKEIN__ENTRY__KIND_CHANGE;
+    entry.change = &change;
+    apply(w, &entry);
+    assert_int_equal(count_arrivals(w), 1);
+
+    w->step.now.wall += 2000;
+    w->step.now.mono += 2000;
+    assert_int_equal(count_arrivals(w), 1);
+    add_host(w, "hv2", true);
+    assert_int_equal(count_arrivals(w), 0);
+    world_free(w);
+}
+
+static bool needs_operator(struct world *w)
+{
+    _cleanup_json_ json_t *status = api_status(&w->c);
+    const json_t *health = json_at(status, "health");
+    return json_find_object_by_string(health, "code", "SKEIN_NEEDS_OPERATOR") != NULL;
+}
+
+static void a_former_voter_reports_nothing_from_its_old_state(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    char digest[HASH_HEX_SIZE];
+    add_plan(w, "safety", NULL, digest);
+    run_plan(w, digest, "hv1", SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR);
+    assert_true(needs_operator(w));
+
+    w->conf.voters = voters + 1;
+    w->conf.n_voters = 2;
+    w->c.leader = "hv2";
+    assert_false(needs_operator(w));
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_host_is_not_empty_right_after_a_start),
+        cmocka_unit_test(a_former_voter_reports_nothing_from_its_old_state),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
