@@ -132,8 +132,8 @@ cmd_power() {
         return
     fi
     if [ "$what" = on ]; then
-        agents_end KILL "$host" # the one that was stopped
-        ask_world power "$host" on
+        ask_world power "$host" on # this fails for a running host, whose agent must survive
+        agents_end KILL "$host"    # the one that was stopped
         agent_start "$host"
         return
     fi
