@@ -16,7 +16,8 @@ def pick_victim(cluster: Cluster) -> Host:
         preferred = [cluster.leader()]
     elif role != "any":
         preferred = [vm.get(role) for vm in machines.migrations()]
-    hosts = [host for host in machines.hosts_with_power("on") if host.name not in cluster.subjects(Kind.DISTURBANCE)]
+    spared = cluster.subjects(Kind.DISTURBANCE, "removal")
+    hosts = [host for host in machines.hosts_with_power("on") if host.name not in spared]
     return cluster.pick_host([host for host in hosts if host.name in preferred] or hosts)
 
 

@@ -58,6 +58,9 @@ def probe_drain(cluster: Cluster) -> None:
     excluded = cluster.subjects("cordon", "maintenance")
     if cluster.subjects("pause"):
         excluded |= cluster.subjects("drain")
+    # The paused plan also outlives a restore that a new drain follows at once.
+    paused = {vm for plan in cluster.plans("PAUSED") if plan["class"] == "drain" for vm in plan["vms"]}
+    excluded |= {host.name for host in cluster.members() if paused.intersection(cluster.machines.vms_on(host))}
     host = pick_source(cluster, [host for host in cluster.members()
                                  if host.name not in excluded and movable_vms(cluster, [host])])
     cluster.begin(Kind.ORDER, "drain", [host.name], lambda: cluster.insist(f"restore --yes {host.name}"))
