@@ -101,9 +101,10 @@ struct state_change {
 /* Borrows conf (trust, cluster_uuid). */
 struct state *state_new(const struct node_conf *conf);
 void state_free(struct state *st);
+DEFINE_CLEANUP(struct state, state_free)
+
 /* Returns false on a host that is not a voter, where only its own orders are kept up to date. */
 bool state_has_whole_log(const struct state *st);
-DEFINE_CLEANUP(struct state, state_free)
 
 /* 0, or negative: refused, err says why. term is the one that the entry was committed in. */
 int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uint64_t term,
