@@ -246,7 +246,8 @@ static void miss_silent(struct view *view, struct moment now)
     JSON_EACH (o, view->recalled) {
         struct entry *e = entry_get(view, json_string_value(json_object_get(o, "name")));
         e->host.heard_wall = json_integer_value(json_object_get(o, "heard_ms"));
-        e->known_speaks = (unsigned)json_integer_value(json_object_get(o, "speaks"));
+        if (e->known_speaks == 0)
+            e->known_speaks = (unsigned)json_integer_value(json_object_get(o, "speaks"));
         if (e->domain == NULL)
             set_domain(e, json_string_value(json_object_get(o, "failure_domain")));
     }

@@ -420,6 +420,13 @@ static void the_record_supplies_the_version_of_a_voter_that_was_never_heard(void
     status.speaks = VIEW_SPEAKS;
     view_add_recorded(v, "hv2", &status);
     assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    _cleanup_json_ json_t *kept = json_pack("{s:[{s:s}]}", "hosts", "name", "hv2");
+    view_recall(v, kept); /* the agent knew the host before its restart, but not its version */
+    Skein__HostSummary own = SKEIN__HOST_SUMMARY__INIT;
+    own.host = (char *)"hv1";
+    for (own.sequence = 1; own.sequence < 3; own.sequence++)
+        view_summary(v, &own, at((msec)own.sequence * 30000), 0);
+    assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
     view_protocol_version(v, "hv2", VIEW_SPEAKS - 1); /* the host returns with an older agent */
     view_add_recorded(v, "hv2", &status);
     assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS));
