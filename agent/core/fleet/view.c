@@ -2,6 +2,7 @@
 
 #include "agent/core/fleet/history.h"
 #include "agent/core/fleet/trend.h"
+#include "agent/core/fleet/view_priv.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/fleet/vm_index.h"
 #include "agent/core/orders/tags.h"
@@ -28,57 +29,11 @@
 #define LOAD_FRESH 60000
 #define LOAD_AFTER 120000
 
-/* By then an agent that has begun has heard of everybody who is there. */
-#define RECALL_AFTER 20000
-/* What is kept of those that live changes only so often: it is written to a disk. */
-#define HEARD_EVERY (5 * 60000)
-/* Two clocks say when a silent one was heard: never to the millisecond the same. */
-#define SILENT_SINCE_MS 10000
-
 /* A small cluster's thermal states follow every report. A large cluster's are updated on a timer.
  */
 #define THERMAL_EAGER_HOSTS 64
 #define THERMAL_EVERY 1000
 #define THERMAL_EVERY_PER_HOST 3
-
-/* Which of two messages of a host is newer. */
-struct stamp {
-    uint64_t incarnation, sequence;
-    msec mono; /* when it arrived here; 0: never */
-};
-
-struct entry {
-    struct view_host host;
-    char *name;                        /* owned */
-    char *domain;                      /* owned; NULL: none */
-    char *signed_domain;               /* likewise; replaces `domain` */
-    Skein__HostSummary *summary;       /* owned; NULL: none */
-    Skein__HostCapability *capability; /* owned; NULL: none */
-    Skein__HostDetail *detail;         /* owned: the VMs are its; NULL: none */
-    msec *runs_since;                  /* owned, of each VM */
-    struct vm_copy *copies;            /* its entries in the index */
-    msec settings_version;             /* from which signed_domain was read */
-    unsigned known_speaks;             /* its protocol version, if it has sent no capability */
-    struct stamp summary_stamp, detail_stamp;
-    struct trend trend;
-    struct view_thermal *thermal; /* owned; NULL: ok */
-};
-
-struct view {
-    struct entry **entries; /* sorted by name */
-    size_t n, cap;
-    struct vm_index index;
-    bool is_subset; /* the entries and the index of all hosts are borrowed */
-    struct history *history;
-    struct profile profile; /* of the whole fleet's load */
-    msec thermal_due;       /* monotonic */
-    msec first_mono;        /* when something was first heard; 0: nothing yet */
-    msec last_mono;         /* when something was last heard */
-    msec load_world;        /* when the load was last looked at */
-    json_t *recalled;       /* owned: hosts of an earlier life; NULL: none, or they are entries */
-    json_t *day;            /* owned; see view_set_day() */
-    bool policies_read_day;
-};
 
 struct view *view_new(void)
 {
@@ -150,17 +105,17 @@ void view_free(struct view *view)
 }
 
 /* Where name is, or where it would stand. */
-static size_t entry_place(const struct view *view, const char *name, bool *ret_found)
+size_t view_find_entry_index(const struct view *view, const char *name, bool *ret_found)
 {
     size_t at = LOWER_BOUND(i, view->n, strcmp(view->entries[i]->name, name) < 0);
     *ret_found = at < view->n && strcmp(view->entries[at]->name, name) == 0;
     return at;
 }
 
-static struct entry *entry_get(struct view *view, const char *name)
+struct entry *view_get_entry(struct view *view, const char *name)
 {
     bool found;
-    size_t at = entry_place(view, name, &found);
+    size_t at = view_find_entry_index(view, name, &found);
     if (found)
         return view->entries[at];
     struct entry *e = xcalloc(1, sizeof *e);
@@ -229,29 +184,11 @@ static void load_look(struct view *view, struct moment now)
     profile_add(&view->profile, fleet_load(view, now), world);
 }
 
-static void set_domain(struct entry *e, const char *domain)
+void view_set_entry_domain(struct entry *e, const char *domain)
 {
     free(e->domain);
     e->domain = is_nonempty(domain) ? xstrdup(domain) : NULL;
     e->host.failure_domain = e->signed_domain != NULL ? e->signed_domain : e->domain;
-}
-
-/* Hosts that an earlier life knew, and that have not spoken up since this one began. */
-static void miss_silent(struct view *view, struct moment now)
-{
-    if (view->first_mono == 0)
-        view->first_mono = now.mono;
-    if (view->recalled == NULL || now.mono - view->first_mono < RECALL_AFTER)
-        return;
-    JSON_EACH (o, view->recalled) {
-        struct entry *e = entry_get(view, json_string_value(json_object_get(o, "name")));
-        e->host.heard_wall = json_integer_value(json_object_get(o, "heard_ms"));
-        if (e->known_speaks == 0)
-            e->known_speaks = (unsigned)json_integer_value(json_object_get(o, "speaks"));
-        if (e->domain == NULL)
-            set_domain(e, json_string_value(json_object_get(o, "failure_domain")));
-    }
-    json_decref(TAKE_PTR(view->recalled));
 }
 
 #define OUTAGE_MS 60000 /* longer than the restart of an agent */
@@ -309,7 +246,7 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
     skein__host_summary__free_unpacked(e->summary, NULL);
     e->host.summary = e->summary = copy;
     e->host.summary_mono = e->summary_stamp.mono;
-    miss_silent(view, now);
+    view_add_recalled_hosts(view, now);
     load_look(view, now);
 }
 
@@ -327,23 +264,23 @@ void view_summary(struct view *view, const Skein__HostSummary *summary, struct m
     struct moment then = {
         .mono = MAX(now.mono - age, (msec)1), .wall = now.wall - age, .clock = now.clock};
     if (is_nonempty(summary->host))
-        summary_take(view, entry_get(view, summary->host), summary, then, false);
+        summary_take(view, view_get_entry(view, summary->host), summary, then, false);
 }
 
 void view_own_summary(struct view *view, const Skein__HostSummary *summary, struct moment now)
 {
-    summary_take(view, entry_get(view, summary->host), summary, now, true);
+    summary_take(view, view_get_entry(view, summary->host), summary, now, true);
 }
 
 void view_capability(struct view *view, const Skein__HostCapability *capability, struct moment now)
 {
     if (is_nonempty(capability->host))
-        capability_take(entry_get(view, capability->host), capability, now);
+        capability_take(view_get_entry(view, capability->host), capability, now);
 }
 
 void view_protocol_version(struct view *view, const char *host, unsigned version)
 {
-    entry_get(view, host)->known_speaks = version;
+    view_get_entry(view, host)->known_speaks = version;
 }
 
 static bool is_running(const Skein__VmDetail *vm)
@@ -394,7 +331,7 @@ void view_detail(struct view *view, const Skein__HostDetail *detail, struct mome
     const Skein__HostSummary *summary = detail->summary;
     if (summary == NULL || !is_nonempty(summary->host))
         return;
-    struct entry *e = entry_get(view, summary->host);
+    struct entry *e = view_get_entry(view, summary->host);
     summary_take(view, e, summary, now, own);
     if (!stamp_advance(&e->detail_stamp, summary->incarnation, summary->sequence, now, own))
         return;
@@ -410,7 +347,7 @@ void view_detail(struct view *view, const Skein__HostDetail *detail, struct mome
 
 void view_peer(struct view *view, const char *host, bool up, struct moment now)
 {
-    struct entry *e = entry_get(view, host);
+    struct entry *e = view_get_entry(view, host);
     if (e->host.linked == up && e->host.link_changed_mono != 0)
         return;
     e->host.linked = up;
@@ -464,20 +401,14 @@ void view_week_take(struct view *view, const json_t *week)
 
 void view_member(struct view *view, const char *host, const struct view_member *member)
 {
-    struct entry *e = entry_get(view, host);
+    struct entry *e = view_get_entry(view, host);
     e->host.member = true;
     e->host.mute = member->gone && (e->host.gone ? e->host.mute : e->host.linked);
     e->host.gone = member->gone;
     e->host.left = member->left;
     e->host.suspected = member->suspected;
     e->host.cloned = member->cloned;
-    set_domain(e, member->failure_domain);
-}
-
-static struct entry *entry_of(const struct view_host *host)
-{
-    _Static_assert(offsetof(struct entry, host) == 0, "a host is its entry");
-    return (struct entry *)host;
+    view_set_entry_domain(e, member->failure_domain);
 }
 
 void view_apply_failure_domains(struct view *view, const struct settings *settings)
@@ -537,34 +468,7 @@ void view_read_series(const struct view *view, const char *host, const char *nam
     ret->n = history_read_host(view->history, host, name, moment_world(&now), ret->values);
 }
 
-/* ---- from one life to the next ---- */
-
-/* The last known protocol version of a host, even if it has been down since this agent started. */
-static unsigned last_speaks(const struct view *view, const char *host)
-{
-    bool found;
-    size_t at = entry_place(view, host, &found);
-    if (found && view->entries[at]->capability != NULL)
-        return view->entries[at]->capability->speaks;
-    if (found && view->entries[at]->known_speaks > 0)
-        return view->entries[at]->known_speaks;
-    const json_t *o = json_find_object_by_string(view->recalled, "name", host);
-    return (unsigned)json_integer_value(json_object_get(o, "speaks"));
-}
-
-static json_t *host_kept(const struct view *view, const struct view_host *host, struct moment now)
-{
-    json_t *o = json_pack("{s:s, s:b}", "name", host->name, "gone", !view_reachable(host));
-    msec silence = view_silence(host, now), heard = now.wall - silence;
-    msec step = view_reachable(host) ? HEARD_EVERY : SILENT_SINCE_MS;
-    if (silence >= 0 && heard > 0)
-        json_object_set_new(o, "heard_ms", json_integer((heard + step / 2) / step * step));
-    if (last_speaks(view, host->name) > 0)
-        json_object_set_new(o, "speaks", json_integer(last_speaks(view, host->name)));
-    if (entry_of(host)->domain != NULL)
-        json_object_set_new(o, "failure_domain", json_string(entry_of(host)->domain));
-    return o;
-}
+/* ---- the list of hosts ---- */
 
 json_t *view_list_host_names(const struct view *view)
 {
@@ -574,28 +478,10 @@ json_t *view_list_host_names(const struct view *view)
     return names;
 }
 
-json_t *view_hosts(const struct view *view, const char *own, struct moment now)
-{
-    json_t *list = view->recalled != NULL ? json_deep_copy(view->recalled) : json_array();
-    for (size_t i = 0; view->recalled == NULL && i < view->n; i++)
-        if (strcmp(view->entries[i]->name, own) != 0)
-            json_array_append_new(list, host_kept(view, &view->entries[i]->host, now));
-    return json_pack("{s:o}", "hosts", list);
-}
-
-void view_recall(struct view *view, const json_t *hosts)
-{
-    json_decref(view->recalled);
-    view->recalled = json_array();
-    JSON_EACH (o, json_object_get(hosts, "hosts"))
-        if (is_nonempty(json_string_value(json_object_get(o, "name"))))
-            json_array_append(view->recalled, o);
-}
-
 void view_forget(struct view *view, const char *host)
 {
     bool found;
-    size_t at = entry_place(view, host, &found);
+    size_t at = view_find_entry_index(view, host, &found);
     if (!found || view_reachable(&view->entries[at]->host))
         return;
     entry_free(view, view->entries[at]);
@@ -603,24 +489,10 @@ void view_forget(struct view *view, const char *host)
     memmove(&view->entries[at], &view->entries[at + 1], (view->n - at) * sizeof *view->entries);
 }
 
-void view_add_recorded(struct view *view, const char *host, const Skein__HostStatus *status)
-{
-    bool is_new = view_find(view, host) == NULL;
-    struct entry *e = entry_get(view, host);
-    /* A leader that has never been connected to a failed voter still needs its version. */
-    if (last_speaks(view, host) == 0)
-        e->known_speaks = status->speaks;
-    if (!is_new)
-        return;
-    e->host.heard_wall = (msec)MIN(status->heard_ms, (uint64_t)INT64_MAX / 2);
-    set_domain(e, status->failure_domain);
-    view->thermal_due = 0;
-}
-
 void view_mark_revoked(struct view *view, const char *host)
 {
     if (view_find(view, host) != NULL)
-        entry_get(view, host)->host.revoked = true;
+        view_get_entry(view, host)->host.revoked = true;
 }
 
 size_t view_count(const struct view *view)
@@ -645,7 +517,7 @@ const struct view_host *view_at(const struct view *view, size_t i)
 const struct view_host *view_find(const struct view *view, const char *host)
 {
     bool found;
-    size_t at = entry_place(view, host, &found);
+    size_t at = view_find_entry_index(view, host, &found);
     return found ? &view->entries[at]->host : NULL;
 }
 
@@ -704,29 +576,4 @@ const Skein__VmDetail *view_vm_on(const struct view *view, const char *host, con
         if (c->host == h)
             return c->vm;
     return NULL;
-}
-
-bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version)
-{
-    for (size_t i = 0; i < conf->n_voters; i++)
-        if (last_speaks(view, conf->voters[i]) < version)
-            return false;
-    return true;
-}
-
-int view_check_min_protocol_version(const struct view *view, const struct node_conf *conf,
-                                    unsigned version, const char *feature, const char *alternative,
-                                    struct err *err)
-{
-    FOR_EACH_VIEW_HOST (h, view)
-        if (view_reachable(h) && h->capability != NULL && h->capability->speaks < version)
-            return err_set(err, ERR_UNAVAILABLE,
-                           "the agent on %s does not support %s; upgrade the agent, or %s", h->name,
-                           feature, alternative);
-    if (!view_voters_speak(view, conf, version))
-        return err_set(
-            err, ERR_UNAVAILABLE,
-            "not all voters are known to support %s; start or upgrade their agents, or %s", feature,
-            alternative);
-    return 0;
 }
