@@ -4,6 +4,7 @@
 
 #include "agent/core/base/health.h"
 #include "agent/core/base/timer.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/term/limits.h"
 
 /* The summary of a host that reports, or NULL. */
@@ -25,18 +26,29 @@ static bool lacks_sample(const struct alarm_observer *o, const struct view_host 
     return summary != NULL && summary->has_hypervisor_ok && !summary->hypervisor_ok;
 }
 
+/* A tag can end a reading on purpose. A selected sensor that is missing has its own finding. */
+static bool is_overruled(const struct alarm_observer *o, const struct view_host *host,
+                         const char *tag)
+{
+    const struct settings *settings = o->conf->settings;
+    return tags_get(settings, TAG_HOST, host->name, tag) != NULL ||
+           tags_get(settings, TAG_HOST, host->name, TAG_SENSORS_IGNORE) != NULL;
+}
+
 static bool lacks_cpu_temperature(const struct alarm_observer *o, const struct view_host *host)
 {
     const Skein__HostSummary *summary = get_fresh_summary(o, host);
     bool is_missing = summary != NULL && !summary->has_cpu_millicelsius;
-    return lacks_sample(o, host) || (is_missing && cannot_read_bmc(host));
+    bool is_expected = host->had_cpu_temperature && !is_overruled(o, host, TAG_SENSOR_CPU);
+    return lacks_sample(o, host) || (is_missing && (is_expected || cannot_read_bmc(host)));
 }
 
 static bool lacks_inlet_temperature(const struct alarm_observer *o, const struct view_host *host)
 {
     const Skein__HostSummary *summary = get_fresh_summary(o, host);
     bool is_missing = summary != NULL && !summary->has_inlet_millicelsius;
-    return lacks_sample(o, host) || (is_missing && cannot_read_bmc(host));
+    bool is_expected = host->had_inlet_temperature && !is_overruled(o, host, TAG_SENSOR_INLET);
+    return lacks_sample(o, host) || (is_missing && (is_expected || cannot_read_bmc(host)));
 }
 
 /* Standby or a reboot cools a host, but repairs no fan and no sensor. */

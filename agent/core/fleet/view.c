@@ -223,6 +223,16 @@ static void note_outage(struct view_host *host, const Skein__HostSummary *next, 
         host->outage_mono = MAX(now.mono, (msec)1);
 }
 
+static void note_sensors(struct view_host *host, const Skein__HostSummary *summary)
+{
+    if (host->summary != NULL && host->summary->incarnation != summary->incarnation)
+        host->had_cpu_temperature = host->had_inlet_temperature = false;
+    if (summary->has_cpu_millicelsius)
+        host->had_cpu_temperature = true;
+    if (summary->has_inlet_millicelsius)
+        host->had_inlet_temperature = true;
+}
+
 static void summary_take(struct view *view, struct entry *e, const Skein__HostSummary *summary,
                          struct moment now, bool own)
 {
@@ -235,6 +245,7 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
     view->last_mono = MAX(view->last_mono, now.mono);
     Skein__HostSummary *copy = CODEC_COPY(summary);
     summary_sanitize(copy);
+    note_sensors(&e->host, copy);
     if (view->n <= THERMAL_EAGER_HOSTS || e->summary == NULL)
         view->thermal_due = 0;
     trend_add(&e->trend, copy, now);

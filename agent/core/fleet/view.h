@@ -92,6 +92,8 @@ struct view_host {
     msec started_mono; /* its first report after a recent start or wake-up; 0: none was seen */
     msec booting_mono; /* the same until its hypervisor responds, and then 0 */
     msec outage_mono;  /* its first report that its hypervisor does not respond; 0: it responds */
+
+    bool had_cpu_temperature, had_inlet_temperature; /* in any report since its agent started */
 };
 
 size_t view_count(const struct view *view);

@@ -319,6 +319,20 @@ static void a_missing_reading_resolves_nothing(void **state _unused_)
     world_free(w);
 }
 
+static void a_sensor_that_disappears_resolves_nothing(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    json_decref(heat_room(w, 35));
+    assert_false(is_unobservable(w, "SKEIN_HOT_INLET hv2"));
+    report(w, WALL, true, NULL);
+    assert_true(is_unobservable(w, "SKEIN_HOT_INLET hv2"));
+    assert_false(is_unobservable(w, "SKEIN_HOT_CPU hv2")); /* it never had that sensor */
+
+    report(w, WALL + 1, true, NULL); /* the agent may have been configured differently */
+    assert_false(is_unobservable(w, "SKEIN_HOT_INLET hv2"));
+    world_free(w);
+}
+
 static void a_new_leader_resolves_nothing_before_its_timers_have_run(void **state _unused_)
 {
     struct world *w = world_new("hv1");
@@ -345,6 +359,7 @@ int main(void)
         cmocka_unit_test(an_acknowledgement_ends_in_three_ways),
         cmocka_unit_test(a_cooling_failure_returns_if_any_figure_gets_worse),
         cmocka_unit_test(a_missing_reading_resolves_nothing),
+        cmocka_unit_test(a_sensor_that_disappears_resolves_nothing),
         cmocka_unit_test(a_new_leader_resolves_nothing_before_its_timers_have_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
