@@ -38,7 +38,7 @@ static void check_host(const struct api_context *c, const struct bmc_checkers *c
         return;
     struct bmc_state state = bmc_state_get(checkers, host, capability);
     const Skein__BmcStatus *sensors = capability->bmc_sensors;
-    bool is_running = h != NULL && (h->own || view_reachable(h));
+    bool is_running = h != NULL && view_reachable(h);
     bool is_blind = sensors != NULL && sensors->lasting && is_running;
     _cleanup_(freep) char *text = NULL;
     if (state.lasting) {

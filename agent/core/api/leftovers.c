@@ -26,8 +26,7 @@ static const char *find_copy(const struct api_context *c, const struct view_host
     const struct view_host *there = NULL;
     const Skein__VmDetail *vm = view_vm(c->view, l->uuid, &there), *user = NULL;
     const char *sharer = shared_file_user(shared, l->path);
-    bool is_reachable =
-        vm != NULL && (strcmp(there->name, c->step->conf->host) == 0 || view_reachable(there));
+    bool is_reachable = vm != NULL && view_reachable(there);
     for (size_t i = 0; i < host->n_vms; i++)
         user = disk_uses_path(host->vms[i], l->path) ? host->vms[i] : user;
     if (!api_leads(c))

@@ -26,8 +26,7 @@ static bool can_wake(const struct drive *v, const char *host)
 {
     const struct view_host *h = view_find(v->view, host);
     const Skein__HostCapability *c = h != NULL ? h->capability : NULL, *to = driver_sleeper(v);
-    bool here = h != NULL &&
-                (strcmp(host, v->driver->term->conf->host) == 0 || view_reachable(h)) &&
+    bool here = h != NULL && view_reachable(h) &&
                 view_fresh(h, v->s->now, v->driver->term->conf->stale_after) &&
                 h->summary != NULL && h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
     if (!here || c == NULL || c->power == NULL || strcmp(host, v->i->move->to) == 0)

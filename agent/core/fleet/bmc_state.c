@@ -8,7 +8,7 @@ struct bmc_checkers bmc_checkers_list(const struct view *view)
     struct bmc_checkers checkers = {0};
     FOR_EACH_VIEW_HOST (h, view) {
         bool checks = h->capability != NULL && h->capability->n_bmc_statuses > 0;
-        if (checks && (h->own || view_reachable(h)))
+        if (checks && view_reachable(h))
             ARRAY_PUSH(checkers.hosts, checkers.n, h);
     }
     return checkers;

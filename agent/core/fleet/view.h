@@ -179,7 +179,7 @@ bool view_lost_store(const struct view_host *host, const struct group_voter *vot
  * some seconds after the mesh has found the host dead; a new one says that it is back. */
 bool view_linked(const struct view_host *host);
 
-/* Does it live, as far as is known? Requests to it are worth while. */
+/* Returns true if the host's agent is running, as far as is known. That includes this agent. */
 bool view_reachable(const struct view_host *host);
 
 /* How long nothing was heard of this host, by this life or an earlier one; negative: never was. */

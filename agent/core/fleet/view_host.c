@@ -11,7 +11,7 @@ bool view_linked(const struct view_host *host)
 
 bool view_reachable(const struct view_host *host)
 {
-    return view_linked(host) || (host->member && !host->gone && !host->suspected);
+    return host->own || view_linked(host) || (host->member && !host->gone && !host->suspected);
 }
 
 uint64_t view_store(const struct view_host *host)

@@ -36,7 +36,7 @@ static bool is_seen_running(const struct round *r, const Skein__VmRecord *vm)
     const struct view_host *h = view_find(r->view, vm->host);
     const Skein__VmDetail *seen = view_vm_on(r->view, vm->host, vm->uuid);
     return vm->n_holders > 0 && seen != NULL && seen->state != SKEIN__VM_STATE__VM_STOPPED &&
-           (h->own || view_reachable(h));
+           view_reachable(h);
 }
 
 /* ---- shutdown ---- */

@@ -34,7 +34,7 @@ static void list_power_actions(const struct round *r)
 
 static bool is_reporting(const struct round *r, const struct view_host *h)
 {
-    return h->summary != NULL && (h->own || view_reachable(h)) &&
+    return h->summary != NULL && view_reachable(h) &&
            view_fresh(h, r->s->now, r->s->conf->stale_after);
 }
 

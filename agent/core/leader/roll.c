@@ -143,8 +143,7 @@ static bool is_there(const struct rolling *v, const struct view_host *host)
 {
     return host != NULL && host->detail_mono != 0 &&
            host->detail_mono >= v->d->term->trusted_since &&
-           view_fresh(host, v->s->now, v->d->conf->stale_after) &&
-           (view_reachable(host) || strcmp(host->name, v->d->conf->host) == 0) &&
+           view_fresh(host, v->s->now, v->d->conf->stale_after) && view_reachable(host) &&
            host->summary != NULL && host->summary->hypervisor_ok;
 }
 

@@ -23,7 +23,7 @@ static bool has_reported_during_shutdown(const struct leader *d, const struct vi
 static const char *find_doubt(const struct leader *d, const struct step *s,
                               const struct state *state, const struct view_host *h)
 {
-    bool is_reachable = h->own || view_reachable(h);
+    bool is_reachable = view_reachable(h);
     bool is_proven_off = !is_reachable && ha_is_proven_lost(ha_host(state_ha(state), h->name));
     const Skein__HostStatus *status = state_host_status(state, h->name);
     bool is_witness =

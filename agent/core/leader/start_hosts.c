@@ -6,7 +6,7 @@ enum start_host start_hosts_judge(const struct view *view, const struct state *s
                                   const char *host)
 {
     const struct view_host *h = view_find(view, host);
-    bool is_reachable = h != NULL && (h->own || view_reachable(h));
+    bool is_reachable = h != NULL && view_reachable(h);
     if (is_reachable && h->summary != NULL && h->summary->hypervisor_ok)
         return START_HOST_READY;
     if (state_host_is_removed(state, host) ||

@@ -120,8 +120,8 @@ static const char *untold(const struct needs *needs, const struct step *s, const
     size_t n = admin_hosts(state_admin(state), &hosts);
     for (size_t i = 0; i < n && s->now.mono - needs->term->began < LEADER_FIRST_REPORTS_MS; i++) {
         const struct view_host *h = view_find(view, hosts[i]->host);
-        if (admin_drains(state_admin(state), hosts[i]->host) && h != NULL && view_reachable(h) &&
-            h->detail_mono < needs->term->began)
+        if (admin_drains(state_admin(state), hosts[i]->host) && h != NULL && !h->own &&
+            view_reachable(h) && h->detail_mono < needs->term->began)
             return h->name;
     }
     return NULL;

@@ -117,7 +117,7 @@ static void close_old_hosts(const struct recovery_round *r, struct fleet_model *
         if (h == NULL || !view_fresh(h, r->s->now, r->needs->term->conf->stale_after) ||
             snapshot_sleeps(h, r->state, r->s))
             continue;
-        bool is_at_risk = r->is_ahead && !h->own && !view_reachable(h);
+        bool is_at_risk = r->is_ahead && !view_reachable(h);
         if (h->gone || is_at_risk || ha_is_lost(ha_host(state_ha(r->state), h->name)))
             host->state = HOST_OFFLINE;
         else if (h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_HA)

@@ -65,7 +65,7 @@ static const Skein__PolicyRecord *find_policy_with_hooks(const struct state *sta
 
 static bool is_candidate(const struct view_host *h)
 {
-    return (h->own || view_reachable(h)) && h->summary != NULL &&
+    return view_reachable(h) && h->summary != NULL &&
            h->summary->state == SKEIN__HOST_STATE__HOST_UP;
 }
 

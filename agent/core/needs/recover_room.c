@@ -96,7 +96,7 @@ json_t *recovery_list_unmovable_vms(const struct recovery_round *r)
 static bool is_reachable(const struct recovery_round *r, const char *name)
 {
     const struct view_host *host = view_find(r->view, name);
-    return host != NULL && (host->own || view_reachable(host));
+    return host != NULL && view_reachable(host);
 }
 
 static bool is_under_way(const struct recovery_round *r, const struct plan *p)

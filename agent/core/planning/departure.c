@@ -44,7 +44,7 @@ void departures_done(struct departures *d)
 /* Returns true if the host is up, and is still up after `departing` has gone. h may be NULL. */
 static bool remains(const struct departures *d, const struct view_host *h, const char *departing)
 {
-    return h != NULL && h->summary != NULL && (h->own || view_reachable(h)) &&
+    return h != NULL && h->summary != NULL && view_reachable(h) &&
            h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY && !text_is(h->name, departing) &&
            json_object_get(d->leaving, h->name) == NULL;
 }
@@ -322,7 +322,7 @@ int departure_check_load(const struct departures *d, const char *host, enum depa
     int64_t limit_pct = kind == DEPARTURE_UPDATE ? UPDATE_CPU_PCT : STANDBY_CPU_PCT;
     int64_t demand = 0, supply = 0;
     FOR_EACH_VIEW_HOST (h, d->view) {
-        if (h->summary == NULL || !(h->own || view_reachable(h)))
+        if (h->summary == NULL || !view_reachable(h))
             continue;
         int64_t used = sum_vm_millicores(h), capacity = (int64_t)h->summary->cores * 1000;
         demand += used;

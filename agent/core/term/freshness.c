@@ -36,8 +36,7 @@ bool term_is_recent(const struct step *s, msec wall, msec world_time)
 static bool may_be_up(const struct view_host *host, const struct step *s)
 {
     msec uptime = sat_sub(s->now.wall, sat_signed(s->conf->incarnation));
-    return view_reachable(host) ||
-           (!host->member && !host->own && uptime < LEADER_FIRST_REPORTS_MS);
+    return view_reachable(host) || (!host->member && uptime < LEADER_FIRST_REPORTS_MS);
 }
 
 bool term_knows_fleet(const struct term *term, const struct step *s, const struct view *view)
@@ -47,7 +46,7 @@ bool term_knows_fleet(const struct term *term, const struct step *s, const struc
     if (s->now.mono - term->began >= LEADER_FIRST_REPORTS_MS)
         return true;
     FOR_EACH_VIEW_HOST (h, view)
-        if (may_be_up(h, s) && !term_has_report(term, h))
+        if (!h->own && may_be_up(h, s) && !term_has_report(term, h))
             return false;
     return true;
 }
