@@ -214,6 +214,8 @@ static void plans(const struct api_context *c, struct buf *b)
     size_t helpless = 0;
     size_t counts[SKEIN__PLAN_STATE__PLAN_REJECTED + 1] = {0};
     FOR_EACH_PLAN (p, c->state) {
+        if (!state_has_whole_log(c->state))
+            continue; /* the plans of a former voter never end */
         counts[p->state]++;
         helpless += plan_count(p, SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR);
     }

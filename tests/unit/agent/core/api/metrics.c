@@ -1,6 +1,6 @@
 /* What an agent counts, and how its numbers are written. */
 #include "agent/core/api/metrics.h"
-#include "tests/unit/agent/core/api/api_fixture.h"
+#include "tests/unit/agent/core/api/metrics_fixture.h"
 
 static void record(struct tally *t, const char *text)
 {
@@ -69,22 +69,6 @@ static void a_sample_is_written_as_prometheus_reads_it(void **state _unused_)
                                 "skein_x{a=\"b\"} 0.25\nskein_x 274877906944\n");
 }
 
-static bool has_line(struct world *w, const char *start)
-{
-    static const struct tally nothing;
-    _cleanup_(buf_done) struct buf b = {0};
-    _cleanup_(freep) char *line = xasprintf("\n%s", start);
-    struct exec *exec = exec_new(w->view, w->state);
-    struct reserve *reserve = reserve_new(w->view, w->state);
-    struct api_context context = w->c;
-    context.exec = exec;
-    context.reserve = reserve;
-    metrics_render(&context, &nothing, &b);
-    reserve_free(reserve);
-    exec_free(exec);
-    return strstr(b.data, line) != NULL;
-}
-
 static void report(struct world *w, const char *host, Skein__HostState state, bool has_temperature)
 {
     Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
@@ -102,19 +86,19 @@ static void report(struct world *w, const char *host, Skein__HostState state, bo
 static void a_host_without_a_temperature_is_not_cool(void **state _unused_)
 {
     struct world *w = world_new("hv1");
-    assert_false(has_line(w, "skein_host_thermal_state "));
+    assert_false(has_metric(w, "skein_host_thermal_state "));
     report(w, "hv1", SKEIN__HOST_STATE__HOST_UP, true);
-    assert_true(has_line(w, "skein_host_thermal_state 0\n"));
+    assert_true(has_metric(w, "skein_host_thermal_state 0\n"));
     world_free(w);
 }
 
 static void a_leader_that_was_lost_with_the_quorum_is_not_known(void **state _unused_)
 {
     struct world *w = world_new("hv2");
-    assert_true(has_line(w, "skein_planner_known 1\n"));
+    assert_true(has_metric(w, "skein_planner_known 1\n"));
     view_peer(w->view, "hv2", false, w->step.now);
     w->step.now.mono += 60000;
-    assert_true(has_line(w, "skein_planner_known 0\n"));
+    assert_true(has_metric(w, "skein_planner_known 0\n"));
     _cleanup_json_ json_t *status = api_status(&w->c);
     assert_true(json_is_null(json_object_get(status, "planner")));
     world_free(w);
@@ -123,12 +107,12 @@ static void a_leader_that_was_lost_with_the_quorum_is_not_known(void **state _un
 static void the_leader_lists_the_hosts_in_standby(void **state _unused_)
 {
     struct world *w = world_new("hv1");
-    assert_true(has_line(w, "skein_member_info{member=\"hv1\"} 1\n"));
-    assert_false(has_line(w, "skein_member_standby{"));
+    assert_true(has_metric(w, "skein_member_info{member=\"hv1\"} 1\n"));
+    assert_false(has_metric(w, "skein_member_standby{"));
     report(w, "hv2", SKEIN__HOST_STATE__HOST_STANDBY, false);
     view_peer(w->view, "hv2", false, w->step.now);
     w->step.now.mono += 60000;
-    assert_true(has_line(w, "skein_member_standby{member=\"hv2\"} 1\n"));
+    assert_true(has_metric(w, "skein_member_standby{member=\"hv2\"} 1\n"));
     world_free(w);
 }
 
