@@ -195,6 +195,7 @@ static void send_detail(struct node *node, struct step *s)
     detail.capability = (Skein__HostCapability *)own->capability;
     detail.n_vms = own->n_vms;
     detail.vms = (Skein__VmDetail **)own->vms;
+    detail.has_partial = detail.partial = own->has_partial_list;
     size_t members = membership_alive(node->membership);
     if (!news_detail_is_due(&node->news, &detail, node->leader, members, s->now.mono))
         return;

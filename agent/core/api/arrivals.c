@@ -5,19 +5,20 @@
 #include "agent/core/term/term.h"
 #include "proto/json_read.h"
 
-#define POLL_MS 1000 /* a report can rest on a poll that began this much earlier */
+/* A newer list of the host's VMs normally ends the wait. This limit covers a clock that was set
+ * back. A host that cannot list its VMs for this long reports that its hypervisor is busy. */
+#define UNLISTED_MAX_MS 300000
 
-/* Returns true if a VM has started after its host's last report, which shows it as shut off. */
-static bool has_unreported_start(const struct api_context *c, const struct plan_item *item)
+/* Returns true if the action has succeeded since its destination last began to list its VMs. */
+static bool has_unlisted_result(const struct api_context *c, const struct plan_item *item)
 {
-    const struct view_host *host = view_find(c->view, item->move->to);
-    if (item->move->type == PLAN_MIGRATE || host == NULL ||
-        plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+    if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
         return false;
-    struct moment now = c->step->now;
+    const struct view_host *host = view_find(c->view, item->move->to);
+    if (host == NULL || !view_reachable(host))
+        return false; /* the inventory answers for such a host */
     msec ended_at = (msec)item->report->ended_at_ms;
-    msec reported_at = now.wall - (now.mono - host->detail_mono);
-    return is_within(now.wall, ended_at, LEADER_SEEN_MS) && reported_at - POLL_MS < ended_at;
+    return host->listed_wall <= ended_at && is_within(c->step->now.wall, ended_at, UNLISTED_MAX_MS);
 }
 
 /* Returns true if the action brings a VM that its destination does not report yet. */
@@ -26,17 +27,19 @@ static bool brings_vm(const struct api_context *c, const struct plan *p,
 {
     const struct plan_move *m = item->move;
     bool adds_vm = m->type == PLAN_MIGRATE || m->type == PLAN_START || m->type == PLAN_RESUME;
-    bool may_run = plan_item_live(item) || has_unreported_start(c, item);
+    bool is_live = plan_item_live(item);
+    bool is_unlisted = has_unlisted_result(c, item);
+    /* The source's clock dates the end of a migration, and may be behind the destination's. */
     bool has_just_migrated = plan_state_running(p->state) && term_has_just_migrated(c->step, item);
-    if (!adds_vm || !(may_run || has_just_migrated))
+    if (!adds_vm || !(is_live || is_unlisted || has_just_migrated))
         return false;
     const Skein__VmDetail *vm = view_vm_on(c->view, m->to, m->uuid);
     if (vm == NULL || vm->state == SKEIN__VM_STATE__VM_INCOMING)
         return true;
-    /* A VM that is off has arrived only after an offline migration has ended. */
+    /* An outdated list can show the VM as off, for example from a leftover definition. */
     bool is_off =
         vm->state == SKEIN__VM_STATE__VM_STOPPED || vm->state == SKEIN__VM_STATE__VM_CRASHED;
-    return is_off && may_run;
+    return is_off && (is_live || is_unlisted);
 }
 
 static void add_arrival(json_t *list, const char *name, const char *uuid, const char *host)
@@ -70,10 +73,10 @@ static void add_reported_arrivals(json_t *list, const struct view_host *host)
 json_t *api_list_arrivals(const struct api_context *c, const char *host)
 {
     json_t *list = json_array();
-    /* A plan can end before the hosts have reported the VMs that it has started. */
+    /* A plan can end before the hosts have reported the VMs that it has started or moved. */
     FOR_EACH_PLAN (p, c->state)
         if (plan_state_running(p->state) ||
-            is_within(c->step->now.wall, p->changed_at, LEADER_SEEN_MS))
+            is_within(c->step->now.wall, p->changed_at, UNLISTED_MAX_MS))
             add_planned_arrivals(c, p, host, list);
     /* The last report of a failed host would show its incoming VM forever. */
     FOR_EACH_VIEW_HOST (each, c->view)

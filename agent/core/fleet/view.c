@@ -333,6 +333,9 @@ static void take_vms(struct view *view, struct entry *e, const Skein__HostDetail
     e->host.n_vms = copy->n_vms;
     e->host.runs_since = e->runs_since = since;
     e->host.detail_mono = now;
+    e->host.has_partial_list = detail->partial;
+    if (!detail->partial)
+        e->host.listed_wall = sat_signed(detail->summary->observed_at_ms);
     e->copies = vm_index_add_host(&view->index, &e->host);
     list_incoming_vms(&e->host);
 }

@@ -85,6 +85,8 @@ struct view_host {
     Skein__VmDetail *const *vms;
     const msec *runs_since; /* of each: every look since then saw it run; mono, 0: it does not */
     size_t n_vms;
+    bool has_partial_list; /* a VM that is starting may be missing from `vms`, or be shown as off */
+    msec listed_wall;      /* when its last complete listing began, by its own clock; 0: unknown */
     const Skein__VmDetail **incoming; /* the target domains of migrations among `vms` */
     size_t n_incoming;
 

@@ -150,7 +150,7 @@ static bool power_facts_differ(const Skein__HostCapability *a, const Skein__Host
 
 static bool detail_differs(const Skein__HostDetail *a, const Skein__HostDetail *b)
 {
-    if (a->n_vms != b->n_vms || state_is_news(a->summary, b->summary) ||
+    if (a->n_vms != b->n_vms || a->partial != b->partial || state_is_news(a->summary, b->summary) ||
         heat_is_news(a->summary, b->summary) || load_is_news(a->summary, b->summary) ||
         managed_differs(a->capability, b->capability) ||
         checks_differ(a->capability, b->capability) ||

@@ -150,6 +150,7 @@ static int sim_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv
 {
     _cleanup_reply_ Skein__SimReply *reply = NULL;
     Skein__SimNothing nothing = SKEIN__SIM_NOTHING__INIT;
+    msec began = clock_wall();
     int rc = call((struct sim *)hv, REQUEST(OBSERVE, .observe = &nothing), &reply, err);
     if (rc < 0)
         return rc;
@@ -162,10 +163,9 @@ static int sim_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv
     if (hv->sensors != NULL)
         sensors_filter_simulated(hv->sensors, (*ret)->summary);
     (*ret)->summary->has_observed_at_ms = 1;
-    (*ret)->summary->observed_at_ms = (uint64_t)clock_wall();
-    *ret_clock = (struct hv_clock){.wall = (msec)(*ret)->summary->observed_at_ms,
-                                   .world = (msec)clock->at_ms,
-                                   .speed_milli = clock->speed_milli};
+    (*ret)->summary->observed_at_ms = (uint64_t)began;
+    *ret_clock = (struct hv_clock){
+        .wall = clock_wall(), .world = (msec)clock->at_ms, .speed_milli = clock->speed_milli};
     return 0;
 }
 
