@@ -46,7 +46,7 @@
     X(T_HEAT, "T9", "automatic work uses no room that was reported to be failing") \
     X(T_WAKE, "T10", "no wake command is sent during a freeze, or to a removed host") \
     X(T_RESTART, "T11", "a restart of all agents changes no verdict") \
-    X(T_EMPTY, "T12", "no VM is migrating to a drained host that is reported as empty") \
+    X(T_EMPTY, "T12", "no VM runs on or migrates to a drained host that is reported as empty") \
     X(R_RESTRICTION, "R1", "the remedy for a user's restriction lifts it") \
     X(R_REST, "R2", "all plans and rolling updates end") \
     X(R_HEALTH, "R3", "the health becomes OK")
@@ -105,6 +105,7 @@ struct all_host {
     json_t *known_hosts;        /* owned; the agent's state file */
     Skein__HostChecks checks;   /* what the shell reports */
     msec unwell_at;             /* when it last had a fault or was off */
+    msec well_at;               /* when it had last been without a fault for a while */
     msec awake_at, asleep_at;   /* when it last was */
     bool was_seen_awake;        /* it has been well since its last standby */
     msec removed_at;            /* 0: it is a member */

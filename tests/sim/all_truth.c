@@ -265,6 +265,18 @@ static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
         all_require(s, T_HEALTH, false, "%s is down, but the health is OK", s->vm_names[vm]);
 }
 
+/* Returns a running VM that the host had time to report before any fault, or -1. */
+static int find_known_vm(const struct sim *s, int host)
+{
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        bool is_known =
+            s->all->hosts[host].well_at - s->all->vms[vm].ran_at[host] >= ALL_NOTICED_MS;
+        if (is_known && ha_running_on(s, vm) == host)
+            return vm;
+    }
+    return -1;
+}
+
 /* Users power a host off as soon as its drain has no VMs left. */
 static void check_empty_host(struct sim *s, const json_t *drain)
 {
@@ -272,7 +284,13 @@ static void check_empty_host(struct sim *s, const json_t *drain)
     bool is_drained = list_has_word("draining maintenance", ' ', text_of(drain, "state"));
     bool is_empty =
         json_array_size(json_at(drain, "vms")) == 0 && number_at(drain, "unlisted") == 0;
-    if (!is_drained || !is_empty || all_is_open(s, host) || !all_is_well(s, host))
+    if (!is_drained || !is_empty || all_is_open(s, host))
+        return;
+    int vm = find_known_vm(s, host);
+    if (vm >= 0)
+        all_require(s, T_EMPTY, false, "%s is reported as empty while %s runs on it",
+                    s->hosts[host].name, s->vm_names[vm]);
+    if (!all_is_well(s, host))
         return;
     for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++) {
         bool arrives = m->active && !m->aborted && !m->by_hand && m->to == host;
@@ -289,9 +307,18 @@ static bool has_migration_to_closed_host(const struct sim *s)
     return false;
 }
 
+static bool has_vm_on_faulty_closed_host(const struct sim *s)
+{
+    for (int host = 0; host < s->n_hosts; host++)
+        if (!all_is_well(s, host) && !all_is_open(s, host) && find_known_vm(s, host) >= 0)
+            return true;
+    return false;
+}
+
 void all_check_drains(struct sim *s)
 {
-    if (!has_migration_to_closed_host(s) || !all_has_stable_leader(s))
+    bool may_seem_empty = has_migration_to_closed_host(s) || has_vm_on_faulty_closed_host(s);
+    if (!may_seem_empty || !all_has_stable_leader(s))
         return;
     s->all->judged[T_EMPTY] = true;
     _cleanup_json_ json_t *drains = all_get(s, "/v1/maintenance");

@@ -203,8 +203,10 @@ void all_advance_world(struct sim *s)
             all->hosts[i].unwell_at = s->now;
         if (s->hosts[i].asleep || all_is_well(s, i))
             all->hosts[i].was_seen_awake = !s->hosts[i].asleep;
-        if (all_is_well(s, i))
+        if (all_is_well(s, i)) {
             all->hosts[i].is_joining = false;
+            all->hosts[i].well_at = s->now;
+        }
         if (all_is_powered(s, i))
             all->hosts[i].awake_at = s->now;
         else

@@ -29,6 +29,7 @@ import { planParts } from './plan.js'
  * @property {(Named & {from: string, to: string, ms: number, downtime_ms: number, mib: number})[]} moves
  * @property {(Named & {message: string, relax: string | null, fallback: string})[]} blocked
  * @property {string[]} wakes
+ * @property {string[]} [unlisted_hosts]
  * @property {{text: string, vms: string[]}[]} [cautions]
  * @property {{host: string, vm: string, reason: string}[]} [shortfalls]
  */
@@ -58,9 +59,10 @@ export function drainCard(work, view) {
 }
 
 /** @param {Preview} preview */
-function previewParts({ ms, moves, blocked, wakes, shortfalls = [], cautions = [] }) {
+function previewParts({ ms, moves, blocked, wakes, shortfalls = [], cautions = [], unlisted_hosts: unlisted = [] }) {
   return [
     figures([['Can migrate', count(moves.length, 'VM')], ['Cannot migrate', count(blocked.length, 'VM')], ['Expected duration', duration(ms)]]),
+    unlisted.length > 0 && h('p', { class: 'warning' }, `VMs may be running on ${unlisted.join(', ')}, which has not listed them. Check that its hypervisor responds.`),
     h('p', {}, wakes.length > 0 && `The plan wakes ${wakes.join(', ')}.`),
     h('ul', { class: 'warning' }, shortfalls.map((one) => h('li', {}, `After the drain, ${one.vm} could not restart if ${one.host} failed: ${one.reason}`))),
     cautions.length > 0 && h('ul', { class: 'warning' }, cautions.map((one) => h('li', {}, `${one.vms.join(', ')}: ${one.text}.`))),

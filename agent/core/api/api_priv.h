@@ -214,7 +214,7 @@ void api_no_planner(const struct api_context *c, struct err *err);
  */
 json_t *api_in_flight(const struct api_context *c);
 
-/* VMs that run on a host, as far as is known here. */
+/* The number of VMs that may be active on a host (see fleet/occupancy.h). */
 size_t api_host_vms(const struct api_context *c, const char *host);
 
 /* Own status completed by what the planner said of itself (borrowed; NULL: it said nothing, and

@@ -1,7 +1,7 @@
 /* maintenance.c - shows the hosts in maintenance, and the progress of their drains. */
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/arrivals.h"
-#include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/occupancy.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -23,23 +23,11 @@ static json_t *vms_json(const struct view_host *host)
     return list;
 }
 
-/* A new leader has a host's summary before it has the host's VMs. That happens whenever the
- * leader's own host is drained, and the host must not seem empty then. Only the inventory knows the
- * VMs of a host that has been unreachable since before the election. */
 static json_int_t unlisted_vms(const struct api_context *c, const char *name, const json_t *vms)
 {
-    const struct view_host *host = view_find(c->view, name), unseen = {.name = name};
     if (json_array_size(vms) > 0)
         return 0;
-    if (host == NULL || host->summary == NULL || !view_reachable(host)) {
-        int64_t recorded =
-            remembered_count(state_ha(c->state), host != NULL ? host : &unseen, c->step->conf);
-        return MAX(recorded, (int64_t)0);
-    }
-    json_int_t n = host->summary->vms; /* includes crashed VMs, which a drain leaves alone */
-    for (size_t i = 0; i < host->n_vms; i++)
-        n -= host->vms[i]->state == SKEIN__VM_STATE__VM_CRASHED;
-    return MAX(n, 0);
+    return (json_int_t)occupancy_count_vms(c->view, c->state, c->step->conf, name);
 }
 
 /* A leftover definition of a VM that runs elsewhere is not listed. */
@@ -61,11 +49,7 @@ static json_t *shut_off_json(const struct view *view, const struct view_host *ho
 
 size_t api_host_vms(const struct api_context *c, const char *host)
 {
-    size_t n = 0;
-    const struct view_host *h = view_find(c->view, host);
-    for (size_t i = 0; h != NULL && i < h->n_vms; i++)
-        n += runs(h->vms[i]);
-    return n;
+    return occupancy_count_vms(c->view, c->state, c->step->conf, host);
 }
 
 static json_t *away_json(const Skein__HostAdmin *r)
@@ -163,6 +147,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "state", json_string(admin_state_name(r->state)));
     json_object_set_new(o, "vms", vms);
     json_object_set_new(o, "unlisted", json_integer(unlisted_vms(c, r->host, vms)));
+    json_object_set_new(o, "hypervisor_silent", json_boolean(occupancy_is_unknown(host)));
     json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
     json_object_set_new(o, "away", away_json(r));

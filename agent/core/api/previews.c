@@ -9,6 +9,7 @@
  * "plan", the result is the plan that this version would propose now. */
 #include "agent/core/api/api_priv.h"
 #include "agent/core/arbiter/windows.h"
+#include "agent/core/fleet/occupancy.h"
 #include "agent/core/leader/protection.h"
 #include "agent/core/planning/placement.h"
 #include "agent/core/sites/site_refusals.h"
@@ -223,6 +224,16 @@ static void apply_windows(const struct api_context *c, struct preview *p)
     windows_add_cautions(&a, p->outcome);
 }
 
+/* The worker finds nothing to move on such a host, which must not look empty. */
+static void add_unlisted_hosts(const struct api_context *c, struct preview *p)
+{
+    json_t *names = json_array();
+    JSON_EACH (host, json_at(p->outcome, "hosts"))
+        if (occupancy_is_unlisted(c->view, c->state, c->step->conf, text_of(host, "host")))
+            json_array_append(names, json_at(host, "host"));
+    json_object_set_new(p->outcome, "unlisted_hosts", names);
+}
+
 bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t token,
                            const struct err *failure, const struct evaluated *evaluated)
 {
@@ -244,8 +255,10 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
         leader_filter_preexisting_ha_risks(c->duty, p->request, p->outcome);
-        if (p->outcome != NULL && json_path_equals(p->request, "kind", "drain"))
+        if (p->outcome != NULL && json_path_equals(p->request, "kind", "drain")) {
+            add_unlisted_hosts(c, p);
             apply_windows(c, p);
+        }
         api_previews_tick(api, c);
         return true;
     }

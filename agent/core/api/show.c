@@ -5,6 +5,7 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/base/memory.h"
 #include "agent/core/findings/plan_drift.h"
+#include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/learn.h"
@@ -154,6 +155,19 @@ int api_show_snapshot(const struct api_context *c, const struct api_request *r, 
     return 0;
 }
 
+static json_t *list_hosts_with_unlisted_vms(const struct api_context *c, const char *only)
+{
+    json_t *names = json_array();
+    if (!api_leads(c))
+        return names;
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        bool is_selected = only == NULL || text_is(host->name, only);
+        if (is_selected && occupancy_is_unlisted(c->view, c->state, c->step->conf, host->name))
+            json_array_append_new(names, json_string(host->name));
+    }
+    return names;
+}
+
 /* Every host tells its VMs to the planner; another agent knows its own alone: partial. */
 int api_show_vms(const struct api_context *c, const struct api_request *r, json_t **ret,
                  struct err *err)
@@ -166,8 +180,9 @@ int api_show_vms(const struct api_context *c, const struct api_request *r, json_
     api_mark_vms(c, vms);
     if (api_keep_having(r->query, &vms, err) < 0 || api_keep_fields(r->query, &vms, err) < 0)
         return -(int)err->code;
-    *ret = json_pack("{s:O, s:o, s:b}", "vms", vms, "arrivals", api_list_arrivals(c, host),
-                     "partial", !api_leads(c));
+    *ret = json_pack("{s:O, s:o, s:o, s:b}", "vms", vms, "arrivals", api_list_arrivals(c, host),
+                     "unlisted_hosts", list_hosts_with_unlisted_vms(c, host), "partial",
+                     !api_leads(c));
     return 0;
 }
 

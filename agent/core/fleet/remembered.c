@@ -21,18 +21,23 @@ static bool awaits_hypervisor(const struct view_host *host, const Skein__HostRec
     return ha_is_lost(record) && (host->summary == NULL || !host->summary->has_vms);
 }
 
+size_t remembered_count_running(const struct ha *ha, const char *host)
+{
+    size_t count = 0;
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(ha, host, &vms);
+    for (size_t i = 0; i < n_vms; i++)
+        count += vms[i]->state == HA_RECORD(RUNNING) && strcmp(vms[i]->host, host) == 0;
+    return count;
+}
+
 int64_t remembered_count(const struct ha *ha, const struct view_host *host,
                          const struct node_conf *conf)
 {
-    int64_t count = 0;
     const Skein__HostRecord *record = ha != NULL ? ha_host(ha, host->name) : NULL;
     if (record == NULL || !(remembered_host(host, conf) || awaits_hypervisor(host, record)))
         return -1;
-    Skein__VmRecord *const *vms = NULL;
-    size_t n_vms = ha_vms_of(ha, host->name, &vms);
-    for (size_t i = 0; i < n_vms; i++)
-        count += vms[i]->state == HA_RECORD(RUNNING) && strcmp(vms[i]->host, host->name) == 0;
-    return count;
+    return (int64_t)remembered_count_running(ha, host->name);
 }
 
 Skein__VmDetail *remembered_detail(const Skein__VmRecord *record)

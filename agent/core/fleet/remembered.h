@@ -11,6 +11,9 @@ bool remembered_host(const struct view_host *host, const struct node_conf *conf)
 /* The same for a host that is known not to be this one. */
 bool remembered_is_away(const struct view_host *host);
 
+/* The number of VMs that the inventory records as running on the host. */
+size_t remembered_count_running(const struct ha *ha, const char *host);
+
 /* The number of VMs that may still be running on an unreachable host, without those that are down
  * or were restarted elsewhere. -1: the host is present, or ha (may be NULL) has no record of it. */
 int64_t remembered_count(const struct ha *ha, const struct view_host *host,

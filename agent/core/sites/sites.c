@@ -1,8 +1,7 @@
 #include "agent/core/sites/sites.h"
 
-#include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/occupancy.h"
 #include "agent/core/orders/site_drain.h"
-#include "agent/core/state/hosts.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/site_map.h"
 #include "planner/core/model/sites.h"
@@ -302,32 +301,12 @@ static bool is_active(const Skein__VmDetail *vm)
            (vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->state == SKEIN__VM_STATE__VM_PAUSED);
 }
 
-/* A host whose VMs are unknown counts as having one. */
-static size_t count_active_vms(const char *host, const struct view *view, const struct state *state,
-                               const struct node_conf *conf)
-{
-    const struct view_host *h = view_find(view, host);
-    Skein__HostPhase phase = host_record_phase(state_power(state, host));
-    if (h == NULL) /* it has been removed, or has not reported to a new leader yet */
-        return phase == HOST_PHASE(ON);
-    int64_t recorded = remembered_count(state_ha(state), h, conf);
-    if (recorded >= 0)
-        return (size_t)recorded;
-    if (h->summary == NULL)
-        return !host_phase_explains_silence(phase);
-    size_t n = h->detail_mono == 0 ? h->summary->vms : 0;
-    for (size_t k = 0; h->detail_mono != 0 && k < h->n_vms; k++)
-        n += is_active(h->vms[k]);
-    bool is_blind = h->summary->has_hypervisor_ok && !h->summary->hypervisor_ok;
-    return n == 0 && is_blind && !h->summary->witness ? 1 : n;
-}
-
 size_t sites_vms_left(const json_t *drain, const struct view *view, const struct state *state,
                       const struct node_conf *conf)
 {
     size_t n = 0;
     JSON_EACH (host, json_object_get(drain, "hosts"))
-        n += count_active_vms(json_string_value(host), view, state, conf);
+        n += occupancy_count_vms(view, state, conf, json_string_value(host));
     return n;
 }
 

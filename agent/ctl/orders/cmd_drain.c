@@ -200,10 +200,16 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
     return 0;
 }
 
+static char *vms_cell(const json_t *record)
+{
+    size_t unlisted = (size_t)MAX(number_at(record, "unlisted"), 0);
+    return xasprintf("%zu", json_array_size(json_at(record, "vms")) + unlisted);
+}
+
 static const struct table_column list_columns[] = {
     {"HOST", .path = "host", .absent = "?"},
     {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
-    {"VMS", .path = "vms", .unit = CELL_COUNT},
+    {"VMS", .cell = vms_cell, .right = true},
     {"MOVING", .path = "moving", .unit = CELL_NUMBER},
     {"STUCK", .path = "blocked", .unit = CELL_COUNT},
     {"MOVED", .path = "away", .unit = CELL_COUNT},

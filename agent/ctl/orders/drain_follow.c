@@ -35,7 +35,8 @@ struct seen {
     size_t bound;     /* of those VMs: may not be skipped */
     const char *plan; /* the oldest plan that has not ended: id ... */
     const char *state;
-    const char *backup; /* describes the backup that a VM waits for; NULL if none */
+    const char *backup;      /* describes the backup that a VM waits for; NULL if none */
+    const char *silent_host; /* its hypervisor does not respond; NULL if there is none */
 };
 
 /* Is the drain done without this VM, if it cannot move? */
@@ -54,6 +55,8 @@ static void add_record(struct seen *s, json_t *record)
     size_t unlisted = (size_t)MAX(number_at(record, "unlisted"), 0);
     s->vms += unlisted;
     s->bound += unlisted;
+    if (unlisted > 0 && json_path_is_true(record, "hypervisor_silent"))
+        s->silent_host = text_of(record, "host");
     s->blocked += json_array_size(json_object_get(record, "blocked"));
     s->shut_off += json_array_size(json_object_get(record, "shut_off"));
     s->moving += (size_t)MAX(number_at(record, "moving"), 0);
@@ -157,6 +160,9 @@ static void say_seen(struct watch *w, const struct seen *s)
     if (waits)
         buf_addf(&line, "; plan %s waits for an approval; try: %s", s->plan,
                  SHELL("skein plan approve %s", s->plan));
+    else if (s->silent_host != NULL)
+        buf_addf(&line, " (an estimate, because the hypervisor on %s is not responding)",
+                 s->silent_host);
     else if (s->vms > s->blocked + s->arriving)
         buf_adds(&line, "; planning");
     else if (s->backup != NULL)
@@ -189,6 +195,11 @@ static bool waits_for_backup(struct watch *w, const struct seen *s, msec limit, 
 
 static int stays(const struct seen *s, struct err *err)
 {
+    if (s->silent_host != NULL)
+        return err_set(err, ERR_CONFLICT,
+                       "VMs may still be running on %s, whose hypervisor is not responding. The "
+                       "drain continues when it responds; try: skein status",
+                       s->silent_host);
     _cleanup_(buf_done) struct buf names = {0};
     JSON_EACH (record, s->records)
         JSON_EACH (vm, json_object_get(record, "vms"))

@@ -44,6 +44,19 @@ static const struct table_column columns[] = {
     {"", .cell = transfer_cell},
 };
 
+static void print_hosts(FILE *to, const json_t *preview)
+{
+    JSON_EACH (host, json_at(preview, "hosts")) {
+        const char *name = text_or(host, "host", "?");
+        long long vms = number_at(host, "vms");
+        if (json_list_contains(json_at(preview, "unlisted_hosts"), name))
+            fprintf(to, "VMs may be running on %s, which has not listed them; try: skein status\n",
+                    name);
+        else
+            fprintf(to, "%s: %lld VM%s\n", name, vms, vms == 1 ? "" : "s");
+    }
+}
+
 /* They are neither part of what is planned nor in its way. */
 static void print_moving(FILE *to, const json_t *preview)
 {
@@ -79,7 +92,8 @@ static void print_sum(FILE *to, const json_t *preview)
                 MS_TEXT(number_at(preview, "ms")), blocked, blocked > 0 ? ":" : "");
     else if (blocked > 0)
         fprintf(to, "%zu cannot move:\n", blocked);
-    else if (json_array_size(json_object_get(preview, "moving")) == 0)
+    else if (json_array_size(json_object_get(preview, "moving")) == 0 &&
+             json_array_size(json_at(preview, "unlisted_hosts")) == 0)
         fputs("no VMs are running on these hosts\n", to);
 }
 
@@ -88,9 +102,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
     _cleanup_json_ json_t *preview = text_sanitize_json_copy(raw);
     const json_t *moves = json_object_get(preview, "moves"),
                  *blocked = json_object_get(preview, "blocked");
-    JSON_EACH (one, json_object_get(preview, "hosts"))
-        fprintf(to, "%s: %lld VM%s\n", text_or(one, "host", "?"), (long long)number_at(one, "vms"),
-                number_at(one, "vms") == 1 ? "" : "s");
+    print_hosts(to, preview);
     print_moving(to, preview);
     if (full)
         table_print_all(to, columns, ARRAY_SIZE(columns), moves, false);

@@ -1,8 +1,9 @@
 /* Answers must not rest on a report or a copy of the state that events have overtaken. */
 #include "agent/core/api/arrivals.h"
+#include "agent/core/fleet/occupancy.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
-#include "tests/unit/agent/core/api/api_fixture.h"
+#include "tests/unit/agent/core/api/metrics_fixture.h"
 
 static void add_start_plan(struct world *w, char digest[HASH_HEX_SIZE])
 {
@@ -65,14 +66,8 @@ static size_t count_arrivals(struct world *w)
     return json_array_size(arrivals);
 }
 
-static void a_host_is_not_empty_right_after_a_start(void **state _unused_)
+static void end_plan(struct world *w, const char *digest)
 {
-    struct world *w = world_new("hv1");
-    char digest[HASH_HEX_SIZE];
-    add_start_plan(w, digest);
-    run_plan(w, digest, "hv2", SKEIN__ACTION_STATE__ACTION_SUCCEEDED);
-    assert_int_equal(count_arrivals(w), 1);
-
     Skein__PlanChange change = SKEIN__PLAN_CHANGE__INIT;
     _cleanup_(freep) char *id = xasprintf("%.12s", digest);
     change.plan = id;
@@ -81,13 +76,102 @@ static void a_host_is_not_empty_right_after_a_start(void **state _unused_)
     entry.kind_case = SKEIN__ENTRY__KIND_CHANGE;
     entry.change = &change;
     apply(w, &entry);
+}
+
+/* After `delay`, the leader receives an empty list of VMs from hv2. */
+static void report_no_vms(struct world *w, msec delay, msec observed_at, bool is_partial)
+{
+    w->step.now.wall += delay;
+    w->step.now.mono += delay;
+    Skein__HostSummary summary = *view_find(w->view, "hv2")->summary;
+    summary.host = "hv2";
+    summary.sequence++;
+    CODEC_SET(&summary, observed_at_ms, (uint64_t)observed_at);
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    detail.summary = &summary;
+    CODEC_SET(&detail, partial, is_partial);
+    view_detail(w->view, &detail, w->step.now, false);
+}
+
+static void assert_arrival_lasts_until_a_newer_list(struct world *w, const char *digest)
+{
+    assert_int_equal(count_arrivals(w), 1);
+    end_plan(w, digest);
     assert_int_equal(count_arrivals(w), 1);
 
-    w->step.now.wall += 2000;
-    w->step.now.mono += 2000;
+    report_no_vms(w, 20000, WALL - 100, false); /* a slow listing that began earlier */
     assert_int_equal(count_arrivals(w), 1);
-    add_host(w, "hv2", true);
+    report_no_vms(w, 3000, WALL + 21000, true);
+    assert_int_equal(count_arrivals(w), 1);
+    report_no_vms(w, 3000, WALL + 24000, false);
     assert_int_equal(count_arrivals(w), 0);
+}
+
+static void a_host_is_not_empty_right_after_a_start(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    char digest[HASH_HEX_SIZE];
+    add_start_plan(w, digest);
+    run_plan(w, digest, "hv2", SKEIN__ACTION_STATE__ACTION_SUCCEEDED);
+    assert_arrival_lasts_until_a_newer_list(w, digest);
+    world_free(w);
+}
+
+static void a_host_is_not_empty_right_after_a_migration(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    char digest[HASH_HEX_SIZE];
+    add_plan(w, "safety", NULL, digest);
+    run_plan(w, digest, "hv1", SKEIN__ACTION_STATE__ACTION_SUCCEEDED);
+    assert_arrival_lasts_until_a_newer_list(w, digest);
+    world_free(w);
+}
+
+static void a_clock_that_was_set_back_delays_a_drain_for_five_minutes(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    char digest[HASH_HEX_SIZE];
+    add_start_plan(w, digest);
+    run_plan(w, digest, "hv2", SKEIN__ACTION_STATE__ACTION_SUCCEEDED);
+    end_plan(w, digest);
+    report_no_vms(w, 299000, WALL - 3600000, false);
+    assert_int_equal(count_arrivals(w), 1);
+    report_no_vms(w, 2000, WALL - 3598000, false);
+    assert_int_equal(count_arrivals(w), 0);
+    world_free(w);
+}
+
+static void the_leaders_own_host_has_arrivals_too(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    Skein__HostSummary summary = *view_find(w->view, "hv1")->summary;
+    summary.host = "hv1";
+    summary.sequence++;
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT, *vms[] = {&vm};
+    vm.uuid = UUID2;
+    CODEC_SET(&vm, state, SKEIN__VM_STATE__VM_INCOMING);
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    detail.summary = &summary;
+    detail.vms = vms;
+    detail.n_vms = 1;
+    view_detail(w->view, &detail, w->step.now, true);
+
+    _cleanup_json_ json_t *arrivals = api_list_arrivals(&w->c, "hv1");
+    assert_int_equal(json_array_size(arrivals), 1);
+    world_free(w);
+}
+
+static void a_host_without_a_hypervisor_is_not_known_to_be_empty(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->conf, "hv2"), 0);
+
+    Skein__HostSummary summary = *view_find(w->view, "hv2")->summary;
+    summary.sequence++;
+    summary.has_vms = false;
+    CODEC_SET(&summary, hypervisor_ok, false);
+    view_summary(w->view, &summary, w->step.now, 0);
+    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->conf, "hv2"), 1);
     world_free(w);
 }
 
@@ -105,11 +189,13 @@ static void a_former_voter_reports_nothing_from_its_old_state(void **state _unus
     add_plan(w, "safety", NULL, digest);
     run_plan(w, digest, "hv1", SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR);
     assert_true(needs_operator(w));
+    assert_true(has_metric(w, "skein_actions_needing_operator 1\n"));
 
     w->conf.voters = voters + 1;
     w->conf.n_voters = 2;
     w->c.leader = "hv2";
     assert_false(needs_operator(w));
+    assert_true(has_metric(w, "skein_actions_needing_operator 0\n"));
     world_free(w);
 }
 
@@ -117,6 +203,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_host_is_not_empty_right_after_a_start),
+        cmocka_unit_test(a_host_is_not_empty_right_after_a_migration),
+        cmocka_unit_test(a_clock_that_was_set_back_delays_a_drain_for_five_minutes),
+        cmocka_unit_test(the_leaders_own_host_has_arrivals_too),
+        cmocka_unit_test(a_host_without_a_hypervisor_is_not_known_to_be_empty),
         cmocka_unit_test(a_former_voter_reports_nothing_from_its_old_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

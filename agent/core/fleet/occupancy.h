@@ -1,0 +1,31 @@
+/* occupancy.h - whether a host is empty, for every command that requires an empty host. Pure.
+ *
+ * The list of a host's VMs is not enough: a new leader has none from a host that is unreachable, or
+ * whose hypervisor does not respond. Draining the leader's own host causes a leader change.
+ *
+ * | The host                            | Its active VMs                                       |
+ * |-------------------------------------|------------------------------------------------------|
+ * | reports its VMs                     | Those in its list or its summary, whichever has more |
+ * | is unreachable                      | Those in the inventory                               |
+ * | reports without a hypervisor        | Those in the inventory, and at least one             |
+ * | does so in maintenance              | Those in the inventory                               |
+ * | has never reported, and may be on   | One                                                  | */
+#ifndef SKEIN_AGENT_CORE_FLEET_OCCUPANCY_H
+#define SKEIN_AGENT_CORE_FLEET_OCCUPANCY_H
+
+#include "agent/core/fleet/view.h"
+#include "agent/core/state/state.h"
+
+/* Returns the number of VMs that may be active on the host. Only the leader has all reports. */
+size_t occupancy_count_vms(const struct view *view, const struct state *state,
+                           const struct node_conf *conf, const char *name);
+
+/* Returns true if VMs may be active on the host, although the fleet model shows none. The model
+ * takes VMs from the inventory only for an unreachable host. */
+bool occupancy_is_unlisted(const struct view *view, const struct state *state,
+                           const struct node_conf *conf, const char *name);
+
+/* Returns true if the host's agent reports, but cannot list its VMs. `host` may be NULL. */
+bool occupancy_is_unknown(const struct view_host *host);
+
+#endif
