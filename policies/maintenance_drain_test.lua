@@ -122,6 +122,15 @@ test("a warm host is used before replicas share a host", function()
     expect.move("vm3"):to("h1")
 end)
 
+test("a hot host is refused for its temperature, even if the VM has just left it", function()
+    given("three-hosts"):at("2026-11-22T12:00:00Z"):with{
+        hosts = { h1 = { temperature = { cpu_celsius = 89 } }, h2 = { state = "draining" }, h3 = { state = "cordoned" } },
+        vms = { vm3 = { last_move = "2026-11-22T11:00:00Z", previous_host = "h1" }, vm4 = { state = "stopped" } },
+    }:run()
+    expect.stays("vm3")
+    expect.reason("temperature limit")
+end)
+
 test("a VM returns to the host that it has just left only if the drain needs it", function()
     for _, hosts in ipairs{ { "h1", "h3" }, { "h3", "h1" } } do
         local world = given("three-hosts"):at("2026-11-22T12:00:00Z"):with{

@@ -118,6 +118,42 @@ static int64_t urgent_need(const struct evaluation *e)
     return sum;
 }
 
+/* Returns a new array that says for each VM whether the search has found no host for it. */
+static bool *mark_refused_vms(const struct model *m, const struct planner_result *result)
+{
+    bool *is_refused = xcalloc((size_t)m->n_vms + 1, sizeof *is_refused);
+    for (int i = 0; i < result->n_refusals; i++) {
+        const struct planner_refusal *r = &result->refusals[i];
+        if (r->vm != MODEL_NONE && r->host == MODEL_NONE)
+            is_refused[r->vm] = true;
+    }
+    return is_refused;
+}
+
+/* If a VM stays even without the comfort limits and no_return, those are not its obstacle. */
+static void take_firm_refusals(const struct model *m, struct planner_result *kept,
+                               const struct planner_result *relaxed)
+{
+    _cleanup_(freep) bool *stays = mark_refused_vms(m, kept);
+    _cleanup_(freep) bool *stays_if_relaxed = mark_refused_vms(m, relaxed);
+    const struct planner_result *results[] = {relaxed, kept};
+    struct planner_refusal *merged =
+        xcalloc((size_t)kept->n_refusals + (size_t)relaxed->n_refusals + 1, sizeof *merged);
+    int n = 0;
+    for (size_t k = 0; k < ARRAY_SIZE(results); k++)
+        for (int i = 0; i < results[k]->n_refusals; i++) {
+            const struct planner_refusal *r = &results[k]->refusals[i];
+            bool stays_in_both = r->vm != MODEL_NONE && stays[r->vm] && stays_if_relaxed[r->vm];
+            if (results[k] == (stays_in_both ? relaxed : kept))
+                merged[n++] = *r;
+        }
+    free(kept->refusals);
+    kept->refusals = merged;
+    kept->n_refusals = n;
+    if (kept->n_actions == 0 && relaxed->n_actions == 0) /* the reason quotes a refusal */
+        memcpy(kept->reason, relaxed->reason, sizeof kept->reason);
+}
+
 /* Search for the urgent sources alone, without the hourly bound. The result replaces the earlier
  * one if it serves them better. Other sources wait for the next plan. */
 static int plan_urgent(struct evaluation *e, bool emergency, struct err *err)
@@ -142,6 +178,8 @@ static int plan_urgent(struct evaluation *e, bool emergency, struct err *err)
     e->host_relief = relief;
     if (rc < 0 || urgent_need(e) < before)
         return rc;
+    if (emergency)
+        take_firm_refusals(e->model, earlier, e->result);
     planner_result_free(e->result);
     e->result = TAKE_PTR(earlier);
     json_array_clear(e->approvals);
