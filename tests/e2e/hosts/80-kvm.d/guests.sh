@@ -108,6 +108,7 @@ step_thermal() {
     kvm_lab heat "$hot" 45
     kvm_lab heat "$cool" 45
     check "thermal relief becomes manual again" skein policy manual --yes thermal_relief
+    check "the host has cooled, so that later steps can use it" eventually 300 cpu_reads "$hot" 45
 }
 
 # ---- a disk copy ----
