@@ -2,6 +2,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/arrivals.h"
 #include "agent/core/fleet/occupancy.h"
+#include "agent/core/model/fleet.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -138,6 +139,11 @@ static json_t *fallbacks_json(const Skein__HostAdmin *r)
     return list;
 }
 
+static bool is_offline(const struct api_context *c, const struct view_host *host)
+{
+    return host == NULL || fleet_host_state(host, c->state, c->step) == HOST_OFFLINE;
+}
+
 static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
 {
     const struct view_host *host = view_find(c->view, r->host);
@@ -148,6 +154,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "vms", vms);
     json_object_set_new(o, "unlisted", json_integer(unlisted_vms(c, r->host, vms)));
     json_object_set_new(o, "hypervisor_silent", json_boolean(occupancy_is_unknown(host)));
+    json_object_set_new(o, "offline", json_boolean(is_offline(c, host)));
     json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
     json_object_set_new(o, "away", away_json(r));

@@ -155,16 +155,26 @@ int api_show_snapshot(const struct api_context *c, const struct api_request *r, 
     return 0;
 }
 
+static void add_host_if_unlisted(const struct api_context *c, const char *host, const char *only,
+                                 json_t *names)
+{
+    bool is_selected = only == NULL || text_is(host, only);
+    if (is_selected && occupancy_is_unlisted(c->view, c->state, c->step->conf, host))
+        json_array_append_new(names, json_string(host));
+}
+
 static json_t *list_hosts_with_unlisted_vms(const struct api_context *c, const char *only)
 {
     json_t *names = json_array();
     if (!api_leads(c))
         return names;
-    FOR_EACH_VIEW_HOST (host, c->view) {
-        bool is_selected = only == NULL || text_is(host->name, only);
-        if (is_selected && occupancy_is_unlisted(c->view, c->state, c->step->conf, host->name))
-            json_array_append_new(names, json_string(host->name));
-    }
+    FOR_EACH_VIEW_HOST (host, c->view)
+        add_host_if_unlisted(c, host->name, only, names);
+    /* Right after this agent's start, a silent host is known only from its record. */
+    Skein__HostPower *const *records;
+    for (size_t i = 0, n = state_powers(c->state, &records); i < n; i++)
+        if (view_find(c->view, records[i]->host) == NULL)
+            add_host_if_unlisted(c, records[i]->host, only, names);
     return names;
 }
 

@@ -26,12 +26,12 @@ static size_t count_reported_vms(const struct view_host *host)
     return MAX(active + crashed, (size_t)host->summary->vms) - crashed;
 }
 
-static size_t count_without_hypervisor(const struct state *state, const struct view_host *host)
+/* For a host that may be on, and has no current count of its VMs. */
+static size_t estimate_vms(const struct state *state, const char *name, size_t reported)
 {
-    size_t recorded = remembered_count_running(state_ha(state), host->name);
-    size_t known = MAX(recorded, count_reported_vms(host));
-    /* Users stop libvirtd during maintenance, and the host was checked when that began. */
-    if (admin_host_state(state_admin(state), host->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
+    size_t known = MAX(remembered_count_running(state_ha(state), name), reported);
+    /* Users stop the daemons during maintenance, and the host was checked when that began. */
+    if (admin_host_state(state_admin(state), name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
         return known;
     return MAX(known, (size_t)1);
 }
@@ -41,18 +41,19 @@ size_t occupancy_count_vms(const struct view *view, const struct state *state,
 {
     const struct view_host *host = view_find(view, name);
     Skein__HostPhase phase = host_record_phase(state_power(state, name));
-    if (host == NULL && phase == HOST_PHASE(REMOVED))
-        return 0;
-    if (host == NULL) /* it has not reported to a new leader yet */
-        return MAX(remembered_count_running(state_ha(state), name),
-                   (size_t)(phase == HOST_PHASE(ON)));
+    if (host == NULL && phase == HOST_PHASE(ON)) /* it has not reported to a new leader yet */
+        return estimate_vms(state, name, 0);
+    if (host == NULL)
+        return phase == HOST_PHASE(REMOVED) ? 0 : remembered_count_running(state_ha(state), name);
     int64_t recorded = remembered_count(state_ha(state), host, conf);
     if (recorded >= 0)
         return (size_t)recorded;
-    if (host->summary == NULL)
-        return !host_phase_explains_silence(phase);
+    if (host->summary == NULL) {
+        bool is_off = phase == HOST_PHASE(OFF) || host_phase_explains_silence(phase);
+        return is_off ? 0 : estimate_vms(state, name, 0);
+    }
     if (lacks_hypervisor(host->summary))
-        return count_without_hypervisor(state, host);
+        return estimate_vms(state, name, count_reported_vms(host));
     return count_reported_vms(host);
 }
 
@@ -60,6 +61,6 @@ bool occupancy_is_unlisted(const struct view *view, const struct state *state,
                            const struct node_conf *conf, const char *name)
 {
     const struct view_host *host = view_find(view, name);
-    bool looks_empty = host != NULL && !remembered_is_away(host) && view_active_vm(host) == NULL;
+    bool looks_empty = host == NULL || (!remembered_is_away(host) && view_active_vm(host) == NULL);
     return looks_empty && occupancy_count_vms(view, state, conf, name) > 0;
 }

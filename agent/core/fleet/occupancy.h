@@ -3,13 +3,14 @@
  * The list of a host's VMs is not enough: a new leader has none from a host that is unreachable, or
  * whose hypervisor does not respond. Draining the leader's own host causes a leader change.
  *
- * | The host                            | Its active VMs                                       |
- * |-------------------------------------|------------------------------------------------------|
- * | reports its VMs                     | Those in its list or its summary, whichever has more |
- * | is unreachable                      | Those in the inventory                               |
- * | reports without a hypervisor        | Those in the inventory, and at least one             |
- * | does so in maintenance              | Those in the inventory                               |
- * | has never reported, and may be on   | One                                                  | */
+ * | The host                        | Its active VMs                                       |
+ * |---------------------------------|------------------------------------------------------|
+ * | reports its VMs                 | Those in its list or its summary, whichever has more |
+ * | is unreachable                  | Those in the inventory, if that has a record of it   |
+ * | reports without a hypervisor    | An estimate                                          |
+ * | has not reported, and may be on | An estimate                                          |
+ *
+ * An estimate is the last known number, but at least one unless the host is in maintenance. */
 #ifndef SKEIN_AGENT_CORE_FLEET_OCCUPANCY_H
 #define SKEIN_AGENT_CORE_FLEET_OCCUPANCY_H
 

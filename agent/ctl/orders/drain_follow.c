@@ -36,7 +36,7 @@ struct seen {
     const char *plan; /* the oldest plan that has not ended: id ... */
     const char *state;
     const char *backup;      /* describes the backup that a VM waits for; NULL if none */
-    const char *silent_host; /* its hypervisor does not respond; NULL if there is none */
+    const char *silent_host; /* its VMs cannot be listed; NULL if there is none */
 };
 
 /* Is the drain done without this VM, if it cannot move? */
@@ -55,7 +55,9 @@ static void add_record(struct seen *s, json_t *record)
     size_t unlisted = (size_t)MAX(number_at(record, "unlisted"), 0);
     s->vms += unlisted;
     s->bound += unlisted;
-    if (unlisted > 0 && json_path_is_true(record, "hypervisor_silent"))
+    bool is_silent =
+        json_path_is_true(record, "hypervisor_silent") || json_path_is_true(record, "offline");
+    if (unlisted > 0 && is_silent)
         s->silent_host = text_of(record, "host");
     s->blocked += json_array_size(json_object_get(record, "blocked"));
     s->shut_off += json_array_size(json_object_get(record, "shut_off"));
@@ -161,7 +163,7 @@ static void say_seen(struct watch *w, const struct seen *s)
         buf_addf(&line, "; plan %s waits for an approval; try: %s", s->plan,
                  SHELL("skein plan approve %s", s->plan));
     else if (s->silent_host != NULL)
-        buf_addf(&line, " (an estimate, because the hypervisor on %s is not responding)",
+        buf_addf(&line, " (an estimate, because the agent or hypervisor on %s is not responding)",
                  s->silent_host);
     else if (s->vms > s->blocked + s->arriving)
         buf_adds(&line, "; planning");
@@ -196,10 +198,11 @@ static bool waits_for_backup(struct watch *w, const struct seen *s, msec limit, 
 static int stays(const struct seen *s, struct err *err)
 {
     if (s->silent_host != NULL)
-        return err_set(err, ERR_CONFLICT,
-                       "VMs may still be running on %s, whose hypervisor is not responding. The "
-                       "drain continues when it responds; try: skein status",
-                       s->silent_host);
+        return err_set(
+            err, ERR_CONFLICT,
+            "VMs may still be running on %s, whose agent or hypervisor is not responding. The "
+            "drain continues when it responds; try: skein status",
+            s->silent_host);
     _cleanup_(buf_done) struct buf names = {0};
     JSON_EACH (record, s->records)
         JSON_EACH (vm, json_object_get(record, "vms"))
@@ -274,6 +277,16 @@ static int follow(struct watch *w, enum drain_until until, msec limit, json_t **
     }
 }
 
+static void warn_of_offline_hosts(const json_t *records)
+{
+    JSON_EACH (record, records)
+        if (json_path_is_true(record, "offline"))
+            fprintf(stderr,
+                    "warning: %s is unreachable, so the drain cannot see VMs that have started "
+                    "since its last report; run virsh list on it before you power it off\n",
+                    text_of(record, "host"));
+}
+
 int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
                  struct self_approval *approval, enum drain_until until, msec limit, FILE *to,
                  json_t **ret, json_t **ret_plans, struct err *err)
@@ -282,6 +295,7 @@ int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
         .cli = cli, .hosts = hosts, .approval = approval, .to = to, .plans = json_array()};
     *ret = NULL;
     int rc = follow(&w, until, limit, ret, err);
+    warn_of_offline_hosts(*ret);
     plan_follower_free(w.follower);
     free(w.said);
     *ret_plans = w.plans;

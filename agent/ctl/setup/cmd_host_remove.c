@@ -65,7 +65,7 @@ static int look_at_vms(struct removal *r, struct err *err)
         if (r->alive && json_path_equals(vm, "host", r->host))
             buf_addf(&r->active, "%s%s", r->active.len > 0 ? ", " : "", text_or(vm, "vm", "?"));
     if (r->active.len == 0 && json_list_contains(json_at(doc, "unlisted_hosts"), r->host))
-        buf_adds(&r->active, "those that its hypervisor has not listed");
+        buf_adds(&r->active, "some with unknown names");
     int64_t counted = number_at(
         json_find_object_by_string(json_object_get(r->hosts, "hosts"), "name", r->host), "vms");
     if (!r->alive && r->active.len + r->shut_off.len == 0 && counted > 0 &&
