@@ -94,6 +94,9 @@ for host in $HOSTS; do
     check "status of $host is OK" wait_until 20 healthy "$host"
     check "doctor finds nothing on $host" wait_until 5 clean "$host"
 done
+# The status allows a new agent time for its first listing, which waits until libvirt has probed QEMU.
+have_listed_vms() { on "$1" skein hosts -o json | jq -e '[.hosts[].vms | numbers] | length == 3'; }
+for host in $HOSTS; do check "$host has the first listing of every host" wait_until 90 have_listed_vms "$host"; done
 page "skein doctor" >/dev/null || : # fails where there is no KVM
 check "a guest moves by a command" page "skein migrate"
 check "it runs at its destination" runs hv2 web1
