@@ -62,12 +62,18 @@ static const char *explain_missing_readings(const struct api_context *c, const c
     return explain_by_phase(c, name);
 }
 
+static bool is_recorded_as_silent(const struct api_context *c, const struct view_host *host)
+{
+    const Skein__HostStatus *status = state_host_status(c->state, host->name);
+    return status != NULL && status->phase == HOST_PHASE(UNKNOWN) && !view_reachable(host);
+}
+
 /* For a host from which this agent has no report yet. host may be NULL. */
 static const char *explain_first_contact(const struct api_context *c, const struct view_host *host)
 {
     if (is_in_setup(c))
         return "the setup";
-    if (host != NULL && host->gone)
+    if (host != NULL && (host->gone || is_recorded_as_silent(c, host)))
         return NULL;
     if (has_just_started(c, CONTACT_MS))
         return "this agent's start";
