@@ -28,7 +28,7 @@ static json_int_t unlisted_vms(const struct api_context *c, const char *name, co
 {
     if (json_array_size(vms) > 0)
         return 0;
-    return (json_int_t)occupancy_count_vms(c->view, c->state, c->step->conf, name);
+    return (json_int_t)occupancy_count_vms(c->view, c->state, c->step, name);
 }
 
 /* A leftover definition of a VM that runs elsewhere is not listed. */
@@ -50,7 +50,7 @@ static json_t *shut_off_json(const struct view *view, const struct view_host *ho
 
 size_t api_host_vms(const struct api_context *c, const char *host)
 {
-    return occupancy_count_vms(c->view, c->state, c->step->conf, host);
+    return occupancy_count_vms(c->view, c->state, c->step, host);
 }
 
 static json_t *away_json(const Skein__HostAdmin *r)

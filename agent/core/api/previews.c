@@ -229,7 +229,7 @@ static void add_unlisted_hosts(const struct api_context *c, struct preview *p)
 {
     json_t *names = json_array();
     JSON_EACH (host, json_at(p->outcome, "hosts"))
-        if (occupancy_is_unlisted(c->view, c->state, c->step->conf, text_of(host, "host")))
+        if (occupancy_is_unlisted(c->view, c->state, c->step, text_of(host, "host")))
             json_array_append(names, json_at(host, "host"));
     json_object_set_new(p->outcome, "unlisted_hosts", names);
 }

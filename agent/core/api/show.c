@@ -159,7 +159,7 @@ static void add_host_if_unlisted(const struct api_context *c, const char *host, 
                                  json_t *names)
 {
     bool is_selected = only == NULL || text_is(host, only);
-    if (is_selected && occupancy_is_unlisted(c->view, c->state, c->step->conf, host))
+    if (is_selected && occupancy_is_unlisted(c->view, c->state, c->step, host))
         json_array_append_new(names, json_string(host));
 }
 

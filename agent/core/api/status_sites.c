@@ -141,7 +141,7 @@ static void put_next_window(const struct api_context *c, json_t *drain)
 static json_t *drain_json(const struct api_context *c, const json_t *drain, json_t *health)
 {
     struct err why = {0};
-    size_t left = sites_vms_left(drain, c->view, c->state, c->step->conf);
+    size_t left = sites_vms_left(drain, c->view, c->state, c->step);
     const char *site = text_of(drain, "site"), *to_site = text_of(drain, "to_site");
     if (check_signature(c, drain, &why) == 0)
         sites_verify_waves(drain, c->state, c->view, c->step->now.wall, &why);
@@ -181,7 +181,7 @@ static size_t count_vms_in(const struct api_context *c, const json_t *sites, con
     FOR_EACH_VIEW_HOST (host, c->view)
         if (sites_of_host(sites, c->view, host->name) == site)
             json_array_append_new(hosts, json_string(host->name));
-    return sites_vms_left(drain, c->view, c->state, c->step->conf);
+    return sites_vms_left(drain, c->view, c->state, c->step);
 }
 
 /* plans: the drain's latest wave, and the n - 1 plans after it. */

@@ -36,8 +36,38 @@ static size_t estimate_vms(const struct state *state, const char *name, size_t r
     return MAX(known, (size_t)1);
 }
 
-size_t occupancy_count_vms(const struct view *view, const struct state *state,
-                           const struct node_conf *conf, const char *name)
+static bool is_off(const struct state *state, const char *name)
+{
+    Skein__HostPhase phase = host_record_phase(state_power(state, name));
+    return phase == HOST_PHASE(OFF) || host_phase_explains_silence(phase);
+}
+
+static size_t count_known_vms(const struct state *state, const struct view_host *host,
+                              const struct node_conf *conf)
+{
+    int64_t recorded = remembered_count(state_ha(state), host, conf);
+    if (recorded >= 0)
+        return (size_t)recorded;
+    if (host->summary == NULL)
+        return is_off(state, host->name) ? 0 : estimate_vms(state, host->name, 0);
+    if (lacks_hypervisor(host->summary))
+        return estimate_vms(state, host->name, count_reported_vms(host));
+    return count_reported_vms(host);
+}
+
+/* A user can start a VM while the agent is down, so a report from before a drain cannot end it. */
+static bool is_silent_since_drain(const struct state *state, const struct view_host *host,
+                                  struct moment now)
+{
+    const Skein__HostAdmin *order = admin_host(state_admin(state), host->name);
+    if (order == NULL || order->state != SKEIN__HOST_STATE__HOST_DRAINING || view_reachable(host))
+        return false;
+    msec silence = view_silence(host, now);
+    return silence < 0 || now.wall - silence < sat_signed(order->since_ms);
+}
+
+size_t occupancy_count_vms(const struct view *view, const struct state *state, const struct step *s,
+                           const char *name)
 {
     const struct view_host *host = view_find(view, name);
     Skein__HostPhase phase = host_record_phase(state_power(state, name));
@@ -45,22 +75,16 @@ size_t occupancy_count_vms(const struct view *view, const struct state *state,
         return estimate_vms(state, name, 0);
     if (host == NULL)
         return phase == HOST_PHASE(REMOVED) ? 0 : remembered_count_running(state_ha(state), name);
-    int64_t recorded = remembered_count(state_ha(state), host, conf);
-    if (recorded >= 0)
-        return (size_t)recorded;
-    if (host->summary == NULL) {
-        bool is_off = phase == HOST_PHASE(OFF) || host_phase_explains_silence(phase);
-        return is_off ? 0 : estimate_vms(state, name, 0);
-    }
-    if (lacks_hypervisor(host->summary))
-        return estimate_vms(state, name, count_reported_vms(host));
-    return count_reported_vms(host);
+    size_t count = count_known_vms(state, host, s->conf);
+    if (count == 0 && !is_off(state, name) && is_silent_since_drain(state, host, s->now))
+        return 1;
+    return count;
 }
 
-bool occupancy_is_unlisted(const struct view *view, const struct state *state,
-                           const struct node_conf *conf, const char *name)
+bool occupancy_is_unlisted(const struct view *view, const struct state *state, const struct step *s,
+                           const char *name)
 {
     const struct view_host *host = view_find(view, name);
     bool looks_empty = host == NULL || (!remembered_is_away(host) && view_active_vm(host) == NULL);
-    return looks_empty && occupancy_count_vms(view, state, conf, name) > 0;
+    return looks_empty && occupancy_count_vms(view, state, s, name) > 0;
 }

@@ -9,6 +9,7 @@
  * | is unreachable                  | Those in the inventory, if that has a record of it   |
  * | reports without a hypervisor    | An estimate                                          |
  * | has not reported, and may be on | An estimate                                          |
+ * | was silent before its drain     | An estimate                                          |
  *
  * An estimate is the last known number, but at least one unless the host is in maintenance. */
 #ifndef SKEIN_AGENT_CORE_FLEET_OCCUPANCY_H
@@ -18,13 +19,13 @@
 #include "agent/core/state/state.h"
 
 /* Returns the number of VMs that may be active on the host. Only the leader has all reports. */
-size_t occupancy_count_vms(const struct view *view, const struct state *state,
-                           const struct node_conf *conf, const char *name);
+size_t occupancy_count_vms(const struct view *view, const struct state *state, const struct step *s,
+                           const char *name);
 
 /* Returns true if VMs may be active on the host, although the fleet model shows none. The model
  * takes VMs from the inventory only for an unreachable host. */
-bool occupancy_is_unlisted(const struct view *view, const struct state *state,
-                           const struct node_conf *conf, const char *name);
+bool occupancy_is_unlisted(const struct view *view, const struct state *state, const struct step *s,
+                           const char *name);
 
 /* Returns true if the host's agent reports, but cannot list its VMs. `host` may be NULL. */
 bool occupancy_is_unknown(const struct view_host *host);

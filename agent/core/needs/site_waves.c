@@ -33,7 +33,7 @@ static msec plan_wave(struct needs_pass *pass, const struct need *need)
     int rc = sites_verify_waves(drain, pass->state, pass->view, pass->s->now.wall, &err);
     if (rc == -ERR_UNAVAILABLE) /* the last wave is still running */
         return WAVE_WATCH_MS;
-    if (rc < 0 || sites_vms_left(drain, pass->view, pass->state, pass->s->conf) == 0)
+    if (rc < 0 || sites_vms_left(drain, pass->view, pass->state, pass->s) == 0)
         return WAVE_CHECK_MS;
     if (needs_plan_request(pass, need, text_at(drain, "person"), build_wave_request(pass, drain)) ==
         0)
@@ -69,6 +69,5 @@ bool needs_site_is_vacated(const struct needs *needs, const struct step *s, cons
             sites_drain_of(drains, p->body->moves[0].from) == drain &&
             (plan_state_running(p->state) || s->now.wall - p->changed_at < VACATE_DELAY_MS))
             return false;
-    return term_knows_fleet(needs->term, s, view) &&
-           sites_vms_left(drain, view, state, needs->term->conf) == 0;
+    return term_knows_fleet(needs->term, s, view) && sites_vms_left(drain, view, state, s) == 0;
 }

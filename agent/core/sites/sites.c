@@ -302,11 +302,11 @@ static bool is_active(const Skein__VmDetail *vm)
 }
 
 size_t sites_vms_left(const json_t *drain, const struct view *view, const struct state *state,
-                      const struct node_conf *conf)
+                      const struct step *s)
 {
     size_t n = 0;
     JSON_EACH (host, json_object_get(drain, "hosts"))
-        n += occupancy_count_vms(view, state, conf, json_string_value(host));
+        n += occupancy_count_vms(view, state, s, json_string_value(host));
     return n;
 }
 

@@ -51,7 +51,7 @@ json_t *sites_drains(const struct state *state, msec wall);
 const json_t *sites_drain_of(const json_t *drains, const char *host);
 /* The active VMs that are still on the drain's source hosts, including the unreachable hosts. */
 size_t sites_vms_left(const json_t *drain, const struct view *view, const struct state *state,
-                      const struct node_conf *conf);
+                      const struct step *s);
 
 /* Checks the result of the drain's waves. ERR_UNAVAILABLE: a wave is under way, or has just ended.
  * ERR_CONFLICT: the verification has failed, and no further wave starts. */

@@ -34,10 +34,17 @@ check "a removal would drain the host first" prints "migrate its running VMs" \
 
 sim ctl hang hv1 off
 check "the drain finishes when the hypervisor responds" wait_until 90 skein drain --yes --wait=60 hv1 $(as admin)
-check "maintenance is then allowed" skein host maintenance --yes hv1 $(as admin)
-check "a host of which nothing is known is not drained" wait_until 60 prints "an estimate" \
-    exits 1 skein drain --yes --wait=3 hv6 $(as admin)
+
+status() { skein status || true; }
+check "a host that stayed down is recorded" wait_until 90 phases "on on unknown"
+sim agent kill hv1 hv3 hv5
+sim agent start hv1 hv3 hv5
+check "the restarted voters list it" wait_until 30 prints "offline" status
+check "and report it at once" prints "SKEIN_HOST_SILENT" status
+
+check "the other hosts are back" wait_until 60 prints "1 draining" status
 sim agent kill hv1
-check "the drain of an unreachable host that was empty warns" wait_until 60 prints "warning: hv1 is unreachable" \
-    skein drain --yes --wait=10 hv1 $(as admin)
+check "the empty host becomes unreachable" wait_until 60 prints "2 offline" status
+check "its last report does not end a later drain" prints "an estimate" exits 1 skein drain --yes --wait=3 hv1 $(as admin)
+check "but it can enter maintenance" skein host maintenance --yes hv1 $(as admin)
 check "no guest was harmed" all_guests_well

@@ -164,14 +164,14 @@ static void the_leaders_own_host_has_arrivals_too(void **state _unused_)
 static void a_host_without_a_hypervisor_is_not_known_to_be_empty(void **state _unused_)
 {
     struct world *w = world_new("hv1");
-    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->conf, "hv2"), 0);
+    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->step, "hv2"), 0);
 
     Skein__HostSummary summary = *view_find(w->view, "hv2")->summary;
     summary.sequence++;
     summary.has_vms = false;
     CODEC_SET(&summary, hypervisor_ok, false);
     view_summary(w->view, &summary, w->step.now, 0);
-    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->conf, "hv2"), 1);
+    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->step, "hv2"), 1);
     world_free(w);
 }
 

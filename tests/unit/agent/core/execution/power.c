@@ -452,17 +452,18 @@ static void a_site_is_not_empty_until_its_hosts_say_so(void **state _unused_)
     struct fixture f;
     struct view *view = view_new();
     const struct moment now = {.mono = 100000, .wall = NOW};
+    const struct step s = {.now = now, .conf = &state_conf};
     _cleanup_json_ json_t *drain = json_pack("{s:[s]}", "hosts", "hv3");
     begin(&f);
     assert_ok(correct(&f, HOST_PHASE(UNKNOWN), HOST_PHASE(ON)), &f.err);
-    assert_int_equal(sites_vms_left(drain, view, f.st, &state_conf), 1);
+    assert_int_equal(sites_vms_left(drain, view, f.st, &s), 1);
     for (unsigned responds = 0; responds < 2; responds++) {
         Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
         summary.host = (char *)"hv3";
         CODEC_SET(&summary, sequence, responds + 1);
         CODEC_SET(&summary, hypervisor_ok, responds != 0);
         view_summary(view, &summary, now, 0);
-        assert_int_equal(sites_vms_left(drain, view, f.st, &state_conf), !responds);
+        assert_int_equal(sites_vms_left(drain, view, f.st, &s), !responds);
     }
     view_free(view);
     state_free(f.st);
