@@ -99,6 +99,7 @@ check "the host returns" wait_until 60 eval '! finding SKEIN_HOST_LOST && protec
 lost=$(guest_host "$db")
 EYE=hv$((${lost#hv} % 3 + 1))
 vm_state() { skein ha status -o json | jq -e --arg vm "$db" ".vms[] | select(.name == \$vm) | $1"; }
+check "the inventory has recorded the restart" wait_until 30 vm_state '.availability == "running"'
 sim power "$lost" off
 check "another host is lost" wait_until 60 vm_state '.availability == "unknown"'
 check "skein ha disable warns of its VMs" warns_of db admin ha disable --yes
