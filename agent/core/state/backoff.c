@@ -13,6 +13,14 @@
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
 #define NEEDS_OPERATOR SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR
 
+#define CLOCK_AHEAD_MS 60000 /* more than the clocks of a working cluster differ */
+
+/* A result from a clock that was ahead must not count for as long as the correct clock lags it. */
+static bool is_postdated(const Skein__ActionReport *report, msec wall)
+{
+    return sat_sub(sat_signed(report->ended_at_ms), wall) > CLOCK_AHEAD_MS;
+}
+
 /* ---- back-off ---- */
 
 struct ending {
@@ -41,6 +49,8 @@ static size_t collect(const struct state *st, msec wall, struct ending **ret)
             if (r == NULL || (r->state != FAILED && r->state != SUCCEEDED) ||
                 plan_move_is_power(p->items[k].move) || p->items[k].move->type == PLAN_START ||
                 sat_sub(wall, (msec)r->ended_at_ms) >= state_timer(st, BACKOFF_MEMORY_MS))
+                continue;
+            if (is_postdated(r, wall))
                 continue;
             if (text_is(r->cause, CAUSE_HOST_AWAY))
                 continue; /* the failure of a host says nothing about the VM */
@@ -204,7 +214,7 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
             bool ended = r != NULL && p->items[k].move->type != PLAN_START && had_begun(r) &&
                          plan_action_ended(r->state) && (msec)r->ended_at_ms > since;
             /* A broken BMC must not stop the migrations that relieve the other hosts. */
-            if (!ended || plan_move_is_power(p->items[k].move))
+            if (!ended || is_postdated(r, wall) || plan_move_is_power(p->items[k].move))
                 continue;
             if (r->state != FAILED && r->state != NEEDS_OPERATOR) {
                 ret->ended++;

@@ -205,6 +205,24 @@ static void the_breaker_opens_on_a_rate_and_closes(void **state)
     assert_false(b.open);
 }
 
+static void a_clock_that_was_ahead_does_not_prolong_a_failure(void **state _unused_)
+{
+    WITH_STATE;
+    struct backoff backoff;
+    f.now += 60 * MINUTE;
+    for (int vm = 0; vm < BREAKER_FAILURES; vm++)
+        moved(&f, vm, A(FAILED));
+
+    f.now -= 2000; /* the usual difference between two hosts */
+    assert_int_equal(resting(&f, &backoff), BREAKER_FAILURES);
+    assert_err(breaker_check(f.st, WORK_SAFETY, f.now, &f.err), &f.err, ERR_UNAVAILABLE,
+               "circuit breaker");
+
+    f.now -= 59 * MINUTE;
+    assert_int_equal(resting(&f, &backoff), 0);
+    assert_ok(breaker_check(f.st, WORK_SAFETY, f.now, &f.err), &f.err);
+}
+
 static void timers_follow_the_speed_in_the_log(void **state)
 {
     (void)state;
@@ -434,6 +452,7 @@ int main(void)
         cmocka_unit_test(migrations_that_fail_together_count_once),
         cmocka_unit_test(a_reset_closes_the_breaker_only_for_past_failures),
         cmocka_unit_test(the_breaker_opens_on_a_rate_and_closes),
+        cmocka_unit_test(a_clock_that_was_ahead_does_not_prolong_a_failure),
         cmocka_unit_test(timers_follow_the_speed_in_the_log),
         cmocka_unit_test(an_approval_with_the_clause_opens_the_rollback),
         cmocka_unit_test(who_asks_for_a_rollback_has_not_approved_it),
