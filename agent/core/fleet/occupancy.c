@@ -55,12 +55,25 @@ static size_t count_known_vms(const struct state *state, const struct view_host 
     return count_reported_vms(host);
 }
 
-/* A user can start a VM while the agent is down, so a report from before a drain cannot end it. */
-static bool is_silent_since_drain(const struct state *state, const struct view_host *host,
-                                  struct moment now)
+/* Right after the leader's start, a silent host is known only from its record. */
+static size_t count_recorded_vms(const struct state *state, const char *name)
 {
-    const Skein__HostAdmin *order = admin_host(state_admin(state), host->name);
-    if (order == NULL || order->state != SKEIN__HOST_STATE__HOST_DRAINING || view_reachable(host))
+    if (host_record_phase(state_power(state, name)) == HOST_PHASE(ON))
+        return estimate_vms(state, name, 0);
+    return remembered_count_running(state_ha(state), name);
+}
+
+/* A user can start a VM while the agent is down, so a report from before a drain cannot end it.
+ * `host` may be NULL. */
+static bool is_silent_since_drain(const struct state *state, const char *name,
+                                  const struct view_host *host, struct moment now)
+{
+    const Skein__HostAdmin *order = admin_host(state_admin(state), name);
+    if (order == NULL || order->state != SKEIN__HOST_STATE__HOST_DRAINING)
+        return false;
+    if (host == NULL)
+        return true;
+    if (view_reachable(host))
         return false;
     msec silence = view_silence(host, now);
     return silence < 0 || now.wall - silence < sat_signed(order->since_ms);
@@ -70,13 +83,11 @@ size_t occupancy_count_vms(const struct view *view, const struct state *state, c
                            const char *name)
 {
     const struct view_host *host = view_find(view, name);
-    Skein__HostPhase phase = host_record_phase(state_power(state, name));
-    if (host == NULL && phase == HOST_PHASE(ON)) /* it has not reported to a new leader yet */
-        return estimate_vms(state, name, 0);
-    if (host == NULL)
-        return phase == HOST_PHASE(REMOVED) ? 0 : remembered_count_running(state_ha(state), name);
-    size_t count = count_known_vms(state, host, s->conf);
-    if (count == 0 && !is_off(state, name) && is_silent_since_drain(state, host, s->now))
+    if (host == NULL && state_host_is_removed(state, name))
+        return 0;
+    size_t count =
+        host != NULL ? count_known_vms(state, host, s->conf) : count_recorded_vms(state, name);
+    if (count == 0 && !is_off(state, name) && is_silent_since_drain(state, name, host, s->now))
         return 1;
     return count;
 }

@@ -175,6 +175,23 @@ static void a_host_without_a_hypervisor_is_not_known_to_be_empty(void **state _u
     world_free(w);
 }
 
+static void a_restarted_leader_does_not_end_the_drain_of_a_silent_host(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    struct view *view_after_restart = view_new();
+    assert_int_equal(occupancy_count_vms(view_after_restart, w->state, &w->step, "hv2"), 0);
+
+    _cleanup_(freep) char *drain =
+        xasprintf("{\"person\":\"olga\",\"roles\":%u,\"nonce\":\"" NONCE "\",\"command\":"
+                  "{\"type\":\"drain\",\"hosts\":[\"hv2\"]}}",
+                  TRUST_OPERATOR);
+    call(w, "POST", "/v1/maintenance", NULL, drain);
+    commit_proposal(w);
+    assert_int_equal(occupancy_count_vms(view_after_restart, w->state, &w->step, "hv2"), 1);
+    view_free(view_after_restart);
+    world_free(w);
+}
+
 static bool needs_operator(struct world *w)
 {
     _cleanup_json_ json_t *status = api_status(&w->c);
@@ -207,6 +224,7 @@ int main(void)
         cmocka_unit_test(a_clock_that_was_set_back_delays_a_drain_for_five_minutes),
         cmocka_unit_test(the_leaders_own_host_has_arrivals_too),
         cmocka_unit_test(a_host_without_a_hypervisor_is_not_known_to_be_empty),
+        cmocka_unit_test(a_restarted_leader_does_not_end_the_drain_of_a_silent_host),
         cmocka_unit_test(a_former_voter_reports_nothing_from_its_old_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
