@@ -65,7 +65,7 @@ const char *driver_waker(const struct drive *v)
     return find_next_waker(v, "");
 }
 
-static bool is_awake(const struct drive *v)
+static bool is_agent_up(const struct drive *v)
 {
     const struct view_host *h = view_find(v->view, v->i->move->to);
     return h != NULL && h->summary != NULL && !h->gone &&
@@ -73,12 +73,17 @@ static bool is_awake(const struct drive *v)
            h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
 }
 
+static bool has_woken(const struct drive *v)
+{
+    return is_agent_up(v) && view_has_woken(view_find(v->view, v->i->move->to));
+}
+
 bool driver_power_is_due(const struct drive *v, const char **ret_why)
 {
     bool standby = v->i->move->type == PLAN_STANDBY;
     *ret_why = standby ? "the host is already in standby" : "the host is already awake";
     return standby ? !planning_host_is_in_standby(v->s, v->view, v->state, v->i->move->to)
-                   : !is_awake(v);
+                   : !has_woken(v);
 }
 
 int driver_power_agreement(const struct drive *v)
@@ -91,12 +96,12 @@ int driver_power_agreement(const struct drive *v)
     if (standby && silent && has_left &&
         planning_host_is_in_standby(v->s, v->view, v->state, v->i->move->to))
         return (int)SUCCEEDED;
-    if (!standby && is_awake(v))
+    if (!standby && has_woken(v))
         return (int)SUCCEEDED;
     /* The waker has no record of the action, so only another attempt can wake the host. */
     bool has_expired =
         v->s->now.mono - v->run->permit_since >= v->driver->term->conf->permit_lifetime;
     if (!standby && v->run->lost && has_expired)
         return (int)FAILED;
-    return standby && v->run->lost && is_awake(v) ? (int)FAILED : LEADER_UNDECIDED;
+    return standby && v->run->lost && is_agent_up(v) ? (int)FAILED : LEADER_UNDECIDED;
 }

@@ -131,9 +131,7 @@ static void begin(struct exec *e, struct action *a, struct step *s, const char *
 static bool is_awake(const struct exec *e, const struct action *a, const struct step *s, msec since)
 {
     const struct view_host *h = view_find(e->view, a->record->to);
-    if (h == NULL || h->gone || h->summary == NULL ||
-        h->summary->state == SKEIN__HOST_STATE__HOST_STANDBY ||
-        (h->summary->has_hypervisor_ok && !h->summary->hypervisor_ok))
+    if (!view_has_woken(h))
         return false;
     return since != 0 ? h->summary_mono > since : view_fresh(h, s->now, s->conf->stale_after);
 }

@@ -184,6 +184,10 @@ bool view_linked(const struct view_host *host);
 /* Returns true if the host's agent is running, as far as is known. That includes this agent. */
 bool view_reachable(const struct view_host *host);
 
+/* Returns true if the host's last report shows the end of a wake-up: it is not in standby, and its
+ * hypervisor responds. `host` may be NULL. The caller checks the age of the report. */
+bool view_has_woken(const struct view_host *host);
+
 /* How long nothing was heard of this host, by this life or an earlier one; negative: never was. */
 msec view_silence(const struct view_host *host, struct moment now);
 

@@ -14,6 +14,14 @@ bool view_reachable(const struct view_host *host)
     return host->own || view_linked(host) || (host->member && !host->gone && !host->suspected);
 }
 
+bool view_has_woken(const struct view_host *host)
+{
+    if (host == NULL || host->gone || host->summary == NULL)
+        return false;
+    bool is_booting = host->summary->has_hypervisor_ok && !host->summary->hypervisor_ok;
+    return host->summary->state != SKEIN__HOST_STATE__HOST_STANDBY && !is_booting;
+}
+
 uint64_t view_store(const struct view_host *host)
 {
     const Skein__HostCapability *c = host != NULL ? host->capability : NULL;

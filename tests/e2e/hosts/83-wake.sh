@@ -57,7 +57,15 @@ check "the plan does not call hv2 unreachable" lacks unreachable "$WORK/shown"
 check "the plan runs" approve --wait=120
 check "and has woken hv2, which has the definition" wait_until 10 asleep "hv4 hv6 hv7"
 check "the VM runs" guest_on report hv1
-check "a wake-up of hv4 is approved" eval 'ask host wake hv4 && approve --wait=120'
+
+is_booting() { skein hosts -o json | jq -e --arg host "$1" '.hosts[] | select(.name == $host) | .phase == "booting" and .linked'; }
+sim ctl speed 0.01 # the agent returns at once, but its hypervisor takes minutes
+check "a wake-up of hv4 is approved" eval 'ask host wake hv4 && approve'
+check "hv4 is booting" wait_until 30 is_booting hv4
+check "a second wake-up is accepted" ask host wake hv4
+check "but does not succeed while the host is booting" prints "ONGOING" exits 1 approve --wait=4
+sim ctl speed 1
+check "both plans succeed when the hypervisor responds" wait_until 60 plans 'all(.state != "ONGOING" and .state != "FAILED")'
 check "and hv4 is awake" wait_until 10 asleep "hv6 hv7"
 
 large=(--vcpus 1 --memory-mib 12288)
