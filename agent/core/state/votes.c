@@ -343,9 +343,10 @@ static int check_vote(const struct state *st, const struct plan *p, const struct
                        p->body->id, v->person);
     if (!vote_in_time(p, v->verb) && !confirms_deletion(st, p, v->verb)) {
         bool ended = plan_state_ended(p->state);
+        bool is_early = v->verb == GATE_PAUSE && !ended && !plan_state_running(p->state);
         return err_set(err, ERR_STALE, "plan %s is %s: too %s to %s the plan%s", p->body->id,
-                       plan_state_name(p->state),
-                       v->verb == GATE_PAUSE && !ended ? "early" : "late", gate_verb_name(v->verb),
+                       plan_state_name(p->state), is_early ? "early" : "late",
+                       gate_verb_name(v->verb),
                        v->verb == GATE_REJECT && !ended ? "; try: skein plan cancel" : "");
     }
     if (v->verb == GATE_APPROVE && !alone && state_gates(st) != NULL &&
