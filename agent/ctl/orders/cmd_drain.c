@@ -197,6 +197,7 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         cli_print_json(preview);
     else
         drain_print_preview(stdout, preview, true);
+    drain_warn_of_offline_hosts(cli, &hosts);
     return 0;
 }
 
@@ -297,7 +298,8 @@ CLI_COMMAND(
                  "if the hosts are empty, apart from skipped VMs"),
     OPTION("--follow", a.follow, "wait for a drain that is already in progress"),
     OPTION("--list", a.list,
-           "list the hosts that are cordoned, draining or in maintenance.\n"
+           "list the hosts that are cordoned, draining or in maintenance,\n"
+           "and restored hosts whose VMs have not returned yet.\n"
            "STUCK counts the VMs that cannot migrate, and MOVED those that\n"
            "skein restore will migrate back"),
     HELP_ENTRY("-o json", "print the final state of the hosts, or the preview of a dry run"),

@@ -52,6 +52,7 @@ static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_sh
 {
     const struct drain_hosts hosts = {(const char **)cli->operands, (size_t)cli->n_operands};
     _cleanup_json_ json_t *doc = NULL;
+    drain_warn_of_offline_hosts(cli, &hosts);
     int rc = cli_call(cli, "/v1/vms", NULL, &doc, err);
     if (rc < 0)
         return allow_active ? 0 : rc;

@@ -57,6 +57,9 @@ int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
                  struct self_approval *approval, enum drain_until until, msec limit, FILE *to,
                  json_t **ret, json_t **ret_plans, struct err *err);
 
+/* Prints a warning for each of these hosts that is known only from its last report. */
+void drain_warn_of_offline_hosts(const struct cli *cli, const struct drain_hosts *hosts);
+
 /* What moved, from where to where, how long; from the plans' own reports. */
 void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to);
 

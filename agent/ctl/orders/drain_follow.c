@@ -1,4 +1,5 @@
 /* drain_follow.c - watching a drain: its hosts, its plans one after another, what stays. */
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/plan/plan_view.h"
@@ -268,6 +269,11 @@ static int follow(struct watch *w, enum drain_until until, msec limit, json_t **
                 return MIN(rc, 0);
         }
         if (limit > 0 && clock_mono() - begun >= limit) {
+            if (rc < 0)
+                return err_set(err, ERR_TIMEOUT,
+                               "the drain's progress is unknown after %lld s, because the agent "
+                               "does not answer; try: skein drain --list",
+                               (long long)limit / 1000);
             bool waits = needs_approval(&s);
             err_set(err, ERR_TIMEOUT, "%zu VMs are left after %lld s; the drain continues%s", s.vms,
                     (long long)limit / 1000, waits ? " when its plan has been approved" : "");
@@ -277,14 +283,15 @@ static int follow(struct watch *w, enum drain_until until, msec limit, json_t **
     }
 }
 
-static void warn_of_offline_hosts(const json_t *records)
+void drain_warn_of_offline_hosts(const struct cli *cli, const struct drain_hosts *hosts)
 {
-    JSON_EACH (record, records)
-        if (json_path_is_true(record, "offline"))
+    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/hosts");
+    JSON_EACH (host, json_at(doc, "hosts"))
+        if (json_path_equals(host, "state", "offline") && drain_names(hosts, text_at(host, "name")))
             fprintf(stderr,
-                    "warning: %s is unreachable, so the drain cannot see VMs that have started "
-                    "since its last report; run virsh list on it before you power it off\n",
-                    text_of(record, "host"));
+                    "warning: %s is unreachable, so Skein cannot see VMs that have started since "
+                    "its last report; run virsh list on it before you power it off\n",
+                    text_of(host, "name"));
 }
 
 int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
@@ -295,7 +302,7 @@ int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
         .cli = cli, .hosts = hosts, .approval = approval, .to = to, .plans = json_array()};
     *ret = NULL;
     int rc = follow(&w, until, limit, ret, err);
-    warn_of_offline_hosts(*ret);
+    drain_warn_of_offline_hosts(cli, hosts);
     plan_follower_free(w.follower);
     free(w.said);
     *ret_plans = w.plans;

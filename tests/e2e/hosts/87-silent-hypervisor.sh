@@ -46,5 +46,6 @@ check "the other hosts are back" wait_until 60 prints "1 draining" status
 sim agent kill hv1
 check "the empty host becomes unreachable" wait_until 60 prints "2 offline" status
 check "its last report does not end a later drain" prints "an estimate" exits 1 skein drain --yes --wait=3 hv1 $(as admin)
-check "but it can enter maintenance" skein host maintenance --yes hv1 $(as admin)
+check "the preview warns of it" prints "hv1 is unreachable" eval 'skein drain --dry-run hv1 || true'
+check "it can enter maintenance, with a warning" prints "hv1 is unreachable" skein host maintenance --yes hv1 $(as admin)
 check "no guest was harmed" all_guests_well
