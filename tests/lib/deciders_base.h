@@ -66,6 +66,7 @@ struct world {
     int vm_at[VMS], vm_moves_to[VMS]; /* -1: it does not move */
     bool stopped[VMS];                /* by an action of a plan */
     bool undefined[VMS];              /* it runs where it is, without a definition */
+    Skein__Tag *vm_tag[VMS];          /* NULL: the VM has no tag */
     char *blocker[VMS];               /* of its manager, which is asked for moves; NULL: none */
     bool arriving[VMS];               /* somebody is moving it by hand to where it is, ... */
     int leaving[VMS];                 /* ... from that host, where it runs; counted from 1 */

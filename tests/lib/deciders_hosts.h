@@ -281,6 +281,8 @@ static void show_host(struct world *w, int h)
         d->has_carried = d->carried = w->blocker[i] != NULL;
         d->blockers = &w->blocker[i];
         d->n_blockers = w->blocker[i] != NULL;
+        d->tags = &w->vm_tag[i];
+        d->n_tags = w->vm_tag[i] != NULL;
         d->has_state = d->has_persistent = 1;
         d->state = w->stopped[i]                ? SKEIN__VM_STATE__VM_STOPPED
                    : w->arriving[i] && !leaving ? SKEIN__VM_STATE__VM_INCOMING

@@ -18,8 +18,7 @@ static bool should_avoid(const struct arbiter *a, const struct gate_rule *rule, 
 {
     if (rule->min_actions > 1 || !applies_to_kind(rule, kind))
         return false;
-    /* A drain gains nothing by moving only some of a host's VMs early. */
-    bool is_partial = rule->n_tags > 0 ? kind == WORK_EMERGENCY : selects_hosts(rule);
+    bool is_partial = rule->n_tags > 0 || selects_hosts(rule);
     return is_partial && !gate_rule_open(rule, false, a->s->now.wall);
 }
 
@@ -46,16 +45,29 @@ static bool splitting_may_evade(const struct gate_rule *rule, const struct plan_
     return rule->min_actions > 1 && gate_rule_concerns(&with_any_tags, body, NULL);
 }
 
+/* A drain gains nothing by moving only some of a host's VMs early. */
+static const char *get_unit_of_work(const struct plan_move *m, enum work_kind kind)
+{
+    return kind == WORK_DRAIN ? m->from : m->uuid;
+}
+
 static bool delays_unrelated_work(const struct arbiter *a, const struct gate_rule *rule,
                                   const struct plan_body *body)
 {
-    bool applies = false, has_unrelated_vm = false;
-    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
+    enum work_kind kind = work_kind_of(body);
+    const struct plan_move *end = body->moves + body->n_moves;
+    _cleanup_json_ json_t *waiting = json_object();
+    bool applies = false;
+    for (const struct plan_move *m = body->moves; m < end; m++) {
         bool covers_source = covers_vm(a, rule, m->uuid, m->from);
         applies |= covers_source || covers_vm(a, rule, m->uuid, m->to);
-        has_unrelated_vm |= m->type == PLAN_MIGRATE && !covers_source;
+        if (covers_source && m->type == PLAN_MIGRATE)
+            json_object_set_new(waiting, get_unit_of_work(m, kind), json_true());
     }
-    return applies && has_unrelated_vm;
+    for (const struct plan_move *m = body->moves; applies && m < end; m++)
+        if (m->type == PLAN_MIGRATE && json_object_get(waiting, get_unit_of_work(m, kind)) == NULL)
+            return true;
+    return false;
 }
 
 bool windows_delay_unrelated_work(const struct arbiter *a, const struct plan_body *body)
@@ -73,17 +85,35 @@ bool windows_delay_unrelated_work(const struct arbiter *a, const struct plan_bod
     return delays;
 }
 
-static void hide_hosts(const struct arbiter *a, const struct gate_rule *rule, enum work_kind kind,
+static bool is_drained(const struct model_host *host)
+{
+    return host->state == HOST_DRAINING || host->state == HOST_MAINTENANCE;
+}
+
+static void hide_hosts(const struct arbiter *a, const struct gate_rule *rule,
                        struct fleet_model *fleet)
 {
     FOR_EACH_FLEET_HOST (host, fleet) {
         if (!covers_host(a, rule, host->name))
             continue;
-        bool is_drained = host->state == HOST_DRAINING || host->state == HOST_MAINTENANCE;
-        if (host->state == HOST_UP || (is_drained && kind == WORK_DRAIN))
+        if (host->state == HOST_UP)
             host->state = HOST_CORDONED;
         host->can_wake = host->standby_allowed = TRI_NO;
         host->stays_awake = "the time window of an approval rule is closed";
+    }
+}
+
+/* Leaves out the drains that need to migrate one of the rule's VMs. */
+static void postpone_drains(const struct arbiter *a, const struct gate_rule *rule,
+                            struct fleet_model *fleet)
+{
+    FOR_EACH_FLEET_VM (vm, fleet) {
+        bool is_active = vm->state == VM_RUNNING || vm->state == VM_PAUSED;
+        if (!is_active || vm->home_name == NULL)
+            continue;
+        struct model_host *home = fleet_find_host(fleet, vm->home_name);
+        if (home != NULL && is_drained(home) && covers_vm(a, rule, vm->uuid, vm->home_name))
+            home->state = HOST_CORDONED;
     }
 }
 
@@ -113,7 +143,9 @@ void windows_mark_fleet(const struct arbiter *a, enum work_kind kind, struct fle
             continue;
         keep_vms(a, rule, fleet);
         if (selects_hosts(rule))
-            hide_hosts(a, rule, kind, fleet);
+            hide_hosts(a, rule, fleet);
+        if (kind == WORK_DRAIN)
+            postpone_drains(a, rule, fleet);
     }
 }
 

@@ -1,8 +1,8 @@
 /* windows.h - keeps the time window of some hosts or VMs from delaying the work of the others.
  *
  * An approval rule applies to a whole plan. A drain or an emergency that a closed window would
- * delay is therefore planned again without that rule's hosts, and an emergency also without its
- * VMs. What is left out gets a later plan, which waits for the window. */
+ * delay is therefore planned again without that rule's hosts and VMs. A drain also leaves out the
+ * other VMs of such a VM's host. What is left out gets a later plan, which waits for the window. */
 #ifndef SKEIN_AGENT_CORE_ARBITER_WINDOWS_H
 #define SKEIN_AGENT_CORE_ARBITER_WINDOWS_H
 

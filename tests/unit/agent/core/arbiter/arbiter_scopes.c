@@ -240,6 +240,27 @@ static void a_closed_window_delays_only_its_own_hosts(void **state _unused_)
     }
 }
 
+static void the_window_of_a_vm_delays_only_the_drain_of_its_host(void **state _unused_)
+{
+    Skein__Tag tag = SKEIN__TAG__INIT;
+    tag.key = "tier";
+    tag.value = "db";
+    WITH_CLUSTER(14);
+    w.vm_tag[0] = &tag;
+    WITH_RULES(
+        "[{\"name\": \"db\", \"tags\": {\"tier\": \"db\"}, \"windows\": [\"03:00-04:00\"]}]");
+    world_run(&w, 15000);
+    order(&w, "drain", "hv1");
+    order(&w, "drain", "hv2");
+    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 3);
+    assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
+
+    approve(&w);
+    RUN_UNTIL(&w, 2 * MINUTE, text_is(newest(&w)->body->moves[0].from, "hv1"));
+    assert_string_equal(newest(&w)->body->moves[0].from, "hv1");
+    assert_int_equal(newest(&w)->body->n_moves, 3);
+}
+
 static void avoiding_a_window_evades_no_approval_rule(void **state _unused_)
 {
     WITH_CLUSTER(11);
@@ -309,6 +330,7 @@ int main(void)
         cmocka_unit_test(a_rolling_update_that_needs_approvers_shares_its_plan),
         cmocka_unit_test(a_rolling_update_does_not_wait_for_the_plan_of_another_policy),
         cmocka_unit_test(a_vm_that_is_taken_from_a_drain_is_skipped_and_returns),
+        cmocka_unit_test(the_window_of_a_vm_delays_only_the_drain_of_its_host),
         cmocka_unit_test(a_plan_outside_its_window_claims_no_unstarted_vm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
