@@ -65,7 +65,7 @@ check "hv4 is booting" wait_until 30 is_booting hv4
 check "a second wake-up is accepted" ask host wake hv4
 check "but does not succeed while the host is booting" prints "ONGOING" exits 1 approve --wait=4
 sim ctl speed 1
-check "both plans succeed when the hypervisor responds" wait_until 60 plans 'all(.state != "ONGOING" and .state != "FAILED")'
+check "both plans succeed when the hypervisor responds" wait_until 60 plans '.[:2] | map(.state) == ["SUCCEEDED", "SUCCEEDED"]'
 check "and hv4 is awake" wait_until 10 asleep "hv6 hv7"
 
 large=(--vcpus 1 --memory-mib 12288)
