@@ -12,7 +12,7 @@
 %endif
 
 Name:           skein
-Version:        0.6.0
+Version:        0.7.0
 Release:        %{?skein_release}%{!?skein_release:1}%{?dist}
 Summary:        Placement and rebalancing of VMs on KVM hosts (commands)
 License:        Apache-2.0
@@ -178,6 +178,9 @@ fi
 %{_mandir}/man8/skein-hostd.8*
 
 %changelog
+* Mon Jan 04 2027 Skein maintainers <maintainers@skein.invalid> - 0.7.0-1
+- See docs/reference/upgrade-notes.md
+
 * Sat Jan 02 2027 Skein maintainers <maintainers@skein.invalid> - 0.6.0-1
 - See docs/reference/upgrade-notes.md
 

@@ -125,7 +125,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
  * to judge one: a voter that does not know it would ignore or refuse what the others apply, and
  * their states would differ. So a planner proposes such a thing only when all voters speak the
  * version that it came with. What is only shown needs no question: unknown fields are ignored. */
-#define VIEW_SPEAKS 16
+#define VIEW_SPEAKS 17
 #define VIEW_SPEAKS_PASSKEYS 6        /* rosters that name passkeys, commands signed by them */
 #define VIEW_SPEAKS_MAXIMUM 7         /* rules with "maximum" */
 #define VIEW_SPEAKS_ONE_PERSON 8      /* PlanPut.one_person */

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The package upgrade of 15-from-released.sh, from every version before the last release.
 #
-# needs: machines release-0.1.0 release-0.2.0 release-0.3.0 release-0.4.0
+# needs: machines release-0.1.0 release-0.2.0 release-0.3.0 release-0.4.0 release-0.5.0
 # duration: 900
 # timeout: 5400
 # runs: on-change

@@ -4,7 +4,7 @@
 # `skein setup` adds a host to that cluster, which it has not made. One host has a root-only hook and an override of its unit, so
 # its agent stays root until the administrator finishes the separation.
 #
-# needs: machines release-0.5.0
+# needs: machines release-0.6.0
 # duration: 300
 # timeout: 5400
 set -eu

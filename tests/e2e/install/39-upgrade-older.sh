@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The upgrade of 39-upgrade.sh, from every version before the last release.
 #
-# needs: simulated release-0.1.0 release-0.2.0 release-0.3.0 release-0.4.0
+# needs: simulated release-0.1.0 release-0.2.0 release-0.3.0 release-0.4.0 release-0.5.0
 # duration: 300
 # timeout: 1800
 # runs: on-change

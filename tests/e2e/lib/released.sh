@@ -7,8 +7,8 @@
 #               Exit with 77 if this clone lacks the commit. SKEIN_RELEASED names an existing directory to use instead.
 declare -A RELEASES=([0.1.0]=7271ced4fb7653080e2bd32f3316526f60fc995b [0.2.0]=1881526b42c479d27362cf454ff22b726d9ad5df
     [0.3.0]=779055b622e71433b680d55ac19cc713f37641f6 [0.4.0]=50ff3ea9c50941e7cf9115338ffc4c8fc0ed28c3
-    [0.5.0]=5a1add15d90e770b578a7c2df65659563e52156d)
-LAST_RELEASE=0.5.0
+    [0.5.0]=5a1add15d90e770b578a7c2df65659563e52156d [0.6.0]=572680ced622001bfa2b755cb96dd94c79e96a1f)
+LAST_RELEASE=0.6.0
 RELEASED=${RELEASES[${SKEIN_RELEASE:-$LAST_RELEASE}]}
 
 for_older_releases() {
