@@ -99,6 +99,9 @@ enum refusal_by {
     X(DISK_LOSS, OF_VM, FINAL, BY_ALL,                                                             \
       "a copy of a disk would lose internal snapshots, dirty bitmaps or thin provisioning",        \
       "remove the snapshots or bitmaps, or accept the loss (skein migrate --accept-loss)")         \
+    X(OPEN_IMAGES, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                          \
+      "Skein cannot verify that a disk's path still leads to the file that QEMU has open",         \
+      "fix the cause in the message, or use --accept-loss open-images")                            \
     X(DEVICE_UNNAMED, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                        \
       "a disk is on a shared device that has no unique identifier, or on a partition or thin "     \
       "volume of a shared device",                                                                 \
@@ -299,8 +302,9 @@ enum refusal_by {
       "the host has no hardware virtualisation (only advice when a host is checked without a "     \
       "VM)",                                                                                       \
       "enable virtualisation in the host's firmware, and load the kvm module")                     \
-    X(TPM, OF_MOVE, FINAL, BY_ALL, "the destination cannot emulate a TPM",                         \
-      "install swtpm on the destination")                                                          \
+    X(TPM, OF_MOVE, FINAL, BY_ALL,                                                                 \
+      "the destination cannot emulate the VM's TPM, or its state cannot be migrated",              \
+      "install swtpm on the destination; shared TPM state needs swtpm 0.8 or later on both hosts") \
     X(NEED, OF_MOVE, FINAL, BY_ALL, "the destination lacks a resource that the VM needs",          \
       "provide the resource on the destination")                                                   \
     X(NUMA, OF_MOVE, FINAL, BY_ALL, "the VM does not fit on the destination's NUMA nodes",         \

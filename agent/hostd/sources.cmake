@@ -158,6 +158,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/sanlock.c
     agent/io/host/storage/served_health.c
     agent/io/host/storage/served_storage.c
+    agent/io/host/qemu_process.c
     agent/io/host/unapplied_edits.c
     agent/io/hostd/binding.c
     agent/io/hostd/job_codec.c
@@ -251,4 +252,5 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/vm/start.c
     agent/io/libvirt/vm/state.c
     agent/io/libvirt/vm/stop.c
+    agent/io/libvirt/vm/tpm.c
 )

@@ -235,6 +235,10 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
     if (how.accepted != 0 && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LOSSES))
         return err_set(err, ERR_UNAVAILABLE,
                        "not all voters support --accept-loss yet; upgrade their agents");
+    if (how.accepted >= inventory_bit(INVENTORY_FIRST_OF_0_7) &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_HOST_ITEMS,
+                                        "this item of --accept-loss", "omit it", err) < 0)
+        return -(int)err->code;
     if (how.rdma && view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_RDMA,
                                                     "RDMA", "omit --rdma", err) < 0)
         return -(int)err->code;

@@ -4,6 +4,7 @@
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/replaced_vm.h"
 #include "agent/core/sites/sites.h"
+#include "planner/core/model/inventory.h"
 #include "proto/canon.h"
 
 #define FINDINGS_MAX 10
@@ -67,11 +68,32 @@ static void add_recreated_findings(const struct api_context *c, const json_t *si
     }
 }
 
+static void add_lost_state_findings(const struct api_context *c, json_t *health)
+{
+    size_t n = 0;
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        for (size_t i = 0; i < host->n_vms && n < FINDINGS_MAX; i++) {
+            const Skein__VmDetail *vm = host->vms[i];
+            if (vm->n_lost_items == 0 || vm->state == SKEIN__VM_STATE__VM_INCOMING)
+                continue;
+            bool is_tpm = strcmp(vm->lost_items[0], inventory_name(ITEM_TPM_STATE)) == 0;
+            json_t *message = json_sprintf("the file with the %s of VM %s on %s is gone, and its "
+                                           "next start creates a blank one",
+                                           is_tpm ? "TPM state" : "UEFI variables",
+                                           or_empty(vm->name), host->name);
+            json_array_append_new(health,
+                                  health_finding(CHECK_VM_STATE_LOST, or_empty(vm->name), message));
+            n++;
+        }
+    }
+}
+
 void api_add_definition_findings(const struct api_context *c, json_t *health)
 {
     _cleanup_json_ json_t *sites = sites_read(state_settings(c->state));
     add_writer_findings(c, sites, health);
     add_recreated_findings(c, sites, health);
+    add_lost_state_findings(c, health);
     replaced_vm_add_findings(c->view, state_ha(c->state), state_settings(c->state), FINDINGS_MAX,
                              health);
     _cleanup_(freep) struct defined_twice *items = NULL;

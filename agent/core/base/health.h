@@ -169,6 +169,9 @@
       "disk as <shareable/>")                                                                      \
     X(VM_REPLACED, "warning", "a replaced VM has lost its tags or its protection",                 \
       "tag the new VM with the command that skein status shows")                                   \
+    X(VM_STATE_LOST, "error", "the TPM state or UEFI variables of a running VM are gone",          \
+      "do not shut @ down; save the guest's disk recovery keys, then restore the file from a "     \
+      "backup")                                                                                    \
     X(EDIT_NOT_APPLIED, "warning", "an edit of a VM during its migration was not applied",         \
       "repeat the edit on the VM's host with virsh edit, then delete the saved definition: rm @")  \
     X(NEEDS_OPERATOR, "error", "a migration needs operator attention",                             \

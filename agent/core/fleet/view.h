@@ -133,6 +133,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_ROLLS 10          /* rolls, hosts that shut down */
 #define VIEW_SPEAKS_HOST_TAGS 11      /* rules with "select_hosts" */
 #define VIEW_SPEAKS_LOSSES 12         /* requests and plans with "accept_loss" */
+#define VIEW_SPEAKS_HOST_ITEMS 17     /* "accept_loss" with the inventory items of 0.7.0 */
 #define VIEW_SPEAKS_AUTO 13           /* standing orders with "until_revoked" */
 #define VIEW_SPEAKS_HA 13             /* the VM inventory and high availability */
 #define VIEW_SPEAKS_SETTINGS 13       /* the command "config-set" */

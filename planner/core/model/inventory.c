@@ -20,6 +20,11 @@ static const struct {
 #undef X
 };
 
+#define X(id, name, text, live, copy, offline, pool, code, acceptable, source, destination)        \
+    _Static_assert(!(acceptable) || ITEM_##id < INVENTORY_SET_BITS, name " needs a bit");
+INVENTORY(X)
+#undef X
+
 const char *inventory_name(enum inventory_item item)
 {
     REQUIRE(item < ITEM_COUNT);

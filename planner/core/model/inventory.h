@@ -80,8 +80,10 @@ enum inventory_handling {
     X(TPM_STATE, "tpm-state", "The state of an emulated TPM", LIBVIRT, LIBVIRT, REFUSED, NONE,     \
       TPM, false,                                                                                  \
       "libvirt deletes local TPM state after the migration. A shut-off VM is migrated only if "    \
-      "its TPM state is on shared storage.",                                                       \
-      "swtpm must be installed. A live migration replaces any old TPM state of the VM.")           \
+      "its TPM state is on shared storage. A running VM with shared state needs swtpm 0.8 or "     \
+      "later.",                                                                                    \
+      "swtpm must be installed. A live migration replaces any old local state. Shared state must " \
+      "be on the same storage, and Skein protects it from libvirt's cleanup after a failure.")     \
     X(SECRETS, "secrets", "Secrets for disk encryption, storage authentication and the TPM",       \
       VERIFIED, VERIFIED, VERIFIED, NONE, SECRET, true, "The secrets stay.",                       \
       "Each secret must be defined with the same value. A private secret cannot be compared, so "  \
@@ -170,7 +172,12 @@ enum inventory_handling {
       LIBVIRT, REFUSED, NO_DISK_LOCK, false,                                                       \
       "The VM needs a lease, an exception or storage.unlocked allow, because RBD's exclusive "     \
       "lock does not stop a second writer.",                                                       \
-      "The secrets and configuration files must exist.")
+      "The secrets and configuration files must exist.")                                           \
+    X(OPEN_IMAGES, "open-images", "The files and devices that QEMU has open as disks and media",   \
+      VERIFIED, VERIFIED, NONE, VERIFIED, OPEN_IMAGES, true,                                       \
+      "The path of each image must still lead to the file that QEMU has open. A request can "      \
+      "accept an image that Skein cannot verify, but not one that was replaced.",                  \
+      "QEMU opens each path again.")
 
 enum inventory_item {
 
@@ -181,13 +188,17 @@ enum inventory_item {
         ITEM_COUNT
 };
 
-typedef uint32_t inventory_set; /* bit N stands for item N */
-_Static_assert(ITEM_COUNT <= 32, "inventory_set needs one bit per item");
+/* Bit N stands for item N. Items beyond the width have no bit, so their loss cannot be accepted. */
+typedef uint32_t inventory_set;
+#define INVENTORY_SET_BITS 32
 
 static inline inventory_set inventory_bit(enum inventory_item item)
 {
-    return UINT32_C(1) << item;
+    return (unsigned)item < INVENTORY_SET_BITS ? UINT32_C(1) << item : 0;
 }
+
+/* Versions before 0.7.0 know only the items before this one. */
+#define INVENTORY_FIRST_OF_0_7 ITEM_OPEN_IMAGES
 
 static inline bool inventory_has(inventory_set set, enum inventory_item item)
 {

@@ -77,9 +77,9 @@ bool host_pool_has_path(const struct pool_xml *pool, const char *path); /* path 
 void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapability *home,
                       const struct host_pools *pools, struct domain_xml *d);
 
-/* A part of that. libvirt hands the state of a running VM's TPM over; of one that is shut off it
- * deletes it with the definition, and with it the keys of encrypted disks. */
-void libvirt_describe_tpm(const struct host_pools *pools, struct domain_xml *d);
+/* Returns true if the path is on a shared file system that this libvirt version treats as local. */
+bool libvirt_mistakes_for_local(const struct host_pools *pools, unsigned long libvirt,
+                                const char *path);
 /* Disks on a shared file system that libvirt of that version refuses to move. */
 void libvirt_describe_mounts(const struct host_pools *pools, unsigned long libvirt,
                              struct domain_xml *d);

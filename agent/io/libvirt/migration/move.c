@@ -14,6 +14,7 @@
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/vm/media.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "agent/io/libvirt/vm/tpm.h"
 #include "planner/core/model/rekey.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
@@ -255,6 +256,7 @@ static int migrate_failed(struct libvirt *lv, virDomainPtr dom, const struct hv_
                           struct err *err)
 {
     libvirt_error(err, "migrating VM \"%s\" to %s", move->vm, move->to);
+    transfer_note_failure(lv, dom, move);
     if (err->code == ERR_HYPERVISOR && libvirt_is_cancelled(lv, move->uuid) &&
         !is_in_state(dom, VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY) &&
         !is_in_state(dom, VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY_FAILED))
@@ -527,6 +529,8 @@ int libvirt_discard(struct hypervisor *hv, const char *uuid, struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
     if (libvirt_begin_domain(hv, uuid, &call, err) < 0 || check_halted(call.dom, uuid, err) < 0)
+        return -(int)err->code;
+    if (tpm_guard_if_transient(call.dom, err) < 0)
         return -(int)err->code;
     /* its definition is tidied when it was seen shut off */
     return virDomainDestroy(call.dom) < 0 ? libvirt_error(err, "removing paused VM %s", uuid) : 0;

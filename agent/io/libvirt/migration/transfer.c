@@ -21,6 +21,7 @@
 #include "agent/io/libvirt/migration/site_move.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "agent/io/libvirt/vm/tpm.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
@@ -36,6 +37,8 @@
  *   paused            the VM is paused, so its disks must be activated on the destination
  *   nvram             the path of local UEFI variables
  *   nvram_created     the destination had no such file before
+ *   tpm               the path of TPM state on shared storage
+ *   tpm_guarded       this transfer has defined the VM on the destination (vm/tpm.h)
  *   save              the path of the managed save image
  *   save_copied       the destination has a copy, complete or not, that this transfer created
  *   save_running      the guest was running, not paused, when it was saved
@@ -247,6 +250,15 @@ static int collect_nvram(struct transfer *t, virDomainPtr dom, const struct host
     return record_text(t->record, "nvram", path, err);
 }
 
+static int collect_tpm(struct transfer *t, virDomainPtr dom, const struct host_pools *pools,
+                       struct err *err)
+{
+    _cleanup_(freep) char *path = NULL;
+    if (tpm_find_shared_state(dom, pools, &path, err) < 0)
+        return -(int)err->code;
+    return path != NULL ? record_text(t->record, "tpm", path, err) : 0;
+}
+
 /* The destination's agent enables autostart for a VM that arrives running. It cannot tell an
  * offline arrival from an old definition, and never disables the flag. */
 static void collect_autostart(struct transfer *t, const struct hv_seen *here)
@@ -344,6 +356,18 @@ static int send_save(struct transfer *t, virDomainPtr dom, const char *path, str
     return 0;
 }
 
+static int guard_tpm(struct transfer *t, virDomainPtr dom, struct err *err)
+{
+    struct hv_seen there;
+    if (connect_peer(t, err) < 0 || libvirt_look_on(t->peer.conn, t->move->uuid, &there, err) < 0)
+        return -(int)err->code;
+    if (there.persistent) /* an old definition has the same effect */
+        return 0;
+    if (record_flag(t, "tpm_guarded", err) < 0)
+        return -(int)err->code;
+    return tpm_define_guard(dom, t->peer.conn, err);
+}
+
 /* libvirt refuses to migrate a VM that has snapshot metadata. */
 static int remove_snapshots(virDomainPtr dom, struct err *err)
 {
@@ -362,7 +386,7 @@ static int begin(struct transfer *t, virDomainPtr dom, const struct host_pools *
 {
     struct hv_seen here;
     if (libvirt_seen(dom, &here, err) < 0 || collect_nvram(t, dom, pools, err) < 0 ||
-        collect_snapshots(t, dom, err) < 0 ||
+        collect_tpm(t, dom, pools, err) < 0 || collect_snapshots(t, dom, err) < 0 ||
         (is_ours(t, ITEM_CHECKPOINTS) && collect_checkpoints(t, dom, err) < 0) ||
         (is_ours(t, ITEM_MANAGED_SAVE) && state_has_managed_save(dom, true) &&
          collect_save(t, dom, err) < 0))
@@ -379,6 +403,8 @@ static int begin(struct transfer *t, virDomainPtr dom, const struct host_pools *
     bool is_running = here.state == SKEIN__VM_STATE__VM_RUNNING;
     if (record_write(t, err) < 0 || (nvram != NULL && send_nvram(t, nvram, is_running, err) < 0) ||
         (save != NULL && !state_is_shared(pools, save) && send_save(t, dom, save, err) < 0))
+        return -(int)err->code;
+    if (text_at(t->record, "tpm") != NULL && guard_tpm(t, dom, err) < 0)
         return -(int)err->code;
     return json_object_get(t->record, "snapshots") != NULL ? remove_snapshots(dom, err) : 0;
 }
@@ -463,12 +489,22 @@ static int register_save(struct transfer *t, virDomainPtr dom, struct err *err)
                : 0;
 }
 
+/* Without a persistent definition to replace it, the guard would outlive a transient VM. */
+static int restore_transience(const struct transfer *t, virDomainPtr dom, struct err *err)
+{
+    if (t->move->persistent || t->move->how.mode == MIGRATE_OFFLINE)
+        return 0;
+    if (!json_path_is_true(t->record, "tpm_guarded") || virDomainIsPersistent(dom) == 0)
+        return 0;
+    return tpm_undefine_guard(dom, err);
+}
+
 static int deliver(struct transfer *t, struct err *err)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;
     const json_t *autostart = json_object_get(t->record, "autostart");
     if (connect_peer(t, err) < 0 || libvirt_domain(t->peer.conn, t->move->uuid, &dom, err) < 0 ||
-        redefine_checkpoints(t, dom, err) < 0 ||
+        restore_transience(t, dom, err) < 0 || redefine_checkpoints(t, dom, err) < 0 ||
         (!json_path_is_true(t->record, "drop_snapshots") && redefine_snapshots(t, dom, err) < 0))
         return -(int)err->code;
     if (autostart != NULL && virDomainSetAutostart(dom, json_is_true(autostart)) < 0)
@@ -510,11 +546,56 @@ static void clean_destination(struct transfer *t)
     }
 }
 
+/* A guard that cannot be removed now is reported as an outdated definition (DEFINED_TWICE). */
+static void remove_unused_guard(struct transfer *t)
+{
+    struct err err = {0};
+    if (!json_path_is_true(t->record, "tpm_guarded"))
+        return;
+    if (connect_peer(t, &err) < 0 || tpm_remove_unused_guard(t->peer.conn, t->move->uuid, &err) < 0)
+        log_warn("VM \"%s\": cannot remove its temporary definition on %s: %s", t->move->vm,
+                 t->move->to, err.msg);
+}
+
+/* If the guest has shut down meanwhile, the guard would make it ambiguous where the VM is. */
+void transfer_note_failure(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move)
+{
+    int state, reason;
+    if (!has_record(lv, move->uuid))
+        return;
+    bool is_known = virDomainGetState(dom, &state, &reason, 0) == 0;
+    bool has_stopped =
+        is_known && state == VIR_DOMAIN_SHUTOFF && reason != VIR_DOMAIN_SHUTOFF_MIGRATED;
+    if (move->how.mode == MIGRATE_OFFLINE || (move->persistent && !has_stopped))
+        return;
+    _cleanup_(freep) char *path = record_path(lv, move->uuid);
+    _cleanup_(transfer_done) struct transfer t = {
+        .lv = lv, .move = move, .record = json_load_file(path, 0, NULL)};
+    remove_unused_guard(&t);
+}
+
+/* A running VM reports the loss itself (VmDetail.lost_items). A shut-off VM would start with a
+ * blank TPM, so its migration stays open until an operator has seen the error. */
+static int verify_tpm(const struct transfer *t, struct err *err)
+{
+    const char *path = text_at(t->record, "tpm");
+    _cleanup_(freep) char *mounts = probe_mounts();
+    if (path == NULL || !tpm_state_is_gone(or_empty(mounts), path))
+        return 0;
+    if (t->move->how.mode == MIGRATE_OFFLINE)
+        return err_set_cause(
+            err, ERR_IO, "TPM",
+            "the TPM state in %s is gone; restore it from a backup before you start the VM", path);
+    log_warn("VM \"%s\": the TPM state in %s is gone after the migration", t->move->vm, path);
+    return 0;
+}
+
 static int revert(struct transfer *t, virConnectPtr here, struct err *err)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;
     if (libvirt_domain(here, t->move->uuid, &dom, err) < 0 || redefine_snapshots(t, dom, err) < 0)
         return -(int)err->code;
+    remove_unused_guard(t);
     clean_destination(t);
     return 0;
 }
@@ -532,6 +613,8 @@ static int finish(struct transfer *t, const char *path, struct err *err)
         return err_set(err, ERR_INVALID, "the state transfer record is damaged");
     if (t->move->arrived ? deliver(t, err) < 0 || clean_source(t, call.conn, err) < 0
                          : revert(t, call.conn, err) < 0)
+        return -(int)err->code;
+    if (verify_tpm(t, err) < 0)
         return -(int)err->code;
     return unlink(path) < 0 ? err_set(err, ERR_IO, "cannot delete the state transfer record: %s",
                                       strerror(errno))

@@ -265,7 +265,8 @@ static bool has_blocker_to_recheck(const struct observer *o, const struct known_
         return true; /* describe() aborts the migration */
     return o->round - k->described_in >= RECHECK_ROUNDS &&
            (has_backup || state_is_blocked_by(vm, FIT_SNAPSHOTS) ||
-            state_is_blocked_by(vm, FIT_JOB_RUNS) || open_images_find_blocker(vm) != NULL);
+            state_is_blocked_by(vm, FIT_JOB_RUNS) || open_images_have_blocker(vm) ||
+            vm->n_lost_items > 0);
 }
 
 /* The VM may have started on a mount that was not known yet. */

@@ -1,126 +1,232 @@
 #include "agent/io/libvirt/storage/open_images.h"
 
-#include <stdatomic.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/probe.h"
-#include "agent/io/host/storage/files.h"
+#include "agent/io/host/qemu_process.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/host/storage/mounts.h"
 #include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/vm/state.h"
 #include "planner/core/model/blocker.h"
-#include "proto/base/hash.h"
+#include "proto/base/fd.h"
 
 #define SYMPTOM " was deleted or replaced while the VM had it open"
 #define REMEDY "move the original back, or save the open image (virsh blockcopy --transient-job)"
+#define READ_ONLY_SYMPTOM " was replaced while the VM was reading it"
+#define READ_ONLY_REMEDY "move the original back, eject the medium, or restart the VM"
+#define UNKNOWN_REMEDY "fix that, restart the VM, or use --accept-loss open-images"
 
-/* ---- the inodes of images that were seen with a lock ---- */
+enum image_state {
+    IMAGE_UNCHANGED,
+    IMAGE_DELETED,
+    IMAGE_REPLACED,
+    IMAGE_UNKNOWN,
+    IMAGE_HUNG /* its file system does not respond */
+};
 
-#define SLOTS 16384 /* for 1,000 VMs; a collision only forgets the earlier inode */
-
-/* Each slot holds the upper half of the key, and a hash of the inode in its lower half. */
-static _Atomic uint64_t inodes[SLOTS];
-
-#define KEY_BITS 0xffffffff00000000u
-
-static uint64_t make_slot(uint64_t key, ino_t inode)
-{
-    return (key & KEY_BITS) | (hash_fnv(HASH_FNV_START, &inode, sizeof inode) & ~KEY_BITS);
-}
+struct holder {
+    pid_t pid;
+    const char *mounts;
+    struct open_files files; /* those that no layer has matched yet */
+    struct err why;          /* of the latest IMAGE_UNKNOWN */
+};
 
 /* ---- one file ---- */
 
-struct file_facts {
-    char path[IMAGE_PATH_MAX];
-    bool is_gone, is_regular, is_locked;
-    ino_t inode;
+struct path_facts {
+    char path[IMAGE_PATH_MAX + 32];
+    int error; /* errno, or 0 */
+    struct stat st;
 };
 
-static void read_facts(void *data)
+static void read_path(void *data)
 {
-    struct file_facts *f = data;
-    struct stat st;
-    if (stat(f->path, &st) < 0) {
-        f->is_gone = files_is_gone(f->path);
+    struct path_facts *f = data;
+    f->error = stat(f->path, &f->st) < 0 ? errno : 0;
+    if (f->error != 0 || !S_ISREG(f->st.st_mode))
         return;
-    }
-    f->inode = st.st_ino;
-    f->is_regular = S_ISREG(st.st_mode);
-    f->is_locked = f->is_regular && files_is_locked(f->path);
+    /* An NFS client answers stat() from its cache, but asks the server when it opens a file. */
+    _cleanup_(closep) int fd = open(f->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd >= 0)
+        f->error = fstat(fd, &f->st) < 0 ? errno : 0;
+    else if (errno == ENOENT)
+        f->error = ENOENT;
 }
 
-static bool was_replaced(const struct image_holder *holder, const struct disk_layer *layer,
-                         bool is_backing)
+static void read_descriptor(void *data)
 {
-    struct file_facts f = {0};
-    if (layer->path == NULL || layer->path[0] != '/' || strlen(layer->path) >= sizeof f.path)
-        return false;
-    snprintf(f.path, sizeof f.path, "%s", layer->path);
-    if (!mounts_call(holder->mounts, f.path, read_facts, &f, sizeof f))
-        return false;  /* a hung mount is a blocker of its own */
-    if (!f.is_regular) /* a full disk copy does not need the path of a backing file */
-        return f.is_gone && !is_backing && layer->kind != DISK_BLOCK;
+    struct path_facts *f = data;
+    struct statx st;
+    f->error = statx(AT_FDCWD, f->path, AT_STATX_FORCE_SYNC, STATX_NLINK, &st) < 0 ? errno : 0;
+}
 
-    uint64_t key = hash_fnv(HASH_FNV_START + holder->domain_id, f.path, strlen(f.path));
-    uint64_t current = make_slot(key, f.inode);
-    if (f.is_locked) {
-        atomic_store(&inodes[key % SLOTS], current);
-        return false;
+/* A file server does not know that a client has a file open, and reuses a deleted file's inode. */
+static enum image_state confirm_match(const struct holder *h, const char *path, int fd)
+{
+    struct path_facts f = {0};
+    snprintf(f.path, sizeof f.path, "/proc/%d/fd/%d", (int)h->pid, fd);
+    if (!mounts_call(h->mounts, path, read_descriptor, &f, sizeof f))
+        return IMAGE_HUNG;
+    return f.error == ESTALE || f.error == ENOENT ? IMAGE_REPLACED : IMAGE_UNCHANGED;
+}
+
+static enum image_state match_descriptor(struct holder *h, const char *path, const struct stat *st)
+{
+    bool is_device = S_ISBLK(st->st_mode), is_on_other_mount = false;
+    for (struct open_file *f = h->files.items; f < h->files.items + h->files.n; f++) {
+        if (f->identity.is_device != is_device)
+            continue;
+        if (!is_device && f->identity.inode != st->st_ino)
+            continue;
+        if (f->identity.device == (is_device ? st->st_rdev : st->st_dev)) {
+            int fd = f->fd;
+            *f = h->files.items[--h->files.n];
+            return confirm_match(h, path, fd);
+        }
+        is_on_other_mount = !is_device;
     }
-    uint64_t remembered = atomic_load(&inodes[key % SLOTS]);
-    if ((remembered & KEY_BITS) == (key & KEY_BITS))
-        return remembered != current;
-    return holder->is_running || text_is(layer->format, "qcow2");
+    if (!is_on_other_mount)
+        return IMAGE_REPLACED;
+    err_set(&h->why, ERR_UNKNOWN, "its file system was mounted again");
+    return IMAGE_UNKNOWN;
+}
+
+static enum image_state examine_path(struct holder *h, const char *path, enum disk_kind kind)
+{
+    struct path_facts f = {0};
+    if (path == NULL || path[0] != '/') /* on the network */
+        return IMAGE_UNCHANGED;
+    /* The packaged services have temporary directories of their own. */
+    if (starts_with(path, "/tmp/") || starts_with(path, "/var/tmp/"))
+        snprintf(f.path, sizeof f.path, "/proc/%d/root%s", (int)h->pid, path);
+    else
+        snprintf(f.path, sizeof f.path, "%s", path);
+    if (!mounts_call(h->mounts, path, read_path, &f, sizeof f))
+        return IMAGE_HUNG;
+    if (f.error == ENOENT || f.error == ENOTDIR)
+        return kind == DISK_BLOCK ? IMAGE_UNCHANGED : IMAGE_DELETED; /* see host_find_devices() */
+    if (f.error != 0) {
+        err_set(&h->why, ERR_IO, "root cannot look up its path (%s)", strerror(f.error));
+        return IMAGE_UNKNOWN;
+    }
+    /* QEMU may reach an iSCSI pool's volume over the network instead of through its device. */
+    if (S_ISREG(f.st.st_mode) || (S_ISBLK(f.st.st_mode) && kind != DISK_VOLUME))
+        return match_descriptor(h, path, &f.st);
+    return IMAGE_UNCHANGED;
 }
 
 /* ---- a VM ---- */
 
-static void describe_chain(const struct image_holder *holder, const struct disk_chain *chain,
-                           Skein__VmDetail *vm)
+static enum image_state examine_layer(struct holder *h, const struct disk_layer *layer,
+                                      bool is_written)
 {
-    for (size_t i = 0; i < chain->n_layers; i++) {
-        if (!was_replaced(holder, &chain->layers[i], i > 0))
-            continue;
-        xml_add_blocker(vm, "BLOCKED", REMEDY, "%s of disk %.32s" SYMPTOM,
-                        i > 0 ? "a backing file" : "the file", chain->target);
-        return;
-    }
+    enum image_state state = examine_path(h, layer->path, layer->kind);
+    if (state == IMAGE_UNCHANGED)
+        state = examine_path(h, layer->data_file, DISK_FILE);
+    return state == IMAGE_DELETED && !is_written ? IMAGE_UNCHANGED : state;
 }
 
-void open_images_describe_holder(const struct image_holder *holder,
-                                 const struct disk_chains *chains, struct domain_xml *d)
+static void add_unknown(Skein__VmDetail *vm, const char *target, const char *why)
 {
-    for (const struct domain_disk *disk = d->disks; disk < d->disks + d->n_disks; disk++) {
-        if (disk->target == NULL || disk->readonly || disk->medium)
-            continue;
-        const struct disk_chain *chain = disk_chains_find(chains, disk->target);
-        /* With a feature such as a passed descriptor, the path may be only a label. */
-        if (chain != NULL && chain->unsupported[0] == '\0')
-            describe_chain(holder, chain, d->vm);
+    xml_add_blocker(vm, "OPEN_IMAGES", UNKNOWN_REMEDY,
+                    "Skein cannot verify that disk %.32s is the file that QEMU has open: %s",
+                    target, why);
+}
+
+/* disks_refresh() then reports the hung mount, and the VM is described again. */
+static void mark_incomplete(Skein__VmDetail *vm, const char *target)
+{
+    Skein__DiskImage *disk = FIND_POINTER_BY_TEXT(vm->disks, vm->n_disks, target, target);
+    if (disk != NULL)
+        CODEC_SET(disk, incomplete, true);
+}
+
+static void describe_chain(struct holder *h, const struct disk_chain *chain, bool is_read_only,
+                           Skein__VmDetail *vm)
+{
+    enum image_state state = IMAGE_UNCHANGED;
+    const char *file = NULL;
+    for (size_t i = 0; i < chain->n_layers && state == IMAGE_UNCHANGED; i++) {
+        state = examine_layer(h, &chain->layers[i], i == 0 && !is_read_only);
+        file = i == 0 ? "the file" : "a backing file";
     }
+    if (state == IMAGE_UNCHANGED)
+        return;
+    if (state == IMAGE_HUNG)
+        mark_incomplete(vm, chain->target);
+    else if (state == IMAGE_UNKNOWN)
+        add_unknown(vm, chain->target, h->why.msg);
+    else if (strstr(chain->unsupported, "fdgroup") != NULL)
+        add_unknown(vm, chain->target, "its path only labels a passed descriptor");
+    else if (is_read_only)
+        xml_add_blocker(vm, "BLOCKED", READ_ONLY_REMEDY, "%s of disk %.32s" READ_ONLY_SYMPTOM, file,
+                        chain->target);
+    else
+        xml_add_blocker(vm, "BLOCKED", REMEDY, "%s of disk %.32s" SYMPTOM, file, chain->target);
+}
+
+/* Returns the first disk that has an image with a path, or NULL. */
+static const char *find_disk_with_path(const struct disk_chains *chains)
+{
+    for (const struct disk_chain *c = chains->items; c < chains->items + chains->n; c++)
+        for (size_t i = 0; i < c->n_layers; i++)
+            if (c->layers[i].path != NULL && c->layers[i].path[0] == '/')
+                return c->target;
+    return NULL;
+}
+
+void open_images_describe_process(pid_t pid, const char *mounts, const struct disk_chains *chains,
+                                  struct domain_xml *d)
+{
+    struct holder h = {.pid = pid, .mounts = mounts};
+    if (qemu_process_list_files(pid, &h.files, &h.why) < 0) {
+        add_unknown(d->vm, or_empty(find_disk_with_path(chains)), h.why.msg);
+        return;
+    }
+    for (const struct domain_disk *disk = d->disks; disk < d->disks + d->n_disks; disk++) {
+        const struct disk_chain *chain =
+            disk->target != NULL ? disk_chains_find(chains, disk->target) : NULL;
+        if (chain != NULL)
+            describe_chain(&h, chain, disk->readonly || disk->medium, d->vm);
+    }
+    open_files_done(&h.files);
 }
 
 void open_images_describe(virDomainPtr dom, const char *mounts, const struct disk_chains *chains,
                           struct domain_xml *d)
 {
     int state;
-    if (d->n_disks == 0 || !text_is(virConnectGetType(virDomainGetConnect(dom)), "QEMU") ||
+    const char *first = find_disk_with_path(chains);
+    if (first == NULL || !text_is(virConnectGetType(virDomainGetConnect(dom)), "QEMU") ||
         virDomainGetState(dom, &state, NULL, 0) < 0)
         return;
     if (state != VIR_DOMAIN_RUNNING && state != VIR_DOMAIN_PAUSED)
         return;
-    const struct image_holder holder = {mounts, virDomainGetID(dom), state == VIR_DOMAIN_RUNNING};
-    open_images_describe_holder(&holder, chains, d);
+    pid_t pid;
+    struct err why;
+    if (qemu_process_find(virDomainGetName(dom), d->vm->uuid, &pid, &why) < 0)
+        add_unknown(d->vm, first, why.msg);
+    else
+        open_images_describe_process(pid, mounts, chains, d);
 }
 
-const char *open_images_find_blocker(const Skein__VmDetail *vm)
+static const char *find_blocker(const Skein__VmDetail *vm, const char *symptom)
 {
     for (size_t i = 0; i < vm->n_blockers; i++)
-        if (strstr(vm->blockers[i], SYMPTOM) != NULL)
+        if (strstr(vm->blockers[i], symptom) != NULL)
             return vm->blockers[i];
     return NULL;
+}
+
+bool open_images_have_blocker(const Skein__VmDetail *vm)
+{
+    return find_blocker(vm, SYMPTOM) != NULL || find_blocker(vm, READ_ONLY_SYMPTOM) != NULL ||
+           state_is_blocked_by(vm, FIT_OPEN_IMAGES);
 }
 
 int open_images_verify(virDomainPtr dom, struct err *err)
@@ -135,7 +241,7 @@ int open_images_verify(virDomainPtr dom, struct err *err)
         disks_read_chains(virDomainGetConnect(dom), or_empty(mounts), text, &chains, err) < 0)
         return -(int)err->code;
     open_images_describe(dom, or_empty(mounts), &chains, &d);
-    const char *blocker = open_images_find_blocker(d.vm);
+    const char *blocker = find_blocker(d.vm, SYMPTOM);
     if (blocker == NULL)
         return 0;
     struct blocker b;

@@ -19,6 +19,7 @@
 #include "agent/io/libvirt/vm/media.h"
 #include "agent/io/libvirt/vm/restart_needs.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "agent/io/libvirt/vm/tpm.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -194,6 +195,14 @@ static bool is_named_as_shared(const char *path)
     return false;
 }
 
+bool libvirt_mistakes_for_local(const struct host_pools *pools, unsigned long libvirt,
+                                const char *path)
+{
+    struct probe_mount m;
+    return !pools->far && probe_mount_of(pools->mounts, path, &m) &&
+           libvirt_takes_for_local(m.type, libvirt) && !is_named_as_shared(path);
+}
+
 void libvirt_describe_mounts(const struct host_pools *pools, unsigned long libvirt,
                              struct domain_xml *d)
 {
@@ -202,7 +211,7 @@ void libvirt_describe_mounts(const struct host_pools *pools, unsigned long libvi
         const struct domain_disk *disk = &d->disks[i];
         if (disk->real != NULL && !disk->readonly &&
             probe_mount_of(pools->mounts, disk->real, &m) &&
-            libvirt_takes_for_local(m.type, libvirt) && !is_named_as_shared(disk->real))
+            libvirt_mistakes_for_local(pools, libvirt, disk->real))
             xml_add_blocker(
                 d->vm, "BLOCKED",
                 "move the disk to NFS, or with libvirt 11 list its directory in shared_filesystems "
@@ -210,16 +219,6 @@ void libvirt_describe_mounts(const struct host_pools *pools, unsigned long libvi
                 "disk %s is on %.20s, which libvirt does not recognise as shared storage",
                 disk->target, m.type);
     }
-}
-
-void libvirt_describe_tpm(const struct host_pools *pools, struct domain_xml *d)
-{
-    if (d->active || d->tpm == NULL || state_is_shared(pools, d->tpm))
-        return;
-    if (pools->far || access(d->tpm, F_OK) == 0 || errno != ENOENT) /* else it never ran */
-        xml_add_blocker(
-            d->vm, "TPM", "start {vm}, and migrate it while it is running",
-            "an offline migration would lose its TPM state, which may hold disk encryption keys");
 }
 
 /* ---- what only QEMU knows ---- */
@@ -351,7 +350,7 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
         describe_disk(home, pools, d, &d->disks[i]);
     disks_describe(dom, text, pools, d);
     libvirt_describe_mounts(pools, libvirt, d);
-    libvirt_describe_tpm(pools, d);
+    tpm_describe(pools, libvirt, d);
     /* its VMs are transient; one that it has let go, or that was imported, is defined */
     if (d->of_cloudstack && d->vm->manager == NULL && virDomainIsPersistent(dom) == 0)
         d->vm->manager = xstrdup("CloudStack");

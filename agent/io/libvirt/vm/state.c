@@ -1,6 +1,8 @@
 /* state.c - describes the state that a VM has outside its running definition. */
 #include "agent/io/libvirt/vm/state.h"
 
+#include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -9,7 +11,9 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/file_records.h"
+#include "agent/io/host/storage/mounts.h"
 #include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/vm/tpm.h"
 #include "planner/core/constraints/needs.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
@@ -93,6 +97,39 @@ static void describe_nvram(const char *text, const struct host_pools *pools, str
         return;
     require_nvram_directory(d->vm);
     file_record_forget(path); /* the VM has returned, so the file is no leftover */
+}
+
+struct gone_query {
+    char path[PATH_MAX];
+    bool is_gone;
+};
+
+static void check_gone(void *data)
+{
+    struct gone_query *q = data;
+    q->is_gone = access(q->path, F_OK) < 0 && errno == ENOENT;
+}
+
+bool state_file_is_gone(const char *mounts, const char *path)
+{
+    struct gone_query q = {0};
+    /* The packaged services have temporary directories of their own. */
+    if (path[0] != '/' || starts_with(path, "/tmp/") || starts_with(path, "/var/tmp/"))
+        return false;
+    snprintf(q.path, sizeof q.path, "%s", path);
+    return mounts_call(mounts, path, check_gone, &q, sizeof q) && q.is_gone;
+}
+
+/* libvirt silently creates both anew at the next start. */
+static void describe_lost_items(const char *text, const struct host_pools *pools,
+                                struct domain_xml *d)
+{
+    Skein__VmDetail *vm = d->vm;
+    _cleanup_(freep) char *nvram = state_nvram_path(text);
+    if (d->tpm != NULL && tpm_state_is_gone(pools->mounts, d->tpm))
+        strings_add(&vm->lost_items, &vm->n_lost_items, inventory_name(ITEM_TPM_STATE));
+    if (nvram != NULL && state_file_is_gone(pools->mounts, nvram))
+        strings_add(&vm->lost_items, &vm->n_lost_items, inventory_name(ITEM_NVRAM));
 }
 
 /* ---- snapshots ---- */
@@ -370,8 +407,6 @@ static void describe_shut_off(virDomainPtr dom, const char *text, const Skein__H
         add_item(vm, ITEM_MANAGED_SAVE);
         require_if_shared(pools, STATE_SAVE_DIRECTORY, vm);
     }
-    if (d->tpm != NULL)
-        require_if_shared(pools, d->tpm, vm);
     Skein__VmDetail *start = read_start_needs(text, home, pools);
     for (size_t i = 0; i < start->n_needs; i++) {
         const char *need = start->needs[i];
@@ -394,7 +429,11 @@ void state_describe(virDomainPtr dom, const char *text, const Skein__HostCapabil
         describe_next_start(dom, home, pools, d);
     else
         describe_shut_off(dom, text, home, pools, d);
+    if (d->tpm != NULL)
+        require_if_shared(pools, d->tpm, d->vm);
     describe_nvram(text, pools, d);
+    if (d->active && !pools->far)
+        describe_lost_items(text, pools, d);
     describe_snapshots(dom, pools, d);
     if (virDomainListAllCheckpoints(dom, NULL, 0) > 0)
         add_item(d->vm, ITEM_CHECKPOINTS);

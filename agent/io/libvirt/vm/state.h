@@ -32,6 +32,8 @@ bool libvirt_name_file(const void *arg, const char *name, char *ret, size_t size
 
 char *state_save_path(virDomainPtr dom); /* of its managed save image; the caller frees it */
 bool state_has_managed_save(virDomainPtr dom, bool local);
+/* Returns true only if it is certain that nothing is at the path. */
+bool state_file_is_gone(const char *mounts, const char *path);
 bool state_is_shared(const struct host_pools *pools, const char *path);
 bool state_find_shared_mount(const struct host_pools *pools, const char *path,
                              struct probe_mount *ret);
@@ -73,6 +75,8 @@ int paused_activate_disks(virDomainPtr dom, struct err *err);
  * this if transfer_is_pending(). */
 int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                    struct err *err);
+/* Called when libvirt reports that the migration has failed. */
+void transfer_note_failure(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move);
 /* Returns true if this process is migrating the VM. */
 bool transfer_vm_is_migrating(struct libvirt *lv, const char *uuid);
 /* Adds the files of the snapshots whose metadata a migration has temporarily removed. */

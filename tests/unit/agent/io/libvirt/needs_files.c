@@ -11,6 +11,7 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/libvirt/host/host.h"
+#include "agent/io/libvirt/vm/tpm.h"
 
 /* ---- a host's files, as they are on its disk ---- */
 
@@ -84,10 +85,38 @@ static void a_vm_that_is_shut_off_keeps_what_its_tpm_holds(void **state)
                       "<source type='dir' path='%s/%s'/></backend></tpm></devices></domain>",
                       (char *)*state, places[i]);
         assert_ok(domain_xml_parse(text, &d, &err), &err);
-        libvirt_describe_tpm(&pools, &d);
+        tpm_describe(&pools, 9000000, &d);
         assert_int_equal(d.vm->n_blockers, i == 0);
         assert_true(i > 0 || strncmp(d.vm->blockers[0], "TPM: ", 5) == 0);
         domain_xml_done(&d);
+    }
+}
+
+static void shared_tpm_state_needs_libvirt_and_swtpm_to_know_it(void **state _unused_)
+{
+    static const struct {
+        const char *type, *id, *blocker;
+    } cases[] = {{"nfs4", "", NULL},
+                 {"nfs4", " id='1'", "its swtpm process cannot hand that state over"},
+                 {"lustre", "", "libvirt would delete its TPM state"},
+                 {"lustre", " id='1'", "libvirt would delete its TPM state"}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct err err = {0};
+        _cleanup_(domain_xml_done) struct domain_xml d = {0};
+        _cleanup_(freep) char *mounts =
+            xasprintf("filer:/tpm /var/lib/libvirt/swtpm %s rw 0 0\n", cases[i].type);
+        _cleanup_(freep) char *text = xasprintf(
+            "<domain%s><name>has-no-status-file</name><uuid>0f3c2b1a-1111-4222-8333-444455557777</"
+            "uuid>"
+            "<memory>524288</memory><vcpu>1</vcpu><devices><tpm><backend type='emulator'/></tpm>"
+            "</devices></domain>",
+            cases[i].id);
+        assert_ok(domain_xml_parse(text, &d, &err), &err);
+        tpm_describe(&(struct host_pools){.mounts = mounts}, 11003000, &d);
+        assert_int_equal(d.vm->n_blockers, cases[i].blocker != NULL);
+        if (cases[i].blocker != NULL)
+            assert_non_null(strstr(d.vm->blockers[0], cases[i].blocker));
     }
 }
 
@@ -241,6 +270,7 @@ int main(void)
                                         folder_down),
         cmocka_unit_test_setup_teardown(files_that_no_vm_writes_to_are_listed, folder_up,
                                         folder_down),
+        cmocka_unit_test(shared_tpm_state_needs_libvirt_and_swtpm_to_know_it),
         cmocka_unit_test(file_systems_that_libvirt_does_not_know),
         cmocka_unit_test(resources_are_found),
         cmocka_unit_test(multipath_is_counted),

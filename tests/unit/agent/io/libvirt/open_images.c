@@ -1,4 +1,5 @@
-/* Images that were deleted or replaced while QEMU has them open. */
+/* Images that were deleted or replaced while QEMU has them open. The test process stands
+ * in for QEMU. */
 #include "tests/lib/test.h"
 
 #include <fcntl.h>
@@ -10,7 +11,7 @@
 struct fixture {
     char *directory, *disk, *base;
     int disk_fd, base_fd;
-    struct image_holder holder;
+    pid_t pid;
 };
 
 static int create_file(const char *path)
@@ -19,12 +20,6 @@ static int create_file(const char *path)
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     assert_true(fd >= 0);
     return fd;
-}
-
-static void set_lock(int fd, short type)
-{
-    struct flock as_qemu = {.l_type = type, .l_start = 100, .l_len = 2};
-    assert_int_equal(fcntl(fd, F_OFD_SETLK, &as_qemu), 0);
 }
 
 static int set_up(void **state)
@@ -37,9 +32,7 @@ static int set_up(void **state)
     f->base = xasprintf("%s/base", f->directory);
     f->disk_fd = create_file(f->disk);
     f->base_fd = create_file(f->base);
-    set_lock(f->disk_fd, F_RDLCK);
-    set_lock(f->base_fd, F_RDLCK);
-    f->holder = (struct image_holder){"/dev/root / ext4 rw 0 0\n", 1, true};
+    f->pid = getpid();
     return 0;
 }
 
@@ -58,8 +51,9 @@ static int tear_down(void **state)
     return rc;
 }
 
-/* expected is a part of the blocker, or NULL if there must be none. */
-static void expect(const struct fixture *f, const char *expected)
+/* The VM has the disk vda on top of the base, and `more`. expected is a part of its only blocker,
+ * or NULL if there must be none. */
+static void expect_with(const struct fixture *f, const char *more, const char *expected)
 {
     struct err err;
     _cleanup_(domain_xml_done) struct domain_xml d = {0};
@@ -68,17 +62,26 @@ static void expect(const struct fixture *f, const char *expected)
         "<domain type='kvm' id='1'><name>web</name><uuid>11111111-2222-3333-4444-555555555555"
         "</uuid><memory>65536</memory><vcpu>1</vcpu><devices><disk type='file' device='disk'>"
         "<driver type='qcow2'/><source file='%s'/><backingStore type='file'><format type='raw'/>"
-        "<source file='%s'/><backingStore/></backingStore><target dev='vda'/></disk>"
+        "<source file='%s'/><backingStore/></backingStore><target dev='vda'/></disk>%s"
         "</devices></domain>",
-        f->disk, f->base);
+        f->disk, f->base, more);
     assert_int_equal(domain_xml_parse(xml, &d, &err), 0);
     assert_int_equal(disk_chains_parse(xml, &chains, &err), 0);
-    open_images_describe_holder(&f->holder, &chains, &d);
-    const char *blocker = open_images_find_blocker(d.vm);
-    if (expected == NULL)
-        assert_null(blocker);
-    else
-        assert_non_null(blocker != NULL ? strstr(blocker, expected) : NULL);
+    open_images_describe_process(f->pid, "/dev/root / ext4 rw 0 0\n", &chains, &d);
+    assert_int_equal(d.vm->n_blockers, expected != NULL);
+    assert_int_equal(open_images_have_blocker(d.vm), expected != NULL);
+    if (expected != NULL)
+        assert_non_null(strstr(d.vm->blockers[0], expected));
+}
+
+static void expect(const struct fixture *f, const char *expected)
+{
+    expect_with(f, "", expected);
+}
+
+static void an_open_file_needs_no_lock(void **state)
+{
+    expect(*state, NULL);
 }
 
 static void a_replaced_disk_blocks_until_it_returns(void **state)
@@ -88,8 +91,6 @@ static void a_replaced_disk_blocks_until_it_returns(void **state)
     assert_int_equal(rename(f->disk, aside), 0);
     expect(f, "BLOCKED: the file of disk vda was deleted or replaced");
     close(create_file(f->disk));
-    expect(f, "the file of disk vda");
-    f->holder.is_running = false;
     expect(f, "the file of disk vda");
     assert_int_equal(rename(aside, f->disk), 0);
     expect(f, NULL);
@@ -104,23 +105,26 @@ static void a_backing_file_may_be_deleted_but_not_replaced(void **state)
     expect(f, "a backing file of disk vda");
 }
 
-static void a_known_file_may_lose_its_lock(void **state)
+static void each_layer_needs_its_own_descriptor(void **state)
 {
     struct fixture *f = *state;
-    expect(f, NULL);
-    set_lock(f->disk_fd, F_UNLCK);
-    expect(f, NULL);
-    close(create_file(f->disk));
-    expect(f, "the file of disk vda");
+    _cleanup_(freep) char *medium = xasprintf(
+        "<disk type='file' device='cdrom'><source file='%s'/><target dev='hdc'/><readonly/></disk>",
+        f->base);
+    expect_with(f, medium, "BLOCKED: the file of disk hdc was replaced");
+    int second = open(f->base, O_RDONLY | O_CLOEXEC);
+    expect_with(f, medium, NULL);
+    close(second);
 }
 
-static void a_raw_image_needs_its_lock_only_while_the_vm_runs(void **state)
+static void an_unknown_identity_is_no_match(void **state)
 {
     struct fixture *f = *state;
-    set_lock(f->base_fd, F_UNLCK);
-    expect(f, "a backing file of disk vda");
-    f->holder.is_running = false;
-    expect(f, NULL);
+    assert_int_equal(unlink(f->base), 0);
+    assert_int_equal(symlink(f->base, f->base), 0);
+    expect(f, "OPEN_IMAGES: Skein cannot verify that disk vda");
+    f->pid = -1;
+    expect(f, "QEMU's descriptors are unreadable");
 }
 
 #define WITH_FILES(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -130,8 +134,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_FILES(a_replaced_disk_blocks_until_it_returns),
         WITH_FILES(a_backing_file_may_be_deleted_but_not_replaced),
-        WITH_FILES(a_known_file_may_lose_its_lock),
-        WITH_FILES(a_raw_image_needs_its_lock_only_while_the_vm_runs),
+        WITH_FILES(an_open_file_needs_no_lock),
+        WITH_FILES(each_layer_needs_its_own_descriptor),
+        WITH_FILES(an_unknown_identity_is_no_match),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,37 @@
+/* qemu_process.h - what the kernel reports about the QEMU process of a running VM.
+ *
+ * The descriptors of another user's process are visible only with CAP_SYS_PTRACE. */
+#ifndef SKEIN_AGENT_IO_HOST_QEMU_PROCESS_H
+#define SKEIN_AGENT_IO_HOST_QEMU_PROCESS_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "proto/base/err.h"
+
+#define QEMU_RUN_DIRECTORY "/run/libvirt/qemu" /* libvirt's PID and status files */
+
+/* Finds the process by libvirt's PID file, and verifies that it runs the VM with this UUID. */
+int qemu_process_find(const char *name, const char *uuid, pid_t *ret, struct err *err);
+
+struct file_identity {
+    bool is_device;
+    dev_t device; /* of the file system, or the block device itself */
+    ino_t inode;  /* 0 for a block device */
+};
+
+struct open_file {
+    int fd;
+    struct file_identity identity;
+};
+
+struct open_files {
+    struct open_file *items; /* owned */
+    size_t n, cap;
+};
+
+/* Lists the regular files and block devices that the process has open. Contacts no file server. */
+int qemu_process_list_files(pid_t pid, struct open_files *ret, struct err *err);
+void open_files_done(struct open_files *files);
+
+#endif
