@@ -155,7 +155,7 @@ function print(...) end
 ---@field external table<string, number> the cluster's values from PromQL queries; a stale value is nil
 ---@field recent_moves skein.RecentMoves the running moves and those of the last hour, from all policies and users
 ---@field recent_failures skein.RecentMoves the migrations and starts that failed in the last hour; for a start, `from` equals `to`
----@field limits { total: integer, inflow_per_host: integer, outflow_per_host: integer, n_plus: integer }
+---@field limits { total: integer, inflow_per_host: integer, outflow_per_host: integer, n_plus: integer, reserve: string }
 local Context = {}
 
 ---@alias skein.Date { year: integer, month: integer, day: integer, hour: integer, minute: integer, second: integer, weekday: string, text: string }
@@ -287,6 +287,7 @@ function Memory:pct() end
 ---@field wake_seconds integer?
 ---@field wakes_24h integer? wake-ups within the last 24 hours; after two, no plan of a policy puts the host into standby
 ---@field standby_allowed boolean?
+---@field spare_voter boolean the host is a voter, but may enter standby because `c.limits.reserve` is "standby"
 ---@field standby_by string? for a host in standby: the policy that powered it down
 ---@field last_wake_proof seconds?
 

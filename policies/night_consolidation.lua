@@ -36,6 +36,8 @@ local P = policy {
                                doc = "a packed host's CPU stays this far below overheating" },
         n_plus = { type = "integer", default = 1, min = 0, max = 4,
                    doc = "hosts whose failure the rest must still carry" },
+        reserve = { type = "choice", default = "awake", choices = { "awake", "standby" },
+                    doc = "standby: hosts in standby count towards n_plus and one voter may sleep, so restarts wait for a boot" },
         least_freed = { type = "integer", default = 1, min = 1, max = 100,
                         doc = "a plan that empties fewer hosts is not worth its moves" },
         last_start = { type = "duration", default = "90m", min = "0s", max = "6h",

@@ -437,3 +437,28 @@ test("a host under memory pressure takes no VMs", function()
     given("six-hosts"):with{ hosts = { h2 = { pressure = { memory = 40 } } } }:run()
     expect.rejected("vm5", "h2", "PRESSURE")
 end)
+
+test("a busy night does not delay the packing if memory needs more hosts than the busiest hour does", function()
+    local vms = {}
+    for i = 1, 12 do vms["vm" .. i] = { memory_mib = 12288 } end
+    given("six-hosts"):with(week(14)):with{ vms = vms }:at("2026-11-23T02:45:00Z"):unchecked():run()
+    expect.reason("night: ")
+end)
+
+local function three_voters(reserve)
+    local hosts = {}
+    for i = 1, 6 do
+        hosts["h" .. i] = { voter = i <= 3, state = i > 3 and "maintenance" or nil,
+                            power = { can_wake = true, standby_allowed = true } }
+    end
+    return given("six-hosts"):with{ hosts = hosts }:params{ reserve = reserve, n_plus = 0 }:unchecked()
+end
+
+test("one voter sleeps only if the reserve may", function()
+    three_voters("awake"):run()
+    expect.no_moves()
+    three_voters("standby"):run()
+    expect.standby("h3")
+    expect.awake("h1")
+    expect.awake("h2")
+end)

@@ -4,6 +4,7 @@
 
 #include "agent/core/sensors/curve.h"
 #include "agent/core/voters/voters.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/standby_bound.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -29,15 +30,38 @@ bool installed_host_may_sleep(const struct model_host *h)
     return standby_find_obstacle(&ready) == STANDBY_POSSIBLE;
 }
 
-static struct voters_host describe_host(const struct model_host *h)
+/* Without any BMC in the snapshot, all hosts are assumed to get them. */
+static bool knows_bmc_holders(const struct model *m)
 {
+    return FIND_BY_VALUE(m->hosts, m->n_hosts, stores_bmcs, TRI_YES) != NULL;
+}
+
+static struct voters_host describe_host(const struct model *m, const struct model_host *h)
+{
+    bool is_pinned = sleeping_reserve_host_has_pinned_vm(m, (int)(h - m->hosts));
     return (struct voters_host){.name = h->name,
                                 .site = h->site,
                                 .domain = h->failure_domain,
                                 .votes = h->voter == TRI_YES,
                                 .there = true,
                                 .fit = h->state == HOST_UP,
-                                .may_sleep = installed_host_may_sleep(h)};
+                                .may_sleep = installed_host_may_sleep(h),
+                                .awake_cost = is_pinned ? 0 : sleeping_reserve_get_idle_cost(h)};
+}
+
+bool installed_choice_of_voters_matters(const struct model *m)
+{
+    if (m->n_hosts == 0)
+        return false;
+    struct voters_host best = describe_host(m, m->hosts), worst = best;
+    for (int i = 1; i < m->n_hosts; i++) {
+        struct voters_host h = describe_host(m, &m->hosts[i]);
+        if (voters_is_cheaper(&h, &best))
+            best = h;
+        if (voters_is_cheaper(&worst, &h))
+            worst = h;
+    }
+    return voters_is_cheaper(&best, &worst);
 }
 
 static void choose_first_voter(struct voters_host *hosts, size_t n)
@@ -46,8 +70,7 @@ static void choose_first_voter(struct voters_host *hosts, size_t n)
     for (struct voters_host *h = hosts; h < hosts + n; h++) {
         if (h->votes)
             return;
-        bool is_better = best == NULL || (best->may_sleep && !h->may_sleep);
-        if (h->fit && is_better)
+        if (h->fit && (best == NULL || voters_is_cheaper(h, best)))
             best = h;
     }
     if (best != NULL)
@@ -62,7 +85,10 @@ static void choose_voters(struct model *m, int wanted, int witnesses)
     _cleanup_(freep) struct voters_host *hosts = xcalloc(n + 1, sizeof *hosts);
     struct voters_change change;
     for (size_t i = 0; i < n; i++)
-        hosts[i] = i < (size_t)m->n_hosts ? describe_host(&m->hosts[i]) : witness;
+        hosts[i] = i < (size_t)m->n_hosts ? describe_host(m, &m->hosts[i]) : witness;
+    bool knows_holders = knows_bmc_holders(m);
+    for (int h = 0; h < m->n_hosts; h++)
+        hosts[h].lacks_bmcs = knows_holders && m->hosts[h].stores_bmcs != TRI_YES;
     choose_first_voter(hosts, n);
     for (int round = 0; round < CHANGES_MAX && voters_choose(&conf, hosts, n, &change); round++)
         for (struct voters_host *h = hosts; h < hosts + n; h++)
@@ -72,20 +98,40 @@ static void choose_voters(struct model *m, int wanted, int witnesses)
         m->hosts[h].voter = hosts[h].votes ? TRI_YES : TRI_NO;
 }
 
+static void assume_reserve(struct model *m, int n_voters)
+{
+    for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        h->spare_voter = false;
+        if (sleeping_reserve_is_on(m) && n_voters < SLEEPING_RESERVE_VOTERS)
+            h->reserve_obstacle = SLEEPING_RESERVE_FEW_VOTERS;
+    }
+    int spare = sleeping_reserve_find_spare_voter(m);
+    if (spare != MODEL_NONE)
+        m->hosts[spare].spare_voter = true;
+}
+
 void installed_assume(struct model *m, const struct installation *how)
 {
+    bool adds_witness = how->adds_witness && how->reserve_sleeps && m->n_hosts == 2;
+    m->limits.reserve = how->reserve_sleeps ? SLEEPING_RESERVE_VALUE : NULL;
     for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         if (how->adds_bmcs && h->standby_allowed == TRI_UNKNOWN)
             h->standby_allowed = TRI_YES;
         bool is_tested = h->can_wake == TRI_UNKNOWN || how->repeats_tests;
         if (is_tested && installed_host_may_sleep(h))
             h->can_wake = TRI_YES;
+        if (adds_witness)
+            h->reserve_obstacle = NULL;
     }
-    int present = installed_count_voters(m) + how->witnesses, wanted = how->voters;
+    int n_hosts = installed_count_voters(m), witnesses = how->witnesses, wanted = how->voters;
+    /* The number of voters is odd, and a snapshot does not list a witness. */
+    bool hides_witness = wanted == 0 && n_hosts > 0 && n_hosts % 2 == 0;
+    if (witnesses == 0 && (adds_witness || hides_witness))
+        witnesses = 1;
     if (wanted == 0)
-        wanted = present > 0 ? present : INSTALLED_VOTERS;
-    if (wanted != present)
-        choose_voters(m, wanted, how->witnesses);
+        wanted = n_hosts > 0 && !adds_witness ? n_hosts + witnesses : INSTALLED_VOTERS;
+    choose_voters(m, wanted, witnesses);
+    assume_reserve(m, installed_count_voters(m) + witnesses);
 }
 
 bool installed_learn_power(json_t *host, const float *used_cores, const float *watts, size_t n)

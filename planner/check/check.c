@@ -8,6 +8,7 @@
 #include "planner/check/version_pairs.h"
 #include "planner/check/world.h"
 #include "proto/base/format.h"
+#include "proto/base/texts.h"
 #include "proto/base/time_of_day.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -322,6 +323,23 @@ static bool is_empty(const struct checker *c, int host)
     return true;
 }
 
+/* One voter may sleep with the reserve. The leader checks that the others can wake it. */
+static void check_voter_standby(struct checker *c, const char *id, int host)
+{
+    const struct w_host *hosts = c->w.hosts;
+    if (!c->w.reserve_may_sleep) {
+        find(c, id, FIT_ORDER, "%s is a voter", hosts[host].name);
+        return;
+    }
+    for (int h = 0; h < c->w.n_hosts; h++) {
+        bool is_away = c->standby[h] || text_is(hosts[h].state, "standby") ||
+                       text_is(hosts[h].state, "offline");
+        if (h != host && is_away && json_path_is_true(hosts[h].json, "voter"))
+            find(c, id, FIT_ORDER, "%s is a voter, and voter %s is not running", hosts[host].name,
+                 hosts[h].name);
+    }
+}
+
 static void check_power(struct checker *c, const char *id, const json_t *a, bool wake)
 {
     int h = world_host(&c->w, text_of(a, "host"));
@@ -341,7 +359,7 @@ static void check_power(struct checker *c, const char *id, const json_t *a, bool
         if (!is_empty(c, h))
             find(c, id, FIT_ORDER, "%s is not empty before this step", c->w.hosts[h].name);
         if (json_path_is_true(c->w.hosts[h].json, "voter"))
-            find(c, id, FIT_ORDER, "%s is a voter", c->w.hosts[h].name);
+            check_voter_standby(c, id, h);
         c->standby[h] = true;
     }
 }
@@ -717,6 +735,10 @@ static void check_steps(struct checker *c, const struct check_options *options)
     c->override = goes_over_holds(text_of(c->body, "class"));
     for (int k = 0; k < c->w.n_rules; k++)
         c->w.rules[k].before = world_violations(&c->w, &c->w.rules[k], NULL);
+    /* A policy's own parameter can differ from the snapshot, as in a preview. The leader repeats
+     * the check with the cluster's setting before each action. */
+    if (json_path_equals(c->body, "predicted.reserve", "standby"))
+        c->w.reserve_may_sleep = true;
     find_reserve(c);
     if (!json_is_array(steps))
         find(c, "", FIT_SCHEMA, "the plan's body has no list of steps");

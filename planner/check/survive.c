@@ -8,6 +8,7 @@
 #include "planner/check/restart_limits.h"
 #include "planner/check/world.h"
 #include "proto/base/order.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/json_read.h"
 
@@ -438,12 +439,34 @@ static void index_hosts(struct loss *x)
     }
 }
 
+/* Treats the hosts in standby as up if they are known to wake after any single failure. */
+static void wake_reserve(struct world *w)
+{
+    for (struct w_host *h = w->hosts; w->reserve_may_sleep && h < w->hosts + w->n_hosts; h++) {
+        h->is_woken_reserve = text_is(h->state, "standby") &&
+                              json_path_is_true(h->json, "power.can_wake") &&
+                              text_at(h->json, "power.reserve_obstacle") == NULL;
+        if (h->is_woken_reserve)
+            h->state = "up";
+    }
+}
+
+static void return_reserve_to_standby(struct world *w)
+{
+    for (struct w_host *h = w->hosts; h < w->hosts + w->n_hosts; h++) {
+        if (h->is_woken_reserve)
+            h->state = "standby";
+        h->is_woken_reserve = false;
+    }
+}
+
 bool world_survives(struct world *w, int64_t k, bool with_rules)
 {
     size_t hosts = (size_t)w->n_hosts + 1, vms = (size_t)w->n_vms + 1;
     struct loss x = {.w = w, .k = k, .with_rules = with_rules};
     if (w->may_run == NULL && (hosts - 1) * (vms - 1) <= PAIRS_MAX)
         w->may_run = xcalloc(hosts * vms, 1);
+    wake_reserve(w);
     find_page_sizes(&x);
     x.left = xcalloc(hosts * (size_t)x.n_kinds, sizeof *x.left);
     x.n_on = xcalloc(hosts, sizeof *x.n_on);
@@ -458,6 +481,7 @@ bool world_survives(struct world *w, int64_t k, bool with_rules)
     qsort_r(x.all, (size_t)x.n_all, sizeof *x.all, by_size, w);
     index_hosts(&x);
     bool ok = no_set_is_too_much(&x) || (few_sets(w->n_hosts, k, SETS_MAX) && lose(&x, 0, k));
+    return_reserve_to_standby(w);
     restart_limits_free(x.limits);
     void *const owned[] = {x.now_at, x.page_kib, x.left,    x.n_on, x.lost,     x.all,
                            x.vms,    x.rank,     x.by_room, x.took, x.first_on, x.next_on};
@@ -481,9 +505,11 @@ void world_exclude_unmovable_vms_from_n_plus_k(struct world *w, int64_t k)
 {
     const struct loss plain = {.w = w};
     const struct loss ruled = {.w = w, .limits = restart_limits_new(w, k, false)};
+    wake_reserve(w);
     for (int v = 0; v < w->n_vms; v++) {
         w->vms[v].is_tied = is_tied(&plain, v);
         w->vms[v].is_tied_with_rules = is_tied(&ruled, v);
     }
+    return_reserve_to_standby(w);
     restart_limits_free(ruled.limits);
 }

@@ -375,6 +375,7 @@ static void read_all(struct world *w)
     w->inflow = limit(limits, "inflow_per_host", 1);
     w->outflow = limit(limits, "outflow_per_host", 2);
     w->n_plus = limit(limits, "n_plus", 0);
+    w->reserve_may_sleep = json_path_equals(limits, "reserve", "standby");
 }
 
 void world_set_host_state(struct world *w, int host, const char *state)

@@ -17,6 +17,7 @@ struct w_host {
     const char *name, *state;
     char *domain; /* owned; may be NULL */
     bool plausible;
+    bool is_woken_reserve; /* in standby, but treated as up during a check of N+k */
     int processor;         /* number of the first host with the same one */
     int64_t memory, vcpus; /* what VMs may have of it, MiB and number */
     int64_t physical;      /* MiB of physical memory for VMs; -1: the host does not overcommit */
@@ -68,6 +69,7 @@ struct world {
     const struct vm_source *source; /* NULL: the VMs are in doc */
     json_t *described;              /* owns the descriptions from the source */
     int64_t total, inflow, outflow, n_plus;
+    bool reserve_may_sleep;
     char digest[HASH_HEX_SIZE];
     uint8_t *may_run; /* survive.c's, of pairs; owned */
 };

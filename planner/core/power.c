@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/constraints/survive.h"
 #include "planner/core/gaps.h"
 #include "planner/core/wake.h"
@@ -30,7 +31,7 @@ static bool *find_awaited_hosts(const struct model *m)
     return awaited;
 }
 
-/* Only what is known to wake again, and whose owner lets it sleep; a voter never. */
+/* Returns true if the host is empty, may enter standby, and is known to wake again. */
 static bool may_sleep(const struct solve *x, const bool *awaited, int host)
 {
     const struct model_host *h = &x->l->m->hosts[host];
@@ -39,7 +40,7 @@ static bool may_sleep(const struct solve *x, const bool *awaited, int host)
         return false;
     return h->state == HOST_UP && (x->p->awake == NULL || !x->p->awake[host]) &&
            h->implausible == NULL && x->s->n_on[host] == 0 && h->standby_allowed == TRI_YES &&
-           h->can_wake == TRI_YES && h->voter != TRI_YES && !awaited[host] &&
+           h->can_wake == TRI_YES && !host_vote_keeps_it_up(h) && !awaited[host] &&
            !wake_host_must_stay_up(x->l->m, host, x->p->now);
 }
 
@@ -47,10 +48,12 @@ static bool may_sleep(const struct solve *x, const bool *awaited, int host)
  * others. */
 static int spare_hosts(const struct model *m, int64_t n_plus)
 {
-    int up = 0;
-    for (int h = 0; h < m->n_hosts; h++)
+    int up = 0, may_be_reserve = 0;
+    for (int h = 0; h < m->n_hosts; h++) {
         up += m->hosts[h].state == HOST_UP;
-    int64_t spare = up - 1 - MAX(n_plus, (int64_t)0);
+        may_be_reserve += sleeping_reserve_counts_host(m, h);
+    }
+    int64_t spare = up - 1 - MAX(n_plus - may_be_reserve, (int64_t)0);
     if (m->limits.plan_actions > 0)
         spare = MIN(spare, m->limits.plan_actions / STANDBY_DIVISOR + 1);
     return (int)spare;
@@ -161,7 +164,7 @@ int power_count_standbys(const struct solve *x, const struct planner_result *r)
 
 bool power_host_cannot_sleep(const struct model_host *h)
 {
-    return h->voter == TRI_YES || h->standby_allowed == TRI_NO || h->can_wake == TRI_NO ||
+    return host_vote_keeps_it_up(h) || h->standby_allowed == TRI_NO || h->can_wake == TRI_NO ||
            text_is(model_tag(&h->tags, "standby"), "never");
 }
 

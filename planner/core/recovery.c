@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/fitness.h"
 #include "planner/core/plan/applied.h"
 #include "proto/base/order.h"
@@ -171,12 +172,12 @@ static int find_starts(const struct search *x, struct recovery *ret, struct err 
     return run(x, &problem, ret, err);
 }
 
-/* Returns true if the standby host may be woken. A forecast requires that the host is known to
- * wake, whereas a real restart also tries an untested host. */
+/* Returns true if the standby host may be woken. A forecast requires that the host qualifies
+ * as a reserve, whereas a real restart also tries an untested host. */
 static bool can_be_woken(const struct search *x, int host)
 {
     const struct model_host *h = &x->m->hosts[host];
-    bool wakes = x->p->is_forecast ? h->can_wake == TRI_YES : h->can_wake != TRI_NO;
+    bool wakes = x->p->is_forecast ? sleeping_reserve_host_qualifies(h) : h->can_wake != TRI_NO;
     return h->state == HOST_STANDBY && wakes && x->p->may_wake != NULL && x->p->may_wake[host];
 }
 

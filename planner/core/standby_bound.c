@@ -1,6 +1,7 @@
 #include "planner/core/standby_bound.h"
 
 #include "planner/core/constraints/lower.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
@@ -13,7 +14,7 @@ enum standby_obstacle standby_find_obstacle(const struct model_host *h)
     const char *tag = model_tag(&h->tags, "standby");
     if (h->state != HOST_UP && h->state != HOST_STANDBY)
         return STANDBY_OUT_OF_SERVICE;
-    if (h->voter == TRI_YES)
+    if (host_vote_keeps_it_up(h))
         return STANDBY_VOTER;
     if (h->standby_allowed != TRI_YES || (tag != NULL && strcmp(tag, "never") == 0))
         return STANDBY_NOT_ALLOWED;
@@ -41,6 +42,7 @@ static int64_t capacity(const struct model *m, const struct model_host *h, enum 
 struct share {
     int64_t capacity;
     bool may_sleep;
+    bool counts_in_standby;
 };
 
 DEFINE_DESCENDING_ORDER(largest_first, struct share, .capacity)
@@ -51,9 +53,13 @@ static int64_t capacity_left(const struct share *sorted, int n, int awake, int64
 {
     int64_t sum = 0;
     for (int i = 0; i < n; i++) {
-        if (sorted[i].may_sleep && awake-- <= 0)
+        bool sleeps = sorted[i].may_sleep && awake <= 0;
+        awake -= sorted[i].may_sleep;
+        if (sleeps && !sorted[i].counts_in_standby)
             continue;
-        if (losses-- <= 0)
+        if (!sleeps && losses > 0)
+            losses--;
+        else
             sum = sat_add(sum, sorted[i].capacity);
     }
     return sum;
@@ -62,11 +68,15 @@ static int64_t capacity_left(const struct share *sorted, int n, int awake, int64
 static int most_asleep(const struct model *m, enum resource r, int64_t demand, int64_t losses)
 {
     _cleanup_(freep) struct share *shares = xcalloc((size_t)m->n_hosts + 1, sizeof *shares);
-    int n = 0, sleepers = 0;
+    int n = 0, sleepers = 0, spare_voter = sleeping_reserve_find_spare_voter(m);
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
-        enum standby_obstacle obstacle = standby_find_obstacle(h);
+        int host = (int)(h - m->hosts);
+        enum standby_obstacle obstacle =
+            host == spare_voter ? STANDBY_POSSIBLE : standby_find_obstacle(h);
+        bool is_reserve = losses > 0 && sleeping_reserve_counts_host(m, host);
         if (obstacle != STANDBY_OUT_OF_SERVICE)
-            shares[n++] = (struct share){capacity(m, h, r), obstacle == STANDBY_POSSIBLE};
+            shares[n++] =
+                (struct share){capacity(m, h, r), obstacle == STANDBY_POSSIBLE, is_reserve};
         sleepers += obstacle == STANDBY_POSSIBLE;
     }
     qsort(shares, (size_t)n, sizeof *shares, largest_first);
@@ -76,7 +86,12 @@ static int most_asleep(const struct model *m, enum resource r, int64_t demand, i
 
 int standby_compute_max_standby_hosts(const struct model *m, milli used_cores)
 {
-    int64_t memory = 0, vcpus = 0, cores = 0, losses = MAX(m->limits.n_plus, (int64_t)1);
+    return standby_compute_bound(m, used_cores, MAX(m->limits.n_plus, (int64_t)1));
+}
+
+int standby_compute_bound(const struct model *m, milli used_cores, int64_t losses)
+{
+    int64_t memory = 0, vcpus = 0, cores = 0;
     for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {
         if (!vm_takes_resources(vm))
             continue;

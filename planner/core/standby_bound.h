@@ -3,6 +3,7 @@
  * The hosts that cannot enter standby stay up. The largest other hosts are added until:
  * - the VMs take at most 90 % of these hosts' memory and 85 % of their cores, and
  * - the memory and vCPUs still suffice after n_plus hosts (at least one) have failed.
+ * A sleeping reserve counts for the second condition.
  * These are night_consolidation's default limits. The bound splits VMs across hosts, ignores rules
  * and assumes instant migrations and wake-ups, so no policy with these limits can exceed it. */
 #ifndef SKEIN_PLANNER_CORE_STANDBY_BOUND_H
@@ -24,5 +25,7 @@ enum standby_obstacle standby_find_obstacle(const struct model_host *h);
 
 /* Returns the bound for a total CPU demand of used_cores (QUANTITY_UNKNOWN: as in the model). */
 int standby_compute_max_standby_hosts(const struct model *m, milli used_cores);
+/* The same with a reserve for exactly this many failures, which may be 0. */
+int standby_compute_bound(const struct model *m, milli used_cores, int64_t losses);
 
 #endif

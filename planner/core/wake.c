@@ -62,6 +62,8 @@ static int by_thrift(const void *a, const void *b, void *hosts)
                             *y = (struct model_host *)hosts + q;
     if (host_thermal_rank(x) != host_thermal_rank(y))
         return host_thermal_rank(x) - host_thermal_rank(y);
+    if ((x->voter == TRI_YES) != (y->voter == TRI_YES)) /* a voter also adds fault tolerance */
+        return x->voter == TRI_YES ? -1 : 1;
     if (idle_watts(x) != idle_watts(y))
         return idle_watts(x) < idle_watts(y) ? -1 : 1;
     if (x->total_mib != y->total_mib)

@@ -17,7 +17,7 @@ fleet 8 night >"$tmp/night.snapshot"
 advise night
 is night '.night | .name == "night_consolidation" and .hosts - [.moves[].from] == []' true
 is night '.balance.moves | length' 0
-is night '.night.hosts | length > 0 and all(. > "hv00002")' true # the first three vote
+is night '.night | .voters == 3 and (.hosts | length > 0)' true
 is night '.night | .host_hours == 7.5 * (.hosts | length) and (.kwh - .watts * 7.5 / 1000 | fabs) < 0.001 and .bound >= .wake_ups and .bound <= 5' true
 
 # Hosts without agents name no voters, and do not say whether they can wake. Equal hosts save their idle power, less 5 W.
@@ -40,7 +40,10 @@ is six '[.night.kwh, .history.kwh, .history.nights[0].kwh] | map(. * 10 | round)
 is six '.history | [.nights[].date, .nights[].migrations, .power.assumed, .limit.kind] | @text' '["2026-11-23",3,6,"voters"]'
 "$skein" policy backtest night_consolidation --snapshot "$tmp/six.snapshot" --trace "$tmp/load" -o json >"$tmp/backtest.json"
 is backtest '(.no_moves.kwh - .kwh) * 10 | round' 26
-replay pinned '.rules = [{name: "pin", type: "run-on", vms: ["<v4>"], hosts: ["h4"]}]' --zone UTC
+pin='def pin(n): .rules += [{name: "pin\(n)", type: "run-on", vms: ["<v\(n)>"], hosts: ["h\(n)"]}];'
+replay votes "$pin pin(4)" --zone UTC # a vote moves to the host that stays awake anyway
+is votes '.history | [(.kwh * 10 | round), .hosts[4].voter] | @text' '[26,true]'
+replay pinned "$pin pin(0) | pin(1) | pin(2) | pin(4)" --zone UTC
 is pinned '.history | [(.kwh, .limit.kwh | . * 10 | round), .limit.names[]] | @text' '[17,9,"<v4>"]'
 grep -qF 'cannot move: &lt;v4&gt;' "$tmp/pinned.html" && ! grep -qF '<v4>' "$tmp/pinned.html" || fail "the page does not name the VM as text"
 replay early . --zone UTC --param from=18:00 --param to=08:00

@@ -64,11 +64,12 @@ static bool is_pending(const struct api_context *c, const struct protection *p)
 static json_t *capacity_json(const struct api_context *c, const struct protection *p)
 {
     json_t *shortfalls = list_shortfalls(c, p);
-    return json_pack("{s:b, s:b, s:s?, s:I, s:I, s:o}", "sufficient",
+    return json_pack("{s:b, s:b, s:s?, s:I, s:I, s:o, s:O*}", "sufficient",
                      json_array_size(shortfalls) == 0, "pending", is_pending(c, p), "checked_at",
                      p->outcome != NULL ? TIME_TEXT(p->at) : NULL, "hosts",
                      json_integer_at_path(p->outcome, "hosts"), "hosts_checked",
-                     json_integer_at_path(p->outcome, "hosts_checked"), "shortfalls", shortfalls);
+                     json_integer_at_path(p->outcome, "hosts_checked"), "shortfalls", shortfalls,
+                     "waits_for", json_object_get(p->outcome, "waits_for"));
 }
 
 void api_add_ha_restart_forecast(const struct api_context *c, json_t *ha)

@@ -5,6 +5,7 @@
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/fleet_check.h"
+#include "agent/core/planning/sleeping_reserve.h"
 
 #define ANSWER_FRESH_MS 2000 /* less than one observation period of a host */
 /* A waiting plan is validated when a user reads it, but at most this often. A snapshot costs more
@@ -275,6 +276,7 @@ static struct recheck_action *recheck(const struct driver *driver, const struct 
     struct recheck_action *list = list_actions(driver, state, p, &n);
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_build(view, state, s, 0);
     planning_drop_back_off(fleet->terms);
+    sleeping_reserve_mark_fleet(s, view, state, fleet);
     reservations_put(driver->planning->reservations, view, s->now.mono, fleet->terms);
     for (size_t i = 0; i < p->body->n_moves; i++)
         list[i].veto = json_string_value(json_object_get(vetoes, p->body->moves[i].id));

@@ -49,13 +49,14 @@ struct leader {
     struct leader_told *told; /* sorted by host */
     size_t n_told, cap_told;
     char idle[512];
-    msec led_until;    /* mono: it last planned then; 0: never */
-    msec leader_lost;  /* monotonic time at which a leader was last known; 0: never */
-    msec outage_ended; /* monotonic time at which the last long period without a leader ended */
-    msec records_at;   /* mono: when the host records are compared with the reports again */
-    msec voters_at;    /* mono: when it is looked again who should vote */
-    msec yield_at;     /* mono: not before it is another one asked to plan */
-    msec shutdowns_at; /* mono: when hosts' word of them is looked at again */
+    msec led_until;     /* mono: it last planned then; 0: never */
+    msec leader_lost;   /* monotonic time at which a leader was last known; 0: never */
+    msec outage_ended;  /* monotonic time at which the last long period without a leader ended */
+    msec records_at;    /* mono: when the host records are compared with the reports again */
+    msec voters_at;     /* mono: when it is looked again who should vote */
+    msec yield_at;      /* mono: not before it is another one asked to plan */
+    msec yield_vote_at; /* mono: the same for leader_yield_vote() */
+    msec shutdowns_at;  /* mono: when hosts' word of them is looked at again */
     struct leader_roll roll;
 
     struct {
@@ -125,6 +126,10 @@ void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
                                               const struct view *view, const struct state *state);
 
 /* ---- leader/yield.c ---- */
+
+/* Hands over to this voter, so that the leader's own vote can move. Does nothing if `to` is NULL.
+ */
+void leader_yield_vote(struct leader *d, struct step *s, const char *to);
 
 /* Where people empty this host another voter plans, if there is one that they do not empty. */
 void leader_yield(struct leader *d, struct step *s, const struct view *view,

@@ -8,6 +8,7 @@
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/hosts.h"
+#include "planner/core/model/tag_values.h"
 
 #define LOOK_MS 1000
 #define AGAIN_MS 5000 /* after a change was proposed: the group may end with it */
@@ -56,6 +57,7 @@ static struct voters_host describe(struct leader *d, const struct step *s,
                             .votes = votes,
                             .self = self,
                             .there = self || is_there(d->conf, h),
+                            .awake_cost = 1,
                             .away = since != 0 ? s->now.mono - since : 0};
     v.leaves = admin_host_state(state_admin(state), name) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
     if (h == NULL)
@@ -65,6 +67,8 @@ static struct voters_host describe(struct leader *d, const struct step *s,
     v.leaves = v.leaves || v.loses_cooling;
     v.witness = h->summary != NULL && h->summary->witness;
     v.may_sleep = !departure_host_stays_awake(state, h);
+    v.awake_cost =
+        departure_host_has_tag(state, name, h->capability, TAG_VOTER, TAG_VOTER_PREFERRED) ? 0 : 1;
     const Skein__HostPower *power = state_power(state, name);
     v.is_wake_tested = power != NULL && power->proof_ms != 0;
     v.fit = v.there && h->member && !h->suspected && !h->cloned && view_store(h) != 0 &&
@@ -241,6 +245,8 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
                 change.remove, change.why);
         if (protects_quorum(hosts, n, &change) && has_live_action(state))
             hold_permits(d, s);
+    } else if (!has_live_action(state)) {
+        leader_yield_vote(d, s, voters_find_next_leader(&conf, hosts, n));
     }
     free(hosts);
 }

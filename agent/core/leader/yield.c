@@ -126,6 +126,14 @@ void leader_yield(struct leader *d, struct step *s, const struct view *view,
                         : "this host's clock differs from those of most voters");
 }
 
+void leader_yield_vote(struct leader *d, struct step *s, const char *to)
+{
+    if (to == NULL || s->now.mono < d->yield_vote_at)
+        return;
+    d->yield_vote_at = s->now.mono + LEADER_YIELD_MS;
+    yield_to(s, to, "another host takes over this host's vote, to save power");
+}
+
 void leader_resign(struct leader *d, struct step *s, const struct view *view,
                    const struct state *state)
 {

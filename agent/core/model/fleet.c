@@ -12,6 +12,7 @@
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/state.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/network.h"
 #include "planner/core/model/policy_text.h"
 #include "planner/core/model/settings.h"
@@ -168,6 +169,22 @@ static json_t *active_list(const struct state *state)
     return list;
 }
 
+bool fleet_reserve_may_sleep(const struct state *state, const struct node_conf *conf)
+{
+    const Skein__PolicyRecord *r =
+        state != NULL ? library_find(state_library(state), SLEEPING_RESERVE_POLICY) : NULL;
+    if (r == NULL || r->active == NULL || r->switched_to != NULL)
+        return false;
+    _cleanup_json_ json_t *stored = NULL;
+    settings_read((const char *)r->active->source.data, r->active->source.len, &stored, NULL,
+                  &(struct err){0});
+    if (json_object_get(stored, "reserve") != NULL)
+        return sleeping_reserve_is_requested(stored);
+    const json_t *configured =
+        json_find_object_by_string(conf->policy_params, "name", SLEEPING_RESERVE_POLICY);
+    return sleeping_reserve_is_requested(json_object_get(configured, "params"));
+}
+
 static json_t *limits_part(const struct view *view, const struct node_conf *conf)
 {
     json_t *o = json_pack("{s:i, s:i, s:i, s:i}", "total", (int)conf->limit_total,
@@ -253,6 +270,8 @@ static void add_terms(struct fleet_model *fleet, const struct view *view, const 
         json_object_set(o, "site_links", links);
     }
     json_object_set_new(o, "limits", limits_part(view, conf));
+    if (fleet_reserve_may_sleep(state, conf))
+        json_put_text(json_object_get(o, "limits"), "reserve", SLEEPING_RESERVE_VALUE);
     if (state != NULL)
         put_list(
             o, "movable_networks",

@@ -4,6 +4,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/permits/stopped_vms.h"
 #include "agent/core/planning/needed.h"
+#include "agent/core/planning/sleeping_reserve.h"
 #include "agent/core/state/cluster.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
@@ -49,20 +50,28 @@ static bool remains(const struct departures *d, const struct view_host *h, const
            json_object_get(d->leaving, h->name) == NULL;
 }
 
+bool departure_host_remains(const struct departures *d, const char *host)
+{
+    return remains(d, view_find(d->view, host), NULL);
+}
+
 /* ---- duties ---- */
 
-static bool has_tag(const struct state *state, const struct view_host *h, const char *key,
-                    const char *value)
+bool departure_host_has_tag(const struct state *state, const char *host,
+                            const Skein__HostCapability *capability, const char *key,
+                            const char *value)
 {
-    const char *found = tags_get_effective(state_settings(state), TAG_HOST, h->name,
-                                           h->capability->tags, h->capability->n_tags, key);
+    if (capability == NULL)
+        return false;
+    const char *found = tags_get_effective(state_settings(state), TAG_HOST, host, capability->tags,
+                                           capability->n_tags, key);
     return found != NULL && strcasecmp(found, value) == 0;
 }
 
 static size_t count_served_storage(const struct state *state, const struct view_host *h)
 {
     if (h->capability == NULL || h->capability->n_serves == 0 ||
-        has_tag(state, h, DEPARTURE_STORAGE_TAG, "ignore"))
+        departure_host_has_tag(state, h->name, h->capability, DEPARTURE_STORAGE_TAG, "ignore"))
         return 0;
     return h->capability->n_serves;
 }
@@ -95,7 +104,8 @@ bool departure_host_stays_awake(const struct state *state, const struct view_hos
     const Skein__HostCapability *c = host->capability;
     struct err duty;
     return c == NULL || !c->can_wake || !c->standby_allowed ||
-           has_tag(state, host, "standby", "never") || check_no_duty(state, host, &duty) < 0;
+           departure_host_has_tag(state, host->name, c, "standby", "never") ||
+           check_no_duty(state, host, &duty) < 0;
 }
 
 /* Unlike a duty, this work ends, so it does not attract a vote. */
@@ -391,6 +401,7 @@ void departure_mark_fleet(const struct step *s, const struct view *view, const s
         return;
     _cleanup_(departures_done) struct departures d = departures_open(s, view, state);
     _cleanup_json_ json_t *obstacles = departure_list_standby_obstacles(&d);
+    sleeping_reserve_mark_fleet(s, view, state, fleet);
     JSON_EACH_MEMBER (host, reason, obstacles) {
         struct model_host *h = fleet_find_host(fleet, host);
         if (h == NULL)

@@ -36,6 +36,8 @@ struct departures departures_open(const struct step *s, const struct view *view,
                                   const struct state *state);
 void departures_add(struct departures *d, const char *host);
 void departures_done(struct departures *d);
+/* Returns true if the host is up, and is not about to go away. */
+bool departure_host_remains(const struct departures *d, const char *host);
 
 int departure_check(const struct departures *d, const char *host, enum departure_kind kind,
                     struct err *err);
@@ -43,6 +45,10 @@ int departure_check(const struct departures *d, const char *host, enum departure
 int departure_check_load(const struct departures *d, const char *host, enum departure_kind kind,
                          struct err *err);
 
+/* Returns false if `capability` is NULL. */
+bool departure_host_has_tag(const struct state *state, const char *host,
+                            const Skein__HostCapability *capability, const char *key,
+                            const char *value);
 /* Returns true if the host never enters standby, even if it is not a voter. */
 bool departure_host_stays_awake(const struct state *state, const struct view_host *host);
 

@@ -7,8 +7,9 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
-#define LEVELS_MAX 8u /* of a failure domain; deeper levels are ignored */
-#define LEVEL_BITS 6u /* enough to count all pairs of voters */
+#define LEVELS_MAX 8u    /* of a failure domain; deeper levels are ignored */
+#define LEVEL_BITS 6u    /* enough to count all pairs of voters */
+#define SIMILAR_COST 0.9 /* a smaller difference is not worth a change of voters */
 
 /* What is chosen from. The new set is the voters without one of them, with another host. */
 struct choice {
@@ -106,14 +107,21 @@ static uint64_t crowding(const struct choice *c, const struct voters_host *add,
 
 /* ---- who comes, who goes ---- */
 
-/* The voters wake the other hosts, so they need their BMCs. A host that stays awake anyway costs no
- * power as a voter. Otherwise the older host is better. */
+bool voters_is_cheaper(const struct voters_host *a, const struct voters_host *b)
+{
+    /* A vote costs no power on a host that stays awake anyway. */
+    if (!a->may_sleep || !b->may_sleep)
+        return b->may_sleep;
+    return a->awake_cost < SIMILAR_COST * b->awake_cost;
+}
+
+/* The voters wake the other hosts, so they need their BMCs. Then power counts, and then age. */
 static bool is_better_voter(const struct voters_host *a, const struct voters_host *b)
 {
     if (a->lacks_bmcs != b->lacks_bmcs)
         return b->lacks_bmcs;
-    if (a->may_sleep != b->may_sleep)
-        return b->may_sleep;
+    if (voters_is_cheaper(a, b) || voters_is_cheaper(b, a))
+        return voters_is_cheaper(a, b);
     return a->settled != b->settled ? a->settled > b->settled : strcmp(a->name, b->name) < 0;
 }
 
@@ -302,37 +310,79 @@ static bool seat_bmc_holder(const struct choice *c, struct voters_change *ret)
     return false;
 }
 
-/* A vote costs no power on a host that stays awake anyway. */
-static bool seat_awake_host(const struct choice *c, struct voters_change *ret)
+/* Returns the host that would cost less power in the place of this voter, or NULL. */
+static const struct voters_host *find_cheaper(const struct choice *c, const struct voters_host *old)
 {
-    if (!are_all_voters_well(c))
+    const struct voters_host *h = old->may_sleep ? find_new(c, old) : NULL;
+    if (h == NULL || h->lacks_bmcs || !voters_is_cheaper(h, old))
+        return NULL;
+    /* A user's preference applies at once. */
+    if (h->settled < c->conf->patience && h->awake_cost >= old->awake_cost)
+        return NULL;
+    return crowding(c, h, old) <= crowding(c, NULL, NULL) ? h : NULL;
+}
+
+/* The most expensive voter goes first, so that no vote moves twice. */
+static bool seat_cheaper_host(const struct choice *c, struct voters_change *ret)
+{
+    const struct voters_host *add = NULL, *remove = NULL;
+    if (c->voters < 3 || !are_all_voters_well(c)) /* a smaller group cannot exchange a voter */
         return false;
     for (size_t i = 0; i < c->voters; i++) {
         const struct voters_host *old = c->seats[i];
-        const struct voters_host *h = old->may_sleep && !old->self ? find_new(c, old) : NULL;
-        if (h == NULL || h->may_sleep || h->lacks_bmcs || h->settled < c->conf->patience)
+        const struct voters_host *h = !old->self ? find_cheaper(c, old) : NULL;
+        if (h == NULL || (remove != NULL && !voters_is_cheaper(remove, old)))
             continue;
-        if (crowding(c, h, old) <= crowding(c, NULL, NULL))
-            return change(ret, h, old, "%.50s stays awake anyway, so %.50s can enter standby",
-                          h->name, old->name);
+        add = h;
+        remove = old;
     }
-    return false;
+    return add != NULL &&
+           change(ret, add, remove, "%.50s stays awake anyway, so %.50s can enter standby",
+                  add->name, remove->name);
+}
+
+static struct choice choice_open(const struct voters_conf *conf, const struct voters_host *hosts,
+                                 size_t n)
+{
+    struct choice c = {.conf = conf,
+                       .hosts = hosts,
+                       .seats = xcalloc(n + 1, sizeof(struct voters_host *)),
+                       .n = n,
+                       .wanted = voters_wanted(conf, hosts, n)};
+    for (size_t i = 0; i < n; i++)
+        if (hosts[i].votes)
+            c.seats[c.voters++] = &hosts[i];
+    return c;
+}
+
+static void choice_done(struct choice *c)
+{
+    free(c->seats);
 }
 
 bool voters_choose(const struct voters_conf *conf, const struct voters_host *hosts, size_t n,
                    struct voters_change *ret)
 {
-    struct choice c = {.conf = conf, .hosts = hosts, .n = n};
-    c.wanted = voters_wanted(conf, hosts, n);
-    _cleanup_(freep) const struct voters_host **seats =
-        xcalloc(n + 1, sizeof(struct voters_host *));
-    c.seats = seats;
-    for (size_t i = 0; i < n; i++)
-        if (hosts[i].votes)
-            seats[c.voters++] = &hosts[i];
+    _cleanup_(choice_done) struct choice c = choice_open(conf, hosts, n);
     const struct voters_host *leader = FIND_BY_VALUE(hosts, n, self, true);
     if (leader != NULL && leader->leaves && c.voters <= 2)
         return replace_going(&c, ret) || grow(&c, ret) || add_successor(&c, leader, ret);
     return replace_going(&c, ret) || grow(&c, ret) || shrink(&c, ret) || spread(&c, ret) ||
-           seat_witness(&c, ret) || seat_bmc_holder(&c, ret) || seat_awake_host(&c, ret);
+           seat_witness(&c, ret) || seat_bmc_holder(&c, ret) || seat_cheaper_host(&c, ret);
+}
+
+const char *voters_find_next_leader(const struct voters_conf *conf, const struct voters_host *hosts,
+                                    size_t n)
+{
+    _cleanup_(choice_done) struct choice c = choice_open(conf, hosts, n);
+    const struct voters_host *leader = FIND_BY_VALUE(hosts, n, self, true);
+    if (leader == NULL || c.voters < 3 || !are_all_voters_well(&c))
+        return NULL;
+    if (find_cheaper(&c, leader) == NULL)
+        return NULL;
+    /* The next leader must be one that keeps its vote, or it would hand over again. */
+    for (size_t i = 0; i < c.voters; i++)
+        if (c.seats[i] != leader && find_cheaper(&c, c.seats[i]) == NULL)
+            return c.seats[i]->name;
+    return NULL;
 }

@@ -3,9 +3,9 @@
  * the one before it stopped.
  *
  * Voters change rarely. One is replaced when it has been away for a while, or is being emptied, or
- * when all hosts are well and another set stands in more failure domains or stores more BMCs; one
- * at a time; and only where a majority of the voters before and of those after it is there to
- * agree. */
+ * when all hosts are well and another set stands in more failure domains, stores more BMCs or
+ * costs less power; one at a time; and only where a majority of the voters before and of those
+ * after it is there to agree. */
 #ifndef SKEIN_AGENT_CORE_VOTERS_VOTERS_H
 #define SKEIN_AGENT_CORE_VOTERS_VOTERS_H
 
@@ -33,7 +33,8 @@ struct voters_host {
     bool may_sleep; /* it could enter standby if it were not a voter */
     bool is_wake_tested; /* policies put only such hosts into standby */
     bool lacks_bmcs;     /* it cannot wake some host, because it has no record of that BMC */
-    msec settled;        /* for so long the mesh knows it, in its present life */
+    double awake_cost; /* of keeping it up, relative to the other hosts; the cheapest hosts vote */
+    msec settled;      /* for so long the mesh knows it, in its present life */
 };
 
 struct voters_conf {
@@ -56,5 +57,13 @@ unsigned voters_wanted(const struct voters_conf *conf, const struct voters_host 
 /* The next change, if there should be one. hosts: all that are known, and all voters. */
 bool voters_choose(const struct voters_conf *conf, const struct voters_host *hosts, size_t n,
                    struct voters_change *ret);
+
+/* Returns true if host a clearly costs less power as a voter than host b. */
+bool voters_is_cheaper(const struct voters_host *a, const struct voters_host *b);
+
+/* The leader cannot replace itself. Returns the voter that it should hand over to, so that a
+ * cheaper host can take its vote, or NULL. */
+const char *voters_find_next_leader(const struct voters_conf *conf, const struct voters_host *hosts,
+                                    size_t n);
 
 #endif

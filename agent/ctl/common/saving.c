@@ -1,5 +1,6 @@
 #include "agent/ctl/common/saving.h"
 
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -13,6 +14,7 @@ struct model *standby_fetch_cluster_snapshot(const struct cli *cli)
     if (cli_call(cli, "/v1/snapshot", NULL, &snapshot, &ignored) < 0 ||
         canon_dump(snapshot, &text, &len, &ignored) < 0 || model_parse(text, len, &m, &ignored) < 0)
         return NULL;
+    sleeping_reserve_mark_spare_voter(m);
     return m;
 }
 
@@ -32,7 +34,7 @@ char *standby_explain_why_no_host_qualifies(const struct model *m)
     static const char *const causes[STANDBY_OBSTACLES] = {
         [STANDBY_POSSIBLE] = "needed for the memory and vCPUs of the VMs and for the N+1 reserve",
         [STANDBY_OUT_OF_SERVICE] = "not in service",
-        [STANDBY_VOTER] = "voters, which always stay awake",
+        [STANDBY_VOTER] = "voters, which stay awake",
         [STANDBY_NOT_ALLOWED] =
             "with a duty, without a BMC or power.driver, or with standby set to never",
         [STANDBY_UNTESTED] = "without a wake test",

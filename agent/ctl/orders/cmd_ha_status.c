@@ -8,6 +8,7 @@
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/ha_options.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -146,6 +147,11 @@ static void print_capacity(const json_t *capacity)
         puts("Capacity: if any one host fails, its protected VMs fit on the other hosts.");
     else
         puts("Capacity: not sufficient. Some protected VMs would stay down.");
+    if (text_at(capacity, "waits_for.host") != NULL) {
+        _cleanup_(freep) char *delay = sleeping_reserve_describe_delay(
+            text_at(capacity, "waits_for.host"), number_at(capacity, "waits_for.wake_seconds"));
+        printf("  %s\n", delay);
+    }
     JSON_EACH_AT (i, s, shortfalls) {
         if (i < SHORTFALL_LINES)
             printf("  If %s fails, no host can take %s: %s\n", text_or(s, "host", "?"),

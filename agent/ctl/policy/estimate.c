@@ -22,6 +22,9 @@ void estimate_assume_installed(json_t *snapshot, const struct model *m,
         xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
     after.hosts = hosts;
     installed_assume(&after, how);
+    json_object_del(json_at(snapshot, "limits"), "reserve");
+    if (after.limits.reserve != NULL)
+        json_put_string(json_put_object(snapshot, "limits"), "reserve", after.limits.reserve);
     JSON_EACH (doc, json_at(snapshot, "hosts")) {
         int h = model_find_host(m, text_of(doc, "name"));
         if (h == MODEL_NONE)
@@ -31,6 +34,8 @@ void estimate_assume_installed(json_t *snapshot, const struct model *m,
                       hosts[h].voter == TRI_YES, "power", "can_wake", hosts[h].can_wake == TRI_YES,
                       "standby_allowed", hosts[h].standby_allowed == TRI_YES);
         json_object_update_recursive(doc, update);
+        json_object_del(json_at(doc, "power"), "reserve_obstacle");
+        json_put_text(json_at(doc, "power"), "reserve_obstacle", hosts[h].reserve_obstacle);
     }
 }
 

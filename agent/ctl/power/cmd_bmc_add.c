@@ -3,10 +3,12 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/saving.h"
 #include "agent/ctl/power/bmc_certificate.h"
 #include "agent/ctl/power/bmc_inspection.h"
 #include "agent/ctl/power/bmc_jobs.h"
 #include "agent/ctl/power/commands.h"
+#include "agent/ctl/power/votes.h"
 #include "agent/setup/bmc_list.h"
 #include "agent/setup/bmc_record.h"
 #include "proto/base/file_read.h"
@@ -147,7 +149,24 @@ static void add_successors(const struct addition *a, json_t *names)
             add_once(names, host);
 }
 
-/* Voters never enter standby, so they can always wake a host. Returns a new list. */
+/* skein power enable gives a vote only to a host that stores the BMCs. */
+static void add_future_voters(const struct cli *cli, json_t *names)
+{
+    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(cli);
+    if (m == NULL)
+        return;
+    for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        h->stores_bmcs = TRI_UNKNOWN;
+        if (h->standby_allowed == TRI_UNKNOWN)
+            h->standby_allowed = TRI_YES;
+    }
+    _cleanup_json_ json_t *chosen =
+        power_votes_choose(m, &(struct installation){.voters = INSTALLED_VOTERS});
+    JSON_EACH (host, chosen)
+        add_once(names, json_string_value(host));
+}
+
+/* The voters stay awake, so they wake the other hosts. Returns a new list. */
 static json_t *list_wakers(const struct addition *a)
 {
     if (a->args->place.local)
@@ -162,8 +181,10 @@ static json_t *list_wakers(const struct addition *a)
         json_array_append(names, json_at(voter, "host"));
     JSON_EACH (fencer, json_at(fencing, "fencers"))
         add_once(names, text_of(fencer, "host"));
-    if (json_array_size(names) > 0)
-        add_successors(a, names);
+    if (json_array_size(names) == 0)
+        return names;
+    add_future_voters(a->session.cli, names);
+    add_successors(a, names);
     return names;
 }
 

@@ -10,10 +10,11 @@
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/power/commands.h"
 #include "agent/ctl/power/forecast.h"
+#include "agent/ctl/power/votes.h"
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/clock.h"
-#include "proto/base/shell.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
@@ -35,6 +36,8 @@ struct enabling {
     json_t *params;   /* the policy's resulting parameters, as far as they concern the schedule */
     struct model *model;
     int voters_now, voters;
+    json_t *preferred; /* from power_votes_choose() */
+    bool is_automatic; /* the policy already is */
     struct power_forecast forecast;
     json_t *night; /* from estimate_night(); NULL if that has failed */
     struct energy_price price;
@@ -50,6 +53,7 @@ static void enabling_done(struct enabling *e)
     json_decref(e->settings);
     json_decref(e->params);
     json_decref(e->pinned);
+    json_decref(e->preferred);
     json_decref(e->night);
     model_free(e->model);
 }
@@ -74,8 +78,8 @@ static int prepare_policy(struct enabling *e, const struct enable_args *a, struc
         return cli_failed(err);
     e->params = json_pack("{s:s, s:s, s:s}", "from", "22:00", "to", "05:30", "zone", "UTC");
     json_object_update(e->params, json_at(record, "active.params"));
-    bool has_zone =
-        json_at(record, "active.params.zone") != NULL || json_path_equals(record, "mode", "auto");
+    e->is_automatic = json_path_equals(record, "mode", "auto");
+    bool has_zone = json_at(record, "active.params.zone") != NULL || e->is_automatic;
     for (const char *const *text = a->typed.texts; *text != NULL; text++) {
         json_array_append_new(e->settings, json_string(*text));
         has_zone = has_zone || starts_with(*text, "zone=");
@@ -118,8 +122,8 @@ static int fetch_cluster(struct enabling *e, struct err *err)
     }
     if (e->model == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the leader has sent no snapshot; try: skein status");
-    e->model->limits.n_plus =
-        MAX(e->model->limits.n_plus, json_integer_at_path(e->params, "n_plus"));
+    const json_t *n_plus = json_at(e->params, "n_plus");
+    e->model->limits.n_plus = n_plus != NULL ? (int64_t)json_number_value(n_plus) : 1;
     _cleanup_json_ json_t *interrupted = wake_tests_list_interrupted(cli);
     for (struct model_host *h = e->model->hosts; h < e->model->hosts + e->model->n_hosts; h++)
         if (json_list_contains(interrupted, h->name))
@@ -130,7 +134,9 @@ static int fetch_cluster(struct enabling *e, struct err *err)
 /* Keeps the hosts that cannot be emptied out of the estimate. */
 static void preview_tests(struct enabling *e)
 {
-    bool may_release_voters = json_array_size(json_at(e->status, "voters")) > INSTALLED_VOTERS;
+    bool may_release_voters = json_array_size(json_at(e->status, "voters")) > INSTALLED_VOTERS ||
+                              sleeping_reserve_is_requested(e->params) ||
+                              installed_choice_of_voters_matters(e->model);
     /* A host that an earlier run has left drained takes no VMs yet, which can block the others. */
     _cleanup_json_ json_t *interrupted = wake_tests_list_interrupted(e->steps.cli);
     e->pinned = json_object();
@@ -141,6 +147,8 @@ static void preview_tests(struct enabling *e)
         bool keeps_vote = h->voter == TRI_YES && !may_release_voters;
         if (keeps_vote || h->can_wake == TRI_YES || !installed_host_may_sleep(h))
             continue;
+        if (h->voter == TRI_YES && wake_tests_depend_on_host(e->steps.cli, h->name))
+            h->reserve_obstacle = "this command is connected to it";
         if (wake_tests_preview(e->steps.cli, h->name, &one, &why) == 0) {
             e->previewed.migrations += one.migrations;
             e->previewed.duration = sat_add(e->previewed.duration, one.duration);
@@ -162,13 +170,14 @@ static struct installation plan_installation(const struct enabling *e, int voter
     return (struct installation){.voters = voters,
                                  .witnesses =
                                      MAX(e->voters_now - installed_count_voters(e->model), 0),
-                                 .repeats_tests = true};
+                                 .repeats_tests = true,
+                                 .reserve_sleeps = sleeping_reserve_is_requested(e->params)};
 }
 
 static struct power_forecast forecast_with_voters(const struct enabling *e, int voters)
 {
     const struct installation how = plan_installation(e, voters);
-    return power_forecast_compute(e->model, &how);
+    return power_forecast_compute(e->model, &how, e->model->limits.n_plus);
 }
 
 /* More voters survive more failures, so their number falls only if that saves power. */
@@ -183,6 +192,33 @@ static void choose_voters(struct enabling *e, const char *option)
         e->voters = wanted;
         e->forecast = fewer;
     }
+    const struct installation how = plan_installation(e, e->voters);
+    e->preferred = power_votes_choose(e->model, &how);
+}
+
+static void print_price_of_reserve(const struct steps *s, const struct power_forecast *f)
+{
+    if (f->slowest == NULL)
+        return;
+    _cleanup_(freep) char *delay =
+        sleeping_reserve_describe_delay(f->slowest->name, f->slowest->wake_seconds);
+    steps_print(s, "    %s\n", delay);
+}
+
+static void offer_sleeping_reserve(const struct enabling *e)
+{
+    struct installation how = plan_installation(e, MIN(e->voters, INSTALLED_VOTERS));
+    if (how.reserve_sleeps)
+        return;
+    how.reserve_sleeps = true;
+    struct power_forecast f = power_forecast_compute(e->model, &how, e->model->limits.n_plus);
+    if (f.asleep_idle <= e->forecast.asleep_idle)
+        return;
+    steps_print(&e->steps,
+                "With --param reserve=standby, %d of %d hosts could be in standby, and would wake "
+                "after a failure.\n",
+                f.asleep_idle, e->model->n_hosts);
+    print_price_of_reserve(&e->steps, &f);
 }
 
 static bool runs_every_night(const json_t *params)
@@ -250,18 +286,30 @@ static void print_estimate(const struct enabling *e)
     steps_print(s, "Up to %d of %d hosts can be in standby at night, and %d at the present load.\n",
                 f->asleep_idle, e->model->n_hosts, f->asleep_now);
     print_saving(e);
+    offer_sleeping_reserve(e);
     steps_print(s, "\nChanges:\n");
     if (e->voters != e->voters_now)
         steps_print(s,
                     "  - Use %d voters instead of %d, because voters stay awake. %d of them may "
                     "then fail.\n",
                     e->voters, e->voters_now, e->voters / 2);
+    _cleanup_(freep) char *preferred = json_join(e->preferred, ", ");
+    if (preferred[0] != '\0')
+        steps_print(s, "  - Give the votes to %s, which cost the least to keep awake.\n",
+                    preferred);
+    if (sleeping_reserve_is_requested(e->params)) {
+        steps_print(s, "  - Count hosts in standby towards the N+%lld reserve%s%s%s.\n",
+                    (long long)e->model->limits.n_plus, f->voter != NULL ? ", and let voter " : "",
+                    or_empty(f->voter), f->voter != NULL ? " sleep" : "");
+        print_price_of_reserve(s, f);
+    }
     if (f->untested > 0)
         steps_print(s,
-                    "  - Test %d of the hosts without a vote, one at a time: drain, power off, "
+                    "  - Test %d of the hosts%s, one at a time: drain, power off, "
                     "power on, restore.\n"
                     "    The tests take about %lld migrations and %lld minutes.\n",
-                    f->untested, (long long)scale_to_all_tests(e, e->previewed.migrations),
+                    f->untested, f->voter != NULL ? "" : " without a vote",
+                    (long long)scale_to_all_tests(e, e->previewed.migrations),
                     (long long)scale_to_all_tests(e, e->previewed.duration) / 60000);
     steps_print(s, "  - Make " POWER_POLICY " automatic, ");
     if (!is_nonempty(text_at(e->params, "windows")) && !runs_every_night(e->params))
@@ -298,14 +346,22 @@ static int explain_no_saving(const struct enabling *e)
         return 1;
     }
     _cleanup_(freep) char *why = standby_explain_why_no_host_qualifies(e->model);
+    offer_sleeping_reserve(e);
+    fflush(stdout);
     if (e->forecast.candidates > 0)
         fprintf(
             stderr,
             "error: no host can enter standby: the VMs and the N+%lld reserve need the memory or "
             "vCPUs of all hosts\n",
-            (long long)MAX(e->model->limits.n_plus, (int64_t)1));
+            (long long)e->model->limits.n_plus);
     else
         fprintf(stderr, "error: %s\n", or_empty(why));
+    for (int i = 0; i < e->model->n_hosts && sleeping_reserve_is_requested(e->params); i++) {
+        const struct model_host *h = &e->model->hosts[i];
+        if (h->reserve_obstacle != NULL)
+            fprintf(stderr, "%s cannot be a sleeping reserve, because %s\n", h->name,
+                    h->reserve_obstacle);
+    }
     if (has_host_without_driver(e->model))
         fputs("Some hosts have no BMC yet; see: skein bmc add --help\n", stderr);
     return 1;
@@ -320,15 +376,21 @@ static bool are_voters_ready(const struct enabling *e)
         if (!json_path_is_true(voter, "up"))
             return false;
     return json_array_size(json_at(status, "voters")) == (size_t)e->voters &&
-           text_at(status, "planner.host") != NULL;
+           text_at(status, "planner.host") != NULL && power_votes_have_moved(status, e->preferred);
 }
 
 static int set_voters(const struct enabling *e, struct err *err)
 {
-    if (e->voters == e->voters_now)
+    if (e->voters == e->voters_now && json_array_size(e->preferred) == 0)
         return 0;
-    steps_print(&e->steps, "==> Changing to %d voters\n", e->voters);
-    if (!steps_run(&e->steps, cmd_config,
+    if (e->voters != e->voters_now)
+        steps_print(&e->steps, "==> Changing to %d voters\n", e->voters);
+    else
+        steps_print(&e->steps, "==> Moving the votes\n");
+    if (power_votes_prefer(&e->steps, e->model, e->preferred, err) < 0)
+        return -(int)err->code;
+    if (e->voters != e->voters_now &&
+        !steps_run(&e->steps, cmd_config,
                    json_pack("[s, s, s, o]", "config", "set", "raft.wanted",
                              json_sprintf("%d", e->voters))))
         return err_set(err, ERR_UNAVAILABLE, "cannot set the number of voters");
@@ -345,15 +407,42 @@ static int set_voters(const struct enabling *e, struct err *err)
     return 0;
 }
 
-static int make_policy_automatic(const struct enabling *e, struct err *err)
+/* mode is "auto" or "manual". */
+static bool set_policy(const struct enabling *e, const char *mode)
 {
     struct steps lasting = e->steps;
-    json_t *words = json_pack("[s, s, s]", "policy", "auto", POWER_POLICY);
+    json_t *words = json_pack("[s, s, s]", "policy", mode, POWER_POLICY);
     JSON_EACH (setting, e->settings)
         json_array_append_new(words, json_sprintf("--param=%s", json_string_value(setting)));
     lasting.sign.lifetime = NULL;
-    steps_print(&lasting, "==> Making " POWER_POLICY " automatic\n");
-    return steps_run(&lasting, cmd_policy, words)
+    return steps_run(&lasting, cmd_policy, words);
+}
+
+/* The leader lets a voter sleep, even for a test, only once the policy has the parameter. */
+static int test_hosts(const struct enabling *e, json_t *result, struct err *err)
+{
+    if (e->forecast.voter == NULL)
+        return wake_tests_run(&e->steps, NULL, result, err);
+    _cleanup_json_ json_t *status = NULL;
+    if (steps_fetch(&e->steps, "/v1/status", &status, err) < 0)
+        return -(int)err->code;
+    /* Among equal hosts, the leader may have kept other voters than the forecast has. */
+    for (struct model_host *h = e->model->hosts; h < e->model->hosts + e->model->n_hosts; h++) {
+        bool votes = json_find_object_by_string(json_at(status, "voters"), "host", h->name) != NULL;
+        h->voter = votes ? TRI_YES : TRI_NO;
+    }
+    struct installation how = plan_installation(e, e->voters);
+    how.witnesses = e->voters - installed_count_voters(e->model);
+    const char *voter = power_forecast_compute(e->model, &how, e->model->limits.n_plus).voter;
+    if (!set_policy(e, e->is_automatic ? "auto" : "manual"))
+        return err_set(err, ERR_UNAVAILABLE, "cannot set the parameters of the policy");
+    return wake_tests_run(&e->steps, voter, result, err);
+}
+
+static int make_policy_automatic(const struct enabling *e, struct err *err)
+{
+    steps_print(&e->steps, "==> Making " POWER_POLICY " automatic\n");
+    return set_policy(e, "auto")
                ? 0
                : err_set(err, ERR_UNAVAILABLE, "cannot make the policy automatic");
 }
@@ -361,7 +450,7 @@ static int make_policy_automatic(const struct enabling *e, struct err *err)
 static int apply(const struct enabling *e, json_t *result, struct err *err)
 {
     steps_print(&e->steps, "\n");
-    if (set_voters(e, err) < 0 || wake_tests_run(&e->steps, result, err) < 0)
+    if (set_voters(e, err) < 0 || test_hosts(e, result, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *failed = json_join(json_at(result, "failed"), ", ");
     if (json_array_size(json_at(result, "passed")) == 0 &&
@@ -397,10 +486,7 @@ static int confirm_and_apply(const struct enabling *e, bool dry_run, json_t *res
                              struct err *err)
 {
     JSON_EACH_MEMBER (host, reason, e->pinned)
-        steps_print(
-            &e->steps,
-            "%s stays awake, because %s\nIf that is permanent, let it take over a vote: %s\n", host,
-            json_string_value(reason), SHELL("skein host tag %s standby=never", host));
+        steps_print(&e->steps, "%s stays awake, because %s\n", host, json_string_value(reason));
     const struct model_host *busy = find_busy_host(e->model);
     if (e->forecast.asleep_idle == 0 && (busy == NULL || e->forecast.candidates > 0))
         return explain_no_saving(e);
@@ -431,6 +517,8 @@ CLI_COMMAND(
     "the number of voters, tests that each other host powers off and returns, and makes the "
     "policy\n"
     "night_consolidation automatic. VMs keep running. Requires the admin role.\n\n"
+    "With --param reserve=standby, hosts in standby count as the N+1 reserve, and one voter may\n"
+    "sleep. This lets a cluster of three hosts save power, but restarts then wait for a boot.\n\n"
     "First describe the BMCs with skein bmc add. Run the command again to resume it, to test new\n"
     "hosts, or to change the hours. skein power disable is its opposite.\n\n",
     OPTION("--from TIME", a.from, "the start of the night (default: 22:00)"),
@@ -441,6 +529,7 @@ CLI_COMMAND(
     OPTION("--dry-run", a.dry_run, "show the saving and the changes, without changing anything"),
     OPTION("--verbose", a.verbose, "show each plan and migration"), SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein power enable --dry-run\n"
+             "  skein power enable --param reserve=standby\n"
              "  skein power enable --from 20:00 --to 06:00 --zone Europe/Berlin\n"))
 {
     if (a.voters != NULL && !consists_of(a.voters, "357", 1))
@@ -463,6 +552,8 @@ CLI_COMMAND(
                          e.voters_now);
     estimate_saving(&e, &a);
     _cleanup_json_ json_t *result = describe(&e, a.dry_run);
+    json_object_set(result, "preferred_voters", e.preferred);
+    json_put_text(result, "sleeping_voter", e.forecast.voter);
     status = confirm_and_apply(&e, a.dry_run, result, err);
     if (cli->format == CLI_JSON)
         cli_print_json(result);

@@ -3,7 +3,8 @@
 #include "planner/core/standby_bound.h"
 #include "proto/base/util.h"
 
-struct power_forecast power_forecast_compute(const struct model *m, const struct installation *how)
+struct power_forecast power_forecast_compute(const struct model *m, const struct installation *how,
+                                             int64_t n_plus)
 {
     struct power_forecast f = {0};
     struct model after = *m;
@@ -16,10 +17,14 @@ struct power_forecast power_forecast_compute(const struct model *m, const struct
     for (int h = 0; h < m->n_hosts; h++) {
         if (standby_find_obstacle(&hosts[h]) != STANDBY_POSSIBLE)
             continue;
+        if (hosts[h].spare_voter)
+            f.voter = hosts[h].name;
+        if (f.slowest == NULL || hosts[h].wake_seconds > f.slowest->wake_seconds)
+            f.slowest = &m->hosts[h];
         f.candidates++;
         f.untested += m->hosts[h].can_wake != TRI_YES;
     }
-    f.asleep_now = standby_compute_max_standby_hosts(&after, QUANTITY_UNKNOWN);
-    f.asleep_idle = standby_compute_max_standby_hosts(&after, 0);
+    f.asleep_now = standby_compute_bound(&after, QUANTITY_UNKNOWN, n_plus);
+    f.asleep_idle = standby_compute_bound(&after, 0, n_plus);
     return f;
 }

@@ -60,10 +60,12 @@ static bool is_off(const json_t *host)
            json_path_equals(host, "state", "offline");
 }
 
-static bool needs_test(const json_t *host)
+static bool needs_test(const json_t *host, const char *voter)
 {
+    if (json_path_is_true(host, "voter") && !text_is(text_at(host, "name"), voter))
+        return false;
     return (json_path_equals(host, "state", "up") || json_path_equals(host, "state", "standby")) &&
-           !json_path_is_true(host, "voter") && json_path_is_true(host, "power.standby_allowed") &&
+           json_path_is_true(host, "power.standby_allowed") &&
            strcasecmp(text_of(host, "tags.standby"), "never") != 0 && !has_passed(host);
 }
 
@@ -109,7 +111,7 @@ static bool run_on_host(const struct steps *s, int (*command)(int, char **), con
     return steps_run(s, command, json_pack("[s, s, s]", word, "--wait", host));
 }
 
-static bool depends_on_host(const struct cli *cli, const char *host)
+bool wake_tests_depend_on_host(const struct cli *cli, const char *host)
 {
     _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
     return !cli->fails_over && json_path_equals(status, "host", host);
@@ -144,7 +146,7 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *host = fetch_host(s, name);
     bool passed = has_passed(host);
-    if (!passed && depends_on_host(s->cli, name)) {
+    if (!passed && wake_tests_depend_on_host(s->cli, name)) {
         steps_print(s,
                     "%s is not tested, because this command is connected to it; run the command on "
                     "a voter or a workstation\n",
@@ -195,7 +197,7 @@ static int test_host_across_elections(const struct steps *s, const char *name, s
     }
 }
 
-int wake_tests_run(const struct steps *s, json_t *result, struct err *err)
+int wake_tests_run(const struct steps *s, const char *voter, json_t *result, struct err *err)
 {
     _cleanup_json_ json_t *snapshot = NULL;
     _cleanup_(freep) char *reason = xasprintf(
@@ -206,7 +208,7 @@ int wake_tests_run(const struct steps *s, json_t *result, struct err *err)
         return -(int)err->code;
     _cleanup_json_ json_t *names = wake_tests_list_interrupted(s->cli);
     JSON_EACH (host, json_at(snapshot, "hosts"))
-        if (needs_test(host) && !json_list_contains(names, text_of(host, "name")))
+        if (needs_test(host, voter) && !json_list_contains(names, text_of(host, "name")))
             json_array_append(names, json_at(host, "name"));
     JSON_EACH_AT (i, item, names) {
         const char *name = or_empty(json_string_value(item));

@@ -20,8 +20,12 @@ struct wake_test_preview {
 int wake_tests_preview(const struct cli *cli, const char *host, struct wake_test_preview *ret,
                        struct err *err);
 
-/* Appends each tested host to "passed" or "failed" in `result`. Returns an error, and tests no
+/* Returns true if the command would lose its connection while the host is off. */
+bool wake_tests_depend_on_host(const struct cli *cli, const char *host);
+
+/* Tests the hosts without a vote, and also `voter` unless it is NULL.
+ * Appends each tested host to "passed" or "failed" in `result`. Returns an error, and tests no
  * further host, if a host does not return to service. */
-int wake_tests_run(const struct steps *s, json_t *result, struct err *err);
+int wake_tests_run(const struct steps *s, const char *voter, json_t *result, struct err *err);
 
 #endif

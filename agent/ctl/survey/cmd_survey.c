@@ -376,7 +376,7 @@ CLI_COMMAND(
     OPTION("--price PRICE", o.past.price, "The price of one kWh (default: \"0.25 EUR\")"),
     OPTION("--zone ZONE", o.past.zone, "The time zone of the night (default: this machine's)"),
     OPTION("--voters N", o.past.voters,
-           "Assume 3, 5 or 7 voters (default: the snapshot's, or else 3)"),
+           "Assume 3, 5 or 7 voters (default: as many as in the snapshot, or else 3)"),
     OPTION("--standby-watts N", o.past.standby_watts,
            "The power of a host in standby (default: 5)"),
     OPTION("--replay POLICY", o.past.policies,

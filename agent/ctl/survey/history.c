@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "agent/ctl/common/duration.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/profile.h"
 #include "proto/base/clock.h"
 #include "proto/json_write.h"
@@ -101,8 +102,11 @@ int history_read_options(const struct cli *cli, struct history_args *a, struct h
     a->load.is_percent = a->csv.load_unit != NULL && strcasecmp(a->csv.load_unit, "cores") != 0;
     o->args = a;
     o->local_zone = estimate_find_local_zone();
-    o->installation = (struct installation){.voters = a->voters != NULL ? a->voters[0] - '0' : 0,
-                                            .adds_bmcs = true};
+    o->installation =
+        (struct installation){.voters = a->voters != NULL ? a->voters[0] - '0' : 0,
+                              .adds_bmcs = true,
+                              .reserve_sleeps = sleeping_reserve_is_requested(o->params),
+                              .adds_witness = true};
     o->request = (struct estimate_request){.policies = a->policies[0] != NULL ? a->policies : NULL,
                                            .params = o->params,
                                            .typed_params = a->params,

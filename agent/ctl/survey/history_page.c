@@ -80,7 +80,7 @@ static void put_host(FILE *to, const json_t *host, msec start, msec length)
                 100.0 * (double)(until - from) / (double)length, begins, begins + 11, ends,
                 ends + 11);
     }
-    if (json_path_is_true(host, "voter"))
+    if (json_path_is_true(host, "voter") && json_array_size(json_at(host, "periods")) == 0)
         fputs("</svg><small>voter, stays on</small>\n", to);
     else
         fprintf(to, "</svg><small>%.0f h</small>\n", history_number(host, "standby_hours"));

@@ -130,11 +130,17 @@ void history_say_assumptions(const json_t *h, json_t *to)
     say(to, "Without Skein, all hosts run, and each VM stays on its present host.");
     say(to, "Skein runs %s without waiting for approvals. The night lasts from %s.", policies,
         text_of(h, "window"));
+    bool reserve_sleeps = json_path_equals(h, "params.reserve", "standby");
     say(to,
-        "The voters, which keep the cluster's state, stay on: %s. The other hosts have a working "
-        "BMC, "
-        "and boot in three minutes unless a time was measured.",
-        names);
+        "The voters, which keep the cluster's state, stay on%s: %s. The other hosts have a working "
+        "BMC, and boot in three minutes unless a time was measured.",
+        reserve_sleeps ? ", except for one" : "", names);
+    if (reserve_sleeps)
+        say(to, "Hosts in standby count as spare capacity. After a failure, restarts wait for them "
+                "to boot.");
+    if (reserve_sleeps && json_array_size(json_at(h, "hosts")) == 2)
+        say(to, "A witness has the third vote, and wakes the host in standby after a failure. Its "
+                "power is not counted.");
     if (number_at(h, "params.n_plus") > 0)
         say(to, "A host enters standby only if spare capacity for host failures remains (N+%.0f).",
             history_number(h, "params.n_plus"));

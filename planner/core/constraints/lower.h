@@ -65,7 +65,8 @@ struct lower {
     bool *tells_vms_apart; /* [host] it has saved images, or another host has its UUID */
     uint8_t **class_row;   /* [class][host] see lower_classes.c */
     uint8_t **restart_row; /* [shape][host] 0: not asked, 1: yes, 2: no; see survive_hosts.c */
-    uint8_t *tied;         /* [vm] shared by all N+k checks, or NULL; see survive_hosts.c */
+    const struct model *after_failure; /* m with its sleeping reserve up; NULL until it is needed */
+    uint8_t *tied; /* [vm] shared by all N+k checks, or NULL; see survive_hosts.c */
 
     struct verdicts *verdicts; /* borrowed, or points to no_verdicts */
     struct verdicts no_verdicts;

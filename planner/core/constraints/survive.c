@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/constraints/survive_parts.h"
 #include "proto/base/util.h"
 
@@ -194,8 +195,10 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
         x->tied = xcalloc(vms, sizeof *x->tied);
     if (!by_class)
         remember_answers(x);
+    if (l->after_failure == NULL)
+        l->after_failure = sleeping_reserve_assume_woken(l->m, &l->arena);
     for (int h = 0; h < s->in->n_hosts; h++) {
-        x->up[h] = l->m->hosts[h].state == HOST_UP && l->m->hosts[h].implausible == NULL;
+        x->up[h] = lower_host_is_usable(&l->after_failure->hosts[h]);
         x->order[h] = h;
         x->head[h] = -1;
         x->changed[h] = true;
@@ -374,6 +377,8 @@ void survive_set_host_up(struct survive *x, int host, bool is_up)
 
 bool survive_without(struct survive *x, int host)
 {
+    if (sleeping_reserve_counts_host(x->l->m, host))
+        return true;
     survive_set_host_up(x, host, false);
     if (survive_step(x))
         return true;

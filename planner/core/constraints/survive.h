@@ -2,6 +2,7 @@
  *
  * For each set of k = n_plus occupied hosts, the VMs must fit on the remaining hosts that are up,
  * in memory, vCPUs, huge pages and compatibility, and within the must rules (survive_rules.h).
+ * A host in standby can count as up (sleeping_reserve.h).
  * Capacity reserved for running migrations is not counted. The check passes only if a bounded
  * search finds a packing. The plan checker has its own implementation of the same search.
  *

@@ -41,7 +41,7 @@ static bool shape_may_run(const struct survive *x, int vm, int host)
 {
     enum { NOT_ASKED, NO, YES };
 
-    const struct model *m = x->l->m;
+    const struct model *m = x->l->after_failure;
     if (!shape_decides(x, vm, host))
         return could_come(m, vm, m->vms[vm].home, host);
     uint8_t **row = &x->l->restart_row[x->l->shape_of[vm]];
@@ -60,7 +60,7 @@ static bool shape_may_run(const struct survive *x, int vm, int host)
 /* From where it was in the snapshot, and from where it is by then: who looks at either agrees. */
 bool survive_may_run(const struct survive *x, int vm, int host)
 {
-    const struct model *m = x->l->m;
+    const struct model *m = x->l->after_failure;
     if (x->rules != NULL && !restart_rules_allow_host(x->rules, vm, host))
         return false;
     if (x->by_class)

@@ -177,6 +177,10 @@ struct model_host {
     const char *needed_for; /* the reason to stay up: "plan", "roll", "placement" or NULL */
     /* The duty or missing wake path that forbids standby, as a clause, or NULL. */
     const char *stays_awake;
+    /* Why the host might not return from standby after a failure, as a clause, or NULL. */
+    const char *reserve_obstacle;
+    enum tri stores_bmcs; /* it can wake every host that has a BMC */
+    bool spare_voter;     /* derived: it votes, but may enter standby (sleeping_reserve.h) */
 
     struct model_storage *storage;
     int n_storage;
@@ -339,6 +343,7 @@ struct model_limits {
     int64_t drain_concurrency; /* if not 0, a drain may raise the three limits above to this */
     int64_t plan_actions, plan_bytes; /* if not 0, a larger drain is planned in parts */
     int64_t n_plus;
+    const char *reserve;    /* "standby": hosts in standby count towards n_plus; or NULL */
     int64_t moves_per_hour; /* that no one waits for; QUANTITY_UNKNOWN: see allowance.h */
     milli min_gain;         /* what moves must save for what they cost */
     int64_t min_up_seconds; /* a woken host does not enter standby within this time */
@@ -431,5 +436,10 @@ int64_t host_vcpus(const struct model_host *h);
 
 /* Milliwatts drawn at a load of used_cores, from its curve; QUANTITY_UNKNOWN without one. */
 milli host_watts_at(const struct model_host *h, milli used_cores);
+
+static inline bool host_vote_keeps_it_up(const struct model_host *h)
+{
+    return h->voter == TRI_YES && !h->spare_voter && h->state != HOST_STANDBY;
+}
 
 #endif

@@ -83,6 +83,8 @@ static const struct field power_fields[] = {
     {"stays_awake", FIELD_STRING, HOST(stays_awake), NULL},
     {"standby_by", FIELD_STRING, HOST(standby_by), NULL},
     {"needed_for", FIELD_STRING, HOST(needed_for), NULL},
+    {"reserve_obstacle", FIELD_STRING, HOST(reserve_obstacle), NULL},
+    {"stores_bmcs", FIELD_BOOL, HOST(stores_bmcs), NULL},
     HOST_METRICS(HOST_POWER){0},
 };
 

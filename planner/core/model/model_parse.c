@@ -73,6 +73,7 @@ static const struct field limit_fields[] = {
     {"plan_actions", FIELD_FLOOR, offsetof(struct model_limits, plan_actions), NULL},
     {"plan_bytes", FIELD_FLOOR, offsetof(struct model_limits, plan_bytes), NULL},
     {"n_plus", FIELD_FLOOR, offsetof(struct model_limits, n_plus), NULL},
+    {"reserve", FIELD_STRING, offsetof(struct model_limits, reserve), NULL},
     {"moves_per_hour", FIELD_FLOOR, offsetof(struct model_limits, moves_per_hour), NULL},
     {"min_gain", FIELD_MILLI, offsetof(struct model_limits, min_gain), NULL},
     {"min_up_seconds", FIELD_CEIL, offsetof(struct model_limits, min_up_seconds), NULL},

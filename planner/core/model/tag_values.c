@@ -22,6 +22,16 @@ static int check_standby(const char *key, const char *value, struct err *err)
                    key, value);
 }
 
+static int check_voter(const char *key, const char *value, struct err *err)
+{
+    if (strcmp(value, TAG_VOTER_PREFERRED) == 0)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "the tag %s=%.40s would have no effect; use %s=" TAG_VOTER_PREFERRED
+                   " to move a vote to the host",
+                   key, value, key);
+}
+
 static int check_served(const char *key, const char *value, struct err *err)
 {
     if (strcmp(value, "ignore") == 0)
@@ -94,6 +104,7 @@ static const struct known_tag {
 } known[] = {
     {"standby", TAG_HOST, check_standby},
     {"storage.served", TAG_HOST, check_served},
+    {TAG_VOTER, TAG_HOST, check_voter},
     {TAG_COOLING_ZONE, TAG_HOST, check_failure_domain},
     {TAG_CPU_LIMIT, TAG_HOST, NULL}, /* tag_check() checks the value */
     {TAG_FAILURE_DOMAIN, TAG_HOST, check_failure_domain},

@@ -5,6 +5,10 @@
 
 #include "planner/core/model/tag_key.h"
 
+/* The leader moves the votes to the hosts with this tag, as far as it can. */
+#define TAG_VOTER "voter"
+#define TAG_VOTER_PREFERRED "preferred"
+
 /* Refuses a value that Skein would ignore. */
 int tag_value_check(enum tag_kind kind, const char *key, const char *value, struct err *err);
 /* Fails if the key is probably meant for Skein, but has no effect. Users may choose any key, so

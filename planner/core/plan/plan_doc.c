@@ -6,6 +6,7 @@
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/constraints/side_effects.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/way.h"
 #include "planner/core/plan/rule_changes.h"
 #include "planner/core/plan/speed_limit.h"
@@ -263,6 +264,8 @@ static json_t *predicted_json(const struct model *m, const struct planner_result
     transfer_notes_write(m, r, o);
     if (r->proven)
         put(o, "proven", json_true());
+    if (sleeping_reserve_is_on(m))
+        put(o, "reserve", json_string(SLEEPING_RESERVE_VALUE));
     if (r->n_plus > 0) {
         json_t *n_plus = json_object();
         bool skips_tied;

@@ -57,6 +57,7 @@ static void push_pct(lua_State *L, struct seen x _unused_)
     X(power, wake_seconds, api_push_integer(L, h->wake_seconds))                                   \
     X(power, wakes_24h, api_push_integer(L, h->wakes_24h))                                         \
     X(power, standby_by, lua_pushstring(L, h->standby_by))                                         \
+    X(power, spare_voter, lua_pushboolean(L, h->spare_voter))                                      \
     X(power, standby_allowed, api_push_tri(L, h->standby_allowed))                                 \
     X(power, last_wake_proof, api_push_seconds(L, h->last_wake_proof))
 

@@ -1,5 +1,6 @@
 #include <stdio.h>
 
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/planner.h"
 #include "planner/worker/evaluate/dense_hosts.h"
@@ -84,6 +85,17 @@ void evaluation_drop_holds_after_moves(struct model *m)
     }
 }
 
+/* The snapshot has the setting of the active version, but this may be another version. */
+static void apply_reserve_setting(struct evaluation *e)
+{
+    if (strcmp(e->policy.name, SLEEPING_RESERVE_POLICY) == 0) {
+        _cleanup_json_ json_t *manifest = policy_manifest(&e->policy);
+        if (sleeping_reserve_is_requested(json_object_get(manifest, "params")))
+            e->model->limits.reserve = SLEEPING_RESERVE_VALUE;
+    }
+    sleeping_reserve_mark_spare_voter(e->model);
+}
+
 int evaluation_load(struct evaluation *e, struct err *err)
 {
     const struct worker_request *req = e->req;
@@ -106,6 +118,8 @@ int evaluation_load(struct evaluation *e, struct err *err)
                          e->settings, err);
     if (rc == 0 && strcmp(e->policy.class, "thermal") == 0)
         evaluation_drop_holds_after_moves(e->model);
+    if (rc == 0)
+        apply_reserve_setting(e);
     if (rc == 0)
         site_open_links(e->model, e->policy.name);
     if (rc == 0)

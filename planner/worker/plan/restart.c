@@ -1,6 +1,7 @@
 /* restart.c - checks whether the VMs of a failed host could restart. Host failures are simulated
  * one at a time, with the same search that the leader runs after a real failure. */
 #include "planner/core/constraints/processor.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/recovery.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -20,6 +21,7 @@ struct check {
     const json_t *obstacles;
     json_t *shortfalls;
     int hard_hosts;
+    const struct model_host *awaited; /* a host in standby that restarts wait for, or NULL */
 };
 
 static void check_done(struct check *c)
@@ -72,6 +74,9 @@ static void check_init(struct check *c, const struct plan_request *request, stru
     }
     c->obstacles = request->obstacles;
     c->shortfalls = json_array();
+    for (const struct model_host *h = c->m->hosts; h < c->m->hosts + c->m->n_hosts; h++)
+        if (h->voter == TRI_YES && h->state == HOST_STANDBY) /* the quorum needs it */
+            c->awaited = h;
     for (int v = 0; v < m->n_vms; v++)
         c->restarts[v] = (c->restarts[v] || request->vms == NULL) && vm_takes_resources(&m->vms[v]);
 }
@@ -83,7 +88,8 @@ static const struct model_host *find_closed_host(const struct model *m, int fail
 {
     for (int h = 0; h < m->n_hosts; h++) {
         enum host_state state = m->hosts[h].state;
-        bool stays_in_standby = state == HOST_STANDBY && m->hosts[h].can_wake != TRI_YES;
+        bool stays_in_standby =
+            state == HOST_STANDBY && !sleeping_reserve_host_qualifies(&m->hosts[h]);
         if (h != failed && (stays_in_standby || state == HOST_CORDONED || state == HOST_DRAINING ||
                             state == HOST_MAINTENANCE))
             return &m->hosts[h];
@@ -113,6 +119,9 @@ static json_t *remedy_for(const struct model *m, int failed, const struct fit_re
         return advice_for_restart(why->relax);
     if (closed == NULL)
         return json_string("add a host, or shut down or shrink other VMs");
+    if (closed->state == HOST_STANDBY && closed->can_wake == TRI_YES)
+        return json_sprintf("add a host, or wake %s, which is no reserve because %s", closed->name,
+                            closed->reserve_obstacle);
     if (closed->state == HOST_STANDBY)
         return json_sprintf("add a host, or wake %s manually, because Skein cannot wake it",
                             closed->name);
@@ -189,6 +198,27 @@ static void assume_down(const struct check *c, int v)
     }
 }
 
+/* A forecast wakes all hosts at once, so only a second search shows whether it needs them. */
+static int find_awaited_host(struct check *c, struct recovery_problem problem,
+                             const struct recovery *with_wakes, struct err *err)
+{
+    _cleanup_(recovery_done) struct recovery without = {0};
+    const struct model_host *slowest = NULL;
+    for (int h = 0; h < c->m->n_hosts; h++) {
+        const struct model_host *host = &c->m->hosts[h];
+        if (with_wakes->wake[h] && (slowest == NULL || host->wake_seconds > slowest->wake_seconds))
+            slowest = host;
+    }
+    if (slowest == NULL)
+        return 0;
+    problem.may_wake = problem.may_migrate = NULL;
+    if (recovery_plan_restarts(&problem, &without, err) < 0)
+        return -(int)err->code;
+    if (without.n_missing > with_wakes->n_missing)
+        c->awaited = slowest;
+    return 0;
+}
+
 static int check_host(struct check *c, int host, struct err *err)
 {
     struct model_host *h = &c->m->hosts[host];
@@ -206,6 +236,8 @@ static int check_host(struct check *c, int host, struct err *err)
     }
     const char *qemu = TAKE_PTR(h->qemu); /* only a migration depends on the source's version */
     int rc = recovery_plan_restarts(&problem, &r, err);
+    if (rc == 0 && c->awaited == NULL)
+        rc = find_awaited_host(c, problem, &r, err);
     h->qemu = qemu;
     c->hard_hosts += r.n_missing > 0 || r.room != NULL;
     for (int k = 0; k < h->n_vms; k++) {
@@ -258,6 +290,10 @@ int planning_simulate_ha_restarts(const struct plan_request *request, struct mod
             return -(int)err->code;
     *ret = json_pack("{s:b, s:i, s:i, s:O}", "sufficient", json_array_size(c.shortfalls) == 0,
                      "hosts", n, "hosts_checked", checked, "shortfalls", c.shortfalls);
+    if (c.awaited != NULL)
+        json_object_set_new(*ret, "waits_for",
+                            json_pack("{s:s, s:I}", "host", c.awaited->name, "wake_seconds",
+                                      (json_int_t)MAX(c.awaited->wake_seconds, (int64_t)0)));
     return 0;
 }
 

@@ -99,6 +99,18 @@ function M.nightly_burst(c)
     return highest
 end
 
+-- Returns the week's highest load, in cores, if the VMs' memory keeps more hosts up than that load would. The time of
+-- day then has no effect on the number of hosts.
+function M.harmless_peak(c)
+    local _, peak = c:usual_range()
+    local p, running = c.params, hosts.up(c)
+    local cores, memory, committed = running:sum("cpu.cores"), running:sum("mem.capacity"), running:sum("mem.committed")
+    if p.wake_all or not (peak and cores and memory and committed) then return nil end
+    local share_for_cpu = RISES * peak / (cores * p.cpu_target)
+    local share_for_memory = committed / (memory * p.memory_target)
+    return share_for_cpu <= share_for_memory and peak or nil
+end
+
 -- Returns true if it is too late to pack: the load will rise soon, or is already in the upper half of its weekly range.
 function M.soon_day(c)
     if M.growth(c, c.params.last_start) > RISES then return true end

@@ -12,7 +12,8 @@ end
 function M.up(c) return c.hosts:where{ state = "up" } end
 
 function M.stays_awake(host)
-    return host.voter or host.power.can_wake == false or host.power.standby_allowed == false or host.tags.standby == "never"
+    if host.voter and not host.power.spare_voter then return true end
+    return host.power.can_wake == false or host.power.standby_allowed == false or host.tags.standby == "never"
         or (host.power.wakes_24h or 0) >= 2
 end
 

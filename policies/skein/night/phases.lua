@@ -78,7 +78,7 @@ local function night(c)
     if not c.window.open then return nil, "outside its window" end
     if ends_within(c, math.max(p.last_start, p.wake_all and p.wake_before or 0)) then return nil, "the window ends soon" end
     if p.wake_all and day_comes(c) then return nil, "the day's load usually comes now" end
-    if forecast.soon_day(c) then return nil, "the day's load usually comes soon" end
+    if forecast.soon_day(c) and not forecast.harmless_peak(c) then return nil, "the day's load usually comes soon" end
     if c.hosts:any(function(h) return h.state == "draining" and #h.vms:movable() > 0 end) then
         return nil, "a drain has VMs left to move"
     end
@@ -87,7 +87,8 @@ local function night(c)
     if #idle == 0 and used:all(hosts.stays_awake) then
         return nil, "no host can be spared: each is a voter, must stay awake, or cannot be woken"
     end
-    if #hosts.up(c) <= 1 + p.n_plus and #idle == 0 then return nil, "no host can be spared" end
+    local running_reserve = c.limits.reserve == "standby" and 0 or p.n_plus
+    if #hosts.up(c) <= 1 + running_reserve and #idle == 0 then return nil, "no host can be spared" end
     return string.format("night: %d hosts in use, %d empty", #used, #idle)
 end
 
@@ -109,7 +110,9 @@ function M.choose(c)
         local burst = p.burst_reserve and forecast.nightly_burst(c) or 0
         if burst > 0 then to_pack = string.format("%s, with room for a usual burst of %.0f cores", to_pack, burst) end
         -- A burst is short, so it may fill the hosts as far as a relief does.
-        return { name = "night", ahead = forecast.within(c, horizon, burst * p.cpu_target / hosts.relieved(p)) }, to_pack
+        local least = burst * p.cpu_target / hosts.relieved(p)
+        if forecast.soon_day(c) then least = math.max(least, forecast.harmless_peak(c)) end
+        return { name = "night", ahead = forecast.within(c, horizon, least) }, to_pack
     end
     if #sleeping > 0 and not c:survives(p.n_plus) then
         return { name = "reserve" }, string.format("the N+%d reserve is lost while hosts sleep", p.n_plus)

@@ -82,8 +82,9 @@ approve_plans() {
 approve_plans >/dev/null 2>&1 &
 at_exit kill $!
 
+check "one of the two hosts stays awake" skein host tag "$leader" standby=never $(as admin)
 check "a wrong parameter is refused at once" prints "Mars" exits 1 skein power enable --yes --zone Mars $(as admin)
-check "a dry run estimates the saving" shows '.voters == 3 and .saving_watts >= 120 and (.enabled | not)' power enable --dry-run
+check "a dry run estimates the saving" shows '.voters == 3 and .saving_watts == 115 and (.enabled | not)' power enable --dry-run
 check "and allows for the reserve" prints "no host can enter standby" exits 1 skein power enable --dry-run --param n_plus=4
 check "an interrupted run has left a host drained" skein drain --wait --reason "wake test for power saving" "$sleeper" $(as admin)
 check "the status names the remedy" prints "has not finished" skein power status -o json

@@ -3,6 +3,7 @@
 #include "tests/lib/test.h"
 
 #include "planner/check/check.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/planner.h"
 #include "proto/base/util.h"
@@ -443,9 +444,88 @@ static void a_rested_vm_moves_before_one_in_its_cooldown(void **state _unused_)
     expect_relief(&f, 1000, "v02");
 }
 
+/* ---- the sleeping reserve ---- */
+
+/* Three hosts of 64 GiB with 32 GiB of VMs each: two can carry them, but not with N+1. */
+static void plan_three_hosts(struct fleet *f, const char *power, const char *more)
+{
+    struct err err;
+    static const char *const names[] = {"a", "b", "c"};
+    for (int i = 0; i < 3; i++) {
+        add_host_with(f, names[i], "up", 64, i == 1 ? 200 : 100, "", power, more);
+        add_vms(f, names[i], 4, 8, ",'cpu_used_cores':0.1");
+    }
+    parse(f);
+    sleeping_reserve_mark_spare_voter(f->m);
+    const struct planner_problem p = {.model = f->m,
+                                      .mode = PLANNER_CONSOLIDATE,
+                                      .now = f->m->taken_at,
+                                      .power = true,
+                                      .n_plus = QUANTITY_UNKNOWN};
+    assert_ok(planner_run(&p, &f->r, &err), &err);
+    assert_string_equal(finding(f), "");
+}
+
+static void a_host_in_standby_counts_only_with_the_setting_and_a_wake_path(void **state _unused_)
+{
+    static const struct {
+        const char *limits, *power, *more, *standby;
+    } cases[] = {
+        {"'n_plus':1", "", "", ""},
+        {"'n_plus':1,'reserve':'standby'", "", "", "b"},
+        {"'n_plus':1,'reserve':'standby'", ",'reserve_obstacle':'one waker'", "", ""},
+        {"'n_plus':0", "", ",'voter':true", ""},
+        {"'n_plus':1,'reserve':'standby'", "", ",'voter':true", "b"},
+        {"'n_plus':0,'reserve':'standby'", ",'reserve_obstacle':'one waker'", ",'voter':true", ""},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        FLEET(f);
+        f.limits = cases[i].limits;
+        plan_three_hosts(&f, cases[i].power, cases[i].more);
+        assert_string_equal(subjects(&f, PLAN_STANDBY), cases[i].standby);
+    }
+}
+
+static void the_reserve_wakes_when_it_no_longer_counts(void **state _unused_)
+{
+    for (int counts = 0; counts < 2; counts++) {
+        FLEET(f);
+        f.limits = "'n_plus':1,'reserve':'standby'";
+        add_host(&f, "a", "up", 64, 100);
+        add_host(&f, "b", "up", 64, 100);
+        add_host_with(&f, "c", "standby", 64, 100, "",
+                      counts ? "" : ",'reserve_obstacle':'one waker'", "");
+        add_vms(&f, "a", 6, 8, "");
+        add_vms(&f, "b", 6, 8, "");
+        plan(&f, MODE(SECURE));
+        assert_string_equal(subjects(&f, PLAN_WAKE), counts ? "" : "c");
+    }
+}
+
+static void no_second_voter_sleeps(void **state _unused_)
+{
+    FLEET(f);
+    f.limits = "'reserve':'standby'";
+    add_host_with(&f, "a", "up", 64, 100, "", "", ",'voter':true");
+    add_host_with(&f, "b", "up", 64, 100, "", "", ",'voter':true");
+    add_host_with(&f, "c", "standby", 64, 100, "", "", ",'voter':true");
+    add_vms(&f, "a", 1, 8, "");
+    parse(&f);
+    assert_int_equal(sleeping_reserve_find_spare_voter(f.m), MODEL_NONE);
+    f.m->hosts[1].spare_voter = true; /* a faulty planner */
+    const struct planner_problem p = {.model = f.m, .mode = PLANNER_CONSOLIDATE, .power = true};
+    struct err err;
+    assert_ok(planner_run(&p, &f.r, &err), &err);
+    assert_string_equal(finding(&f), "b is a voter, and voter c is not running");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_host_in_standby_counts_only_with_the_setting_and_a_wake_path),
+        cmocka_unit_test(the_reserve_wakes_when_it_no_longer_counts),
+        cmocka_unit_test(no_second_voter_sleeps),
         cmocka_unit_test(a_drain_wakes_the_thriftiest_hosts_that_it_uses),
         cmocka_unit_test(a_trial_that_ran_out_of_effort_is_reported),
         cmocka_unit_test(no_host_wakes_for_a_vm_that_fits_on_none),

@@ -115,6 +115,42 @@ static void a_host_that_stays_awake_takes_the_vote_of_its_room(void **state _unu
     expect(&f, "");
 }
 
+static void the_votes_move_to_the_hosts_that_cost_the_least(void **state _unused_)
+{
+    static const double costs[] = {1.0, 0.9, 1.1, 0.4, 0.4, 0.4};
+    struct fixture f;
+    const struct voters_conf three = {.wanted = 3, .patience = 10 * MINUTE};
+    make(&f, "------", 3);
+    for (size_t i = 0; i < f.n; i++) {
+        f.hosts[i].may_sleep = true;
+        f.hosts[i].awake_cost = costs[i];
+    }
+    host(&f, 'f')->lacks_bmcs = true;
+    for (const char *going = "cb"; *going != '\0'; going++) {
+        assert_true(voters_choose(&three, f.hosts, f.n, &f.change));
+        assert_int_equal(f.change.remove[0], *going);
+        apply(&f);
+    }
+    assert_false(voters_choose(&three, f.hosts, f.n, &f.change));
+    assert_true(host(&f, 'd')->votes && host(&f, 'e')->votes);
+    host(&f, 'b')->awake_cost = 0.95; /* too similar to the leader's cost */
+    assert_null(voters_find_next_leader(&three, f.hosts, f.n));
+    host(&f, 'f')->lacks_bmcs = false;
+    assert_string_equal(voters_find_next_leader(&three, f.hosts, f.n), "d");
+}
+
+static void failure_domains_outrank_the_cost_of_a_voter(void **state _unused_)
+{
+    struct fixture f;
+    make_rooms(&f, "1233", 3);
+    for (size_t i = 0; i < f.n; i++) {
+        f.hosts[i].may_sleep = true;
+        f.hosts[i].awake_cost = i < 2 ? 1 : 0.4;
+    }
+    expect(&f, "");
+    assert_null(voters_find_next_leader(&conf, f.hosts, f.n));
+}
+
 static void the_only_voter_hands_over_before_its_maintenance(void **state _unused_)
 {
     struct fixture f;
@@ -379,6 +415,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sites_count_before_rooms_and_rooms_before_racks),
         cmocka_unit_test(fewer_voters_keep_one_in_each_room),
+        cmocka_unit_test(the_votes_move_to_the_hosts_that_cost_the_least),
+        cmocka_unit_test(failure_domains_outrank_the_cost_of_a_voter),
         cmocka_unit_test(a_host_that_stays_awake_takes_the_vote_of_its_room),
         cmocka_unit_test(the_only_voter_hands_over_before_its_maintenance),
         cmocka_unit_test(only_a_pair_may_shrink_below_three),
