@@ -55,15 +55,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - if: github.event_name != 'schedule'
-        env:
-          # Only a push to main has no merge base that precedes all of its commits.
-          BEFORE: ${{ github.event_name == 'push' && github.event.before || '' }}
-        run: |
-          if git cat-file -e "$BEFORE" 2>/dev/null; then
-            bash .ci/run --since "$BEFORE"
-          else
-            bash .ci/run
-          fi
+        run: bash .ci/run
       - if: github.event_name == 'schedule'
         run: bash .ci/run --nightly --part ${{ matrix.part }}/8
       - if: always()

@@ -2,24 +2,27 @@
 """Decide which long tests a run omits. The scripts' headers and tests/schedule.txt declare the long tests.
 
 usage: schedule.py [--turn N] [--selected] NAME=BUILD... <CHANGED_PATHS
+       schedule.py --default NAME=BUILD
 
 NAME is "release" or "asan", and BUILD is a configured build directory.
 Each output line has the build's name, an omitted test and the reason, separated by tabs.
 With --selected, the output lists the long tests that run instead, with their durations.
 The result depends only on the changed paths, or on the turn.
+With --default, the output lists every test that plain tests/run omits.
 """
 import argparse
 import dataclasses
 import fnmatch
 import json
 import pathlib
+import re
 import subprocess
 import sys
 from typing import Iterator
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 TURNS = 8
-# The long tests of one run may take this many seconds in total, so that the run stays within 45 minutes on two cores.
+# The long tests that changed paths select may take this many seconds in total.
 BUDGET_SECONDS = 300
 
 
@@ -107,12 +110,33 @@ def omitted_by_turn(tests: list[LongTest], turn: int) -> dict[LongTest, str]:
     return {test: f"a long test of turn {number}" for test, number in turns.items() if number != turn}
 
 
+def default_flow_tests() -> set[str]:
+    """Return the tests in the second column of the table of flows."""
+    table = (TOP / "docs/development/flows.md").read_text()
+    return set(re.findall(r"^\|[^|]+\| `([^`]+)` \|", table, re.M))
+
+
+def omitted_by_default(directory: str) -> Iterator[str]:
+    flows = default_flow_tests()
+    for test in list_tests(directory):
+        if test.name in flows or "lint" in test.labels or "prerequisite" in test.labels:
+            continue
+        if "e2e" in test.labels or "slow" in test.labels:
+            yield test.name
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--turn", type=int, choices=range(1, TURNS + 1))
+    parser.add_argument("--default", action="store_true")
     parser.add_argument("--selected", action="store_true")
     parser.add_argument("builds", nargs="+", metavar="NAME=BUILD")
     arguments = parser.parse_args()
+    if arguments.default:
+        build, directory = arguments.builds[0].split("=", 1)
+        for name in omitted_by_default(directory):
+            print(build, name, "not a part of the default run (see --full)", sep="\t")
+        return
     rows = read_schedule()
     tests = [test for build in arguments.builds for test in long_tests(rows, *build.split("=", 1))]
     if arguments.turn:

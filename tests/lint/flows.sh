@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Every test in docs/development/flows.md runs on every commit, and every end-to-end script has a valid header.
+# Every flow in docs/development/flows.md has one test in the default run, and its other tests run in CI.
+# Also checks that every end-to-end script has a valid header.
 # The headers and tests/schedule.txt name only tests and paths that exist. A changed path selects the long tests that cover it.
 # usage: flows.sh BUILD
 set -euo pipefail
@@ -24,6 +25,15 @@ for test in "${flows[@]}"; do
     ! grep -qxF -e "release	$test" -e "asan	e2e.${test#e2e.}" <<<"$long" || fail "$test is a long test"
     ! grep -qsx '# runs: nightly' tests/e2e/*/"${test#e2e.}.sh" || fail "$test runs only with --nightly"
 done
+
+not_default=$(tests/lib/schedule.py --default release="$build" | cut -f 2)
+while IFS='|' read -r _ flow test _; do
+    test=${test//[ \`]/}
+    grep -qxF "$test" <<<"$all" || fail "the flow '$flow' must name exactly one default test"
+    ! grep -qxF "$test" <<<"$not_default" || fail "the default run omits $test"
+done < <(grep '^|' docs/development/flows.md | sed 1,2d)
+grep -qxF e2e.44-soak <<<"$not_default" || fail "the default run includes a script that belongs to no flow"
+[[ $(grep -v '^#' tests/turn) = [1-8] ]] || fail "tests/turn must contain a number from 1 to 8"
 
 files=$(git ls-files)
 while read -r pattern _ paths; do
