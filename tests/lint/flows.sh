@@ -33,7 +33,7 @@ while IFS='|' read -r _ flow test _; do
     ! grep -qxF "$test" <<<"$not_default" || fail "the default run omits $test"
 done < <(grep '^|' docs/development/flows.md | sed 1,2d)
 grep -qxF e2e.44-soak <<<"$not_default" || fail "the default run includes a script that belongs to no flow"
-[[ $(grep -v '^#' tests/turn) = [1-8] ]] || fail "tests/turn must contain a number from 1 to 8"
+[[ $(grep -v '^#' tests/turn.txt) = [1-8] ]] || fail "tests/turn.txt must contain a number from 1 to 8"
 
 files=$(git ls-files)
 while read -r pattern _ paths; do
