@@ -8,16 +8,18 @@
 #include "agent/core/fleet/view.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/state.h"
+#include "agent/survey/installed.h"
 #include "agent/survey/look.h"
 #include "planner/core/model/migration.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
 
 #define AT_ONCE 48  /* each takes some MiB and, for a moment, a processor */
 #define AT_LEAST 12 /* at once, however busy this machine is */
 #define TICK_MS 50  /* between two beginnings beyond those; at most this late is a host given up */
-#define OVERCOMMIT 4000 /* of processors, as agents have it unless they are told */
 
 struct fleet {
     const struct collect *how;
@@ -70,7 +72,7 @@ static int add_host(struct fleet *f, size_t i, Skein__HostDetail *detail, struct
     s->has_state = s->has_incarnation = s->has_sequence = s->has_cpu_overcommit_milli = 1;
     s->state = SKEIN__HOST_STATE__HOST_UP;
     s->incarnation = s->sequence = 1;
-    s->cpu_overcommit_milli = OVERCOMMIT;
+    s->cpu_overcommit_milli = 1000 * INSTALLED_CPU_OVERCOMMIT;
     for (size_t k = 0; k < detail->n_vms; k++)
         if (detail->vms[k]->metadata_warning != NULL && detail->vms[k]->name != NULL)
             log_warn("VM %s on %s: %s", detail->vms[k]->name, s->host,
@@ -137,6 +139,20 @@ static int look_at_all(struct fleet *f, struct err *err)
     return 0;
 }
 
+/* A leader would keep these hosts out of standby (agent/core/planning/departure.h). */
+static void mark_storage_servers(const struct view *view, json_t *snapshot)
+{
+    JSON_EACH (host, json_at(snapshot, "hosts")) {
+        const Skein__HostCapability *c = view_find(view, text_of(host, "name"))->capability;
+        if (c->n_serves == 0)
+            continue;
+        _cleanup_json_ json_t *update =
+            json_pack("{s:{s:b, s:o}}", "power", "standby_allowed", false, "stays_awake",
+                      json_sprintf("it serves %s storage", c->serves[0]));
+        json_object_update_recursive(host, update);
+    }
+}
+
 /* As an agent would that has no configuration of its own. */
 static json_t *freeze(const struct view *view)
 {
@@ -154,6 +170,7 @@ static json_t *freeze(const struct view *view)
     /* A survey has no agents that report their drain concurrency, so use the agents' default. */
     json_object_set_new(json_object_get(snapshot, "limits"), "drain_concurrency",
                         json_integer(MIGRATION_CONCURRENT_MAX));
+    mark_storage_servers(view, snapshot);
     state_free(state);
     effects_clear(&out);
     return snapshot;

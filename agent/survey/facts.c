@@ -5,6 +5,7 @@
 
 #include "agent/io/host/probe.h"
 #include "agent/io/host/sensors/hwmon.h"
+#include "agent/io/host/storage/served_storage.h"
 #include "agent/survey/facts_sensors.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
@@ -12,9 +13,13 @@
 
 #define NETWORKS_MAX 512
 
-/* Each line of an answer is "PATH:LINE". */
+/* Each line of an answer is "PATH:LINE" or "process:NAME". Names with a slash are kernel threads.
+ */
 const char facts_script[] =
-    "LC_ALL=C exec grep -Hs '' /proc/mounts /proc/meminfo /proc/spl/kstat/zfs/arcstats"
+    "grep -hsv / /proc/[0-9]*/comm | sort -u | sed 's/^/process:/';"
+    " grep -Hsm 1 . /var/lib/nfs/etab;"
+    " ls -d /sys/kernel/config/target/iscsi/*.* 2>/dev/null;"
+    " LC_ALL=C exec grep -Hs '' /proc/mounts /proc/meminfo /proc/spl/kstat/zfs/arcstats"
     " /proc/pressure/cpu /proc/pressure/memory /proc/pressure/io"
     " /sys/class/net/*/bridge/stp_state /sys/class/net/*/device/uevent"
     " /sys/class/hwmon/hwmon*/name /sys/class/hwmon/hwmon*/temp*_*"
@@ -96,6 +101,26 @@ static void add_networks(const char *answer, Skein__HostDetail *detail)
     ARRAY_SORT(c->networks, c->n_networks, compare_texts);
 }
 
+/* ---- storage for other machines ---- */
+
+static void add_service(Skein__HostCapability *c, const char *service)
+{
+    if (service != NULL && !texts_contain_n(c->serves, c->n_serves, service))
+        ARRAY_PUSH(c->serves, c->n_serves, xstrdup(service));
+}
+
+static void add_served_storage(const char *answer, Skein__HostCapability *c)
+{
+    size_t len;
+    bool has_exports = facts_next(answer, "/var/lib/nfs/etab:", &len) != NULL;
+    for (const char *at = answer; (at = facts_next(at, "process:", &len)) != NULL; at += len) {
+        _cleanup_(freep) char *name = xasprintf("%.*s", (int)len, at);
+        add_service(c, served_storage_of_process(name, has_exports));
+    }
+    if (facts_next(answer, "/sys/kernel/config/target/iscsi/", &len) != NULL)
+        add_service(c, "iSCSI");
+}
+
 /* ---- processors ---- */
 
 /* Who may only read hears of the processor itself, not of what QEMU adds to it ("hypervisor"): what
@@ -121,6 +146,7 @@ void facts_add(const char *answer, Skein__HostDetail *detail)
     add_pressure(answer, "/proc/pressure/io", &s->has_pressure_io_milli, &s->pressure_io_milli);
     facts_add_sensors(answer, s);
     add_networks(answer, detail);
+    add_served_storage(answer, detail->capability);
     for (size_t i = 0; i < detail->n_vms && detail->capability->n_usable_models == 0; i++)
         drop_features_of_qemu(detail->capability, detail->vms[i]);
 }

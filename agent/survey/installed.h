@@ -6,7 +6,8 @@
 
 #include "planner/core/model/model.h"
 
-#define INSTALLED_VOTERS 3 /* the fewest that survive a failure */
+#define INSTALLED_VOTERS 3         /* the fewest that survive a failure */
+#define INSTALLED_CPU_OVERCOMMIT 4 /* the default of capacity.cpu_overcommit */
 
 struct installation {
     int voters;          /* 0: the present ones, or INSTALLED_VOTERS if there are none */

@@ -285,6 +285,25 @@ static void note_names(struct import *im, const char *what, const json_t *names)
         import_add_note(im, "%s: %s.", what, text.data);
 }
 
+/* Some exporters report a load of 0 for a shut-off VM. Such a VM must not take memory. */
+static json_t *drop_zeros_of_shut_off_vms(struct trace *t)
+{
+    json_t *names = json_array();
+    JSON_EACH_AT (vm, doc, json_at(t->base, "vms")) {
+        bool has_zeros = false;
+        for (int s = 0; s < t->n_samples && !trace_vm_is_active(doc); s++) {
+            milli *used = &t->used[trace_cell(t, s, (int)vm)];
+            if (*used != 0)
+                continue;
+            *used = QUANTITY_UNKNOWN;
+            has_zeros = true;
+        }
+        if (has_zeros)
+            json_array_append_new(names, json_string(vm_name(doc)));
+    }
+    return names;
+}
+
 static bool exceeds_vcpus(const struct trace *t, int vm, double vcpus)
 {
     int n = 0, n_above = 0;
@@ -352,6 +371,7 @@ static void describe(struct import *im, const json_t *report)
 int import_finish(struct import *im, struct trace **ret, json_t **ret_report, struct err *err)
 {
     struct trace *t = im->trace;
+    _cleanup_json_ json_t *shut_off = drop_zeros_of_shut_off_vms(t);
     trim_period(t);
     if (t->n_samples == 0 && json_object_size(im->unmatched) == 0)
         return err_set(err, ERR_INVALID, "found no load values");
@@ -370,6 +390,7 @@ int import_finish(struct import *im, struct trace **ret, json_t **ret_report, st
     fill_gaps(im, report);
     describe(im, report);
     note_stopped_vms(im, report);
+    note_names(im, "Shut off now, and counted as shut off while their load is 0", shut_off);
     if (check_loads(im, report, err) < 0)
         return -(int)err->code;
     *ret = TAKE_PTR(im->trace);

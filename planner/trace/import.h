@@ -8,7 +8,8 @@
  *   those of all VMs of its host             the VM keeps its memory, and has no load
  *   those of all VMs                         the time is not counted
  *
- * A VM without any reading stays as it is in the snapshot. */
+ * A VM without any reading stays as it is in the snapshot. For a VM that is shut off in the
+ * snapshot, a load of 0 counts as a missing reading. */
 #ifndef SKEIN_PLANNER_TRACE_IMPORT_H
 #define SKEIN_PLANNER_TRACE_IMPORT_H
 

@@ -55,6 +55,21 @@ replay tokyo . --zone Asia/Tokyo # where these hours are daytime
 grep -q "saved little or nothing" "$tmp/tokyo.html" || fail "the page does not say that there is no saving"
 [[ $("$skein" survey --snapshot "$tmp/six.snapshot") == *"saw only one moment"* ]] || fail "a survey without history does not say so"
 
+# Four days as Grafana exports them: local times without a zone, and zeros for a shut-off VM.
+jq -nr '"Time,<v0>,<v1>,<v2>,<v3>,<v4>,<v5>", (range(96) | (1795471200 + 3600 * . | strftime("%Y-%m-%d %H:%M:%S")) + ",50%,50%,50%,50%,50%,0%")' \
+    >"$tmp/days.csv"
+jq '.vms[5].state = "stopped" | .hosts[5].power = {standby_allowed: false, stays_awake: "it serves NFS storage"}' \
+    "$tmp/six.snapshot" >"$tmp/days.snapshot"
+days() { "$skein" survey --snapshot "$tmp/days.snapshot" --trace "$tmp/days.csv" --zone Asia/Tokyo "$@"; }
+days -o advice >"$tmp/days.json"
+is days .history.import.from 2026-11-23T13:00:00Z
+is days '.history.import.core_seconds | has("<v4>") and (has("<v5>") | not)' true
+is days '[.history.hosts[] | select(.never_needed)] | length' 3
+said=$(days)
+for text in "The VMs never needed" "A host stays on if it serves NFS storage. This applies to h5." "allow 4 vCPUs for each core"; do
+    [[ $said == *"$text"* ]] || fail "days: no \"$text\" in: $said"
+done
+
 # The replay of a large fleet wakes many hosts at once. Here, 20 hosts each give away two VMs, and a woken host takes seven.
 jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-25T12:00:00Z",
     hosts: [range(140) | {name: "h\(.)", state: "standby", cpu: {cores: 10, overcommit: 4, used_cores: 0}, memory: {total_mib: 65536},

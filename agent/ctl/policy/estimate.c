@@ -74,6 +74,11 @@ char *estimate_find_local_zone(void)
     return name != NULL && !ends_with(name, "UTC") ? xstrdup(name + strlen("zoneinfo/")) : NULL;
 }
 
+bool estimate_is_known_zone(const char *zone)
+{
+    return zone != NULL && zone_offset(zone, 0, &(int64_t){0});
+}
+
 msec estimator_to_local_time(const struct estimator *e, msec at)
 {
     int64_t offset = 0;

@@ -23,6 +23,7 @@ struct estimate_request {
 
 /* Returns the name of this machine's time zone, or NULL. To be freed. */
 char *estimate_find_local_zone(void);
+bool estimate_is_known_zone(const char *zone); /* false for NULL */
 
 /* Writes the hosts of its model into the snapshot, as they would be after the installation. */
 void estimate_assume_installed(json_t *snapshot, const struct model *m,
@@ -38,6 +39,17 @@ json_t *estimate_count_power_sources(const json_t *snapshot);
  * The snapshot is modified, because a copy of a large one takes hundreds of MiB. */
 int estimate_night(json_t *snapshot, const struct estimate_request *request, json_t **ret,
                    struct err *err);
+
+/* Replays a week at the snapshot's usual load, or at its present load if it has not learned that.
+ * *ret is as for estimate_history(). Fails with ERR_LIMIT if that would take too long. */
+int estimate_week(const json_t *snapshot, const struct estimate_request *request, json_t **ret,
+                  struct err *err);
+
+/* Returns the kWh that a year saves at the rate of a result of estimate_history(). */
+double estimate_yearly_kwh(const json_t *history);
+/* Returns the names of the hosts that, in such a result, enter standby early and never wake.
+ * A new reference. */
+json_t *estimate_list_surplus_hosts(const json_t *history);
 
 /* Replays the trace. *ret is a new reference, which docs/reference/survey.md describes. */
 int estimate_history(const struct trace *t, const struct estimate_request *request, json_t **ret,

@@ -33,6 +33,17 @@ static msec find_end(const struct replay *r, const struct replay_standby *standb
     return standby->until != 0 ? standby->until : replay_now(r);
 }
 
+/* Returns true if the host entered standby once, early in the replay, and never woke. */
+static bool is_never_needed(const struct replay *r, const struct trace *t, const json_t *periods)
+{
+    const json_t *period = json_array_get(periods, 0);
+    if (json_array_size(periods) != 1 || time_at(period, "until") < replay_now(r) / 1000 * 1000)
+        return false;
+    msec before = time_at(period, "from") - t->at[0];
+    msec asleep = replay_now(r) - time_at(period, "from");
+    return asleep >= 2 * ESTIMATE_DAY_MS && asleep > before;
+}
+
 static json_t *list_hosts(const struct replay *r, const struct trace *t)
 {
     int n;
@@ -50,8 +61,10 @@ static json_t *list_hosts(const struct replay *r, const struct trace *t)
                                                      TIME_TEXT(until)));
         }
         json_array_append_new(
-            list, json_pack("{s:s, s:b, s:o, s:o, s:o}", "host", text_of(doc, "name"), "voter",
-                            json_path_is_true(doc, "voter"), "idle_watts",
+            list, json_pack("{s:b, s:s*, s:s, s:b, s:o, s:o, s:o}", "never_needed",
+                            is_never_needed(r, t, periods), "stays_awake",
+                            text_at(doc, "power.stays_awake"), "host", text_of(doc, "name"),
+                            "voter", json_path_is_true(doc, "voter"), "idle_watts",
                             rounded(energy_model_from_host(doc).watts[0]), "standby_hours",
                             rounded((double)total / ESTIMATE_HOUR_MS), "periods", periods));
     }

@@ -18,7 +18,8 @@
         OPTION("--time-format FORMAT", (o).time_format,                                            \
                "For CSV: dmy, mdy, seconds, or days as in spreadsheets"),                          \
         OPTION("--time-zone ZONE", (o).time_zone,                                                  \
-               "For CSV: the zone of times that name none (default: UTC)"),                        \
+               "For CSV: the zone of times that name none (default: UTC,\nor in a survey, the "    \
+               "zone of the night)"),                                                              \
         OPTION("--memory-column TITLE", (o).memory_column,                                         \
                "For CSV: the column with the memory in use, or none"),                             \
         OPTION("--memory-unit UNIT", (o).memory_unit, "For CSV: bytes, KiB, MiB, GiB or percent")

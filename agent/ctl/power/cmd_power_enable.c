@@ -1,4 +1,5 @@
 /* skein power enable: the estimate, the voters, the wake tests and the policy, in one command. */
+#include <math.h>
 #include <unistd.h>
 
 #include "agent/ctl/common/declare.h"
@@ -40,6 +41,7 @@ struct enabling {
     bool is_automatic; /* the policy already is */
     struct power_forecast forecast;
     json_t *night; /* from estimate_night(); NULL if that has failed */
+    json_t *week;  /* from estimate_week(); likewise */
     struct energy_price price;
     bool lacks_bmcs; /* no host could enter standby without further BMCs, which `night` assumes */
     json_t *pinned;  /* {HOST: why it cannot be emptied} */
@@ -55,6 +57,7 @@ static void enabling_done(struct enabling *e)
     json_decref(e->pinned);
     json_decref(e->preferred);
     json_decref(e->night);
+    json_decref(e->week);
     model_free(e->model);
 }
 
@@ -251,29 +254,48 @@ static void estimate_saving(struct enabling *e, const struct enable_args *a)
         how.voters = MIN(e->voters, INSTALLED_VOTERS);
     if (cli_call(e->steps.cli, "/v1/snapshot", NULL, &snapshot, &err) == 0) {
         estimate_assume_installed(snapshot, e->model, &how);
+        estimate_week(snapshot, &request, &e->week, &(struct err){0});
         estimate_night(snapshot, &request, &e->night, &err);
     }
     if (e->night == NULL)
         fprintf(stderr, "warning: cannot estimate the saving: %s\n", err.msg);
 }
 
+static void print_yearly_saving(const struct enabling *e)
+{
+    const struct steps *s = &e->steps;
+    double kwh = estimate_yearly_kwh(e->week);
+    if (kwh <= 0)
+        return;
+    steps_print(s, "With the hours in standby by day, a year saves about %.0f kWh", kwh);
+    if (e->price.per_kwh > 0)
+        steps_print(s, " (%.0f%s%s)", kwh * e->price.per_kwh,
+                    e->price.currency[0] != '\0' ? " " : "", e->price.currency);
+    steps_print(s, ".\n");
+    _cleanup_json_ json_t *surplus = estimate_list_surplus_hosts(e->week);
+    _cleanup_(freep) char *names = json_join(surplus, ", ");
+    if (json_array_size(surplus) > 0)
+        steps_print(
+            s,
+            "At this load, the VMs never need %s. Compared with switching a host off by hand,\n"
+            "Skein adds the wake-up after a failure or under load.\n",
+            names);
+}
+
 static void print_saving(const struct enabling *e)
 {
     const struct steps *s = &e->steps;
     double kwh = json_number_value(json_at(e->night, "kwh"));
-    bool is_nightly = runs_every_night(e->params) && !is_nonempty(text_at(e->params, "windows"));
     if (e->night == NULL)
         return;
     steps_print(s, "Expected saving at the %s load: %lld W, or %.1f kWh each night",
                 json_path_is_true(e->night, "usual_load") ? "usual night" : "present",
                 (long long)number_at(e->night, "watts"), kwh);
-    if (is_nightly && e->price.per_kwh > 0)
-        steps_print(s, " (%.0f%s%s a year)", kwh * 365 * e->price.per_kwh,
-                    e->price.currency[0] != '\0' ? " " : "", e->price.currency);
     if (json_path_is_true(e->night, "assumed"))
         steps_print(s, ", assuming %d W for a host without a power sensor",
                     ENERGY_ASSUMED_IDLE_WATTS);
     steps_print(s, ".\n");
+    print_yearly_saving(e);
     if (json_path_is_true(e->night, "too_short"))
         steps_print(s, "This night is too short, because no host is emptied within last_start "
                        "(default: 90 minutes) of its end.\n");
@@ -470,13 +492,15 @@ static int apply(const struct enabling *e, json_t *result, struct err *err)
 static json_t *describe(const struct enabling *e, bool dry_run)
 {
     const struct power_forecast *f = &e->forecast;
+    json_t *year_kwh = e->week != NULL ? json_real(round(estimate_yearly_kwh(e->week))) : NULL;
     return json_pack(
-        "{s:b, s:b, s:i, s:i, s:i, s:i, s:i, s:I, s:b, s:O?, s:O, s:O, s:I, s:I, s:[], s:[]}",
-        "dry_run", dry_run, "enabled", false, "voters_before", e->voters_now, "voters", e->voters,
-        "wake_tests", f->untested, "standby_hosts", f->asleep_idle, "standby_hosts_now",
-        f->asleep_now, "saving_watts", (json_int_t)json_integer_at_path(e->night, "watts"),
-        "watts_assumed", json_path_is_true(e->night, "assumed"), "night_kwh",
-        json_at(e->night, "kwh"), "params", e->params, "pinned_hosts", e->pinned, "test_migrations",
+        "{s:o?, s:b, s:b, s:i, s:i, s:i, s:i, s:i, s:I, s:b, s:O?, s:O, s:O, s:I, s:I, s:[], s:[]}",
+        "year_kwh", year_kwh, "dry_run", dry_run, "enabled", false, "voters_before", e->voters_now,
+        "voters", e->voters, "wake_tests", f->untested, "standby_hosts", f->asleep_idle,
+        "standby_hosts_now", f->asleep_now, "saving_watts",
+        (json_int_t)json_integer_at_path(e->night, "watts"), "watts_assumed",
+        json_path_is_true(e->night, "assumed"), "night_kwh", json_at(e->night, "kwh"), "params",
+        e->params, "pinned_hosts", e->pinned, "test_migrations",
         (json_int_t)scale_to_all_tests(e, e->previewed.migrations), "test_seconds",
         (json_int_t)scale_to_all_tests(e, e->previewed.duration) / 1000, "passed", "failed");
 }

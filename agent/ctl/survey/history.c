@@ -113,6 +113,10 @@ int history_read_options(const struct cli *cli, struct history_args *a, struct h
                                            .zone = a->zone != NULL ? a->zone : o->local_zone,
                                            .standby_watts = standby_watts,
                                            .stage = "Replaying the history"};
+    /* Grafana and spreadsheets write local times, so the table and the night share one zone. */
+    if (a->csv.time_zone == NULL &&
+        estimate_is_known_zone(text_or(o->params, "zone", o->request.zone)))
+        a->csv.time_zone = text_or(o->params, "zone", o->request.zone);
     return 0;
 }
 
@@ -148,6 +152,20 @@ static const char *learn_usual_load(struct trace *t)
     return "the period's first week";
 }
 
+/* A snapshot that was written by hand may omit the ratio, which a plan would then take for 1. */
+static void assume_cpu_overcommit(struct import *im)
+{
+    JSON_EACH (host, json_at(im->trace->base, "hosts")) {
+        if (json_at(host, "cpu") == NULL || json_at(host, "cpu.overcommit") != NULL)
+            continue;
+        json_put_integer(json_at(host, "cpu"), "overcommit", INSTALLED_CPU_OVERCOMMIT);
+        import_add_note(im,
+                        "Hosts without cpu.overcommit allow %d vCPUs for each core, as agents do "
+                        "by default.",
+                        INSTALLED_CPU_OVERCOMMIT);
+    }
+}
+
 static void add_context(const struct history_options *o, const struct trace *t, json_t *report,
                         json_t *history)
 {
@@ -174,7 +192,10 @@ int history_replay(const struct history_options *o, const struct survey_input *i
         return -(int)err->code;
     estimate_assume_installed(im.trace->base, in->model, &o->installation);
     estimate_make_baseline(im.trace->base);
-    if (read_source(o->args, &im, err) < 0 || import_finish(&im, &t, &report, err) < 0)
+    if (read_source(o->args, &im, err) < 0)
+        return -(int)err->code;
+    assume_cpu_overcommit(&im);
+    if (import_finish(&im, &t, &report, err) < 0)
         return -(int)err->code;
     const char *usual_load = learn_usual_load(t);
     if (estimate_history(t, &o->request, &history, err) < 0 ||

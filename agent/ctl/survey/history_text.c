@@ -4,9 +4,11 @@
 #include "agent/ctl/survey/history.h"
 #include "agent/ctl/survey/survey_text.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define LITTLE_PERCENT 5
 #define MANY_STOPPED_PERCENT 5
+#define NAMES_SHOWN 5
 #define WEEK_DAYS 6.9 /* a week, less a few missing samples */
 
 #define say(to, ...) json_array_append_new(to, json_sprintf(__VA_ARGS__))
@@ -19,12 +21,47 @@ char *history_format_money(const json_t *history, double kwh)
                      currency);
 }
 
+static void say_surplus_hosts(const json_t *h, json_t *to)
+{
+    _cleanup_json_ json_t *hosts = estimate_list_surplus_hosts(h);
+    if (json_array_size(hosts) == 0)
+        return;
+    double hours = 0;
+    JSON_EACH (host, json_at(h, "hosts"))
+        if (json_path_is_true(host, "never_needed"))
+            hours += history_number(host, "standby_hours");
+    _cleanup_(freep) char *names = survey_names(hosts, NAMES_SHOWN);
+    say(to,
+        "The VMs never needed %s, which accounts for %.0f %% of the time in standby. You could "
+        "save that much by switching such a host off by hand. Skein adds the wake-up after a "
+        "failure or under load.",
+        names, 100 * hours / history_number(h, "standby_host_hours"));
+}
+
+/* Names the hosts with a duty, such as serving storage, once for each duty. */
+static void say_hosts_that_stay_awake(const json_t *h, json_t *to)
+{
+    _cleanup_json_ json_t *by_reason = json_object();
+    JSON_EACH (host, json_at(h, "hosts")) {
+        const char *reason = text_at(host, "stays_awake");
+        if (reason == NULL)
+            continue;
+        if (json_object_get(by_reason, reason) == NULL)
+            json_put_array(by_reason, reason);
+        json_array_append(json_object_get(by_reason, reason), json_at(host, "host"));
+    }
+    JSON_EACH_MEMBER (reason, hosts, by_reason) {
+        _cleanup_(freep) char *names = survey_names(hosts, NAMES_SHOWN);
+        say(to, "A host stays on if %s. This applies to %s.", reason, names);
+    }
+}
+
 void history_say_verdict(const json_t *h, json_t *to)
 {
     double kwh = history_number(h, "kwh"), days = history_number(h, "days");
     double percent = 100 * kwh / fmax(history_number(h, "without.kwh"), 0.001);
     _cleanup_(freep) char *money = history_format_money(h, kwh);
-    _cleanup_(freep) char *yearly = history_format_money(h, kwh * 365 / days);
+    _cleanup_(freep) char *yearly = history_format_money(h, estimate_yearly_kwh(h));
     _cleanup_(freep) char *period =
         days < 2 ? xasprintf("%.1f hours", days * 24) : xasprintf("%.3g days", days);
     json_array_extend(to, json_at(h, "warnings"));
@@ -45,7 +82,9 @@ void history_say_verdict(const json_t *h, json_t *to)
     else if (percent < LITTLE_PERCENT)
         say(to, "Power saving alone is no reason to install Skein on this fleet.");
     else
-        say(to, "At that rate, a year saves about %.0f kWh (%s).", kwh * 365 / days, yearly);
+        say(to, "At that rate, a year saves about %.0f kWh (%s).", estimate_yearly_kwh(h), yearly);
+    say_surplus_hosts(h, to);
+    say_hosts_that_stay_awake(h, to);
     size_t n_without_load = json_array_size(json_at(h, "import.without_load"));
     if (n_without_load > 0)
         say(to, "This assumes a constant load for %zu of the VMs, which the history lacks.",

@@ -40,27 +40,34 @@ static bool has_kernel_iscsi_target(const char *root)
     return false;
 }
 
-static void examine_process(const char *root, const char *pid, bool served[SERVICES])
+const char *served_storage_of_process(const char *name, bool has_exports)
+{
+    const struct daemon *known = FIND_BY_TEXT(daemons, ARRAY_SIZE(daemons), name, name);
+    if (known != NULL)
+        return service_names[known->service];
+    return strcmp(name, "nfsd") == 0 && has_exports ? service_names[NFS] : NULL;
+}
+
+static void examine_process(const char *root, const char *pid, bool has_exports,
+                            bool served[SERVICES])
 {
     _cleanup_(freep) char *path = xasprintf("%s/proc/%s/comm", root, pid), *text = NULL;
     if (file_read(path, PROCESS_NAME_MAX, &text, NULL, NULL) < 0)
         return;
-    const char *name = text_trim(text);
-    const struct daemon *known = FIND_BY_TEXT(daemons, ARRAY_SIZE(daemons), name, name);
-    if (known != NULL)
-        served[known->service] = true;
-    else if (strcmp(name, "nfsd") == 0 && has_nfs_exports(root))
-        served[NFS] = true;
+    const char *service = served_storage_of_process(text_trim(text), has_exports);
+    for (size_t i = 0; i < SERVICES; i++)
+        served[i] |= service == service_names[i];
 }
 
 size_t served_storage_list(const char *root, char ***ret)
 {
     _cleanup_(freep) char *processes = xasprintf("%s/proc", root);
     bool served[SERVICES] = {[ISCSI] = has_kernel_iscsi_target(root)};
+    bool has_exports = has_nfs_exports(root);
     size_t n = 0;
     FOR_EACH_DIR_ENTRY (entry, dir, processes)
         if (consists_of(entry->d_name, DIGITS, SIZE_MAX))
-            examine_process(root, entry->d_name, served);
+            examine_process(root, entry->d_name, has_exports, served);
     *ret = xcalloc(SERVICES, sizeof **ret);
     for (size_t i = 0; i < SERVICES; i++)
         if (served[i])

@@ -1,5 +1,6 @@
 /* What a shell prints of a host's kernel is added to what libvirt says of it. */
 #include "agent/survey/facts.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 #include "tests/lib/test.h"
 
@@ -103,9 +104,27 @@ static void nothing_said_changes_nothing(void **state)
     skein__host_detail__free_unpacked(d, NULL);
 }
 
+static void the_storage_that_a_host_serves_is_seen(void **state)
+{
+    (void)state;
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    Skein__HostCapability capability = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    detail.summary = &summary;
+    detail.capability = &capability;
+    facts_add("process:ceph-mon\nprocess:ceph-osd\nprocess:nfsd\nprocess:sshd\n", &detail);
+    assert_int_equal(capability.n_serves, 1); /* an NFS server without exports serves nothing */
+    assert_string_equal(capability.serves[0], "Ceph");
+    facts_add("process:nfsd\n/var/lib/nfs/etab:/srv *(rw)\n", &detail);
+    assert_int_equal(capability.n_serves, 2);
+    assert_string_equal(capability.serves[1], "NFS");
+    texts_free(capability.serves, capability.n_serves);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_storage_that_a_host_serves_is_seen),
         cmocka_unit_test(files_come_out_whole),
         cmocka_unit_test(sensors_are_asked_for_in_both_places),
         cmocka_unit_test(they_are_added),
