@@ -73,6 +73,11 @@ static void check_wake(const struct api_context *c, const Skein__HostPower *powe
         text = xasprintf("%s has not woken within %lld s, so its capacity is not available",
                          power->host,
                          (long long)power_log_get_wake_timeout(c->state, power->host) / 1000);
+    else if (power->retest == SKEIN__WAKE_RETEST__RETEST_DUE && !is_in_standby &&
+             needs_wake_test(c, power->host, power->wake_failed_ms))
+        text = xasprintf("the last wake-up of %s failed, so Skein repeats its wake test once its "
+                         "BMC works and a policy can spare it: %s",
+                         power->host, or_empty(power->wake_failure));
     else if (power->wake_failed_ms != 0 &&
              (is_in_standby || needs_wake_test(c, power->host, power->wake_failed_ms)))
         text = xasprintf("the last wake-up of %s failed, so the host needs a new wake test: %s",

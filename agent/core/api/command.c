@@ -10,11 +10,13 @@
 #include "agent/core/orders/scheduled_drain.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/planning/power_pause.h"
 #include "agent/core/state/alarms.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/exclusion.h"
+#include "planner/core/energy.h"
 #include "planner/core/model/policy_text.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -319,6 +321,12 @@ static int admit_settings(const struct api_context *c, const struct trust_comman
     if (settings_check(t, err) < 0)
         return -(int)err->code;
     if (api_leads(c) && check_hosts_take_breaker_reset(c, t, err) < 0)
+        return -(int)err->code;
+    bool pauses_power =
+        json_is_string(json_object_get(settings_command_values(t), ENERGY_PAUSE_KEY));
+    if (api_leads(c) && pauses_power &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_POWER_PAUSE,
+                                        "pausing power saving", "use skein power disable", err) < 0)
         return -(int)err->code;
     return api_leads(c) ? check_hosts_take_settings(c, t, err) : 0;
 }

@@ -12,6 +12,7 @@
 #include "agent/core/model/judge.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
+#include "agent/core/planning/power_pause.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
@@ -202,6 +203,9 @@ static int check_departure(const struct drive *v, struct err *err)
     const char *host = v->i->move->to;
     if (work_kind_of(v->p->body) == WORK_DRILL)
         return departure_check(&departures, host, DEPARTURE_WAKE_TEST, err);
+    if (work_kind_of(v->p->body) != WORK_EMERGENCY &&
+        power_pause_check(v->state, v->s->now.wall, err) < 0)
+        return err_wrap(err, "%s must stay up", host);
     if (departure_check(&departures, host, DEPARTURE_STANDBY, err) < 0)
         return -(int)err->code;
     /* A user may have a reason to accept an overload, such as a failure of the cooling. */

@@ -37,12 +37,14 @@ void wake_proof_judge_report(const struct view *view, const struct node_conf *co
                              const struct plan *p, const struct plan_item *item,
                              Skein__ActionReport *report)
 {
-    report->has_wake = 0;
+    report->has_wake = report->has_allows_retest = report->allows_retest = 0;
     if (item->move->type != PLAN_WAKE)
         return;
     Skein__WakeOutcome outcome = outcome_of(report);
     if (view_voters_speak(view, conf, VIEW_SPEAKS_WAKE_OUTCOME))
         CODEC_SET(report, wake, outcome);
+    if (outcome == OUTCOME(FAILED) && view_voters_speak(view, conf, VIEW_SPEAKS_WAKE_RETEST))
+        CODEC_SET(report, allows_retest, 1);
     /* Any other plan only needs the host to be up, however it was powered on. */
     bool is_up = report->state == STATE(SUCCEEDED) || report->state == STATE(SKIPPED);
     if (is_up && outcome != OUTCOME(PROVEN) && work_kind_of(p->body) == WORK_DRILL &&

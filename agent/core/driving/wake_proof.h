@@ -6,6 +6,7 @@
 #include "agent/core/plan/plan.h"
 
 #define VIEW_SPEAKS_WAKE_OUTCOME 15 /* ActionReport.wake */
+#define VIEW_SPEAKS_WAKE_RETEST 17  /* ActionReport.allows_retest */
 
 /* Sets report->wake before the report is proposed, and fails a wake test that proved nothing.
  * The report must borrow its strings. Reports of other actions are not changed. */

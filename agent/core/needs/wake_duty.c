@@ -6,6 +6,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_log.h"
+#include "agent/core/planning/power_pause.h"
 #include "agent/core/planning/voter_safety.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/capacity.h"
@@ -310,6 +311,8 @@ static json_t *request_for_placement(const struct round *r)
 
 static json_t *request_for_routine(const struct round *r)
 {
+    struct err pause;
+    bool is_paused = power_pause_check(r->state, r->s->now.wall, &pause) < 0;
     size_t n_waking = 0;
     for (size_t i = 0; i < r->log.n_entries; i++)
         n_waking += r->log.entries[i].progress != WAKE_NONE;
@@ -320,6 +323,12 @@ static json_t *request_for_routine(const struct round *r)
         if (c->log->wakes.count > 0)
             return request_named_host(
                 c, json_sprintf("the last wake-up of %s failed, and is repeated", c->power->host));
+        if (c->power->retest == SKEIN__WAKE_RETEST__RETEST_BEGUN)
+            return request_named_host(
+                c, json_sprintf("the wake test of %s is repeated", c->power->host));
+        /* A woken host would add heat to a room without cooling. */
+        if (is_paused && !voter_safety_is_in_hot_air(view_find(r->view, c->power->host)))
+            return request_named_host(c, json_string(pause.msg));
         if (sat_sub(r->s->now.wall, (msec)c->power->since_ms) >=
             power_log_get_longest_standby(r->s, c->power))
             return request_named_host(

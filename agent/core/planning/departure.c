@@ -4,6 +4,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/permits/stopped_vms.h"
 #include "agent/core/planning/needed.h"
+#include "agent/core/planning/power_pause.h"
 #include "agent/core/planning/sleeping_reserve.h"
 #include "agent/core/state/cluster.h"
 #include "proto/base/shell.h"
@@ -409,4 +410,5 @@ void departure_mark_fleet(const struct step *s, const struct view *view, const s
         h->standby_allowed = TRI_NO;
         h->stays_awake = fleet_copy_text(fleet, json_string_value(reason));
     }
+    power_pause_mark_fleet(state, s->now.wall, fleet);
 }

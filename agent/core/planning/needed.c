@@ -174,6 +174,18 @@ void planning_add_host_power_info(const struct planning *planning, const struct 
     }
 }
 
+void planning_allow_wake_retests(const struct state *state, struct fleet_model *fleet)
+{
+    Skein__HostPower *const *records;
+    for (size_t i = 0, n = state_powers(state, &records); i < n; i++) {
+        if (records[i]->retest != SKEIN__WAKE_RETEST__RETEST_DUE)
+            continue;
+        struct model_host *h = fleet_find_host(fleet, records[i]->host);
+        if (h != NULL && h->state == HOST_UP && h->standby_allowed == TRI_YES)
+            h->can_wake = TRI_YES;
+    }
+}
+
 void planning_forbid_failed_standbys(const struct step *s, const struct state *state,
                                      struct fleet_model *fleet)
 {

@@ -17,6 +17,9 @@ void planning_add_host_power_info(const struct planning *planning, const struct 
 /* Keeps a policy from repeating a standby that has just failed. A user may still try it. */
 void planning_forbid_failed_standbys(const struct step *s, const struct state *state,
                                      struct fleet_model *fleet);
+/* Lets policies put a host into standby once more after a failed wake-up. The leader wakes it at
+ * once, which repeats the wake test. As for any standby, its BMC must pass the check. */
+void planning_allow_wake_retests(const struct state *state, struct fleet_model *fleet);
 
 /* Returns ERR_CONFLICT if a plan other than p, or a rolling update, needs the host to stay up. */
 int planning_check_standby_conflict(const struct step *s, const struct state *state,

@@ -54,6 +54,8 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
     reservations_put(planning->reservations, view, s->now.mono, fleet->terms);
     const struct arbiter a = planning_get_arbiter(planning, s, view, state);
     planning_add_reservations_to_snapshot(&a, purpose, fleet->terms);
+    if (purpose->policy != NULL)
+        planning_allow_wake_retests(state, fleet);
     planning_add_host_power_info(planning, s, state, fleet);
     FOR_EACH_FLEET_HOST (h, fleet)
         if (purpose->terms.without_wakes && h->state == HOST_STANDBY)

@@ -189,6 +189,8 @@ static void forget_machine(Skein__HostPower *record)
     forget_failures(record);
     record->has_proof_ms = record->has_wake_ms = record->has_wake_failed_ms = 0;
     record->proof_ms = record->wake_failed_ms = record->wake_ms = 0;
+    record->has_retest = 0;
+    record->retest = SKEIN__WAKE_RETEST__RETEST_NONE;
 }
 
 static void enter_phase(Skein__HostPower *record, Skein__HostPhase phase, msec at)

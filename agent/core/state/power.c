@@ -79,6 +79,8 @@ static bool detail_is_sound(const Skein__HostDetail *d, const char *host)
 
 static void withdraw_proof(Skein__HostPower *p, const Skein__ActionReport *r, msec at)
 {
+    if (r->allows_retest && p->proof_ms != 0)
+        CODEC_SET(p, retest, SKEIN__WAKE_RETEST__RETEST_DUE);
     p->has_proof_ms = 0;
     p->proof_ms = 0;
     CODEC_SET(p, wake_failed_ms, (uint64_t)at);
@@ -89,8 +91,9 @@ static void withdraw_proof(Skein__HostPower *p, const Skein__ActionReport *r, ms
 static void record_proof(Skein__HostPower *p, const Skein__ActionReport *r, msec at)
 {
     CODEC_SET(p, proof_ms, (uint64_t)at);
-    p->has_wake_failed_ms = 0;
+    p->has_wake_failed_ms = p->has_retest = 0;
     p->wake_failed_ms = 0;
+    p->retest = SKEIN__WAKE_RETEST__RETEST_NONE;
     free(TAKE_PTR(p->wake_failure));
     /* The duration is reliable, because the host that sent the wake command took both times. */
     if (r->started_at_ms == 0 || r->ended_at_ms <= r->started_at_ms)
@@ -163,6 +166,8 @@ void state_power_reported(struct state *st, const struct plan_body *body, const 
     if (!well)
         return;
     set_asleep(p, m->type == PLAN_STANDBY, st->last.at);
+    if (m->type == PLAN_STANDBY && p->retest == SKEIN__WAKE_RETEST__RETEST_DUE)
+        p->retest = SKEIN__WAKE_RETEST__RETEST_BEGUN;
     state_set_host_phase(st, m->to, m->type == PLAN_STANDBY ? HOST_PHASE(STANDBY) : HOST_PHASE(ON));
     /* The leader then records the first summary after the wake-up. */
     if (m->type == PLAN_WAKE && p->status != NULL)

@@ -1,6 +1,7 @@
 /* skein power status and skein power disable. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -9,6 +10,9 @@
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/energy.h"
+#include "proto/base/clock.h"
+#include "proto/base/quantity.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
@@ -60,6 +64,19 @@ static const char *describe_obstacle(const struct model_host *h, const json_t *i
     return NULL;
 }
 
+/* Returns the end of the present pause as a new reference, or NULL. */
+static json_t *fetch_pause_end(const struct cli *cli)
+{
+    _cleanup_json_ json_t *config = fetch_optional(cli, "/v1/config");
+    const json_t *setting =
+        json_find_object_by_string(json_at(config, "settings"), "key", ENERGY_PAUSE_KEY);
+    msec until;
+    if (quantity_parse_time(text_of(setting, "value"), (struct time_rules){0}, &until,
+                            &(struct err){0}) < 0)
+        return NULL;
+    return until > clock_wall() ? json_string(TIME_TEXT(until)) : NULL;
+}
+
 static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = CLI_JSON),
                          "usage: skein power status [-o table|json]\n\n"
                          "Show whether power saving is on, and what keeps each host awake.\n",
@@ -78,7 +95,8 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
     JSON_EACH_MEMBER (name, mode, policies)
         enabled = enabled || text_is(json_string_value(mode), "auto");
     _cleanup_json_ json_t *doc =
-        json_pack("{s:b, s:O, s:[]}", "enabled", enabled, "policies", policies, "hosts");
+        json_pack("{s:b, s:o?, s:O, s:[]}", "enabled", enabled, "paused_until",
+                  fetch_pause_end(cli), "policies", policies, "hosts");
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
         json_array_append_new(
             json_at(doc, "hosts"),
@@ -93,6 +111,9 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
                      enabled ? "on." : "off. To switch it on, run: skein power enable");
     if (cli->format == CLI_JSON)
         return 0;
+    if (text_at(doc, "paused_until") != NULL)
+        printf("It is paused until %s. To end the pause early, run: skein power resume\n",
+               text_at(doc, "paused_until"));
     JSON_EACH_MEMBER (name, mode, policies)
         printf("Policy %s: %s\n", name, json_string_value(mode));
     if (veto != NULL)
@@ -272,6 +293,8 @@ int cmd_power(int argc, char **argv)
     static const struct command commands[] = {
         {"enable", "Test the hosts, and power off spare hosts at night", cmd_power_enable},
         {"status", "Show what keeps each host awake", cmd_power_status},
+        {"pause", "Keep all hosts awake until a given time", cmd_power_pause},
+        {"resume", "End a pause early", cmd_power_resume},
         {"disable", "Wake all hosts, and keep them awake", cmd_power_disable},
     };
     return commands_run("skein power", commands, ARRAY_SIZE(commands),

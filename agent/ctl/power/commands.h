@@ -6,5 +6,7 @@ int cmd_bmc(int argc, char **argv);
 int cmd_bmc_add(int argc, char **argv);
 int cmd_power(int argc, char **argv);
 int cmd_power_enable(int argc, char **argv);
+int cmd_power_pause(int argc, char **argv);
+int cmd_power_resume(int argc, char **argv);
 
 #endif

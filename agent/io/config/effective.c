@@ -6,6 +6,7 @@
 #include "agent/core/leader/leader.h"
 #include "agent/core/notices/forms.h"
 #include "agent/core/orders/settings.h"
+#include "agent/core/planning/power_pause.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/backoff.h"
 #include "agent/io/config/check_values.h"
@@ -14,6 +15,7 @@
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
 #include "agent/io/integrations/webhook.h"
+#include "planner/core/energy.h"
 #include "planner/core/model/network.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/model/tag_key.h"
@@ -354,6 +356,7 @@ static const struct {
 } stored[] = {
     {LEADER_DRAIN_SETTING, "", check_policy_name},
     {BREAKER_RESET_KEY, "", breaker_validate_setting},
+    {ENERGY_PAUSE_KEY, "", power_pause_validate_setting},
     {STORAGE_LOCAL_KEY, "", storage_validate_setting_value}, /* unset is like none of its values */
     {STORAGE_UNLOCKED_KEY, "refuse", storage_validate_setting_value},
     {NOTICES_PLANS_KEY, NOTICES_PLANS_DEFAULT, summary_validate_setting},
