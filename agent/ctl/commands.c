@@ -186,6 +186,7 @@ static const struct command commands[] = {
     {NULL, "Look", NULL},
     {"status", "Show health, plans and running migrations", cmd_status},
     {"alarm", "List or acknowledge alarms", cmd_alarm},
+    {"check", "Check the health for Nagios, Icinga or Zabbix", cmd_health_check},
     {"why", "Explain a VM, host, plan, policy or rule", cmd_why},
     {"history", "Show who changed what, when and why", cmd_history},
     {"summary", "Show what happened last night, and what it saved", cmd_summary},

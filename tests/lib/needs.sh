@@ -43,6 +43,7 @@ require() {
         ceph) require ceph-mon ceph-osd rbd ;;
         libfaketime) dpkg -L libfaketime >/dev/null 2>&1 || unavailable "the package libfaketime" ;;
         loop-device) losetup --find >/dev/null 2>&1 || unavailable "a free loop device" ;;
+        nagios) require apt-get dpkg-deb ;;
         openstack) [ -e /var/cache/skein/openstack/unpacked ] || unavailable "OpenStack (tests/e2e/prepare openstack)" ;;
         kubernetes) "$NEEDS_TOP/deploy/kubevirt-lab" install || unavailable "Kubernetes (tests/e2e/prepare kubernetes)" ;;
         release-*) has_release "${need#release-}" || unavailable "the git history and Debian's packaging tools" ;;

@@ -20,6 +20,7 @@ int commands_run(const char *prefix, const struct command *table, size_t n, cons
                  int argc, char **argv);
 
 int cmd_status(int argc, char **argv);
+int cmd_health_check(int argc, char **argv);
 int cmd_why(int argc, char **argv);
 int cmd_hosts(int argc, char **argv);
 int cmd_vms(int argc, char **argv);
