@@ -70,6 +70,14 @@ for text in "The VMs never needed" "A host stays on if it serves NFS storage. Th
     [[ $said == *"$text"* ]] || fail "days: no \"$text\" in: $said"
 done
 
+# Three hosts save power only with a sleeping reserve. Both surveys give both figures.
+THREE='.hosts |= .[:3] | .vms |= .[:3]'
+replay three "$THREE" --zone UTC
+is three '.history | [.kwh, .other_reserve.kwh | . * 10 | round] | @text' '[0,9]'
+grep -q "With a sleeping reserve" "$tmp/three.html" || fail "the page does not offer the sleeping reserve"
+replay sleeping "$THREE" --zone UTC --param reserve=standby
+is sleeping '.history | [.kwh, .other_reserve.kwh | . * 10 | round] | @text' '[9,0]'
+
 # The replay of a large fleet wakes many hosts at once. Here, 20 hosts each give away two VMs, and a woken host takes seven.
 jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-25T12:00:00Z",
     hosts: [range(140) | {name: "h\(.)", state: "standby", cpu: {cores: 10, overcommit: 4, used_cores: 0}, memory: {total_mib: 65536},

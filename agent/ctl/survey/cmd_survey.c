@@ -184,6 +184,7 @@ static void print_history(const json_t *history)
     history_say_power(history, lines);
     json_array_append_new(lines, json_string(""));
     history_say_verdict(history, lines);
+    history_say_other_reserve(history, lines);
     history_say_effects(history, lines);
     history_say_limit(history, lines);
     JSON_EACH (line, lines)

@@ -182,6 +182,19 @@ static void add_context(const struct history_options *o, const struct trace *t, 
         json_array_append_new(assumptions, json_sprintf("The parameter %s applies.", *text));
 }
 
+/* The voters depend on the reserve, so they are chosen again. */
+static json_t *assume_other_reserve(const struct history_options *o, const struct model *m,
+                                    const json_t *base)
+{
+    struct installation how = o->installation;
+    json_t *other = json_deep_copy(base);
+    how.reserve_sleeps = !how.reserve_sleeps;
+    estimate_assume_installed(other, m, &how);
+    estimate_make_baseline(other);
+    json_object_set(other, "history", json_at(base, "history")); /* the usual load */
+    return other;
+}
+
 int history_replay(const struct history_options *o, const struct survey_input *in,
                    const json_t *stuck, json_t **ret, struct err *err)
 {
@@ -198,8 +211,9 @@ int history_replay(const struct history_options *o, const struct survey_input *i
     if (import_finish(&im, &t, &report, err) < 0)
         return -(int)err->code;
     const char *usual_load = learn_usual_load(t);
+    _cleanup_json_ json_t *other_base = assume_other_reserve(o, in->model, t->base);
     if (estimate_history(t, &o->request, &history, err) < 0 ||
-        history_find_limit(t, &o->request, stuck, history, err) < 0)
+        history_try_alternatives(t, &o->request, stuck, other_base, history, err) < 0)
         return -(int)err->code;
     json_put_text(history, "usual_load_from", usual_load);
     add_context(o, t, report, history);

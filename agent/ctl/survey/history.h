@@ -36,13 +36,16 @@ bool history_is_requested(const struct history_args *args);
 int history_replay(const struct history_options *o, const struct survey_input *in,
                    const json_t *stuck, json_t **ret, struct err *err);
 
-/* Adds "limit" to the result of estimate_history(), if lifting one would gain something. */
-int history_find_limit(const struct trace *t, const struct estimate_request *request,
-                       const json_t *stuck, json_t *history, struct err *err);
+/* Adds "other_reserve" to the result of estimate_history(), and "limit" if lifting one would gain
+ * something. other_base is the trace's snapshot with the opposite setting of the reserve. */
+int history_try_alternatives(const struct trace *t, const struct estimate_request *request,
+                             const json_t *stuck, const json_t *other_base, json_t *history,
+                             struct err *err);
 
 /* These append sentences about the member "history" to a list. */
 void history_say_verdict(const json_t *history, json_t *to);
 void history_say_effects(const json_t *history, json_t *to);
+void history_say_other_reserve(const json_t *history, json_t *to);
 void history_say_limit(const json_t *history, json_t *to);
 void history_say_power(const json_t *history, json_t *to);
 void history_say_assumptions(const json_t *history, json_t *to);

@@ -1,4 +1,5 @@
 /* history_limit.c - finds what limits the saving most, by trying the fleet without each limit.
+ * It also tries the other setting of the reserve.
  *
  * Replaying the whole history for each would take too long. One night at the mean load ranks them,
  * and a replay of the first week measures the gain of the best. */
@@ -6,12 +7,14 @@
 
 #include "agent/ctl/survey/history.h"
 #include "planner/core/constraints/lower.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/json_write.h"
 
 #define TRIAL_NIGHTS 7
 #define TRIALS_MAX 2
-#define GAIN_MIN 0.005  /* share of the fleet's energy; less is noise */
-#define GAIN_CLEAR 0.03 /* with less, the next limit is also tried */
+#define GAIN_MIN 0.005        /* share of the fleet's energy; less is noise */
+#define GAIN_CLEAR 0.03       /* with less, the next limit is also tried */
+#define AWAKE_RESERVE "awake" /* the default of the parameter reserve */
 #define MORE_MEMORY 1.25
 #define MORE_VCPUS 1.5
 #define HIGH_CPU_TARGET 80
@@ -171,9 +174,9 @@ static struct variant copy_fleet(const struct search *s, const json_t *fleet)
     return v;
 }
 
-static json_t *make_mean_fleet(const struct trace *t)
+static json_t *make_mean_fleet(const struct trace *t, const json_t *base)
 {
-    json_t *fleet = json_deep_copy(t->base);
+    json_t *fleet = json_deep_copy(base);
     JSON_EACH_AT (v, vm, json_at(fleet, "vms")) {
         milli sum = 0, n_active = 0;
         for (int s = 0; s < t->n_samples; s++) {
@@ -188,16 +191,22 @@ static json_t *make_mean_fleet(const struct trace *t)
     return fleet;
 }
 
+/* Returns the watts that a night saves, or -INFINITY after an error. Modifies the variant. */
+static double measure_night(const struct search *s, const struct variant *v)
+{
+    _cleanup_json_ json_t *night = NULL;
+    struct estimate_request request = *s->request;
+    request.params = v->params;
+    if (estimate_night(v->fleet, &request, &night, &(struct err){0}) < 0)
+        return -INFINITY;
+    return history_number(night, "watts");
+}
+
 /* Returns the watts that a night saves without the limit, or -INFINITY if it does not apply. */
 static double try_night(const struct search *s, const struct limit *limit)
 {
     _cleanup_(variant_done) struct variant v = copy_fleet(s, s->fleet);
-    _cleanup_json_ json_t *night = NULL;
-    struct estimate_request request = *s->request;
-    request.params = v.params;
-    if (!limit->lift(s, &v) || estimate_night(v.fleet, &request, &night, &(struct err){0}) < 0)
-        return -INFINITY;
-    return history_number(night, "watts");
+    return limit->lift(s, &v) ? measure_night(s, &v) : -INFINITY;
 }
 
 /* Cuts the trace to its first nights, and returns the kWh that they saved. */
@@ -213,43 +222,89 @@ static double shorten(struct trace *t, const json_t *history)
     return kwh;
 }
 
+/* Replays the first week of the variant. Sets *ret_gain to its additional saving, as a share of the
+ * fleet's energy, and *ret_is_extrapolated if the history is longer. */
+static int measure_week(const struct search *s, const struct variant *v, const char *stage,
+                        double *ret_gain, bool *ret_is_extrapolated, struct err *err)
+{
+    _cleanup_json_ json_t *trial = NULL;
+    struct estimate_request request = *s->request;
+    struct trace week = *s->trace;
+    double saved = shorten(&week, s->history);
+    week.base = v->fleet;
+    request.params = v->params;
+    request.stage = stage;
+    if (estimate_history(&week, &request, &trial, err) < 0)
+        return -(int)err->code;
+    *ret_gain =
+        (history_number(trial, "kwh") - saved) / fmax(history_number(trial, "without.kwh"), 0.001);
+    *ret_is_extrapolated = week.n_samples < s->trace->n_samples;
+    return 0;
+}
+
 /* Leaves *ret unchanged if the gain is too small. */
 static int try_week(const struct search *s, const struct limit *limit, json_t **ret,
                     struct err *err)
 {
     _cleanup_(variant_done) struct variant v = copy_fleet(s, s->trace->base);
-    _cleanup_json_ json_t *trial = NULL;
-    struct estimate_request request = *s->request;
-    struct trace week = *s->trace;
-    double saved = shorten(&week, s->history);
+    double gain = 0;
+    bool is_extrapolated = false;
     limit->lift(s, &v);
-    week.base = v.fleet;
-    request.params = v.params;
-    request.stage = "Finding what limits the saving";
-    if (estimate_history(&week, &request, &trial, err) < 0)
+    if (measure_week(s, &v, "Finding what limits the saving", &gain, &is_extrapolated, err) < 0)
         return -(int)err->code;
-    double gain =
-        (history_number(trial, "kwh") - saved) / fmax(history_number(trial, "without.kwh"), 0.001);
     if (gain >= GAIN_MIN)
         *ret =
             json_pack("{s:s, s:s, s:s, s:O, s:o, s:b}", "kind", limit->kind, "cause", limit->cause,
                       "remedy", limit->remedy, "names", v.names, "kwh",
                       canon_milli(llround(1000 * gain * history_number(s->history, "without.kwh"))),
-                      "extrapolated", week.n_samples < s->trace->n_samples);
+                      "extrapolated", is_extrapolated);
     return 0;
 }
 
-int history_find_limit(const struct trace *t, const struct estimate_request *request,
-                       const json_t *stuck, json_t *history, struct err *err)
+/* Adds "other_reserve" to the history. Returns the number of replays that this took, which is 0 if
+ * the setting makes no difference in a night at the mean load. */
+static int try_other_reserve(const struct search *s, const json_t *other_base, json_t *history,
+                             struct err *err)
 {
-    _cleanup_json_ json_t *fleet = make_mean_fleet(t);
+    const char *reserve =
+        sleeping_reserve_is_requested(s->request->params) ? AWAKE_RESERVE : SLEEPING_RESERVE_VALUE;
+    _cleanup_json_ json_t *mean = make_mean_fleet(s->trace, other_base);
+    _cleanup_(variant_done) struct variant as_asked = copy_fleet(s, s->fleet);
+    _cleanup_(variant_done) struct variant night = copy_fleet(s, mean);
+    _cleanup_(variant_done) struct variant week = copy_fleet(s, other_base);
+    json_put_string(night.params, "reserve", reserve);
+    json_put_string(week.params, "reserve", reserve);
+    double gain = 0;
+    bool is_extrapolated = false;
+    bool differs = measure_night(s, &night) != measure_night(s, &as_asked);
+    if (differs &&
+        measure_week(s, &week, "Trying the other reserve", &gain, &is_extrapolated, err) < 0)
+        return -(int)err->code;
+    double kwh = history_number(history, "kwh") + gain * history_number(history, "without.kwh");
+    json_object_set_new(history, "other_reserve",
+                        json_pack("{s:s, s:o, s:b}", "reserve", reserve, "kwh",
+                                  canon_milli(llround(1000 * fmax(kwh, 0))), "extrapolated",
+                                  is_extrapolated));
+    return differs ? 1 : 0;
+}
+
+int history_try_alternatives(const struct trace *t, const struct estimate_request *request,
+                             const json_t *stuck, const json_t *other_base, json_t *history,
+                             struct err *err)
+{
+    _cleanup_json_ json_t *fleet = make_mean_fleet(t, t->base);
     const struct search s = {t, request, stuck, history, fleet};
     double watts[ARRAY_SIZE(limits)];
     double clear_kwh = GAIN_CLEAR * history_number(history, "without.kwh");
     _cleanup_json_ json_t *found = json_null();
+    int trial = 0;
+    if (text_at(history, "params.reserve") != NULL) /* else no replayed policy has the parameter */
+        trial = try_other_reserve(&s, other_base, history, err);
+    if (trial < 0)
+        return trial;
     for (size_t i = 0; i < ARRAY_SIZE(limits); i++)
         watts[i] = try_night(&s, &limits[i]);
-    for (int trial = 0; trial < TRIALS_MAX && history_number(found, "kwh") < clear_kwh; trial++) {
+    for (; trial < TRIALS_MAX && history_number(found, "kwh") < clear_kwh; trial++) {
         _cleanup_json_ json_t *tried = NULL;
         size_t best = 0;
         for (size_t i = 1; i < ARRAY_SIZE(limits); i++)

@@ -149,6 +149,7 @@ static void put_nights(FILE *to, const json_t *h)
 void history_put_page(FILE *to, const json_t *history)
 {
     put_paragraph(to, history, history_say_verdict);
+    put_paragraph(to, history, history_say_other_reserve);
     put_figures(to, history);
     put_paragraph(to, history, history_say_limit);
     if (history_number(history, "standby_host_hours") > 0)

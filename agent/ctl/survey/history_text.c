@@ -3,11 +3,13 @@
 
 #include "agent/ctl/survey/history.h"
 #include "agent/ctl/survey/survey_text.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
 #define LITTLE_PERCENT 5
 #define MANY_STOPPED_PERCENT 5
+#define SAME_SHARE 0.005 /* of the hosts' energy; a smaller difference is noise */
 #define NAMES_SHOWN 5
 #define WEEK_DAYS 6.9 /* a week, less a few missing samples */
 
@@ -60,6 +62,8 @@ void history_say_verdict(const json_t *h, json_t *to)
 {
     double kwh = history_number(h, "kwh"), days = history_number(h, "days");
     double percent = 100 * kwh / fmax(history_number(h, "without.kwh"), 0.001);
+    double best_percent = fmax(percent, 100 * history_number(h, "other_reserve.kwh") /
+                                            fmax(history_number(h, "without.kwh"), 0.001));
     _cleanup_(freep) char *money = history_format_money(h, kwh);
     _cleanup_(freep) char *yearly = history_format_money(h, estimate_yearly_kwh(h));
     _cleanup_(freep) char *period =
@@ -79,9 +83,9 @@ void history_say_verdict(const json_t *h, json_t *to)
             period, percent < LITTLE_PERCENT ? "little: " : "", kwh, money, percent);
     if (days < WEEK_DAYS)
         say(to, "The history is shorter than a week, so it may not be typical.");
-    else if (percent < LITTLE_PERCENT)
+    else if (best_percent < LITTLE_PERCENT)
         say(to, "Power saving alone is no reason to install Skein on this fleet.");
-    else
+    else if (percent >= LITTLE_PERCENT)
         say(to, "At that rate, a year saves about %.0f kWh (%s).", estimate_yearly_kwh(h), yearly);
     say_surplus_hosts(h, to);
     say_hosts_that_stay_awake(h, to);
@@ -108,6 +112,28 @@ void history_say_effects(const json_t *h, json_t *to)
         history_number(h, "migrations"), history_number(h, "wake_ups"));
     say(to, "CPU shortage: %.3f %% of the VMs' demand with Skein, and %.3f %% without it.",
         history_number(h, "with.unmet_pct"), history_number(h, "without.unmet_pct"));
+}
+
+void history_say_other_reserve(const json_t *h, json_t *to)
+{
+    const json_t *other = json_at(h, "other_reserve");
+    if (other == NULL)
+        return;
+    double kwh = history_number(other, "kwh"), all = fmax(history_number(h, "without.kwh"), 0.001);
+    bool would_sleep = json_path_equals(other, "reserve", SLEEPING_RESERVE_VALUE);
+    const char *variant = would_sleep ? "With a sleeping reserve (--param reserve=standby)"
+                                      : "Without the sleeping reserve";
+    if (fabs(kwh - history_number(h, "kwh")) < SAME_SHARE * all) {
+        say(to, "%s, the saving would have been about the same.", variant);
+        return;
+    }
+    _cleanup_(freep) char *money = history_format_money(h, kwh);
+    say(to, "%s, Skein would have saved %.1f kWh (%s), or %.0f %%%s.", variant, kwh, money,
+        100 * kwh / all,
+        json_path_is_true(other, "extrapolated") ? ", judging by the first week" : "");
+    if (would_sleep)
+        say(to, "After a failure, restarts would then wait for a host to boot.%s",
+            json_array_size(json_at(h, "hosts")) == 2 ? " Two hosts also need a witness." : "");
 }
 
 void history_say_limit(const json_t *h, json_t *to)
