@@ -2,7 +2,8 @@
 """Survey a week of three equal hosts, and print the saving with and without a sleeping reserve.
 
 Each host has 32 cores, 128 GiB and seven VMs of 8 GiB, so 44 % of the memory is allocated.
-The load comes from PlanetLab traces, one directory per day. The power is what the survey assumes for a host without readings.
+The load comes from PlanetLab traces, one directory per day.
+The power is what the survey assumes for a host without readings.
 With --against, the script also compares the survey's CPU time with that of another build.
 """
 import argparse
@@ -45,7 +46,8 @@ def survey(build: pathlib.Path, trace: str, *options: str) -> tuple[Json, float]
 
     before = cpu_seconds()
     command = [str(build / "bin/skein"), "survey", "--snapshot", "-", "--trace", trace, "--zone", "UTC", "-o", "advice"]
-    done = subprocess.run([*command, *options], input=json.dumps(snapshot()), text=True, capture_output=True, check=True)
+    done = subprocess.run([*command, *options], input=json.dumps(snapshot()), text=True, capture_output=True,
+                          check=True)
     return json.loads(done.stdout)["history"], cpu_seconds() - before
 
 
