@@ -276,7 +276,7 @@ static const char first_screen[] =
     "  drain    HOST: migrate all VMs off a host\n"
     "  restore  HOST: return a host to service, and migrate its VMs back\n"
     "  roll     start --program NAME: drain, patch and restore each host in turn\n"
-    "  freeze   --for 1h: stop every migration and HA restart; skein unfreeze ends that early\n"
+    "  freeze   --for 1h: start no migration, wake-up or restart; skein unfreeze ends that early\n"
     "  cluster  backup | restore FILE | shutdown | start: back up or switch off the whole cluster\n"
     "\n"
     "Manage (each also has list, and show NAME):\n"

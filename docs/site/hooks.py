@@ -46,9 +46,27 @@ def navigation(directory: Path, listed: list[Path]) -> list[Any]:
     return entries
 
 
+def linked_pages(markdown: str) -> list[Path]:
+    return [DOCS / link[2] for link in LINK.finditer(markdown)]
+
+
+def group_guides(guides: list[str], index: str) -> list[Any]:
+    """Group the how-to guides under the headings of the index page that link to them."""
+    groups = []
+    for section in index.split("\n## ")[1:]:
+        pages = [guide for guide in guides if DOCS / guide in linked_pages(section)]
+        guides = [guide for guide in guides if guide not in pages]
+        if pages:
+            groups.append({section.splitlines()[0]: pages})
+    return groups + guides
+
+
 def on_config(config: Any) -> None:
-    listed = [DOCS / link[2] for link in LINK.finditer((DOCS / "README.md").read_text())]
-    config["nav"] = navigation(DOCS, listed)
+    index = (DOCS / "README.md").read_text()
+    config["nav"] = []
+    for entry in navigation(DOCS, linked_pages(index)):
+        is_how_to = isinstance(entry, dict) and SECTIONS["how-to"] in entry
+        config["nav"] += group_guides(entry[SECTIONS["how-to"]], index) if is_how_to else [entry]
     config["mdx_configs"]["toc"]["slugify"] = anchor
 
 
@@ -66,8 +84,7 @@ def on_page_markdown(markdown: str, page: Any, config: Any, files: Any) -> str:
         path = os.path.relpath(target, DOCS.parent)
         return link[1] if link[1].strip("`") == path else f"{link[1]} (`{path}`)"
 
-    markdown = re.sub(r"^( *)<!-- not tested: (.*) -->$", r"\1<small>Not run by a test: \2</small>\n", markdown,
-                      flags=re.M)
+    markdown = re.sub(r"^ *<!-- (not )?tested: .* -->$", "", markdown, flags=re.M)
     return LINK.sub(outside, markdown)
 
 

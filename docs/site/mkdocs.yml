@@ -8,7 +8,16 @@ hooks: [hooks.py]
 theme:
   name: material
   font: false # load nothing from other sites
-  features: [navigation.indexes, navigation.top, search.highlight]
+  features: [content.code.copy, navigation.indexes, navigation.top, search.highlight]
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      primary: teal
+      toggle: {icon: material/weather-night, name: Switch to dark mode}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      primary: teal
+      toggle: {icon: material/weather-sunny, name: Switch to light mode}
 markdown_extensions:
   - admonition
   - pymdownx.superfences

@@ -84,7 +84,8 @@ CLI_COMMAND(
     "restarted. Only you or an admin can end your freeze early.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 30 days)"),
-    OPTION("--keep-ha", a.keeps_ha, "leave high availability working: stop only migrations"),
+    OPTION("--keep-ha", a.keeps_ha,
+           "leave high availability working; wake-ups for load still stop"),
     OPTION("--list", a.lists, "list the active freezes"),
     HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein freeze --for 4h --reason \"network maintenance\"\n"
@@ -111,7 +112,7 @@ CLI_COMMAND(
     fflush(stdout);
     if (!a.keeps_ha && is_ha_enabled(cli))
         fputs("warning: the freeze also suspends high availability: no failed host is fenced, and "
-              "no VM is restarted, even after a power cut; to stop only migrations, run skein "
+              "no VM is restarted, even after a power cut; to leave restarts working, run skein "
               "unfreeze and freeze again with --keep-ha\n",
               stderr);
     return rc;

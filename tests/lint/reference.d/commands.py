@@ -42,7 +42,7 @@ def command(skein: str, name: str) -> list[str]:
 def page(skein: str, manual: str) -> list[str]:
     blocks = ["`skein` is the command-line client of a Skein cluster.\n"
               "Run `skein COMMAND --help` to see the same text in a terminal.\n"
-              "For more background on each command, run `man skein`."]
+              "The same text is installed as `man skein-commands`."]
     groups = re.findall(r"^([A-Z].*):\n((?:  [a-z].*\n)+)", help_of(skein, ["help", "all"]), re.M)
     if not groups:
         raise SystemExit("reference: skein --help has no groups of commands")
