@@ -349,7 +349,7 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
     case EVENT_ROLE:
         node_set_leader(node, s, event->term, event->leader);
         for (size_t i = 0; i < view_count(node->view); i++)
-            if (view_at(node->view, i)->linked)
+            if (view_has_connection(view_at(node->view, i)))
                 node_announce_leader(node, s, view_at(node->view, i)->name);
         break;
     case EVENT_APPLIED:

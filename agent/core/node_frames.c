@@ -19,7 +19,7 @@ void node_set_leader(struct node *node, struct step *s, uint64_t term, const cha
     snprintf(node->leader, sizeof node->leader, "%s", leader);
     effect_trace(s, "term %llu: %s plans", (unsigned long long)term,
                  leader[0] != '\0' ? leader : "nobody");
-    leader_role(node->duty, s, term, leader);
+    leader_role(node->duty, s, node->view, term, leader);
     reporter_leader(node->reporter, leader);
     exec_role(node->exec, leader, term);
     reserve_role(node->reserve, term);
@@ -101,7 +101,7 @@ static void repeat_announcement(struct node *node, struct step *s,
         (summary->planner != NULL && summary->term >= node->term))
         return;
     const struct view_host *host = view_find(node->view, summary->host);
-    if (host != NULL && host->linked)
+    if (view_has_connection(host))
         node_announce_leader(node, s, summary->host);
 }
 

@@ -1,6 +1,7 @@
 /* node_own.c - this host: observed, completed, told. */
 #include "agent/core/execution/guest_check.h"
 #include "agent/core/fleet/history.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/node_priv.h"
 #include "agent/core/orders/tags.h"
 #include "planner/core/model/policy_text.h"
@@ -35,8 +36,8 @@ static void complete_summary(struct node *node, struct step *s, Skein__HostSumma
     if (summary->shuts_down && summary->state <= SKEIN__HOST_STATE__HOST_CORDONED)
         summary->state = SKEIN__HOST_STATE__HOST_DRAINING; /* which is told at once */
     CODEC_SET(summary, in_flight, (uint32_t)node_count_actions(node));
-    CODEC_SET(summary, hypervisor_ok, node->hypervisor_ok);
-    if (!node->hypervisor_ok && (!node->poll_failed || node->hypervisor_busy))
+    reports_put_hypervisor_state(summary, node->hypervisor_responds);
+    if (!node->hypervisor_responds && (!node->poll_failed || node->hypervisor_busy))
         CODEC_SET(summary, hypervisor_busy, 1);
     replace_copy(&summary->hung_mount, null_if_empty(node->hung_mount));
     if (!summary->has_observed_at_ms)
@@ -100,7 +101,7 @@ void node_send_capability(const struct node *node, struct step *s, const char *t
 static void send_capability_to_all(const struct node *node, struct step *s)
 {
     FOR_EACH_VIEW_HOST (host, node->view)
-        if (host->linked)
+        if (view_has_connection(host))
             node_send_capability(node, s, host->name);
 }
 
@@ -115,14 +116,14 @@ static void send_protocol_version(struct node *node, struct step *s)
     frame.capability = &version;
     view_protocol_version(node->view, s->conf->host, VIEW_SPEAKS);
     FOR_EACH_VIEW_HOST (host, node->view)
-        if (host->linked)
+        if (view_has_connection(host))
             effect_send(s, host->name, &frame);
 }
 
 Skein__HostSummary *node_own_summary(struct node *node, struct step *s)
 {
     const struct view_host *own = view_find(node->view, s->conf->host);
-    bool known = own != NULL && own->summary != NULL && node->hypervisor_ok;
+    bool known = own != NULL && own->summary != NULL && node->hypervisor_responds;
     Skein__HostSummary *summary = (Skein__HostSummary *)codec_copy(
         known ? &own->summary->base : &s->conf->own->summary->base);
     free(TAKE_PTR(summary->planner));
@@ -181,7 +182,7 @@ static bool should_send_detail(const struct node *node, const struct step *s)
 {
     const struct view_host *own = view_find(node->view, s->conf->host);
     return own != NULL && own->summary != NULL && node->leader[0] != '\0' &&
-           strcmp(node->leader, s->conf->host) != 0 && node->hypervisor_ok;
+           strcmp(node->leader, s->conf->host) != 0 && node->hypervisor_responds;
 }
 
 /* To the planner: when something changed beyond the deadband, or it was told long ago. */
@@ -191,11 +192,13 @@ static void send_detail(struct node *node, struct step *s)
     if (!should_send_detail(node, s))
         return;
     Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
-    detail.summary = (Skein__HostSummary *)own->summary;
+    Skein__HostSummary summary = *own->summary;
+    CODEC_SET(&summary, told_at_ms, (uint64_t)s->now.wall); /* it shows the list's age */
+    detail.summary = &summary;
     detail.capability = (Skein__HostCapability *)own->capability;
     detail.n_vms = own->n_vms;
     detail.vms = (Skein__VmDetail **)own->vms;
-    detail.has_partial = detail.partial = own->has_partial_list;
+    detail.has_partial = detail.partial = view_list_is_partial(own);
     size_t members = membership_alive(node->membership);
     if (!news_detail_is_due(&node->news, &detail, node->leader, members, s->now.mono))
         return;
@@ -267,8 +270,7 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
                                                   or_empty(detail->capability->libvirt)) != 0;
         if (node->member != NULL)
             member_lay_over(node->member, s, detail);
-        manual_moves_look(node->handmade, s,
-                          before != NULL && before->detail_mono != 0 ? before : NULL, node->reserve,
+        manual_moves_look(node->handmade, s, view_has_list(before) ? before : NULL, node->reserve,
                           detail);
         if (!first && vms_changed(before, detail))
             node->detail_at = s->now.mono; /* until then, the leader has the VM on the wrong host */
@@ -298,13 +300,15 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
     else if (ok && node->poll_failed)
         effect_notice(s, "the hypervisor responds again");
     node->poll_failed = !ok;
-    node->hypervisor_ok = ok;
+    node->hypervisor_responds = ok;
     node->hypervisor_busy = strcmp(result->err.cause, "HYPERVISOR_BUSY") == 0;
     memcpy(node->hung_mount, result->hung_mount, sizeof node->hung_mount);
     if (ok)
         take_detail(node, s, result);
     else if (step_votes(s->conf, s->conf->host))
         send_protocol_version(node, s);
+    if (node->confirms_order)
+        node_tell_at_once(node, s);
     tell(node, s); /* now, so that nobody wakes for it */
 }
 
@@ -330,10 +334,25 @@ static void update_day_history(struct node *node)
     view_set_day(node->view, day, is_read);
 }
 
+/* A drain or a removal ends only on a poll that began after its order, so the host polls at once.
+ */
+static bool has_new_order(const struct node *node, const struct step *s, uint64_t *ret_since)
+{
+    const struct admin *admin = state_admin(node->state);
+    *ret_since = 0;
+    if (admin_drains(admin, s->conf->host))
+        *ret_since = admin_host(admin, s->conf->host)->since_ms;
+    return *ret_since != 0 && *ret_since != node->order_since;
+}
+
 void node_observe_and_tell(struct node *node, struct step *s)
 {
     update_day_history(node);
-    if (node->observing == 0 && s->now.mono >= node->observe_at) {
+    uint64_t order_since;
+    bool confirms_order = has_new_order(node, s, &order_since);
+    if (node->observing == 0 && (s->now.mono >= node->observe_at || confirms_order)) {
+        node->order_since = order_since;
+        node->confirms_order = confirms_order;
         Skein__SensorSettings sensors = tags_get_sensor_settings(s->conf->settings, s->conf->host);
         struct hv_job job = {.kind = HV_OBSERVE, .sensors = CODEC_COPY(&sensors)};
         if (strcmp(node->leader, s->conf->host) == 0)

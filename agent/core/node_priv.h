@@ -60,7 +60,9 @@ struct node {
     struct news news;      /* what the others know of this host already */
     Skein__Sought *sought; /* what the planner has all hosts look for; NULL: nothing */
     bool to_seek, seeking; /* a new path waits for an observation; for the end of this one */
-    bool hypervisor_ok;
+    uint64_t order_since;  /* the time of the last drain or maintenance order for this host */
+    bool confirms_order;   /* the poll under way is the first since that order */
+    bool hypervisor_responds;
     bool hypervisor_busy; /* the last poll failed only because the first list of VMs is slow */
     bool poll_failed;     /* the last poll failed; false until the first poll ends */
     char hung_mount[HV_NAME_MAX]; /* "": all shared mounts respond */

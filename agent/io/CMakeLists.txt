@@ -13,6 +13,7 @@ target_link_libraries(skein_agent_io PUBLIC
     skein_proto
     PkgConfig::libuv PkgConfig::raft PkgConfig::sqlite3 PkgConfig::libzstd PkgConfig::libzmq
     PkgConfig::libmicrohttpd PkgConfig::libconfig PkgConfig::yajl ${SENSORS_LIBRARY} ${CMAKE_DL_LIBS} Threads::Threads)
+target_compile_definitions(skein_agent_io PRIVATE SKEIN_HIDE_RAW_REPORTS) # see agent/core/fleet/reports.h
 if(raft_VERSION VERSION_GREATER_EQUAL 0.16 AND raft_VERSION VERSION_LESS 0.22)
     message(FATAL_ERROR "libraft ${raft_VERSION} is between those that consensus/libraft.h knows: 0.15, or 0.22 and later")
 endif()

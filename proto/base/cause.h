@@ -37,8 +37,8 @@
 #define CAUSE_NO_CAPACITY "no-capacity"
 #define CAUSE_UNSUPPORTED "unsupported-configuration"
 #define CAUSE_NO_LONGER_VALID "no-longer-valid"
-/* The migration succeeded, but the guest no longer answers. */
-#define CAUSE_GUEST_SILENT "guest-silent"
+#define CAUSE_VM_ENDED "vm-ended"         /* both hosts confirm that it was shut down or deleted */
+#define CAUSE_GUEST_SILENT "guest-silent" /* the migration succeeded, but the guest is silent */
 /* The failure came from an agent that sends no causes. Only its message can be used. */
 #define CAUSE_UNCODED "uncoded"
 

@@ -61,7 +61,8 @@ static void elect(struct world *w, int leader)
     if (leader >= 0)
         catch_up(w, leader);
     for (int v = 0; v < VOTERS; v++)
-        WITH_STEP(w, v, leader_role(me->d, s, w->term, leader >= 0 ? host_names[leader] : ""));
+        WITH_STEP(w, v,
+                  leader_role(me->d, s, me->view, w->term, leader >= 0 ? host_names[leader] : ""));
 }
 
 /* The agent dies and comes back with what its log says. */

@@ -509,7 +509,7 @@ int invariants_fact(struct invariants *inv, const struct fact *f, struct err *er
     case FACT_ALLOWED:
         return take_order(inv, f, err);
     case FACT_PLANNING:
-        return rule_planning(inv, f, err);
+        return rule_planning(f, err);
     case FACT_DEAD:
         return BROKEN(err, 14, "%s takes %s for dead, which lives", f->host != NULL ? f->host : "?",
                       f->to != NULL ? f->to : "?");

@@ -52,7 +52,7 @@
     X(PLAN_STATE, "plan-state") /* committed: plan, what: ONGOING ... */                           \
     X(FORBIDDEN, "forbidden")   /* committed, what: freeze; cordon or drain of host; hold of vm */ \
     X(ALLOWED, "allowed")       /* committed: that has ended, what: freeze, cordon, hold */        \
-    X(PLANNING, "planning")     /* host asks a policy; seen: hosts that told it of their VMs */    \
+    X(PLANNING, "planning")     /* host asks a policy; total: usable hosts with unknown VMs  */    \
     X(DEAD, "dead")             /* host takes to for dead, though it lives and can be reached */   \
     X(IMAGE, "image")           /* host, index, digest: of the shared state there */               \
     X(CHECK, "check")           /* the whole is checked */                                         \
@@ -75,7 +75,7 @@ const char *fact_kind_name(enum fact_kind kind);
     X(until) /* ms */                                                                              \
     X(slack)                                                                                       \
     X(timeout)                                                                                     \
-    X(seen) X(memory_mib) X(vcpus) X(inflow) X(outflow) X(total) X(term) X(step) X(attempt) X(index)
+    X(memory_mib) X(vcpus) X(inflow) X(outflow) X(total) X(term) X(step) X(attempt) X(index)
 #define FACT_FLAGS(X)                                                                              \
     X(persistent)                                                                                  \
     X(job)         /* a migration job runs on the domain */                                        \

@@ -162,7 +162,7 @@ int rule_tidied(struct invariants *inv, int host, int vm, struct err *err);
 int rule_ended(struct invariants *inv, const struct inv_action *a, const char *outcome,
                struct err *err);
 int rule_returned(struct invariants *inv, const struct inv_action *a, struct err *err);
-int rule_planning(const struct invariants *inv, const struct fact *f, struct err *err);
+int rule_planning(const struct fact *f, struct err *err);
 int rule_released(struct invariants *inv, const struct inv_action *a, struct err *err);
 int rule_settled(struct invariants *inv, struct err *err);
 

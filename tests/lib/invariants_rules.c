@@ -218,15 +218,12 @@ static int check_orders(const struct invariants *inv, const struct inv_action *a
     return 0;
 }
 
-/* No policy is asked on the word of a few: what it does not know of would look empty. */
-int rule_planning(const struct invariants *inv, const struct fact *f, struct err *err)
+/* No policy may use a host whose VMs the leader does not know, because it would look empty. */
+int rule_planning(const struct fact *f, struct err *err)
 {
-    int64_t voters = 0;
-    for (size_t i = 0; i < inv->n_hosts; i++)
-        voters += inv->hosts[i].voter;
-    if (2 * f->seen <= voters)
-        return BROKEN(err, 14, "%s plans, and knows the VMs of %lld of at least %lld hosts",
-                      f->host != NULL ? f->host : "?", (long long)f->seen, (long long)voters);
+    if (f->total > 0)
+        return BROKEN(err, 14, "%s plans with %lld hosts whose VMs it does not know",
+                      f->host != NULL ? f->host : "?", (long long)f->total);
     return 0;
 }
 

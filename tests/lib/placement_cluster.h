@@ -206,7 +206,7 @@ static inline struct cluster *cluster_new(size_t n_hosts, size_t vms_per_host, i
                                       .duty = c->leader,
                                       .leader = voters[0],
                                       .term = 1};
-    leader_role(c->leader, &c->step, 1, voters[0]);
+    leader_role(c->leader, &c->step, c->view, 1, voters[0]);
     c->hosts = xcalloc(c->n_hosts = n_hosts, sizeof *c->hosts);
     for (size_t h = 0; h < n_hosts; h++) {
         c->hosts[h] = (struct cluster_host){.n_stopped = 1, .celsius = 50 + (int)(h * 7 % 13)};

@@ -537,7 +537,7 @@ void witness_host(struct sim *s, const struct sim_host *h, bool votes);
 void witness_check(struct sim *s);
 void witness_committed(struct sim *s, const struct log_entry *e, uint64_t index);
 void witness_applied(struct sim *s, struct sim_host *h, uint64_t before);
-void witness_planning(struct sim *s, const struct sim_host *h);
+void witness_planning(struct sim *s, const struct sim_host *h, const struct evaluation *e);
 void witness_forgot(struct sim *s, struct sim_host *h);
 void witness_effects(struct sim *s, struct sim_host *h, const struct effects *out); /* decided */
 void witness_confirms(struct sim *s, struct sim_host *h, const char *asker,

@@ -599,16 +599,21 @@ const char *witness_open(const struct sim *s)
     return world_migrating(s) ? "a migration" : NULL;
 }
 
-/* A policy is asked, on what this planner has heard since it plans. */
-void witness_planning(struct sim *s, const struct sim_host *h)
+/* A policy is asked. A host that has not listed its VMs to this leader must not look usable. */
+void witness_planning(struct sim *s, const struct sim_host *h, const struct evaluation *e)
 {
-    int64_t seen = 0, asleep = 0;
-    for (int i = 0; i < s->n_hosts; i++)
-        asleep += s->hosts[i].asleep;
-    seen += (asleep + 1) / 2; /* more than half of those that are awake will do */
-    for (int i = 0; i < s->n_hosts; i++)
-        seen += h->detail_at[i] != 0 && h->detail_at[i] >= h->leads_from;
-    witness_fact(s, (struct fact){.kind = FACT_PLANNING, .host = h->name, .seen = seen});
+    _cleanup_json_ json_t *snapshot = NULL;
+    int64_t unlisted = 0;
+    for (int i = 0; i < s->n_hosts && e->snapshot != NULL; i++) {
+        if (i == h->index || (h->detail_at[i] != 0 && h->detail_at[i] >= h->leads_from))
+            continue;
+        if (snapshot == NULL)
+            snapshot = json_loadb(e->snapshot, e->snapshot_len, 0, NULL);
+        const json_t *host =
+            json_find_object_by_string(json_at(snapshot, "hosts"), "name", s->hosts[i].name);
+        unlisted += json_path_equals(host, "state", "up");
+    }
+    witness_fact(s, (struct fact){.kind = FACT_PLANNING, .host = h->name, .total = unlisted});
 }
 
 /* Whom this agent takes for dead, or does not know, by its own API. */
@@ -617,7 +622,7 @@ static void ask_for_dead(struct sim *s, struct sim_host *h)
 {
     for (int k = 0; k < s->n_hosts; k++) {
         const struct view_host *seen = view_find(node_view(h->node), s->hosts[k].name);
-        if (&s->hosts[k] != h && (seen == NULL || !seen->member || seen->gone))
+        if (&s->hosts[k] != h && (!view_is_member(seen) || view_contact(seen) == CONTACT_LOST))
             witness_fact(s,
                          (struct fact){.kind = FACT_DEAD, .host = h->name, .to = s->hosts[k].name});
     }

@@ -5,6 +5,7 @@
 #include "agent/core/api/thermal_health.h"
 #include "agent/core/api/unobservable.h"
 #include "agent/core/findings/causes.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/state/alarms.h"
 #include "proto/codec.h"
 #include "proto/finding.h"
@@ -183,7 +184,8 @@ static bool is_unobservable(const struct api_context *c, const char *key)
     const struct view_host *host = space != NULL ? view_find(c->view, space + 1) : NULL;
     if (host == NULL)
         return false;
-    return host->booting_mono != 0 || !view_fresh(host, c->step->now, c->step->conf->stale_after);
+    return !reports_are_recent(host, c->step) ||
+           reports_judge(host, c->state, c->step) == CONDITION_BOOTING;
 }
 
 void alarms_tick(struct alarm_watch *watch, const struct api_context *c)

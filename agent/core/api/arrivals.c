@@ -1,6 +1,7 @@
 #include "agent/core/api/arrivals.h"
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/term/term.h"
 #include "proto/json_read.h"
@@ -18,7 +19,9 @@ static bool has_unlisted_result(const struct api_context *c, const struct plan_i
     if (host == NULL || !view_reachable(host))
         return false; /* the inventory answers for such a host */
     msec ended_at = (msec)item->report->ended_at_ms;
-    return host->listed_wall <= ended_at && is_within(c->step->now.wall, ended_at, UNLISTED_MAX_MS);
+    if (!is_within(c->step->now.wall, ended_at, UNLISTED_MAX_MS))
+        return false;
+    return !reports_has_listed_vms(host, reports_since_wall(c->step, ended_at));
 }
 
 /* Returns true if the action brings a VM that its destination does not report yet. */

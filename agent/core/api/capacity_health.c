@@ -1,6 +1,7 @@
 #include "agent/core/api/capacity_health.h"
 
 #include "agent/core/arbiter/saturation.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/needs/wake_duty.h"
 #include "agent/core/planning/departure.h"
@@ -127,7 +128,8 @@ static void check_voter_spread(const struct api_context *c, json_t *health)
         return;
     json_t *finding = health_finding(CHECK_VOTERS_CROWDED, "", api_text(crowded.msg));
     bool are_voters_fixed = c->step->conf->group.number == 0;
-    if (!are_voters_fixed && snapshot_sleeps(view_find(c->view, candidate), c->state, c->step))
+    if (!are_voters_fixed &&
+        reports_judge_by_name(c->view, c->state, c->step, candidate) == CONDITION_ASLEEP)
         json_object_set_new(finding, "remedy",
                             json_sprintf("run: %s", SHELL("skein host wake %s", candidate)));
     json_array_append_new(health, finding);

@@ -1,6 +1,7 @@
 /* api/cluster.c - API for state backups, state loss, and cluster shutdown and start. */
 #include "agent/core/state/cluster.h"
 #include "agent/core/api/api_priv.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/leader/shutdown_proof.h"
 #include "agent/core/model/reservations.h"
@@ -58,7 +59,7 @@ static void check_shut_down(const struct api_context *c, json_t *health)
     const Skein__Vote *vote = power->vote;
     _cleanup_(buf_done) struct buf still_on = {0};
     for (size_t i = 0; power->stage == POWER_STAGE(DOWN) && i < view_count(c->view); i++)
-        if (view_fresh(view_at(c->view, i), c->step->now, c->step->conf->stale_after))
+        if (reports_are_recent(view_at(c->view, i), c->step))
             buf_addf(&still_on, "%s%s", still_on.len > 0 ? ", " : "; hosts that are powered on: ",
                      view_at(c->view, i)->name);
     api_add_finding(health, CHECK_CLUSTER_SHUT_DOWN, "",

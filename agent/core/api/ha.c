@@ -2,6 +2,7 @@
 #include "agent/core/api/ha.h"
 
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/state/capacity.h"
 #include "planner/core/model/tag_list.h"
@@ -44,9 +45,7 @@ static const char *availability_of(const struct api_context *c, const Skein__VmR
     if (vm->state == HA_RECORD(STOPPED))
         return "stopped";
     const struct view_host *host = view_find(c->view, vm->host);
-    if (remembered_host(host, c->step->conf) ||
-        (host->summary != NULL && host->summary->has_hypervisor_ok &&
-         !host->summary->hypervisor_ok))
+    if (remembered_host(host, c->step->conf) || reports_hypervisor_is_down(host, c->step))
         return "unknown";
     if (ha_get_vm_fault(vm) == HA_FAULT(PANIC))
         return "panicked";
@@ -198,7 +197,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostRecord *h
     const struct view_host *seen = view_find(c->view, h->host);
     return json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:b, s:o}", "host", h->host, "reachable",
                      seen != NULL && !remembered_host(seen, c->step->conf), "agent_stopped",
-                     seen != NULL && seen->left, "loss",
+                     view_agent_was_stopped(seen), "loss",
                      ha_is_lost(h) ? json_integer((json_int_t)h->loss) : json_null(), "lost_at",
                      canon_time(h->lost_at_ms), "last_seen_at", last_seen_json(c, h, seen),
                      "proven", ha_is_proven_lost(h), "last_proof", proof_json(h->proof));

@@ -86,7 +86,7 @@ static bool seems_rebooted(const struct api_context *c, const struct view_host *
             continue;
         /* A leader that was elected during the outage has never seen the host's VMs. */
         bool is_seen = view_vm(c->view, vms[i]->uuid, &seen_on) != NULL;
-        if (is_seen ? seen_on == host : host->detail_mono == 0)
+        if (is_seen ? seen_on == host : !view_has_list(host))
             return true;
     }
     return false;
@@ -128,10 +128,10 @@ static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h
     json_t *message = json_sprintf(
         "%s is unreachable%s, and %zu protected %s cannot be restarted without proof that the host "
         "is off: %s",
-        h->host, seen != NULL && seen->left ? " since its agent was stopped" : "", names.n,
+        h->host, view_agent_was_stopped(seen) ? " since its agent was stopped" : "", names.n,
         vms_word(names.n), names_text(&names));
     json_t *finding = health_finding(CHECK_HOST_LOST, h->host, message);
-    if (seen != NULL && seen->left)
+    if (view_agent_was_stopped(seen))
         json_object_set_new(finding, "agent_stopped", json_true());
     json_array_append_new(health, finding);
     health_set_extent(health, names.n);
@@ -217,7 +217,7 @@ static void check_start_on_host(const struct api_context *c, Skein__VmRecord *co
     for (size_t i = 0; i < n; i++)
         if (state_vm_starts_with_cluster(c->state, vms[i]))
             names_add(&names, vms[i]);
-    if (names.n == 0 || start_hosts_judge(c->view, c->state, host) != START_HOST_AWAITED)
+    if (names.n == 0 || start_hosts_judge(c->view, c->state, c->step, host) != START_HOST_AWAITED)
         return;
     json_t *finding =
         health_finding(CHECK_START_WAITS, host,

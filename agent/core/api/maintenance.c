@@ -2,8 +2,10 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/arrivals.h"
 #include "agent/core/fleet/occupancy.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/plan/plan.h"
+#include "planner/core/constraints/fit.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -109,6 +111,19 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
     }
 }
 
+/* The drain's policy does not see this host, so it refuses none of its VMs. */
+static void add_vms_without_hypervisor(const struct api_context *c, const struct view_host *host,
+                                       json_t *blocked, const json_t *vms)
+{
+    if (host == NULL || reports_judge(host, c->state, c->step) != CONDITION_HYPERVISOR_SILENT)
+        return;
+    JSON_EACH (vm, vms)
+        json_array_append_new(
+            blocked, json_pack("{s:O, s:s, s:o}", "vm", json_at(vm, "vm"), "code",
+                               fit_code_name(FIT_SOURCE_STATE), "message",
+                               json_sprintf("the hypervisor on %s is not responding", host->name)));
+}
+
 static size_t count_moving(const struct api_context *c, const char *host)
 {
     size_t n = 0;
@@ -153,7 +168,11 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "state", json_string(admin_state_name(r->state)));
     json_object_set_new(o, "vms", vms);
     json_object_set_new(o, "unlisted", json_integer(unlisted_vms(c, r->host, vms)));
-    json_object_set_new(o, "hypervisor_silent", json_boolean(occupancy_is_unknown(host)));
+    json_object_set_new(o, "hypervisor_silent",
+                        json_boolean(reports_hypervisor_is_down(host, c->step)));
+    json_object_set_new(
+        o, "confirmed",
+        json_boolean(occupancy_has_report_since(host, c->step, sat_signed(r->since_ms))));
     json_object_set_new(o, "offline", json_boolean(is_offline(c, host)));
     json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
@@ -164,6 +183,8 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "fallback",
                         r->fallback != NULL ? json_string(r->fallback) : json_null());
     json_object_set_new(o, "fallbacks", fallbacks_json(r));
+    if (admin_drains(state_admin(c->state), r->host))
+        add_vms_without_hypervisor(c, host, blocked, vms);
     json_object_set_new(o, "plans", plans_json(c, r->host, blocked, vms));
     add_outcome(c, o, blocked, vms);
     json_object_set_new(o, "blocked", blocked);

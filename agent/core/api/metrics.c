@@ -2,6 +2,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/snapshot.h"
@@ -116,8 +117,9 @@ static void own_host(struct buf *b, const struct view_host *host)
     const Skein__HostSummary *s = host != NULL ? host->summary : NULL;
     if (s == NULL)
         return;
-    gauge_if(b, s->has_hypervisor_ok, "skein_host_hypervisor_up",
-             "1 if the hypervisor responds to the agent.", s->hypervisor_ok);
+    enum tri responds = reports_get_hypervisor_state(s);
+    gauge_if(b, responds != TRI_UNKNOWN, "skein_host_hypervisor_up",
+             "1 if the hypervisor responds to the agent.", responds == TRI_YES);
     gauge_if(b, s->has_cores, "skein_host_cpu_cores", "Number of CPU cores of this host.",
              s->cores);
     gauge_if(b, s->has_memory_total_mib, "skein_host_memory_total_bytes",
@@ -149,13 +151,13 @@ static void host_state(const struct api_context *c, struct buf *b)
 static void mesh(const struct api_context *c, struct buf *b)
 {
     struct gossip_stats g;
-    msec oldest = 0, now = c->step->now.mono;
+    msec oldest = 0;
     if (c->membership == NULL)
         return;
     membership_stats(c->membership, &g);
     FOR_EACH_VIEW_HOST (h, c->view)
-        if (!h->gone && h->summary_mono > 0)
-            oldest = MAX(oldest, now - h->summary_mono);
+        if (h->summary != NULL && view_contact(h) != CONTACT_LOST)
+            oldest = MAX(oldest, view_silence(h, c->step->now));
     metrics_single(b, "skein_mesh_members", "gauge",
                    "Number of live cluster members, including this host.",
                    (double)membership_alive(c->membership));

@@ -1,5 +1,6 @@
 #include "agent/core/api/network_health.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/connectivity.h"
 #include "planner/core/model/network.h"
 #include "proto/canon.h"
@@ -124,7 +125,7 @@ void api_check_networks(const struct api_context *c, json_t *health)
         if (host->capability == NULL)
             continue;
         check_silent_guests(c, host, health); /* a drained source may be switched off by now */
-        if (!view_fresh(host, c->step->now, c->step->conf->stale_after) ||
+        if (!reports_are_recent(host, c->step) ||
             admin_host_state(state_admin(c->state), host->name) ==
                 SKEIN__HOST_STATE__HOST_MAINTENANCE)
             continue;

@@ -1,5 +1,6 @@
 #include "agent/core/api/reception_health.h"
 
+#include "agent/core/fleet/reports.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -10,7 +11,7 @@ static const Skein__Reception *get_reception(const struct api_context *c,
 {
     if (host->capability == NULL || host->capability->managed != NULL)
         return NULL;
-    if (!view_fresh(host, c->step->now, c->step->conf->stale_after))
+    if (!reports_are_recent(host, c->step))
         return NULL;
     if (admin_host_state(state_admin(c->state), host->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
         return NULL;

@@ -1,6 +1,7 @@
 #include "agent/core/api/request_check.h"
 
 #include "agent/core/findings/defined_twice.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/judge.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
@@ -201,6 +202,23 @@ static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
     return 0;
 }
 
+/* The inventory also knows the VMs of hosts that have not listed them to this leader. */
+static int explain_unlisted_vm(const struct api_context *c, const struct gate_vote *vote,
+                               struct err *err)
+{
+    const char *name = vote->vm[0] != '\0' ? vote->vm : "?";
+    const Skein__VmRecord *record = ha_vm(state_ha(c->state), vote->uuid);
+    enum host_condition condition = CONDITION_CURRENT;
+    if (record != NULL)
+        condition = reports_judge_by_name(c->view, c->state, c->step, record->host);
+    if (condition == CONDITION_CURRENT)
+        return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",
+                       name, vote->uuid);
+    return err_set(err, ERR_UNAVAILABLE,
+                   "VM %s cannot be migrated now, because its host %s %s; try: skein status", name,
+                   record->host, reports_describe(condition));
+}
+
 /* A request for a move is answered at once where it is plain that there will be no plan. */
 int api_check_request(const struct api_context *c, const struct gate_vote *vote, struct err *err)
 {
@@ -227,8 +245,7 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
         return check_start(c, vote->to, err);
     const Skein__VmDetail *vm = view_vm(c->view, vote->uuid, &from);
     if (vm == NULL)
-        return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",
-                       vote->vm[0] != '\0' ? vote->vm : "?", vote->uuid);
+        return explain_unlisted_vm(c, vote, err);
     const char *name = vote->vm[0] != '\0' ? vote->vm : vote->uuid;
     struct migration_choice how;
     gate_how(vote->parameters, &how);

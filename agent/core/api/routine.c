@@ -2,6 +2,7 @@
 
 #include "agent/core/base/health.h"
 #include "agent/core/findings/quorum.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/planning/power_log.h"
 #include "agent/core/state/hosts.h"
 #include "proto/base/texts.h"
@@ -15,10 +16,9 @@
 #define SETUP_MS 120000       /* from the first agent of a new cluster to its last voter */
 #define REBOOT_MS 1200000     /* a shutdown, and the 15 minutes that a large server takes to boot */
 
-/* A time of 0 means that the event has not happened. */
-static bool is_recent(const struct api_context *c, msec mono, msec limit)
+static bool has_new_leader(const struct api_context *c, msec limit)
 {
-    return mono != 0 && c->step->now.mono - mono < limit;
+    return c->leader_changed_mono != 0 && c->step->now.mono - c->leader_changed_mono < limit;
 }
 
 static bool has_just_started(const struct api_context *c, msec limit)
@@ -26,7 +26,7 @@ static bool has_just_started(const struct api_context *c, msec limit)
     const struct view_host *own = view_find(c->view, c->step->conf->host);
     if (own == NULL || own->summary == NULL) /* the first poll of the hypervisor is still running */
         return sat_sub(c->step->now.wall, sat_signed(c->step->conf->incarnation)) < limit;
-    return is_recent(c, own->started_mono, limit);
+    return view_time_since(own, VIEW_STARTED, c->step->now) < limit;
 }
 
 static bool is_in_setup(const struct api_context *c)
@@ -54,7 +54,7 @@ static bool was_last_in_standby(const struct view_host *host)
 static const char *explain_missing_readings(const struct api_context *c, const char *name)
 {
     const struct view_host *host = view_find(c->view, name);
-    if (host != NULL && is_recent(c, host->booting_mono, VIEW_BOOT_MS))
+    if (host != NULL && reports_judge(host, c->state, c->step) == CONDITION_BOOTING)
         return "a boot";
     /* After a suspension, an agent reports once more before it ends its standby action. */
     if (was_last_in_standby(host))
@@ -73,11 +73,11 @@ static const char *explain_first_contact(const struct api_context *c, const stru
 {
     if (is_in_setup(c))
         return "the setup";
-    if (host != NULL && (host->gone || is_recorded_as_silent(c, host)))
+    if (host != NULL && (view_contact(host) == CONTACT_LOST || is_recorded_as_silent(c, host)))
         return NULL;
     if (has_just_started(c, CONTACT_MS))
         return "this agent's start";
-    if (host != NULL && view_reachable(host) && is_recent(c, host->added_mono, FIRST_REPORT_MS))
+    if (view_reachable(host) && view_time_since(host, VIEW_ADDED, c->step->now) < FIRST_REPORT_MS)
         return "a host's start";
     return NULL;
 }
@@ -103,22 +103,24 @@ static const char *explain_silence(const struct api_context *c, const char *name
     if (!has_report)
         return explain_first_contact(c, host);
 
+    msec silence = view_silence(host, c->step->now);
     /* After a suspension, all of this agent's knowledge is outdated. */
-    if (!is_recent(c, host->summary_mono, CONTACT_MS) && has_just_started(c, CONTACT_MS))
+    if (silence >= CONTACT_MS && has_just_started(c, CONTACT_MS))
         return "this agent's start";
 
     /* A woken host connects a moment before it reports. */
-    if (was_last_in_standby(host) && is_recent(c, host->link_changed_mono, CONTACT_MS))
+    if (was_last_in_standby(host) &&
+        view_time_since(host, VIEW_LINK_CHANGED, c->step->now) < CONTACT_MS)
         return "a wake-up";
 
     /* A host that vanishes without notice is never routine. */
-    if (!host->left)
+    if (!view_agent_was_stopped(host))
         return NULL;
     const Skein__HostSummary *last = host->summary;
     bool was_vacated = last->shuts_down && last->has_vms && last->vms == 0;
-    if (was_vacated && is_recent(c, host->summary_mono, get_reboot_limit(c, name)))
+    if (was_vacated && silence < get_reboot_limit(c, name))
         return "a reboot";
-    return is_recent(c, host->summary_mono, RESTART_MS) ? "an agent's restart" : NULL;
+    return silence < RESTART_MS ? "an agent's restart" : NULL;
 }
 
 static const char *explain_missing_leader(const struct api_context *c, const char *about _unused_)
@@ -130,16 +132,16 @@ static const char *explain_missing_leader(const struct api_context *c, const cha
         return "the setup";
     if (has_just_started(c, has_quorum ? CONTACT_MS + ELECTION_MS : CONTACT_MS))
         return "this agent's start";
-    return has_quorum && is_recent(c, c->leader_changed_mono, ELECTION_MS) ? "an election" : NULL;
+    return has_quorum && has_new_leader(c, ELECTION_MS) ? "an election" : NULL;
 }
 
 /* Each step of a change of voters ends with an election, and a new leader still lacks reports. */
 static const char *explain_by_new_leader(const struct api_context *c, const char *about _unused_)
 {
     bool is_between_steps = c->step->conf->n_voters % 2 == 0;
-    if (is_between_steps && is_recent(c, c->leader_changed_mono, VOTER_CHANGE_MS))
+    if (is_between_steps && has_new_leader(c, VOTER_CHANGE_MS))
         return "a change of voters";
-    return is_recent(c, c->leader_changed_mono, CONTACT_MS) ? "an election" : NULL;
+    return has_new_leader(c, CONTACT_MS) ? "an election" : NULL;
 }
 
 static const struct {

@@ -7,6 +7,7 @@
 #include "agent/core/findings/plan_drift.h"
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/model/snapshot.h"
@@ -74,20 +75,18 @@ static void add_host_status(const struct api_context *c, const struct view_host 
     const Skein__HostSummary *s = host->summary;
     msec silence = view_silence(host, c->step->now);
     bool own = strcmp(host->name, c->step->conf->host) == 0;
-    json_put_flag(o, "linked", own || host->linked);
-    json_put_flag(o, "alive", own || (host->member && !host->gone));
+    view_put_contact(host, o);
     if (host->capability != NULL)
         json_put_string(o, "api_url", host->capability->api_url);
     const Skein__HostStatus *status = state_host_status(c->state, host->name);
     if (status != NULL)
         json_put_string(o, "phase", host_phase_name(status->phase));
-    json_put_flag(o, "suspected", host->suspected);
     json_put_flag(o, "planner", strcmp(host->name, c->leader) == 0);
     json_object_set_new(o, "age_seconds", silence < 0 ? json_null() : json_integer(silence / 1000));
     /* Only the leader receives changes of another host's pools, huge pages and tags. */
-    json_put_flag(o, "stale",
-                  !own && (!api_leads(c) || host->detail_mono == 0 ||
-                           !view_fresh(host, c->step->now, c->step->conf->stale_after)));
+    json_put_flag(
+        o, "stale",
+        !own && (!api_leads(c) || !view_has_list(host) || !reports_are_recent(host, c->step)));
     int64_t recorded =
         remembered_count(c->state != NULL ? state_ha(c->state) : NULL, host, c->step->conf);
     if (recorded >= 0)
@@ -107,8 +106,9 @@ static void add_host_status(const struct api_context *c, const struct view_host 
         json_put_integer(o, "in_flight", s->in_flight);
     if (s != NULL && s->witness)
         json_object_set_new(o, "witness", json_true());
-    if (s != NULL && s->has_hypervisor_ok)
-        json_put_flag(o, "hypervisor_ok", s->hypervisor_ok);
+    enum tri responds = reports_get_hypervisor_state(s);
+    if (responds != TRI_UNKNOWN)
+        json_put_flag(o, "hypervisor_ok", responds == TRI_YES);
     if (s != NULL && s->has_trust)
         json_object_set_new(
             o, "trust",

@@ -16,11 +16,13 @@
 #include "agent/core/arbiter/windows.h"
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/quorum.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"
+#include "agent/core/state/cluster.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/format.h"
 #include "proto/base/version.h"
@@ -164,14 +166,15 @@ static const char *describe_likely_cause(const struct view_host *host)
 static void check_silence(const struct api_context *c, const struct view_host *host, json_t *health)
 {
     msec silence = view_silence(host, c->step->now);
-    if (is_worked_on(c, host) || snapshot_sleeps(host, c->state, c->step))
+    if (is_worked_on(c, host) || reports_judge(host, c->state, c->step) == CONDITION_ASLEEP)
         return;
     if (silence < 0)
         add_health(health, CHECK_HOST_SILENT, host->name,
                    "%s: the host has not sent a status update yet", host->name);
     else
         add_health(health, CHECK_HOST_SILENT, host->name, "%s: %s%lld s%s", host->name,
-                   host->left ? "its agent was stopped; unreachable for " : "unreachable for ",
+                   view_agent_was_stopped(host) ? "its agent was stopped; unreachable for "
+                                                : "unreachable for ",
                    (long long)silence / 1000, describe_likely_cause(host));
 }
 
@@ -192,17 +195,14 @@ static void check_host(const struct api_context *c, const struct view_host *host
 {
     const struct node_conf *conf = c->step->conf;
     const Skein__HostSummary *s = host->summary;
-    bool gone = host->gone && !view_linked(host);
     if (is_rolled(c, host->name))
         return;
-    if (gone || !view_fresh(host, c->step->now, conf->stale_after)) {
+    if (!reports_are_recent(host, c->step)) {
         check_silence(c, host, health);
         return;
     }
     check_certificate(c, host, health);
-    if (s == NULL)
-        return;
-    if (host->cloned || s->state == SKEIN__HOST_STATE__HOST_QUARANTINE)
+    if (view_is_cloned(host) || s->state == SKEIN__HOST_STATE__HOST_QUARANTINE)
         add_health(health, CHECK_QUARANTINE, host->name,
                    "%s: two hosts use this identity; no VM migrates to or from it", host->name);
     if (s->hung_mount != NULL)
@@ -212,7 +212,7 @@ static void check_host(const struct api_context *c, const struct view_host *host
     if (s->hypervisor_busy)
         add_health(health, CHECK_HYPERVISOR_BUSY, host->name,
                    "%s: the agent is waiting for the hypervisor to list its VMs", host->name);
-    else if (s->has_hypervisor_ok && !s->hypervisor_ok)
+    else if (reports_hypervisor_is_down(host, c->step))
         add_health(health, CHECK_HYPERVISOR_SILENT, host->name,
                    "%s: the hypervisor is not responding; Skein does not act on its VMs",
                    host->name);
@@ -231,9 +231,9 @@ static void check_sensors(const struct api_context *c, json_t *health)
     size_t n = 0;
     FOR_EACH_VIEW_HOST (host, c->view) {
         const Skein__HostSummary *s = host->summary;
-        if (s == NULL || s->witness || s->has_cpu_millicelsius || !s->has_hypervisor_ok ||
-            !s->hypervisor_ok || host->gone ||
-            !view_fresh(host, c->step->now, c->step->conf->stale_after))
+        if (!reports_are_recent(host, c->step) || reports_get_hypervisor_state(s) != TRI_YES)
+            continue;
+        if (s->witness || s->has_cpu_millicelsius)
             continue;
         if (n++ < NAMED_HOSTS)
             buf_addf(&names, "%s%s", n > 1 ? ", " : "", host->name);
@@ -377,6 +377,11 @@ static void put_duty(const struct api_context *c, json_t *o, json_t *health)
                    "plan %s is approved, but has made no progress for %d minutes",
                    json_string_value(id), LEADER_STALLED_MS / 60000);
     json_object_del(duty, "stalled_plans");
+    const char *stop = text_at(duty, "planning_stopped");
+    if (stop != NULL && !state_cluster_is_shut_down(c->state))
+        add_health(health, CHECK_PLANNING_STOPPED, "", "no policy or drain is being planned: %s",
+                   stop);
+    json_object_del(duty, "planning_stopped");
     json_object_update_new(o, duty);
 }
 

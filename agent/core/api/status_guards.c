@@ -2,6 +2,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/findings/idle_guards.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -13,7 +14,7 @@
 static bool knows_all_vms(const struct api_context *c)
 {
     FOR_EACH_VIEW_HOST (h, c->view)
-        if (h->detail_mono == 0 && !snapshot_sleeps(h, c->state, c->step))
+        if (!view_has_list(h) && reports_judge(h, c->state, c->step) != CONDITION_ASLEEP)
             return false;
     return true;
 }
@@ -42,7 +43,7 @@ static bool names_unreported_vm(const struct api_context *c, const json_t *rule)
         if (vm == NULL)
             continue;
         const struct view_host *host = view_find(c->view, vm->host);
-        if (host != NULL && host->detail_mono == 0)
+        if (host != NULL && !view_has_list(host))
             return true;
     }
     return false;

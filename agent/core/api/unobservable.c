@@ -4,6 +4,7 @@
 
 #include "agent/core/base/health.h"
 #include "agent/core/base/timer.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/term/limits.h"
 
@@ -11,7 +12,8 @@
 static const Skein__HostSummary *get_fresh_summary(const struct alarm_observer *o,
                                                    const struct view_host *host)
 {
-    return view_fresh(host, o->now, o->conf->stale_after) ? host->summary : NULL;
+    const struct step s = {.now = o->now, .conf = o->conf};
+    return reports_are_recent(host, &s) ? host->summary : NULL;
 }
 
 static bool cannot_read_bmc(const struct view_host *host)
@@ -22,8 +24,7 @@ static bool cannot_read_bmc(const struct view_host *host)
 /* The agent reads the sensors together with the VMs, so a silent hypervisor withholds both. */
 static bool lacks_sample(const struct alarm_observer *o, const struct view_host *host)
 {
-    const Skein__HostSummary *summary = get_fresh_summary(o, host);
-    return summary != NULL && summary->has_hypervisor_ok && !summary->hypervisor_ok;
+    return reports_hypervisor_is_down(host, &(struct step){.now = o->now, .conf = o->conf});
 }
 
 /* A tag can end a reading on purpose. A selected sensor that is missing has its own finding. */
@@ -39,7 +40,7 @@ static bool lacks_cpu_temperature(const struct alarm_observer *o, const struct v
 {
     const Skein__HostSummary *summary = get_fresh_summary(o, host);
     bool is_missing = summary != NULL && !summary->has_cpu_millicelsius;
-    bool is_expected = host->had_cpu_temperature && !is_overruled(o, host, TAG_SENSOR_CPU);
+    bool is_expected = view_had_cpu_temperature(host) && !is_overruled(o, host, TAG_SENSOR_CPU);
     return lacks_sample(o, host) || (is_missing && (is_expected || cannot_read_bmc(host)));
 }
 
@@ -47,7 +48,7 @@ static bool lacks_inlet_temperature(const struct alarm_observer *o, const struct
 {
     const Skein__HostSummary *summary = get_fresh_summary(o, host);
     bool is_missing = summary != NULL && !summary->has_inlet_millicelsius;
-    bool is_expected = host->had_inlet_temperature && !is_overruled(o, host, TAG_SENSOR_INLET);
+    bool is_expected = view_had_inlet_temperature(host) && !is_overruled(o, host, TAG_SENSOR_INLET);
     return lacks_sample(o, host) || (is_missing && (is_expected || cannot_read_bmc(host)));
 }
 
@@ -81,6 +82,8 @@ static msec get_rediscovery_time(const struct alarm_observer *o, const char *key
         return timer_period(&o->now, LEADER_BLOCKED_COOLDOWN_MS + LEADER_EVALUATION_MS);
     if (has_code(key, CHECK_PLAN_STALLED))
         return LEADER_STALLED_MS + LEADER_EVALUATION_MS;
+    if (has_code(key, CHECK_PLANNING_STOPPED))
+        return LEADER_STOPPED_MS;
     return 0;
 }
 

@@ -36,7 +36,7 @@ int64_t api_count_active_vms(const struct api_context *c)
         bool has_own_count = host->summary != NULL && host->summary->has_vms;
         if (recorded >= 0)
             count += recorded;
-        else if (!has_own_count || (may_share_vms && host->detail_mono != 0))
+        else if (!has_own_count || (may_share_vms && view_has_list(host)))
             add_active_uuids(host, uuids);
         else
             count += host->summary->vms;

@@ -2,6 +2,7 @@
 
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/arbiter/hourly_limit.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/backoff.h"
@@ -82,7 +83,7 @@ static bool is_known_to_be_cool(const struct arbiter *a, const char *name)
 {
     const struct view_host *host = view_find(a->view, name);
     const Skein__HostStatus *status = state_host_status(a->state, name);
-    if (host == NULL || status == NULL || !view_fresh(host, a->s->now, a->s->conf->stale_after))
+    if (status == NULL || !reports_are_recent(host, a->s))
         return false;
     bool has_reading = host->summary != NULL && host->summary->has_inlet_millicelsius;
     return has_reading && !status->has_baseline_millicelsius &&

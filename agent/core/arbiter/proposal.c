@@ -4,6 +4,7 @@
 #include "agent/core/arbiter/scopes.h"
 #include "agent/core/arbiter/windows.h"
 #include "agent/core/base/timer.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/automation.h"
 #include "proto/base/texts.h"
@@ -59,6 +60,21 @@ static int check_optimisation(const struct arbiter *a, const struct plan_body *b
     return 0;
 }
 
+/* An optimisation can wait, and the silent hosts' VMs may soon need the capacity that it gives up.
+ */
+static int check_most_hosts_report(const struct arbiter *a, const struct plan_body *body,
+                                   struct err *err)
+{
+    if (arbiter_get_kind(a, body) != WORK_OPTIMISE)
+        return 0;
+    struct reports_census census = reports_count_hosts(a->view, a->state, a->s);
+    if (census.silent == 0 || census.silent < census.current)
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE,
+                   "optimisations wait, because %zu of %zu hosts do not report their VMs",
+                   census.silent, census.silent + census.current);
+}
+
 /* ---- the relief of saturated hosts ---- */
 
 static bool is_automatic(const struct arbiter *a, const char *policy)
@@ -72,7 +88,8 @@ static bool is_automatic(const struct arbiter *a, const char *policy)
 static bool is_running_and_empty(const struct arbiter *a, const char *name)
 {
     const struct view_host *host = view_find(a->view, name);
-    return host != NULL && view_active_vm(host) == NULL && !snapshot_sleeps(host, a->state, a->s);
+    return host != NULL && view_active_vm(host) == NULL &&
+           reports_judge(host, a->state, a->s) != CONDITION_ASLEEP;
 }
 
 /* A boot takes minutes. An automatic relief uses the running hosts in the meantime if another plan
@@ -246,6 +263,8 @@ enum proposal_verdict proposal_judge(const struct arbiter *a, const struct plan_
         err_set(why, ERR_UNAVAILABLE, "the relief is waiting for a host to wake");
         return PROPOSAL_POSTPONE;
     }
+    if (check_most_hosts_report(a, body, why) < 0)
+        return PROPOSAL_POSTPONE;
     struct claim claim = claims_find_against_plan(a, body);
     if (!terms->without_wakes && should_avoid_wakes(a, body, claim)) {
         terms->without_wakes = true;

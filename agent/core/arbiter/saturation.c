@@ -101,7 +101,8 @@ void saturation_update(struct saturation *saturation, const struct step *s, cons
         const struct saturated_host *known = saturation_find(saturation, host->name);
         /* The VMs keep running while a host's agent restarts and has no measurements. */
         bool is_measured = host->summary->has_used_millicores;
-        if (!view_fresh(host, s->now, known != NULL ? SATURATION_LASTING_MS : s->conf->stale_after))
+        if (!view_was_heard_within(host, s->now,
+                                   known != NULL ? SATURATION_LASTING_MS : s->conf->stale_after))
             continue;
         enum saturation_kind kind = classify(host->summary, known != NULL);
         if (!is_measured && known != NULL)

@@ -1,6 +1,7 @@
 #include "agent/core/archive/sample.h"
 
 #include "agent/core/archive/saving.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/external.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/state.h"
@@ -242,7 +243,7 @@ static struct archive_host describe_host(const struct view_host *seen, const str
         .capability = seen->capability,
     };
     const Skein__HostPower *power = state_power(state, seen->name);
-    if (snapshot_sleeps(seen, state, s)) {
+    if (reports_judge(seen, state, s) == CONDITION_ASLEEP) {
         const struct plan *wake = state_find_wake_plan(state, seen->name);
         const Skein__HostDetail *last = power != NULL ? power->detail : NULL;
         host.presence = PRESENCE_STANDBY;
@@ -251,8 +252,7 @@ static struct archive_host describe_host(const struct view_host *seen, const str
             host.summary = last->summary;
         if (last != NULL && host.capability == NULL)
             host.capability = last->capability;
-    } else if (seen->summary != NULL && view_fresh(seen, s->now, s->conf->stale_after) &&
-               (!seen->gone || view_linked(seen))) {
+    } else if (reports_are_recent(seen, s)) {
         host.presence = PRESENCE_RUNNING;
         host.woke_recently =
             power != NULL && sat_signed(power->since_ms) > s->now.wall - RECENT_WAKE_MS;
@@ -271,9 +271,8 @@ void archive_sample_add_view(struct archive_sample *sample, const struct view *v
         if (seen->summary != NULL && seen->summary->witness)
             continue;
         struct archive_host host = describe_host(seen, state, s, sample->has_all_reports);
-        bool has_current_vms = is_leader && host.presence == PRESENCE_RUNNING &&
-                               seen->summary != NULL && seen->summary->hypervisor_ok &&
-                               s->now.mono - seen->detail_mono <= DETAIL_MAX_AGE_MS;
+        bool has_current_vms = is_leader && reports_are_current(seen, s) &&
+                               view_time_since(seen, VIEW_LISTED_VMS, s->now) <= DETAIL_MAX_AGE_MS;
         host.vms = seen->vms;
         host.n_vms = has_current_vms ? seen->n_vms : 0;
         for (size_t i = 0; i < host.n_vms; i++)

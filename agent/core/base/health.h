@@ -176,6 +176,8 @@
       "repeat the edit on the VM's host with virsh edit, then delete the saved definition: rm @")  \
     X(NEEDS_OPERATOR, "error", "a migration needs operator attention",                             \
       "for details, run: skein report @; if you have deleted the VM, run: skein plan cancel @")    \
+    X(PLANNING_STOPPED, "error", "the leader makes no plans",                                      \
+      "check the hypervisors and the network between the voters; for details, run: skein doctor")  \
     X(POLICY_FAILS, "warning", "a policy is failing",                                              \
       "fix the policy, or run: skein policy revert @")                                             \
     X(GUARD_FAILS, "warning", "a guard policy fails when it checks migrations",                    \

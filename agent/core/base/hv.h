@@ -136,6 +136,8 @@ enum hv_kind {
  */
 #define HV_REASON_USER "user"
 #define HV_REASON_UNPAUSED "unpaused"
+#define HV_REASON_DESTROYED "destroyed"
+#define HV_REASON_SHUT_DOWN "shut down"
 #define HV_REASON_MIGRATED "migrated"
 #define HV_REASON_MIGRATING "migrating"
 #define HV_REASON_POSTCOPY "post-copy"

@@ -379,7 +379,7 @@ static void note_permit(const struct drive *v)
 static bool host_has_failed(const struct drive *v, const char *name)
 {
     const struct view_host *host = view_find(v->view, name);
-    return (host != NULL && host->gone) || ha_is_lost(ha_host(state_ha(v->state), name));
+    return view_contact(host) == CONTACT_LOST || ha_is_lost(ha_host(state_ha(v->state), name));
 }
 
 /* Returns true if the host that should wake another one has failed. The next plan then uses another

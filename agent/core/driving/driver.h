@@ -146,6 +146,8 @@ bool driver_vm_is_live(const Skein__VmDetail *vm);
  */
 const char *driver_runs_elsewhere(const struct step *s, const struct view *view,
                                   const struct plan_move *m);
+/* Returns how an action of the plan ends if its VM was shut down or deleted meanwhile. */
+Skein__ActionState driver_get_state_for_ended_vm(const struct plan *p);
 /* A reply to an OWNER_LEADER request. */
 void driver_reply(struct driver *driver, struct step *s, const struct view *view,
                   const struct state *state, const char *host, const Skein__Reply *reply);
@@ -227,7 +229,8 @@ const char *driver_actor(const struct plan_item *i);
 const Skein__HostCapability *driver_sleeper(const struct drive *v);
 /* Who may be asked to wake this host: rather the one before, or this agent. NULL: nobody can. */
 const char *driver_waker(const struct drive *v);
-/* Is there still something to do? Else *ret_why says why not. */
+/* Is there still something to do? Else *ret_why says why not, or is NULL until a new report of the
+ * host confirms that. */
 bool driver_power_is_due(const struct drive *v, const char **ret_why);
 /* What is seen of it, where whoever acts does not tell: SUCCEEDED, FAILED or LEADER_UNDECIDED. */
 int driver_power_agreement(const struct drive *v);

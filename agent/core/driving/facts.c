@@ -1,5 +1,6 @@
 #include "agent/core/driving/facts.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/state/hosts.h"
 
 bool facts_host_is_off(const struct view *view, const struct state *state, const char *host)
@@ -20,15 +21,14 @@ bool facts_host_is_reachable(const struct drive *v, const char *host)
 
 bool facts_hypervisor_works(const struct drive *v, const char *name)
 {
-    const struct view_host *host = view_find(v->view, name);
-    return facts_host_is_reachable(v, name) && host != NULL && host->summary != NULL &&
-           host->summary->hypervisor_ok;
+    return facts_host_is_reachable(v, name) &&
+           reports_hypervisor_works(view_find(v->view, name), v->s);
 }
 
 bool facts_hypervisor_is_down(const struct drive *v, const char *name)
 {
-    const struct view_host *host = view_find(v->view, name);
-    return facts_host_is_reachable(v, name) && host != NULL && host->outage_mono != 0;
+    return facts_host_is_reachable(v, name) &&
+           reports_hypervisor_is_down(view_find(v->view, name), v->s);
 }
 
 bool facts_vm_was_taken_to(const struct drive *v, const char *host, msec since)
@@ -117,30 +117,23 @@ static bool fail_if_source_is_off(const struct drive *v)
     return true;
 }
 
-/* A new leader may still have a host's VMs from an earlier term, beside a fresh summary. */
-static bool has_listed_vms_since_permit(const struct drive *v, const struct view_host *host)
-{
-    return host != NULL && view_fresh(host, v->s->now, LEADER_SEEN_MS) &&
-           host->detail_mono >= v->run->permit_since;
-}
-
 /* A VM that ran on the destination with its definition cannot vanish in a crash. If it is gone, it
  * was deleted or migrated again, which a source that has missed the arrival cannot know. */
 static bool succeed_if_removed_after_arrival(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     const struct view_host *to = view_find(v->view, m->to);
-    if (m->type != PLAN_MIGRATE || !has_listed_vms_since_permit(v, to))
+    if (m->type != PLAN_MIGRATE)
         return false;
+    enum tri is_on_destination = reports_has_vm(to, v->s, m->uuid, v->run->permit_since);
     const Skein__VmDetail *vm = view_vm_on(v->view, m->to, m->uuid);
-    if (vm != NULL && vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent && !vm->carried)
+    bool runs = is_on_destination == TRI_YES && vm->state == SKEIN__VM_STATE__VM_RUNNING;
+    if (runs && vm->persistent && !vm->carried)
         v->run->has_arrived = true;
-    if (!v->run->has_arrived || to->summary == NULL || !to->summary->hypervisor_ok)
+    if (!v->run->has_arrived || is_on_destination != TRI_NO)
         return false;
     const struct view_host *from = view_find(v->view, m->from);
-    bool is_source_clear =
-        has_listed_vms_since_permit(v, from) && view_vm_on(v->view, m->from, m->uuid) == NULL;
-    if (vm != NULL || !is_source_clear)
+    if (reports_has_vm(from, v->s, m->uuid, v->run->permit_since) != TRI_NO)
         return false;
     driver_found(v, SKEIN__ACTION_STATE__ACTION_SUCCEEDED, ERR_OK,
                  "the VM was removed from the destination after the migration",

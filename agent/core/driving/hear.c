@@ -3,6 +3,7 @@
 
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/wake_proof.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/permits/verify.h"
 #include "agent/core/plan/cache.h"
@@ -87,11 +88,21 @@ const char *driver_runs_elsewhere(const struct step *s, const struct view *view,
         return NULL;
     for (size_t i = 0; i < ARRAY_SIZE(ends); i++) {
         const struct view_host *end = view_find(view, ends[i]);
-        if (end == NULL || !view_fresh(end, s->now, LEADER_SEEN_MS) ||
-            view_vm_on(view, ends[i], m->uuid) != NULL)
+        if (!view_was_heard_within(end, s->now, LEADER_SEEN_MS) ||
+            reports_has_vm(end, s, m->uuid, REPORTS_ANY_TIME) != TRI_NO)
             return NULL;
     }
-    return driver_vm_is_live(vm) && view_fresh(host, s->now, LEADER_SEEN_MS) ? host->name : NULL;
+    if (!driver_vm_is_live(vm) || !reports_are_current(host, s))
+        return NULL;
+    return view_was_heard_within(host, s->now, LEADER_SEEN_MS) ? host->name : NULL;
+}
+
+Skein__ActionState driver_get_state_for_ended_vm(const struct plan *p)
+{
+    /* A user asked for the VM on the destination. Other plans only need it off the source. */
+    if (work_of(p->body)->approval == APPROVAL_REQUEST)
+        return SKEIN__ACTION_STATE__ACTION_CANCELLED;
+    return SKEIN__ACTION_STATE__ACTION_SKIPPED;
 }
 
 /* What its source cannot know and the planner does: an operator has moved it by hand meanwhile. */
@@ -111,14 +122,17 @@ static void know_better(const struct step *s, const struct view *view, const str
 
 /* Corrects a host's action report with what the leader knows, and proposes it to the voters. */
 static struct proposal *propose_corrected(struct driver *driver, struct step *s,
-                                          const struct view *view, const struct plan *p,
-                                          const struct plan_item *item, const char *host,
-                                          Skein__ActionReport report)
+                                          const struct view *view, const struct state *state,
+                                          const struct plan *p, const struct plan_item *item,
+                                          const char *host, Skein__ActionReport report)
 {
     char text[ERR_MSG_MAX];
     report.plan = p->body->id;
     report.reporter = (char *)host;
     know_better(s, view, item, &report, text);
+    if (report.state == FAILED && text_is(report.cause, CAUSE_VM_ENDED))
+        report.state = driver_get_state_for_ended_vm(p);
+    wake_proof_excuse_running_host(state, item, &report);
     if (report.state == FAILED && may_recover(&report) && report.permit != NULL &&
         driver_may_return(p, item))
         report.state = PENDING;
@@ -128,8 +142,9 @@ static struct proposal *propose_corrected(struct driver *driver, struct step *s,
 }
 
 static void hear_report(struct driver *driver, struct step *s, const struct view *view,
-                        const struct plan *p, const struct plan_item *item, struct run *r,
-                        bool final, const char *host, const Skein__ActionReport *report)
+                        const struct state *state, const struct plan *p,
+                        const struct plan_item *item, struct run *r, bool final, const char *host,
+                        const Skein__ActionReport *report)
 {
     Skein__ActionState now = plan_item_state(item);
     if (!report->has_state || !text_is(report->plan, r->plan) ||
@@ -146,7 +161,7 @@ static void hear_report(struct driver *driver, struct step *s, const struct view
     if (report->state == now || !plan_report_allowed(now, report->state) ||
         term_is_busy(driver->term, key))
         return;
-    propose_corrected(driver, s, view, p, item, host, *report);
+    propose_corrected(driver, s, view, state, p, item, host, *report);
 }
 
 static bool is_final_refusal(enum err_code code)
@@ -156,8 +171,9 @@ static bool is_final_refusal(enum err_code code)
 }
 
 static void hear_source(struct driver *driver, struct step *s, const struct view *view,
-                        const struct plan *p, const struct plan_item *item, struct run *r,
-                        bool final, const char *host, const Skein__Reply *reply)
+                        const struct state *state, const struct plan *p,
+                        const struct plan_item *item, struct run *r, bool final, const char *host,
+                        const Skein__Reply *reply)
 {
     r->answered = s->now.mono;
     if (text_is(reply->cause, PLAN_BODY_NEEDED)) {
@@ -170,7 +186,7 @@ static void hear_source(struct driver *driver, struct step *s, const struct view
                   (is_final_refusal(r->err.code) && !text_is(reply->cause, VERIFY_ORDER_REVOKED));
         effect_trace(s, "duty: %s/%s: %s", r->plan, r->action, r->err.msg);
     } else if (reply->kind_case == SKEIN__REPLY__KIND_REPORT) {
-        hear_report(driver, s, view, p, item, r, final, host, reply->report);
+        hear_report(driver, s, view, state, p, item, r, final, host, reply->report);
     }
 }
 
@@ -205,8 +221,9 @@ static bool may_report(const struct plan_item *i, const char *host)
 }
 
 static void match_reply(struct driver *driver, struct step *s, const struct view *view,
-                        const struct plan *p, const struct plan_item *item, struct run *r,
-                        const char *host, const Skein__Reply *reply)
+                        const struct state *state, const struct plan *p,
+                        const struct plan_item *item, struct run *r, const char *host,
+                        const Skein__Reply *reply)
 {
     const struct asked *asked = FIND_BY_VALUE(r->asked, LEADER_ASKED, token, reply->id);
     if (reply->id == r->to.token && strcmp(host, item->move->to) == 0)
@@ -214,7 +231,7 @@ static void match_reply(struct driver *driver, struct step *s, const struct view
     else if (reply->id == r->from.token && strcmp(host, item->move->from) == 0)
         hear_seen(&r->from, reply);
     else if (asked != NULL && acts(item, host))
-        hear_source(driver, s, view, p, item, r, asked->final, host, reply);
+        hear_source(driver, s, view, state, p, item, r, asked->final, host, reply);
 }
 
 void driver_reply(struct driver *driver, struct step *s, const struct view *view,
@@ -227,7 +244,8 @@ void driver_reply(struct driver *driver, struct step *s, const struct view *view
         const struct plan *p = state_plan(state, runs->body->digest);
         for (size_t k = 0; p != NULL && k < p->body->n_moves; k++)
             if (runs->of_action[k] != NULL && p->items[k].permit != NULL)
-                match_reply(driver, s, view, p, &p->items[k], runs->of_action[k], host, reply);
+                match_reply(driver, s, view, state, p, &p->items[k], runs->of_action[k], host,
+                            reply);
     }
 }
 
@@ -312,7 +330,7 @@ void driver_report(struct driver *driver, struct step *s, const struct view *vie
     }
     if (term_is_busy(driver->term, key))
         return; /* it will be repeated, and then there is an answer */
-    struct proposal *proposal = propose_corrected(driver, s, view, p, item, host, *report);
+    struct proposal *proposal = propose_corrected(driver, s, view, state, p, item, host, *report);
     snprintf(proposal->reply_host, sizeof proposal->reply_host, "%s", host);
     proposal->reply_id = id;
 }

@@ -6,6 +6,7 @@
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/facts.h"
 #include "agent/core/driving/slots.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/model/connectivity.h"
 #include "planner/core/model/manager.h"
@@ -29,8 +30,7 @@ enum vm_place driver_find_vm(const struct drive *v, const char **ret_host)
     *ret_host = vm != NULL ? host->name : "";
     if (vm != NULL && strcmp(host->name, m->from) == 0)
         return PLACE_SOURCE;
-    if (from == NULL || from->detail_mono == 0 ||
-        !view_fresh(from, v->s->now, v->driver->term->conf->stale_after))
+    if (reports_has_active_vm(from, v->s, m->uuid, REPORTS_ANY_TIME) == TRI_UNKNOWN)
         return PLACE_UNSURE;
     if (vm == NULL)
         return PLACE_GONE;
@@ -50,7 +50,7 @@ static bool restart_is_due(const struct drive *v)
         driver_found(v, runs ? SKIPPED : CANCELLED, runs ? ERR_OK : err.code, err.msg, "");
         return false;
     }
-    if (to == NULL || !to->gone)
+    if (view_contact(to) != CONTACT_LOST)
         return true;
     err_set(&err, ERR_UNAVAILABLE, "%s is unreachable", m->to);
     driver_found(v, CANCELLED, err.code, err.msg, "");
@@ -65,8 +65,8 @@ static bool start_is_due(const struct drive *v)
         return restart_is_due(v);
     FOR_EACH_VIEW_HOST (h, v->view) {
         const Skein__VmDetail *vm = view_vm_on(v->view, h->name, m->uuid);
-        if (vm == NULL || !vm->has_state || vm->state == SKEIN__VM_STATE__VM_STOPPED || h->gone ||
-            !view_fresh(h, v->s->now, v->driver->term->conf->stale_after))
+        if (vm == NULL || !vm->has_state || vm->state == SKEIN__VM_STATE__VM_STOPPED ||
+            !reports_are_recent(h, v->s))
             continue;
         struct err why;
         bool there = strcmp(h->name, m->to) == 0;
@@ -84,7 +84,7 @@ static bool is_in_place(const struct drive *v)
     const char *host;
     if (plan_move_is_power(v->i->move)) {
         bool due = driver_power_is_due(v, &host);
-        if (!due)
+        if (!due && host != NULL)
             driver_found(v, SKIPPED, ERR_OK, host, "");
         return due;
     }
@@ -195,7 +195,7 @@ static bool long_gone(const struct drive *v, const char *host, msec patience)
 {
     const struct view_host *h = view_find(v->view, host);
     if (facts_hypervisor_is_down(v, host))
-        return v->s->now.mono - h->outage_mono >= timer_timeout(&v->s->now, patience);
+        return reports_get_outage_duration(h, v->s->now) >= timer_timeout(&v->s->now, patience);
     return !facts_host_is_reachable(v, host) && h != NULL &&
            view_silence(h, v->s->now) >= timer_timeout(&v->s->now, patience);
 }

@@ -4,6 +4,7 @@
 
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/wake_proof.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
 
@@ -26,9 +27,8 @@ static bool can_wake(const struct drive *v, const char *host)
 {
     const struct view_host *h = view_find(v->view, host);
     const Skein__HostCapability *c = h != NULL ? h->capability : NULL, *to = driver_sleeper(v);
-    bool here = h != NULL && view_reachable(h) &&
-                view_fresh(h, v->s->now, v->driver->term->conf->stale_after) &&
-                h->summary != NULL && h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
+    bool here = view_reachable(h) && reports_are_recent(h, v->s) &&
+                h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
     if (!here || c == NULL || c->power == NULL || strcmp(host, v->i->move->to) == 0)
         return false;
     /* An older agent would refuse the leader's own wake plan for its lack of approvals. */
@@ -68,22 +68,24 @@ const char *driver_waker(const struct drive *v)
 static bool is_agent_up(const struct drive *v)
 {
     const struct view_host *h = view_find(v->view, v->i->move->to);
-    return h != NULL && h->summary != NULL && !h->gone &&
-           view_fresh(h, v->s->now, v->driver->term->conf->stale_after) &&
-           h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
+    return reports_are_recent(h, v->s) && h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
 }
 
-static bool has_woken(const struct drive *v)
+static bool has_woken(const struct drive *v, msec since)
 {
-    return is_agent_up(v) && view_has_woken(view_find(v->view, v->i->move->to));
+    return reports_is_awake(view_find(v->view, v->i->move->to), v->s, since);
 }
 
 bool driver_power_is_due(const struct drive *v, const char **ret_why)
 {
-    bool standby = v->i->move->type == PLAN_STANDBY;
-    *ret_why = standby ? "the host is already in standby" : "the host is already awake";
-    return standby ? !planning_host_is_in_standby(v->s, v->view, v->state, v->i->move->to)
-                   : !has_woken(v);
+    if (v->i->move->type == PLAN_STANDBY) {
+        *ret_why = "the host is already in standby";
+        return !planning_host_is_in_standby(v->s, v->view, v->state, v->i->move->to);
+    }
+    /* The host may have failed since a report that is older than the plan's last change. */
+    bool is_confirmed = has_woken(v, reports_since_wall(v->s, v->p->changed_at));
+    *ret_why = is_confirmed ? "the host is already awake" : NULL;
+    return !has_woken(v, REPORTS_ANY_TIME);
 }
 
 int driver_power_agreement(const struct drive *v)
@@ -91,12 +93,12 @@ int driver_power_agreement(const struct drive *v)
     bool standby = v->i->move->type == PLAN_STANDBY;
     const struct view_host *h = view_find(v->view, v->i->move->to);
     /* A leader that started after the announcement has only the host's record. */
-    bool has_left = h == NULL || h->gone || (!h->member && !h->linked);
+    bool has_left = view_contact(h) == CONTACT_LOST || view_contact(h) == CONTACT_NONE;
     bool silent = v->s->now.mono - v->run->answered >= LEADER_RESEND_MS * 2;
     if (standby && silent && has_left &&
         planning_host_is_in_standby(v->s, v->view, v->state, v->i->move->to))
         return (int)SUCCEEDED;
-    if (!standby && has_woken(v))
+    if (!standby && has_woken(v, v->run->permit_since))
         return (int)SUCCEEDED;
     /* The waker has no record of the action, so only another attempt can wake the host. */
     bool has_expired =

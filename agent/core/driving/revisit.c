@@ -3,17 +3,17 @@
 
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/facts.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/state/hosts.h"
 
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
 #define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
 #define NEEDS_OPERATOR SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR
 
-/* A new leader may still have a host's VMs from an earlier term, beside a fresh summary. */
-static bool has_current_vms(const struct driver *driver, const struct step *s,
-                            const struct view_host *host)
+/* An outcome that needed an operator is decided only by a host that has just reported. */
+static bool has_current_vms(const struct step *s, const struct view_host *host)
 {
-    return term_has_report(driver->term, host) && view_fresh(host, s->now, LEADER_SEEN_MS);
+    return reports_are_current(host, s) && view_was_heard_within(host, s->now, LEADER_SEEN_MS);
 }
 
 /* Is this end of a move known not to have the VM? One that was forgotten has nothing; to a planner
@@ -28,9 +28,7 @@ static bool is_clear(const struct driver *driver, const struct step *s, const st
     const struct view_host *host = view_find(view, end);
     if (host == NULL)
         return s->now.mono - driver->term->began >= LEADER_HELD_UP_MS;
-    bool lists_vms =
-        has_current_vms(driver, s, host) && host->summary != NULL && host->summary->hypervisor_ok;
-    return lists_vms && view_vm_on(view, end, uuid) == NULL;
+    return has_current_vms(s, host) && reports_has_vm(host, s, uuid, REPORTS_ANY_TIME) == TRI_NO;
 }
 
 /* A source that reports an outcome itself also reports when that changes. Its report includes
@@ -52,7 +50,7 @@ static bool source_may_report_arrival(const struct step *s, const struct view *v
         return true;
     bool is_intact = vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent;
     return !is_intact || source->summary == NULL || source->summary->in_flight > 0 ||
-           s->now.mono - source->link_changed_mono < LEADER_HELD_UP_MS;
+           view_time_since(source, VIEW_LINK_CHANGED, s->now) < LEADER_HELD_UP_MS;
 }
 
 /* The one host where the VM of a move that needed an operator runs now; NULL: not known, or its
@@ -64,7 +62,7 @@ static const char *runs_at_last(const struct driver *driver, const struct step *
     const struct plan_move *m = item->move;
     const struct view_host *host;
     const Skein__VmDetail *vm = view_vm(view, m->uuid, &host);
-    bool runs = driver_vm_is_live(vm) && has_current_vms(driver, s, host);
+    bool runs = driver_vm_is_live(vm) && has_current_vms(s, host);
     if (m->type != PLAN_MIGRATE || !runs)
         return NULL;
     bool at_source = strcmp(host->name, m->from) == 0, arrived = strcmp(host->name, m->to) == 0;
@@ -87,7 +85,24 @@ static const char *find_late_canceller(const struct plan *p)
     return is_late && text_is(last->verdict, gate_verb_name(GATE_CANCEL)) ? last->person : NULL;
 }
 
-/* The hosts cannot tell a deleted VM from one that the migration has lost, so a user decides. */
+/* The source reports a deletion itself, unless it has lost its journal or runs an older version. */
+static bool end_if_deleted(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    if (m->type != PLAN_MIGRATE || migrate_is_postcopy(m->how.mode))
+        return false;
+    msec since = reports_since_wall(v->s, (msec)v->i->report->ended_at_ms);
+    if (reports_has_vm(view_find(v->view, m->from), v->s, m->uuid, since) != TRI_NO ||
+        reports_has_vm(view_find(v->view, m->to), v->s, m->uuid, since) != TRI_NO)
+        return false;
+    if (view_vm(v->view, m->uuid, NULL) != NULL)
+        return false; /* it is on a third host */
+    driver_found_cause(v, driver_get_state_for_ended_vm(v->p), ERR_NOT_FOUND, CAUSE_VM_ENDED,
+                       "the VM no longer exists", "the VM is on neither host");
+    return true;
+}
+
+/* If post-copy may have lost the VM, or if one of the hosts is off, a user decides. */
 static bool end_if_deletion_is_confirmed(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -112,7 +127,7 @@ static bool fail_if_shut_off_on_source(const struct drive *v)
         return false;
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     bool is_shut_off = vm != NULL && vm->state == SKEIN__VM_STATE__VM_STOPPED &&
-                       has_current_vms(v->driver, v->s, view_find(v->view, m->from));
+                       has_current_vms(v->s, view_find(v->view, m->from));
     if (!is_shut_off || !is_clear(v->driver, v->s, v->view, v->state, m->to, m->uuid))
         return false;
     _cleanup_(freep) char *why =
@@ -141,8 +156,8 @@ void driver_revisit(struct driver *driver, struct step *s, const struct view *vi
         const struct plan_item *item = &p->items[i];
         struct drive v = {driver, s, view, state, p, item, NULL, NULL};
         if (plan_item_state(item) != NEEDS_OPERATOR || facts_settle_late(&v) ||
-            end_if_deletion_is_confirmed(&v) || fail_if_shut_off_on_source(&v) ||
-            skip_if_migrated_by_another_plan(&v))
+            end_if_deleted(&v) || end_if_deletion_is_confirmed(&v) ||
+            fail_if_shut_off_on_source(&v) || skip_if_migrated_by_another_plan(&v))
             continue;
         const char *host = runs_at_last(driver, s, view, state, item);
         if (host == NULL)

@@ -2,6 +2,7 @@
 
 #include "agent/core/base/task.h"
 #include "agent/core/driving/drive_pass.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/fleet_check.h"
@@ -338,7 +339,7 @@ static uint64_t hash_host_states(const struct view *view)
     FOR_EACH_VIEW_HOST (host, view) {
         const struct view_thermal *thermal = view_thermal_of(host, false);
         hash = hash * 31 + view_reachable(host);
-        hash = hash * 31 + (host->summary != NULL && host->summary->hypervisor_ok);
+        hash = hash * 31 + (reports_get_hypervisor_state(host->summary) == TRI_YES);
         hash = hash * 31 + (uint64_t)(thermal != NULL ? thermal->verdict.state : THERMAL_OK);
     }
     return hash;
@@ -371,7 +372,7 @@ static bool destination_has_new_vm(const struct drive *v, msec since)
 {
     const struct view_host *to = view_find(v->view, v->i->move->to);
     for (size_t i = 0; to != NULL && i < to->n_vms; i++) {
-        if (to->runs_since[i] <= since)
+        if (view_vm_runs_since(to, i) <= since)
             continue;
         const struct plan_move vm = {.type = PLAN_MIGRATE, .uuid = to->vms[i]->uuid};
         if (plan_body_next_of_subject(v->p->body, &vm, NULL) == NULL)

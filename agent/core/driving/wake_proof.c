@@ -1,5 +1,6 @@
 #include "agent/core/driving/wake_proof.h"
 
+#include "agent/core/state/hosts.h"
 #include "proto/base/cause.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
@@ -31,6 +32,20 @@ static void fail_wake_test(const struct plan_item *item, Skein__ActionReport *re
         report->message = item->report->message;
     else
         report->message = (char *)"the host is up, but no wake command is known to have worked";
+}
+
+void wake_proof_excuse_running_host(const struct state *state, const struct plan_item *item,
+                                    Skein__ActionReport *report)
+{
+    if (item->move->type != PLAN_WAKE || report->state != STATE(FAILED))
+        return;
+    if (!text_is(report->code, err_name(ERR_TIMEOUT)))
+        return;
+    if (host_phase_explains_silence(host_record_phase(state_power(state, item->move->to))))
+        return;
+    report->state = STATE(CANCELLED);
+    report->message = (char *)"the host does not respond, but it was not in standby; check "
+                              "whether it is running, and start its agent";
 }
 
 void wake_proof_judge_report(const struct view *view, const struct node_conf *conf,

@@ -8,6 +8,13 @@
 #define VIEW_SPEAKS_WAKE_OUTCOME 15 /* ActionReport.wake */
 #define VIEW_SPEAKS_WAKE_RETEST 17  /* ActionReport.allows_retest */
 
+struct state;
+
+/* A host that was not in standby may be running without its agent. Its silence after a wake command
+ * says nothing about the wake path, so the action is cancelled, and does not count as a failure. */
+void wake_proof_excuse_running_host(const struct state *state, const struct plan_item *item,
+                                    Skein__ActionReport *report);
+
 /* Sets report->wake before the report is proposed, and fails a wake test that proved nothing.
  * The report must borrow its strings. Reports of other actions are not changed. */
 void wake_proof_judge_report(const struct view *view, const struct node_conf *conf,

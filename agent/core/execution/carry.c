@@ -77,10 +77,11 @@ static void keep_room(struct action *a, struct step *s)
 }
 
 /* Long after the order, any holder's word will do: the manager has the VM here, and is not busy. */
-static bool is_at_rest(const struct action *a, const struct view_host *own,
+static bool is_at_rest(const struct action *a, const struct step *s, const struct view_host *own,
                        const Skein__VmDetail *seen)
 {
-    return action_is_terminal(a) && seen != NULL && own->detail_mono > a->since_mono &&
+    return action_is_terminal(a) && seen != NULL &&
+           view_time_since(own, VIEW_LISTED_VMS, s->now) < s->now.mono - a->since_mono &&
            seen->carried && seen->n_blockers == 0;
 }
 
@@ -94,7 +95,7 @@ void carry_ask(const struct exec *e, struct action *a, struct step *s)
     keep_room(a, s);
     const struct view_host *own = view_find(e->view, s->conf->host);
     const Skein__VmDetail *seen = view_vm_on(e->view, s->conf->host, a->record->uuid);
-    if (is_at_rest(a, own, seen)) {
+    if (is_at_rest(a, s, own, seen)) {
         c->ended = true;
         return;
     }

@@ -281,10 +281,11 @@ static bool is_moved_here(const struct exec *e, const char *uuid, msec seen)
 unsigned exec_moved_by_hand(const struct exec *e, const struct step *s)
 {
     const struct view_host *own = view_find(e->view, s->conf->host);
+    msec listed = s->now.mono - view_time_since(own, VIEW_LISTED_VMS, s->now);
     unsigned n = 0;
     for (size_t i = 0; own != NULL && i < own->n_vms; i++)
         n += own->vms[i]->leaving && own->vms[i]->uuid != NULL &&
-             !is_moved_here(e, own->vms[i]->uuid, own->detail_mono);
+             !is_moved_here(e, own->vms[i]->uuid, listed);
     return n;
 }
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/permits/stopped_vms.h"
 #include "proto/base/tidy.h"
 
@@ -127,13 +128,9 @@ static void begin(struct exec *e, struct action *a, struct step *s, const char *
     order(a, s);
 }
 
-/* It speaks itself, and its hypervisor answers it: since then, or (0) within the usual time. */
 static bool is_awake(const struct exec *e, const struct action *a, const struct step *s, msec since)
 {
-    const struct view_host *h = view_find(e->view, a->record->to);
-    if (!view_has_woken(h))
-        return false;
-    return since != 0 ? h->summary_mono > since : view_fresh(h, s->now, s->conf->stale_after);
+    return reports_is_awake(view_find(e->view, a->record->to), s, since);
 }
 
 void power_confirmed(struct exec *e, struct action *a, struct step *s)
@@ -143,7 +140,7 @@ void power_confirmed(struct exec *e, struct action *a, struct step *s)
         a->start_by_mono = MIN(a->start_by_mono, a->word_mono + SLEEP_SOON);
         a->job = action_job(a, s, HV_OBSERVE);
         a->job_mono = s->now.mono;
-    } else if (is_awake(e, a, s, 0)) {
+    } else if (is_awake(e, a, s, REPORTS_ANY_TIME)) {
         err_set(&err, ERR_EXISTS, "%s is already awake", a->record->to);
         action_undone(a, s, &err);
     } else {
@@ -307,7 +304,10 @@ static void settle_wake(struct exec *e, struct action *a, struct step *s)
     if (is_awake(e, a, s, a->ordered_mono)) {
         finish_wake(a, s);
     } else if (a->cancelled || failed || s->now.mono >= a->run_until_mono) {
-        if (err.code == ERR_OK)
+        if (is_still_on)
+            err_set(&err, ERR_TIMEOUT, "%s is powered on, but its agent does not respond",
+                    a->record->to);
+        else if (err.code == ERR_OK)
             err_set(&err, ERR_TIMEOUT, "%s did not respond after the wake-up command",
                     a->record->to);
         action_undone(a, s, &err);

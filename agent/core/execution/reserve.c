@@ -620,14 +620,15 @@ static bool completes_handover(struct step *s, struct hold *h)
 static bool has_arrived(const struct reserve *r, struct step *s, struct hold *h)
 {
     const struct view_host *own = view_find(r->view, s->conf->host);
-    if (own == NULL || own->detail_mono <= h->since_mono)
+    msec listed = s->now.mono - view_time_since(own, VIEW_LISTED_VMS, s->now);
+    if (own == NULL || listed <= h->since_mono)
         return false;
     const Skein__VmDetail *vm = reserve_find_vm(own->vms, own->n_vms, h->record->uuid);
     if (vm == NULL || !vm->has_state ||
         (vm->state != SKEIN__VM_STATE__VM_RUNNING && !vm->paused_by_user)) {
         /* Never reopen an expired handover window, because the paused copy may be stale. */
-        if (h->awaited_mono != 0 && own->detail_mono - h->awaited_mono < HANDOVER_WINDOW)
-            h->awaited_mono = own->detail_mono;
+        if (h->awaited_mono != 0 && listed - h->awaited_mono < HANDOVER_WINDOW)
+            h->awaited_mono = listed;
         return false;
     }
     return !(vm->paused_by_user && h->record->handover && completes_handover(s, h));

@@ -2,6 +2,7 @@
  * expected, what one VM more needs. */
 #include "agent/core/base/memory.h"
 #include "agent/core/execution/reserve_priv.h"
+#include "agent/core/fleet/reports.h"
 
 bool reserve_takes_room(const Skein__VmDetail *vm)
 {
@@ -74,7 +75,7 @@ static int check_host(const struct room *room, struct err *err)
     const Skein__HostSummary *s = room->summary;
     if (s == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the state of this host has not been read yet");
-    if (s->has_hypervisor_ok && !s->hypervisor_ok)
+    if (reports_get_hypervisor_state(s) == TRI_NO)
         return err_set(err, ERR_UNAVAILABLE, "the hypervisor is not responding");
     if (s->has_state && s->state != SKEIN__HOST_STATE__HOST_UP)
         return err_set(err, ERR_UNAVAILABLE, "this host accepts no VMs in its current state");

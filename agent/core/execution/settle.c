@@ -446,11 +446,37 @@ static void stayed_with_paused_copy(struct action *a, struct step *s)
     action_needs_operator(a, s, err.msg);
 }
 
+/* Both hosts have confirmed that they do not have the VM. */
+static void gone(struct action *a, struct step *s)
+{
+    /* Only its owner can remove a definition, but a failed post-copy destroys a transient VM. */
+    bool may_have_switched =
+        a->ladder.switched || (a->migrate == 0 && migrate_is_postcopy(a->move.how.mode));
+    bool may_be_lost = may_have_switched && !a->record->persistent && !carry_is(a);
+    if (may_be_lost && action_has_started(a)) {
+        action_needs_operator(a, s, "the VM is on neither host");
+        return;
+    }
+    struct err err;
+    err_set_cause(&err, ERR_NOT_FOUND, CAUSE_VM_ENDED, "%s is no longer on %s, and is not on %s",
+                  a->record->vm, a->record->from, a->record->to);
+    action_undone(a, s, &err);
+}
+
+static bool was_stopped_by_owner(const struct hv_seen *v)
+{
+    return v->state == SKEIN__VM_STATE__VM_STOPPED &&
+           (strcmp(v->reason, HV_REASON_DESTROYED) == 0 ||
+            strcmp(v->reason, HV_REASON_SHUT_DOWN) == 0);
+}
+
 static void stopped(struct action *a, struct step *s)
 {
     struct err err;
-    err_set_cause(&err, ERR_CONFLICT, a->outcome.cause, "%s was not migrated and is %s on %s%s%s",
-                  a->record->vm, settle_state_word(&a->here.seen), a->record->from,
+    bool has_ended = a->there.known && was_stopped_by_owner(&a->here.seen);
+    err_set_cause(&err, ERR_CONFLICT, has_ended ? CAUSE_VM_ENDED : a->outcome.cause,
+                  "%s was not migrated and is %s on %s%s%s", a->record->vm,
+                  settle_state_word(&a->here.seen), a->record->from,
                   a->outcome.code != ERR_OK ? "; the first error was: " : "",
                   a->outcome.code != ERR_OK ? a->outcome.msg : "");
     action_undone(a, s, &err);
@@ -700,10 +726,8 @@ static void conclude(struct action *a, struct step *s)
             elsewhere(a, s, true);
         break;
     case SETTLED_GONE:
-        if (sure && action_has_started(a) && !carry_is(a)) /* a manager's may have been deleted */
-            action_needs_operator(a, s, "the VM is on neither host");
-        else if (sure)
-            elsewhere(a, s, false);
+        if (sure)
+            gone(a, s);
         break;
     case SETTLED_ODD:
         if (sure)

@@ -1,6 +1,7 @@
 /* fence.c - routes frames, results and time to the roles. */
 #include "agent/core/fence/fence_priv.h"
 
+#include "agent/core/fleet/reports.h"
 #include "proto/base/format.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
@@ -178,7 +179,7 @@ static void pinged(const struct fence_context *c, const char *from, const Skein_
     const Skein__VmDetail *vm = own != NULL ? view_active_vm(own) : NULL;
     Skein__FencePing pong = SKEIN__FENCE_PING__INIT;
     char reason[FENCE_MESSAGE_SIZE] = "";
-    if (own == NULL || own->summary == NULL || !own->summary->hypervisor_ok)
+    if (own == NULL || reports_get_hypervisor_state(own->summary) != TRI_YES)
         fence_text(reason, "the hypervisor of %s is not responding", conf->host);
     else if (vm != NULL)
         fence_text(reason, "VM %s is running on %s; first run: %s", vm->name, conf->host,

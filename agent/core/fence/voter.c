@@ -125,8 +125,7 @@ static int check_quiet(const struct fence_voter *v, const struct fence_context *
     msec left = v->quiet_until - c->step->now.mono;
     if (c->leader[0] == '\0')
         return err_set(err, ERR_UNAVAILABLE, "no leader is elected");
-    if (left <= 0 ||
-        (host != NULL && MAX(host->summary_mono, host->capability_mono) >= v->seen_after))
+    if (left <= 0 || (host != NULL && view_get_last_sign_of_life(host) >= v->seen_after))
         return 0;
     return err_set(err, ERR_UNAVAILABLE,
                    "it has not been seen since the quorum formed, and has %lld s left to reconnect",
@@ -198,7 +197,7 @@ static void answer_loss(struct fence_voter *v, const struct fence_context *c, Sk
     struct watch *w = watch(v, c, about->host);
     const struct view_host *seen = view_find(c->view, about->host);
     if (seen != NULL) /* a host that has just reconnected may not have answered a ping yet */
-        w->since = MAX(w->since, MAX(seen->summary_mono, seen->capability_mono));
+        w->since = MAX(w->since, view_get_last_sign_of_life(seen));
     a->reachable = w->reached_at != 0 && now.mono - w->reached_at < REACHED_FOR_MS;
     a->unreachable_ms = (uint32_t)MIN(now.mono - w->since, (msec)UINT32_MAX);
     a->silent_ms = (uint32_t)MIN(now.mono - w->silent_since, (msec)UINT32_MAX);

@@ -137,8 +137,8 @@ DEFINE_TEXT_ORDER(by_uuid, struct definition, .uuid)
 
 static bool is_listed(const struct view_host *host, const Skein__VmDetail *vm)
 {
-    return !host->gone && vm->uuid != NULL && vm->manager == NULL && view_counts(vm) &&
-           !vm->leaving;
+    return view_contact(host) != CONTACT_LOST && vm->uuid != NULL && vm->manager == NULL &&
+           view_counts(vm) && !vm->leaving;
 }
 
 /* Lists the shut-off VMs, sorted by UUID. Most VMs are running, so the list is short. */

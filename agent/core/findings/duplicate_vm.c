@@ -8,7 +8,7 @@
 struct copy {
     const struct view_host *host;
     const Skein__VmDetail *vm;
-    msec since;
+    size_t position; /* in host->vms */
 };
 
 static int by_uuid(const void *a, const void *b)
@@ -23,10 +23,10 @@ static struct copy *running(const struct view *view, size_t *ret_n)
     struct copy *all = NULL;
     size_t n = 0, cap = 0;
     FOR_EACH_VIEW_HOST (host, view) {
-        for (size_t k = 0; k < host->n_vms && !host->gone; k++) {
-            if (host->runs_since[k] == 0)
+        for (size_t k = 0; k < host->n_vms && view_contact(host) != CONTACT_LOST; k++) {
+            if (!view_vm_is_running(host, k))
                 continue;
-            ARRAY_APPEND(all, n, cap, (struct copy){host, host->vms[k], host->runs_since[k]});
+            ARRAY_APPEND(all, n, cap, (struct copy){host, host->vms[k], k});
         }
     }
     *ret_n = n;
@@ -35,8 +35,8 @@ static struct copy *running(const struct view *view, size_t *ret_n)
 
 static bool at_once(const struct copy *a, const struct copy *b)
 {
-    msec until = MIN(a->host->detail_mono, b->host->detail_mono);
-    return until - MAX(a->since, b->since) >= DUPLICATE_VM_MS;
+    return view_time_running_together(a->host, a->position, b->host, b->position) >=
+           DUPLICATE_VM_MS;
 }
 
 size_t duplicate_vm_find(const struct view *view, struct duplicate_vm **ret)
@@ -69,8 +69,10 @@ static int by_key_and_age(const void *a, const void *b)
     const struct disk_use *x = a, *y = b;
     if (x->key != y->key)
         return x->key < y->key ? -1 : 1;
-    if (x->copy->since != y->copy->since)
-        return x->copy->since < y->copy->since ? -1 : 1;
+    msec x_since = view_vm_runs_since(x->copy->host, x->copy->position);
+    msec y_since = view_vm_runs_since(y->copy->host, y->copy->position);
+    if (x_since != y_since)
+        return x_since < y_since ? -1 : 1;
     return by_uuid(x->copy, y->copy);
 }
 
@@ -156,7 +158,7 @@ int duplicate_vm_check_start(const struct view *view, const json_t *sites, const
     const char *home_site = sites_of_host(sites, view, home->name);
     FOR_EACH_VIEW_HOST (host, view) {
         const char *site = sites_of_host(sites, view, host->name);
-        for (size_t i = 0; i < host->n_vms && !host->gone; i++) {
+        for (size_t i = 0; i < host->n_vms && view_contact(host) != CONTACT_LOST; i++) {
             const Skein__VmDetail *other = host->vms[i];
             bool may_write = has_disks_open(other) && !texts_equal(other->uuid, uuid);
             if (may_write && writes_to_any(other, site, &keys, home_site))
@@ -183,7 +185,7 @@ static struct copy *list_by_name(const struct view *view, size_t *ret_n)
     struct copy *all = NULL;
     size_t n = 0, cap = 0;
     FOR_EACH_VIEW_HOST (host, view) {
-        for (size_t i = 0; i < host->n_vms && !host->gone; i++) {
+        for (size_t i = 0; i < host->n_vms && view_contact(host) != CONTACT_LOST; i++) {
             const Skein__VmDetail *vm = host->vms[i];
             if (vm->name != NULL && vm->uuid != NULL && vm->n_disks > 0)
                 ARRAY_APPEND(all, n, cap, (struct copy){.host = host, .vm = vm});

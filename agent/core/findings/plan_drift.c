@@ -28,7 +28,7 @@ static void look_at_host(json_t *list, const char *name, const struct view *view
 {
     struct err text;
     const struct view_host *host = view_find(view, name);
-    if (host != NULL && !host->gone)
+    if (host != NULL && view_contact(host) != CONTACT_LOST)
         return;
     err_set(&text, ERR_UNAVAILABLE, "host %s is unreachable", name);
     add(list, text.msg);

@@ -1,17 +1,12 @@
 #include "agent/core/fleet/occupancy.h"
 
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/state/hosts.h"
 
 static bool lacks_hypervisor(const Skein__HostSummary *summary)
 {
-    return summary->has_hypervisor_ok && !summary->hypervisor_ok && !summary->witness;
-}
-
-bool occupancy_is_unknown(const struct view_host *host)
-{
-    bool reports = host != NULL && host->summary != NULL && !remembered_is_away(host);
-    return reports && lacks_hypervisor(host->summary);
+    return reports_get_hypervisor_state(summary) == TRI_NO && !summary->witness;
 }
 
 /* The summary can be newer than the list. It includes crashed VMs, which a drain leaves alone. */
@@ -63,33 +58,37 @@ static size_t count_recorded_vms(const struct state *state, const char *name)
     return remembered_count_running(state_ha(state), name);
 }
 
-/* A user can start a VM while the agent is down, so a report from before a drain cannot end it.
- * `host` may be NULL. */
-static bool is_silent_since_drain(const struct state *state, const char *name,
-                                  const struct view_host *host, struct moment now)
+bool occupancy_has_report_since(const struct view_host *host, const struct step *s, msec wall)
 {
-    const Skein__HostAdmin *order = admin_host(state_admin(state), name);
-    if (order == NULL || order->state != SKEIN__HOST_STATE__HOST_DRAINING)
-        return false;
-    if (host == NULL)
-        return true;
-    if (view_reachable(host))
-        return false;
-    msec silence = view_silence(host, now);
-    return silence < 0 || now.wall - silence < sat_signed(order->since_ms);
+    if (host != NULL && host->summary != NULL)
+        return reports_has_counted_vms(host, reports_since_wall(s, wall));
+    /* This agent has started since the host became silent, and knows only when that was. */
+    msec silence = view_silence(host, s->now);
+    return silence >= 0 && s->now.wall - silence >= wall;
 }
 
-size_t occupancy_count_vms(const struct view *view, const struct state *state, const struct step *s,
-                           const char *name)
+size_t occupancy_count_vms_since(const struct view *view, const struct state *state,
+                                 const struct step *s, const char *name, msec wall)
 {
     const struct view_host *host = view_find(view, name);
     if (host == NULL && state_host_is_removed(state, name))
         return 0;
     size_t count =
         host != NULL ? count_known_vms(state, host, s->conf) : count_recorded_vms(state, name);
-    if (count == 0 && !is_off(state, name) && is_silent_since_drain(state, name, host, s->now))
-        return 1;
-    return count;
+    if (count > 0 || wall == 0 || is_off(state, name))
+        return count;
+    /* A user can start a VM while the agent or the hypervisor is down, and it takes Skein some
+     * seconds to notice that either is. */
+    return occupancy_has_report_since(host, s, wall) ? 0 : 1;
+}
+
+size_t occupancy_count_vms(const struct view *view, const struct state *state, const struct step *s,
+                           const char *name)
+{
+    const Skein__HostAdmin *order = admin_host(state_admin(state), name);
+    bool drains = order != NULL && order->state == SKEIN__HOST_STATE__HOST_DRAINING;
+    return occupancy_count_vms_since(view, state, s, name,
+                                     drains ? sat_signed(order->since_ms) : 0);
 }
 
 bool occupancy_is_unlisted(const struct view *view, const struct state *state, const struct step *s,

@@ -9,7 +9,7 @@
  * | is unreachable                  | Those in the inventory, if that has a record of it   |
  * | reports without a hypervisor    | An estimate                                          |
  * | has not reported, and may be on | An estimate                                          |
- * | was silent before its drain     | An estimate                                          |
+ * | has no report since its drain   | An estimate                                          |
  *
  * An estimate is the last known number, but at least one unless the host is in maintenance. */
 #ifndef SKEIN_AGENT_CORE_FLEET_OCCUPANCY_H
@@ -22,12 +22,15 @@
 size_t occupancy_count_vms(const struct view *view, const struct state *state, const struct step *s,
                            const char *name);
 
-/* Returns true if VMs may be active on the host, although the fleet model shows none. The model
- * takes VMs from the inventory only for an unreachable host. */
+/* The same for work that began at `wall`, such as a site drain. With 0, any report counts. */
+size_t occupancy_count_vms_since(const struct view *view, const struct state *state,
+                                 const struct step *s, const char *name, msec wall);
+
+/* Returns true if the host has counted its VMs after that time. `host` may be NULL. */
+bool occupancy_has_report_since(const struct view_host *host, const struct step *s, msec wall);
+
+/* Returns true if VMs may be active on a host that is not away, although it has listed none. */
 bool occupancy_is_unlisted(const struct view *view, const struct state *state, const struct step *s,
                            const char *name);
-
-/* Returns true if the host's agent reports, but cannot list its VMs. `host` may be NULL. */
-bool occupancy_is_unknown(const struct view_host *host);
 
 #endif

@@ -1,5 +1,6 @@
 #include "agent/core/fleet/remembered.h"
 
+#include "agent/core/fleet/reports.h"
 #include "proto/codec.h"
 
 bool remembered_host(const struct view_host *host, const struct node_conf *conf)
@@ -11,7 +12,12 @@ bool remembered_host(const struct view_host *host, const struct node_conf *conf)
  * admitted it is never declared dead, although its last summary may be known. */
 bool remembered_is_away(const struct view_host *host)
 {
-    return !view_linked(host) && (host->gone || (!host->member && !host->own));
+    return view_contact(host) == CONTACT_LOST || view_contact(host) == CONTACT_NONE;
+}
+
+bool remembered_stands_in(const struct view_host *host)
+{
+    return remembered_is_away(host) || reports_leader_lacks_list(host);
 }
 
 /* The agent of a lost host can return before its hypervisor does. Until then, the view still has

@@ -11,6 +11,10 @@ bool remembered_host(const struct view_host *host, const struct node_conf *conf)
 /* The same for a host that is known not to be this one. */
 bool remembered_is_away(const struct view_host *host);
 
+/* Returns true if the model takes the host's VMs from the inventory, because the host is away or
+ * has not listed them to this leader. */
+bool remembered_stands_in(const struct view_host *host);
+
 /* The number of VMs that the inventory records as running on the host. */
 size_t remembered_count_running(const struct ha *ha, const char *host);
 

@@ -87,7 +87,7 @@ static void entry_free(struct view *view, struct entry *e)
     free(e->name);
     free(e->domain);
     free(e->signed_domain);
-    free(e->runs_since);
+    free(e->evidence.runs_since);
     free(e);
 }
 
@@ -122,7 +122,9 @@ struct entry *view_get_entry(struct view *view, const char *name)
     ARRAY_INSERT(view->entries, view->n, view->cap, at, e);
     e->name = xstrdup(name);
     e->host.name = e->name;
-    e->host.added_mono = view->last_mono;
+    e->host.evidence = &e->evidence;
+    e->evidence.view = view;
+    e->evidence.added_mono = view->last_mono;
     return e;
 }
 
@@ -163,7 +165,7 @@ static milli fleet_load(const struct view *view, struct moment now)
     milli sum = QUANTITY_UNKNOWN;
     for (size_t i = 0; i < view->n; i++) {
         const struct view_host *h = &view->entries[i]->host;
-        if (h->summary == NULL || h->gone || now.mono - h->summary_mono > LOAD_FRESH ||
+        if (!view_was_heard_within(h, now, LOAD_FRESH) || h->evidence->gone ||
             (h->summary->has_state && h->summary->state == SKEIN__HOST_STATE__HOST_STANDBY))
             continue;
         if (!h->summary->has_used_millicores)
@@ -194,9 +196,10 @@ void view_set_entry_domain(struct entry *e, const char *domain)
 #define OUTAGE_MS 60000 /* longer than the restart of an agent */
 
 /* Call this before `next` replaces the host's summary. */
-static void note_start(struct view_host *host, const Skein__HostSummary *next, struct moment now)
+static void note_start(struct entry *e, const Skein__HostSummary *next, struct moment now)
 {
-    const Skein__HostSummary *last = host->summary;
+    struct host_evidence *host = &e->evidence;
+    const Skein__HostSummary *last = e->summary;
     bool was_in_standby = last != NULL && last->state == SKEIN__HOST_STATE__HOST_STANDBY;
     bool has_woken = was_in_standby && next->state != SKEIN__HOST_STATE__HOST_STANDBY;
     bool is_new_life = last == NULL || last->incarnation != next->incarnation;
@@ -215,7 +218,8 @@ static void note_start(struct view_host *host, const Skein__HostSummary *next, s
 }
 
 /* Call this after note_start(). An outage from before a boot or a wake-up does not count. */
-static void note_outage(struct view_host *host, const Skein__HostSummary *next, struct moment now)
+static void note_outage(struct host_evidence *host, const Skein__HostSummary *next,
+                        struct moment now)
 {
     if (!next->has_hypervisor_ok || next->hypervisor_ok)
         host->outage_mono = 0;
@@ -223,9 +227,30 @@ static void note_outage(struct view_host *host, const Skein__HostSummary *next, 
         host->outage_mono = MAX(now.mono, (msec)1);
 }
 
-static void note_sensors(struct view_host *host, const Skein__HostSummary *summary)
+/* Returns when the host began the observation that a summary, sent at `now`, rests on. Both of the
+ * summary's times come from the host's clock, so that clock need not be right. */
+static msec get_observation_time(const Skein__HostSummary *summary, struct moment now)
 {
-    if (host->summary != NULL && host->summary->incarnation != summary->incarnation)
+    msec age = 0;
+    if (summary->has_told_at_ms && summary->has_observed_at_ms)
+        age = sat_sub(sat_signed(summary->told_at_ms), sat_signed(summary->observed_at_ms));
+    return MAX(now.mono - MAX(age, (msec)0), (msec)1);
+}
+
+static void note_observation(struct host_evidence *host, const Skein__HostSummary *summary,
+                             struct moment now)
+{
+    if (summary->has_hypervisor_ok && !summary->hypervisor_ok)
+        return;
+    host->observed_mono = get_observation_time(summary, now);
+    if (!host->has_partial_list)
+        host->counted_mono = host->observed_mono;
+}
+
+static void note_sensors(struct entry *e, const Skein__HostSummary *summary)
+{
+    struct host_evidence *host = &e->evidence;
+    if (e->summary != NULL && e->summary->incarnation != summary->incarnation)
         host->had_cpu_temperature = host->had_inlet_temperature = false;
     if (summary->has_cpu_millicelsius)
         host->had_cpu_temperature = true;
@@ -236,16 +261,17 @@ static void note_sensors(struct view_host *host, const Skein__HostSummary *summa
 static void summary_take(struct view *view, struct entry *e, const Skein__HostSummary *summary,
                          struct moment now, bool own)
 {
-    e->host.own = e->host.own || own;
+    e->evidence.own = e->evidence.own || own;
     if (!stamp_advance(&e->summary_stamp, summary->incarnation, summary->sequence, now, own))
         return;
-    e->host.revoked = false;
-    note_start(&e->host, summary, now);
-    note_outage(&e->host, summary, now);
+    e->evidence.revoked = false;
+    note_start(e, summary, now);
+    note_outage(&e->evidence, summary, now);
+    note_observation(&e->evidence, summary, now);
     view->last_mono = MAX(view->last_mono, now.mono);
     Skein__HostSummary *copy = CODEC_COPY(summary);
     summary_sanitize(copy);
-    note_sensors(&e->host, copy);
+    note_sensors(e, copy);
     if (view->n <= THERMAL_EAGER_HOSTS || e->summary == NULL)
         view->thermal_due = 0;
     trend_add(&e->trend, copy, now);
@@ -256,7 +282,8 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
         CODEC_SET(copy, trend_millicelsius_per_min, (int32_t)slope);
     skein__host_summary__free_unpacked(e->summary, NULL);
     e->host.summary = e->summary = copy;
-    e->host.summary_mono = e->summary_stamp.mono;
+    e->evidence.summary_mono = e->summary_stamp.mono;
+    e->evidence.revisions.summary++;
     view_add_recalled_hosts(view, now);
     load_look(view, now);
 }
@@ -267,7 +294,8 @@ static void capability_take(struct entry *e, const Skein__HostCapability *capabi
     Skein__HostCapability *copy = CODEC_COPY(capability);
     skein__host_capability__free_unpacked(e->capability, NULL);
     e->host.capability = e->capability = copy;
-    e->host.capability_mono = MAX(now.mono, (msec)1);
+    e->evidence.capability_mono = MAX(now.mono, (msec)1);
+    e->evidence.revisions.capability++;
 }
 
 void view_summary(struct view *view, const Skein__HostSummary *summary, struct moment now, msec age)
@@ -303,8 +331,8 @@ static msec runs_since(const struct view *view, const struct view_host *before, 
                        msec now)
 {
     for (const struct vm_copy *c = vm_index_find(&view->index, uuid); c != NULL; c = c->next)
-        if (c->host == before && before->runs_since[c->position] != 0)
-            return before->runs_since[c->position];
+        if (c->host == before && before->evidence->runs_since[c->position] != 0)
+            return before->evidence->runs_since[c->position];
     return now;
 }
 
@@ -318,7 +346,8 @@ static void list_incoming_vms(struct view_host *host)
     }
 }
 
-static void take_vms(struct view *view, struct entry *e, const Skein__HostDetail *detail)
+static void take_vms(struct view *view, struct entry *e, const Skein__HostDetail *detail,
+                     struct moment arrival)
 {
     Skein__HostDetail *copy = CODEC_COPY(detail);
     msec *since = xcalloc(copy->n_vms, sizeof *since), now = e->detail_stamp.mono;
@@ -327,15 +356,19 @@ static void take_vms(struct view *view, struct entry *e, const Skein__HostDetail
             is_running(copy->vms[i]) ? runs_since(view, &e->host, copy->vms[i]->uuid, now) : 0;
     vm_index_remove_host(&view->index, e->copies, e->host.n_vms);
     skein__host_detail__free_unpacked(e->detail, NULL);
-    free(e->runs_since);
+    free(e->evidence.runs_since);
     e->detail = copy;
     e->host.vms = copy->vms;
     e->host.n_vms = copy->n_vms;
-    e->host.runs_since = e->runs_since = since;
-    e->host.detail_mono = now;
-    e->host.has_partial_list = detail->partial;
-    if (!detail->partial)
-        e->host.listed_wall = sat_signed(detail->summary->observed_at_ms);
+    e->evidence.runs_since = since;
+    e->evidence.detail_mono = now;
+    e->evidence.has_partial_list = detail->partial;
+    if (!detail->partial) {
+        e->evidence.listed_mono = get_observation_time(detail->summary, arrival);
+        e->evidence.counted_mono = MAX(e->evidence.counted_mono, e->evidence.listed_mono);
+    }
+    e->evidence.list_incarnation = detail->summary->incarnation;
+    e->evidence.revisions.list++;
     e->copies = vm_index_add_host(&view->index, &e->host);
     list_incoming_vms(&e->host);
 }
@@ -346,12 +379,15 @@ void view_detail(struct view *view, const Skein__HostDetail *detail, struct mome
     if (summary == NULL || !is_nonempty(summary->host))
         return;
     struct entry *e = view_get_entry(view, summary->host);
+    msec counted = e->evidence.counted_mono;
     summary_take(view, e, summary, now, own);
+    if (detail->partial) /* the summary does not show that it lacks a VM */
+        e->evidence.counted_mono = counted;
     if (!stamp_advance(&e->detail_stamp, summary->incarnation, summary->sequence, now, own))
         return;
     if (detail->capability != NULL)
         capability_take(e, detail->capability, now);
-    take_vms(view, e, detail);
+    take_vms(view, e, detail, now);
     for (size_t i = 0; i < e->host.n_vms; i++) {
         const Skein__VmDetail *vm = e->host.vms[i];
         if (is_running(vm) && vm->has_cpu_used_millicores)
@@ -362,11 +398,11 @@ void view_detail(struct view *view, const Skein__HostDetail *detail, struct mome
 void view_peer(struct view *view, const char *host, bool up, struct moment now)
 {
     struct entry *e = view_get_entry(view, host);
-    if (e->host.linked == up && e->host.link_changed_mono != 0)
+    if (e->evidence.linked == up && e->evidence.link_changed_mono != 0)
         return;
-    e->host.linked = up;
-    e->host.mute = false;
-    e->host.link_changed_mono = MAX(now.mono, (msec)1);
+    e->evidence.linked = up;
+    e->evidence.mute = false;
+    e->evidence.link_changed_mono = MAX(now.mono, (msec)1);
 }
 
 void view_set_day(struct view *view, json_t *day, bool policies_read_it)
@@ -416,12 +452,12 @@ void view_week_take(struct view *view, const json_t *week)
 void view_member(struct view *view, const char *host, const struct view_member *member)
 {
     struct entry *e = view_get_entry(view, host);
-    e->host.member = true;
-    e->host.mute = member->gone && (e->host.gone ? e->host.mute : e->host.linked);
-    e->host.gone = member->gone;
-    e->host.left = member->left;
-    e->host.suspected = member->suspected;
-    e->host.cloned = member->cloned;
+    e->evidence.member = true;
+    e->evidence.mute = member->gone && (e->evidence.gone ? e->evidence.mute : e->evidence.linked);
+    e->evidence.gone = member->gone;
+    e->evidence.left = member->left;
+    e->evidence.suspected = member->suspected;
+    e->evidence.cloned = member->cloned;
     view_set_entry_domain(e, member->failure_domain);
 }
 
@@ -506,7 +542,7 @@ void view_forget(struct view *view, const char *host)
 void view_mark_revoked(struct view *view, const char *host)
 {
     if (view_find(view, host) != NULL)
-        view_get_entry(view, host)->host.revoked = true;
+        view_get_entry(view, host)->evidence.revoked = true;
 }
 
 size_t view_count(const struct view *view)
@@ -562,7 +598,7 @@ bool view_prefers(const Skein__VmDetail *a, const struct view_host *a_host,
         return gain > 0;
     if (a->last_run_ms != b->last_run_ms)
         return a->last_run_ms > b->last_run_ms;
-    return a_host->detail_mono > b_host->detail_mono;
+    return evidence_of(a_host)->detail_mono > evidence_of(b_host)->detail_mono;
 }
 
 const Skein__VmDetail *view_vm(const struct view *view, const char *uuid,

@@ -10,6 +10,11 @@
 
 #include "agent/core/base/step.h"
 
+/* The build defines this outside fleet/ and gossip/. Use reports.h instead of these members. */
+#ifdef SKEIN_HIDE_RAW_REPORTS
+#pragma GCC poison hypervisor_ok has_hypervisor_ok
+#endif
+
 struct view; /* opaque */
 
 struct view *view_new(void);
@@ -67,35 +72,21 @@ void view_mark_revoked(struct view *view, const char *host);
 
 #define VIEW_BOOT_MS 120000 /* from the start of an agent until its hypervisor should respond */
 
-/* One host; everything is borrowed until the view's next change. */
+struct host_evidence; /* opaque */
+
+/* What one host has last reported, however long ago. reports.h says whether that still holds.
+ * Everything is borrowed until the view's next change. A host that the view lacks can be written as
+ * (struct view_host){.name = NAME}. */
 struct view_host {
     const char *name;
-    bool linked;                                /* a link to it stands here; few hosts have one */
-    bool member, gone, left, suspected, cloned; /* member: the mesh knows it; see view_member */
-    const char *failure_domain;                 /* NULL: not known, or none */
-    bool own;                                   /* this agent's host; it is never a member */
-    bool revoked;                               /* see view_mark_revoked() */
-    bool mute;                                  /* its link stands, but it went: see view_linked */
-    msec link_changed_mono;                     /* 0: never */
-    msec summary_mono, detail_mono;             /* when what the newest says was so; 0: never */
-    msec heard_wall;                            /* by an earlier life; 0: never */
-    msec capability_mono;                       /* likewise */
-    const Skein__HostSummary *summary;          /* NULL: none yet */
-    const Skein__HostCapability *capability;    /* NULL: none yet */
+    const char *failure_domain;              /* NULL: not known, or none */
+    const Skein__HostSummary *summary;       /* NULL: none yet */
+    const Skein__HostCapability *capability; /* NULL: none yet */
     Skein__VmDetail *const *vms;
-    const msec *runs_since; /* of each: every look since then saw it run; mono, 0: it does not */
     size_t n_vms;
-    bool has_partial_list; /* a VM that is starting may be missing from `vms`, or be shown as off */
-    msec listed_wall;      /* when its last complete listing began, by its own clock; 0: unknown */
     const Skein__VmDetail **incoming; /* the target domains of migrations among `vms` */
     size_t n_incoming;
-
-    msec added_mono;   /* about when it entered this view; 0: before any report */
-    msec started_mono; /* its first report after a recent start or wake-up; 0: none was seen */
-    msec booting_mono; /* the same until its hypervisor responds, and then 0 */
-    msec outage_mono;  /* its first report that its hypervisor does not respond; 0: it responds */
-
-    bool had_cpu_temperature, had_inlet_temperature; /* in any report since its agent started */
+    const struct host_evidence *evidence; /* private to fleet/ and gossip/ */
 };
 
 size_t view_count(const struct view *view);
@@ -114,7 +105,8 @@ const struct view_host *view_find(const struct view *view, const char *host);
 const Skein__VmDetail *view_vm(const struct view *view, const char *uuid,
                                const struct view_host **ret_host);
 
-/* As that host itself described it; NULL: it did not. */
+/* Returns the VM as that host last described it, or NULL. NULL does not mean that the VM is absent,
+ * which only reports_has_vm() can say. */
 const Skein__VmDetail *view_vm_on(const struct view *view, const char *host, const char *uuid);
 
 /* One that would be harmed if the host went down: it runs, is paused or arrives. NULL: none. */
@@ -178,26 +170,84 @@ void view_week_take(struct view *view, const json_t *week);
 uint64_t view_store(const struct view_host *host); /* NULL is fine, here and there */
 bool view_lost_store(const struct view_host *host, const struct group_voter *voter);
 
-/* Does a link to it stand that is worth something? One over which nothing comes any more stands for
- * some seconds after the mesh has found the host dead; a new one says that it is back. */
-bool view_linked(const struct view_host *host);
+/* ---- the contact with a host's agent; `host` may be NULL ---- */
 
-/* Returns true if the host's agent is running, as far as is known. That includes this agent. */
+enum host_contact {
+    CONTACT_NONE,      /* the mesh has never admitted it, so it is never declared dead either */
+    CONTACT_LOST,      /* the mesh has declared it dead, or it has left */
+    CONTACT_SUSPECTED, /* a watcher cannot reach it, and this agent has no link to it */
+    CONTACT_UP,        /* this agent, a host with a working link, or a live member of the mesh */
+};
+
+enum host_contact view_contact(const struct view_host *host);
+/* Returns true if a message can be sent to the host (CONTACT_UP). */
 bool view_reachable(const struct view_host *host);
+/* Returns true if this agent has a working link to the host. Few hosts have one. */
+bool view_linked(const struct view_host *host);
+/* Also accepts a link that has outlasted the host's death by a few seconds. */
+bool view_has_connection(const struct view_host *host);
 
-/* Returns true if the host's last report shows the end of a wake-up: it is not in standby, and its
- * hypervisor responds. `host` may be NULL. The caller checks the age of the report. */
-bool view_has_woken(const struct view_host *host);
+bool view_is_own(const struct view_host *host);
+/* Returns true if the mesh has ever admitted the host. That excludes this agent's own host. */
+bool view_is_member(const struct view_host *host);
+/* Returns true for a member that no watcher suspects, and whose identity is not used twice. */
+bool view_is_undisputed_member(const struct view_host *host);
+bool view_is_cloned(const struct view_host *host);
+bool view_is_revoked(const struct view_host *host);
+/* Returns true if the host's agent has announced its exit. */
+bool view_agent_was_stopped(const struct view_host *host);
+/* Adds the members "linked", "alive" and "suspected" of the API's host objects. */
+void view_put_contact(const struct view_host *host, json_t *object);
+
+/* ---- the age of reports, for timeouts and for display ---- */
 
 /* How long nothing was heard of this host, by this life or an earlier one; negative: never was. */
 msec view_silence(const struct view_host *host, struct moment now);
+/* Returns true if a report has arrived during this life of the agent, at most max_age ago. */
+bool view_was_heard_within(const struct view_host *host, struct moment now, msec max_age);
+/* Returns when the host last sent a summary or a capability (monotonic), or 0. For fencing. */
+msec view_get_last_sign_of_life(const struct view_host *host);
+
+#define VIEW_NEVER (INT64_MAX / 4) /* an age that exceeds every limit, and cannot overflow */
+
+enum view_event {
+    VIEW_ADDED,        /* the host entered this view */
+    VIEW_STARTED,      /* it first reported after a recent start or wake-up */
+    VIEW_LINK_CHANGED, /* the link to it came up or went down */
+    VIEW_LISTED_VMS,   /* its last list of VMs arrived */
+    VIEW_DESCRIBED,    /* its last capability arrived */
+};
+
+/* Returns the time since the event, or VIEW_NEVER. */
+msec view_time_since(const struct view_host *host, enum view_event event, struct moment now);
+
+/* Each number changes when such a report arrives, and is 0 before the first one. For caches. */
+struct view_revisions {
+    uint64_t summary, list, capability;
+};
+
+struct view_revisions view_get_revisions(const struct view_host *host);
+
+/* ---- the last list of VMs, however old ---- */
+
+bool view_has_list(const struct view_host *host);
+/* Returns true if a VM that is starting may be missing from the list, or be shown as off. */
+bool view_list_is_partial(const struct view_host *host);
+/* Returns true if the list shows host->vms[i] as running. */
+bool view_vm_is_running(const struct view_host *host, size_t i);
+/* Returns since when (monotonic) all lists have shown host->vms[i] as running, or 0. */
+msec view_vm_runs_since(const struct view_host *host, size_t i);
+/* Returns for how long both hosts have reported their VMs a->vms[i] and b->vms[k] as running. */
+msec view_time_running_together(const struct view_host *a, size_t i, const struct view_host *b,
+                                size_t k);
+
+/* Return true if any report since the start of the host's agent had such a reading. */
+bool view_had_cpu_temperature(const struct view_host *host);
+bool view_had_inlet_temperature(const struct view_host *host);
 
 /* Where the memory of a move to move->to will go, as that host says or has said; NULL, and a host
  * that has not: not known. */
 void view_find_way(const struct view *view, struct hv_move *move);
 void view_set_way(struct hv_move *move, const char *address, const char *ports);
-
-/* Is there something heard of this host that is at most max_age old? */
-bool view_fresh(const struct view_host *host, struct moment now, msec max_age);
 
 #endif

@@ -20,7 +20,7 @@ void view_add_recalled_hosts(struct view *view, struct moment now)
         return;
     JSON_EACH (o, view->recalled) {
         struct entry *e = view_get_entry(view, json_string_value(json_object_get(o, "name")));
-        e->host.heard_wall = json_integer_value(json_object_get(o, "heard_ms"));
+        e->evidence.heard_wall = json_integer_value(json_object_get(o, "heard_ms"));
         if (e->known_speaks == 0)
             e->known_speaks = (unsigned)json_integer_value(json_object_get(o, "speaks"));
         if (e->domain == NULL)
@@ -83,7 +83,7 @@ void view_add_recorded(struct view *view, const char *host, const Skein__HostSta
         e->known_speaks = status->speaks;
     if (!is_new)
         return;
-    e->host.heard_wall = (msec)MIN(status->heard_ms, (uint64_t)INT64_MAX / 2);
+    e->evidence.heard_wall = (msec)MIN(status->heard_ms, (uint64_t)INT64_MAX / 2);
     view_set_entry_domain(e, status->failure_domain);
     view->thermal_due = 0;
 }

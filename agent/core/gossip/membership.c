@@ -1,5 +1,6 @@
 #include "agent/core/gossip/membership.h"
 
+#include "agent/core/fleet/view_priv.h"
 #include "agent/core/gossip/wire.h"
 
 /* A host's clock may be ahead at its start, not by more than its certificate bears. Beyond, a life
@@ -98,13 +99,13 @@ static void send_message(const struct membership *m, struct step *s, const struc
 static void tell_people(const struct membership *m, struct step *s, const struct gossip_effect *e)
 {
     const struct view_host *known = view_find(m->view, e->item->name);
-    bool was_gone = known != NULL && known->gone, is_gone = e->state != GOSSIP_ALIVE;
+    bool was_gone = evidence_of(known)->gone, is_gone = e->state != GOSSIP_ALIVE;
     if (is_gone && !was_gone)
         effect_notice(s, "member %s %s", e->item->name,
                       e->state == GOSSIP_GONE_LEFT ? "has left" : "is dead");
     else if (was_gone && !is_gone)
         effect_notice(s, "member %s is reachable again", e->item->name);
-    if (e->cloned && (known == NULL || !known->cloned))
+    if (e->cloned && !view_is_cloned(known))
         effect_notice(s, "member %s is quarantined: two hosts are using its identity",
                       e->item->name);
 }

@@ -1,4 +1,5 @@
 /* leader/cluster_power.c - picks the next VMs of a cluster shutdown or start (state/cluster.h). */
+#include "agent/core/fleet/reports.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/shutdown_proof.h"
@@ -61,7 +62,7 @@ static void list_agents(struct round *r)
     r->step.agents = xcalloc(view_count(r->view) + 1, sizeof *r->step.agents);
     r->step.agents[r->step.n_agents++] = r->s->conf->incarnation;
     FOR_EACH_VIEW_HOST (h, r->view)
-        if (!h->own && view_reachable(h) && h->summary != NULL)
+        if (!view_is_own(h) && view_reachable(h) && h->summary != NULL)
             r->step.agents[r->step.n_agents++] = h->summary->incarnation;
 }
 
@@ -100,7 +101,7 @@ static bool may_start(const struct round *r, const Skein__VmRecord *vm)
 
 static enum start_host judge_host(const struct round *r, const Skein__VmRecord *vm)
 {
-    return start_hosts_judge(r->view, r->state, vm->host);
+    return start_hosts_judge(r->view, r->state, r->s, vm->host);
 }
 
 /* A guest can finish its shutdown while its agent or libvirt is away, and a returning host is
@@ -109,8 +110,7 @@ static bool is_known_to_run(const struct round *r, const Skein__VmRecord *vm)
 {
     if (!is_seen_running(r, vm) || judge_host(r, vm) != START_HOST_READY)
         return false;
-    const struct view_host *h = view_find(r->view, vm->host);
-    return h->own || h->detail_mono >= MAX(h->link_changed_mono, r->d->term->trusted_since);
+    return reports_has_list_since_reconnection(view_find(r->view, vm->host));
 }
 
 /* A host that has just returned gets the whole time to start its VMs. */

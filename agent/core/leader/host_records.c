@@ -1,5 +1,6 @@
 #include "agent/core/leader/host_records.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/model/snapshot.h"
@@ -9,7 +10,6 @@
 #define PROPOSAL_KEY "host records"
 #define LOOK_EVERY_MS 1000
 #define CHANGES_PER_ENTRY 200
-#define FIRST_REPORTS_MS 20000 /* by then, a new leader has heard of every running host */
 #define BASELINE_DEADBAND_MILLICELSIUS 1000
 
 struct round {
@@ -34,8 +34,7 @@ static void list_power_actions(const struct round *r)
 
 static bool is_reporting(const struct round *r, const struct view_host *h)
 {
-    return h->summary != NULL && view_reachable(h) &&
-           view_fresh(h, r->s->now, r->s->conf->stale_after);
+    return view_reachable(h) && reports_are_recent(h, r->s);
 }
 
 static bool announces_standby(const struct view_host *h)
@@ -65,20 +64,21 @@ static Skein__HostPhase judge_silent_host(const struct round *r, const struct vi
                                           const Skein__HostPower *record)
 {
     Skein__HostPhase phase = host_record_phase(record);
-    if (h->revoked || phase == HOST_PHASE(REMOVED))
+    if (view_is_revoked(h) || phase == HOST_PHASE(REMOVED))
         return HOST_PHASE(REMOVED);
     if (state_host_is_confirmed_off(r->state, h->name))
         return HOST_PHASE(OFF);
-    if (host_phase_explains_silence(phase) && snapshot_sleeps(h, r->state, r->s)) {
+    if (host_phase_explains_silence(phase) &&
+        reports_judge(h, r->state, r->s) == CONDITION_ASLEEP) {
         if (phase == HOST_PHASE(ENTERING_STANDBY))
             return json_object_get(r->leaving, h->name) != NULL ? phase : HOST_PHASE(STANDBY);
         return json_object_get(r->waking, h->name) != NULL ? HOST_PHASE(BOOTING)
                                                            : HOST_PHASE(STANDBY);
     }
     /* A suspected host usually answers again, and a new leader may not have heard of a host yet. */
-    bool is_dead = h->gone && !view_linked(h);
-    bool is_overdue = r->s->now.mono - r->d->term->began >= FIRST_REPORTS_MS &&
-                      !view_fresh(h, r->s->now, r->s->conf->stale_after);
+    bool is_dead = view_contact(h) == CONTACT_LOST;
+    bool is_overdue =
+        r->s->now.mono - r->d->term->began >= LEADER_UNSEEN_MS && !reports_are_recent(h, r->s);
     return is_dead || is_overdue ? HOST_PHASE(UNKNOWN) : phase;
 }
 

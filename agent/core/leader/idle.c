@@ -49,7 +49,6 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
                             const struct state *state)
 {
     _cleanup_(buf_done) struct buf text = {0};
-    size_t fresh, all;
     bool running = false;
     add_freeze(s, state, &text);
     struct err open;
@@ -65,10 +64,8 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
         else if (!plan_state_ended(p->state) && !add_obstacle(d, s, view, state, p, &text))
             running = true;
     }
-    if (text.len == 0 && !term_time_known(d->term, s))
-        buf_adds(&text, "the simulation's clock is not known yet");
-    if (text.len == 0 && !term_data_fresh(d->term, s, view, state, &fresh, &all))
-        buf_addf(&text, "only %zu of %zu hosts have sent recent data", fresh, all);
+    if (text.len == 0 && needs_get_stop_reason(d->needs) != NULL)
+        buf_adds(&text, needs_get_stop_reason(d->needs));
     if (text.len == 0 && !running)
         add_policies(d, &text);
     snprintf(d->idle, sizeof d->idle, "%s",

@@ -149,7 +149,7 @@ static bool is_dead(const struct leader *d, const struct step *s, const struct v
         return false;
     if (s->now.mono < json_integer_value(json_object_get(d->next_losses, host)))
         return false;
-    return (h != NULL && h->member && h->gone) || s->now.mono - d->term->began >= UNHEARD_HOST_MS;
+    return view_contact(h) == CONTACT_LOST || s->now.mono - d->term->began >= UNHEARD_HOST_MS;
 }
 
 void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
@@ -173,7 +173,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
         return;
     for (size_t i = 0; i < lost.n_hosts; i++) {
         const struct view_host *h = view_find(view, names[i]);
-        if (h != NULL && h->left)
+        if (view_agent_was_stopped(h))
             stopped[lost.n_stopped++] = names[i];
     }
     Skein__Entry entry = entry_with_rules(d, s, view, state);

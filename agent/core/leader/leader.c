@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/base/task.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/leader/host_records.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/model/fleet_thermal.h"
@@ -84,7 +85,8 @@ const struct saturation *leader_get_saturation(const struct leader *d)
     return &d->planning->saturation;
 }
 
-void leader_role(struct leader *d, struct step *s, uint64_t term, const char *leader)
+void leader_role(struct leader *d, struct step *s, struct view *view, uint64_t term,
+                 const char *leader)
 {
     bool leads = strcmp(leader, d->conf->host) == 0;
     if (leads == d->term->leads && term == d->term->number && strcmp(leader, d->term->leader) == 0)
@@ -93,13 +95,7 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
         effect_trace(s, "duty: leads term %llu", (unsigned long long)term);
         effect_audit(s, "planner.begun", "{s:I}", "term", (json_int_t)term);
     }
-    /* Agents tell their details to whom they take for the planner: to it since then, without a gap
-     * where it is the same one again at once. */
-    if (d->term->leads && !leads)
-        d->led_until = s->now.mono;
-    if (!d->term->leads && leads &&
-        (d->led_until == 0 || s->now.mono - d->led_until > d->conf->stale_after))
-        d->term->trusted_since = s->now.mono;
+    reports_set_leading(view, s, leads);
     if (!d->term->leads && leads)
         d->term->began = s->now.mono;
     leader_track_quorum_loss(d, s, leader);
@@ -235,7 +231,7 @@ static void follow_shutdowns(struct leader *d, struct step *s, const struct view
     FOR_EACH_VIEW_HOST (h, view) {
         Skein__HostShutdown m = SKEIN__HOST_SHUTDOWN__INIT;
         char key[LEADER_KEY_SIZE];
-        if (h->summary == NULL || h->gone || !view_fresh(h, s->now, d->conf->stale_after))
+        if (!reports_are_recent(h, s))
             continue;
         CODEC_SET(&m, begins, h->summary->shuts_down && !state_cluster_is_shut_down(state));
         if (m.begins ? admin_drains(admin, h->name)

@@ -27,7 +27,8 @@ struct needs *leader_get_needs(const struct leader *d);
 struct driver *leader_get_driver(const struct leader *d);
 
 /* leader "" when none is known. */
-void leader_role(struct leader *d, struct step *s, uint64_t term, const char *leader);
+void leader_role(struct leader *d, struct step *s, struct view *view, uint64_t term,
+                 const char *leader);
 bool leader_leads(const struct leader *d);
 void leader_tick(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state);

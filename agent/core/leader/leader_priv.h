@@ -49,7 +49,6 @@ struct leader {
     struct leader_told *told; /* sorted by host */
     size_t n_told, cap_told;
     char idle[512];
-    msec led_until;     /* mono: it last planned then; 0: never */
     msec leader_lost;   /* monotonic time at which a leader was last known; 0: never */
     msec outage_ended;  /* monotonic time at which the last long period without a leader ended */
     msec records_at;    /* mono: when the host records are compared with the reports again */

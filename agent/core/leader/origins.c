@@ -1,6 +1,7 @@
 /* leader/origins.c - records the migrations that happen outside Skein, for skein history. */
 #include <stdio.h>
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/timeline.h"
 #include "proto/base/tidy.h"
@@ -51,11 +52,12 @@ void leader_manual_moves(struct leader *d, struct step *s, const struct view *vi
     if (json_object_size(d->vm_hosts) == 0)
         last_search = 0;
     FOR_EACH_VIEW_HOST (h, view) {
-        bool current = !h->gone && (h->detail_mono >= d->term->trusted_since);
-        bool has_new_report = h->detail_mono >= last_search;
+        bool current = reports_are_current(h, s);
+        bool has_new_report =
+            view_time_since(h, VIEW_LISTED_VMS, s->now) <= s->now.mono - last_search;
         n_vms += h->n_vms;
         for (size_t k = 0; current && k < h->n_vms; k++)
-            if (h->runs_since[k] != 0 && (has_new_report || h->vms[k]->manual_move_ms != 0))
+            if (view_vm_is_running(h, k) && (has_new_report || h->vms[k]->manual_move_ms != 0))
                 look_at_vm(d, s, state, h->name, h->vms[k]);
     }
     if (json_object_size(d->vm_hosts) > n_vms + VM_HOSTS_SPARE)

@@ -3,6 +3,8 @@
  * are made by the drains' policy, and approved by the roll as a standing order. */
 #include <stdio.h>
 
+#include "agent/core/fleet/occupancy.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/planning/departure.h"
@@ -141,10 +143,16 @@ static void tend_asked(const struct rolling *v, Skein__RollHost *h, struct roll_
 
 static bool is_there(const struct rolling *v, const struct view_host *host)
 {
-    return host != NULL && host->detail_mono != 0 &&
-           host->detail_mono >= v->d->term->trusted_since &&
-           view_fresh(host, v->s->now, v->d->conf->stale_after) && view_reachable(host) &&
-           host->summary != NULL && host->summary->hypervisor_ok;
+    return view_reachable(host) && reports_are_current(host, v->s);
+}
+
+/* Says why the host is not there. */
+static void describe_absence(const struct rolling *v, const char *name, char *ret, size_t size)
+{
+    enum host_condition condition = reports_judge_by_name(v->view, v->state, v->s, name);
+    if (condition == CONDITION_CURRENT) /* the mesh suspects it */
+        condition = CONDITION_UNREACHABLE;
+    snprintf(ret, size, "the host %s", reports_describe(condition));
 }
 
 /* Returns a running plan that takes a VM from this host or to it, or a waiting plan that drains it.
@@ -175,13 +183,15 @@ static bool is_occupied(const struct rolling *v, const char *name, char *ret, si
     struct err duty;
     ret[0] = '\0';
     if (!is_there(v, host))
-        snprintf(ret, size, "the host's agent or hypervisor is not responding");
+        describe_absence(v, name, ret, size);
     else if (runs != NULL)
         snprintf(ret, size, "plan %s is running", runs->body->id);
     else if (vm != NULL && waits != NULL)
         snprintf(ret, size, "plan %s waits for an approval", waits->body->id);
     else if (vm != NULL)
         snprintf(ret, size, "VM %s is still on the host", vm->name != NULL ? vm->name : "?");
+    else if (occupancy_count_vms(v->view, v->state, v->s, name) > 0)
+        snprintf(ret, size, "the host has not confirmed yet that it is empty");
     else if (departure_check(&departures, name, DEPARTURE_UPDATE, &duty) < 0)
         snprintf(ret, size, "%.*s", (int)size - 1, duty.msg);
     return ret[0] != '\0';
@@ -257,8 +267,9 @@ static bool is_ours(const struct rolling *v, Skein__RollHost *h)
 static bool tend_waiting(const struct rolling *v, Skein__RollHost *h, struct roll_watch *w)
 {
     bool there = is_there(v, view_find(v->view, h->host));
-    snprintf(w->message, sizeof w->message, "%s",
-             there ? "" : "the host's agent or hypervisor is not responding");
+    w->message[0] = '\0';
+    if (!there)
+        describe_absence(v, h->host, w->message, sizeof w->message);
     if (there || v->held.code != ERR_OK)
         w->began = v->s->now.mono;
     else if (v->s->now.mono - w->began >= v->terms->away)
@@ -405,7 +416,7 @@ static bool tend_done(const struct rolling *v, const Skein__RollHost *h, struct 
 {
     const struct view_host *host = view_find(v->view, h->host);
     bool fine = is_there(v, host) || admin_drains(state_admin(v->state), h->host) ||
-                (host != NULL && snapshot_sleeps(host, v->state, v->s));
+                (host != NULL && reports_judge(host, v->state, v->s) == CONDITION_ASLEEP);
     _cleanup_(freep) char *what =
         xasprintf("%s became unreachable after its update (to continue without it: %s)", h->host,
                   SHELL("skein maintenance %s", h->host));
@@ -456,7 +467,7 @@ void leader_roll(struct leader *d, struct step *s, const struct view *view,
         d->roll.token = 0; /* ignore the pending result, which is outdated */
         snprintf(d->roll.waits, sizeof d->roll.waits, "%.300s",
                  v.held.code == ERR_UNAVAILABLE ? v.held.msg : "");
-    } else if (s->now.mono >= d->roll.wave_at && term_time_known(d->term, s)) {
+    } else if (s->now.mono >= d->roll.wave_at && term_knows_fleet(d->term, s, view)) {
         ask_for_wave(&v);
     }
 }

@@ -46,10 +46,10 @@ void leader_update_rule_states(struct leader *d, struct step *s, const struct vi
                                const struct state *state)
 {
     Skein__Rule *const *rules;
-    size_t n_fresh, n_all;
+    struct err unknown;
     if (jobs_is_open(&d->term->jobs, d->rules_job) || s->now.mono < d->rules_at ||
         rulebook_rules(state_rulebook(state), &rules) == 0 ||
-        !term_data_fresh(d->term, s, view, state, &n_fresh, &n_all))
+        term_check_can_plan(d->term, s, view, state, &unknown) < 0)
         return;
     struct rule_check *c = xmalloc(sizeof *c);
     *c = (struct rule_check){d, view, state, s, s->now.mono};

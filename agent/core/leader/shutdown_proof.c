@@ -1,5 +1,6 @@
 #include "agent/core/leader/shutdown_proof.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/hosts.h"
@@ -15,8 +16,7 @@ static bool has_reported_active_vm(const struct view_host *h)
 static bool has_reported_during_shutdown(const struct leader *d, const struct view_host *h)
 {
     msec since = d->cluster_power.down_since;
-    bool has_listed_vms = h->detail_mono != 0 && h->detail_mono >= d->term->trusted_since;
-    return since != 0 && has_listed_vms && MAX(h->summary_mono, h->detail_mono) >= since;
+    return since != 0 && reports_has_valid_list(h) && reports_has_counted_vms(h, since);
 }
 
 /* Returns why the host's reports leave open whether a VM runs there, or NULL. */
@@ -30,7 +30,7 @@ static const char *find_doubt(const struct leader *d, const struct step *s,
         (h->summary != NULL && h->summary->witness) || (status != NULL && status->witness);
     if (!is_reachable && state_host_is_removed(state, h->name))
         return NULL;
-    if (is_proven_off || is_witness || snapshot_sleeps(h, state, s))
+    if (is_proven_off || is_witness || reports_judge(h, state, s) == CONDITION_ASLEEP)
         return NULL;
     if (has_reported_active_vm(h))
         return is_reachable ? "VMs are running" : "unreachable";
@@ -38,7 +38,7 @@ static const char *find_doubt(const struct leader *d, const struct step *s,
     if (!is_reachable &&
         admin_host_state(state_admin(state), h->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
         return NULL;
-    if (is_reachable && h->summary != NULL && !h->summary->hypervisor_ok)
+    if (is_reachable && reports_hypervisor_is_down(h, s))
         return "its hypervisor is not responding";
     /* A confirmation outlasts the host's power-off, because a second UPS may repeat the command. */
     if (has_reported_during_shutdown(d, h))

@@ -1,13 +1,13 @@
 #include "agent/core/leader/start_hosts.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/state/hosts.h"
 
 enum start_host start_hosts_judge(const struct view *view, const struct state *state,
-                                  const char *host)
+                                  const struct step *s, const char *host)
 {
     const struct view_host *h = view_find(view, host);
-    bool is_reachable = h != NULL && view_reachable(h);
-    if (is_reachable && h->summary != NULL && h->summary->hypervisor_ok)
+    if (view_reachable(h) && reports_hypervisor_works(h, s))
         return START_HOST_READY;
     if (state_host_is_removed(state, host) ||
         admin_host_state(state_admin(state), host) == SKEIN__HOST_STATE__HOST_MAINTENANCE)

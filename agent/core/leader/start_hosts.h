@@ -13,6 +13,6 @@ enum start_host {
 };
 
 enum start_host start_hosts_judge(const struct view *view, const struct state *state,
-                                  const char *host);
+                                  const struct step *s, const char *host);
 
 #endif

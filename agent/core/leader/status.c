@@ -41,6 +41,8 @@ json_t *leader_status(const struct leader *d)
     for (size_t i = 0; i < d->driver->n_runs; i++)
         if (d->driver->runs[i].is_stalled)
             json_array_append_new(stalled, json_string(d->driver->runs[i].body->id));
-    return json_pack("{s:s, s:o, s:o, s:o}", "idle_reason", d->idle, "policies", policies,
-                     "shadows", shadows, "stalled_plans", stalled);
+    const char *stop =
+        needs_planning_has_stopped(d->needs) ? needs_get_stop_reason(d->needs) : NULL;
+    return json_pack("{s:s, s:o, s:o, s:o, s:s*}", "idle_reason", d->idle, "policies", policies,
+                     "shadows", shadows, "stalled_plans", stalled, "planning_stopped", stop);
 }

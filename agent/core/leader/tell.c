@@ -140,7 +140,7 @@ static void continue_transfer(struct step *s, const struct state *state, struct 
 static void tell_host(struct leader *d, struct step *s, const struct state *state,
                       const struct view_host *h, size_t *sent)
 {
-    if (h->own || !view_reachable(h) || step_votes(d->conf, h->name))
+    if (view_is_own(h) || !view_reachable(h) || step_votes(d->conf, h->name))
         return;
     struct leader_told *t = told_of(d, h->name);
     if (t->index != state_index(state) || t->at == 0 || s->now.mono - t->at >= TELL_AGAIN_MS)

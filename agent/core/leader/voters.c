@@ -40,8 +40,8 @@ static msec away_since(struct leader *d, const struct step *s, const struct view
     if (a != NULL || d->term->n_absences == ARRAY_SIZE(d->term->absences))
         return a != NULL ? a->since : s->now.mono;
     a = &d->term->absences[d->term->n_absences++];
-    bool heard = h != NULL && h->summary_mono > 0 && !view_reachable(h);
-    a->since = heard ? h->summary_mono : s->now.mono;
+    bool heard = h != NULL && h->summary != NULL && !view_reachable(h);
+    a->since = s->now.mono - (heard ? view_silence(h, s->now) : 0);
     snprintf(a->host, sizeof a->host, "%s", host);
     return a->since;
 }
@@ -71,7 +71,7 @@ static struct voters_host describe(struct leader *d, const struct step *s,
         departure_host_has_tag(state, name, h->capability, TAG_VOTER, TAG_VOTER_PREFERRED) ? 0 : 1;
     const Skein__HostPower *power = state_power(state, name);
     v.is_wake_tested = power != NULL && power->proof_ms != 0;
-    v.fit = v.there && h->member && !h->suspected && !h->cloned && view_store(h) != 0 &&
+    v.fit = v.there && view_is_undisputed_member(h) && view_store(h) != 0 &&
             h->summary->state == SKEIN__HOST_STATE__HOST_UP && !voter_safety_is_in_hot_air(h);
     if (v.fit && !votes &&
         ha_is_in_use(state_ha(state))) /* an old voter would lose the inventory */
@@ -226,7 +226,7 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
     struct voters_host *hosts = xcalloc(view_count(view) + g->n, sizeof *hosts);
     size_t n = 0;
     FOR_EACH_VIEW_HOST (h, view)
-        if (h->member || group_find(g, h->name) != NULL)
+        if (view_is_member(h) || group_find(g, h->name) != NULL)
             hosts[n++] = describe(d, s, state, h, h->name);
     for (size_t i = 0; i < g->n; i++)
         if (view_find(view, g->voters[i].host) == NULL)

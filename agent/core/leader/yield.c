@@ -1,5 +1,6 @@
 /* Planning handed to another voter before this host is emptied or stops: a planner that is missed
  * costs an election's timeouts, one that hands over a few milliseconds. */
+#include "agent/core/fleet/reports.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/planning/voter_safety.h"
 #include "agent/core/sites/sites.h"
@@ -19,7 +20,7 @@ static const char *find_successor(const struct leader *d, const struct view *vie
         const char *name = d->conf->voters[i];
         const struct view_host *h = view_find(view, name);
         Skein__HostState is = admin_host_state(admin, name);
-        if (strcmp(name, d->conf->host) == 0 || h == NULL || !h->linked ||
+        if (strcmp(name, d->conf->host) == 0 || !view_linked(h) ||
             (!any && admin_drains(admin, name)) || (found != NULL && is >= best))
             continue;
         found = name;
@@ -38,9 +39,8 @@ static void yield_to(struct step *s, const char *host, const char *reason)
 static bool offset_of(const struct leader *d, const struct step *s, const struct view_host *h,
                       msec *ret)
 {
-    if (h == NULL || h->summary == NULL || !h->summary->has_clock_offset_ms ||
-        !view_fresh(h, s->now, d->conf->stale_after) || h->summary->planner == NULL ||
-        strcmp(h->summary->planner, d->conf->host) != 0)
+    if (!reports_are_recent(h, s) || !h->summary->has_clock_offset_ms ||
+        h->summary->planner == NULL || strcmp(h->summary->planner, d->conf->host) != 0)
         return false;
     *ret = h->summary->clock_offset_ms;
     return true;
@@ -56,7 +56,7 @@ static const char *find_better_clock(const struct leader *d, const struct step *
     for (size_t i = 0; i < conf->n_voters; i++) {
         const struct view_host *h = view_find(view, conf->voters[i]);
         size_t agree = 0;
-        if (!offset_of(d, s, h, &off) || (off <= limit && off >= -limit) || !h->linked ||
+        if (!offset_of(d, s, h, &off) || (off <= limit && off >= -limit) || !view_linked(h) ||
             admin_drains(admin, h->name))
             continue;
         for (size_t k = 0; k < conf->n_voters; k++)
@@ -77,7 +77,7 @@ static const char *find_voter_elsewhere(const struct leader *d, const struct ste
         return NULL;
     for (size_t i = 0; i < d->conf->n_voters; i++) {
         const struct view_host *h = view_find(view, d->conf->voters[i]);
-        if (h != NULL && h->linked && sites_drain_of(drains, h->name) == NULL &&
+        if (view_linked(h) && sites_drain_of(drains, h->name) == NULL &&
             !admin_drains(state_admin(state), h->name))
             return h->name;
     }
@@ -95,8 +95,7 @@ static const char *find_cool_voter(const struct leader *d, const struct view *vi
     for (size_t i = 0; i < d->conf->n_voters; i++) {
         const struct view_host *h =
             view_find(view, d->conf->voters[(first + i) % d->conf->n_voters]);
-        if (h != NULL && h->linked && !voter_safety_is_in_hot_air(h) &&
-            !admin_drains(admin, h->name))
+        if (view_linked(h) && !voter_safety_is_in_hot_air(h) && !admin_drains(admin, h->name))
             return h->name;
     }
     return NULL;

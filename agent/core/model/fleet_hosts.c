@@ -1,4 +1,5 @@
 /* fleet_hosts.c - the fleet's hosts, from their reports and the replicated state. */
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/reported.h"
@@ -34,27 +35,6 @@ const char *snapshot_host_state_name(Skein__HostState state)
     return known != HOST_UNKNOWN ? host_state_name(known) : NULL;
 }
 
-/* Has the host reported recently, without being declared dead since? */
-static bool is_here(const struct view_host *host, const struct step *s)
-{
-    return view_fresh(host, s->now, s->conf->stale_after) && (!host->gone || view_linked(host));
-}
-
-bool snapshot_sleeps(const struct view_host *host, const struct state *state, const struct step *s)
-{
-    if (is_here(host, s))
-        return false;
-    const Skein__HostStatus *status = state_host_status(state, host->name);
-    if (status != NULL &&
-        (status->phase == HOST_PHASE(OFF) || status->phase == HOST_PHASE(REMOVED)))
-        return false;
-    /* The record follows a report within seconds, but an agent that does not vote has no record. */
-    if (host->summary != NULL && host_status_predates(status, host->summary))
-        return host->summary->state == SKEIN__HOST_STATE__HOST_STANDBY;
-    return state != NULL &&
-           host_phase_explains_silence(host_record_phase(state_power(state, host->name)));
-}
-
 static const Skein__HostAdmin *order_for(const struct view_host *host, const struct state *state)
 {
     return state != NULL ? admin_host(state_admin(state), host->name) : NULL;
@@ -64,14 +44,14 @@ static const Skein__HostAdmin *order_for(const struct view_host *host, const str
 static enum host_state state_of(const struct view_host *host, const struct state *state,
                                 const struct step *s)
 {
-    if (!is_here(host, s))
-        return snapshot_sleeps(host, state, s) ? HOST_STANDBY : HOST_OFFLINE;
-    if (host->cloned)
+    if (!reports_are_recent(host, s))
+        return reports_judge(host, state, s) == CONDITION_ASLEEP ? HOST_STANDBY : HOST_OFFLINE;
+    if (view_is_cloned(host))
         return HOST_QUARANTINE;
     const Skein__HostAdmin *order = order_for(host, state);
     if (order != NULL && order->state != SKEIN__HOST_STATE__HOST_UP)
         return state_from_wire(order->state);
-    if (host->summary == NULL || !host->summary->has_state)
+    if (!host->summary->has_state)
         return HOST_UNKNOWN;
     enum host_state reported = state_from_wire(host->summary->state);
     bool needs_order =
@@ -94,8 +74,8 @@ static const Skein__HostDetail *report_before_standby(const struct view_host *ho
  * host counts as in standby meanwhile, so that placements keep waiting for it. */
 static bool awaits_hypervisor_after_wake(const struct view_host *host, const struct state *state)
 {
-    if (host->summary == NULL || !host->summary->has_hypervisor_ok ||
-        host->summary->hypervisor_ok || report_before_standby(host, state) == NULL)
+    if (reports_get_hypervisor_state(host->summary) != TRI_NO ||
+        report_before_standby(host, state) == NULL)
         return false;
     const struct plan *p = state_find_wake_plan(state, host->name);
     return p != NULL && plan_state_running(p->state);
@@ -161,7 +141,7 @@ void fleet_add_host(struct fleet_model *fleet, const struct view_host *host,
         fleet_set_capability(fleet, h, capability);
     else
         h->failure_domain = reported_text(host->failure_domain);
-    if (summary != NULL && summary->has_hypervisor_ok && !summary->hypervisor_ok)
+    if (reports_get_hypervisor_state(summary) == TRI_NO)
         h->cannot_receive = "its hypervisor is not responding";
     set_power(h, capability, state, &s->now);
 }

@@ -36,14 +36,14 @@ static void read_inlet(const Skein__HostSummary *s, const Skein__HostCapability 
     host->inlet_limits = thermal_inlet_limits(METRIC_GET(s, inlet_max_millicelsius), critical, tag);
 }
 
-static void read_reports(const struct view_host *host, const struct settings *settings, msec mono,
-                         struct thermal_host *ret)
+static void read_reports(const struct view_host *host, const struct settings *settings,
+                         struct moment now, struct thermal_host *ret)
 {
     static const Skein__HostSummary no_summary = SKEIN__HOST_SUMMARY__INIT;
     static const Skein__HostCapability no_capability = SKEIN__HOST_CAPABILITY__INIT;
     const Skein__HostSummary *s = host->summary != NULL ? host->summary : &no_summary;
     const Skein__HostCapability *c = host->capability != NULL ? host->capability : &no_capability;
-    bool is_fresh = mono - host->capability_mono <= CAPABILITY_FRESH_MS;
+    bool is_fresh = view_time_since(host, VIEW_DESCRIBED, now) <= CAPABILITY_FRESH_MS;
 
     ret->name = host->name;
     ret->zone =
@@ -59,7 +59,7 @@ static void read_reports(const struct view_host *host, const struct settings *se
     ret->outlet = METRIC_GET(s, outlet_millicelsius);
     ret->ignores_inlet =
         thermal_tag_disables_sensor(tags_get(settings, TAG_HOST, host->name, TAG_SENSOR_INLET));
-    ret->reading_age = host->summary != NULL ? mono - host->summary_mono : 0;
+    ret->reading_age = host->summary != NULL ? view_silence(host, now) : 0;
     ret->failed_parts = s->failed_parts;
     ret->fan_percent = thousandths(is_fresh && c->has_fan_percent, c->fan_percent);
     ret->throttled_percent =
@@ -122,7 +122,7 @@ void fleet_update_thermal(const struct view *view, const struct state *state, co
     for (size_t i = 0; i < n; i++) {
         const struct view_host *host = view_at(view, i);
         const struct view_thermal *earlier = view_thermal_of(host, false);
-        read_reports(host, settings, s->now.mono, &hosts[i]);
+        read_reports(host, settings, s->now, &hosts[i]);
         hosts[i].presence = presence_of(host, state, s);
         hosts[i].earlier_baseline = earlier != NULL ? earlier->kept_baseline : QUANTITY_UNKNOWN;
         view_read_series(view, host->name, "temp.cpu", s->now, &hosts[i].cpu_past);

@@ -358,7 +358,7 @@ static struct placed *place_vms(const struct view *view, const struct state *sta
     struct placed *all = NULL;
     size_t n = 0, cap = 0;
     FOR_EACH_VIEW_HOST (host, view) {
-        bool away = state != NULL && remembered_is_away(host);
+        bool away = state != NULL && remembered_stands_in(host);
         Skein__VmRecord *const *records = NULL;
         size_t n_records = away ? ha_vms_of(state_ha(state), host->name, &records) : 0;
         for (size_t k = 0; k < n_records; k++) {
@@ -401,7 +401,7 @@ static const struct view_host *where_now(const struct view *view, const struct p
                                          const struct moved *moved, const struct moment *now)
 {
     const struct view_host *there = moved != NULL ? view_find(view, moved->move->to) : NULL;
-    msec seen = now->wall - (now->mono - vm->host->detail_mono);
+    msec seen = now->wall - view_time_since(vm->host, VIEW_LISTED_VMS, *now);
     bool left = there != NULL && strcmp(vm->host->name, moved->move->from) == 0 &&
                 seen < moved->ended + SEEN_BEFORE_MS;
     return left ? there : vm->host;

@@ -24,9 +24,7 @@ struct reservation {
     char plan[PLAN_ID_SIZE]; /* that holds the reservation, or "" */
     msec until;
     bool started, replicated;
-    /* The host's last report that was searched for the VM, by its time and its address. */
-    msec searched_mono;
-    uintptr_t searched_vms;
+    uint64_t searched_list; /* the revision of the host's list that was last searched for the VM */
 };
 
 struct reservations {
@@ -130,11 +128,9 @@ static bool is_reserved_vm(const struct reservation *x, const Skein__VmDetail *v
 static void find_started(struct reservations *r, const struct view *view, struct reservation *x)
 {
     const struct view_host *host = view_find(view, x->host);
-    if (host == NULL ||
-        (host->detail_mono == x->searched_mono && (uintptr_t)host->vms == x->searched_vms))
+    if (host == NULL || view_get_revisions(host).list == x->searched_list)
         return;
-    x->searched_mono = host->detail_mono;
-    x->searched_vms = (uintptr_t)host->vms;
+    x->searched_list = view_get_revisions(host).list;
     for (size_t i = 0; i < host->n_vms && !x->started; i++) {
         x->started = is_reserved_vm(x, host->vms[i]);
         for (size_t k = 0; x->started && k < r->n; k++)

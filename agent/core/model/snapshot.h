@@ -32,9 +32,6 @@ json_t *snapshot_make(const struct view *view, const struct state *state, const 
 bool snapshot_counts_move(const struct plan *p, const struct plan_item *item,
                           const struct moment *now);
 
-/* Does it sleep, by its own last word, or (where nobody here has heard it) by what was agreed on?
- */
-bool snapshot_sleeps(const struct view_host *host, const struct state *state, const struct step *s);
 /* Returns a name such as "up", or NULL for a state that only a newer agent knows. */
 const char *snapshot_host_state_name(Skein__HostState state);
 /* Every VM once, with what the shared state tells of its moves; a new reference. only: the host

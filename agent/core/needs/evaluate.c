@@ -111,22 +111,6 @@ static const struct plan *settling(const struct needs *needs, const struct step 
     return NULL;
 }
 
-/* A host that is drained and has told this planner nothing of its VMs yet: what was heard of it
- * before is old, and the plan would leave some behind. NULL: none, or it takes too long. */
-static const char *untold(const struct needs *needs, const struct step *s, const struct view *view,
-                          const struct state *state)
-{
-    Skein__HostAdmin *const *hosts;
-    size_t n = admin_hosts(state_admin(state), &hosts);
-    for (size_t i = 0; i < n && s->now.mono - needs->term->began < LEADER_FIRST_REPORTS_MS; i++) {
-        const struct view_host *h = view_find(view, hosts[i]->host);
-        if (admin_drains(state_admin(state), hosts[i]->host) && h != NULL && !h->own &&
-            view_reachable(h) && h->detail_mono < needs->term->began)
-            return h->name;
-    }
-    return NULL;
-}
-
 const struct plan *needs_find_waiting(const struct state *state, const char *policy)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
@@ -190,9 +174,7 @@ static char *waits_for(const struct needs *needs, const struct step *s, const st
     plan = settling(needs, s, state, e->policy);
     if (plan != NULL)
         return xasprintf("settling after plan %s", plan->body->id);
-    const char *silent =
-        planning_is_drain_policy(needs->planning, e->policy) ? untold(needs, s, view, state) : NULL;
-    return silent != NULL ? xasprintf("%s has not reported its VMs yet", silent) : NULL;
+    return NULL;
 }
 
 /* Each evaluation reads the whole fleet, so the interval grows to 12.5 s at 50,000 VMs. */
@@ -263,7 +245,7 @@ void needs_state_policies(struct needs_pass *pass)
 {
     static const struct producer producer = {"policy", plan_policy};
     const struct planning *planning = pass->needs->planning;
-    for (size_t i = 0; pass->has_fresh_data && i < planning->n_evaluators; i++) {
+    for (size_t i = 0; i < planning->n_evaluators; i++) {
         const struct evaluator *e = &planning->evaluators[i];
         if (is_due(planning, e, pass->s->now.mono))
             need_queue_state(&pass->needs->queue, &producer, get_expected_kind(e), e->policy, e);

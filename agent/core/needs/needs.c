@@ -1,5 +1,6 @@
 /* needs.c - runs the producers and the queue. */
 #include "agent/core/needs/needs.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/needs/recover_priv.h"
 #include "agent/core/needs/wake_duty.h"
 
@@ -29,18 +30,53 @@ void needs_free(struct needs *needs)
     free(needs);
 }
 
+/* ---- stops of the planning ---- */
+
+static int check_any_host_is_known(const struct needs_pass *pass, struct err *err)
+{
+    struct reports_census census = reports_count_hosts(pass->view, pass->state, pass->s);
+    if (census.current > 0 || census.silent == 0)
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE, "no host reports its VMs");
+}
+
+static void note_stop(struct planning_stop *stop, const struct err *why, msec now)
+{
+    bool continues = stop->why.code != ERR_OK && now - stop->seen < LEADER_STOPPED_MS;
+    if (!continues)
+        stop->since = now;
+    stop->seen = now;
+    stop->why = *why;
+}
+
+const char *needs_get_stop_reason(const struct needs *needs)
+{
+    return needs->term->leads && needs->stop.why.code != ERR_OK ? needs->stop.why.msg : NULL;
+}
+
+bool needs_planning_has_stopped(const struct needs *needs)
+{
+    return needs_get_stop_reason(needs) != NULL &&
+           needs->stop.seen - needs->stop.since >= LEADER_STOPPED_MS;
+}
+
+/* ---- one tick ---- */
+
 void needs_tick(struct needs *needs, struct step *s, const struct view *view,
                 const struct state *state)
 {
-    size_t n_fresh, n_all;
     struct needs_pass pass = {.needs = needs, .s = s, .view = view, .state = state};
     if (task_should_yield(s))
         return;
-    pass.has_fresh_data = term_time_known(needs->term, s) &&
-                          term_data_fresh(needs->term, s, view, state, &n_fresh, &n_all);
+    struct err why = {0};
+    pass.can_plan = term_check_can_plan(needs->term, s, view, state, &why) == 0;
+    if (pass.can_plan)
+        check_any_host_is_known(&pass, &why);
+    note_stop(&needs->stop, &why, s->now.mono);
     needs_state_restarts(&pass);
     wake_duty_state_needs(&pass);
-    needs_state_policies(&pass);
+    if (why.code == ERR_OK)
+        needs_state_policies(&pass);
     needs_state_requests(&pass);
     needs_state_returns(&pass);
     needs_state_site_waves(&pass);

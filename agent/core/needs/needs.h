@@ -37,6 +37,13 @@ struct leader_recovery {
     bool is_planning;      /* a round is waiting for a task */
 };
 
+/* Why the leader evaluates no policy. This outlasts a term, so that it also shows a leader that
+ * is replaced again and again before it can plan. */
+struct planning_stop {
+    struct err why;   /* ERR_OK: it plans */
+    msec since, seen; /* mono: the first and the last tick with such a reason */
+};
+
 struct needs {
     struct term *term;         /* borrowed */
     struct planning *planning; /* borrowed */
@@ -45,6 +52,7 @@ struct needs {
     json_t *wave_obstacles;      /* owned; {digest of a site drain: why it got no wave} */
     struct wake_duty *wake_duty; /* NULL until a host has been in standby */
     struct leader_recovery recovery;
+    struct planning_stop stop;
 };
 
 /* What the producers share during one tick. */
@@ -53,7 +61,7 @@ struct needs_pass {
     struct step *s;
     const struct view *view;
     const struct state *state;
-    bool has_fresh_data;
+    bool can_plan;
     size_t n_returns;
     struct question
         *shared;         /* a policy's question whose snapshot other policies can use, or NULL */
@@ -68,6 +76,11 @@ struct needs *needs_new(struct planning *planning);
 void needs_free(struct needs *needs);
 /* Clears what is valid only within one term. */
 void needs_end_term(struct needs *needs);
+
+/* Returns why the leader evaluates no policy, or NULL. */
+const char *needs_get_stop_reason(const struct needs *needs);
+/* Returns true if that has lasted for LEADER_STOPPED_MS. */
+bool needs_planning_has_stopped(const struct needs *needs);
 
 /* ---- answer.c ---- */
 

@@ -1,4 +1,5 @@
 /* needs/recover_plan.c - chooses hosts for the VMs of a recovery round, and proposes the plan. */
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/needs/recover_priv.h"
 #include "agent/core/planning/start_order.h"
@@ -114,11 +115,10 @@ static void close_old_hosts(const struct recovery_round *r, struct fleet_model *
 {
     FOR_EACH_FLEET_HOST (host, fleet) {
         const struct view_host *h = view_find(r->view, host->name);
-        if (h == NULL || !view_fresh(h, r->s->now, r->needs->term->conf->stale_after) ||
-            snapshot_sleeps(h, r->state, r->s))
+        if (!reports_are_recent(h, r->s))
             continue;
         bool is_at_risk = r->is_ahead && !view_reachable(h);
-        if (h->gone || is_at_risk || ha_is_lost(ha_host(state_ha(r->state), h->name)))
+        if (is_at_risk || ha_is_lost(ha_host(state_ha(r->state), h->name)))
             host->state = HOST_OFFLINE;
         else if (h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_HA)
             host->state = HOST_CORDONED;

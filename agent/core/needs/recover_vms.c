@@ -1,5 +1,6 @@
 /* needs/recover_vms.c - selects the VMs of a recovery round. */
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/needs/recover_priv.h"
 #include "agent/core/state/cluster.h"
 
@@ -38,10 +39,9 @@ static bool can_stay(const struct recovery_round *r, const struct restart_vm *vm
 {
     const char *name = vm->record->host;
     const struct view_host *h = view_find(r->view, name);
-    return h != NULL && !h->gone && h->summary != NULL && h->summary->hypervisor_ok &&
+    return reports_hypervisor_works(h, r->s) &&
            h->summary->state <= SKEIN__HOST_STATE__HOST_CORDONED &&
            admin_host_state(state_admin(r->state), name) <= SKEIN__HOST_STATE__HOST_CORDONED &&
-           view_fresh(h, r->s->now, r->needs->term->conf->stale_after) &&
            !ha_is_lost(ha_host(state_ha(r->state), name)) &&
            json_object_get(vm->excluded, name) == NULL;
 }
@@ -51,8 +51,7 @@ static bool home_is_returning(const struct recovery_round *r, const struct resta
 {
     const char *name = vm->record->host;
     const struct view_host *h = view_find(r->view, name);
-    bool is_seen = h != NULL && !h->gone && h->summary != NULL && h->summary->hypervisor_ok &&
-                   view_fresh(h, r->s->now, r->needs->term->conf->stale_after);
+    bool is_seen = reports_hypervisor_works(h, r->s);
     return !is_seen && h != NULL && !ha_is_lost(ha_host(state_ha(r->state), name)) &&
            json_object_get(vm->excluded, name) == NULL;
 }
@@ -164,7 +163,7 @@ static bool may_be_down(const struct recovery_round *r, const Skein__VmRecord *v
     if (h == NULL)
         return is_new_leader;
     msec silence = view_silence(h, r->s->now);
-    return !h->left && (is_new_leader || (silence >= 0 && silence < EXPECTED_MS));
+    return !view_agent_was_stopped(h) && (is_new_leader || (silence >= 0 && silence < EXPECTED_MS));
 }
 
 /* Recognises a healthy host without looking up each of its VMs. */
@@ -176,7 +175,7 @@ static bool runs_all_its_vms(const struct recovery_round *r, const char *host)
         h->n_vms < ha_vms_of(state_ha(r->state), host, &records))
         return false;
     for (size_t i = 0; i < h->n_vms; i++)
-        if (h->runs_since[i] == 0)
+        if (!view_vm_is_running(h, i))
             return false;
     return true;
 }

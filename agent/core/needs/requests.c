@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/arbiter/claims.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/needs/needs.h"
 #include "agent/core/needs/start_plan.h"
 #include "agent/core/orders/start_request.h"
@@ -92,7 +93,7 @@ bool needs_can_plan_request(const struct needs_pass *pass)
     const struct requests *r = &pass->needs->requests;
     const struct term *term = pass->needs->term;
     bool is_planning = r->q.token != 0 || jobs_is_open(&term->jobs, r->start_job);
-    return pass->has_fresh_data && !is_planning && !term_is_busy(term, r->scope);
+    return pass->can_plan && !is_planning && !term_is_busy(term, r->scope);
 }
 
 static void begin_request(struct requests *r, const struct need *need, const char *author)
@@ -133,11 +134,23 @@ static void plan_start(struct needs_pass *pass, const struct need *need)
                      json_string_value(reason));
 }
 
+/* The last report of a host that has just failed must not answer "the host is already awake". */
+static bool awaits_report_before_wake(const struct needs_pass *pass,
+                                      const Skein__RequestRecord *request)
+{
+    if (!request->drill || !text_is(request->vote->verdict, gate_verb_name(GATE_WAKE)))
+        return false;
+    const struct view_host *host = view_find(pass->view, request->to);
+    msec since = reports_since_wall(pass->s, (msec)request->vote->at_ms);
+    return reports_is_awake(host, pass->s, REPORTS_ANY_TIME) &&
+           !reports_is_awake(host, pass->s, since);
+}
+
 static msec plan_users_request(struct needs_pass *pass, const struct need *need)
 {
     const Skein__RequestRecord *request = need->subject;
     struct requests *r = &pass->needs->requests;
-    if (!needs_can_plan_request(pass))
+    if (!needs_can_plan_request(pass) || awaits_report_before_wake(pass, request))
         return NEED_KEEPS_TURN;
     if (start_request_is(request->parameters))
         plan_start(pass, need);

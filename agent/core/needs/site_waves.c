@@ -28,7 +28,7 @@ static msec plan_wave(struct needs_pass *pass, const struct need *need)
     const json_t *drain = need->subject;
     struct requests *r = &pass->needs->requests;
     struct err err;
-    if (!needs_can_plan_request(pass) || !term_knows_fleet(pass->needs->term, pass->s, pass->view))
+    if (!needs_can_plan_request(pass))
         return NEED_KEEPS_TURN;
     int rc = sites_verify_waves(drain, pass->state, pass->view, pass->s->now.wall, &err);
     if (rc == -ERR_UNAVAILABLE) /* the last wave is still running */

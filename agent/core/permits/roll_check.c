@@ -1,5 +1,6 @@
 #include "agent/core/permits/roll_check.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/roll_turn.h"
 
 #define FRESH_MS 10000 /* of this host's own look at its VMs: three are missed */
@@ -11,7 +12,7 @@ static int check_empty(const struct step *s, const struct view *view, const stru
     if (!admin_is_taken(state_admin(state), s->conf->host, id))
         return err_set(err, ERR_CONFLICT,
                        "the host has no record of being drained by this rolling update");
-    if (own == NULL || own->detail_mono == 0 || s->now.mono - own->detail_mono > FRESH_MS)
+    if (!reports_are_current(own, s) || !reports_has_counted_vms(own, s->now.mono - FRESH_MS))
         return err_set(err, ERR_UNAVAILABLE,
                        "the host's hypervisor does not report which VMs are running");
     const Skein__VmDetail *vm = view_active_vm(own);

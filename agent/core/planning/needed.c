@@ -1,5 +1,6 @@
 #include "agent/core/planning/needed.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/planning/planning.h"
 #include "agent/core/planning/power_log.h"
@@ -258,8 +259,7 @@ bool planning_rolling_update_awaits_wakeup(const struct step *s, const struct vi
 bool planning_host_is_in_standby(const struct step *s, const struct view *view,
                                  const struct state *state, const char *host)
 {
-    const struct view_host *h = view_find(view, host), unseen = {.name = host};
-    return snapshot_sleeps(h != NULL ? h : &unseen, state, s);
+    return reports_judge_by_name(view, state, s, host) == CONDITION_ASLEEP;
 }
 
 /* Returns true if a host has woken for a placement but has not sent its first reports yet. */

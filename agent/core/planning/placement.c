@@ -73,13 +73,9 @@ void planning_tend_reservations(const struct planning *planning, struct step *s,
 int planning_placement_ready(const struct planning *planning, const struct step *s,
                              const struct view *view, const struct state *state, struct err *err)
 {
-    size_t fresh, all;
-    bool enough = term_data_fresh(planning->term, s, view, state, &fresh, &all);
-    if (!enough || !term_time_known(planning->term, s) ||
-        (fresh < all && s->now.mono - planning->term->began < LEADER_SEEN_MS))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "only %zu of %zu hosts have reported their VMs to the leader; try again",
-                       fresh, all);
+    struct err why;
+    if (term_check_can_plan(planning->term, s, view, state, &why) < 0)
+        return err_set(err, why.code, "%s; try again", why.msg);
     return 0;
 }
 
@@ -91,9 +87,7 @@ struct fleet_model *planning_placement_fleet(const struct planning *planning, co
     planning_add_policy_memory(planning, fleet->terms);
     planning_drop_back_off(fleet->terms);
     fleet_add_alerts(fleet, state, NULL, &s->now);
-    FOR_EACH_FLEET_HOST (h, fleet)
-        if (h->state == HOST_UP && !term_has_report(planning->term, view_find(view, h->name)))
-            h->state = HOST_UNKNOWN;
+    planning_mark_unknown_hosts(s, view, NULL, fleet);
     planning_add_host_power_info(planning, s, state, fleet);
     return fleet;
 }

@@ -353,7 +353,7 @@ static bool scan_some_reports(struct placement_model *pm, const struct placement
     size_t n_vms = 0;
     for (size_t i = 0; i < pm->n_watched && n_vms < SCANNED_VMS_PER_TICK; i++) {
         const struct view_host *host = view_at(from->view, i);
-        if (host->detail_mono == pm->hosts[i].detail_mono)
+        if (view_get_revisions(host).list == pm->hosts[i].revisions.list)
             continue;
         host_watch_scan(&pm->hosts[i], from, host, false, model_base_model(pm->base));
         n_vms += host->n_vms;

@@ -1,6 +1,7 @@
 #include "agent/core/planning/placement_watch.h"
 
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/storage.h"
@@ -41,7 +42,7 @@ static uint64_t message_hash(const ProtobufCMessage *message)
 static size_t remembered_vms(const struct placement_source *from, const struct view_host *host,
                              Skein__VmRecord *const **ret)
 {
-    return remembered_is_away(host) ? ha_vms_of(state_ha(from->state), host->name, ret) : 0;
+    return remembered_stands_in(host) ? ha_vms_of(state_ha(from->state), host->name, ret) : 0;
 }
 
 /* These facts can change without a report from the host. */
@@ -51,18 +52,16 @@ static uint64_t state_hash(const struct placement_source *from, const struct vie
     const Skein__HostSummary *s = host->summary != NULL ? host->summary : &none;
     const Skein__HostAdmin *order = admin_host(state_admin(from->state), host->name);
     const struct view_thermal *thermal = view_thermal_of(host, false);
-    const bool flags[] = {view_fresh(host, from->step->now, from->step->conf->stale_after),
-                          host->gone && !view_linked(host),
-                          host->cloned,
-                          remembered_is_away(host),
-                          snapshot_sleeps(host, from->state, from->step),
-                          term_has_report(from->planning->term, host),
+    const bool flags[] = {view_is_cloned(host),
+                          remembered_stands_in(host),
+                          reports_leader_lacks_list(host),
                           s->closed,
                           s->witness,
                           s->used_millicores > (uint64_t)s->cores * 1000, /* implausible */
                           s->memory_used_mib > s->memory_total_mib,
                           s->memory_reserved_mib > s->memory_total_mib};
-    const uint64_t numbers[] = {s->has_state ? (uint64_t)s->state + 1 : 0,
+    const uint64_t numbers[] = {reports_judge(host, from->state, from->step),
+                                s->has_state ? (uint64_t)s->state + 1 : 0,
                                 order != NULL ? (uint64_t)order->state + 1 : 0,
                                 thermal != NULL ? thermal->verdict.state : 0,
                                 thermal != NULL ? thermal->verdict.air : 0,
@@ -171,7 +170,7 @@ static void add_key(struct host_watch *w, const char *text)
 static bool has_left_lost_host(const struct placement_source *from, const struct view_host *host,
                                const char *uuid)
 {
-    if (uuid == NULL || !remembered_is_away(host))
+    if (uuid == NULL || !remembered_stands_in(host))
         return false;
     const Skein__VmRecord *record = ha_vm(state_ha(from->state), uuid);
     return record != NULL && strcmp(record->host, host->name) != 0;
@@ -195,16 +194,16 @@ static void add_keys(struct host_watch *w, const struct placement_source *from,
 void host_watch_scan(struct host_watch *w, const struct placement_source *from,
                      const struct view_host *host, bool again, struct model *m)
 {
-    msec now = from->step->now.mono;
-    bool new_detail =
-        again || host->detail_mono != w->detail_mono || host->capability_mono != w->capability_mono;
+    struct view_revisions revisions = view_get_revisions(host);
+    bool new_detail = again || revisions.list != w->revisions.list ||
+                      revisions.capability != w->revisions.capability;
     uint64_t state = state_hash(from, host);
     uint64_t detail = new_detail ? detail_hash(from, host) : w->detail_hash;
     if (state != w->state_hash || detail != w->detail_hash) {
         w->changed = true;
         add_keys(w, from, host);
     }
-    bool measured = m != NULL && (new_detail || host->summary_mono != w->summary_mono);
+    bool measured = m != NULL && (new_detail || revisions.summary != w->revisions.summary);
     int h = measured ? model_find_host(m, host->name) : MODEL_NONE;
     if (h != MODEL_NONE && host->summary != NULL)
         copy_summary(&m->hosts[h], host->summary);
@@ -214,10 +213,7 @@ void host_watch_scan(struct host_watch *w, const struct placement_source *from,
         copy_vms(m, &m->hosts[h], host);
     w->state_hash = state;
     w->detail_hash = detail;
-    /* Another report may arrive in this millisecond, and would have the same time. */
-    w->summary_mono = host->summary_mono < now ? host->summary_mono : -1;
-    w->detail_mono = host->detail_mono < now ? host->detail_mono : -1;
-    w->capability_mono = host->capability_mono < now ? host->capability_mono : -1;
+    w->revisions = revisions;
 }
 
 void host_watch_settle(struct host_watch *w, const struct placement_source *from,

@@ -19,7 +19,7 @@ struct host_watch {
     char *name;
     bool changed;
     uint64_t state_hash, detail_hash;
-    msec summary_mono, detail_mono, capability_mono; /* of the reports that were examined */
+    struct view_revisions revisions; /* of the reports that were examined */
     /* Hashes of the UUIDs and NVRAM paths of the host's VMs. Hosts that share a key affect each
      * other in a snapshot. While `changed` is true, the list also has the keys of the model. */
     uint64_t *keys;

@@ -3,6 +3,7 @@
  * These reservations are derived from the replicated plans, so they are not stored. A migration
  * that has begun needs none, because every snapshot lists it as in flight. */
 #include "agent/core/arbiter/claims.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/planning/placement.h"
 #include "agent/core/planning/placement_model.h"
 #include "agent/core/planning/planning.h"
@@ -95,8 +96,7 @@ void planning_reserve_capacity_for_plans(const struct planning *planning, const 
                 continue;
             const Skein__VmDetail *vm = find_vm(view, move);
             const struct view_host *source = view_find(view, move->from);
-            if (source != NULL && view_reachable(source) &&
-                !term_has_report(planning->term, source))
+            if (view_reachable(source) && !reports_has_valid_list(source))
                 current = 0; /* repeat this update until the source has reported its VMs */
             if (vm != NULL)
                 json_object_set_new(by_uuid, move->uuid, describe_move(planning, p, move, vm));

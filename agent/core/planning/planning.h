@@ -199,6 +199,10 @@ void planning_roll_prefer(const struct state *state, struct fleet_model *fleet);
 
 /* Removes the rules that keep VMs in place after a failed migration. */
 void planning_drop_back_off(json_t *snapshot);
+/* Marks the hosts whose VMs are not known, so that no plan uses them. Their VMs stay in the fleet,
+ * for the rules. drained: the names of the hosts that a preview drains, or NULL. */
+void planning_mark_unknown_hosts(const struct step *s, const struct view *view,
+                                 const json_t *drained, struct fleet_model *fleet);
 /* Returns the fleet with all that only the leader knows, or NULL with an error. */
 struct fleet_model *planning_build_fleet(const struct planning *planning, const struct step *s,
                                          const struct view *view, const struct state *state,

@@ -3,6 +3,7 @@
 #include "agent/core/arbiter/scopes.h"
 #include "agent/core/arbiter/windows.h"
 #include "agent/core/base/future_snapshot.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
@@ -44,12 +45,30 @@ void planning_drop_back_off(json_t *snapshot)
             json_array_remove(rules, i);
 }
 
+void planning_mark_unknown_hosts(const struct step *s, const struct view *view,
+                                 const json_t *drained, struct fleet_model *fleet)
+{
+    FOR_EACH_FLEET_HOST (h, fleet) {
+        if (h->state != HOST_UP && h->state != HOST_CORDONED && h->state != HOST_DRAINING)
+            continue;
+        const struct view_host *host = view_find(view, h->name);
+        if (reports_leader_lacks_list(host))
+            h->state = HOST_UNKNOWN;
+        /* No VM can leave such a host, and a drain's fallback must not stop its VMs for that. */
+        bool drains = h->state == HOST_DRAINING || json_list_contains(drained, h->name);
+        if (drains && reports_hypervisor_is_down(host, s))
+            h->state = HOST_UNKNOWN;
+    }
+}
+
 struct fleet_model *planning_build_fleet(const struct planning *planning, const struct step *s,
                                          const struct view *view, const struct state *state,
                                          const struct purpose *purpose, uint64_t seed,
                                          struct err *err)
 {
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_build(view, state, s, seed);
+    bool previews_drain = purpose->request != NULL && purpose->request->kind == PLAN_KIND_DRAIN;
+    planning_mark_unknown_hosts(s, view, previews_drain ? purpose->request->hosts : NULL, fleet);
     planning_add_guards(planning, state, fleet->terms);
     reservations_put(planning->reservations, view, s->now.mono, fleet->terms);
     const struct arbiter a = planning_get_arbiter(planning, s, view, state);
@@ -74,7 +93,6 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
         limit_plan_size(fleet->terms);
     if (purpose->terms.priority != 0)
         claims_mark_fleet(&a, purpose->terms.priority, fleet);
-    bool previews_drain = purpose->request != NULL && purpose->request->kind == PLAN_KIND_DRAIN;
     if (purpose->policy != NULL && (purpose->terms.priority != 0 || previews_drain))
         scopes_mark_fleet(&a, purpose->policy, purpose->terms.priority, fleet);
     if (purpose->terms.windows == WINDOWS_AVOIDED)

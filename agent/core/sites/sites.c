@@ -1,6 +1,7 @@
 #include "agent/core/sites/sites.h"
 
 #include "agent/core/fleet/occupancy.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/site_map.h"
@@ -301,12 +302,22 @@ static bool is_active(const Skein__VmDetail *vm)
            (vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->state == SKEIN__VM_STATE__VM_PAUSED);
 }
 
+static size_t count_vms_left(const char *host, const json_t *drain, const struct view *view,
+                             const struct state *state, const struct step *s)
+{
+    /* Maintenance is how an operator declares that an empty host is off on purpose. */
+    if (admin_host_state(state_admin(state), host) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        return occupancy_count_vms(view, state, s, host);
+    msec since = json_integer_value(json_object_get(drain, "since_ms"));
+    return occupancy_count_vms_since(view, state, s, host, since);
+}
+
 size_t sites_vms_left(const json_t *drain, const struct view *view, const struct state *state,
                       const struct step *s)
 {
     size_t n = 0;
     JSON_EACH (host, json_object_get(drain, "hosts"))
-        n += occupancy_count_vms(view, state, s, json_string_value(host));
+        n += count_vms_left(json_string_value(host), drain, view, state, s);
     return n;
 }
 
@@ -342,7 +353,7 @@ static int verify_arrivals(const struct plan *wave, const struct view *view, mse
         bool is_recent = wall - wave->changed_at < ARRIVAL_MS;
         if (active && !(is_recent && strcmp(host->name, m->from) == 0))
             continue;
-        if (is_recent || to == NULL || to->detail_mono == 0)
+        if (is_recent || !reports_has_valid_list(to))
             return err_set(err, ERR_UNAVAILABLE, "%s has not reported VM %s yet", m->to, m->vm);
         return err_set(err, ERR_CONFLICT, "VM %s of plan %s is not running after its move to %s",
                        m->vm, wave->body->id, m->to);

@@ -19,7 +19,8 @@ json_t *shared_file_names(const struct view *view)
         for (size_t v = 0; v < host->n_vms; v++) {
             const Skein__VmDetail *vm = host->vms[v];
             /* The source describes an incoming VM, and a host that is gone never finishes. */
-            if (vm->pending && vm->state != SKEIN__VM_STATE__VM_INCOMING && !host->gone)
+            if (vm->pending && vm->state != SKEIN__VM_STATE__VM_INCOMING &&
+                view_contact(host) != CONTACT_LOST)
                 json_object_set_new(paths, UNEXAMINED,
                                     json_string(vm->name != NULL ? vm->name : "?"));
             for (size_t i = 0; i < vm->n_disks; i++) {

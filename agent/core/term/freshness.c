@@ -1,28 +1,13 @@
 /* freshness.c - whether the hosts' reports are recent and complete enough for a decision. */
 #include "agent/core/arbiter/arbiter.h"
-#include "agent/core/model/snapshot.h"
+
+#include "agent/core/fleet/reports.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/term/term.h"
 
 bool term_time_known(const struct term *term, const struct step *s)
 {
     return !term->conf->simulated || s->now.clock.speed_milli != 0;
-}
-
-bool term_data_fresh(const struct term *term, const struct step *s, const struct view *view,
-                     const struct state *state, size_t *ret_fresh, size_t *ret_all)
-{
-    size_t fresh = 0, sleep = 0, absent = 0;
-    FOR_EACH_VIEW_HOST (h, view) {
-        fresh += h->detail_mono != 0 && h->detail_mono >= term->trusted_since &&
-                 view_fresh(h, s->now, term->conf->stale_after);
-        bool sleeps = snapshot_sleeps(h, state, s);
-        sleep += sleeps;
-        /* Known from an earlier life alone: those that stay away must not stop all planning. */
-        absent += !sleeps && !h->member && !h->linked && h->summary == NULL;
-    }
-    *ret_fresh = fresh;
-    *ret_all = MAX(view_count(view) - sleep - absent, term->conf->n_voters);
-    return 2 * fresh > *ret_all;
 }
 
 bool term_is_recent(const struct step *s, msec wall, msec world_time)
@@ -32,11 +17,18 @@ bool term_is_recent(const struct step *s, msec wall, msec world_time)
            is_within(s->now.wall, wall, LEADER_SEEN_MS);
 }
 
-/* An agent can win an election before gossip has told it which hosts are up. */
-static bool may_be_up(const struct view_host *host, const struct step *s)
+/* Returns true if a new leader can expect the host's first list of VMs within seconds. */
+static bool is_awaited(const struct view_host *host, const struct step *s)
 {
+    enum host_condition condition = reports_judge(host, NULL, s);
+    if (condition == CONDITION_CURRENT || condition == CONDITION_HYPERVISOR_SILENT)
+        return false;
+    if (view_reachable(host))
+        return !reports_has_valid_list(host);
+
+    /* An agent can win an election before gossip has told it which hosts are up. */
     msec uptime = sat_sub(s->now.wall, sat_signed(s->conf->incarnation));
-    return view_reachable(host) || (!host->member && uptime < LEADER_FIRST_REPORTS_MS);
+    return view_contact(host) == CONTACT_NONE && uptime < LEADER_FIRST_REPORTS_MS;
 }
 
 bool term_knows_fleet(const struct term *term, const struct step *s, const struct view *view)
@@ -46,14 +38,39 @@ bool term_knows_fleet(const struct term *term, const struct step *s, const struc
     if (s->now.mono - term->began >= LEADER_FIRST_REPORTS_MS)
         return true;
     FOR_EACH_VIEW_HOST (h, view)
-        if (!h->own && may_be_up(h, s) && !term_has_report(term, h))
+        if (is_awaited(h, s))
             return false;
     return true;
 }
 
-bool term_has_report(const struct term *term, const struct view_host *host)
+/* A leader whose agent has just started knows a failed host only from its record. The view gets the
+ * host, and the model its VMs, when that record is corrected (leader/host_records.c). */
+static const char *find_unseen_host(const struct term *term, const struct step *s,
+                                    const struct view *view, const struct state *state)
 {
-    return host != NULL && host->detail_mono != 0 && host->detail_mono >= term->trusted_since;
+    if (s->now.mono - term->began >= LEADER_UNSEEN_MS + LEADER_SEEN_MS)
+        return NULL;
+    Skein__HostPower *const *records;
+    for (size_t i = 0, n = state_powers(state, &records); i < n; i++)
+        if (host_record_phase(records[i]) == HOST_PHASE(ON) &&
+            view_find(view, records[i]->host) == NULL)
+            return records[i]->host;
+    return NULL;
+}
+
+int term_check_can_plan(const struct term *term, const struct step *s, const struct view *view,
+                        const struct state *state, struct err *err)
+{
+    if (!term_time_known(term, s))
+        return err_set(err, ERR_UNAVAILABLE, "the simulation's clock is not known yet");
+    if (!term_knows_fleet(term, s, view))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "the new leader is waiting for the first reports of the hosts");
+    const char *unseen = find_unseen_host(term, s, view, state);
+    if (unseen != NULL)
+        return err_set(err, ERR_UNAVAILABLE, "the new leader is waiting for the first report of %s",
+                       unseen);
+    return 0;
 }
 
 bool term_has_just_migrated(const struct step *s, const struct plan_item *item)

@@ -21,7 +21,9 @@
 #define LEADER_SEEN_MS 6000
 /* How long a new leader waits for the first report of each host. */
 #define LEADER_FIRST_REPORTS_MS (2 * (msec)LEADER_SEEN_MS)
-#define LEADER_SETTLE_MS 30000 /* of the world: a policy rests after its plan was carried out */
+#define LEADER_UNSEEN_MS 20000  /* by then, a new leader has heard of every running host */
+#define LEADER_STOPPED_MS 45000 /* without planning for this long, the health has an error */
+#define LEADER_SETTLE_MS 30000  /* of the world: a policy rests after its plan was carried out */
 /* An action that validation refuses for this long is cancelled. Five observations of a host: one
  * outlying measurement must not cost an approval. */
 #define LEADER_INVALID_MS 15000

@@ -37,9 +37,8 @@ struct term {
     uint64_t number;
     bool leads;
     char leader[HV_NAME_MAX];
-    bool uses_claims;   /* all voters support them; see state/exclusion.h */
-    msec began;         /* mono: leads since then */
-    msec trusted_since; /* mono: older details are of an earlier time as planner: VMs have moved */
+    bool uses_claims; /* all voters support them; see state/exclusion.h */
+    msec began;       /* mono: leads since then */
     /* mono: no migration gets a permit until then, unless this voter group has been replaced */
     msec permits_held_until;
     uint64_t permits_held_for_group;
@@ -60,16 +59,15 @@ struct term {
 
 /* Is it known what time it is where the hypervisors live? Until then nothing is planned. */
 bool term_time_known(const struct term *term, const struct step *s);
-/* Hosts whose data is fresh enough to plan with, and how many there are that do not sleep. */
-bool term_data_fresh(const struct term *term, const struct step *s, const struct view *view,
-                     const struct state *state, size_t *ret_fresh, size_t *ret_all);
 /* Is that less than this time of the hypervisors' world ago, or so little real time that not all
  * hosts have told what came of it? wall is what an agent's clock said. */
 bool term_is_recent(const struct step *s, msec wall, msec world_time);
-/* A new leader does not know the VMs of a host until that host has reported to it. */
+/* Returns false during a new leader's short wait for the first reports of the reachable hosts. */
 bool term_knows_fleet(const struct term *term, const struct step *s, const struct view *view);
-/* A host that has not reported its VMs to this leader would look empty. */
-bool term_has_report(const struct term *term, const struct view_host *host);
+/* Also waits for the hosts that only their records name. After that, the leader plans with the
+ * hosts that it knows, however many others are silent. */
+int term_check_can_plan(const struct term *term, const struct step *s, const struct view *view,
+                        const struct state *state, struct err *err);
 bool term_has_just_migrated(const struct step *s, const struct plan_item *item);
 /* Returns a migration that has just ended and whose VM no host reports yet, or NULL. A snapshot
  * would omit that VM, and its capacity would appear free. */

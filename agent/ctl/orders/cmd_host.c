@@ -57,6 +57,14 @@ static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_sh
     if (rc < 0)
         return allow_active ? 0 : rc;
     const json_t *vms = json_object_get(doc, "vms");
+    JSON_EACH (name, json_at(doc, "unlisted_hosts")) {
+        const char *host = json_string_value(name);
+        if (!allow_active && drain_names(&hosts, host))
+            return err_set(err, ERR_CONFLICT,
+                           "VMs may be running on %s, which has not listed them; check that its "
+                           "hypervisor responds (skein status), or use --force",
+                           host);
+    }
     for (size_t i = 0; !allow_active && i < json_array_size(vms); i++) {
         const json_t *vm = json_array_get(vms, i);
         const char *host = text_at(vm, "host"), *state = text_or(vm, "state", "");
@@ -71,14 +79,6 @@ static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_sh
         if (!allow_active && drain_names(&hosts, host))
             return err_set(err, ERR_CONFLICT, "VM %.64s is on its way to %s; try: %s, or --force",
                            text_or(vm, "vm", "?"), host, SHELL("skein drain %s", host));
-    }
-    JSON_EACH (name, json_at(doc, "unlisted_hosts")) {
-        const char *host = json_string_value(name);
-        if (!allow_active && drain_names(&hosts, host))
-            return err_set(err, ERR_CONFLICT,
-                           "VMs may be running on %s, which has not listed them; check that its "
-                           "hypervisor responds (skein status), or use --force",
-                           host);
     }
     *ret_shut_off = shut_off_of_vms(vms, &hosts);
     return 0;

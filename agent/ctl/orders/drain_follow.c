@@ -38,6 +38,8 @@ struct seen {
     const char *state;
     const char *backup;      /* describes the backup that a VM waits for; NULL if none */
     const char *silent_host; /* its VMs cannot be listed; NULL if there is none */
+    const char
+        *unconfirmed_host; /* it looks empty, but has not reported since the order; or NULL */
 };
 
 /* Is the drain done without this VM, if it cannot move? */
@@ -60,6 +62,8 @@ static void add_record(struct seen *s, json_t *record)
         json_path_is_true(record, "hypervisor_silent") || json_path_is_true(record, "offline");
     if (unlisted > 0 && is_silent)
         s->silent_host = text_of(record, "host");
+    else if (unlisted > 0 && json_is_false(json_at(record, "confirmed")))
+        s->unconfirmed_host = text_of(record, "host");
     s->blocked += json_array_size(json_object_get(record, "blocked"));
     s->shut_off += json_array_size(json_object_get(record, "shut_off"));
     s->moving += (size_t)MAX(number_at(record, "moving"), 0);
@@ -152,6 +156,8 @@ static void say_seen(struct watch *w, const struct seen *s)
         show_plan(w, s->plan);
         return;
     }
+    if (s->unconfirmed_host != NULL && s->vms == 1)
+        return; /* that VM is only assumed, and the report usually follows within a second */
     struct buf line = {0};
     buf_addf(&line, "%zu VM%s left", s->vms, s->vms == 1 ? "" : "s");
     if (s->arriving > 0)
@@ -198,12 +204,13 @@ static bool waits_for_backup(struct watch *w, const struct seen *s, msec limit, 
 
 static int stays(const struct seen *s, struct err *err)
 {
-    if (s->silent_host != NULL)
+    const char *silent_host = s->silent_host != NULL ? s->silent_host : s->unconfirmed_host;
+    if (silent_host != NULL)
         return err_set(
             err, ERR_CONFLICT,
             "VMs may still be running on %s, whose agent or hypervisor is not responding. The "
             "drain continues when it responds; try: skein status",
-            s->silent_host);
+            silent_host);
     _cleanup_(buf_done) struct buf names = {0};
     JSON_EACH (record, s->records)
         JSON_EACH (vm, json_object_get(record, "vms"))
@@ -274,6 +281,11 @@ static int follow(struct watch *w, enum drain_until until, msec limit, json_t **
                                "the drain's progress is unknown after %lld s, because the agent "
                                "does not answer; try: skein drain --list",
                                (long long)limit / 1000);
+            if (s.unconfirmed_host != NULL)
+                return err_set(
+                    err, ERR_TIMEOUT,
+                    "%s has not confirmed after %lld s that it is empty; the drain continues",
+                    s.unconfirmed_host, (long long)limit / 1000);
             bool waits = needs_approval(&s);
             err_set(err, ERR_TIMEOUT, "%zu VMs are left after %lld s; the drain continues%s", s.vms,
                     (long long)limit / 1000, waits ? " when its plan has been approved" : "");

@@ -17,7 +17,7 @@
 
 #define WAIT_S 120       /* for a new leader or voter */
 #define FORGET_WAIT_S 60 /* until the other hosts notice that the agent has stopped */
-#define REPORT_WAIT_S 10 /* until the hosts have reported their VMs */
+#define REPORT_WAIT_S 20 /* until the hosts have reported their VMs */
 #define NAMES_MAX 300    /* characters of VM names in a message */
 
 struct removal {
@@ -241,11 +241,27 @@ static int wake(struct removal *r, struct err *err)
     return 0;
 }
 
+/* A report from before the order lacks the VMs that were started after the agent had stopped. */
+static int check_report_is_new(const struct removal *r, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    int rc = cli_call(&r->cli, "/v1/maintenance", NULL, &doc, err);
+    if (rc < 0)
+        return rc;
+    const json_t *order = json_find_object_by_string(json_at(doc, "hosts"), "host", r->host);
+    if (!json_is_false(json_at(order, "confirmed")))
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE,
+                   "%s has not confirmed that it is empty, and was not removed; check its agent "
+                   "and its hypervisor (skein status), and run this command again",
+                   r->host);
+}
+
 /* The hosts report the last migration a little later. */
 static int wait_until_empty(struct removal *r, struct err *err)
 {
     for (int second = 0; second < REPORT_WAIT_S; second++) {
-        if (look_at_vms(r, err) == 0 && check_vms(r, err) == 0)
+        if (check_report_is_new(r, err) == 0 && look_at_vms(r, err) == 0 && check_vms(r, err) == 0)
             return 0;
         sleep(1);
     }

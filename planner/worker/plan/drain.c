@@ -22,7 +22,7 @@ static int assume_draining(struct model *m, const struct plan_request *request, 
             return -(int)err->code;
         struct model_host *host = &m->hosts[index];
         if (host->state != HOST_OFFLINE && host->state != HOST_STANDBY &&
-            host->state != HOST_QUARANTINE)
+            host->state != HOST_QUARANTINE && host->state != HOST_UNKNOWN)
             host->state = HOST_DRAINING;
         host->drain_fallback = request->fallback;
         for (int k = 0; k < host->n_vms; k++)
@@ -105,6 +105,9 @@ static json_t *blocked_vm(const struct plan_request *request, const struct drain
     } else if (d->model->hosts[vm->host].state == HOST_OFFLINE) {
         code = fit_code_name(FIT_SOURCE_STATE);
         message = "its host is offline";
+    } else if (d->model->hosts[vm->host].state == HOST_UNKNOWN) {
+        code = fit_code_name(FIT_SOURCE_STATE);
+        message = "its host does not report its VMs";
     } else if (r->n_actions == 0) {
         message = r->reason;
     }

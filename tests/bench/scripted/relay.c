@@ -94,7 +94,7 @@ static void send_items(const struct membership *m, struct step *s, const char *t
 static bool is_linked(const struct membership *m, const char *host)
 {
     const struct view_host *peer = view_find(m->view, host);
-    return peer != NULL && peer->linked;
+    return view_has_connection(peer);
 }
 
 struct membership *membership_new(struct view *view, uint64_t seed _unused_,

@@ -88,7 +88,7 @@ static void submit(struct agent *a, const char *peer, const Skein__ArchiveSync *
 void agent_archive_pull(struct agent *a)
 {
     FOR_EACH_VIEW_HOST (host, node_view(a->node))
-        if (!host->own && view_linked(host) && agent_archive_is_keeper(a, host->name) &&
+        if (!view_is_own(host) && view_linked(host) && agent_archive_is_keeper(a, host->name) &&
             agent_archive_is_supported_by(a, host->name))
             submit(a, host->name, NULL, make_request);
 }

@@ -5,6 +5,7 @@
 
 #include "agent/core/base/health_report.h"
 #include "agent/core/findings/quorum.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/settings.h"
 #include "agent/core/state/state.h"
 #include "agent/io/base/state_file.h"
@@ -137,7 +138,7 @@ static void report_host(const struct agent *a, const struct view_host *h, json_t
             "host %s cannot verify the current voters, so no VM can migrate to or from it",
             h->name);
     /* A host without a hypervisor sends no new reports. */
-    if (theirs == NULL || !h->summary->hypervisor_ok)
+    if (theirs == NULL || reports_get_hypervisor_state(h->summary) != TRI_YES)
         return;
     if (theirs->settings_ms < version && lags(a, behind, "settings", h->name))
         health_report(checks, CHECK_SETTINGS_DIFFER, h->name,

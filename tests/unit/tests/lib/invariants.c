@@ -158,7 +158,7 @@ static void each_way_to_break_a_rule_is_named(void **state)
          "\"to\":"
          "\"hv2\"}{\"fact\":\"permit\",\"permit\":\"t\",\"plan\":\"q\",\"action\":\"1\"}",
          "drained no more"},
-        {"{\"fact\":\"planning\",\"host\":\"hv1\",\"seen\":1}", "invariant 14"},
+        {"{\"fact\":\"planning\",\"host\":\"hv1\",\"total\":1}", "invariant 14"},
         {"{\"fact\":\"dead\",\"host\":\"hv1\",\"to\":\"hv2\"}", "invariant 14"},
         {"{\"fact\":\"image\",\"host\":\"hv1\",\"index\":4,\"digest\":\"x\"}"
          "{\"fact\":\"image\",\"host\":\"hv2\",\"index\":4,\"digest\":\"y\"}",
@@ -200,7 +200,7 @@ static void what_is_allowed_again_breaks_nothing(void **state)
                                "\"1\"}",
              &err),
         &err);
-    assert_ok(feed("{\"fact\":\"planning\",\"host\":\"hv1\",\"seen\":2}", &err), &err);
+    assert_ok(feed("{\"fact\":\"planning\",\"host\":\"hv1\",\"total\":0}", &err), &err);
 }
 
 static void limits_are_counted(void **state)

@@ -80,6 +80,7 @@ static void a_boot_is_quiet_until_it_is_overdue(void **state _unused_)
     report(w, WALL, true, NULL);
     report(w, WALL + 1, false, NULL);
     advance(w, 119000);
+    report(w, WALL + 1, false, NULL);
     assert_false(is_alarm(w, CHECK_HYPERVISOR_SILENT, "hv2"));
     report(w, w->step.now.wall, false, NULL); /* another restart gains no time */
     advance(w, 1000);
@@ -120,6 +121,7 @@ static void the_leaders_own_hypervisor_has_time_to_start(void **state _unused_)
     w->conf.host = "hv3"; /* which has not reported yet */
     w->conf.incarnation = WALL;
     advance(w, 119000);
+    report(w, WALL + 1, false, NULL);
     assert_false(is_alarm(w, CHECK_HOST_SILENT, "hv3"));
     advance(w, 1000);
     assert_true(is_alarm(w, CHECK_HOST_SILENT, "hv3"));

@@ -116,11 +116,6 @@ uint64_t planning_replicate_reservations(const struct planning *d _unused_, stru
     return 0;
 }
 
-bool term_has_report(const struct term *d _unused_, const struct view_host *host _unused_)
-{
-    return false;
-}
-
 bool term_has_just_migrated(const struct step *s _unused_, const struct plan_item *item)
 {
     return plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;

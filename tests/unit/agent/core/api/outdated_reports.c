@@ -87,6 +87,7 @@ static void report_no_vms(struct world *w, msec delay, msec observed_at, bool is
     summary.host = "hv2";
     summary.sequence++;
     CODEC_SET(&summary, observed_at_ms, (uint64_t)observed_at);
+    CODEC_SET(&summary, told_at_ms, (uint64_t)w->step.now.wall);
     Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
     detail.summary = &summary;
     CODEC_SET(&detail, partial, is_partial);
@@ -127,7 +128,7 @@ static void a_host_is_not_empty_right_after_a_migration(void **state _unused_)
     world_free(w);
 }
 
-static void a_clock_that_was_set_back_delays_a_drain_for_five_minutes(void **state _unused_)
+static void an_arrival_waits_at_most_five_minutes_for_a_newer_list(void **state _unused_)
 {
     struct world *w = world_new("hv1");
     char digest[HASH_HEX_SIZE];
@@ -175,18 +176,39 @@ static void a_host_without_a_hypervisor_is_not_known_to_be_empty(void **state _u
     world_free(w);
 }
 
-static void a_restarted_leader_does_not_end_the_drain_of_a_silent_host(void **state _unused_)
+static void drain_hv2(struct world *w)
 {
-    struct world *w = world_new("hv1");
-    struct view *view_after_restart = view_new();
-    assert_int_equal(occupancy_count_vms(view_after_restart, w->state, &w->step, "hv2"), 0);
-
     _cleanup_(freep) char *drain =
         xasprintf("{\"person\":\"olga\",\"roles\":%u,\"nonce\":\"" NONCE "\",\"command\":"
                   "{\"type\":\"drain\",\"hosts\":[\"hv2\"]}}",
                   TRUST_OPERATOR);
     call(w, "POST", "/v1/maintenance", NULL, drain);
     commit_proposal(w);
+}
+
+static void a_drain_ends_only_on_a_poll_that_began_after_it(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    drain_hv2(w);
+    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->step, "hv2"), 1);
+    report_no_vms(w, 1000, WALL - 500, false);
+    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->step, "hv2"), 1);
+    report_no_vms(w, 1000, WALL + 1500, false);
+    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->step, "hv2"), 0);
+
+    w->step.now.mono += 60000; /* the host is switched off afterwards */
+    w->step.now.wall += 60000;
+    assert_int_equal(occupancy_count_vms(w->view, w->state, &w->step, "hv2"), 0);
+    world_free(w);
+}
+
+static void a_restarted_leader_does_not_end_the_drain_of_a_silent_host(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    struct view *view_after_restart = view_new();
+    assert_int_equal(occupancy_count_vms(view_after_restart, w->state, &w->step, "hv2"), 0);
+
+    drain_hv2(w);
     assert_int_equal(occupancy_count_vms(view_after_restart, w->state, &w->step, "hv2"), 1);
     view_free(view_after_restart);
     world_free(w);
@@ -221,9 +243,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_host_is_not_empty_right_after_a_start),
         cmocka_unit_test(a_host_is_not_empty_right_after_a_migration),
-        cmocka_unit_test(a_clock_that_was_set_back_delays_a_drain_for_five_minutes),
+        cmocka_unit_test(an_arrival_waits_at_most_five_minutes_for_a_newer_list),
         cmocka_unit_test(the_leaders_own_host_has_arrivals_too),
         cmocka_unit_test(a_host_without_a_hypervisor_is_not_known_to_be_empty),
+        cmocka_unit_test(a_drain_ends_only_on_a_poll_that_began_after_it),
         cmocka_unit_test(a_restarted_leader_does_not_end_the_drain_of_a_silent_host),
         cmocka_unit_test(a_former_voter_reports_nothing_from_its_old_state),
     };

@@ -144,7 +144,7 @@ static void change_leader(struct cluster *c)
     leader_free(c->leader);
     c->api = api_new();
     c->context.duty = c->leader = leader_new(&c->conf);
-    leader_role(c->leader, &c->step, ++c->context.term, c->conf.host);
+    leader_role(c->leader, &c->step, c->view, ++c->context.term, c->conf.host);
     for (size_t h = 0; h < c->n_hosts; h++)
         cluster_report(c, h);
 }

@@ -31,7 +31,8 @@ static inline void check_ends(struct world *w, const struct host *h)
             continue;
         }
         bool told = item.state == EXEC_NEEDS_OPERATOR;
-        if (w->excused[vm] && !told)
+        bool was_deleted = !here->present && !there->present && item.code == ERR_NOT_FOUND;
+        if (w->excused[vm] && !told && !was_deleted)
             WORLD_FAIL(w, "%s: needs an operator, and is %s (%s)", item.vm,
                        exec_state_name(item.state), item.evidence);
         if (item.state == EXEC_DONE && (!runs_there || runs_here))

@@ -244,6 +244,42 @@ static void a_vm_that_stayed_and_was_then_deleted_has_not_migrated(void **state 
     }
 }
 
+static void a_vm_that_its_owner_has_ended_needs_no_operator(void **state _unused_)
+{
+    const struct hv_seen absent = {0};
+    const struct hv_seen destroyed = {
+        .present = true, .state = SKEIN__VM_STATE__VM_STOPPED, .reason = HV_REASON_DESTROYED};
+    const struct hv_seen crashed = {
+        .present = true, .state = SKEIN__VM_STATE__VM_STOPPED, .reason = "crashed"};
+
+    const struct {
+        const struct hv_seen *here;
+        bool is_persistent, has_switched;
+        enum exec_state state;
+        const char *cause;
+    } cases[] = {
+        {&absent, false, false, EXEC_UNDONE, CAUSE_VM_ENDED},
+        {&absent, true, true, EXEC_UNDONE, CAUSE_VM_ENDED},
+        {&absent, false, true, EXEC_NEEDS_OPERATOR, ""}, /* post-copy may have lost it */
+        {&destroyed, true, false, EXEC_UNDONE, CAUSE_VM_ENDED},
+        {&crashed, true, false, EXEC_UNDONE, ""},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct world w;
+        world_init(&w, 1);
+        struct action *a = settling_action(7);
+        a->journaled = true;
+        a->ladder.switched = cases[i].has_switched;
+        CODEC_SET(a->record, persistent, cases[i].is_persistent);
+        observe_until_change(&w, a, *cases[i].here, absent);
+        assert_int_equal(a->state, cases[i].state);
+        assert_string_equal(or_empty(a->record->cause), cases[i].cause);
+        action_free(a);
+        world_done(&w);
+    }
+}
+
 static void a_stuck_call_is_reported_while_the_destination_is_down(void **state _unused_)
 {
     const struct {
@@ -293,6 +329,7 @@ int main(void)
         cmocka_unit_test(an_action_needs_an_operator_until_the_destination_has_the_definition),
         cmocka_unit_test(an_action_that_the_leader_has_closed_needs_no_destination),
         cmocka_unit_test(a_vm_that_stayed_and_was_then_deleted_has_not_migrated),
+        cmocka_unit_test(a_vm_that_its_owner_has_ended_needs_no_operator),
         cmocka_unit_test(a_stuck_call_is_reported_while_the_destination_is_down),
         cmocka_unit_test(a_definition_that_may_be_on_its_way_is_waited_for),
     };

@@ -55,7 +55,7 @@ static msec look(struct desk *d, const struct view_host *before, Skein__VmState 
 #define RUNNING SKEIN__VM_STATE__VM_RUNNING
 #define INCOMING SKEIN__VM_STATE__VM_INCOMING
 
-static const struct view_host empty = {.name = "hv3", .detail_mono = 1};
+static const struct view_host empty = {.name = "hv3"};
 
 static void what_came_by_hand_is_held(void **state)
 {

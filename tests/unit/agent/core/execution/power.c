@@ -4,6 +4,7 @@
 
 #include "agent/core/driving/wake_proof.h"
 #include "agent/core/execution/exec.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/planning/power_log.h"
 #include "agent/core/sites/sites.h"
@@ -341,7 +342,7 @@ static int correct(struct fixture *f, Skein__HostPhase from, Skein__HostPhase to
 static bool sleeps_for_new_leader(const struct fixture *f)
 {
     const struct step s = {.now = {.mono = 100000, .wall = NOW}, .conf = &state_conf};
-    return snapshot_sleeps(&(struct view_host){.name = "hv3"}, f->st, &s);
+    return reports_judge(&(struct view_host){.name = "hv3"}, f->st, &s) == CONDITION_ASLEEP;
 }
 
 static void only_an_announcement_leads_to_standby(void **state _unused_)
@@ -469,9 +470,27 @@ static void a_site_is_not_empty_until_its_hosts_say_so(void **state _unused_)
     state_free(f.st);
 }
 
+static void only_a_host_in_standby_fails_a_wake_up_by_its_silence(void **state _unused_)
+{
+    for (int is_in_standby = 0; is_in_standby < 2; is_in_standby++) {
+        struct fixture f;
+        begin(&f);
+        assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+        if (is_in_standby)
+            assert_ok(apply(&f, report(&f, "s1-1", A(SUCCEEDED), NULL)), &f.err);
+        Skein__ActionReport timeout = SKEIN__ACTION_REPORT__INIT;
+        CODEC_SET(&timeout, state, A(FAILED));
+        timeout.code = (char *)err_name(ERR_TIMEOUT);
+        wake_proof_excuse_running_host(f.st, plan_item(f.p, "s2-1"), &timeout);
+        assert_int_equal(timeout.state, is_in_standby ? A(FAILED) : A(CANCELLED));
+        state_free(f.st);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_host_in_standby_fails_a_wake_up_by_its_silence),
         cmocka_unit_test(only_an_announcement_leads_to_standby),
         cmocka_unit_test(a_standby_of_an_older_version_ends_with_a_manual_power_on),
         cmocka_unit_test(a_late_report_does_not_bring_a_removed_host_back),

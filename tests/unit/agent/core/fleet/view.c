@@ -41,7 +41,7 @@ static void newer_lives_and_messages_win(void **state)
         assert_int_equal(h->summary->sequence, want[i][1]);
     }
     /* a repeated message does not make it look fresh */
-    assert_int_equal(view_find(v, "hv1")->summary_mono, 600);
+    assert_int_equal(view_silence(view_find(v, "hv1"), at(1000)), 400);
     /* a host whose clock was set back before it was restarted is not ignored for ever */
     Skein__HostSummary s = summary("hv1", 2, 1);
     view_summary(v, &s, at(20000), 0);
@@ -59,13 +59,13 @@ static void ages_do_not_ask_any_clock(void **state)
     s.has_observed_at_ms = 1;
     s.observed_at_ms = 99999999999999;
     view_summary(v, &s, at(5000), 0);
-    assert_true(view_fresh(view_find(v, "hv1"), at(14000), 9000));
-    assert_false(view_fresh(view_find(v, "hv1"), at(14001), 9000));
+    assert_true(view_was_heard_within(view_find(v, "hv1"), at(14000), 9000));
+    assert_false(view_was_heard_within(view_find(v, "hv1"), at(14001), 9000));
     view_peer(v, "hv0", true, at(7));
-    assert_false(view_fresh(view_find(v, "hv0"), at(8), 9000));
-    assert_true(view_find(v, "hv0")->linked);
+    assert_false(view_was_heard_within(view_find(v, "hv0"), at(8), 9000));
+    assert_true(view_linked(view_find(v, "hv0")));
     view_peer(v, "hv0", true, at(9));
-    assert_int_equal(view_find(v, "hv0")->link_changed_mono, 7);
+    assert_int_equal(view_time_since(view_find(v, "hv0"), VIEW_LINK_CHANGED, at(10)), 3);
     assert_int_equal(view_count(v), 2);
     assert_string_equal(view_at(v, 0)->name, "hv0");
     view_free(v);
@@ -188,7 +188,7 @@ static void own_observation_is_always_the_newest(void **state)
     view_detail(v, &d, at(1), true);
     s.sequence = 1;
     view_detail(v, &d, at(2), true);
-    assert_int_equal(view_find(v, "hv1")->detail_mono, 2);
+    assert_int_equal(view_time_since(view_find(v, "hv1"), VIEW_LISTED_VMS, at(10)), 8);
     assert_string_equal(view_find(v, "hv1")->capability->qemu, "7.2.22");
     d.summary = NULL; /* from a peer that forgets it: ignored */
     view_detail(v, &d, at(3), false);

@@ -863,7 +863,11 @@ static void a_restarted_vm_does_not_count_on_its_booting_host(void **arg)
 {
     struct fixture *f = *arg;
     Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
-    const struct view_host host = {.name = "hv1", .member = true, .summary = &summary, .n_vms = 1};
+    struct view *view = view_new();
+    view_member(view, "hv1", &(struct view_member){0});
+    struct view_host host = *view_find(view, "hv1");
+    host.summary = &summary;
+    host.n_vms = 1;
     const struct node_conf conf = {.host = "hv2"};
     assert_int_equal(remembered_count(f->ha, &host, &conf), -1);
     fence(f, "hv1");
@@ -871,6 +875,7 @@ static void a_restarted_vm_does_not_count_on_its_booting_host(void **arg)
     assert_int_equal(remembered_count(f->ha, &host, &conf), 0);
     CODEC_SET(&summary, vms, 1);
     assert_int_equal(remembered_count(f->ha, &host, &conf), -1);
+    view_free(view);
 }
 
 static void report_nothing(struct fixture *f, const char *host)

@@ -131,6 +131,7 @@ static void a_source_that_forgot_is_looked_at(void **state)
 {
     (void)state;
     WITH_WORLD(18);
+    w.slowness[0] = 5000;
     run_to_start(&w);
     world_run(&w, 3000);
     assert_int_equal(plan_item_state(first_item(&w)), A(RUNNING));
@@ -145,6 +146,7 @@ static void what_left_no_trace_is_tried_again(void **state)
 {
     (void)state;
     WITH_WORLD(18);
+    w.slowness[0] = 5000;
     run_to_start(&w);
     world_run(&w, 3000);
     w.journals[0].succeeds = false;
@@ -383,6 +385,7 @@ static void a_planner_that_is_the_source_ends_it_too(void **state)
 {
     (void)state;
     WITH_WORLD(18);
+    w.slowness[0] = 5000;
     run_to_start(&w);
     world_run(&w, 3000);
     w.journals[0].ended = w.journals[0].forgotten = true;

@@ -288,8 +288,26 @@ static void stale_data_makes_no_plan(void **state)
     want_one(&w);
     world_run(&w, 60000);
     assert_int_equal(count_plans(&w), 0);
-    assert_non_null(
-        strstr(leader_idle_reason(w.voters[0].d), "only 0 of 4 hosts have sent recent data"));
+    assert_non_null(strstr(leader_idle_reason(w.voters[0].d), "no host reports its VMs"));
+    _cleanup_json_ json_t *status = leader_status(w.voters[0].d);
+    assert_string_equal(text_of(status, "planning_stopped"), "no host reports its VMs");
+}
+
+static void silent_hosts_delay_only_optimisations(void **state _unused_)
+{
+    for (int optimises = 0; optimises < 2; optimises++) {
+        WITH_WORLD(9);
+        for (int i = 0; i < HOSTS; i++) {
+            _cleanup_(freep) char *name = xasprintf("silent%d", i);
+            view_member(w.voters[0].view, name, &(struct view_member){.gone = true});
+        }
+        w.wanted_class = optimises ? "optimise" : "thermal";
+        want_one(&w);
+        world_run(&w, 120000);
+        assert_int_equal(count_plans(&w), optimises ? 0 : 1);
+        const char *reason = leader_idle_reason(w.voters[0].d);
+        assert_int_equal(strstr(reason, "4 of 8 hosts do not report") != NULL, optimises);
+    }
 }
 
 static void run_until_migrated_without_reports(struct world *w)
@@ -337,7 +355,7 @@ static void a_vm_that_nobody_tells_of_is_waited_for(void **state)
     assert_non_null(strstr(leader_idle_reason(w.voters[0].d), "hv3 has not reported VM vm0"));
     w.views_frozen = false;
     world_run(&w, 10000);
-    assert_null(strstr(leader_idle_reason(w.voters[0].d), "has not reported"));
+    assert_null(strstr(leader_idle_reason(w.voters[0].d), "waiting for the first reports"));
 }
 
 /* A new planner knows of an older time what runs on the host: the plan would leave some behind. */
@@ -351,15 +369,15 @@ static void a_drain_waits_for_the_hosts_own_word(void **state)
     elect(&w, 1);
     const struct leader *d = w.voters[1].d;
     for (msec end = w.now + 10000;
-         w.now < end && strstr(leader_idle_reason(d), "hv1 has not reported its VMs") == NULL;) {
+         w.now < end && strstr(leader_idle_reason(d), "waiting for the first reports") == NULL;) {
         for (int h = 1; h < HOSTS; h++)
             show_host(&w, h);
         world_tick(&w);
     }
-    assert_non_null(strstr(leader_idle_reason(d), "hv1 has not reported its VMs"));
+    assert_non_null(strstr(leader_idle_reason(d), "waiting for the first reports"));
     w.views_frozen = false;
     world_run(&w, 5000);
-    assert_null(strstr(leader_idle_reason(d), "has not reported"));
+    assert_null(strstr(leader_idle_reason(d), "waiting for the first reports"));
 }
 
 /* What the drains' policy says: all VMs of hosts that are drained go to hv3. */
@@ -501,6 +519,7 @@ int main(void)
         cmocka_unit_test(a_refusal_of_the_whole_is_said_once),
         cmocka_unit_test(an_outcome_is_about_one_vm),
         cmocka_unit_test(stale_data_makes_no_plan),
+        cmocka_unit_test(silent_hosts_delay_only_optimisations),
         cmocka_unit_test(a_plan_ends_when_the_destination_has_reported_the_vm),
         cmocka_unit_test(a_plan_ends_even_if_the_destination_never_reports),
         cmocka_unit_test(a_vm_that_nobody_tells_of_is_waited_for),

@@ -180,6 +180,7 @@ static void the_more_urgent_moves_next(void **state)
     for (int i = 0; i < 3; i++)
         wishes[0].moves[i] = (struct test_move){0, 2 * i, "hv1", "hv3"};
     wishes[0].n = 3;
+    w.slowness[0] = 30000; /* until the other plan is approved */
     let_run(&w, "alpha");
     wish(1, 1, "hv2", "hv4");
     let_run(&w, "beta");

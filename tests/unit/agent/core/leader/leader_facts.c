@@ -103,7 +103,8 @@ static void a_restarted_leader_waits_for_hosts_that_gossip_has_not_named(void **
     assert_true(term_knows_fleet(leader->d->term, &s, leader->view));
 }
 
-static void a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed(void **state _unused_)
+static void
+a_missing_vm_needs_an_operator_until_both_hosts_confirm_its_deletion(void **state _unused_)
 {
     enum { SILENT, WITHOUT_HYPERVISOR, WORKING };
 
@@ -116,13 +117,15 @@ static void a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed(void 
         w.hypervisor_down[3] = destination == WITHOUT_HYPERVISOR;
         assert_int_equal(
             apply_entry(&w, test_report(wall(&w), p->body->id, "s1-0", A(NEEDS_OPERATOR))), ERR_OK);
-        command_plan(&w, "cancel", p); /* before the plan's end, this confirms nothing */
+        world_run(&w, MINUTE);
+        if (destination == WORKING) {
+            assert_int_equal(plan_item_state(&p->items[0]), A(SKIPPED));
+            continue;
+        }
+        assert_int_equal(plan_item_state(&p->items[0]), A(NEEDS_OPERATOR));
+        command_plan(&w, "cancel", p); /* a user cannot speak for a silent host either */
         world_run(&w, MINUTE);
         assert_int_equal(plan_item_state(&p->items[0]), A(NEEDS_OPERATOR));
-        command_plan(&w, "cancel", p);
-        world_run(&w, MINUTE);
-        assert_int_equal(plan_item_state(&p->items[0]),
-                         destination == WORKING ? A(CANCELLED) : A(NEEDS_OPERATOR));
     }
 }
 
@@ -285,7 +288,7 @@ int main(void)
         cmocka_unit_test(a_vm_that_is_deleted_after_its_arrival_has_migrated),
         cmocka_unit_test(a_restart_from_the_destination_does_not_prove_an_arrival),
         cmocka_unit_test(a_restarted_leader_waits_for_hosts_that_gossip_has_not_named),
-        cmocka_unit_test(a_missing_vm_needs_an_operator_until_its_deletion_is_confirmed),
+        cmocka_unit_test(a_missing_vm_needs_an_operator_until_both_hosts_confirm_its_deletion),
         cmocka_unit_test(another_plan_ends_a_migration_that_needs_an_operator),
         cmocka_unit_test(a_vm_that_another_plan_took_from_a_silent_source_is_skipped),
         cmocka_unit_test(a_plan_waits_only_once_for_an_unreachable_host),

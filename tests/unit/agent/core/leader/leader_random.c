@@ -62,8 +62,9 @@ static void things_break(struct world *w)
         if (v == w->leader)
             elect(w, (v + 1) % VOTERS);
         restart_voter(w, v);
-        WITH_STEP(w, v,
-                  leader_role(me->d, s, w->term, w->leader >= 0 ? host_names[w->leader] : ""));
+        WITH_STEP(
+            w, v,
+            leader_role(me->d, s, me->view, w->term, w->leader >= 0 ? host_names[w->leader] : ""));
     }
     for (int h = 0; h < HOSTS; h++) {
         if (w->host_up[h] && rnd(w, 600) == 0) {

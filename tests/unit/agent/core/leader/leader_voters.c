@@ -98,8 +98,7 @@ static void a_planner_whose_clock_is_off_hands_over(void **state)
 static void hosts_that_stay_away_stop_no_planning(void **state)
 {
     (void)state;
-    size_t fresh = 0, all = 0;
-    bool enough = false;
+    struct err err = {0};
     WITH_WORLD(43);
     json_t *away = json_array(), *doc = json_pack("{s:o}", "hosts", away);
     for (int i = 0; i < 20; i++)
@@ -108,10 +107,8 @@ static void hosts_that_stay_away_stop_no_planning(void **state)
     json_decref(doc);
     world_run(&w, 60000);
     assert_non_null(view_find(w.voters[0].view, "away19"));
-    WITH_STEP(&w, 0,
-              enough = term_data_fresh(leader_get_term(me->d), s, me->view, me->st, &fresh, &all));
-    assert_true(enough);
-    assert_int_equal(all, HOSTS);
+    WITH_STEP(&w, 0, term_check_can_plan(leader_get_term(me->d), s, me->view, me->st, &err));
+    assert_int_equal(err.code, ERR_OK);
 }
 
 static void replace_voters(struct world *w)
