@@ -12,6 +12,8 @@
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
+/* The log entries of one round, which must leave room in Raft's queue (plan/shared_limits.h). */
+#define CHANGES_MAX 64
 #define WATCH_EVERY_MS 5000
 #define RESOLVED_MS 20000 /* a shorter absence can be a new leader's lack of reports */
 
@@ -202,16 +204,22 @@ void alarms_tick(struct alarm_watch *watch, const struct api_context *c)
     _cleanup_json_ json_t *index = index_by_key(json_at(status, "health"));
     _cleanup_json_ json_t *absent_before = TAKE_PTR(watch->absent_since);
     *watch = (struct alarm_watch){now + WATCH_EVERY_MS, json_object()};
+    size_t n_changes = 0;
     for (size_t i = 0; i < n; i++) {
         const json_t *finding = json_object_get(index, acks[i]->key);
-        if (!acks[i]->worse && is_worse_than(finding, acks[i]->extent))
+        bool has_worsened = !acks[i]->worse && is_worse_than(finding, acks[i]->extent);
+        if (has_worsened && n_changes < CHANGES_MAX) {
             propose_change(c->step, acks[i], true);
+            n_changes++;
+        }
         if (finding != NULL || is_unobservable(c, acks[i]->key))
             continue;
         const json_t *known = json_object_get(absent_before, acks[i]->key);
         msec since = known != NULL ? json_integer_value(known) : now;
         json_put_integer(watch->absent_since, acks[i]->key, since);
-        if (now - since >= RESOLVED_MS)
+        if (now - since >= RESOLVED_MS && n_changes < CHANGES_MAX) {
             propose_change(c->step, acks[i], false);
+            n_changes++;
+        }
     }
 }

@@ -17,7 +17,6 @@
 #include "proto/base/texts.h"
 #include "proto/codec.h"
 
-#define CALLS_MAX 256         /* that wait at once; more are refused */
 #define LISTINGS_MAX 3        /* tasks that write responses at the same time */
 #define RESEND_MS 200         /* to the new planner, when the one asked said it is none */
 #define ELECTION_MS 5000      /* for a planner, when there is none yet */
@@ -118,12 +117,22 @@ void api_answer_err(struct api_context *c, const struct caller *to, const struct
 
 /* ---- handing on to the planner ---- */
 
-bool api_can_wait(const struct api *api, struct err *err)
+static bool has_room(const struct api *api, bool is_urgent, struct err *err)
 {
-    if (api->n < CALLS_MAX)
+    if (api->n < shared_limit_max(SHARED_CALLS, is_urgent))
         return true;
     err_set(err, ERR_UNAVAILABLE, "%zu requests are already waiting; try again later", api->n);
     return false;
+}
+
+bool api_can_wait(const struct api *api, struct err *err)
+{
+    return has_room(api, true, err);
+}
+
+bool api_can_take_routine_work(const struct api *api, struct err *err)
+{
+    return has_room(api, false, err);
 }
 
 static bool planner_reachable(const struct api_context *c, struct err *err)

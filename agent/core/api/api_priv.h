@@ -78,6 +78,8 @@ void api_add_call(struct api *api, const struct call *call);
 struct call api_take_call(struct api *api, struct call *at);
 void api_relay(struct api *api, struct api_context *c, struct call *call, const char *host);
 bool api_can_wait(const struct api *api, struct err *err);
+/* The same, but leaves the reserve for queries and urgent commands (plan/shared_limits.h). */
+bool api_can_take_routine_work(const struct api *api, struct err *err);
 
 /* Takes body. */
 void api_answer(struct api_context *c, const struct caller *to, unsigned status, json_t *body);

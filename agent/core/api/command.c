@@ -424,9 +424,18 @@ static void propose(struct api *api, struct api_context *c, const struct api_req
     entry.envelope = &put;
     entry.has_with_large_tables = entry.with_large_tables =
         view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LARGE_TABLES);
+    entry.has_with_reserves = entry.with_reserves =
+        view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_RESERVES);
     call->key = effect_propose(c->step, OWNER_API, &entry);
     api_add_call(api, call);
     call->answer = NULL;
+}
+
+static bool has_room_for(const struct api *api, const struct trust_command *t, struct err *err)
+{
+    if (shared_limit_is_urgent_command(command_type(t), true))
+        return api_can_wait(api, err);
+    return api_can_take_routine_work(api, err);
 }
 
 /* Verified by the first agent, so that a mistake is told at once; again by the planner; and by
@@ -441,12 +450,11 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
         audit_refusal(c, caller, r, command.person, &err);
         api_answer_status(
             c, caller, r->body_len > GATE_ENVELOPE_MAX ? 413 : api_status_of_command(&err), &err);
-    } else if (!api_leads(c)) {
-        if (api_hand_on(api, c, caller, r, false, &err) < 0)
-            api_answer_err(c, caller, &err);
-    } else if (api_can_wait(api, &err)) {
+    } else if (!has_room_for(api, &command, &err)) {
+        api_answer_err(c, caller, &err);
+    } else if (api_leads(c)) {
         propose(api, c, r, &call);
-    } else {
+    } else if (api_hand_on(api, c, caller, r, false, &err) < 0) {
         api_answer_err(c, caller, &err);
     }
     json_decref(call.answer);

@@ -648,6 +648,8 @@ int api_placement(struct api *api, struct api_context *c, const struct caller *c
                   const struct api_request *r, struct err *err)
 {
     struct waiting w = {.caller = *caller, .may_reserve = strcmp(r->query, API_READ_ONLY) != 0};
+    if (!api_can_take_routine_work(api, err))
+        return -(int)err->code;
     if (!api_leads(c))
         return api_hand_on(api, c, caller, r, false, err);
     struct api_placements *p = placements_of(api);
@@ -656,8 +658,7 @@ int api_placement(struct api *api, struct api_context *c, const struct caller *c
     if (r->body_len == 0 || r->body_len > REQUEST_MAX)
         return err_set(err, ERR_INVALID,
                        "the placement request must be a JSON object of at most 64 KiB");
-    if (!api_can_wait(api, err) ||
-        canon_parse((const char *)r->body, r->body_len, "placement request", &w.request, err) < 0)
+    if (canon_parse((const char *)r->body, r->body_len, "placement request", &w.request, err) < 0)
         return -(int)err->code;
     ARRAY_APPEND(p->queue, p->n, p->cap, w);
     api_placements_tick(api, c);

@@ -19,7 +19,6 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-#define QUEUE_MAX 64
 #define REQUEST_MAX (512u << 10) /* bytes; a request can list the UUIDs of 13,000 VMs */
 #define PENDING_MARGIN_MS 3000   /* reply "pending" this long before the caller's deadline */
 #define RETURN_MS 10000          /* how long a preview is kept for the caller to ask again */
@@ -42,7 +41,7 @@ struct preview {
 };
 
 struct api_previews {
-    struct preview items[QUEUE_MAX]; /* the oldest first */
+    struct preview items[ROUTINE_PREVIEWS_MAX + RESERVED_PREVIEWS]; /* the oldest first */
     size_t n;
 };
 
@@ -306,9 +305,9 @@ static int enqueue(struct api *api, const struct api_context *c, const struct ca
     struct preview *p = all->items;
     while (p < all->items + all->n && (p->has_caller || !json_equal(p->request, request)))
         p++;
-    if (p == all->items + QUEUE_MAX)
-        return err_set(err, ERR_LIMIT, "%d previews are already waiting; try again", QUEUE_MAX);
     if (p == all->items + all->n) {
+        if (all->n >= shared_limit_max(SHARED_PREVIEWS, json_path_equals(request, "kind", "drain")))
+            return err_set(err, ERR_LIMIT, "%zu previews are already waiting; try again", all->n);
         *p = (struct preview){
             .request = TAKE_PTR(request), .is_forecast = is_forecast, .since = c->step->now.mono};
         all->n++;

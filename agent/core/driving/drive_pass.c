@@ -125,6 +125,9 @@ static bool has_turn(const struct drive *v)
 {
     if (v->pass->n_proposals >= PROPOSALS_MAX)
         return false;
+    if (!work_is_urgent(work_kind_of(v->p->body)) &&
+        !term_has_room_for_routine_entry(v->driver->term))
+        return false;
     bool is_in_rotation = (uint64_t)(v->i - v->p->items) % ROTATION == v->driver->ticks % ROTATION;
     /* Examining a restart unpacks its definition, which is too costly for every pass. */
     if (v->i->move->type == PLAN_START && start_must_wait(v))

@@ -15,8 +15,6 @@
 /* If a host closes its loss while gossip still reports the host as unreachable, the leader waits
  * this long before it opens another loss. The host would otherwise close each new one at once. */
 #define RETURNED_HOST_MS 10000
-/* Leaves room in the Raft queue for plans when a large cluster reports all at once. */
-#define PROPOSALS_MAX 256
 /* A period without a leader counts as an outage if it lasts this long. Elections take less time. */
 #define OUTAGE_MS 10000
 /* Time after an outage for the hosts to report reboots and for the leader to record host losses. */
@@ -80,7 +78,7 @@ static int check_statement(const struct leader *d, const struct state *state, co
     _cleanup_(decoded_freep) ProtobufCMessage *statement = NULL;
     if (m->host == NULL || strcmp(m->host, host) != 0)
         return err_set(err, ERR_DENIED, "%s sent a statement of another host", host);
-    if (d->term->n_proposals >= PROPOSALS_MAX)
+    if (!term_has_room_for_routine_entry(d->term))
         return err_set(err, ERR_UNAVAILABLE, "the leader is busy");
     if (host_signed_peek(m, &skein__host_statement__descriptor, &statement, err) < 0)
         return -(int)err->code;

@@ -32,6 +32,7 @@ static void forget_term(struct leader *d)
 {
     jobs_end_term(&d->term->jobs);
     d->term->uses_claims = false;
+    d->term->uses_reserves = false;
     driver_end_term(d->driver);
     needs_end_term(d->needs);
     leader_told_clear(d); /* a new planner does not know what another one told */
@@ -272,6 +273,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
         return;
     }
     d->term->uses_claims = view_voters_speak(view, d->conf, VIEW_SPEAKS_CLAIMS);
+    d->term->uses_reserves = view_voters_speak(view, d->conf, VIEW_SPEAKS_RESERVES);
     term_forget_old_proposals(d->term, s);
     jobs_expire(&d->term->jobs, s, view, state);
     agree_on_roots(d, s, view, state);

@@ -16,7 +16,7 @@ static void propose_manual_move(struct leader *d, struct step *s, const Skein__V
     Skein__TimelineRecord record = SKEIN__TIMELINE_RECORD__INIT;
     char key[LEADER_KEY_SIZE];
     snprintf(key, sizeof key, "manual move %.40s", vm->uuid);
-    if (term_is_busy(d->term, key))
+    if (term_is_busy(d->term, key) || !term_has_room_for_routine_entry(d->term))
         return;
     CODEC_SET(&record, at_ms, vm->manual_move_ms);
     record.vm = vm->name;

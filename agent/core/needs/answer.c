@@ -208,10 +208,12 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
                (text = explain_hold(needs, s, e, answer, work_of(body))) == NULL) {
         e->disagreed = 0;
         e->wanted = 0;
-        text = xasprintf("plan %s made", body->id);
         struct leader_origin origin = {.author = "planner"};
         snprintf(origin.key, sizeof origin.key, "policy %.140s", body->policy);
-        needs_store_plan(needs, s, view, state, &e->q, answer, body, &origin);
+        if (needs_store_plan(needs, s, view, state, &e->q, answer, body, &origin, &why) < 0)
+            text = xstrdup(why.msg);
+        else
+            text = xasprintf("plan %s made", body->id);
     }
     if (verdict == PROPOSAL_POSTPONE && !text_is(e->q.outcome, text))
         effect_trace(s, "duty: %s: %s", e->policy, text);

@@ -161,9 +161,10 @@ bool needs_site_is_vacated(const struct needs *needs, const struct step *s, cons
 json_t *needs_list_approval_rules(const struct state *state, const struct view *view,
                                   const struct plan_body *body, size_t move);
 
-void needs_store_plan(struct needs *needs, struct step *s, const struct view *view,
-                      const struct state *state, const struct question *q,
-                      const struct evaluated *answer, const struct plan_body *body,
-                      const struct leader_origin *origin);
+/* Returns ERR_LIMIT if there is no room for another open plan of this kind. */
+int needs_store_plan(struct needs *needs, struct step *s, const struct view *view,
+                     const struct state *state, const struct question *q,
+                     const struct evaluated *answer, const struct plan_body *body,
+                     const struct leader_origin *origin, struct err *err);
 
 #endif

@@ -104,10 +104,9 @@ static int propose(const struct recovery_round *r, struct question *q, json_t *a
     if (plan_body_parse((const uint8_t *)text, len, &body, err) < 0)
         return -(int)err->code;
     planning_take_and_keep_snapshot(r->needs->planning, r->s, q);
-    needs_store_plan(r->needs, r->s, r->view, r->state, q,
-                     &(struct evaluated){.body = text, .body_len = len}, body,
-                     &(struct leader_origin){.key = RECOVERY_KEY, .author = "planner"});
-    return 0;
+    return needs_store_plan(r->needs, r->s, r->view, r->state, q,
+                            &(struct evaluated){.body = text, .body_len = len}, body,
+                            &(struct leader_origin){.key = RECOVERY_KEY, .author = "planner"}, err);
 }
 
 /* Agents of earlier versions cannot start VMs. */

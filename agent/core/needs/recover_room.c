@@ -157,9 +157,8 @@ static int propose(const struct recovery_round *r, const struct question *q, con
     answer.body = text;
     if (needs_body_read(r->s, q, "", "", NULL, &answer, &body, err) < 0)
         return -(int)err->code;
-    needs_store_plan(r->needs, r->s, r->view, r->state, q, &answer, body,
-                     &(struct leader_origin){.key = ROOM_KEY, .author = "planner"});
-    return 0;
+    return needs_store_plan(r->needs, r->s, r->view, r->state, q, &answer, body,
+                            &(struct leader_origin){.key = ROOM_KEY, .author = "planner"}, err);
 }
 
 void recovery_propose_plan_to_free_capacity(struct recovery_round *r, const struct question *q,

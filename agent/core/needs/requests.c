@@ -220,12 +220,19 @@ static void put(struct needs *needs, struct step *s, const struct view *view,
                 const struct state *state, const struct evaluated *answer,
                 const struct plan_body *body)
 {
-    const struct requests *r = &needs->requests;
+    struct requests *r = &needs->requests;
     struct leader_origin origin = {.author = r->author};
+    struct err err;
     memcpy(origin.key, r->scope, sizeof origin.key);
     if (r->nonce[0] != '\0')
         origin.request = r->nonce;
-    needs_store_plan(needs, s, view, state, &r->q, answer, body, &origin);
+    if (needs_store_plan(needs, s, view, state, &r->q, answer, body, &origin, &err) < 0) {
+        question_set_outcome(&r->q, s, err.msg);
+        end(needs, s, err.msg);
+        return;
+    }
+    _cleanup_(freep) char *text = xasprintf("plan %s made", body->id);
+    question_set_outcome(&r->q, s, text);
 }
 
 void needs_requests_heard(struct needs *needs, struct step *s, const struct view *view,
@@ -258,7 +265,5 @@ void needs_requests_heard(struct needs *needs, struct step *s, const struct view
     } else {
         q->failures = 0;
         put(needs, s, view, state, answer, body);
-        _cleanup_(freep) char *text = xasprintf("plan %s made", body->id);
-        question_set_outcome(q, s, text);
     }
 }

@@ -3,6 +3,7 @@
 
 #include "agent/core/ha/signed.h"
 #include "agent/core/needs/needs.h"
+#include "agent/core/needs/room.h"
 #include "agent/core/orders/tags.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
@@ -119,14 +120,17 @@ json_t *needs_list_approval_rules(const struct state *state, const struct view *
     return TAKE_PTR(names);
 }
 
-void needs_store_plan(struct needs *needs, struct step *s, const struct view *view,
-                      const struct state *state, const struct question *q,
-                      const struct evaluated *answer, const struct plan_body *body,
-                      const struct leader_origin *origin)
+int needs_store_plan(struct needs *needs, struct step *s, const struct view *view,
+                     const struct state *state, const struct question *q,
+                     const struct evaluated *answer, const struct plan_body *body,
+                     const struct leader_origin *origin, struct err *err)
 {
+    const struct arbiter a = planning_get_arbiter(needs->planning, s, view, state);
     Skein__PlanPut put = SKEIN__PLAN_PUT__INIT;
     if (term_is_busy(needs->term, origin->key))
-        return;
+        return 0;
+    if (room_find_for_plan(needs->term, s, &a, body, err) < 0)
+        return -(int)err->code;
     put.id = (char *)body->id;
     put.digest = (char *)body->digest;
     put.has_body = put.has_state = put.has_expires_at_ms = 1;
@@ -150,4 +154,7 @@ void needs_store_plan(struct needs *needs, struct step *s, const struct view *vi
     codec_free_message_list(put.origins, put.n_origins);
     if (origin->request != NULL)
         snprintf(p->request, sizeof p->request, "%s", origin->request);
+    p->stores_plan = true;
+    p->kind = arbiter_get_kind(&a, body);
+    return 0;
 }

@@ -408,9 +408,8 @@ static int propose(struct needs *needs, struct step *s, const struct view *view,
             !json_list_contains(json_object_get(duty->request, "unreliable"), host))
             return err_set(err, ERR_INVALID, "plan %s may not wake %s", body->id, host);
     }
-    needs_store_plan(needs, s, view, state, &duty->question, answer, body,
-                     &(struct leader_origin){.key = PROPOSAL_KEY, .author = "planner"});
-    return 0;
+    return needs_store_plan(needs, s, view, state, &duty->question, answer, body,
+                            &(struct leader_origin){.key = PROPOSAL_KEY, .author = "planner"}, err);
 }
 
 static void take_reply(void *owner, const struct job_reply *reply)

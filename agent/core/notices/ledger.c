@@ -10,9 +10,6 @@
 #include "proto/json_read.h"
 
 #define ID_DIGITS 32
-#define KEYS_FOR_ERRORS                                                                            \
-    200 /* of STATE_TOLD_KEYS_MAX, so that warnings cannot lock an error out                       \
-         */
 
 struct ledger {
     msec after;
@@ -87,8 +84,8 @@ static void update_differences(struct ledger *l, const json_t *wanted, const jso
 
 static bool has_room_for(const json_t *keys, const json_t *notice)
 {
-    size_t reserved = finding_get_severity(notice) == FINDING_ERROR ? 0 : KEYS_FOR_ERRORS;
-    return json_object_size(keys) + reserved < STATE_TOLD_KEYS_MAX;
+    bool is_error = finding_get_severity(notice) == FINDING_ERROR;
+    return json_object_size(keys) < shared_limit_max(SHARED_NOTICES, is_error);
 }
 
 /* Returns the ranked notices of the selected keys, and updates the receiver's keys. */

@@ -17,10 +17,11 @@
 #include "agent/core/orders/command.h"
 #include "agent/core/orders/fallbacks.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/plan/shared_limits.h"
 #include "proto/skein.pb-c.h"
 
-#define ADMIN_COMMAND_HOSTS 64    /* hosts that one command may name */
-#define ADMIN_HOSTS_MAX 1024      /* records */
+#define ADMIN_COMMAND_HOSTS 64 /* hosts that one command may name */
+#define ADMIN_HOSTS_MAX (ROUTINE_CORDONS_MAX + RESERVED_CORDONS)
 #define ADMIN_DEPARTURES_MAX 2000 /* of one host */
 #define ADMIN_FREEZES_MAX 16
 #define ADMIN_HOLDS_MAX 1000
@@ -87,9 +88,9 @@ void admin_set_only(struct admin *a, const char *only); /* it votes from now on,
 void admin_free(struct admin *a);
 DEFINE_CLEANUP(struct admin, admin_free)
 
-/* 0, or refused with nothing changed. at: the entry's time. */
+/* 0, or refused with nothing changed. `at` and `with_reserves` are those of the log entry. */
 int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCBinaryData *envelope,
-                msec at, struct err *err);
+                msec at, bool with_reserves, struct err *err);
 /* Entries' times are what planners' clocks said: one of them may have been fast. What was agreed on
  * later is newer all the same: the hold is after that moment; and the newest hold's moment, or 0.
  */

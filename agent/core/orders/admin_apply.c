@@ -57,11 +57,23 @@ static int check_hosts(const struct admin *a, const struct admin_command *c, str
     for (size_t i = 0; i < c->n_hosts; i++)
         if (check_host(a, c->hosts[i], c->verb, err) < 0)
             return -(int)err->code;
-    if (a->n_hosts + c->n_hosts > ADMIN_HOSTS_MAX)
-        return err_set(err, ERR_LIMIT,
-                       "the limit of %zu cordoned, draining or maintenance hosts is reached",
-                       a->n_hosts);
     return 0;
+}
+
+static int check_room(const struct admin *a, const struct admin_command *c, bool with_reserves,
+                      struct err *err)
+{
+    /* Older voters have no reserve, and also count the hosts that already have a record. */
+    size_t n_new = 0;
+    for (size_t i = 0; i < c->n_hosts; i++)
+        n_new += !with_reserves || admin_find_host(a, c->hosts[i]) == NULL;
+    size_t limit = shared_limit_max(SHARED_CORDONS, !with_reserves || c->verb == ADMIN_DRAIN);
+    if (n_new == 0 || a->n_hosts + n_new <= limit)
+        return 0;
+    return err_set(err, ERR_LIMIT,
+                   "the limit of %zu cordoned, draining or maintenance hosts is reached; return "
+                   "some to service first (skein restore)",
+                   limit);
 }
 
 void admin_set_drain(Skein__HostAdmin *r, const struct admin_command *c)
@@ -215,7 +227,7 @@ static int apply_release_all(struct admin *a, const struct admin_command *c,
 }
 
 int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCBinaryData *envelope,
-                msec at, struct err *err)
+                msec at, bool with_reserves, struct err *err)
 {
     const Skein__Vote vote = command_vote(admin_verb_name(c->verb), COMMAND_BY(c), envelope, at);
     switch (c->verb) {
@@ -224,7 +236,7 @@ int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCB
     case ADMIN_DRAIN:
     case ADMIN_MAINTENANCE:
     case ADMIN_RESTORE:
-        if (check_hosts(a, c, err) < 0)
+        if (check_hosts(a, c, err) < 0 || check_room(a, c, with_reserves, err) < 0)
             return -(int)err->code;
         for (size_t i = 0; i < c->n_hosts; i++)
             order_host(a, c->hosts[i], c, &vote);

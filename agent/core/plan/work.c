@@ -8,6 +8,7 @@ static const struct work kinds[WORK_KINDS] = {
                        .class = "recovery",
                        .purpose = "Restart the VMs of a failed host",
                        .priority = 1,
+                       .reserved_plans = 8,
                        .approval = APPROVAL_HA,
                        .overrides_holds = true,
                        .passes_ha_freeze = true,
@@ -17,11 +18,13 @@ static const struct work kinds[WORK_KINDS] = {
                         .class = "make-room",
                         .purpose = "Migrate VMs so that the VMs of a failed host can restart",
                         .priority = 1,
+                        .reserved_plans = 1,
                         .approval = APPROVAL_HA},
     [WORK_WAKE] = {.name = "wake",
                    .class = "wake",
                    .purpose = "Wake hosts from standby without a policy",
                    .priority = 1,
+                   .reserved_plans = 4,
                    .approval = APPROVAL_STANDBY,
                    .passes_breaker = true,
                    .never_waits = true},
@@ -29,6 +32,7 @@ static const struct work kinds[WORK_KINDS] = {
                         .class = "thermal",
                         .purpose = "Respond to a cooling failure",
                         .priority = 1,
+                        .reserved_plans = 4,
                         .approval = APPROVAL_USER,
                         .scope = SCOPE_HOSTS,
                         .hourly_limit = HOURLY_OWN_CLASS,
@@ -38,6 +42,7 @@ static const struct work kinds[WORK_KINDS] = {
                      .class = "safety",
                      .purpose = "Repair rule violations",
                      .priority = 2,
+                     .reserved_plans = 2,
                      .approval = APPROVAL_USER,
                      .scope = SCOPE_POLICY,
                      .overrides_holds = true,
@@ -47,6 +52,7 @@ static const struct work kinds[WORK_KINDS] = {
                     .class = "drain",
                     .purpose = "Empty hosts",
                     .priority = 3,
+                    .reserved_plans = 6,
                     .approval = APPROVAL_USER,
                     .scope = SCOPE_DRAIN,
                     .overrides_holds = true,
@@ -55,6 +61,7 @@ static const struct work kinds[WORK_KINDS] = {
                       .class = "thermal",
                       .purpose = "Cool hot hosts",
                       .priority = 4,
+                      .reserved_plans = 2,
                       .approval = APPROVAL_USER,
                       .scope = SCOPE_HOSTS,
                       .hourly_limit = HOURLY_OWN_CLASS,
@@ -83,11 +90,13 @@ static const struct work kinds[WORK_KINDS] = {
                       .class = "restore",
                       .purpose = "Return VMs to a host after a drain",
                       .priority = 5,
+                      .reserved_plans = 2,
                       .approval = APPROVAL_USER},
     [WORK_RELIEF] = {.name = "relief",
                      .class = "optimise",
                      .purpose = "Relieve an urgent or saturated host, or wake a host",
                      .priority = 6,
+                     .reserved_plans = 2,
                      .approval = APPROVAL_USER,
                      .scope = SCOPE_POLICY,
                      .hourly_limit = HOURLY_ALL,
@@ -96,6 +105,7 @@ static const struct work kinds[WORK_KINDS] = {
                        .class = "optimise",
                        .purpose = "Balance load or save energy",
                        .priority = 7,
+                       .reserved_plans = 1,
                        .approval = APPROVAL_USER,
                        .scope = SCOPE_POLICY,
                        .hourly_limit = HOURLY_ALL,
@@ -105,6 +115,11 @@ static const struct work kinds[WORK_KINDS] = {
 const struct work *work_get(enum work_kind kind)
 {
     return &kinds[kind];
+}
+
+bool work_is_urgent(enum work_kind kind)
+{
+    return kinds[kind].priority < kinds[WORK_USER].priority;
 }
 
 enum work_kind work_kind_of_class(const char *class)

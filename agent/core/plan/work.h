@@ -7,6 +7,7 @@
 #define SKEIN_AGENT_CORE_PLAN_WORK_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 struct plan_body;
 
@@ -53,7 +54,8 @@ enum work_hourly_limit {
 
 struct work {
     const char *name, *class, *purpose;
-    unsigned priority; /* the lowest number goes first */
+    unsigned priority;     /* the lowest number goes first */
+    size_t reserved_plans; /* open plans for which no other kind takes the room (shared_limits.h) */
     enum work_approval approval;
     enum work_scope scope;
     enum work_hourly_limit hourly_limit; /* a plan for an urgent host is always exempt */
@@ -67,6 +69,8 @@ struct work {
 };
 
 const struct work *work_get(enum work_kind kind);
+/* Returns true if the kind goes before a user's request. All other work is routine. */
+bool work_is_urgent(enum work_kind kind);
 /* Returns the ordinary kind of a class. An unknown class, from a newer leader, only optimises. */
 enum work_kind work_kind_of_class(const char *class);
 enum work_kind work_kind_of(const struct plan_body *body);

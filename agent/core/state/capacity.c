@@ -62,7 +62,7 @@ static void visit_raised_limits(const struct state *st, msec wall, table_visitor
          "set many tags with one command, or " ADVICE_PRUNE},
         {"definitions", "VM definitions", TABLE_BYTES, definitions, HA_LARGE_DEFINITIONS_BYTES,
          ADVICE_VMS},
-        {"commands", "unexpired commands", TABLE_ENTRIES, commands.all, REPLAY_ROUTINE_MAX,
+        {"commands", "unexpired commands", TABLE_ENTRIES, commands.all, ROUTINE_COMMANDS_MAX,
          ADVICE_COMMANDS},
         {"user-commands", signer, TABLE_ENTRIES, commands.of_busiest, REPLAY_SIGNER_MAX,
          ADVICE_COMMANDS},
@@ -87,9 +87,10 @@ static void visit_expiring(const struct state *st, msec wall, table_visitor *vis
     Skein__Hold *const *holds, *const *exceptions;
     size_t n_holds = admin_holds(st->admin, &holds);
     size_t n_exceptions = admin_exceptions(st->admin, &exceptions);
-    size_t plans = 0, requests = 0, orders = 0, tokens = 0, alerts = 0, freezes = 0;
+    struct open_plans plans = {0};
+    size_t requests = 0, orders = 0, tokens = 0, alerts = 0, freezes = 0;
     FOR_EACH_PLAN (p, st)
-        plans += !plan_state_ended(p->state);
+        plans.of_kind[work_kind_of(p->body)] += !plan_state_ended(p->state);
     Skein__RequestRecord *const *all_requests = NULL;
     size_t n_all_requests = state_requests(st, &all_requests);
     for (size_t i = 0; i < n_all_requests; i++)
@@ -118,11 +119,11 @@ static void visit_expiring(const struct state *st, msec wall, table_visitor *vis
          "end some: skein vm except --end"},
         {"freezes", "freezes", TABLE_ENTRIES, freezes, ADMIN_FREEZES_MAX,
          "end some: skein unfreeze"},
-        {"plans", "open plans", TABLE_ENTRIES, plans, STATE_OPEN_MAX,
-         "approve or reject the waiting plans: skein plan list"},
-        {"requests", "requests without a plan", TABLE_ENTRIES, requests, STATE_REQUESTS_MAX,
+        {"plans", "open plans", TABLE_ENTRIES, open_plans_count_unreserved(&plans),
+         ROUTINE_PLANS_MAX, "approve or reject the waiting plans: skein plan list"},
+        {"requests", "requests without a plan", TABLE_ENTRIES, requests, ROUTINE_REQUESTS_MAX,
          "send fewer requests at a time"},
-        {"orders", "standing orders", TABLE_ENTRIES, orders, ORDERS_MAX,
+        {"orders", "standing orders", TABLE_ENTRIES, orders, ROUTINE_ORDERS_MAX,
          "remove some: skein order remove"},
         {"tokens", "unexpired join tokens", TABLE_ENTRIES, tokens, TOKENS_MAX,
          "wait until some have expired"},
@@ -146,7 +147,7 @@ void state_visit_tables(const struct state *st, msec wall, table_visitor *visit,
         {"hosts", "current and former hosts", TABLE_ENTRIES, MAX(recorded_hosts, st->n_heads),
          HA_HOSTS_MAX, "give new hosts the names of removed hosts"},
         {"cordons", "hosts that are out of service", TABLE_ENTRIES,
-         admin_hosts(st->admin, &cordons), ADMIN_HOSTS_MAX,
+         admin_hosts(st->admin, &cordons), ROUTINE_CORDONS_MAX,
          "return some to service: skein restore"},
         {"policies", "policies", TABLE_ENTRIES, library_records(st->library, &policies),
          LIBRARY_POLICIES_MAX, ADVICE_POLICIES},

@@ -14,7 +14,6 @@
 
 #define HEADS_MAX 10000 /* audit checkpoints, one for each host */
 #define HEAD_BYTES_MAX (8u << 10)
-#define ORDERS_MAX 64
 #define STATE_RESERVATION_BYTES (8u << 20)
 
 bool state_has_large_tables(const struct state *st);

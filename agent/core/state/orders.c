@@ -36,7 +36,7 @@ static size_t forget_expired(struct state *st)
     for (size_t i = st->n_orders; i-- > 0;) {
         if (!has_expired(st, i))
             continue;
-        if (expired < ORDERS_MAX && st->last.at < automation_reported_until(st->orders[i]))
+        if (expired < ROUTINE_ORDERS_MAX && st->last.at < automation_reported_until(st->orders[i]))
             expired++;
         else
             messages_remove(st->orders, &st->n_orders, i);
@@ -110,6 +110,24 @@ static void hand_over_plans(struct state *st, const char *replaced, const Skein_
     }
 }
 
+static bool is_urgent(const struct order *o)
+{
+    bool drains_now = o->rolled[0] != '\0' && o->start_at == 0;
+    return drains_now || order_names_emergencies(o);
+}
+
+static int check_room(const struct state *st, const struct order *o, size_t in_force,
+                      struct err *err)
+{
+    size_t limit = shared_limit_max(SHARED_ORDERS, st->last.with_reserves && is_urgent(o));
+    if (in_force < limit)
+        return 0;
+    return err_set(err, ERR_LIMIT,
+                   "the limit of %zu standing orders has been reached; remove one first (skein "
+                   "order remove)",
+                   limit);
+}
+
 int state_apply_order(struct state *st, const struct gate_vote *v, const json_t *command,
                       const ProtobufCBinaryData *envelope, struct err *err)
 {
@@ -120,11 +138,8 @@ int state_apply_order(struct state *st, const struct gate_vote *v, const json_t 
                        "the order was signed more than an hour ago; sign it again");
     size_t in_force = forget_expired(st);
     const Skein__Vote *replaced = replaced_by(st, &v->order);
-    if (replaced == NULL && in_force >= ORDERS_MAX)
-        return err_set(err, ERR_LIMIT,
-                       "the limit of %d standing orders has been reached; remove one first (skein "
-                       "order remove)",
-                       ORDERS_MAX);
+    if (replaced == NULL && check_room(st, &v->order, in_force, err) < 0)
+        return -(int)err->code;
     if (canon_dump(command, &text, &len, err) < 0)
         return -(int)err->code;
     Skein__Vote *vote = state_vote_record(v, envelope, st->last.at);

@@ -24,7 +24,8 @@ static int check_put(const struct state *st, const Skein__PlanPut *put, struct e
     size_t open = 0;
     for (size_t i = 0; i < st->n_plans; i++)
         open += !plan_state_ended(st->plans[i]->state);
-    if (open >= STATE_OPEN_MAX)
+    /* The leader divides this room among the kinds of work (needs/room.h). */
+    if (open >= open_plans_max(st->last.with_reserves))
         return err_set(err, ERR_LIMIT, "the limit of %zu open plans has been reached", open);
     if (put->n_gates > GATES_MAX)
         return err_set(err, ERR_LIMIT, "the new plan is subject to more than %d approval rules",

@@ -7,21 +7,6 @@
 /* This long after a command has expired, no leader's clock accepts the command any more. */
 #define CLOCK_SLACK_MS ((msec)5 * 60000)
 
-/* The commands that stop activity or bring VMs back. All voters must have the same list. */
-static const char *const emergency_types[] = {
-    "freeze",       "unfreeze",     "ha-confirm",       "ha-restart",    "ha-disable",
-    "cancel",       "pause",        "policy-pause",     "roll-pause",    "roll-cancel",
-    "order-remove", "token-revoke", "cluster-shutdown", "cluster-start",
-};
-
-static bool is_emergency(const struct trust_command *c)
-{
-    for (size_t i = 0; i < ARRAY_SIZE(emergency_types); i++)
-        if (strcmp(command_type(c), emergency_types[i]) == 0)
-            return true;
-    return false;
-}
-
 static bool has_expired(const Skein__UsedCommand *used, msec now)
 {
     return sat_add((msec)used->expires_at_ms, CLOCK_SLACK_MS) <= now;
@@ -57,7 +42,7 @@ static bool is_within_quota(const struct state *st, const struct trust_command *
 {
     if (st->n_used < REPLAY_SIGNER_MAX)
         return true;
-    return st->n_used < REPLAY_ROUTINE_MAX &&
+    return st->n_used < ROUTINE_COMMANDS_MAX &&
            count_commands(st, c->person, NULL) < REPLAY_SIGNER_MAX;
 }
 
@@ -69,13 +54,14 @@ int replay_list_check_space(const struct state *st, const struct trust_command *
                        "expired, or upgrade all voters");
     if (is_within_quota(st, c))
         return 0;
-    if (is_emergency(c) && st->n_used < REPLAY_ALL_MAX &&
+    bool is_urgent = shared_limit_is_urgent_command(command_type(c), st->last.with_reserves);
+    if (is_urgent && st->n_used < shared_limit_max(SHARED_COMMANDS, true) &&
         count_commands(st, c->person, command_type(c)) < REPLAY_RESERVE_MAX)
         return 0;
     return err_set(err, ERR_LIMIT,
                    "too many signed commands of %s are still valid; try again after some have "
                    "expired, and give the commands of scripts a shorter --lifetime",
-                   st->n_used < REPLAY_ROUTINE_MAX ? c->person : "all users");
+                   st->n_used < ROUTINE_COMMANDS_MAX ? c->person : "all users");
 }
 
 void replay_list_add(struct state *st, const struct trust_command *c)

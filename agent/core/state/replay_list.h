@@ -2,16 +2,15 @@
  * Pure; internal to the replicated state.
  *
  * With large tables (capacity.h), each signer has a quota, so that one script cannot lock out other
- * users. Beyond the quota, a signer has a reserve for each type of emergency command. */
+ * users. Beyond the quota, a signer has a reserve for each type of urgent command
+ * (plan/shared_limits.h). */
 #ifndef SKEIN_AGENT_CORE_STATE_REPLAY_LIST_H
 #define SKEIN_AGENT_CORE_STATE_REPLAY_LIST_H
 
 #include "agent/core/state/state.h"
 
-#define REPLAY_SIGNER_MAX 8192   /* enough to upload the largest backup twice */
-#define REPLAY_ROUTINE_MAX 32768 /* of all signers */
-#define REPLAY_RESERVE_MAX 1024  /* for one signer and one type */
-#define REPLAY_ALL_MAX 65536
+#define REPLAY_SIGNER_MAX 8192  /* enough to upload the largest backup twice */
+#define REPLAY_RESERVE_MAX 1024 /* for one signer and one type */
 
 /* These functions use the time of the entry that is being applied. */
 void replay_list_expire(struct state *st);

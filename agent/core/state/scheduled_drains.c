@@ -99,7 +99,8 @@ int state_start_scheduled_drain(struct state *st, const Skein__Vote *order, stru
         state_drop_order(st, t.digest);
         return 0;
     }
-    if (admin_apply(st->admin, drain, &order->envelope, st->last.at, err) < 0)
+    if (admin_apply(st->admin, drain, &order->envelope, st->last.at, st->last.with_reserves, err) <
+        0)
         return -(int)err->code;
     timeline_note_command(st->timeline, drain, st->last.at);
     note_applied(st, STATE_ADMIN, names.data, drain->reason);

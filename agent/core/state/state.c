@@ -323,6 +323,7 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
         st->term = term;
         st->last.at = (msec)entry->at_ms;
         st->last.with_claims = entry->with_claims;
+        st->last.with_reserves = entry->with_reserves;
         state_expire_backup_upload(st);
         st->has_large_tables = had_large_tables || entry->with_large_tables;
         rc = apply(st, entry, err);

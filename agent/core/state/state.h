@@ -20,18 +20,19 @@
 #include "agent/core/orders/settings.h"
 #include "agent/core/orders/tokens.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/plan/shared_limits.h"
 #include "proto/base/err.h"
 #include "proto/skein.pb-c.h"
 
 #define STATE_ENDED_MAX 500           /* ended plans that are kept, ... */
 #define STATE_ENDED_BYTES (16u << 20) /* ... within so many bytes of bodies */
-#define STATE_OPEN_MAX 64             /* plans that have not ended */
-#define STATE_REQUESTS_MAX 64         /* people's requests; answered ones go first */
 #define STATE_USED_MAX 4096           /* envelopes that are remembered until they expire */
-#define STATE_TOLD_KEYS_MAX 2000      /* open notices of one receiver */
 #define STATE_ALERTS_MAX 1000         /* that fire at a time */
 #define STATE_ALERT_LABELS_MAX 32
 #define STATE_PERMIT_MAX_MS (5 * 60000) /* no permit lives longer */
+
+#define STATE_OPEN_MAX (ROUTINE_PLANS_MAX + RESERVED_PLANS)
+#define STATE_TOLD_KEYS_MAX (ROUTINE_NOTICES_MAX + RESERVED_NOTICES)
 
 struct state;
 
@@ -76,6 +77,7 @@ struct state_change {
     uint64_t index, term;
     msec at;
     bool with_claims;                /* see exclusion.h */
+    bool with_reserves;              /* see plan/shared_limits.h */
     char plan[PLAN_ID_SIZE];         /* "" where none is concerned */
     char action[PLAN_ACTION_ID_MAX]; /* PERMIT, REPORT */
     bool repeated;                   /* REPORT: it was known already; nothing changed */

@@ -207,7 +207,7 @@ static int check_unused(const struct state *st, const struct trust_command *c, s
 
 static int make_room_for_request(struct state *st, struct err *err)
 {
-    if (st->n_requests < STATE_REQUESTS_MAX)
+    if (st->n_requests < ROUTINE_REQUESTS_MAX)
         return 0;
     for (size_t i = 0; i < st->n_requests; i++) {
         if (state_request_open(st->requests[i]))
@@ -216,7 +216,7 @@ static int make_room_for_request(struct state *st, struct err *err)
         return 0;
     }
     return err_set(err, ERR_LIMIT, "%d requests are already waiting; try again later",
-                   STATE_REQUESTS_MAX);
+                   ROUTINE_REQUESTS_MAX);
 }
 
 /* What has ended, and moved something, may be put back; once. */
@@ -508,7 +508,7 @@ static int apply_admin(struct state *st, const struct trust_command *t,
     if (c->verb == ADMIN_RESTORE && put->leaving) /* else not all voters would */
         note_leaving(st, c);
     _cleanup_json_ json_t *scheduled = state_list_started_drains(st);
-    if (admin_apply(st->admin, c, &put->envelope, st->last.at, err) < 0)
+    if (admin_apply(st->admin, c, &put->envelope, st->last.at, st->last.with_reserves, err) < 0)
         return -(int)err->code;
     state_drop_ended_drains(st, scheduled);
     for (size_t i = 0; c->verb == ADMIN_HOLD && i < st->n_plans; i++)

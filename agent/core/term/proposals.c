@@ -17,6 +17,11 @@ bool term_has_proposal_backlog(const struct term *term)
     return term->n_proposals > BACKLOG_PROPOSALS;
 }
 
+bool term_has_room_for_routine_entry(const struct term *term)
+{
+    return term->n_proposals < shared_limit_max(SHARED_PROPOSALS, false);
+}
+
 struct proposal *term_propose(struct term *term, struct step *s, const char *key,
                               Skein__Entry *entry)
 {
@@ -24,6 +29,7 @@ struct proposal *term_propose(struct term *term, struct step *s, const char *key
                                       (struct proposal){.until = s->now.mono + LEADER_PROPOSAL_MS});
     snprintf(p->key, sizeof p->key, "%s", key);
     entry->has_with_claims = entry->with_claims = term->uses_claims;
+    entry->has_with_reserves = entry->with_reserves = term->uses_reserves;
     p->token = effect_propose(s, OWNER_LEADER, entry);
     return p;
 }

@@ -25,6 +25,8 @@ struct proposal {
     bool statement;                         /* the proposal is a statement of reply_host */
     bool with_disks;                        /* ... and has Entry.with_disks */
     bool permit;                            /* the proposal is a permit of any kind */
+    bool stores_plan;                       /* the proposal is a new plan ... */
+    enum work_kind kind;                    /* ... of this kind */
 };
 
 struct leader_absence { /* of a voter */
@@ -37,8 +39,9 @@ struct term {
     uint64_t number;
     bool leads;
     char leader[HV_NAME_MAX];
-    bool uses_claims; /* all voters support them; see state/exclusion.h */
-    msec began;       /* mono: leads since then */
+    bool uses_claims;   /* all voters support them; see state/exclusion.h */
+    bool uses_reserves; /* all voters support them; see plan/shared_limits.h */
+    msec began;         /* mono: leads since then */
     /* mono: no migration gets a permit until then, unless this voter group has been replaced */
     msec permits_held_until;
     uint64_t permits_held_for_group;
@@ -81,6 +84,8 @@ const struct plan_move *term_find_unreported_migration(const struct step *s,
 bool term_is_busy(const struct term *term, const char *key);
 /* Returns true while many of the leader's proposals are unanswered. */
 bool term_has_proposal_backlog(const struct term *term);
+/* Returns false if routine work has to wait, so that Raft's queue keeps room for urgent work. */
+bool term_has_room_for_routine_entry(const struct term *term);
 /* Proposes; borrowed until the next call. */
 struct proposal *term_propose(struct term *term, struct step *s, const char *key,
                               Skein__Entry *entry);

@@ -114,9 +114,29 @@ def roles(header: str) -> list[str]:
             "- Changes of the roster with `skein user` and `skein roster`"]
 
 
+def initializers(source: str, prefix: str) -> list[dict[str, str]]:
+    """Return the members of each row `[PREFIX_...] = {...}` of a table in C."""
+    return [{key: value.strip('"') for key, value in re.findall(r'\.(\w+) =\s+("[^"]*"|\w+)', row)}
+            for row in re.findall(rf"\[{prefix}_\w+\] =\s+\{{(\..*?)\}}", source, re.S)]
+
+
+def reserves(source: str, constants: Constants) -> list[str]:
+    rows = [[row["content"].capitalize().replace("api", "API"), count(constants.number(row["routine"])),
+             count(constants.number(row.get("reserve", "0"))), row["reserved_for"].capitalize()]
+            for row in initializers(source, "SHARED")]
+    if len(rows) < 5:
+        raise SystemExit("reference: facts.py cannot read the table in shared_limits.c")
+    return ["## Reserves",
+            "Work with a priority from 1 to 4 is urgent, and all other work is routine.\n"
+            "Routine work is refused or delayed first, so that a busy script cannot prevent a restart or a drain.",
+            table(["Table or queue", "Limit for routine work", "Reserve", "Reserved for"], rows),
+            "If an urgent kind has used up its reserved plans and the routine limit is reached, "
+            "its plan supersedes the newest routine plan that has not started.\n"
+            "Claims on VMs have no limit, and free migration slots go to the most urgent plan."]
+
+
 def classes(source: str) -> list[str]:
-    kinds = [{key: value.strip('"') for key, value in re.findall(r'\.(\w+) =\s+("[^"]*"|\w+)', row)}
-             for row in re.findall(r"\[WORK_\w+\] =\s+\{(\.name.*?)\}", source, re.S)]
+    kinds = initializers(source, "WORK")
     if len(kinds) < 5:
         raise SystemExit("reference: facts.py cannot read the table of kinds in work.c")
     approvals = {"APPROVAL_USER": "A user or a standing order", "APPROVAL_REQUEST": "A user",
@@ -125,9 +145,9 @@ def classes(source: str) -> list[str]:
     return ["A plan's [class](../concepts/policies.md#classes) and content determine its kind of work.\n"
             "If [plans compete](../concepts/plans.md#competing-plans) for a VM, capacity or a migration slot, "
             "priority 1 goes first.",
-            table(["Kind", "Class", "Purpose", "Priority", "Approved by"],
-                  [[k["name"], f"`{k['class']}`", k["purpose"], k["priority"], approvals[k["approval"]]]
-                   for k in kinds]),
+            table(["Kind", "Class", "Purpose", "Priority", "Approved by", "Reserved plans"],
+                  [[k["name"], f"`{k['class']}`", k["purpose"], k["priority"], approvals[k["approval"]],
+                    k.get("reserved_plans", "0")] for k in kinds]),
             "The next table shows which restrictions stop each kind.\n"
             "The hourly limit never stops a plan for a host that its policy marks as urgent.",
             table(["Kind", "Freeze", "`skein vm hold`", "Time window of an approval rule", "Circuit breaker",

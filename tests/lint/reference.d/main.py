@@ -41,7 +41,9 @@ def pages(skein: str) -> dict[str, tuple[str, str, list[str]]]:
                    facts.limits(read("tests/lint/reference.d/limits.in"), constants)),
         "roles": ("Roles", "`agent/core/orders/command_types.h`",
                   facts.roles(read("agent/core/orders/command_types.h"))),
-        "plan-classes": ("Plan classes", "`agent/core/plan/work.c`", facts.classes(read("agent/core/plan/work.c"))),
+        "plan-classes": ("Plan classes", "`agent/core/plan/work.c` and `shared_limits.c`",
+                         facts.classes(read("agent/core/plan/work.c"))
+                         + facts.reserves(read("agent/core/plan/shared_limits.c"), constants)),
         "api": ("REST API", "[openapi.json](../openapi.json)", api.page(read("docs/openapi.json"))),
         "metrics": ("Metrics", ", ".join(f"`{path}`" for path in metric_files) + f" and `{metric_table}`",
                     tables.metrics("\n".join(map(read, metric_files)), read(metric_table))),

@@ -285,10 +285,10 @@ static void test_status_is_completed_by_the_planner(void **unused _unused_)
 static void test_bounded_waiting(void **unused _unused_)
 {
     struct world *w = world_new("hv2");
-    for (int i = 0; i < 256; i++)
+    for (int i = 0; i < ROUTINE_CALLS_MAX + RESERVED_CALLS; i++)
         call(w, "GET", "/v1/plans", NULL, NULL);
     call(w, "GET", "/v1/plans", NULL, NULL);
-    assert_refused(w, 503, "UNAVAILABLE", "256 requests are already waiting");
+    assert_refused(w, 503, "UNAVAILABLE", "320 requests are already waiting");
     world_free(w);
 }
 

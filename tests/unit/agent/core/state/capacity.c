@@ -66,7 +66,7 @@ static void a_script_locks_out_neither_users_nor_emergencies(void **state _unuse
     assert_ok(command(&f, "script", true, json_pack("{s:s}", "type", "policy-pause")), &f.err);
     assert_ok(command(&f, "anna", true, set("a")), &f.err);
 
-    fill_replay_list(&f, REPLAY_ROUTINE_MAX);
+    fill_replay_list(&f, ROUTINE_COMMANDS_MAX);
     assert_err(command(&f, "ben", true, set("a")), &f.err, ERR_LIMIT, "of all users");
     assert_ok(command(&f, "ben", true, freeze()), &f.err);
     f.now += 2 * HOUR_MS;

@@ -101,7 +101,7 @@ static void puts_are_checked(void **state)
     assert_true(apply(&f, e) < 0);
     assert_err(apply(&f, test_put(f.now, body, len, NULL, "x")), &f.err, ERR_DENIED,
                "class safety");
-    for (uint64_t seed = 10; seed < 10 + STATE_OPEN_MAX - 1; seed++)
+    for (uint64_t seed = 10; seed < 10 + ROUTINE_PLANS_MAX - 1; seed++)
         assert_ok(put(&f, "p", seed, moves, 3), &f.err);
     assert_err(put(&f, "p", 9, moves, 3), &f.err, ERR_LIMIT, "limit of 64 open plans");
 }

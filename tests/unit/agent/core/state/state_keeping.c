@@ -50,11 +50,11 @@ static void requests_are_bounded_and_closed(void **state)
 {
     (void)state;
     WITH_STATE(BEGIN_PENDING);
-    for (int i = 0; i < STATE_REQUESTS_MAX; i++)
+    for (int i = 0; i < ROUTINE_REQUESTS_MAX; i++)
         assert_ok(said(&f, "olga", TRUST_ADMIN, test_request(100 + i, "hv2")), &f.err);
     assert_err(said(&f, "olga", TRUST_ADMIN, test_request(5, "hv2")), &f.err, ERR_LIMIT, "wait");
     Skein__RequestRecord *const *requests;
-    assert_int_equal(state_requests(f.st, &requests), STATE_REQUESTS_MAX);
+    assert_int_equal(state_requests(f.st, &requests), ROUTINE_REQUESTS_MAX);
     char nonce[HASH_HEX_SIZE];
     snprintf(nonce, sizeof nonce, "%s", requests[7]->nonce);
     assert_ok(apply(&f, close_entry(&f, nonce)), &f.err);
