@@ -15,7 +15,7 @@ export function lifetimeForWork(delay, forecast, moves) {
 /** @param {import('./types.js').Plan} plan */
 export function lifetimeForPlan({ gate, body }) {
   const delay = gate?.delay ? Date.parse(gate.delay.until) - Date.now() : 0
-  if (body.operation) return lifetimeForWork(delay, body.operation.makespan_ms, [body.operation])
+  if (body.operation) return lifetimeForWork(delay + (body.operation.wait_ms ?? 0), body.operation.makespan_ms, [body.operation])
   const plans = gate?.return?.plans ?? 1
   const moves = body.steps.flatMap((step) => step.actions.map((action) => ({ mib: plans * (action.estimate?.mib ?? 0) })))
   return lifetimeForWork(delay, plans * (body.predicted?.makespan_ms ?? 0), moves)

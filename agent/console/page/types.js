@@ -61,7 +61,7 @@
  * @typedef {{vm: string | null, host: string | null, code: string, message: string, relax?: {text?: string} | null}} Refusal
  *
  * @typedef {object} PlanBody
- * @property {{hosts: string[], makespan_ms: number, mib: number}} [operation]
+ * @property {{hosts: string[], makespan_ms: number, mib: number, wait_ms?: number}} [operation]
  * @property {string} class
  * @property {string} reason
  * @property {{name: string} | null} [policy]

@@ -124,6 +124,33 @@ static void add_vms_without_hypervisor(const struct api_context *c, const struct
                                json_sprintf("the hypervisor on %s is not responding", host->name)));
 }
 
+static bool will_migrate(const struct api_context *c, const char *vm)
+{
+    FOR_EACH_PLAN (p, c->state) {
+        if (plan_state_ended(p->state) || work_kind_of(p->body) != WORK_DRAIN)
+            continue;
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+            if (i->move->type != PLAN_MIGRATE || plan_action_ended(plan_item_state(i)))
+                continue;
+            if (text_is(i->move->vm, vm))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* The plan of one group of VMs refuses the VMs that the plan of another group is to migrate. */
+static void drop_planned_vms(const struct api_context *c, json_t *blocked)
+{
+    for (size_t i = json_array_size(blocked); i-- > 0;) {
+        const json_t *refusal = json_array_get(blocked, i);
+        if (json_path_equals(refusal, "code", fit_code_name(FIT_SOURCE_STATE)))
+            continue; /* this also stops the planned migration */
+        if (will_migrate(c, text_of(refusal, "vm")))
+            json_array_remove(blocked, i);
+    }
+}
+
 static size_t count_moving(const struct api_context *c, const char *host)
 {
     size_t n = 0;
@@ -187,6 +214,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
         add_vms_without_hypervisor(c, host, blocked, vms);
     json_object_set_new(o, "plans", plans_json(c, r->host, blocked, vms));
     add_outcome(c, o, blocked, vms);
+    drop_planned_vms(c, blocked);
     json_object_set_new(o, "blocked", blocked);
     if (admin_drains(state_admin(c->state), r->host))
         add_arrivals(c, r->host, vms);

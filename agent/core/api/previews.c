@@ -8,7 +8,6 @@
  * Lua, such as the console, can validate a policy version before a user signs it. With
  * "plan", the result is the plan that this version would propose now. */
 #include "agent/core/api/api_priv.h"
-#include "agent/core/arbiter/windows.h"
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/leader/protection.h"
 #include "agent/core/planning/placement.h"
@@ -36,7 +35,6 @@ struct preview {
     uint64_t token;  /* identifies the worker's job; 0 if no job is running */
     bool has_ended;
     json_t *outcome; /* the result; NULL if the preview failed (see `failure`) */
-    json_t *delayed; /* the first result for a drain that is being planned around closed windows */
     struct err failure;
 };
 
@@ -50,7 +48,6 @@ static void drop(struct api_previews *all, size_t i)
     json_decref(all->items[i].request);
     json_decref(all->items[i].source);
     json_decref(all->items[i].outcome);
-    json_decref(all->items[i].delayed);
     memmove(&all->items[i], &all->items[i + 1], (--all->n - i) * sizeof *all->items);
 }
 
@@ -152,9 +149,6 @@ static void begin(struct preview *p, struct api_context *c)
         rc = version_plan_evaluation(c, p, &e, &p->failure);
     else if (asks_for_version(request))
         rc = version_evaluation(c, p, &e, &p->failure);
-    else if (p->delayed != NULL)
-        rc = planning_build_drain_around_windows(leader_get_planning(c->duty), c->step, c->view,
-                                                 c->state, request, &e, &p->failure);
     else
         rc = planning_build_job(leader_get_planning(c->duty), c->step, c->view, c->state, request,
                                 &e, &p->failure);
@@ -201,28 +195,6 @@ void api_previews_tick(struct api *api, struct api_context *c)
         free(TAKE_PTR(api->previews));
 }
 
-static size_t count_moves(const json_t *outcome)
-{
-    return json_array_size(json_object_get(outcome, "moves"));
-}
-
-/* Plans a drain a second time if the leader would. A preview describes the whole drain, so it keeps
- * the first result if the second leaves VMs for a later plan. */
-static void apply_windows(const struct api_context *c, struct preview *p)
-{
-    const struct arbiter a = {.s = c->step, .view = c->view, .state = c->state};
-    if (p->delayed == NULL && windows_delay_unrelated_preview(&a, p->outcome)) {
-        p->delayed = TAKE_PTR(p->outcome);
-        p->has_ended = false;
-        return;
-    }
-    if (count_moves(p->outcome) < count_moves(p->delayed)) {
-        json_decref(p->outcome);
-        p->outcome = TAKE_PTR(p->delayed);
-    }
-    windows_add_cautions(&a, p->outcome);
-}
-
 /* The worker finds nothing to move on such a host, which must not look empty. */
 static void add_unlisted_hosts(const struct api_context *c, struct preview *p)
 {
@@ -254,10 +226,8 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
         leader_filter_preexisting_ha_risks(c->duty, p->request, p->outcome);
-        if (p->outcome != NULL && json_path_equals(p->request, "kind", "drain")) {
+        if (p->outcome != NULL && json_path_equals(p->request, "kind", "drain"))
             add_unlisted_hosts(c, p);
-            apply_windows(c, p);
-        }
         api_previews_tick(api, c);
         return true;
     }

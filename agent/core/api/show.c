@@ -310,22 +310,6 @@ static const char *ticket_wanted(const struct gate_rules *rules, const struct pl
     return NULL;
 }
 
-#define MINUTE_MS 60000
-#define WINDOWS_REPEAT_MS ((msec)8 * 86400 * 1000) /* a week, with a margin for summer time */
-
-/* Returns the first time after `from` at which all rules' windows are open, or else `from`. */
-static msec next_window(const struct gate_rule *const *rules, size_t n, msec from)
-{
-    for (msec at = from; at < from + WINDOWS_REPEAT_MS; at += MINUTE_MS - at % MINUTE_MS) {
-        size_t open = 0;
-        while (open < n && gate_rule_open(rules[open], false, at))
-            open++;
-        if (open == n)
-            return at;
-    }
-    return from;
-}
-
 /* Returns {"until", "reason"} if a freeze or an approval rule delays the plan, or else null. */
 static json_t *delay_json(const struct api_context *c, const struct plan *plan, bool is_approved,
                           const struct gate_rule *const *rules, size_t n)
@@ -346,7 +330,7 @@ static json_t *delay_json(const struct api_context *c, const struct plan *plan, 
         until = now + rules[i]->notice;
         reason = "an approval rule has a notice period";
     }
-    msec opens = next_window(rules, n, until);
+    msec opens = gate_find_next_window(rules, n, until);
     if (opens > until)
         reason = "the time window of an approval rule is closed";
     if (reason == NULL)

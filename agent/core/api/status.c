@@ -13,7 +13,7 @@
 #include "agent/core/api/status_definitions.h"
 #include "agent/core/api/thermal_health.h"
 #include "agent/core/api/vm_count.h"
-#include "agent/core/arbiter/windows.h"
+#include "agent/core/arbiter/approval_rules.h"
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/quorum.h"
 #include "agent/core/fleet/reports.h"
@@ -543,7 +543,7 @@ json_t *api_status(const struct api_context *c)
     const struct gate_rules *rules = state_gates(c->state);
     json_object_set_new(o, "one_person", json_boolean(rules != NULL && rules->one_person));
     const struct arbiter arbiter = {.s = c->step, .view = c->view, .state = c->state};
-    json_object_set_new(o, "evacuation_windows", windows_list_for_emergencies(&arbiter));
+    json_object_set_new(o, "evacuation_windows", approval_rules_list_emergency_windows(&arbiter));
     if (conf->simulated)
         put_world(c, o);
     json_object_set_new(o, "voters", voters_json(c, health));

@@ -2,7 +2,6 @@
 
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/arbiter/scopes.h"
-#include "agent/core/arbiter/windows.h"
 #include "agent/core/base/timer.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
@@ -183,39 +182,6 @@ int proposal_check_size_rules(const struct arbiter *a, const struct plan_body *b
     return 0;
 }
 
-/* ---- time windows ---- */
-
-bool proposal_relax_terms(struct planning_terms *terms)
-{
-    if (terms->windows != WINDOWS_AVOIDED)
-        return false;
-    terms->windows = WINDOWS_ACCEPTED;
-    return true;
-}
-
-/* No VM is stopped only because the hosts that could take it were hidden. */
-static bool migrates_without_stops(const struct plan_body *body)
-{
-    bool migrates = false;
-    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
-        if (plan_move_stops(m))
-            return false;
-        migrates |= m->type == PLAN_MIGRATE;
-    }
-    return migrates;
-}
-
-static bool change_window_terms(const struct arbiter *a, const struct plan_body *body,
-                                struct planning_terms *terms)
-{
-    if (terms->windows == WINDOWS_IGNORED && windows_delay_unrelated_work(a, body)) {
-        terms->windows = WINDOWS_AVOIDED;
-        terms->kind = work_kind_of(body);
-        return true;
-    }
-    return !migrates_without_stops(body) && proposal_relax_terms(terms);
-}
-
 /* ---- all proposals ---- */
 
 struct planning_terms proposal_get_first_terms(const struct arbiter *a, const char *policy)
@@ -248,10 +214,6 @@ enum proposal_verdict proposal_judge(const struct arbiter *a, const struct plan_
     if (ignored != NULL) {
         terms->priority = arbiter_get_priority(a, body);
         err_set(why, ERR_STALE, "planning around plan %s", ignored->body->id);
-        return PROPOSAL_REPLAN;
-    }
-    if (change_window_terms(a, body, terms)) {
-        err_set(why, ERR_STALE, "planning again, because a time window is closed");
         return PROPOSAL_REPLAN;
     }
     const struct plan *occupant = scopes_find_occupant(a, body);

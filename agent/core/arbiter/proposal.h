@@ -8,19 +8,10 @@
 
 #include "agent/core/arbiter/arbiter.h"
 
-/* See windows.h. */
-enum window_terms {
-    WINDOWS_IGNORED,
-    WINDOWS_AVOIDED,
-    WINDOWS_ACCEPTED, /* avoiding them gave no useful plan */
-};
-
 /* The assumptions of a snapshot. Each term changes in only one direction, so the attempts end. */
 struct planning_terms {
     unsigned priority;  /* the claims against this priority apply; 0: it is not for a new plan */
     bool without_wakes; /* no host in standby can be used */
-    enum window_terms windows;
-    enum work_kind kind; /* whose windows are avoided */
 };
 
 enum proposal_verdict {
@@ -33,8 +24,6 @@ struct planning_terms proposal_get_first_terms(const struct arbiter *a, const ch
 /* Judges a proposal that was planned with *terms. Sets *why unless the proposal is accepted. */
 enum proposal_verdict proposal_judge(const struct arbiter *a, const struct plan_body *body,
                                      struct planning_terms *terms, struct err *why);
-/* For terms that gave no plan. Returns true if the policy should try the changed terms at once. */
-bool proposal_relax_terms(struct planning_terms *terms);
 /* Returns ERR_CONFLICT if the plan is below a rule's min_actions only because of claimed VMs. */
 int proposal_check_size_rules(const struct arbiter *a, const struct plan_body *body,
                               struct err *err);

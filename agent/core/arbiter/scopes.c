@@ -1,8 +1,10 @@
 #include "agent/core/arbiter/scopes.h"
 
+#include "agent/core/arbiter/approval_rules.h"
 #include "agent/core/arbiter/claims.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 static bool is_approved_plan_of(const struct plan *p, const char *policy)
 {
@@ -35,6 +37,27 @@ static enum work_scope get_scope(const struct arbiter *a, const struct plan_body
     return scope;
 }
 
+/* The plan of a group with approval rules of its own may wait for days (approval_rules.h). It then
+ * occupies only its VMs, so that the other groups of its drain or emergency get their plans. */
+static bool occupies_only_its_vms(const struct arbiter *a, const struct plan *p)
+{
+    if (!p->body->leaves_groups && !p->body->emergency)
+        return false;
+    return p->state != SKEIN__PLAN_STATE__PLAN_PAUSED && approval_rules_single_out(a->state, p);
+}
+
+static void keep_remaining_vms(const struct plan *p, struct fleet_model *fleet)
+{
+    json_t *uuids = json_array();
+    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
+        if (plan_move_is_power(item->move) || plan_action_ended(plan_item_state(item)))
+            continue;
+        if (!json_list_contains(uuids, item->move->uuid))
+            json_array_append_new(uuids, json_string(item->move->uuid));
+    }
+    claims_keep_vms(fleet, p, uuids);
+}
+
 /* ---- drains ---- */
 
 /* Returns the ID of the command that drains the host, or NULL if the host is not being drained. */
@@ -64,7 +87,7 @@ static json_t *list_occupied_drains(const struct arbiter *a)
 {
     json_t *drains = json_object();
     FOR_EACH_PLAN (p, a->state) {
-        if (!is_approved_plan_of(p, a->drain_policy))
+        if (!is_approved_plan_of(p, a->drain_policy) || occupies_only_its_vms(a, p))
             continue;
         for (size_t i = 0; i < p->body->n_moves; i++) {
             const char *drain = find_served_drain(a, p, &p->items[i]);
@@ -162,6 +185,8 @@ static json_t *list_relieved_hosts(const struct arbiter *a, const struct plan *p
     json_t *hosts = json_object();
     if (claims_plan_awaits_hosts(a, p))
         return hosts; /* a new plan can use other destinations */
+    if (occupies_only_its_vms(a, p))
+        return hosts;
     for (size_t i = 0; i < body->n_moves; i++)
         if (body->moves[i].type != PLAN_WAKE)
             json_object_set_new(hosts, body->moves[i].from, json_true());
@@ -259,6 +284,8 @@ void scopes_mark_fleet(const struct arbiter *a, const char *policy, unsigned pri
     FOR_EACH_PLAN (p, a->state) {
         if (!is_approved_plan_of(p, policy) || arbiter_get_priority(a, p->body) > priority)
             continue;
+        if (occupies_only_its_vms(a, p))
+            keep_remaining_vms(p, fleet);
         if (get_scope(a, p->body) == SCOPE_HOSTS)
             hide_relieved_hosts(a, p, fleet);
     }

@@ -400,10 +400,6 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
                         const struct state *state, struct evaluator *e, const struct err *failure,
                         const char *nothing, const struct evaluated *answer, const json_t *body)
 {
-    if (nothing != NULL && proposal_relax_terms(&e->q.terms)) {
-        plan_again(e);
-        return;
-    }
     const struct plan *own = scopes_find_approved_plan(state, e->policy);
     remember_answer(e, failure != NULL ? NULL : answer, body);
     e->is_stuck = failure != NULL && text_is(failure->cause, CAUSE_DEADLINE);

@@ -8,6 +8,9 @@
 #include "agent/core/orders/tags.h"
 #include "proto/canon.h"
 
+#define MINUTE_MS 60000
+#define WINDOWS_REPEAT_MS ((msec)8 * 86400 * 1000) /* a week, with a margin for summer time */
+
 const char *gate_verb_name(enum gate_verb v)
 {
     return command_get_verb_table(FAMILY_GATE)[v].type;
@@ -563,4 +566,16 @@ int gate_when(const struct gate_rules *rules, const struct gate_facts *facts,
                 body->id, r->name);
     }
     return 0;
+}
+
+msec gate_find_next_window(const struct gate_rule *const *rules, size_t n, msec from)
+{
+    for (msec at = from; at < from + WINDOWS_REPEAT_MS; at += MINUTE_MS - at % MINUTE_MS) {
+        size_t open = 0;
+        while (open < n && gate_rule_open(rules[open], false, at))
+            open++;
+        if (open == n)
+            return at;
+    }
+    return from;
 }

@@ -140,6 +140,9 @@ gate_plan_class_for_power_command(const char *verb); /* the plan class for a pow
 int gate_when(const struct gate_rules *rules, const struct gate_facts *facts,
               const struct plan_body *body, bool begun, msec wall, struct err *err);
 
+/* Returns the first time after `from` at which all rules' windows are open, or else `from`. */
+msec gate_find_next_window(const struct gate_rule *const *rules, size_t n, msec from);
+
 /* Is there a signed rollback among these envelopes that names every move of the body? */
 int gate_rollback_names(const struct trust *trust, const char *cluster_uuid,
                         const struct plan_body *body, const ProtobufCBinaryData *approvals,

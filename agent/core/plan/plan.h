@@ -76,6 +76,7 @@ struct plan_body {
     bool skips_tied;      /* the N+k check excludes VMs that no other host could run */
     bool urgent;          /* it relieves a host that its policy calls urgent */
     bool emergency;       /* it responds to a cooling failure; only in the class "thermal" */
+    bool leaves_groups;   /* a drain has further VMs, to which other approval rules apply */
     bool vm_power;        /* its policy shuts VMs down or starts them */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */
     bool has_wake, has_standby;

@@ -221,10 +221,6 @@ void planning_put_policy(const struct planning *planning, const struct evaluator
 int planning_build_job(const struct planning *planning, struct step *s, const struct view *view,
                        const struct state *state, json_t *request, struct evaluation **ret,
                        struct err *err);
-/* Does the same for the preview of a drain, without the hosts whose time window is closed. */
-int planning_build_drain_around_windows(const struct planning *planning, struct step *s,
-                                        const struct view *view, const struct state *state,
-                                        json_t *request, struct evaluation **ret, struct err *err);
 /* Builds the worker's job that runs the policy and source of `version` on the current snapshot.
  * request is a preview of the kind "policy", and is borrowed. */
 struct evaluation *planning_build_policy_preview(const struct planning *planning, struct step *s,

@@ -1,7 +1,7 @@
 /* snapshots.c - adjusts the fleet for each purpose, and builds the jobs of the worker from it. */
+#include "agent/core/arbiter/approval_rules.h"
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/arbiter/scopes.h"
-#include "agent/core/arbiter/windows.h"
 #include "agent/core/base/future_snapshot.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
@@ -95,8 +95,8 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
         claims_mark_fleet(&a, purpose->terms.priority, fleet);
     if (purpose->policy != NULL && (purpose->terms.priority != 0 || previews_drain))
         scopes_mark_fleet(&a, purpose->policy, purpose->terms.priority, fleet);
-    if (purpose->terms.windows == WINDOWS_AVOIDED)
-        windows_mark_fleet(&a, purpose->terms.kind, fleet);
+    if (purpose->policy != NULL)
+        approval_rules_add_to_snapshot(&a, fleet->terms);
     if (purpose->drains) {
         limit_drain(fleet, state);
         planning_roll_prefer(state, fleet);
@@ -214,41 +214,25 @@ static unsigned get_request_priority(const struct plan_request *request)
     return work_get(work_kind_of_class(request->class))->priority;
 }
 
-static int build_job(const struct planning *planning, struct step *s, const struct view *view,
-                     const struct state *state, json_t *doc, struct planning_terms terms,
-                     struct evaluation **ret, struct err *err)
+int planning_build_job(const struct planning *planning, struct step *s, const struct view *view,
+                       const struct state *state, json_t *doc, struct evaluation **ret,
+                       struct err *err)
 {
     struct plan_request request;
     if (plan_request_parse(doc, &request, err) < 0)
         return -(int)err->code;
     const struct evaluator *drainer = planning_get_drain_policy_evaluator(planning);
     bool drains = plan_request_uses_drain_policy(&request);
-    terms.priority = get_request_priority(&request);
     const struct purpose purpose = {.policy = drains ? drainer->policy : NULL,
                                     .request = &request,
                                     .drains = drains,
                                     .asked = is_asked_by_name(&request),
-                                    .terms = terms};
+                                    .terms.priority = get_request_priority(&request)};
     struct evaluation *e = new_evaluation(planning, s, view, state, &purpose, doc);
     if (drains)
         planning_put_policy(planning, drainer, state, e);
     *ret = e;
     return 0;
-}
-
-int planning_build_job(const struct planning *planning, struct step *s, const struct view *view,
-                       const struct state *state, json_t *request, struct evaluation **ret,
-                       struct err *err)
-{
-    return build_job(planning, s, view, state, request, (struct planning_terms){0}, ret, err);
-}
-
-int planning_build_drain_around_windows(const struct planning *planning, struct step *s,
-                                        const struct view *view, const struct state *state,
-                                        json_t *request, struct evaluation **ret, struct err *err)
-{
-    const struct planning_terms terms = {.windows = WINDOWS_AVOIDED, .kind = WORK_DRAIN};
-    return build_job(planning, s, view, state, request, terms, ret, err);
 }
 
 struct evaluation *planning_build_policy_preview(const struct planning *planning, struct step *s,

@@ -90,7 +90,9 @@ const struct gate_rules *state_gates(const struct state *st)
 {
     const struct trust *trust;
     struct err err;
-    return state_trust(st, &trust, &err) < 0 ? NULL : trust_gates(trust);
+    if (st->conf->trust == NULL || state_trust(st, &trust, &err) < 0)
+        return NULL;
+    return trust_gates(trust);
 }
 
 struct gate_facts state_gate_facts(const struct state *st, const struct plan *p)

@@ -25,7 +25,8 @@ msec plan_get_later_plans_lifetime(const json_t *doc)
     if (json_path_equals(scope, "class", "restore"))
         return lifetime_for_plans(0, json_object_get(doc, "body"),
                                   json_integer_at_path(doc, "gate.return.plans"));
-    return lifetime_for_work(0, json_integer_at_path(doc, "body.operation.makespan_ms"),
+    return lifetime_for_work(json_integer_at_path(doc, "body.operation.wait_ms"),
+                             json_integer_at_path(doc, "body.operation.makespan_ms"),
                              json_integer_at_path(doc, "body.operation.mib"));
 }
 

@@ -193,6 +193,23 @@ static void name_repaired_rules(json_t *body)
         json_object_set_new(body, "reason", json_string(reason));
 }
 
+json_t *evaluation_describe_operation(const struct evaluation *e,
+                                      const struct planner_result *whole)
+{
+    json_t *hosts = json_array();
+    json_int_t migrations = 0, mib = 0;
+    for (int i = 0; i < e->n_sources; i++)
+        json_array_append_new(hosts, json_string(e->model->hosts[e->sources[i]].name));
+    for (int i = 0; i < whole->n_actions; i++) {
+        if (!is_move(&whole->actions[i]))
+            continue;
+        migrations++;
+        mib = sat_add(mib, whole->actions[i].estimate.mib);
+    }
+    return json_pack("{s:o, s:I, s:I, s:I}", "hosts", hosts, "makespan_ms",
+                     (json_int_t)whole->makespan_ms, "migrations", migrations, "mib", mib);
+}
+
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
 {
     evaluation_add_refusals_and_explanations(e);
@@ -208,6 +225,8 @@ int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
         name_repaired_rules(*ret);
     if (rc == 0 && is_urgent(e)) /* the leader does not hold it back for the hourly bound */
         json_object_set_new(*ret, "urgent", json_true());
+    if (rc == 0 && e->operation != NULL)
+        json_object_set(*ret, "operation", e->operation);
     if (rc == 0 && e->objective.is_emergency)
         json_object_set_new(*ret, "emergency", json_true());
     if (rc == 0 && (e->objective.stop != NULL || e->objective.start != NULL))

@@ -3,6 +3,8 @@
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/planner.h"
+#include "planner/worker/evaluate/approval_groups.h"
+#include "planner/worker/evaluate/approval_rules.h"
 #include "planner/worker/evaluate/dense_hosts.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
@@ -29,6 +31,8 @@ void evaluation_done(struct evaluation *e)
     model_free(e->model);
     json_decref(e->settings);
     json_decref(e->approvals);
+    approval_rules_free(e->approval_rules);
+    json_decref(e->operation);
     free(e->is_source);
     free(e->candidate);
     free(e->nobody);
@@ -432,6 +436,7 @@ static int evaluate(struct evaluation *e, struct err *err)
     }
     if (e->wishes == NULL && (rc = describe_search(e, err)) < 0)
         return rc;
+    approval_groups_prepare(e);
     if (!e->objective.is_emergency && (e->objective.stop != NULL || e->objective.start != NULL))
         return evaluation_plan_vm_power(e, err);
     rc = e->wishes != NULL ? wishes_plan(e->wishes, err) : evaluation_plan(e, err);
@@ -447,6 +452,8 @@ static int evaluate(struct evaluation *e, struct err *err)
     word_actions(e);
     ask_unplaceable(e);
     add_fallbacks(e);
+    if (!e->is_preview && approval_groups_keep_first(e, err) < 0)
+        return -(int)err->code;
     json_t *figures = e->result->n_actions > 0 ? hook_verify(&e->hooks, e->result) : NULL;
     if (figures != NULL)
         api_note(e->api, "verify", figures);

@@ -26,6 +26,7 @@ struct evaluation {
     /* May be set beforehand: it is then borrowed, and unchanged after evaluation_done(). */
     struct model *model;
     int64_t part_moves; /* if not 0, plan only this many of the migrations */
+    bool is_preview;    /* plan all VMs together, whatever approval rules apply to them */
 
     /* The rest is evaluation_run()'s. */
     struct policy policy;
@@ -75,6 +76,9 @@ struct evaluation {
     bool limited;         /* ... to which more would have belonged */
     bool none_moves;      /* nothing may move: only hosts are woken, or put on standby */
     json_t *approvals;    /* that permit asks for */
+    struct approval_rules *approval_rules; /* see approval_groups.h; or NULL */
+    bool avoids_delays;                    /* these have added should rules to the model */
+    json_t *operation; /* the whole drain, if the result is only a part of it; or NULL */
     struct planner_result *result;
     msec search_until; /* CLOCK_MONOTONIC: the search ends early there */
 };
@@ -125,6 +129,10 @@ void evaluation_add_refusals_and_explanations(struct evaluation *e);
 /* Calls evaluation_add_refusals_and_explanations(), and returns the plan's body as a new reference.
  */
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err);
+
+/* Returns a new object for the body's member "operation", which describes the whole drain. */
+json_t *evaluation_describe_operation(const struct evaluation *e,
+                                      const struct planner_result *whole);
 
 /* What people should know of its snapshot and its scores: [text]; a new reference. */
 json_t *evaluation_warnings(const struct evaluation *e);

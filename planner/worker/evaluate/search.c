@@ -189,12 +189,13 @@ static void set_bounds(const struct evaluation *e, struct planner_problem *p)
     p->max_moves_code = FIT_MOVES_PER_HOUR;
 }
 
-/* A drain of urgent hosts gives up its comfort limits before it breaks a should rule. */
+/* A drain of urgent hosts gives up its comfort limits before it breaks a should rule. It also
+ * returns a VM to its previous host before it uses one on which an approval rule delays the VM. */
 static bool comfort_gives_way_first(const struct evaluation *e)
 {
     const struct objective *o = &e->objective;
-    bool all = o->goal == PLANNER_DRAIN && o->urgent != NULL && !e->emergency &&
-               e->n_firm_limits < e->n_limits;
+    bool can_give_way = e->n_firm_limits < e->n_limits || (e->avoids_delays && o->no_return_s > 0);
+    bool all = o->goal == PLANNER_DRAIN && o->urgent != NULL && !e->emergency && can_give_way;
     for (int i = 0; all && i < e->n_sources; i++)
         all = o->urgent[e->sources[i]];
     return all;

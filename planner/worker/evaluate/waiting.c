@@ -1,6 +1,7 @@
 /* waiting.c - a policy's own proposal that nobody has answered yet: proposed again while it is as
  * good as what a new search finds, so that a plan does not change under its approver's eyes. */
 #include "planner/core/wake.h"
+#include "planner/worker/evaluate/approval_groups.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/canon.h"
 
@@ -43,6 +44,8 @@ static int count_side_moves(const struct evaluation *e, const struct planner_res
 bool waiting_is_as_good(const struct evaluation *e, const struct planner_problem *p,
                         const struct planner_result *old, const struct planner_result *new)
 {
+    if (approval_groups_delay_more(e, old, new))
+        return false;
     switch (e->objective.goal) {
     case PLANNER_RELIEVE:
         return wake_missing_relief(p, old) <= wake_missing_relief(p, new);

@@ -3,6 +3,7 @@
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/transfer_notes.h"
 #include "planner/core/round.h"
+#include "planner/worker/evaluate/approval_groups.h"
 #include "planner/worker/plan/planning_priv.h"
 
 /* ---- simulating the drain command ---- */
@@ -45,7 +46,8 @@ int drain_evaluate_policy(const struct planning *p, struct drain *ret, struct er
     /* A rolling update evaluates the policy many times, and each run gets the full CPU limit. */
     if (p->clock != NULL)
         p->clock->used_ns = 0;
-    ret->e = (struct evaluation){.req = p->task, .clock = p->clock, .model = ret->model};
+    ret->e = (struct evaluation){
+        .req = p->task, .clock = p->clock, .model = ret->model, .is_preview = true};
     if (evaluation_run(&ret->e, err) < 0)
         return -(int)err->code;
     evaluation_add_refusals_and_explanations(&ret->e);
@@ -217,6 +219,7 @@ int planning_handle_drain_request(const struct planning *p, json_t **ret, struct
         "wakes", drain_list_hosts_to_wake(&d), "blocked", drain_list_blocked_vms(p->request, &d),
         "shut_off", shut_off, "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by);
     side_effects_put_cautions(outcome, m, r);
+    approval_groups_put_cautions(outcome, &d.e);
     transfer_notes_write(m, r, outcome);
     if (p->request->vms != NULL && add_shortfalls(p->request, &d, outcome, err) < 0)
         return -(int)err->code;

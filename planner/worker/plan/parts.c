@@ -6,22 +6,6 @@
 #define PART_DIVISOR 2
 #define REFUSALS_DIVISOR 4 /* the share of the bytes that a shortened list of refusals may use */
 
-static json_t *describe_operation(const struct evaluation *e, const json_t *body)
-{
-    json_t *hosts = json_array();
-    json_int_t migrations = 0, mib = 0;
-    for (int i = 0; i < e->n_sources; i++)
-        json_array_append_new(hosts, json_string(e->model->hosts[e->sources[i]].name));
-    JSON_EACH (step, json_object_get(body, "steps")) {
-        JSON_EACH (action, json_object_get(step, "actions")) {
-            migrations += json_path_equals(action, "type", "migrate");
-            mib = sat_add(mib, json_integer_at_path(action, "estimate.mib"));
-        }
-    }
-    return json_pack("{s:o, s:I, s:I, s:I}", "hosts", hosts, "makespan_ms",
-                     (json_int_t)e->result->makespan_ms, "migrations", migrations, "mib", mib);
-}
-
 static int64_t count_bytes(const json_t *value)
 {
     return (int64_t)json_dumpb(value, NULL, 0, JSON_COMPACT);
@@ -65,7 +49,11 @@ int planning_reduce_to_first_part(struct evaluation *e, const struct model *pars
     if (n_actions <= n_fitting)
         return 0;
 
-    _cleanup_json_ json_t *operation = describe_operation(e, *body);
+    _cleanup_json_ json_t *operation = json_incref(e->operation);
+    if (operation == NULL)
+        operation = evaluation_describe_operation(e, e->result);
+    /* The next part has VMs of the same group, and must not overtake this part's canary. */
+    json_object_del(operation, "by_approval_rules");
     const struct evaluation part = {.req = e->req,
                                     .clock = e->clock,
                                     .model = (struct model *)(uintptr_t)parsed,

@@ -8,6 +8,7 @@
 #include "planner/core/constraints/side_effects.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/round.h"
+#include "planner/worker/evaluate/approval_groups.h"
 #include "planner/worker/plan/planning_priv.h"
 
 struct wave {
@@ -102,6 +103,7 @@ static int try_hosts(const struct planning *p, json_t *hosts, struct wave *ret, 
     json_t *stopped = json_array();
     _cleanup_json_ json_t *effects = json_object();
     side_effects_put_cautions(effects, d.model, d.e.result);
+    approval_groups_put_cautions(effects, &d.e);
     *ret = (struct wave){.hosts = json_incref(hosts),
                          .stopped = stopped,
                          .blocked = obstacles_of(&request, &d, stopped),

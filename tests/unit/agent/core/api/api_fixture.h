@@ -190,13 +190,6 @@ int planning_build_job(const struct planning *d _unused_, struct step *s _unused
     return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }
 
-int planning_build_drain_around_windows(const struct planning *planning, struct step *s,
-                                        const struct view *view, const struct state *state,
-                                        json_t *request, struct evaluation **ret, struct err *err)
-{
-    return planning_build_job(planning, s, view, state, request, ret, err);
-}
-
 struct evaluation *
 planning_build_policy_preview(const struct planning *d _unused_, struct step *s _unused_,
                               const struct view *view _unused_, const struct state *state _unused_,

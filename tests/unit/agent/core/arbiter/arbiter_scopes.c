@@ -36,9 +36,7 @@ static char *empty_hosts(struct world *w, const struct evaluation *e, size_t *re
         if (is_source && w->vm_moves_to[vm] < 0 && !is_kept(snapshot, vm))
             moves[n++] = (struct test_move){0, vm, from, "hv4"};
     }
-    const json_t *destination =
-        json_find_object_by_string(json_at(snapshot, "hosts"), "name", "hv4");
-    if (n > 0 && !json_path_equals(destination, "state", "cordoned"))
+    if (n > 0)
         return body_of_kind(e->policy, active_kind, e->snapshot_digest, moves, n, ret_len);
     *ret_nothing = "nothing to do";
     return NULL;
@@ -225,54 +223,24 @@ static void a_drain_gives_up_a_silent_destination_within_a_minute(void **state _
     run_until(&w, S(FAILED), 50000);
 }
 
-static void a_closed_window_delays_only_its_own_hosts(void **state _unused_)
+static void a_group_that_waits_for_its_window_occupies_only_its_vms(void **state _unused_)
 {
     const enum work_kind kinds[] = {WORK_EMERGENCY, WORK_DRAIN};
 
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
         const char *policy = kinds[i] == WORK_DRAIN ? ADMIN_DRAIN_POLICY : "alpha";
         WITH_CLUSTER(10);
-        WITH_RULES("[" NIGHT_RULE("hv1") "]");
+        WITH_RULES("[" NIGHT_RULE("hv3") "]");
         order(&w, "drain", "hv1");
         order(&w, "drain", "hv2");
-        assert_int_equal(count_proposed(&w, policy, kinds[i]), 3);
-        assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
+        const struct plan *group =
+            add_approved_plan(&w, policy, kinds[i], &(struct test_move){0, 0, "hv1", "hv3"}, 1);
+        ((struct plan_body *)group->body)->leaves_groups = kinds[i] == WORK_DRAIN;
+        assert_int_equal(count_proposed(&w, policy, kinds[i]), 5);
+        approve(&w);
+        run_until(&w, S(SUCCEEDED), MINUTE);
+        assert_int_equal(group->state, S(APPROVED));
     }
-}
-
-static void the_window_of_a_vm_delays_only_the_drain_of_its_host(void **state _unused_)
-{
-    Skein__Tag tag = SKEIN__TAG__INIT;
-    tag.key = "tier";
-    tag.value = "db";
-    WITH_CLUSTER(14);
-    w.vm_tag[0] = &tag;
-    WITH_RULES(
-        "[{\"name\": \"db\", \"tags\": {\"tier\": \"db\"}, \"windows\": [\"03:00-04:00\"]}]");
-    world_run(&w, 15000);
-    order(&w, "drain", "hv1");
-    order(&w, "drain", "hv2");
-    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 3);
-    assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
-
-    approve(&w);
-    RUN_UNTIL(&w, 2 * MINUTE, text_is(newest(&w)->body->moves[0].from, "hv1"));
-    assert_string_equal(newest(&w)->body->moves[0].from, "hv1");
-    assert_int_equal(newest(&w)->body->n_moves, 3);
-}
-
-static void avoiding_a_window_evades_no_approval_rule(void **state _unused_)
-{
-    WITH_CLUSTER(11);
-    WITH_RULES("[" NIGHT_RULE("hv1") ", {\"name\": \"large\", \"min_actions\": 5, \"canary\": 1}]");
-    assert_int_equal(count_proposed(&w, "alpha", WORK_EMERGENCY), 6);
-}
-
-static void work_that_needs_a_closed_host_still_gets_its_plan(void **state _unused_)
-{
-    WITH_CLUSTER(12);
-    WITH_RULES("[" NIGHT_RULE("hv4") "]");
-    assert_int_equal(count_proposed(&w, "alpha", WORK_EMERGENCY), 6);
 }
 
 static void an_approver_can_add_a_forgotten_ticket(void **state _unused_)
@@ -316,9 +284,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_delayed_evacuation_ends_only_when_its_hosts_measure_cool_air),
         cmocka_unit_test(an_approver_can_add_a_forgotten_ticket),
-        cmocka_unit_test(work_that_needs_a_closed_host_still_gets_its_plan),
-        cmocka_unit_test(avoiding_a_window_evades_no_approval_rule),
-        cmocka_unit_test(a_closed_window_delays_only_its_own_hosts),
+        cmocka_unit_test(a_group_that_waits_for_its_window_occupies_only_its_vms),
         cmocka_unit_test(a_drain_gives_up_a_silent_destination_within_a_minute),
         cmocka_unit_test(a_drain_makes_room_on_its_destination),
         cmocka_unit_test(omitting_claimed_vms_evades_no_approval_rule),
@@ -330,7 +296,6 @@ int main(void)
         cmocka_unit_test(a_rolling_update_that_needs_approvers_shares_its_plan),
         cmocka_unit_test(a_rolling_update_does_not_wait_for_the_plan_of_another_policy),
         cmocka_unit_test(a_vm_that_is_taken_from_a_drain_is_skipped_and_returns),
-        cmocka_unit_test(the_window_of_a_vm_delays_only_the_drain_of_its_host),
         cmocka_unit_test(a_plan_outside_its_window_claims_no_unstarted_vm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
