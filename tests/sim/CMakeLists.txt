@@ -2,7 +2,7 @@
 # SKEIN_TEST_FORM), and so do the mutants, which recompile what they touch of the build.
 file(GLOB sources CONFIGURE_DEPENDS *.c)
 add_executable(simulate ${sources})
-target_link_libraries(simulate PRIVATE skein_agent_core skein_planner_worker skein_tests_lib)
+target_link_libraries(simulate PRIVATE skein_agent_io skein_tests_lib)
 set_target_properties(simulate PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 foreach(part 0 1)

@@ -75,7 +75,6 @@ void days_sign_orders(struct sim *s, enum days_mode mode)
     }
 }
 
-/* Converts the result as agent/io/effects/evaluate.c does. */
 void days_evaluate(struct sim *s, const struct evaluation *e, struct evaluated *ret,
                    struct err *err)
 {
@@ -84,39 +83,6 @@ void days_evaluate(struct sim *s, const struct evaluation *e, struct evaluated *
         err_set(err, ERR_TIMEOUT, "the worker took too long");
         return;
     }
-    const struct real_question question = {.request = e->request,
-                                           .policy = e->policy,
-                                           .source = e->source,
-                                           .source_len = e->source_len,
-                                           .validate = e->validate,
-                                           .snapshot = e->snapshot,
-                                           .snapshot_len = e->snapshot_len,
-                                           .seed = e->seed,
-                                           .at = e->at};
-    _cleanup_json_ json_t *answer = NULL;
-    if (real_plan(&question, &answer, err) < 0)
-        return;
-    *err = (struct err){0};
-    if (e->is_trial) {
-        canon_dump(json_object_get(answer, "manifest"), &ret->outcome, NULL, err);
-        return;
-    }
-    if (e->validate != NULL) {
-        canon_dump(json_object_get(answer, "pairs"), &ret->refusals, NULL, err);
-        return;
-    }
-    if (json_object_get(answer, "body") == NULL) {
-        ret->nothing = xstrdup(text_or(answer, "notes.nothing", "nothing to do"));
+    if (real_plan(e, ret, err) == 0 && ret->nothing != NULL)
         SIM_TRACE(s, "no plan for %s: %s", or_empty(e->policy), ret->nothing);
-        canon_dump(json_object_get(answer, "notes"), &ret->outcome, NULL, err);
-        return;
-    }
-    ret->agreement = (unsigned)json_integer_at_path(answer, "manifest.agreement");
-    ret->hold = json_integer_at_path(answer, "manifest.hold_ms");
-    ret->cooldown = json_integer_at_path(answer, "manifest.cooldown_ms");
-    /* The rest of the health has CPU times, which would differ between two runs of a seed. */
-    _cleanup_json_ json_t *health =
-        json_pack("{s:O*}", "guard_errors", json_at(answer, "health.guard_errors"));
-    canon_dump(health, &ret->health, NULL, err);
-    canon_dump(json_object_get(answer, "body"), &ret->body, &ret->body_len, err);
 }

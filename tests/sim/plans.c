@@ -3,6 +3,7 @@
  * With an even seed and without high availability, the real planning function answers the requests
  * and the drains. */
 #include "agent/core/plan/cache.h"
+#include "planner/core/model/shipped.h"
 #include "proto/canon.h"
 #include "tests/sim/days.h"
 #include "tests/sim/real_plans.h"
@@ -313,30 +314,19 @@ static bool is_for_real_planner(const struct sim *s, const struct evaluation *e)
     return e->policy == NULL || strcmp(e->policy, ADMIN_DRAIN_POLICY) == 0;
 }
 
-/* Passes the answer on as agent/io/effects/evaluate.c does. */
 static void ask_real_planner(struct sim *s, const struct evaluation *e, struct evaluated *ret,
                              struct err *err)
 {
-    const struct real_question question = {.request = e->request,
-                                           .policy = e->policy,
-                                           .snapshot = e->snapshot,
-                                           .snapshot_len = e->snapshot_len,
-                                           .seed = e->seed,
-                                           .at = e->at};
-    _cleanup_json_ json_t *answer = NULL;
-    if (real_plan(&question, &answer, err) < 0)
+    /* These modes store no policy, so the evaluation has no source. */
+    struct evaluation with_source = *e;
+    if (e->policy != NULL)
+        with_source.source = (char *)shipped_policy(e->policy, &with_source.source_len);
+    if (real_plan(&with_source, ret, err) < 0 || ret->body == NULL)
         return;
-    const json_t *body = json_object_get(answer, "body"), *notes = json_object_get(answer, "notes");
-    if (body != NULL) {
-        bool has_steps = json_array_size(json_object_get(body, "steps")) > 0;
-        s->counts->real_plans += has_steps;
-        s->counts->drains += has_steps && e->policy != NULL;
-        canon_dump(body, &ret->body, &ret->body_len, err);
-        return;
-    }
-    if (json_object_get(notes, "nothing") != NULL)
-        ret->nothing = xstrdup(text_of(notes, "nothing"));
-    canon_dump(notes, &ret->outcome, NULL, err);
+    _cleanup_json_ json_t *body = json_loadb(ret->body, ret->body_len, 0, NULL);
+    bool has_steps = json_array_size(json_object_get(body, "steps")) > 0;
+    s->counts->real_plans += has_steps;
+    s->counts->drains += has_steps && e->policy != NULL;
 }
 
 /* The check whether VMs would restart. In most seeds, any two hosts can take all VMs. */
@@ -391,11 +381,7 @@ static void evaluated(struct sim *s, struct later *l)
     event.evaluated = &answer;
     evaluation_free(e);
     agent_step(s, &s->hosts[l->host], &event);
-    free(answer.body);
-    free(answer.nothing);
-    free(answer.outcome);
-    free(answer.refusals);
-    free(answer.health);
+    evaluated_done(&answer);
 }
 
 static void forget(struct later *l)

@@ -2,11 +2,12 @@
 
 #include <malloc.h>
 
+#include "agent/io/effects/worker_exchange.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/plan_request.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
-#include "proto/canon.h"
+#include "proto/base/texts.h"
 
 /* Far more than passes between two evaluations while this agent plans. */
 #define STEM_IDLE_MS (10 * 60000)
@@ -75,37 +76,6 @@ static void answer(struct lane *l, const struct err *err, const struct evaluated
     struct pending first = take_first(l);
     l->ev->conf.done(l->ev->conf.arg, first.token, err, err->code == ERR_OK ? evaluated : NULL);
     evaluation_free(first.evaluation);
-}
-
-/* ---- a policy's run ---- */
-
-/* A number of the policy's description, from an enemy: within bounds. */
-static json_int_t described(const json_t *manifest, const char *key, json_int_t max)
-{
-    return MIN(MAX(json_integer_value(json_object_get(manifest, key)), (json_int_t)0), max);
-}
-
-/* A body without steps is an answer, too: it says why there is nothing to do. */
-static int body_of(const struct worker_result *result, struct evaluated *ret, struct err *err)
-{
-    int rc = 0;
-    ret->agreement = (unsigned)described(result->manifest, "agreement", 100);
-    ret->hold = described(result->manifest, "hold_ms", (json_int_t)7 * 86400000);
-    ret->cooldown = described(result->manifest, "cooldown_ms", (json_int_t)365 * 86400000);
-    if (result->health != NULL)
-        rc = canon_dump(result->health, &ret->health, NULL, err);
-    return rc < 0 ? rc : canon_dump(result->body, &ret->body, &ret->body_len, err);
-}
-
-/* Converts the worker's result, which is a plan, the reason for having none, or a JSON report. */
-static int outcome_of(const struct worker_result *result, struct evaluated *ret, struct err *err)
-{
-    const char *nothing = json_string_value(json_object_get(result->notes, "nothing"));
-    if (result->body != NULL)
-        return canon_dump(result->body, &ret->body, &ret->body_len, err);
-    if (nothing != NULL)
-        ret->nothing = xstrdup(nothing);
-    return canon_dump(result->notes, &ret->outcome, NULL, err);
 }
 
 /* ---- who goes where ---- */
@@ -199,21 +169,6 @@ static void introduced(struct lane *l, const struct worker_result *result)
         wake_lane(its);
 }
 
-static int read_result(struct evaluator *ev, const struct evaluation *e,
-                       const struct worker_result *result, struct evaluated *ret, struct err *err)
-{
-    if (e->is_trial)
-        return canon_dump(result->manifest, &ret->outcome, NULL, err);
-    if (e->request != NULL)
-        return outcome_of(result, ret, err);
-    if (e->validate != NULL)
-        return canon_dump(result->pairs != NULL ? result->pairs : result->notes, &ret->refusals,
-                          NULL, err);
-    /* again: a version may run well and not have been able to say what it is */
-    learn_class(ev, e, result->manifest);
-    return body_of(result, ret, err);
-}
-
 static void worker_ended(struct lane *l)
 {
     struct worker_result result = {0};
@@ -223,16 +178,16 @@ static void worker_ended(struct lane *l)
     if (!l->queue[0].introduced) {
         introduced(l, &result);
     } else {
+        const struct evaluation *e = l->queue[0].evaluation;
+        /* A version can run well although it has failed to describe itself before. */
+        if (rc == 0 && worker_exchange_runs_policy(e))
+            learn_class(l->ev, e, result.manifest);
         if (rc == 0)
-            read_result(l->ev, l->queue[0].evaluation, &result, &evaluated, &err);
+            worker_exchange_read_result(e, &result, &evaluated, &err);
         answer(l, &err, &evaluated);
     }
     worker_result_done(&result);
-    free(evaluated.body);
-    free(evaluated.nothing);
-    free(evaluated.health);
-    free(evaluated.refusals);
-    free(evaluated.outcome);
+    evaluated_done(&evaluated);
     begin_next(l);
 }
 
@@ -301,45 +256,21 @@ static void wake_lane(struct lane *l)
 
 static int start_worker(struct lane *l, const struct pending *p, struct err *err)
 {
-    const struct evaluation *e = p->evaluation;
-    _cleanup_(freep) char *file =
-        e->policy != NULL ? xasprintf("%s.lua", e->policy) : xstrdup("planner");
-    _cleanup_(freep) char *planning_request = NULL;
-    int rc;
-    if (e->failure.code != ERR_OK)
-        return err_set(err, e->failure.code, "%s", e->failure.msg);
-    if (e->policy != NULL && e->source == NULL)
-        return err_set(err, ERR_NOT_FOUND,
-                       "policy %s: the cluster stores no version of this policy; try: skein policy "
-                       "promote FILE",
-                       e->policy);
-    struct worker_request request = {
-        .stem = l->stem,
-        .task = p->introduced && !e->is_trial ? WORKER_PLAN : WORKER_CHECK,
-        .snapshot = p->introduced ? e->snapshot : NULL,
-        .snapshot_len = p->introduced ? e->snapshot_len : 0,
-        .policy = e->source != NULL ? e->source : "",
-        .policy_len = e->source_len,
-        .policy_name = file,
-        .moves = e->validate,
-        .has_seed = true,
-        .seed = e->seed,
-        .has_at = true,
-        .at = e->at,
-        .power = true,
-        .limits = {.lua_ms = l->ev->conf.lua_ms},
-    };
-    if (e->validate != NULL)
-        request.task = strcmp(e->class, "placement") == 0 ? WORKER_PLACE : WORKER_VALIDATE;
-    if (e->request != NULL) {
-        request.task = WORKER_REQUEST;
-        request.moves = e->request_text;
-        if (request.moves == NULL)
-            request.moves = planning_request = json_dumps(e->request, JSON_COMPACT);
+    _cleanup_(worker_exchange_done) struct worker_exchange exchange = {0};
+    struct worker_request *request = &exchange.request;
+    int rc = worker_exchange_prepare(p->evaluation, &exchange, err);
+    if (rc < 0)
+        return rc;
+    request->stem = l->stem;
+    request->limits.lua_ms = l->ev->conf.lua_ms;
+    if (!p->introduced) {
+        request->task = WORKER_CHECK;
+        request->snapshot = NULL;
+        request->snapshot_len = 0;
     }
     if (l == &l->ev->lanes[FORECAST])
-        request.limits.run_ms = PLAN_REQUEST_LONG_MS;
-    if ((rc = worker_start(&request, &l->worker, err)) < 0)
+        request->limits.run_ms = PLAN_REQUEST_LONG_MS;
+    if ((rc = worker_start(request, &l->worker, err)) < 0)
         return rc;
     uv_poll_init(l->ev->conf.loop, &l->poll, worker_fd(l->worker));
     l->poll.data = l;
