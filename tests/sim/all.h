@@ -1,18 +1,27 @@
 /* all.h - every feature together (simulate --all). On the machines of days.h, random users and
- * faults meet the real leader, planner and policies, with the default limits. Each seed enables
+ * faults meet the real leader, planner and policies. Each seed draws its own world, and enables
  * each feature independently of the others.
  *
- *   all_world.c     rooms, sites, update programs, and what the agents' shells would do
- *   all_faults.c    the faults, and their end
- *   all_hosts.c     the removal and return of hosts, and the restart of all agents
- *   all_client.c    requests to the API
- *   all_commands.c  draws commands from the product's command table
- *   all_progress.c  invariant P: approved, feasible work starts within a minute
- *   all_effects.c   invariant T for the replicated state: a successful command has had its effect
- *   all_truth.c     invariant T for the machines
- *   all_rest.c      invariant R: the printed remedies lead to rest and to health OK
- *   all_report.c    violations, the coverage of commands, and the overlaps of features
- *   all_run.c       one seed
+ *   all_layout.c     draws the hosts and the VMs
+ *   all_gates.c      draws approval rules, and judges which VMs they delay
+ *   all_rules.c      draws placement rules, and judges where they let a VM go
+ *   all_settings.c   draws and applies cluster settings
+ *   all_world.c      rooms, update programs, and what the agents' shells would do
+ *   all_faults.c     the faults, and their end
+ *   all_hosts.c      the retirement, removal and return of hosts, and the restart of all agents
+ *   all_client.c     requests to the API
+ *   all_commands.c   draws commands from the product's command table
+ *   all_members.c    draws their optional members from the product's schema
+ *   all_bursts.c     scripts that fill a queue
+ *   all_progress.c   invariant P: approved, feasible work starts within a minute
+ *   all_excuses.c    what is feasible, and what may delay it
+ *   all_effects.c    invariant T for the replicated state: a successful command has had its effect
+ *   all_truth.c      invariant T for the machines
+ *   all_findings.c   invariant T for the listings and the health
+ *   all_rest.c       invariant R: the printed remedies lead to rest and to health OK
+ *   all_report.c     violations, coverage, and the overlaps of features
+ *   all_run.c        one seed
+ *   all_scenarios.c  written regression tests in the same world, under the same invariants
  *
  * The safety invariants of ha_checks.c apply as well. */
 #ifndef SKEIN_TESTS_SIM_ALL_H
@@ -35,6 +44,11 @@
     X(P_REQUEST, "P6", "only open work of at least equal priority refuses a request") \
     X(P_VOTER, "P7", "a dead voter is replaced") \
     X(P_CLUSTER, "P8", "a cluster shutdown or start reaches every VM") \
+    X(P_NEIGHBOUR, "P9", "one VM's approval rule delays no other VM's drain or evacuation") \
+    X(P_ANSWER, "P10", "a user's request gets a plan or a refusal") \
+    X(P_WAKE, "P11", "a host wakes if the running hosts are saturated") \
+    X(P_FALLBACK, "P12", "a drain stops a VM that cannot move, if its fallback says so") \
+    X(P_RELIEF, "P13", "the optimising policy relieves a saturated host") \
     X(T_STATE, "T1", "an accepted command has changed the replicated state") \
     X(T_RESTRICTION, "T2", "no migration begins against a freeze or a cordon") \
     X(T_ACTION, "T3", "a successful action has taken place") \
@@ -47,18 +61,26 @@
     X(T_WAKE, "T10", "no wake command is sent during a freeze, or to a removed host") \
     X(T_RESTART, "T11", "a restart of all agents changes no verdict") \
     X(T_EMPTY, "T12", "no VM runs on or migrates to a drained host that is reported as empty") \
+    X(T_SELECTION, "T13", "a VM that high availability selects is protected") \
+    X(T_IMMOVABLE, "T14", "no VM leaves its device or its local disk behind") \
+    X(T_FALLBACK, "T15", "a drain stops no VM that could migrate, and none without a fallback") \
     X(R_RESTRICTION, "R1", "the remedy for a user's restriction lifts it") \
     X(R_REST, "R2", "all plans and rolling updates end") \
     X(R_HEALTH, "R3", "the health becomes OK")
 
 /* Constant, name, and the percentage of seeds that enable it. */
 #define ALL_FEATURES(X) \
+    X(WITH_WITNESS, "witness", 30) \
+    X(WITH_RETIRED, "retired", 50) \
+    X(WITH_VM_KINDS, "vm-kinds", 50) \
+    X(WITH_SETTINGS, "settings", 50) \
+    X(WITH_BURSTS, "bursts", 20) \
     X(WITH_REQUESTS, "requests", 70) \
     X(WITH_DRAINS, "drains", 70) \
     X(WITH_HOLDS, "holds", 40) \
     X(WITH_POLICIES, "api-1", 70) \
     X(WITH_API_2, "api-2", 50) \
-    X(WITH_APPROVALS, "approvals", 40) \
+    X(WITH_APPROVALS, "approvals", 45) \
     X(WITH_RULES, "rules", 40) \
     X(WITH_ROOMS, "cooling", 50) \
     X(WITH_HA, "ha", 70) \
@@ -66,9 +88,9 @@
     X(WITH_REMOVALS, "removals", 40) \
     X(WITH_VOTERS, "voters", 60) \
     X(WITH_ROLLS, "rolls", 40) \
-    X(WITH_SITES, "sites", 25) \
+    X(WITH_SITES, "sites", 35) \
     X(WITH_SHUTDOWN, "shutdown", 30) \
-    X(WITH_LOAD, "load", 50) \
+    X(WITH_LOAD, "load", 60) \
     X(WITH_GUESTS, "guests", 50) \
     X(WITH_HOST_FAULTS, "host-faults", 65) \
     X(WITH_AGENT_FAULTS, "agent-faults", 50) \
@@ -84,11 +106,18 @@ enum all_feature { ALL_FEATURES(ALL_CONSTANT) ALL_FEATURE_COUNT };
 #define ALL_HOSTS_MAX 9
 #define ALL_ROOMS 2
 #define ALL_COMMANDS_MAX 128
+#define ALL_MEMBERS_MAX 512
+#define ALL_SETTINGS_MAX 64
 #define ALL_MINUTE_MS ((msec)60000)
 #define ALL_STEP_MS 2000     /* between two runs of the checks */
 #define ALL_NOTICED_MS 20000 /* by then the leader knows of a change */
-#define ALL_RULED_VMS 2      /* the placement rule keeps the first VMs apart */
+#define ALL_RULED_VMS 3      /* placement rules name the first VMs, which users never delete */
 #define ALL_ADMIN "dora"
+#define ALL_TICKET "CHG1"
+#define ALL_VM_TAG "tier" /* see ha_sim_vm.is_gold */
+#define ALL_VM_TAG_VALUE "gold"
+#define ALL_HOST_TAG "rack"
+#define ALL_HOST_TAG_VALUE "a"
 
 #define ALL_PLAN(state) SKEIN__PLAN_STATE__PLAN_##state
 #define ALL_ACTION(state) SKEIN__ACTION_STATE__ACTION_##state
@@ -98,32 +127,71 @@ struct all_report {
     unsigned judged[ALL_CHECK_COUNT];                        /* seeds in which the check applied */
     unsigned overlaps[ALL_FEATURE_COUNT][ALL_FEATURE_COUNT]; /* seeds */
     unsigned accepted[ALL_COMMANDS_MAX];                     /* by the index of signed_row() */
+    unsigned settings[ALL_SETTINGS_MAX];                     /* by the row in all_settings.c */
+    const struct command_member *members[ALL_MEMBERS_MAX];   /* that some command has had */
+    size_t n_members;
+};
+
+/* A retired host is out of service from the set-up on, as in a hardware refresh. */
+enum all_service {
+    SERVICE_NORMAL,
+    SERVICE_MAINTENANCE,
+    SERVICE_MAINTENANCE_OFF,
+    SERVICE_OFF, /* nobody has told Skein */
+};
+
+enum all_vm_kind {
+    KIND_SHARED_DISK,
+    KIND_LOCAL_DISK, /* it migrates only with a copy of its disk */
+    KIND_IMMOVABLE,  /* it has a device of its host */
+};
+
+/* A coarser form of docs/reference/plan-classes.md, kept independent of the product's table. */
+enum all_priority {
+    PRIORITY_OPTIMISE,
+    PRIORITY_REQUEST,
+    PRIORITY_PROTECT,
+    PRIORITY_EMERGENCY,
+};
+
+/* What should happen to one VM. */
+struct all_work {
+    int vm;
+    const char *class;
+    enum all_priority priority;
+    const struct plan *plan; /* NULL: the leader must also make the plan */
 };
 
 /* The members that end in _ms are the clocks of all_watch(). */
 struct all_host {
+    enum all_service service;
     json_t *known_hosts;        /* owned; the agent's state file */
     Skein__HostChecks checks;   /* what the shell reports */
     msec unwell_at;             /* when it last had a fault or was off */
     msec well_at;               /* when it had last been without a fault for a while */
-    msec awake_at, asleep_at;   /* when it last was */
+    msec ready_at;              /* when its hypervisor last responded */
+    msec asleep_at;             /* when it last was */
     bool was_seen_awake;        /* it has been well since its last standby */
     msec removed_at;            /* 0: it is a member */
     bool is_joining;            /* it has not been well since it was added */
     msec closed_since;          /* 0: it accepts VMs */
     char updated[ROLL_ID_SIZE]; /* the rolling update whose program it last ran */
     msec update_ends_at;
-    msec voter_ms, listing_ms, finding_ms;
+    msec relief_ms, voter_ms, listing_ms, finding_ms;
 };
 
 struct all_vm {
-    bool is_deleted;
-    bool is_given_up; /* a user has accepted that it is down */
-    bool is_parked;   /* it ran when the cluster was shut down */
-    unsigned n_failures;
+    enum all_vm_kind kind;
+    bool is_spare;       /* it is shut off from the start */
+    bool is_unborn;      /* a user creates it later */
+    bool is_deleted;     /* or unborn */
+    bool is_given_up;    /* a user has accepted that it is down */
+    bool is_parked;      /* it ran when the cluster was shut down */
+    unsigned n_failures; /* in a row */
     msec failed_at;
     msec ran_at[ALL_HOSTS_MAX]; /* when it last started or stopped running there */
     msec lone_plan_ms, plan_ms, drain_ms, evacuation_ms, restart_ms, cluster_ms, finding_ms;
+    msec fallback_ms, selection_ms;
 };
 
 struct all_room {
@@ -135,17 +203,25 @@ struct all_room {
 
 struct all_sim {
     bool has[ALL_FEATURE_COUNT];
-    bool is_mostly_asleep; /* two thirds of the hosts begin in standby */
+    bool is_mostly_asleep;     /* the hosts without a vote begin in standby */
+    bool has_slow_hypervisors; /* after a wake-up, the agent starts before libvirt */
+    struct rng rng;            /* see all_reseed() */
+    uint64_t step;
     struct all_host hosts[ALL_HOSTS_MAX];
     struct all_vm vms[SIM_VMS_MAX];
     struct all_room rooms[ALL_ROOMS];
     struct gate_rules *gates; /* owned, or NULL */
+    json_t *rules;            /* owned; the placement rules that bind */
     char *backup;             /* owned, or NULL */
     msec longest_migration;
     msec migrations_fail_until;
-    unsigned n_injected_failures; /* of migrations */
+    int voters_wanted; /* raft.wanted in agent.conf */
+    msec policy_delay; /* the longest time to a policy's plan that the settings have allowed */
+    const struct all_burst *burst; /* NULL: no script has run */
+    int n_burst_commands;
+    msec burst_sent_at;
     uint64_t term;
-    msec leaderless_at, listed_at, frozen_since, cancel_ms;
+    msec leaderless_at, listed_at, frozen_since, ha_frozen_since, cancel_ms, wake_ms;
 
     uint64_t awaited; /* the token of the open request */
     unsigned status;  /* of its answer; 0: none */
@@ -162,33 +238,81 @@ static inline msec all_wall(const struct sim *s)
 
 static inline int all_draw(struct sim *s, int n)
 {
-    return (int)rng_below(&s->rng, (uint64_t)n);
+    return (int)rng_below(&s->all->rng, (uint64_t)n);
 }
 
 static inline bool all_percent(struct sim *s, unsigned percent)
 {
-    return sim_chance(s, percent * 1000);
+    return rng_chance(&s->all->rng, percent * 1000);
 }
+
+static inline msec all_between(struct sim *s, msec low, msec high)
+{
+    return rng_between(&s->all->rng, low, high);
+}
+
+/* ---- all_layout.c ---- */
+
+void all_draw_layout(struct sim *s);
+bool all_is_witness(const struct sim *s, int host);
+bool all_is_retired(const struct sim *s, int host);
+bool all_serves(const struct sim *s, int host); /* it is neither a witness nor retired */
+int all_count_serving_hosts(const struct sim *s);
+bool all_is_remote(const struct sim *s, int host); /* in the second site */
+bool all_has_rack_tag(int host);
+void all_describe_host(struct sim *s, int host);
+void all_describe_vm(const struct sim *s, int vm, Skein__VmDetail *detail); /* borrowed data */
+
+/* ---- all_gates.c ---- */
+
+const char *all_draw_window(struct sim *s);
+void all_draw_gates(struct sim *s);
+void all_set_gates(struct sim *s, json_t *rules); /* takes the list; before the agents start */
+/* Returns true if a window, a notice period or a canary may delay the VM in this plan. */
+bool all_gates_delay(const struct sim *s, const struct plan *p, int vm);
+/* Returns true if a closed window keeps work of this class from moving the VM from or to there. */
+bool all_gates_close_host(const struct sim *s, const char *class, int vm, int host);
+/* Returns true if a rule delays other work of this class that could share a plan with the VM. */
+bool all_gates_delay_neighbour(const struct sim *s, const char *class, int vm);
+
+/* ---- all_rules.c ---- */
+
+json_t *all_draw_rule(struct sim *s, const char *name);
+void all_copy_rules(struct sim *s); /* from the replicated state, for the next functions */
+bool all_rules_allow(const struct sim *s, int vm, int host);
+bool all_rules_select(const struct sim *s, int vm);
+bool all_rule_can_be_repaired(const struct sim *s, const json_t *rule);
+
+/* ---- all_settings.c ---- */
+
+void all_apply_defaults(struct sim *s);
+void all_copy_settings(struct sim *s); /* to every host, which the shells would do */
+/* Returns the values of a config-set command, with each setting at this probability. */
+json_t *all_draw_settings(struct sim *s, unsigned percent);
+void all_list_undrawn_settings(const struct all_report *report, struct buf *ret);
+void all_print_exempt_settings(void);
 
 /* ---- all_world.c ---- */
 
 void all_make_world(struct sim *s);
-void all_copy_settings(struct sim *s); /* to every host, which the shells would do */
 void all_advance_world(struct sim *s); /* by one step */
 struct all_room *all_get_room(const struct sim *s, int host);
 bool all_room_is_hot(const struct all_room *room); /* so hot that it must be evacuated */
 bool all_room_is_cool(const struct all_room *room);
-bool all_is_remote(const struct sim *s, int host); /* in the second site */
 bool all_is_powered(const struct sim *s, int host);
 /* The host has been running and connected to the leader for ALL_NOTICED_MS. */
 bool all_is_well(const struct sim *s, int host);
 bool all_has_stable_leader(const struct sim *s);
 bool all_is_frozen(const struct sim *s);
-bool all_is_open(const struct sim *s, int host); /* no user has closed it to VMs */
+bool all_is_ha_frozen(const struct sim *s);                     /* by a freeze without --keep-ha */
+bool all_is_open(const struct sim *s, int host);                /* no user has closed it to VMs */
+bool all_fallback_stops(const struct sim *s, int host, int vm); /* in the host's drain */
 bool all_is_voter(const struct sim *s, int host);
 int all_count_vms(const struct sim *s, int host);
 void all_start_vm(struct sim *s, int vm); /* as a careful user does with virsh */
 void all_press_power_button(struct sim *s, int host);
+void all_delay_hypervisor(struct sim *s, int host); /* of a host that has just woken */
+void all_note_domain(struct sim *s, int host, int vm, const struct dom *next);
 /* Decides the migration's fate and duration. */
 void all_begin_migration(struct sim *s, struct migration *m);
 void all_run_roll_task(struct sim *s, struct sim_host *h, const struct effect *e);
@@ -196,11 +320,14 @@ void all_run_roll_task(struct sim *s, struct sim_host *h, const struct effect *e
 /* ---- all_faults.c ---- */
 
 void all_draw_fault(struct sim *s);
+void all_overload_running_hosts(struct sim *s);
 void all_heal(struct sim *s);
 
 /* ---- all_hosts.c ---- */
 
 bool all_is_removed(const struct sim *s, int host);
+void all_retire_hosts(struct sim *s);              /* sends requests */
+bool all_stays_off(const struct sim *s, int host); /* it is retired, and switched off */
 void all_switch_host_off(struct sim *s);
 void all_remove_host(struct sim *s); /* sends requests; one host at most is removed at a time */
 void all_add_removed_host(struct sim *s);
@@ -228,6 +355,33 @@ bool all_try_command(struct sim *s, const char *type);
 const char *all_find_exemption(const char *type); /* why it is never drawn, or NULL */
 json_t *all_make_order(const struct sim *s, const char *policy); /* NULL: no such policy */
 
+/* ---- all_members.c ---- */
+
+void all_draw_members(struct sim *s, json_t *command);
+void all_note_members(struct all_report *report, const json_t *command);
+void all_list_undrawn_members(const struct all_report *report, struct buf *ret);
+
+/* ---- all_bursts.c ---- */
+
+void all_draw_burst(struct sim *s); /* one for each seed */
+void all_begin_migration_burst(struct sim *s);
+void all_continue_burst(struct sim *s);
+bool all_is_burst_plan(const struct sim *s, const struct plan *p); /* it waits for an absent user */
+void all_withdraw_burst(struct sim *s);                            /* sends requests */
+
+/* ---- all_excuses.c ---- */
+
+enum all_priority all_get_priority(const struct plan_body *body);
+bool all_plan_is_open(const struct plan *p);
+const struct plan_item *all_find_open_action(const struct sim *s, const struct plan *p, int vm);
+/* Returns true if the work's own approval, or work of at least equal priority, delays it. */
+bool all_is_held_up(const struct sim *s, const struct all_work *work);
+bool all_can_move(const struct sim *s, int vm); /* in a drain or an evacuation */
+bool all_may_migrate(const struct sim *s, const struct all_work *work);
+bool all_is_in_site_drain(const struct sim *s, int host);
+bool all_can_take(const struct sim *s, const struct all_work *work, int host);
+bool all_has_destination(const struct sim *s, const struct all_work *work, int source);
+
 /* ---- the invariants ---- */
 
 void all_check_progress(struct sim *s);
@@ -235,6 +389,7 @@ void all_check_refusal(struct sim *s, const json_t *command, const json_t *answe
 void all_check_effect(struct sim *s, const json_t *command, const json_t *answer);
 void all_check_committed(struct sim *s, const struct state_change *change);
 void all_check_migration(struct sim *s, const struct migration *m);
+void all_check_order(struct sim *s, const struct hv_move *move); /* to migrate a VM */
 void all_check_wake(struct sim *s, int waker, int host);
 void all_check_cancellations(struct sim *s);
 void all_check_listings(struct sim *s, msec elapsed); /* sends requests */
@@ -250,8 +405,9 @@ void all_require(struct sim *s, enum all_check check, bool holds, const char *fm
 bool all_watch(msec *clock, bool is_due, msec elapsed, msec limit);
 void all_note_overlaps(struct sim *s);
 void all_add_to_report(const struct sim *s);
-/* Returns a type of command that is neither accepted nor exempt, or NULL. */
-const char *all_find_uncovered_command(const struct all_report *report);
+/* Adds a line for each command that was never accepted, and each member or setting never drawn. */
+void all_list_uncovered(const struct all_report *report, struct buf *ret);
+bool all_is_check(const char *name);
 /* Returns false if some pair of features has never overlapped. */
 bool all_print_report(const struct all_report *report);
 
@@ -259,8 +415,24 @@ bool all_print_report(const struct all_report *report);
 
 void all_make(struct sim *s); /* draws the features and the cluster's size */
 void all_run(struct sim *s);
+/* Makes the next draws depend only on the seed, the step of the run and `choice`. A seed then keeps
+ * most of its commands and faults when the product changes. */
+void all_reseed(struct sim *s, uint64_t choice);
 void all_wait(struct sim *s);          /* for one step */
 void all_finish_drills(struct sim *s); /* waits for the wake tests and the fence drill */
 void all_free(struct all_sim *all);    /* NULL is fine */
+
+/* ---- all_scenarios.c ---- */
+
+struct all_scenario {
+    const char *name;
+    int hosts;
+    const char *features; /* their names, separated by spaces */
+    const char *vms;      /* the number of each VM's host, such as "1123" */
+    void (*play)(struct sim *s);
+    void (*arrange)(struct sim *s); /* changes the world before the agents start; may be NULL */
+};
+
+const struct all_scenario *all_scenario_at(size_t i); /* NULL: there are no more */
 
 #endif

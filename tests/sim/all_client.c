@@ -55,11 +55,15 @@ bool all_send_as(struct sim *s, const char *user, json_t *command)
         _cleanup_(freep) char *text = json_dumps(command, JSON_COMPACT);
         sim_trace(s, "%s sends %s: %.200s", user, row->type, text);
     }
+    all_note_members(s->conf.report, command);
     if (!request(s, path, envelope)) {
         all_check_refusal(s, command, s->all->answer);
         return false;
     }
     all_check_effect(s, command, s->all->answer);
+    if (text_is(row->type, "ha-enable"))
+        s->ha->fences_per_hour =
+            MAX(s->ha->fences_per_hour, (unsigned)json_integer_at_path(command, "fences_per_hour"));
     if (text_is(row->type, "cluster-backup")) {
         free(s->all->backup);
         s->all->backup = json_dumps(s->all->answer, JSON_COMPACT | JSON_ENSURE_ASCII);
@@ -77,9 +81,9 @@ bool all_send_about_plan(struct sim *s, const char *user, const char *type, cons
     const struct plan *p = state_plan(s->witness, plan);
     if (p == NULL)
         return false;
-    return all_send_as(
-        s, user,
-        json_pack("{s:s, s:s, s:s}", "type", type, "plan", p->body->id, "digest", p->body->digest));
+    return all_send_as(s, user,
+                       json_pack("{s:s, s:s, s:s, s:s}", "type", type, "plan", p->body->id,
+                                 "digest", p->body->digest, "ticket", ALL_TICKET));
 }
 
 void all_approve_plans(struct sim *s, unsigned percent)
@@ -87,7 +91,8 @@ void all_approve_plans(struct sim *s, unsigned percent)
     static const char *const approvers[] = {"anna", "bert"};
     _cleanup_json_ json_t *ids = json_array(); /* the list of plans changes during a request */
     FOR_EACH_PLAN (p, s->witness)
-        if (p->state == ALL_PLAN(PENDING_APPROVAL) && all_percent(s, percent))
+        if (p->state == ALL_PLAN(PENDING_APPROVAL) && !all_is_burst_plan(s, p) &&
+            all_percent(s, percent))
             json_array_append_new(ids, json_string(p->body->id));
     JSON_EACH (id, ids) {
         for (size_t i = 0; i < ARRAY_SIZE(approvers); i++) {

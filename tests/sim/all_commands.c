@@ -2,7 +2,7 @@
  *
  * A command starts as its sample in tests/lib/signed_samples.h. Its recipe aims it at a subject for
  * which it can succeed. A type without a recipe is sent as its sample, with a random host and VM.
- */
+ * all_members.c then adds optional members. */
 #include "agent/core/state/alarms.h"
 #include "tests/lib/signed_samples.h"
 #include "tests/sim/all.h"
@@ -10,6 +10,8 @@
 #define ANY_FEATURE ALL_FEATURE_COUNT
 #define TOTAL_WEIGHT 1000 /* a type's probability per step is its weight divided by this */
 #define DEFAULT_WEIGHT 2
+#define PERCENT_REPEATED 15 /* by an impatient user, or by a second one */
+#define PERCENT_MORE_HOSTS 35
 #define SAMPLE_NAME "sample"
 
 static const char sample_policy[] = "local P = policy { name = 'sample', api = 1 }\n"
@@ -40,13 +42,23 @@ static bool is_closed(const struct sim *s, int host)
     return !all_is_open(s, host);
 }
 
-/* Users leave more than half of the hosts open, so that most work stays feasible. */
+static bool is_restorable(const struct sim *s, int host)
+{
+    return is_closed(s, host) && !all_is_retired(s, host);
+}
+
+/* Users leave at least half of the hosts open, so that most work stays feasible. */
 static bool may_close(const struct sim *s, int host)
 {
     int n_closed = 1;
     for (int i = 0; i < s->n_hosts; i++)
-        n_closed += i != host && is_closed(s, i);
-    return 2 * n_closed < s->n_hosts;
+        n_closed += i != host && all_serves(s, i) && is_closed(s, i);
+    return all_serves(s, host) && 2 * n_closed <= all_count_serving_hosts(s);
+}
+
+static bool is_destination(const struct sim *s, int host)
+{
+    return all_is_open(s, host) && all_serves(s, host);
 }
 
 static bool may_drain(const struct sim *s, int host)
@@ -66,7 +78,7 @@ static bool is_spare(const struct sim *s, int host)
 
 static bool is_away(const struct sim *s, int host)
 {
-    return !all_is_well(s, host);
+    return !all_is_well(s, host) && !all_stays_off(s, host);
 }
 
 static bool has_idle_fence_device(const struct sim *s, int host)
@@ -136,6 +148,45 @@ static bool fill_duration(struct sim *s, json_t *command)
     return put(command, "seconds", json_integer(all_percent(s, 50) ? 60 : 36000));
 }
 
+static void fill_start(struct sim *s, json_t *command, int vm)
+{
+    put(command, "start", json_true());
+    if (!s->all->vms[vm].is_unborn)
+        return;
+    put(command, "source", json_sprintf("<domain><uuid>%s</uuid></domain>", s->uuids[vm]));
+    put(command, "placement",
+        json_pack("{s:s, s:s, s:i, s:i}", "name", s->vm_names[vm], "uuid", s->uuids[vm], "vcpus",
+                  (int)s->vm_vcpus[vm], "memory_mib", (int)s->vm_mib[vm]));
+    if (all_percent(s, 40))
+        put(command, "privileged", json_true());
+}
+
+static void fill_live_migration(struct sim *s, json_t *command, int vm, int host)
+{
+    if (all_percent(s, 8)) {
+        put(command, "to", json_string(s->hosts[host].name));
+        put(command, "parameters",
+            json_pack("{s:s, s:[s], s:s}", "mode", "storage", "disks", "vda", "pool", DISKS_POOL));
+    } else if (s->all->vms[vm].kind == KIND_LOCAL_DISK && all_percent(s, 70)) {
+        put(command, "parameters", json_pack("{s:s}", "copy_storage", "all"));
+    } else if (all_percent(s, 10)) {
+        put(command, "with", json_pack("[s]", s->uuids[(vm + 1) % s->n_vms]));
+    }
+}
+
+/* The request suits the state of the VM. */
+static bool fill_migration(struct sim *s, json_t *command)
+{
+    int vm = sim_vm_index(s, text_of(command, "uuid")), host = ha_running_on(s, vm);
+    if (host >= 0)
+        fill_live_migration(s, command, vm, host);
+    else if (s->all->vms[vm].is_unborn || all_percent(s, 50))
+        fill_start(s, command, vm);
+    else
+        put(command, "parameters", json_pack("{s:s}", "mode", "offline"));
+    return true;
+}
+
 static bool fill_rollback(struct sim *s, json_t *command)
 {
     const struct plan_body *body = state_plan(s->witness, text_of(command, "plan"))->body;
@@ -183,7 +234,7 @@ static bool fill_site_drain(struct sim *s, json_t *command)
 
 static bool fill_schedule(struct sim *s, json_t *command)
 {
-    msec start = all_wall(s) + sim_between(s, 5000, 2 * ALL_MINUTE_MS);
+    msec start = all_wall(s) + all_between(s, 5000, 2 * ALL_MINUTE_MS);
     return put(command, "start_at", json_string(TIME_TEXT(start)));
 }
 
@@ -218,11 +269,21 @@ static bool fill_switch(struct sim *s, json_t *command)
     return put(command, "to", json_string(record->switched_to != NULL ? "on" : "off"));
 }
 
+static const char *draw_rule_name(struct sim *s)
+{
+    return all_percent(s, 70) ? SAMPLE_NAME : "second";
+}
+
 static bool fill_rule(struct sim *s, json_t *command)
 {
-    return put(command, "rule",
-               json_pack("{s:s, s:s, s:[s, s]}", "name", SAMPLE_NAME, "type", "anti-affinity",
-                         "vms", s->uuids[0], s->uuids[1]));
+    if (json_path_equals(command, "type", "rule-set") && all_percent(s, 40))
+        json_object_del(command, "suspend");
+    return put(command, "rule", all_draw_rule(s, draw_rule_name(s)));
+}
+
+static bool fill_rule_name(struct sim *s, json_t *command)
+{
+    return put(command, "rule", json_string(draw_rule_name(s)));
 }
 
 static bool fill_roll(struct sim *s, json_t *command)
@@ -258,14 +319,25 @@ static bool fill_loss(struct sim *s, json_t *command)
     return put(command, "loss", json_integer((json_int_t)record->loss));
 }
 
-static bool fill_home_tags(struct sim *s, json_t *command)
+static bool fill_acknowledgement(struct sim *s, json_t *command)
 {
-    json_t *values = json_object();
-    for (int i = all_draw(s, 4); i >= 0; i--) {
+    const char *uuid = json_string_value(json_array_get(json_at(command, "uuids"), 0));
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), uuid);
+    if (record == NULL || all_percent(s, 50))
+        return true;
+    json_object_del(command, "uuids");
+    return put(command, "host", json_string(record->host));
+}
+
+static bool fill_settings(struct sim *s, json_t *command)
+{
+    json_t *values = s->all->has[WITH_SETTINGS] ? all_draw_settings(s, 4) : json_object();
+    for (int i = all_draw(s, 4); i >= 0 && s->all->has[WITH_API_2]; i--) {
         _cleanup_(freep) char *key = xasprintf("tag.vm.%s/home", s->uuids[all_draw(s, s->n_vms)]);
         put(values, key, json_string(s->hosts[all_draw(s, s->n_hosts)].name));
     }
-    return put(command, "values", values);
+    put(command, "values", values);
+    return json_object_size(values) > 0;
 }
 
 static bool fill_alarm(struct sim *s, json_t *command)
@@ -311,7 +383,8 @@ static bool switch_hosts_on(struct sim *s, json_t *command _unused_)
     if (!state_cluster_is_shut_down(s->witness))
         return false;
     for (int i = 0; i < s->n_hosts; i++)
-        ha_power_on(s, &s->hosts[i]);
+        if (!all_stays_off(s, i))
+            ha_power_on(s, &s->hosts[i]);
     return true;
 }
 
@@ -335,11 +408,12 @@ static const struct recipe recipes[] = {
     {"pause", WITH_REQUESTS, .weight = 12, .plan = is_ongoing},
     {"resume", WITH_REQUESTS, .weight = 8, .plan = is_paused},
     {"rollback", WITH_REQUESTS, .weight = 6, .plan = has_moved_vms, .fill = fill_rollback},
-    {"migrate", WITH_REQUESTS, .weight = 25, .host = all_is_open, .user = "cora"},
+    {"migrate", WITH_REQUESTS, .weight = 30, .host = is_destination, .fill = fill_migration,
+     .user = "cora"},
     {"order", ANY_FEATURE, .weight = 3, .fill = fill_order},
     {"order-remove", ANY_FEATURE, .weight = 2, .fill = fill_order_id},
     {"drill", WITH_STANDBY, .weight = 4, .host = is_spare},
-    {"wake", WITH_STANDBY, .weight = 9, .host = is_away},
+    {"wake", WITH_STANDBY, .weight = 14, .host = is_away},
     {"standby", WITH_STANDBY, .weight = 25, .host = is_spare},
     {"site-drain", WITH_SITES, .weight = 5, .fill = fill_site_drain},
     {"drain-schedule", WITH_DRAINS, .weight = 2, .host = may_close, .fill = fill_schedule},
@@ -347,7 +421,7 @@ static const struct recipe recipes[] = {
     {"uncordon", WITH_DRAINS, .weight = 20, .host = is_cordoned},
     {"drain", WITH_DRAINS, .weight = 14, .host = may_drain},
     {"maintenance", WITH_DRAINS, .weight = 2, .host = may_close},
-    {"restore", WITH_DRAINS, .weight = 12, .host = is_closed},
+    {"restore", WITH_DRAINS, .weight = 12, .host = is_restorable},
     {"freeze", WITH_HOLDS, .weight = 4, .fill = fill_duration},
     {"unfreeze", WITH_HOLDS, .weight = 20},
     {"hold", WITH_HOLDS, .weight = 8, .fill = fill_duration},
@@ -362,7 +436,7 @@ static const struct recipe recipes[] = {
     {"policy-resume", WITH_HOLDS, .weight = 15},
     {"rule-add", WITH_RULES, .weight = 15, .fill = fill_rule},
     {"rule-set", WITH_RULES, .weight = 4, .fill = fill_rule},
-    {"rule-remove", WITH_RULES, .weight = 4},
+    {"rule-remove", WITH_RULES, .weight = 8, .fill = fill_rule_name},
     {"token-create", ANY_FEATURE, .weight = 5},
     {"token-approve", ANY_FEATURE, .weight = 5, .user = PEOPLE_SECOND_ADMIN},
     {"roll", WITH_ROLLS, .weight = 10, .fill = fill_roll},
@@ -374,10 +448,10 @@ static const struct recipe recipes[] = {
     {"ha-drill", WITH_HA, .weight = 3, .host = has_idle_fence_device},
     {"ha-confirm", WITH_HA, .weight = 80, .host = awaits_confirmation, .fill = fill_loss},
     {"ha-restart", WITH_HA, .weight = 20, .vm = is_down},
-    {"ha-acknowledge", ANY_FEATURE, .weight = 5, .vm = is_down},
+    {"ha-acknowledge", ANY_FEATURE, .weight = 8, .vm = is_down, .fill = fill_acknowledgement},
     {"alarm-acknowledge", ANY_FEATURE, .weight = 15, .fill = fill_alarm},
     {"alarm-unacknowledge", ANY_FEATURE, .weight = 8, .fill = fill_acknowledged_alarm},
-    {"config-set", WITH_API_2, .weight = 10, .fill = fill_home_tags},
+    {"config-set", ANY_FEATURE, .weight = 10, .fill = fill_settings},
     {"cluster-backup", ANY_FEATURE, .weight = 4},
     {"cluster-restore", ANY_FEATURE, .weight = 4, .fill = fill_backup},
     {"cluster-shutdown", WITH_SHUTDOWN, .weight = 5, .fill = fill_shutdown},
@@ -408,31 +482,59 @@ static const struct plan *draw_plan(struct sim *s, bool (*suits)(const struct pl
 {
     const struct plan *drawn = NULL;
     FOR_EACH_PLAN (p, s->witness) /* newer plans are more likely */
-        if (suits(p) && (drawn == NULL || all_percent(s, 60)))
+        if (suits(p) && !all_is_burst_plan(s, p) && (drawn == NULL || all_percent(s, 60)))
             drawn = p;
     return drawn;
 }
 
-bool all_try_command(struct sim *s, const char *type)
+static void draw_second_host(struct sim *s, const struct recipe *recipe, json_t *command)
+{
+    json_t *hosts = json_object_get(command, "hosts");
+    if (recipe->host == NULL || hosts == NULL || !all_percent(s, PERCENT_MORE_HOSTS))
+        return;
+    const char *name = s->hosts[draw_index(s, s->n_hosts, recipe->host)].name;
+    if (!json_list_contains(hosts, name))
+        json_array_append_new(hosts, json_string(name));
+}
+
+/* Returns NULL if the command has no subject now. */
+static json_t *make_command(struct sim *s, const char *type)
 {
     const struct recipe *recipe = find_recipe(type);
     int host = draw_index(s, s->n_hosts, recipe->host);
     int vm = draw_index(s, s->n_vms, recipe->vm);
     if (host < 0 || vm < 0)
-        return false;
+        return NULL;
     struct sample_subjects about = {s->hosts[host].name, s->uuids[vm], SAMPLE_TOKEN, SAMPLE_HASH};
     if (recipe->plan != NULL) {
         const struct plan *p = draw_plan(s, recipe->plan);
         if (p == NULL)
-            return false;
+            return NULL;
         about.plan = p->body->id;
         about.digest = p->body->digest;
     }
     _cleanup_json_ json_t *command = signed_sample(type, &about);
     REQUIRE(command != NULL); /* a new type needs a sample in tests/lib/signed_samples.h */
     if (recipe->fill != NULL && !recipe->fill(s, command))
-        return false;
-    return all_send_as(s, recipe->user != NULL ? recipe->user : ALL_ADMIN, TAKE_PTR(command));
+        return NULL;
+    draw_second_host(s, recipe, command);
+    if (s->conf.all_scenario == NULL)
+        all_draw_members(s, command);
+    return TAKE_PTR(command);
+}
+
+static bool send(struct sim *s, json_t *command)
+{
+    const char *user = find_recipe(text_of(command, "type"))->user;
+    if (user == NULL || json_at(command, "source") != NULL) /* only an admin defines a VM */
+        user = ALL_ADMIN;
+    return all_send_as(s, user, json_incref(command));
+}
+
+bool all_try_command(struct sim *s, const char *type)
+{
+    _cleanup_json_ json_t *command = make_command(s, type);
+    return command != NULL && send(s, command);
 }
 
 void all_draw_command(struct sim *s)
@@ -444,7 +546,15 @@ void all_draw_command(struct sim *s)
         REQUIRE(i < ALL_COMMANDS_MAX);
         if (!is_enabled || all_find_exemption(row->type) != NULL)
             continue;
-        if (all_draw(s, TOTAL_WEIGHT) < recipe->weight)
-            s->conf.report->accepted[i] += all_try_command(s, row->type);
+        all_reseed(s, i);
+        if (all_draw(s, TOTAL_WEIGHT) >= recipe->weight)
+            continue;
+        _cleanup_json_ json_t *command = make_command(s, row->type);
+        bool is_repeated = all_percent(s, PERCENT_REPEATED);
+        if (command == NULL || !send(s, command))
+            continue;
+        s->conf.report->accepted[i]++;
+        if (is_repeated)
+            send(s, command);
     }
 }

@@ -52,10 +52,11 @@ static bool has_gate_effect(const struct sim *s, int verb, const json_t *command
     }
 }
 
-static bool has_admin_effect(const struct sim *s, int verb, const json_t *command)
+static bool has_admin_effect_on(const struct sim *s, int verb, const json_t *command,
+                                const char *host)
 {
     const struct admin *admin = state_admin(s->witness);
-    const char *host = get_first(command, "hosts"), *uuid = text_of(command, "uuid");
+    const char *uuid = text_of(command, "uuid");
     const Skein__HostAdmin *record = admin_host(admin, host);
     bool is_open = admin_host_state(admin, host) == SKEIN__HOST_STATE__HOST_UP;
     switch (verb) {
@@ -83,6 +84,14 @@ static bool has_admin_effect(const struct sim *s, int verb, const json_t *comman
     default:
         return true;
     }
+}
+
+static bool has_admin_effect(const struct sim *s, int verb, const json_t *command)
+{
+    JSON_EACH (host, json_at(command, "hosts"))
+        if (!has_admin_effect_on(s, verb, command, json_string_value(host)))
+            return false;
+    return has_admin_effect_on(s, verb, command, get_first(command, "hosts"));
 }
 
 static bool is_version(const Skein__PolicyVersion *version, const json_t *command)
@@ -113,7 +122,7 @@ static bool has_rule_effect(const struct sim *s, int verb, const json_t *command
     if (rule == NULL)
         return false;
     const char *suspension = rulebook_get_rule_suspension_mode(rule, all_wall(s));
-    return verb == RULEBOOK_ADD || json_path_equals(command, "suspend", or_empty(suspension));
+    return verb == RULEBOOK_ADD || text_is(text_of(command, "suspend"), or_empty(suspension));
 }
 
 static bool has_token_effect(const struct sim *s, int verb, const json_t *answer)

@@ -3,7 +3,8 @@
 #include "tests/sim/all.h"
 
 #define CALM_WEIGHT 1500 /* a fault's probability per step is its weight divided by this */
-#define BUSY_WEIGHT 700  /* the divisor while an action runs, when faults do the most harm */
+#define BUSY_WEIGHT 700  /* the divisor during an action or a burst, when faults harm most */
+#define OVERLOAD_PERCENT 140
 
 /* Returns a random action that has a permit, or NULL. */
 static const struct plan_move *draw_live_action(struct sim *s)
@@ -37,11 +38,12 @@ static msec draw_duration(struct sim *s)
 {
     unsigned percent_long = 70;
     for (int i = 0; i < s->n_hosts; i++)
-        if (!s->hosts[i].asleep && !all_is_removed(s, i) && !all_is_well(s, i))
+        if (!s->hosts[i].asleep && !all_is_removed(s, i) && !all_stays_off(s, i) &&
+            !all_is_well(s, i))
             percent_long = 10;
     if (all_percent(s, percent_long))
-        return sim_between(s, 3 * ALL_MINUTE_MS, 10 * ALL_MINUTE_MS);
-    return sim_between(s, 3000, 40000);
+        return all_between(s, 3 * ALL_MINUTE_MS, 10 * ALL_MINUTE_MS);
+    return all_between(s, 3000, 40000);
 }
 
 /* ---- hosts, agents and the network ---- */
@@ -56,7 +58,7 @@ static void cut_power(struct sim *s)
 static void cut_all_power(struct sim *s)
 {
     for (int i = 0; i < s->n_hosts; i++) {
-        ha_power_off(s, &s->hosts[i], sim_between(s, 10000, 40000));
+        ha_power_off(s, &s->hosts[i], all_between(s, 10000, 40000));
         if (all_percent(s, 50))
             days_boot(s, i);
     }
@@ -82,13 +84,13 @@ static void stop_agent(struct sim *s)
 static void restart_leader(struct sim *s)
 {
     if (s->agreement.leader >= 0)
-        agent_crash(s, &s->hosts[s->agreement.leader], sim_between(s, 3000, 20000));
+        agent_crash(s, &s->hosts[s->agreement.leader], all_between(s, 3000, 20000));
 }
 
 static void restart_all_agents(struct sim *s)
 {
     for (int i = 0; i < s->n_hosts; i++)
-        agent_crash(s, &s->hosts[i], sim_between(s, 3000, 8000));
+        agent_crash(s, &s->hosts[i], all_between(s, 3000, 8000));
 }
 
 static void stop_libvirt(struct sim *s)
@@ -109,7 +111,7 @@ static void isolate_host(struct sim *s)
 
 static void separate_rooms(struct sim *s)
 {
-    msec until = s->now + sim_between(s, 5000, 2 * ALL_MINUTE_MS);
+    msec until = s->now + all_between(s, 5000, 2 * ALL_MINUTE_MS);
     SIM_TRACE(s, "the rooms are separated for %lld ms", (long long)(until - s->now));
     for (int a = 0; a < s->n_hosts; a++)
         for (int b = 0; b < s->n_hosts; b++)
@@ -126,7 +128,7 @@ static void break_bmc(struct sim *s)
 
 static void break_migrations(struct sim *s)
 {
-    s->all->migrations_fail_until = s->now + sim_between(s, 10000, 2 * ALL_MINUTE_MS);
+    s->all->migrations_fail_until = s->now + all_between(s, 10000, 2 * ALL_MINUTE_MS);
 }
 
 static void break_cooling(struct sim *s)
@@ -136,7 +138,7 @@ static void break_cooling(struct sim *s)
             return;
     int room = all_draw(s, ALL_ROOMS);
     SIM_TRACE(s, "room%d loses its cooling", room + 1);
-    s->all->rooms[room].rise = sim_between(s, 2000, 3000);
+    s->all->rooms[room].rise = all_between(s, 2000, 3000);
 }
 
 /* ---- guests ---- */
@@ -146,7 +148,34 @@ static void change_load(struct sim *s)
     milli most = all_percent(s, 60) ? 2800 : 500;
     SIM_TRACE(s, "each VM needs up to %lld millicores", (long long)most);
     for (int vm = 0; vm < s->n_vms; vm++)
-        s->days->demand[vm] = sim_between(s, most / 3, most);
+        s->days->demand[vm] = all_between(s, most / 3, most);
+}
+
+void all_overload_running_hosts(struct sim *s)
+{
+    milli capacity = 0;
+    int n_running = 0;
+    for (int i = 0; i < s->n_hosts; i++) {
+        n_running += all_count_vms(s, i);
+        if (all_serves(s, i) && all_is_powered(s, i))
+            capacity += DAYS_HOST_MILLICORES;
+    }
+    milli each =
+        MIN(capacity * OVERLOAD_PERCENT / 100 / MAX(n_running, 1), (milli)s->vm_vcpus[0] * 1000);
+    SIM_TRACE(s, "each VM needs %lld millicores", (long long)each);
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->days->demand[vm] = each;
+}
+
+/* The morning comes while some hosts are in standby. */
+static void end_night(struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (s->hosts[i].asleep && !s->days->hosts[i].is_booting) {
+            all_overload_running_hosts(s);
+            return;
+        }
+    }
 }
 
 static void kill_vm(struct sim *s)
@@ -167,20 +196,36 @@ static void shut_vm_down(struct sim *s)
 static void start_stopped_vms(struct sim *s)
 {
     for (int vm = 0; vm < s->n_vms && !state_cluster_is_shut_down(s->witness); vm++)
-        if (s->ha->vms[vm].shut_down && !s->all->vms[vm].is_deleted)
+        if (s->ha->vms[vm].shut_down && !s->all->vms[vm].is_deleted && !s->all->vms[vm].is_spare)
             all_start_vm(s, vm);
 }
 
 static void delete_vm(struct sim *s)
 {
     int vm = draw_vm(s), host = ha_running_on(s, vm);
-    if (host < 0 || s->hosts[host].libvirt_down_until > s->now)
+    if (vm < ALL_RULED_VMS || host < 0 || s->hosts[host].libvirt_down_until > s->now)
         return;
     SIM_TRACE(s, "a user deletes %s", s->vm_names[vm]);
     world_abort_migration(s, vm);
     ha_user_shuts_down(s, vm);
     world_set(s, host, vm, (struct dom){0});
     s->all->vms[vm].is_deleted = true;
+}
+
+static void create_vm(struct sim *s)
+{
+    int vm = 0, host = all_draw(s, s->n_hosts);
+    while (vm < s->n_vms && !s->all->vms[vm].is_unborn)
+        vm++;
+    if (vm == s->n_vms || !all_serves(s, host) || !all_is_well(s, host) || !all_is_open(s, host))
+        return;
+    if (state_get_cluster_shutdown_or_start(s->witness) != NULL)
+        return;
+    SIM_TRACE(s, "a user creates %s", s->vm_names[vm]);
+    world_set(
+        s, host, vm,
+        (struct dom){.present = true, .persistent = true, .state = SKEIN__VM_STATE__VM_STOPPED});
+    ha_user_starts(s, host, vm);
 }
 
 /* ---- drawing ---- */
@@ -206,17 +251,21 @@ static const struct {
     {WITH_JOB_FAULTS, 6, break_bmc},
     {WITH_JOB_FAULTS, 6, break_migrations},
     {WITH_ROOMS, 30, break_cooling},
-    {WITH_LOAD, 10, change_load},
+    {WITH_LOAD, 7, change_load},
+    {WITH_LOAD, 40, end_night},
     {WITH_GUESTS, 3, kill_vm},
     {WITH_GUESTS, 3, panic_vm},
     {WITH_GUESTS, 3, shut_vm_down},
     {WITH_GUESTS, 5, start_stopped_vms},
     {WITH_GUESTS, 3, delete_vm},
+    {WITH_VM_KINDS, 4, create_vm},
+    {WITH_VM_KINDS, 3, delete_vm},
+    {WITH_BURSTS, 25, all_draw_burst},
 };
 
 void all_draw_fault(struct sim *s)
 {
-    bool is_busy = draw_live_action(s) != NULL;
+    bool is_busy = draw_live_action(s) != NULL || s->all->burst != NULL;
     int lot = all_draw(s, is_busy ? BUSY_WEIGHT : CALM_WEIGHT);
     for (size_t i = 0; i < ARRAY_SIZE(faults) && lot >= 0; i++) {
         lot -= faults[i].weight;
@@ -231,6 +280,8 @@ void all_heal(struct sim *s)
     s->all->migrations_fail_until = 0;
     for (int i = 0; i < s->n_hosts; i++) {
         s->hosts[i].hung_until = 0;
+        if (s->ha->hosts[i].off && all_stays_off(s, i))
+            s->hosts[i].power_until = s->hosts[i].libvirt_down_until = HA_FOR_GOOD;
         s->days->hosts[i].bmc = DAYS_BMC_WORKS;
         all_get_room(s, i)->rise = 0;
     }

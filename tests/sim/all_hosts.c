@@ -4,6 +4,45 @@
 
 #define VERDICT_MS 46000 /* for an election, the first reports and the correction of a record */
 
+/* ---- retirement ---- */
+
+static bool has_quorum_without(const struct sim *s, int host)
+{
+    int voters[SIM_HOSTS_MAX];
+    size_t n = electors_list(s, voters), n_running = 0;
+    for (size_t i = 0; i < n; i++)
+        n_running += voters[i] != host && all_is_powered(s, voters[i]);
+    return n_running > n / 2;
+}
+
+bool all_stays_off(const struct sim *s, int host)
+{
+    enum all_service service = s->all->hosts[host].service;
+    return service == SERVICE_OFF || service == SERVICE_MAINTENANCE_OFF;
+}
+
+void all_retire_hosts(struct sim *s)
+{
+    json_t *names = json_array();
+    for (int i = 0; i < s->n_hosts; i++)
+        if (all_is_retired(s, i) && s->all->hosts[i].service != SERVICE_OFF)
+            json_array_append_new(names, json_string(s->hosts[i].name));
+    _cleanup_json_ json_t *command = json_pack("{s:s, s:o}", "type", "maintenance", "hosts", names);
+    if (json_array_size(names) > 0 && all_send(s, json_incref(command)))
+        sim_wait(s, ALL_NOTICED_MS); /* other hosts take over their votes */
+    for (int i = 0; i < s->n_hosts; i++) {
+        struct all_host *host = &s->all->hosts[i];
+        if (!all_stays_off(s, i))
+            continue;
+        if (has_quorum_without(s, i))
+            ha_power_off(s, &s->hosts[i], HA_FOR_GOOD);
+        else
+            host->service = host->service == SERVICE_OFF ? SERVICE_NORMAL : SERVICE_MAINTENANCE;
+    }
+    while (!all_has_stable_leader(s) && !s->failed && all_count_serving_hosts(s) < s->n_hosts)
+        sim_wait(s, ALL_STEP_MS);
+}
+
 /* ---- what users do ---- */
 
 static bool has_domains(const struct sim *s, int host)
@@ -34,7 +73,7 @@ void all_switch_host_off(struct sim *s)
 {
     int host = draw_dispensable_host(s);
     if (host >= 0)
-        ha_power_off(s, &s->hosts[host], sim_between(s, ALL_NOTICED_MS, 10 * ALL_MINUTE_MS));
+        ha_power_off(s, &s->hosts[host], all_between(s, ALL_NOTICED_MS, 10 * ALL_MINUTE_MS));
 }
 
 bool all_is_removed(const struct sim *s, int host)
@@ -54,7 +93,7 @@ static int find_removed_host(const struct sim *s)
 void all_remove_host(struct sim *s)
 {
     int host = draw_dispensable_host(s);
-    if (host < 0 || find_removed_host(s) >= 0)
+    if (host < s->n_voters || find_removed_host(s) >= 0) /* rules name the first hosts */
         return;
     struct sim_host *h = &s->hosts[host];
     if (!all_send(s, json_pack("{s:s, s:[s]}", "type", "maintenance", "hosts", h->name)))
@@ -64,6 +103,7 @@ void all_remove_host(struct sim *s)
         return;
     SIM_TRACE(s, "%s is removed", h->name);
     s->all->hosts[host].removed_at = s->now;
+    s->all->hosts[host].service = SERVICE_NORMAL;
     all_get_room(s, host)->reported_at = 0; /* it may have been the only witness of the heat */
     agent_crash(s, h, 0);
     sim_wait(s, ALL_NOTICED_MS);

@@ -20,12 +20,19 @@ void all_require(struct sim *s, enum all_check check, bool holds, const char *fm
     s->all->judged[check] = true;
     if (holds || s->failed)
         return;
+    if (s->conf.checks != NULL && !list_has_word(s->conf.checks, ',', checks[check].name))
+        return;
     char text[ERR_MSG_MAX];
     va_list ap;
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
     sim_fail(s, "invariant %s is broken: %s", checks[check].name, text);
+}
+
+bool all_is_check(const char *name)
+{
+    return FIND_BY_TEXT(checks, ARRAY_SIZE(checks), name, name) != NULL;
 }
 
 bool all_watch(msec *clock, bool is_due, msec elapsed, msec limit)
@@ -61,6 +68,7 @@ static void find_active_hosts(const struct sim *s, bool active[ALL_FEATURE_COUNT
         active[WITH_ROOMS] |= all_room_is_hot(all_get_room(s, i));
         active[WITH_HA] |= ha_is_lost(ha_host(state_ha(s->witness), h->name));
         active[WITH_STANDBY] |= h->asleep;
+        active[WITH_RETIRED] |= all_is_retired(s, i);
         active[WITH_REMOVALS] |= all_is_removed(s, i);
         active[WITH_VOTERS] |= !electors_know(s, h); /* it has missed a change of voters */
         active[WITH_LOAD] |= days_get_demand(s, i) >= DAYS_HOST_MILLICORES;
@@ -74,17 +82,16 @@ static void find_active_hosts(const struct sim *s, bool active[ALL_FEATURE_COUNT
 
 static void find_active_vms(const struct sim *s, bool active[ALL_FEATURE_COUNT])
 {
-    Skein__Rule *const *rules;
-    bool has_rule = rulebook_rules(state_rulebook(s->witness), &rules) > 0;
     for (int vm = 0; vm < s->n_vms; vm++) {
         const struct migration *m = &s->migrations[vm];
         bool was_stopped = s->ha->vms[vm].shut_down || s->ha->vms[vm].crashes > 0;
         active[WITH_HOLDS] |=
             admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s)) != NULL;
         active[WITH_GUESTS] |= was_stopped && ha_running_on(s, vm) < 0;
+        active[WITH_VM_KINDS] |= s->all->vms[vm].kind != KIND_SHARED_DISK;
         if (!m->active)
             continue;
-        active[WITH_RULES] |= has_rule && vm < ALL_RULED_VMS;
+        active[WITH_RULES] |= all_rules_select(s, vm);
         active[WITH_SITES] |= all_is_remote(s, m->from) != all_is_remote(s, m->to);
         active[WITH_JOB_FAULTS] |= m->fate != FATE_MOVES;
     }
@@ -93,6 +100,9 @@ static void find_active_vms(const struct sim *s, bool active[ALL_FEATURE_COUNT])
 void all_note_overlaps(struct sim *s)
 {
     bool active[ALL_FEATURE_COUNT] = {
+        [WITH_WITNESS] = true,
+        [WITH_SETTINGS] = settings_count(state_settings(s->witness)) > 0,
+        [WITH_BURSTS] = s->all->burst != NULL,
         [WITH_ROLLS] = !roll_is_over(state_roll(s->witness)),
         [WITH_SHUTDOWN] = state_get_cluster_shutdown_or_start(s->witness) != NULL,
         [WITH_PARTITIONS] = network_has_cuts(s->net, s->now),
@@ -119,20 +129,22 @@ void all_add_to_report(const struct sim *s)
             report->overlaps[a][b] += s->all->overlapped[a][b];
 }
 
-const char *all_find_uncovered_command(const struct all_report *report)
+void all_list_uncovered(const struct all_report *report, struct buf *ret)
 {
     const struct command_row *row;
     for (size_t i = 0; (row = signed_row(i)) != NULL; i++)
         if (report->accepted[i] == 0 && all_find_exemption(row->type) == NULL)
-            return row->type;
-    return NULL;
+            buf_addf(ret, "the command %s was never accepted; see tests/sim/all_commands.c\n",
+                     row->type);
+    all_list_undrawn_members(report, ret);
+    all_list_undrawn_settings(report, ret);
 }
 
 static void print_checks(const struct all_report *report)
 {
     puts("\nSeeds in which each check applied:");
     for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
-        printf("%-3s %4u  %s\n", checks[i].name, report->judged[i], checks[i].text);
+        printf("%-4s %4u  %s\n", checks[i].name, report->judged[i], checks[i].text);
 }
 
 static void print_commands(const struct all_report *report)
@@ -168,5 +180,6 @@ bool all_print_report(const struct all_report *report)
 {
     print_checks(report);
     print_commands(report);
+    all_print_exempt_settings();
     return print_overlaps(report);
 }

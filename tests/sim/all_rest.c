@@ -20,7 +20,7 @@
 static void start_vms(struct sim *s, const char *word _unused_)
 {
     for (int vm = 0; vm < s->n_vms; vm++)
-        if (!s->all->vms[vm].is_deleted)
+        if (!s->all->vms[vm].is_deleted && !s->ha->vms[vm].shut_down)
             all_start_vm(s, vm);
 }
 
@@ -139,19 +139,37 @@ static void repeat_wake_test(struct sim *s, const char *name)
 /* An operator who cannot log in to a host switches it on. */
 static void visit_host(struct sim *s, const char *name)
 {
-    if (starts_with(name, "hv"))
-        all_press_power_button(s, sim_host_index(s, name));
+    if (!starts_with(name, "hv"))
+        return;
+    struct all_host *host = &s->all->hosts[sim_host_index(s, name)];
+    if (all_stays_off(s, sim_host_index(s, name)))
+        host->service = host->service == SERVICE_OFF ? SERVICE_NORMAL : SERVICE_MAINTENANCE;
+    all_press_power_button(s, sim_host_index(s, name));
 }
 
-/* All other hosts have returned by now, so only a removed host can still be lost. */
+/* All other hosts have returned by now, so only a removed or retired host can still be lost. */
 static void confirm_removed_host(struct sim *s, const char *name)
 {
     int host = sim_host_index(s, name);
-    if (!all_is_removed(s, host))
+    if (!all_is_removed(s, host) && !all_stays_off(s, host))
         return;
     if (all_is_powered(s, host))
         ha_power_off(s, &s->hosts[host], 2 * LIMIT_MS);
     ha_confirm(s, host);
+}
+
+/* skein ha status says that VMs with local disks cannot be protected, and that three voters are
+ * needed. If one of these is so, the operator does without high availability. */
+static void give_up_protection(struct sim *s, const char *word _unused_)
+{
+    const struct ha_consent *consent = ha_consent(state_ha(s->witness));
+    int voters[SIM_HOSTS_MAX];
+    bool is_impossible = electors_list(s, voters) < 3;
+    for (int vm = 0; consent != NULL && vm < s->n_vms; vm++)
+        if (consent->n_tags == 0 || s->ha->vms[vm].is_gold)
+            is_impossible |= s->all->vms[vm].kind == KIND_LOCAL_DISK;
+    if (is_impossible)
+        all_try_command(s, "ha-disable");
 }
 
 /* The operator acts on the first phrase that a remedy contains, and then tries the next ones. */
@@ -177,6 +195,7 @@ static const struct remedy {
     {"skein ha acknowledge --host", .act = acknowledge_vms},
     {"virsh destroy and virsh start", .act = restart_panicked_vms},
     {"virsh undefine --keep-nvram --keep-tpm", .act = undefine_copies},
+    {"reasons and remedies, run: skein ha status", .act = give_up_protection},
     {"on ", .act = visit_host},
 };
 
@@ -213,12 +232,24 @@ static bool follow_remedy(struct sim *s, const char *text, json_t *attempts)
 
 /* ---- rest ---- */
 
+/* Users can write rules that no placement satisfies. */
+static void remove_doubtful_rules(struct sim *s)
+{
+    _cleanup_json_ json_t *rules = json_incref(s->all->rules);
+    JSON_EACH (rule, rules)
+        if (!all_rule_can_be_repaired(s, rule))
+            all_send(s,
+                     json_pack("{s:s, s:s}", "type", "rule-remove", "rule", text_of(rule, "name")));
+}
+
 static void end_restrictions(struct sim *s)
 {
     static const char *const types[] = {"resume", "release"};
     for (size_t i = 0; i < ARRAY_SIZE(types); i++)
         while (all_try_command(s, types[i]) && !s->failed)
             continue;
+    all_withdraw_burst(s);
+    remove_doubtful_rules(s);
     const Skein__Roll *roll = state_roll(s->witness);
     if (roll != NULL && roll->state == ROLL_STATE(PAUSED))
         all_try_command(s, "roll-resume");
@@ -231,7 +262,7 @@ static void end_restrictions(struct sim *s)
         roll = state_roll(s->witness);
         bool is_updating =
             !roll_is_over(roll) && admin_is_taken(state_admin(s->witness), name, roll->id);
-        if (!all_is_open(s, i) && !is_updating)
+        if (!all_is_open(s, i) && !is_updating && !all_is_retired(s, i))
             all_send(s, json_pack("{s:s, s:[s]}", "type", "restore", "hosts", name));
     }
 }

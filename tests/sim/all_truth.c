@@ -29,9 +29,22 @@ void all_check_migration(struct sim *s, const struct migration *m)
                 s->vm_names[m->vm], s->hosts[m->to].name, is_frozen ? "freeze" : "cordon");
 }
 
+void all_check_order(struct sim *s, const struct hv_move *move)
+{
+    enum all_vm_kind kind = s->all->vms[sim_vm_index(s, move->uuid)].kind;
+    if (move->how.mode == MIGRATE_OFFLINE) /* the user who moves it knows that it is shut off */
+        s->all->vms[sim_vm_index(s, move->uuid)].is_given_up = true;
+    if (kind == KIND_LOCAL_DISK)
+        all_require(s, T_IMMOVABLE, move->how.storage != MIGRATE_STORAGE_NONE,
+                    "%s migrates to %s without its local disk", move->vm, move->to);
+    if (kind == KIND_IMMOVABLE)
+        all_require(s, T_IMMOVABLE, move->how.mode == MIGRATE_OFFLINE,
+                    "%s migrates to %s without its device", move->vm, move->to);
+}
+
 void all_check_wake(struct sim *s, int waker, int host)
 {
-    bool is_frozen = all_is_frozen(s) && is_known_to(s, waker, s->all->frozen_since);
+    bool is_frozen = all_is_ha_frozen(s) && is_known_to(s, waker, s->all->ha_frozen_since);
     all_require(s, T_WAKE, !is_frozen, "%s wakes %s despite a freeze", s->hosts[waker].name,
                 s->hosts[host].name);
     all_require(s, T_WAKE, !is_known_to(s, waker, s->all->hosts[host].removed_at),
@@ -62,8 +75,9 @@ static bool has_taken_place(const struct sim *s, const struct plan *p, const str
 {
     int host = sim_host_index(s, m->to);
     msec made_at = p->made_at - SIM_WALL - s->skipped - ALL_NOTICED_MS;
-    if (m->type == PLAN_WAKE)
-        return all_is_powered(s, host) || s->all->hosts[host].awake_at >= made_at;
+    if (m->type == PLAN_WAKE) /* a host that has power may still be unable to run a VM */
+        return s->hosts[host].libvirt_down_until <= s->now ||
+               s->all->hosts[host].ready_at >= made_at;
     if (m->type == PLAN_STANDBY)
         return !all_is_powered(s, host) || s->all->hosts[host].asleep_at >= made_at;
     int vm = sim_vm_index(s, m->uuid);
@@ -82,6 +96,8 @@ static void check_result(struct sim *s, const struct plan *p, const struct plan_
         v->n_failures++;
         v->failed_at = s->now;
     }
+    if (state == ALL_ACTION(SUCCEEDED) && m->type == PLAN_MIGRATE)
+        s->all->vms[sim_vm_index(s, m->uuid)].n_failures = 0;
     /* A power action is skipped if the host is said to be in the wanted state already. */
     if (state == ALL_ACTION(SUCCEEDED) || (state == ALL_ACTION(SKIPPED) && plan_move_is_power(m)))
         all_require(s, T_ACTION, has_taken_place(s, p, m),
@@ -90,7 +106,41 @@ static void check_result(struct sim *s, const struct plan *p, const struct plan_
                     or_empty(i->report->message), or_empty(i->report->evidence));
 }
 
-static void check_permit(struct sim *s, const struct plan *p, const struct plan_move *m)
+/* The drain's fallback stands for a user's shutdown, and a user's plan for a user's start. */
+static void note_permit(struct sim *s, const struct plan *p, const struct plan_move *m)
+{
+    if (plan_move_is_power(m))
+        return;
+    struct ha_sim_vm *vm = &s->ha->vms[sim_vm_index(s, m->uuid)];
+    if (plan_move_stops(m) && text_is(p->body->class, "drain"))
+        vm->shut_down = true;
+    if (m->type == PLAN_START && text_is(p->body->class, "user"))
+        vm->start_requested = true;
+}
+
+static void check_new_action(struct sim *s, const struct plan *p, const struct plan_move *m)
+{
+    SIM_TRACE(s, "committed: %s plan %s/%s, step %u: %s from %s to %s: %s", p->body->class,
+              p->body->id, m->id, m->step, m->vm, m->from, m->to, or_empty(m->reason));
+    if (!plan_move_stops(m) || !text_is(p->body->class, "drain"))
+        return;
+    const struct all_work work = {sim_vm_index(s, m->uuid), "drain", PRIORITY_PROTECT, NULL};
+    int host = sim_host_index(s, m->from);
+    bool could_migrate = all_can_move(s, work.vm) && all_has_destination(s, &work, host);
+    all_require(s, T_FALLBACK, !could_migrate, "plan %s stops %s, which could migrate", p->body->id,
+                m->vm);
+}
+
+static void check_fallback(struct sim *s, const struct plan *p, const struct plan_move *m)
+{
+    if (!plan_move_stops(m) || !text_is(p->body->class, "drain"))
+        return;
+    all_require(s, T_FALLBACK,
+                all_fallback_stops(s, sim_host_index(s, m->from), sim_vm_index(s, m->uuid)),
+                "plan %s stops %s without a fallback that says so", p->body->id, m->vm);
+}
+
+static void check_heat(struct sim *s, const struct plan *p, const struct plan_move *m)
 {
     const struct all_room *room = all_get_room(s, sim_host_index(s, m->to));
     bool is_automatic = !list_has_word("user rollback drill recovery", ' ', p->body->class);
@@ -133,6 +183,20 @@ static void note_started_vms(struct sim *s)
     }
 }
 
+/* `about` names a VM, or a host for all VMs that are down there. */
+static void note_acknowledgement(struct sim *s, const char *about)
+{
+    int host = sim_host_index(s, about);
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+        bool is_on_host = record != NULL && text_is(record->host, about);
+        if (host >= 0 && s->doms[host][vm].present)
+            is_on_host = true; /* the acknowledgement may have deleted the record */
+        if (text_is(about, s->uuids[vm]) || is_on_host)
+            s->all->vms[vm].is_given_up = ha_running_on(s, vm) < 0;
+    }
+}
+
 static void check_roll(struct sim *s, const Skein__Roll *roll)
 {
     for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++) {
@@ -147,199 +211,27 @@ static void check_roll(struct sim *s, const Skein__Roll *roll)
 void all_check_committed(struct sim *s, const struct state_change *change)
 {
     keep_since(s, &s->all->frozen_since, all_is_frozen(s));
+    keep_since(s, &s->all->ha_frozen_since, all_is_ha_frozen(s));
     for (int i = 0; i < s->n_hosts; i++)
         keep_since(s, &s->all->hosts[i].closed_since, !all_is_open(s, i));
     note_started_vms(s);
     if (change->kind == STATE_CLUSTER)
         check_cluster_stage(s, change->stage);
-    if (change->kind == STATE_HA && change->ha == HA_ACKNOWLEDGE) /* users name one VM */
-        s->all->vms[sim_vm_index(s, change->about)].is_given_up = true;
+    if (change->kind == STATE_HA && change->ha == HA_ACKNOWLEDGE)
+        note_acknowledgement(s, change->about);
     if (change->kind == STATE_ROLL_STEP)
         check_roll(s, state_roll(s->witness));
     const struct plan *p = change->plan[0] != '\0' ? state_plan(s->witness, change->plan) : NULL;
     if (p == NULL)
         return;
-    for (size_t k = 0; change->kind == STATE_PLAN_NEW && k < p->body->n_moves; k++) {
-        const struct plan_move *m = &p->body->moves[k];
-        SIM_TRACE(s, "committed: %s plan %s/%s, step %u: %s from %s to %s: %s", p->body->class,
-                  p->body->id, m->id, m->step, m->vm, m->from, m->to, or_empty(m->reason));
-    }
+    for (size_t k = 0; change->kind == STATE_PLAN_NEW && k < p->body->n_moves; k++)
+        check_new_action(s, p, &p->body->moves[k]);
     const struct plan_item *i = plan_item(p, change->action);
     if (i != NULL && change->kind == STATE_REPORT && !change->repeated)
         check_result(s, p, i);
-    if (i != NULL && change->kind == STATE_PERMIT)
-        check_permit(s, p, i->move);
-}
-
-/* ---- skein hosts and skein status ---- */
-
-static bool has_finding_with(const json_t *health, const char *key, const char *text)
-{
-    JSON_EACH (finding, health)
-        if (!json_path_equals(finding, "severity", "info") &&
-            strstr(text_of(finding, key), text) != NULL)
-            return true;
-    return false;
-}
-
-static const char *describe_power(const struct sim *s, int host)
-{
-    if (all_is_removed(s, host))
-        return "has been removed";
-    if (s->hosts[host].asleep)
-        return "is in standby";
-    return s->ha->hosts[host].off ? "has failed" : "is running";
-}
-
-static bool has_live_action(const struct sim *s, int type, const char *host)
-{
-    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);)
-        if ((int)at.item->move->type == type && plan_item_live(at.item) &&
-            text_is(at.item->move->to, host))
-            return true;
-    return false;
-}
-
-static bool is_listed_truly(const struct sim *s, int index, const json_t *listed)
-{
-    const struct sim_host *h = &s->hosts[index];
-    if (all_is_removed(s, index))
-        return listed == NULL;
-    if (listed == NULL)
-        return s->all->hosts[index].is_joining;
-    const char *state = text_of(listed, "state"), *phase = text_of(listed, "phase");
-    if (text_is(phase, "entering-standby"))
-        return has_live_action(s, PLAN_STANDBY, h->name);
-    if (text_is(phase, "booting") && !has_live_action(s, PLAN_WAKE, h->name))
-        return false;
-    if (all_is_well(s, index))
-        return text_is(phase, "on") && !list_has_word("standby offline", ' ', state);
-    /* Nobody can know of a boot until the host has been in touch. */
-    if (text_is(state, "standby") || text_is(phase, "standby"))
-        return h->asleep || !s->all->hosts[index].was_seen_awake;
-    return all_is_powered(s, index) || (text_is(state, "offline") && !text_is(phase, "on"));
-}
-
-static void check_host(struct sim *s, int index, const json_t *hosts, const json_t *health,
-                       msec elapsed)
-{
-    struct all_host *host = &s->all->hosts[index];
-    const struct sim_host *h = &s->hosts[index];
-    const json_t *listed = json_find_object_by_string(hosts, "name", h->name);
-    bool is_reported = has_finding_with(health, "message", h->name);
-    if (all_watch(&host->listing_ms, !is_listed_truly(s, index, listed), elapsed, ALL_MINUTE_MS))
-        all_require(s, T_HOSTS, false, "%s %s, but the host list shows: %s, in the phase %s",
-                    h->name, describe_power(s, index), text_or(listed, "state", "nothing"),
-                    text_or(listed, "phase", "none"));
-
-    bool is_member = !all_is_removed(s, index) && !host->is_joining;
-    bool has_failed = s->ha->hosts[index].off && host->was_seen_awake && all_is_open(s, index) &&
-                      !state_cluster_is_shut_down(s->witness);
-    if (all_watch(&host->finding_ms, is_member && has_failed && !is_reported, elapsed, REPORTED_MS))
-        all_require(s, T_HEALTH, false, "%s has failed, but no finding names it", h->name);
-}
-
-static void check_room(struct sim *s, struct all_room *room, const json_t *health, msec elapsed)
-{
-    bool is_reported = has_finding_with(health, "code", "COOLING_FAILURE");
-    int n_measuring = 0;
-    for (int i = 0; i < s->n_hosts; i++)
-        n_measuring += all_get_room(s, i) == room && all_is_well(s, i);
-    if (is_reported && room->rise > 0 && room->reported_at == 0)
-        room->reported_at = s->now;
-    bool is_evident = all_room_is_hot(room) && (n_measuring > 1 || room->reported_at != 0);
-    bool is_hidden = is_evident && !is_reported && !has_finding_with(health, "code", "HOT_INLET");
-    if (all_watch(&room->finding_ms, is_hidden, elapsed, REPORTED_MS))
-        all_require(s, T_HEALTH, false,
-                    "a room with %d running hosts is at %lld C, but is %s reported", n_measuring,
-                    (long long)room->celsius / 1000, room->reported_at != 0 ? "no longer" : "not");
-}
-
-static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
-{
-    struct all_vm *v = &s->all->vms[vm];
-    bool is_wanted = !s->ha->vms[vm].shut_down && !v->is_given_up && !v->is_deleted;
-    bool is_ok = !has_finding_with(health, "code", "");
-    if (all_watch(&v->finding_ms, is_wanted && ha_running_on(s, vm) < 0 && is_ok, elapsed,
-                  ALL_MINUTE_MS))
-        all_require(s, T_HEALTH, false, "%s is down, but the health is OK", s->vm_names[vm]);
-}
-
-/* Returns a running VM that the host had time to report before any fault, or -1. */
-static int find_known_vm(const struct sim *s, int host)
-{
-    for (int vm = 0; vm < s->n_vms; vm++) {
-        bool is_known =
-            s->all->hosts[host].well_at - s->all->vms[vm].ran_at[host] >= ALL_NOTICED_MS;
-        if (is_known && ha_running_on(s, vm) == host)
-            return vm;
+    if (i != NULL && change->kind == STATE_PERMIT) {
+        check_heat(s, p, i->move);
+        check_fallback(s, p, i->move);
+        note_permit(s, p, i->move);
     }
-    return -1;
-}
-
-/* Users power a host off as soon as its drain has no VMs left. */
-static void check_empty_host(struct sim *s, const json_t *drain)
-{
-    int host = sim_host_index(s, text_of(drain, "host"));
-    bool is_drained = list_has_word("draining maintenance", ' ', text_of(drain, "state"));
-    bool is_empty =
-        json_array_size(json_at(drain, "vms")) == 0 && number_at(drain, "unlisted") == 0;
-    if (!is_drained || !is_empty || all_is_open(s, host))
-        return;
-    int vm = find_known_vm(s, host);
-    if (vm >= 0)
-        all_require(s, T_EMPTY, false, "%s is reported as empty while %s runs on it",
-                    s->hosts[host].name, s->vm_names[vm]);
-    if (!all_is_well(s, host))
-        return;
-    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++) {
-        bool arrives = m->active && !m->aborted && !m->by_hand && m->to == host;
-        all_require(s, T_EMPTY, !arrives, "%s is reported as empty while %s migrates to it",
-                    s->hosts[host].name, s->vm_names[m->vm]);
-    }
-}
-
-static bool has_migration_to_closed_host(const struct sim *s)
-{
-    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)
-        if (m->active && !all_is_open(s, m->to))
-            return true;
-    return false;
-}
-
-static bool has_vm_on_faulty_closed_host(const struct sim *s)
-{
-    for (int host = 0; host < s->n_hosts; host++)
-        if (!all_is_well(s, host) && !all_is_open(s, host) && find_known_vm(s, host) >= 0)
-            return true;
-    return false;
-}
-
-void all_check_drains(struct sim *s)
-{
-    bool may_seem_empty = has_migration_to_closed_host(s) || has_vm_on_faulty_closed_host(s);
-    if (!may_seem_empty || !all_has_stable_leader(s))
-        return;
-    s->all->judged[T_EMPTY] = true;
-    _cleanup_json_ json_t *drains = all_get(s, "/v1/maintenance");
-    JSON_EACH (drain, json_at(drains, "hosts"))
-        check_empty_host(s, drain);
-}
-
-void all_check_listings(struct sim *s, msec elapsed)
-{
-    if (!all_has_stable_leader(s))
-        return;
-    _cleanup_json_ json_t *hosts = all_get(s, "/v1/hosts");
-    _cleanup_json_ json_t *status = days_get_status(s);
-    const json_t *health = json_at(status, "health");
-    if (hosts == NULL || status == NULL)
-        return;
-    s->all->judged[T_HOSTS] = s->all->judged[T_HEALTH] = true;
-    for (int i = 0; i < s->n_hosts; i++)
-        check_host(s, i, json_at(hosts, "hosts"), health, elapsed);
-    for (int i = 0; i < ALL_ROOMS; i++)
-        check_room(s, &s->all->rooms[i], health, elapsed);
-    for (int vm = 0; vm < s->n_vms; vm++)
-        check_vm(s, vm, health, elapsed);
 }

@@ -6,9 +6,8 @@
 #define HOT_MILLICELSIUS 35000
 #define HOTTEST_MILLICELSIUS 41000 /* just below the point at which servers switch off */
 #define COOLING_PER_MINUTE 10000
-#define REMOTE_HOSTS 2
-#define REPLACE_VOTER_MS 90000 /* raft.replace_after_s; the default would outlast most faults */
-#define MIN_UP_S 3600          /* the default of limits.min_up_s */
+#define REPLACE_VOTER_MS 90000    /* raft.replace_after_s; the default would outlast most faults */
+#define HYPERVISOR_START_MS 40000 /* at most, after the agent's start */
 
 static const char home_policy[] = "local P = policy { name = 'home', api = 2 }\n"
                                   "function P.prefer(c, vm, host)\n"
@@ -16,37 +15,16 @@ static const char home_policy[] = "local P = policy { name = 'home', api = 2 }\n
                                   "end\n"
                                   "return P\n";
 
-static const char *const approval_rules[] = {
-    "[{\"name\": \"two\", \"classes\": [\"drain\", \"user\"], \"approvers\": 2}]",
-    "[{\"name\": \"canary\", \"min_actions\": 2, \"canary\": 1, \"soak_seconds\": 120}]",
-    "[{\"name\": \"notice\", \"classes\": [\"optimise\", \"restore\"], \"notice_seconds\": 180}]",
-    "[{\"name\": \"manual\", \"classes\": [\"optimise\"], \"orders\": false}]",
-};
-
 /* ---- the configuration ---- */
-
-static const struct gate_rules *get_gates(const struct trust *trust)
-{
-    return ((const struct sim *)trust->arg)->all->gates;
-}
-
-static void make_approval_rules(struct sim *s)
-{
-    struct err err;
-    const char *text = approval_rules[all_draw(s, ARRAY_SIZE(approval_rules))];
-    _cleanup_json_ json_t *rules = json_loads(text, 0, NULL);
-    SIM_TRACE(s, "approval rules: %s", text);
-    REQUIRE(gate_rules_read(rules, &s->all->gates, &err) == 0);
-    s->trust.gates = get_gates;
-}
 
 static void make_policies(struct sim *s)
 {
     static const char *const optimisers[] = {"night_consolidation", "night_consolidation",
                                              "consolidation", "balance"};
     struct days_sim *days = s->days;
+    int optimiser = s->conf.all_scenario != NULL ? 0 : all_draw(s, ARRAY_SIZE(optimisers));
     if (s->all->has[WITH_POLICIES])
-        days_add_policy(days, optimisers[all_draw(s, ARRAY_SIZE(optimisers))], NULL, DAYS_MANUAL);
+        days_add_policy(days, optimisers[optimiser], NULL, DAYS_MANUAL);
     if (s->all->has[WITH_ROOMS])
         days_add_policy(days, "thermal_relief", NULL, DAYS_MANUAL);
     if (s->all->has[WITH_RULES])
@@ -59,16 +37,18 @@ static void make_policies(struct sim *s)
 void all_make_world(struct sim *s)
 {
     static const char *const rooms[ALL_ROOMS] = {"room1", "room2"};
-    s->days->wake_ms = sim_between(s, 20000, 120000);
+    s->days->wake_ms = all_between(s, 20000, 120000);
+    s->all->has_slow_hypervisors = all_percent(s, 50);
     s->all->longest_migration = all_percent(s, 70) ? 40000 : 6000;
     for (int i = 0; i < ALL_ROOMS; i++)
         s->all->rooms[i].celsius = COOL_MILLICELSIUS;
     if (s->all->has[WITH_APPROVALS])
-        make_approval_rules(s);
+        all_draw_gates(s);
     make_policies(s);
     /* With the default of five voters, few hosts could enter standby. */
     bool keeps_three_voters =
         s->all->is_mostly_asleep || (s->all->has[WITH_STANDBY] && all_percent(s, 75));
+    s->all->voters_wanted = keeps_three_voters || s->conf.all_scenario != NULL ? 3 : 0;
     for (int i = 0; i < s->n_hosts; i++) {
         struct sim_host *h = &s->hosts[i];
         skein__host_checks__init(&s->all->hosts[i].checks);
@@ -77,27 +57,19 @@ void all_make_world(struct sim *s)
         h->conf.sources = s->days->policies;
         h->conf.n_sources = s->days->n_policies;
         h->conf.n_policies = s->days->n_policies - 1; /* the drain policy is not listed */
-        h->conf.voters_wanted = keeps_three_voters ? 3 : 0;
-        h->conf.limit_min_up_s = MIN_UP_S;
         h->conf.voters_patience = s->replaces ? REPLACE_VOTER_MS : 0;
         h->own_capability.failure_domain = (char *)rooms[i % ALL_ROOMS];
-        h->own_capability.standby_allowed = s->all->has[WITH_STANDBY];
-        CODEC_SET(&h->own_capability, drain_concurrency, MIGRATION_CONCURRENT_MAX);
+        h->own_capability.standby_allowed = s->all->has[WITH_STANDBY] && !all_is_witness(s, i);
+        all_describe_host(s, i);
         CODEC_SET(&h->own_capability, stops_vms, true);
         CODEC_SET(&h->own_capability, tokens, true);
         CODEC_SET(&h->own_capability, policy_approvals, true);
-        if (s->all->has[WITH_HA] && all_percent(s, 30))
-            s->ha->hosts[i].bmc = BMC_WORKS;
+        if (s->all->has[WITH_HA] && s->conf.all_scenario == NULL && all_percent(s, 30))
+            s->ha->hosts[i].bmc = all_is_witness(s, i) ? BMC_NONE : BMC_WORKS;
     }
-}
-
-void all_copy_settings(struct sim *s)
-{
-    const struct settings *settings = state_settings(s->witness);
-    for (int i = 0; i < s->n_hosts; i++) {
-        s->hosts[i].conf.settings = settings;
-        CODEC_SET(&s->all->hosts[i].checks, settings_ms, (uint64_t)settings_changed_at(settings));
-    }
+    all_apply_defaults(s);
+    if (s->conf.all_scenario != NULL && s->conf.all_scenario->arrange != NULL)
+        s->conf.all_scenario->arrange(s);
 }
 
 /* ---- facts ---- */
@@ -115,11 +87,6 @@ bool all_room_is_hot(const struct all_room *room)
 bool all_room_is_cool(const struct all_room *room)
 {
     return room->celsius == COOL_MILLICELSIUS && room->reported_at == 0;
-}
-
-bool all_is_remote(const struct sim *s, int host)
-{
-    return s->all->has[WITH_SITES] && host >= s->n_hosts - REMOTE_HOSTS;
 }
 
 bool all_is_powered(const struct sim *s, int host)
@@ -142,10 +109,29 @@ bool all_is_frozen(const struct sim *s)
     return admin_freeze(state_admin(s->witness), all_wall(s)) != NULL;
 }
 
+bool all_is_ha_frozen(const struct sim *s)
+{
+    Skein__Freeze *const *freezes;
+    for (size_t i = admin_freezes(state_admin(s->witness), &freezes); i-- > 0;)
+        if (!freezes[i]->keeps_ha && (msec)freezes[i]->until_ms > all_wall(s))
+            return true;
+    return state_cluster_is_shut_down(s->witness);
+}
+
 bool all_is_open(const struct sim *s, int host)
 {
     return admin_host_state(state_admin(s->witness), s->hosts[host].name) ==
            SKEIN__HOST_STATE__HOST_UP;
+}
+
+bool all_fallback_stops(const struct sim *s, int host, int vm)
+{
+    const Skein__HostAdmin *drain = admin_host(state_admin(s->witness), s->hosts[host].name);
+    if (drain == NULL)
+        return false;
+    const char *own = admin_fallback_of(drain, s->uuids[vm]);
+    const char *fallback = own != NULL ? own : drain->fallback;
+    return fallback != NULL && !list_has_word("wait skip", ' ', fallback);
 }
 
 bool all_is_voter(const struct sim *s, int host)
@@ -207,9 +193,9 @@ void all_advance_world(struct sim *s)
             all->hosts[i].is_joining = false;
             all->hosts[i].well_at = s->now;
         }
-        if (all_is_powered(s, i))
-            all->hosts[i].awake_at = s->now;
-        else
+        if (s->hosts[i].libvirt_down_until <= s->now)
+            all->hosts[i].ready_at = s->now;
+        if (!all_is_powered(s, i))
             all->hosts[i].asleep_at = s->now;
         if (has_vanished_after_announcement(s, i)) {
             all->hosts[i].asleep_at = s->now;
@@ -242,6 +228,26 @@ void all_press_power_button(struct sim *s, int host)
     days_boot(s, host);
 }
 
+void all_delay_hypervisor(struct sim *s, int host)
+{
+    if (s->all->has_slow_hypervisors && s->ha->ready)
+        s->hosts[host].libvirt_down_until = s->now + sim_between(s, 0, HYPERVISOR_START_MS);
+}
+
+void all_note_domain(struct sim *s, int host, int vm, const struct dom *next)
+{
+    struct all_vm *v = &s->all->vms[vm];
+    const struct dom *last = &s->doms[host][vm];
+    bool ran = last->present && last->state == SKEIN__VM_STATE__VM_RUNNING;
+    bool runs = next->present && next->state == SKEIN__VM_STATE__VM_RUNNING;
+    if (ran != runs || (next->present && next->persistent && !last->present))
+        v->ran_at[host] = s->now;
+    if (runs && !ran)
+        v->is_given_up = false;
+    if (next->present && v->is_unborn)
+        v->is_unborn = v->is_deleted = false;
+}
+
 void all_begin_migration(struct sim *s, struct migration *m)
 {
     static const enum fate faults[] = {FATE_FAILS, FATE_FAILS, FATE_FAILS_SAYS_MOVED,
@@ -251,10 +257,8 @@ void all_begin_migration(struct sim *s, struct migration *m)
     if (m->by_hand)
         return;
     all_check_migration(s, m);
-    if (s->now < s->all->migrations_fail_until) {
-        m->fate = faults[all_draw(s, ARRAY_SIZE(faults))];
-        s->all->n_injected_failures++;
-    }
+    if (s->now < s->all->migrations_fail_until)
+        m->fate = faults[rng_below(&s->rng, ARRAY_SIZE(faults))];
 }
 
 static void reboot(struct sim *s, struct later *l)
@@ -278,7 +282,7 @@ static Skein__RollAnswer run_update(struct sim *s, struct sim_host *h, const str
     }
     memcpy(host->updated, task->roll, sizeof host->updated);
     host->update_ends_at = s->now + sim_between(s, 5000, 20000);
-    if (all_percent(s, 50))
+    if (sim_chance(s, 50000))
         sim_later(s, 3000, h->index, reboot);
     return SKEIN__ROLL_ANSWER__ANSWER_NOT_YET;
 }

@@ -92,6 +92,8 @@ static void finish_boot(struct sim *s, struct later *l)
     s->days->hosts[l->a].is_booting = false;
     s->hosts[l->a].conf.boot++;
     world_wake(s, &s->hosts[l->a]);
+    if (s->all != NULL)
+        all_delay_hypervisor(s, (int)l->a);
 }
 
 void days_boot(struct sim *s, int index)

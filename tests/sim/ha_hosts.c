@@ -2,7 +2,7 @@
 #include "agent/core/execution/start_gate.h"
 #include "agent/core/planning/start_order.h"
 #include "proto/canon.h"
-#include "tests/sim/ha.h"
+#include "tests/sim/all.h"
 
 #define HOOK_TIMEOUT_MS 15000
 #define BOOT_MS 3000
@@ -71,6 +71,8 @@ void ha_add_metadata(const struct sim *s, int vm, Skein__VmDetail *detail)
     static char seconds[16];
     detail->priority = s->ha->vms[vm].priority;
     detail->has_priority = detail->priority != 0;
+    if (s->all != NULL)
+        all_describe_vm(s, vm, detail);
     if (s->ha->vms[vm].is_gold) {
         gold.key = (char *)"tier";
         gold.value = (char *)"gold";
@@ -426,7 +428,7 @@ static bool carry_out(struct sim *s, const struct later *l, struct hv_result *r)
         return start(s, l, vm, r);
     else if (job->kind == HV_FORGET)
         forget(s, l->host, vm, job->move.forget, &r->err);
-    else if (job->kind == HV_SHUTDOWN)
+    else if (job->kind == HV_SHUTDOWN || job->kind == HV_SUSPEND)
         request_shutdown(s, l->host, vm, &r->err);
     else if (job->kind == HV_DESCRIBE)
         describe(s, l->host, vm, r);
@@ -460,7 +462,7 @@ bool ha_job(struct sim *s, struct sim_host *h, struct effect *e)
         return true;
     }
     if (kind != HV_OBSERVE && kind != HV_DEFINITION && kind != HV_DESCRIBE && kind != HV_START &&
-        kind != HV_FORGET && kind != HV_GATE && kind != HV_SHUTDOWN)
+        kind != HV_FORGET && kind != HV_GATE && kind != HV_SHUTDOWN && kind != HV_SUSPEND)
         return false;
     struct hv_job job = hv_job_take(e->job);
     bool slow = h->hv_slow_until > s->now;

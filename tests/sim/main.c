@@ -12,13 +12,18 @@ static const char *const help =
     "  --seed N        one seed alone\n"
     "  --from N        the first seed (1)\n"
     "  --seeds N       how many (100)\n"
-    "  --hosts N       hosts of the cluster (3 to 6, by the seed)\n"
+    "  --hosts N       hosts of the cluster (3 to 6, or 2 to 9 with --all, by the seed)\n"
     "  --ha            with high availability: hosts fail, and their VMs are restarted\n"
     "  --days          two days with the shipped policies, standby, load, heat and failures\n"
     "  --all           every feature together, with checks of progress and truth\n"
     "  --bind[=CHECK]  no effect, because every check is binding\n"
-    "  --cover         with --all: stop once every command has been accepted, or else fail\n"
-    "  --scenario NAME play a scripted incident with high availability; \"all\" plays each one\n"
+    "  --cover         with --all: stop once every command has been accepted, and every member\n"
+    "                  and setting has been drawn, or else fail\n"
+    "  --check LIST    with --all: judge only these checks, such as P3,T8, beside the safety\n"
+    "                  invariants; \"none\" selects no check\n"
+    "  --keep-going    list every seed that fails, instead of stopping at the first\n"
+    "  --scenario NAME play a written incident or regression test; \"incidents\",\n"
+    "                  \"regressions\" and \"all\" play each one of these\n"
     "  --quiet         no faults\n"
     "  --virtual N     seconds of faults (10 to 120, by the seed)\n"
     "  --trace         print what happens\n"
@@ -31,7 +36,7 @@ struct options {
     struct sim_conf conf;
     uint64_t from, n, twice;
     const char *scenario;
-    bool one, variety, cover;
+    bool one, variety, cover, keeps_going;
     struct all_report report;
 };
 
@@ -41,6 +46,16 @@ static int read_number(const char *text, uint64_t *ret)
     errno = 0;
     *ret = strtoull(text, &end, 10);
     return errno != 0 || end == text || *end != '\0' ? -1 : 0;
+}
+
+static bool are_checks(const char *list)
+{
+    _cleanup_(freep) char *copy = xstrdup(list);
+    char *rest = copy;
+    for (const char *name = strsep(&rest, ","); name != NULL; name = strsep(&rest, ","))
+        if (!all_is_check(name))
+            return text_is(list, "none");
+    return true;
 }
 
 static int read_options(int argc, char **argv, struct options *o)
@@ -61,6 +76,8 @@ static int read_options(int argc, char **argv, struct options *o)
         {"all", no_argument, NULL, 'A'},
         {"bind", optional_argument, NULL, 'b'},
         {"cover", no_argument, NULL, 'C'},
+        {"check", required_argument, NULL, 'k'},
+        {"keep-going", no_argument, NULL, 'K'},
         {"help", no_argument, NULL, '?'},
         {NULL, 0, NULL, 0},
     };
@@ -76,6 +93,8 @@ static int read_options(int argc, char **argv, struct options *o)
         }
         if (c == 'c')
             o->scenario = optarg;
+        else if (c == 'k')
+            o->conf.checks = optarg;
         else if (optarg != NULL && read_number(optarg, &number) < 0)
             return -1;
         if (c == 's' || c == 'f')
@@ -98,10 +117,14 @@ static int read_options(int argc, char **argv, struct options *o)
         o->conf.days = o->conf.days || c == 'd';
         o->variety = o->variety || c == 'y';
         o->cover = o->cover || c == 'C';
+        o->keeps_going = o->keeps_going || c == 'K';
         if (c == '?')
             return -1;
     }
-    return optind < argc || (o->conf.hosts != 0 && o->conf.hosts < 3) ? -1 : 0;
+    if (o->conf.checks != NULL && !are_checks(o->conf.checks))
+        return -1;
+    int least_hosts = o->conf.report != NULL ? 2 : 3;
+    return optind < argc || (o->conf.hosts != 0 && o->conf.hosts < least_hosts) ? -1 : 0;
 }
 
 static double cpu_seconds(void)
@@ -116,6 +139,8 @@ static void print_replay(const struct options *o, const char *program)
     printf("replay: %s --seed %llu --trace", program, (unsigned long long)o->conf.seed);
     if (o->conf.scenario != NULL)
         printf(" --scenario %s", o->conf.scenario->name);
+    else if (o->conf.all_scenario != NULL)
+        printf(" --scenario %s", o->conf.all_scenario->name);
     else if (o->conf.report != NULL)
         printf(" --all");
     else if (o->conf.days)
@@ -124,6 +149,8 @@ static void print_replay(const struct options *o, const char *program)
         printf(" --ha");
     if (o->conf.hosts != 0)
         printf(" --hosts %d", o->conf.hosts);
+    if (o->conf.checks != NULL)
+        printf(" --check %s", o->conf.checks);
     if (o->conf.chaos != 0)
         printf(" --virtual %lld", (long long)o->conf.chaos / 1000);
     puts(o->conf.quiet ? " --quiet" : "");
@@ -142,6 +169,7 @@ static int run_one(struct options *o, struct sim_counts *counts, const char *pro
     if (rc < 0) {
         printf("seed %llu: %s\n", (unsigned long long)o->conf.seed, err.msg);
         print_replay(o, program);
+        fflush(stdout);
     }
     return rc;
 }
@@ -173,34 +201,63 @@ static int print_counts(const struct sim_counts *c, uint64_t seeds, double cpu,
     return missing ? -1 : 0;
 }
 
-static int run_seeds(struct options *o, struct sim_counts *counts, const char *program)
+static bool is_covered(const struct all_report *report)
 {
-    for (uint64_t i = 0; i < o->n; i++) {
+    _cleanup_(buf_done) struct buf missing = {0};
+    all_list_uncovered(report, &missing);
+    return missing.len == 0;
+}
+
+/* Returns the number of seeds that have failed. */
+static unsigned run_seeds(struct options *o, struct sim_counts *counts, const char *program)
+{
+    unsigned n_failed = 0;
+    for (uint64_t i = 0; i < o->n && (n_failed == 0 || o->keeps_going); i++) {
         o->conf.seed = o->from + i;
-        if (run_one(o, counts, program) < 0)
-            return -1;
-        if (o->cover && all_find_uncovered_command(&o->report) == NULL)
+        n_failed += run_one(o, counts, program) < 0;
+        if (o->cover && is_covered(&o->report))
             o->n = i + 1;
     }
-    return 0;
+    return n_failed;
+}
+
+/* Selects the scenario with this index, and returns its name. NULL: there are no more. */
+static const char *select_scenario(struct options *o, size_t index)
+{
+    size_t n_incidents = 0;
+    while (ha_scenario_at(n_incidents) != NULL)
+        n_incidents++;
+    o->conf.scenario = ha_scenario_at(index);
+    if (o->conf.scenario != NULL) {
+        o->conf.hosts = o->conf.scenario->hosts;
+        return o->conf.scenario->name;
+    }
+    o->conf.all_scenario = all_scenario_at(index - n_incidents);
+    o->conf.report = &o->report;
+    o->conf.days = true;
+    o->conf.hosts = 0;
+    return o->conf.all_scenario != NULL ? o->conf.all_scenario->name : NULL;
 }
 
 /* Returns the exit status. */
 static int run_scenarios(struct options *o, struct sim_counts *counts, const char *program)
 {
-    int status = 2;
-    for (size_t i = 0; (o->conf.scenario = ha_scenario_at(i)) != NULL; i++) {
-        if (strcmp(o->scenario, "all") != 0 && strcmp(o->scenario, o->conf.scenario->name) != 0)
+    const char *name;
+    unsigned n_played = 0, n_failed = 0;
+    for (size_t i = 0; (name = select_scenario(o, i)) != NULL; i++) {
+        const char *group = o->conf.scenario != NULL ? "incidents" : "regressions";
+        if (!text_is(o->scenario, "all") && !text_is(o->scenario, group) &&
+            !text_is(o->scenario, name))
             continue;
-        o->conf.hosts = o->conf.scenario->hosts;
-        if (run_seeds(o, counts, program) < 0)
-            return 1;
-        printf("ok: %s\n", o->conf.scenario->name);
-        status = 0;
+        bool has_failed = run_seeds(o, counts, program) > 0;
+        printf("%s: %s\n", has_failed ? "FAILED" : "ok", name);
+        n_played++;
+        n_failed += has_failed;
     }
-    if (status != 0)
-        fprintf(stderr, "there is no scenario \"%s\"; see tests/sim/ha_scenarios.c\n", o->scenario);
-    return status;
+    if (n_played > 0)
+        return n_failed > 0;
+    fprintf(stderr, "there is no scenario \"%s\"; see tests/sim/*_scenarios.c\n", o->scenario);
+    return 2;
 }
 
 int main(int argc, char **argv)
@@ -214,14 +271,16 @@ int main(int argc, char **argv)
     double began = cpu_seconds();
     if (o.scenario != NULL)
         return run_scenarios(&o, &counts, argv[0]);
-    if (run_seeds(&o, &counts, argv[0]) < 0)
+    unsigned n_failed = run_seeds(&o, &counts, argv[0]);
+    if (n_failed > 0 && !o.keeps_going)
         return 1;
     if (print_counts(&counts, o.n, cpu_seconds() - began, &o.conf, o.variety) < 0)
         return 1;
-    const char *uncovered = o.cover ? all_find_uncovered_command(&o.report) : NULL;
-    if (uncovered != NULL)
-        printf("the command %s was never accepted; give it a recipe or an exemption in "
-               "tests/sim/all_commands.c\n",
-               uncovered);
-    return uncovered != NULL;
+    _cleanup_(buf_done) struct buf missing = {0};
+    if (o.cover)
+        all_list_uncovered(&o.report, &missing);
+    fputs(or_empty(missing.data), stdout);
+    if (n_failed > 0)
+        printf("%u of %llu seeds have failed\n", n_failed, (unsigned long long)o.n);
+    return n_failed > 0 || missing.len > 0;
 }

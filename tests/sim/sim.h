@@ -38,6 +38,7 @@
 struct sim;
 struct sim_host;
 struct all_report;
+struct all_scenario;
 struct all_sim;
 struct days_sim;
 struct ha_sim;
@@ -319,14 +320,16 @@ struct sim_counts {
 
 struct sim_conf {
     uint64_t seed;
-    int hosts;                          /* 0: by the seed */
-    bool trace;                         /* print what happens */
-    bool quiet;                         /* no faults at all: for measuring */
-    msec chaos;                         /* ms of faults; 0: by the seed */
-    bool ha;                            /* with high availability */
-    bool days;                          /* see days.h; requires ha */
-    struct all_report *report;          /* selects the mode of all.h, which requires days */
-    const struct ha_scenario *scenario; /* instead of random faults; NULL: none */
+    int hosts;                               /* 0: by the seed */
+    bool trace;                              /* print what happens */
+    bool quiet;                              /* no faults at all: for measuring */
+    msec chaos;                              /* ms of faults; 0: by the seed */
+    bool ha;                                 /* with high availability */
+    bool days;                               /* see days.h; requires ha */
+    struct all_report *report;               /* selects the mode of all.h, which requires days */
+    const struct ha_scenario *scenario;      /* instead of random faults; NULL: none */
+    const struct all_scenario *all_scenario; /* the same for the mode of all.h */
+    const char *checks; /* the only checks of all.h that apply, with commas; NULL: all */
     struct sim_counts *counts;
 };
 

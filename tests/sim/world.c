@@ -39,9 +39,8 @@ void world_set(struct sim *s, int host, int vm, struct dom dom)
     if (d->present == dom.present && d->persistent == dom.persistent && d->job == dom.job &&
         d->state == dom.state && d->crashed == dom.crashed)
         return;
-    bool ran = d->present && d->state == SKEIN__VM_STATE__VM_RUNNING;
-    if (s->all != NULL && ran != (dom.present && dom.state == SKEIN__VM_STATE__VM_RUNNING))
-        s->all->vms[vm].ran_at[host] = s->now;
+    if (s->all != NULL)
+        all_note_domain(s, host, vm, &dom);
     *d = dom;
     SIM_TRACE(s, "%s on %s: %s%s%s", s->vm_names[vm], s->hosts[host].name, state_word(d),
               d->persistent ? ", defined" : "", d->job ? ", with a job" : "");
@@ -337,6 +336,15 @@ static void migration_begin(struct sim *s, const struct migration *m)
             true);
 }
 
+/* Only the definition of a shut-off VM moves. */
+static void migrate_offline(struct sim *s, const struct later *l, int vm, int to)
+{
+    const struct hv_job *job = l->data;
+    world_set(s, to, vm, s->doms[l->host][vm]);
+    world_set(s, l->host, vm, gone);
+    answer(s, l->host, l->life, job->id, HV_MIGRATE, 200, ERR_OK, NULL);
+}
+
 /* An order is with the hypervisor, whatever became of the agent that gave it. */
 static void order_arrives(struct sim *s, struct later *l)
 {
@@ -344,6 +352,8 @@ static void order_arrives(struct sim *s, struct later *l)
     int vm = sim_vm_index(s, job->move.uuid), to = sim_host_index(s, job->move.to), from = l->host;
     const struct sim_host *source = &s->hosts[from], *target = &s->hosts[to];
     const struct dom *here = &s->doms[from][vm], *there = &s->doms[to][vm];
+    bool is_offline = job->move.how.mode == MIGRATE_OFFLINE;
+    Skein__VmState needed = is_offline ? SKEIN__VM_STATE__VM_STOPPED : SKEIN__VM_STATE__VM_RUNNING;
     const char *why = NULL;
     enum err_code code = ERR_UNAVAILABLE;
     if (target->asleep && source->power_until <= s->now)
@@ -354,14 +364,20 @@ static void order_arrives(struct sim *s, struct later *l)
     else if (target->power_until > s->now || target->libvirt_down_until > s->now ||
              network_is_cut(s->net, s->now, from, to))
         why = "unable to connect to the destination";
-    else if (!here->present || here->state != SKEIN__VM_STATE__VM_RUNNING || here->job ||
-             s->migrations[vm].active || disks_busy(s, vm))
+    else if (!here->present || here->state != needed || here->job || s->migrations[vm].active ||
+             disks_busy(s, vm))
         code = ERR_CONFLICT, why = "domain is not running, or has a job";
     else if (there->present && there->state != SKEIN__VM_STATE__VM_STOPPED)
         code = ERR_EXISTS, why = "domain exists at the destination";
     if (why != NULL) {
         about_vm(s, FACT_JOB_ENDED, vm);
         answer(s, from, l->life, job->id, HV_MIGRATE, 5, code, why);
+        return;
+    }
+    if (s->all != NULL)
+        all_check_order(s, &job->move);
+    if (is_offline) {
+        migrate_offline(s, l, vm, to);
         return;
     }
     migration_begin(
@@ -579,8 +595,13 @@ Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h)
         if (s->ha != NULL)
             ha_add_metadata(s, i, vm);
     }
-    if (s->days != NULL)
+    if (s->all != NULL && all_is_witness(s, h->index)) {
+        summary.has_cores = summary.has_memory_total_mib = 0;
+        CODEC_SET(&summary, vms, 0);
+        CODEC_SET(&summary, witness, true);
+    } else if (s->days != NULL) {
         days_add_measurements(s, h->index, &detail);
+    }
     return (Skein__HostDetail *)codec_copy(&detail.base);
 }
 

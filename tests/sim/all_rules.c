@@ -1,0 +1,180 @@
+/* all_rules.c - draws placement rules, and judges where they let a VM go.
+ *
+ * The judgement follows docs/reference/file-formats.md, and uses none of the planner's code. If it
+ * cannot tell that a rule allows a migration, the migration counts as forbidden. */
+#include "tests/sim/all.h"
+
+/* ---- drawing ---- */
+
+static void put(json_t *rule, const char *key, json_t *value)
+{
+    json_object_set_new(rule, key, value);
+}
+
+static void draw_vms(struct sim *s, json_t *rule, bool may_group)
+{
+    if (all_percent(s, 50)) {
+        put(rule, "vms", json_pack("[s, s]", s->uuids[0], s->uuids[1]));
+        return;
+    }
+    put(rule, "select", json_pack("{s:s}", ALL_VM_TAG, ALL_VM_TAG_VALUE));
+    if (all_percent(s, 30))
+        put(rule, "without_tags", json_pack("[s]", "unused"));
+    if (may_group && all_percent(s, 40))
+        put(rule, "each", json_string("tag:" ALL_VM_TAG));
+}
+
+static void draw_hosts(struct sim *s, json_t *rule)
+{
+    int way = all_draw(s, 3);
+    if (way == 0)
+        put(rule, "hosts", json_pack("[s]", s->hosts[all_draw(s, 2)].name));
+    else if (way == 1)
+        put(rule, "select_hosts", json_pack("{s:s}", ALL_HOST_TAG, ALL_HOST_TAG_VALUE));
+    else
+        put(rule, "hosts_without_tags", json_pack("[s]", ALL_HOST_TAG));
+}
+
+json_t *all_draw_rule(struct sim *s, const char *name)
+{
+    static const char *const types[] = {
+        "anti-affinity", "anti-affinity", "anti-affinity", "affinity",  "run-on",   "not-on",
+        "spread",        "at-most",       "depends-on",    "exclusive", "separate", "keep"};
+    const char *type = types[all_draw(s, ARRAY_SIZE(types))];
+    json_t *rule = json_pack("{s:s, s:s}", "name", name, "type", type);
+    if (list_has_word("depends-on separate", ' ', type))
+        put(rule, "vms", json_pack("[s, s]", s->uuids[1], s->uuids[2]));
+    else
+        draw_vms(s, rule, list_has_word("anti-affinity affinity spread at-most", ' ', type));
+    if (list_has_word("run-on not-on", ' ', type))
+        draw_hosts(s, rule);
+    if (text_is(type, "spread"))
+        put(rule, "minimum", json_integer(2));
+    if (text_is(type, "at-most"))
+        put(rule, "maximum", json_integer(2));
+    if (text_is(type, "separate"))
+        put(rule, "apart_from", json_pack("{s:s}", ALL_VM_TAG, ALL_VM_TAG_VALUE));
+    if (list_has_word("anti-affinity spread", ' ', type) && all_percent(s, 30)) {
+        put(rule, "scope", json_string("failure_domain"));
+        put(rule, "level", json_integer(1));
+    }
+    if (!text_is(type, "keep") && all_percent(s, 25)) {
+        put(rule, "enforcement", json_string("should"));
+        put(rule, "weight", json_integer(1 + all_draw(s, 3)));
+    }
+    if (all_percent(s, 30))
+        put(rule, "description", json_string("drawn by the simulation"));
+    return rule;
+}
+
+/* ---- judging ---- */
+
+void all_copy_rules(struct sim *s)
+{
+    Skein__Rule *const *rules;
+    size_t n = rulebook_rules(state_rulebook(s->witness), &rules);
+    json_decref(s->all->rules);
+    s->all->rules = json_array();
+    for (size_t i = 0; i < n; i++) {
+        json_t *rule = rulebook_get_effective_rule(rules[i], all_wall(s));
+        if (rule != NULL && !json_path_equals(rule, "enforcement", "should"))
+            json_array_append(s->all->rules, rule);
+        json_decref(rule);
+    }
+}
+
+static bool selects_vm(const struct sim *s, const json_t *rule, int vm)
+{
+    if (json_at(rule, "vms") != NULL)
+        return json_list_contains(json_at(rule, "vms"), s->uuids[vm]);
+    return s->ha->vms[vm].is_gold;
+}
+
+static bool selects_host(const struct sim *s, const json_t *rule, int host)
+{
+    if (json_at(rule, "hosts") != NULL)
+        return json_list_contains(json_at(rule, "hosts"), s->hosts[host].name);
+    return all_has_rack_tag(host) == (json_at(rule, "select_hosts") != NULL);
+}
+
+/* A VM counts wherever it is defined, recorded or planned. */
+static bool may_be_on(const struct sim *s, int vm, int host)
+{
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+    if (s->doms[host][vm].present)
+        return true;
+    if (record != NULL && text_is(record->host, s->hosts[host].name))
+        return true;
+    FOR_EACH_PLAN (p, s->witness) {
+        if (plan_state_ended(p->state))
+            continue;
+        const struct plan_item *i = all_find_open_action(s, p, vm);
+        if (i != NULL && text_is(i->move->to, s->hosts[host].name))
+            return true;
+    }
+    return false;
+}
+
+static bool has_other_member(const struct sim *s, const json_t *rule, int vm, int host)
+{
+    bool spans_room = json_path_equals(rule, "scope", "failure_domain");
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (spans_room ? all_get_room(s, i) != all_get_room(s, host) : i != host)
+            continue;
+        for (int other = 0; other < s->n_vms; other++)
+            if (other != vm && selects_vm(s, rule, other) && may_be_on(s, other, i))
+                return true;
+    }
+    return false;
+}
+
+static bool allows(const struct sim *s, const json_t *rule, int vm, int host)
+{
+    const char *type = text_of(rule, "type");
+    if (!selects_vm(s, rule, vm)) {
+        bool is_second_group = text_is(type, "separate") && s->ha->vms[vm].is_gold;
+        if (is_second_group || text_is(type, "exclusive"))
+            return !has_other_member(s, rule, vm, host);
+        return true;
+    }
+    if (text_is(type, "anti-affinity"))
+        return !has_other_member(s, rule, vm, host);
+    if (text_is(type, "run-on"))
+        return selects_host(s, rule, host);
+    if (text_is(type, "not-on"))
+        return !selects_host(s, rule, host);
+    return false;
+}
+
+bool all_rules_allow(const struct sim *s, int vm, int host)
+{
+    JSON_EACH (rule, s->all->rules)
+        if (!allows(s, rule, vm, host))
+            return false;
+    return true;
+}
+
+bool all_rules_select(const struct sim *s, int vm)
+{
+    JSON_EACH (rule, s->all->rules)
+        if (selects_vm(s, rule, vm))
+            return true;
+    return false;
+}
+
+bool all_rule_can_be_repaired(const struct sim *s, const json_t *rule)
+{
+    if (!json_path_equals(rule, "type", "anti-affinity") || json_at(rule, "scope") != NULL)
+        return false;
+    if (json_array_size(s->all->rules) > 1 || s->all->has[WITH_SITES])
+        return false;
+    int n_members = 0;
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        if (!selects_vm(s, rule, vm))
+            continue;
+        if (s->all->vms[vm].kind != KIND_SHARED_DISK)
+            return false;
+        n_members++;
+    }
+    return n_members <= all_count_serving_hosts(s);
+}

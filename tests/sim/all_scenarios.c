@@ -1,0 +1,402 @@
+/* all_scenarios.c - regression tests in the world of all.h.
+ *
+ * Every change of the code deals the random seeds again, so a fault that a seed has found gets a
+ * scenario here. A scenario states what it expects. All invariants apply as well, and it ends like
+ * a seed, with the way to rest. Hosts with odd numbers are in room 1, and hv1 to hv3 vote. All
+ * policies are automatic, and the users approve every other plan. */
+#include "tests/sim/all.h"
+
+#define MINUTE ALL_MINUTE_MS
+#define COOLING_LOSS 2500 /* millicelsius per minute */
+#define AGENT_RESTART_MS 4000
+
+enum { HV1, HV2, HV3, HV4, HV5, HV6, HV7, HV8, HV9 };
+
+/* ---- helpers ---- */
+
+static void step(struct sim *s)
+{
+    all_continue_burst(s);
+    all_approve_plans(s, 100);
+    all_wait(s);
+}
+
+static void run_for(struct sim *s, msec duration)
+{
+    for (msec until = s->now + duration; s->now < until && !s->failed;)
+        step(s);
+}
+
+#define EXPECT(s, condition)                                                                       \
+    do {                                                                                           \
+        if (!(condition))                                                                          \
+            sim_fail((s), "%s expects: %s", __func__, #condition);                                 \
+    } while (0)
+
+/* Runs the cluster until the condition holds. */
+#define EXPECT_WITHIN(s, limit, condition)                                                         \
+    do {                                                                                           \
+        for (msec until_ = (s)->now + (limit); !(condition) && (s)->now < until_;)                 \
+            step(s);                                                                               \
+        EXPECT(s, condition);                                                                      \
+    } while (0)
+
+static void send_for_hosts(struct sim *s, const char *type, int host)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s]}", "type", type, "hosts", s->hosts[host].name)));
+}
+
+static void send_for_host(struct sim *s, const char *type, int host)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s}", "type", type, "host", s->hosts[host].name)));
+}
+
+static void request_migration(struct sim *s, int vm, int to)
+{
+    EXPECT(s, all_send_as(s, "cora",
+                          json_pack("{s:s, s:s, s:s}", "type", "migrate", "uuid", s->uuids[vm],
+                                    "to", s->hosts[to].name)));
+}
+
+static bool has_finding(struct sim *s, const char *code)
+{
+    _cleanup_json_ json_t *status = days_get_status(s);
+    return json_find_object_by_string(json_at(status, "health"), "code", code) != NULL;
+}
+
+static bool has_open_plan(const struct sim *s)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        if (all_plan_is_open(p))
+            return true;
+    return false;
+}
+
+static int count_arrivals(const struct sim *s, int host)
+{
+    int n = 0;
+    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)
+        n += m->active && m->to == host;
+    return n;
+}
+
+static bool is_in_action(const struct sim *s, enum plan_action_type type, int *ret_actor)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
+        if (at.item->move->type != type || plan_item_state(at.item) != ALL_ACTION(RUNNING))
+            continue;
+        *ret_actor = sim_host_index(s, at.item->report->reporter);
+        return true;
+    }
+    return false;
+}
+
+static void restart_all_agents(struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++)
+        agent_crash(s, &s->hosts[i], AGENT_RESTART_MS);
+}
+
+static void put_into_standby(struct sim *s, int host)
+{
+    send_for_host(s, "standby", host);
+    EXPECT_WITHIN(s, 2 * MINUTE, s->hosts[host].asleep && !has_open_plan(s));
+}
+
+static void shut_cluster_down(struct sim *s)
+{
+    EXPECT(s,
+           all_send(s, json_pack("{s:s, s:i}", "type", "cluster-shutdown", "timeout_seconds", 60)));
+}
+
+static void slow_migrations(struct sim *s)
+{
+    s->all->longest_migration = 40000;
+}
+
+/* ---- hosts that are off, and full queues ---- */
+
+static void retire_last_three(struct sim *s)
+{
+    for (int i = HV4; i <= HV6; i++)
+        s->all->hosts[i].service = SERVICE_MAINTENANCE_OFF;
+}
+
+static void evacuation_beside_retired_hosts(struct sim *s)
+{
+    all_get_room(s, HV1)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 10 * MINUTE, all_count_vms(s, HV1) == 0);
+}
+
+static void retire_last_four(struct sim *s)
+{
+    for (int i = HV6; i <= HV9; i++)
+        s->all->hosts[i].service = SERVICE_MAINTENANCE_OFF;
+}
+
+static void wake_beside_retired_hosts(struct sim *s)
+{
+    EXPECT_WITHIN(s, 20 * MINUTE, s->hosts[HV4].asleep && s->hosts[HV5].asleep);
+    for (int vm = 0; vm < s->n_vms; vm++) /* one more host suffices */
+        s->days->demand[vm] = 2000;
+    EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) + all_count_vms(s, HV5) > 0);
+}
+
+static void restart_beside_waiting_requests(struct sim *s)
+{
+    all_begin_migration_burst(s);
+    run_for(s, MINUTE);
+    EXPECT(s, has_finding(s, "SKEIN_TABLE_FILLING"));
+    ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
+    run_for(s, ALL_NOTICED_MS);
+    ha_confirm(s, HV4);
+    EXPECT_WITHIN(s, MINUTE, ha_first_down(s) < 0);
+}
+
+/* ---- approval rules ---- */
+
+static void close_window_of_first_vm(struct sim *s)
+{
+    s->ha->vms[0].is_gold = true;
+    all_set_gates(s, json_pack("[{s:s, s:{s:s}, s:[s]}]", "name", "night", "tags", ALL_VM_TAG,
+                               ALL_VM_TAG_VALUE, "windows", "22:06-21:59"));
+}
+
+static void window_delays_one_drain(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s, s]}", "type", "drain", "hosts", "hv4", "hv5")));
+    EXPECT_WITHIN(s, 3 * MINUTE, all_count_vms(s, HV5) == 0);
+    EXPECT(s, ha_running_on(s, 0) == HV4);
+    EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
+}
+
+/* ---- cooling ---- */
+
+static void pin_vms(struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->all->vms[vm].kind = KIND_IMMOVABLE;
+}
+
+static void blocked_relief_is_reported(struct sim *s)
+{
+    all_get_room(s, HV1)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 25 * MINUTE, has_finding(s, "SKEIN_POLICY_BLOCKED"));
+}
+
+static void agents_restart_in_hot_room(struct sim *s)
+{
+    struct all_room *room = all_get_room(s, HV1);
+    room->rise = 2000;
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 600)));
+    for (int i = 0; i < s->n_hosts; i++) /* nobody sees the first part of the rise */
+        agent_crash(s, &s->hosts[i], 5 * MINUTE);
+    EXPECT_WITHIN(s, 10 * MINUTE, room->celsius >= 38000);
+    EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
+}
+
+static void hot_room_loses_its_hosts(struct sim *s)
+{
+    all_get_room(s, HV2)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 8 * MINUTE, has_finding(s, "SKEIN_COOLING_FAILURE"));
+    run_for(s, 2 * MINUTE);
+    ha_power_off(s, &s->hosts[HV2], HA_FOR_GOOD);
+    ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
+    run_for(s, 3 * MINUTE);
+    EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
+}
+
+/* The host enters standby in air that has begun to warm, and a new leader then needs capacity. */
+static void sleeper_in_hot_room(struct sim *s)
+{
+    struct all_room *room = all_get_room(s, HV4);
+    room->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 3 * MINUTE, room->celsius >= 27500);
+    put_into_standby(s, HV4);
+    EXPECT_WITHIN(s, 6 * MINUTE, all_room_is_hot(room) && all_count_vms(s, HV2) == 0);
+    all_overload_running_hosts(s);
+    run_for(s, 2 * MINUTE);
+    restart_all_agents(s);
+    run_for(s, 3 * MINUTE);
+    EXPECT(s, s->hosts[HV4].asleep && !s->days->hosts[HV4].is_booting);
+}
+
+/* ---- migrations whose hosts fail ---- */
+
+static void drain_with_silent_hypervisor(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s, s]}", "type", "drain", "hosts", "hv1", "hv4")));
+    EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
+    s->hosts[HV1].libvirt_down_until = s->now + 15 * MINUTE;
+    restart_all_agents(s);
+    EXPECT_WITHIN(s, 6 * MINUTE, all_count_vms(s, HV4) == 0);
+}
+
+static void destination_dies_during_drain(struct sim *s)
+{
+    send_for_hosts(s, "cordon", HV1);
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) >= 2);
+    sim_wait(s, 5000); /* the destination reports the incoming VMs */
+    ha_power_off(s, &s->hosts[HV5], HA_FOR_GOOD);
+    run_for(s, ALL_NOTICED_MS);
+    ha_confirm(s, HV5);
+    send_for_hosts(s, "uncordon", HV1);
+    EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
+}
+
+static void return_to_failed_host(struct sim *s)
+{
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, 4 * MINUTE, all_count_vms(s, HV4) == 0 && !has_open_plan(s));
+    send_for_hosts(s, "restore", HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, has_open_plan(s));
+    all_approve_plans(s, 100);
+    ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
+    EXPECT_WITHIN(s, 13 * MINUTE, !has_open_plan(s));
+}
+
+/* The source loses its journal, so only the leader can end the action. */
+static void source_is_reinstalled(struct sim *s)
+{
+    request_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV1) == 1);
+    agent_crash(s, &s->hosts[HV4], 11 * MINUTE);
+    agent_lose_disk(&s->hosts[HV4]);
+    run_for(s, 15 * MINUTE);
+    EXPECT(s, ha_running_on(s, 0) == HV1 && !has_open_plan(s));
+    EXPECT(s, !has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+}
+
+/* ---- standby ---- */
+
+static void wake_is_requested_twice(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    send_for_host(s, "wake", HV4);
+    all_send(s, json_pack("{s:s, s:s}", "type", "wake", "host", "hv4"));
+    all_approve_plans(s, 100);
+    for (msec until = s->now + 3 * MINUTE; s->hosts[HV4].asleep && s->now < until;)
+        sim_wait(s, 100);
+    s->hosts[HV4].libvirt_down_until = s->now + MINUTE;
+    EXPECT_WITHIN(s, 3 * MINUTE, !has_open_plan(s)); /* check T3 judges both results */
+}
+
+static void waker_fails(struct sim *s)
+{
+    int waker = -1;
+    put_into_standby(s, HV4);
+    s->days->hosts[HV4].bmc = DAYS_BMC_IGNORES;
+    send_for_host(s, "wake", HV4);
+    EXPECT_WITHIN(s, MINUTE, is_in_action(s, PLAN_WAKE, &waker));
+    ha_power_off(s, &s->hosts[MAX(waker, 0)], HA_FOR_GOOD);
+    s->days->hosts[HV4].bmc = DAYS_BMC_WORKS;
+    EXPECT_WITHIN(s, 5 * MINUTE, !s->hosts[HV4].asleep);
+}
+
+static void host_fails_before_standby(struct sim *s)
+{
+    send_for_host(s, "standby", HV4);
+    all_approve_plans(s, 100);
+    const struct plan *p = state_plan(s->witness, text_of(s->all->answer, "plan"));
+    for (msec until = s->now + MINUTE; p != NULL && p->items[0].permit == NULL && s->now < until;)
+        sim_wait(s, 1);
+    ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
+    EXPECT_WITHIN(s, 3 * MINUTE, !has_open_plan(s));
+}
+
+static void agents_restart_under_load(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    put_into_standby(s, HV5);
+    all_overload_running_hosts(s);
+    run_for(s, 10000);
+    restart_all_agents(s);
+    EXPECT_WITHIN(s, 3 * MINUTE, s->days->hosts[HV4].is_booting || s->days->hosts[HV5].is_booting);
+}
+
+/* ---- the whole cluster ---- */
+
+static void start_with_returning_host(struct sim *s)
+{
+    shut_cluster_down(s);
+    run_for(s, ALL_STEP_MS);
+    ha_power_off(s, &s->hosts[HV4], 2 * MINUTE);
+    run_for(s, MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_first_down(s) < 0);
+}
+
+/* The guests shut down while their host cannot list them. */
+static void start_with_silent_hypervisor(struct sim *s)
+{
+    shut_cluster_down(s);
+    for (msec until = s->now + MINUTE; !s->ha->vms[0].is_stopping && s->now < until;)
+        sim_wait(s, 10);
+    s->hosts[HV4].libvirt_down_until = s->now + 2 * MINUTE;
+    run_for(s, MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_first_down(s) < 0);
+}
+
+static void protection_begins_during_start(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
+    s->hosts[HV4].libvirt_down_until = s->now + 90000;
+    run_for(s, 30000);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    run_for(s, 30000);
+    EXPECT(s, all_try_command(s, "ha-enable"));
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_first_down(s) < 0);
+}
+
+/* The new leader has never heard the protocol version of the voter that is down. */
+static void commands_while_voter_is_down(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV1], HA_FOR_GOOD);
+    restart_all_agents(s);
+    for (int i = 0; i < s->n_hosts; i++)
+        json_decref(TAKE_PTR(s->all->hosts[i].known_hosts));
+    run_for(s, MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:s, s:i}", "type", "alarm-acknowledge", "code",
+                                    "SKEIN_HOST_SILENT", "about", "hv1", "seconds", 60)));
+}
+
+static const struct all_scenario scenarios[] = {
+    {"evacuation-beside-retired-hosts", 6, "cooling", "111123",
+     .play = evacuation_beside_retired_hosts, .arrange = retire_last_three},
+    {"wake-beside-retired-hosts", 9, "standby api-1", "111122223333",
+     .play = wake_beside_retired_hosts, .arrange = retire_last_four},
+    {"restart-beside-waiting-requests", 7, "ha", "1122344",
+     .play = restart_beside_waiting_requests},
+    {"window-delays-one-drain", 5, "", "4455", .play = window_delays_one_drain,
+     .arrange = close_window_of_first_vm},
+    {"blocked-relief-is-reported", 3, "cooling", "11", .play = blocked_relief_is_reported,
+     .arrange = pin_vms},
+    {"agents-restart-in-hot-room", 4, "cooling", "1234", .play = agents_restart_in_hot_room},
+    {"hot-room-loses-its-hosts", 5, "cooling", "1234", .play = hot_room_loses_its_hosts},
+    {"sleeper-in-hot-room", 4, "cooling standby", "111223333", .play = sleeper_in_hot_room},
+    {"drain-with-silent-hypervisor", 4, "", "111444", .play = drain_with_silent_hypervisor,
+     .arrange = slow_migrations},
+    {"destination-dies-during-drain", 5, "ha", "4444", .play = destination_dies_during_drain,
+     .arrange = slow_migrations},
+    {"return-to-failed-host", 4, "", "4444", .play = return_to_failed_host},
+    {"source-is-reinstalled", 4, "", "4", .play = source_is_reinstalled,
+     .arrange = slow_migrations},
+    {"wake-is-requested-twice", 4, "standby", "123", .play = wake_is_requested_twice},
+    {"waker-fails", 4, "standby", "123", .play = waker_fails},
+    {"host-fails-before-standby", 4, "standby", "123", .play = host_fails_before_standby},
+    {"agents-restart-under-load", 5, "standby", "111222333", .play = agents_restart_under_load},
+    {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
+    {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
+    {"protection-begins-during-start", 4, "", "4412", .play = protection_begins_during_start},
+    {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},
+};
+
+const struct all_scenario *all_scenario_at(size_t i)
+{
+    return i < ARRAY_SIZE(scenarios) ? &scenarios[i] : NULL;
+}
