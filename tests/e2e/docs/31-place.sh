@@ -53,7 +53,7 @@ group() { terminal "skein place --like web1 --name g --count 2 -o json $1" | jq 
 keeps_reservation() { id=$(group "--reserve 10m") && [ "$(group "")" = "$id" ]; }
 check "a repeated request keeps its reservation" keeps_reservation
 check "a group is released by its name" prints "for g-2 on" terminal 'skein place --release g'
-check "an operator cannot define a VM" prints DENIED terminal "skein start --xml imported.xml $(as operator) 2>&1 || :"
+check "an operator cannot define a VM" is_refused_with DENIED terminal "skein start --xml imported.xml $(as operator)"
 check "and the refused start holds no capacity" prints "No capacity is reserved" terminal 'skein place --list'
 check "a snapshot can be piped" prints "Best host" terminal 'skein status --save - | skein place --snapshot - --like web1'
 inert() { terminal "skein rule add $1 inert 2>&1 && skein rule remove inert"; }
@@ -75,12 +75,12 @@ check "or the time of --at" prints hv2 at_time "--at 2026-11-23T02:00:00Z"
 check "a start that would break the rule is refused" exits 1 terminal 'skein start db2 --host hv1'
 check "a shut-off VM starts" step "skein vm start db2"
 check "on another host than db1" runs_away_from db2 hv1
-check "a running VM is not started again" wait_until 10 prints "is not shut off" terminal 'skein start db2 --host hv1 2>&1 || :'
+check "a running VM is not started again" wait_until 10 is_refused_with "is not shut off" terminal 'skein start db2 --host hv1'
 sed 's|<name>.*</name>|<name>twice</name>|' "$SIM_FOLDER/imported.xml" >"$SIM_FOLDER/twice.xml"
 chmod a+r "$SIM_FOLDER/twice.xml"
 check "a start waits for approval" terminal 'skein start --xml twice.xml -o json | jq -er .plan >pending'
-check "a second start of that VM is refused" prints "already starts VM twice" terminal 'skein start --xml twice.xml 2>&1 || :'
-check "the plan holds the reservation" prints "holds this reservation" terminal 'skein place --release twice 2>&1 || :'
+check "a second start of that VM is refused" is_refused_with "already starts VM twice" terminal 'skein start --xml twice.xml'
+check "the plan holds the reservation" is_refused_with "holds this reservation" terminal 'skein place --release twice'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "until it is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
 unreserved() { terminal "skein place --list >reserved && ! grep $1 reserved"; }
@@ -89,7 +89,7 @@ check "a new VM is defined and started" step "skein vm start --xml"
 check "and runs" runs web2
 check "a migration waits for approval" terminal 'skein migrate web1 -o json | jq -er .plan >pending'
 check "and its plan holds the destination" wait_until 10 prints "with plan" terminal 'skein place --list | grep web1'
-check "a second choice for that VM is refused" prints "has already chosen a host" terminal 'skein migrate web1 2>&1 || :'
+check "a second choice for that VM is refused" is_refused_with "has already chosen a host" terminal 'skein migrate web1'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "until the plan is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
 check "a rule keeps two VMs together" terminal \
@@ -146,7 +146,7 @@ race() {
 }
 check "50 concurrent requests break no rule" prints "1 ." race "--vcpus 1 --memory-mib 256 --tag role=db"
 check "and leave no host for another database" exits 1 terminal 'skein place --like db1'
-check "the error names the cause" prints "(RULE_ANTI_AFFINITY on 4 hosts)" terminal 'skein place --like db1 2>&1 || :'
+check "the error names the cause" is_refused_with "(RULE_ANTI_AFFINITY on 4 hosts)" terminal 'skein place --like db1'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "the short reservations are released" terminal 'for id in $(skein place --list -o name); do skein place --release $id || :; done'
 check "50 concurrent requests overbook no host" prints "2 2 2 2 ." race "--vcpus 1 --memory-mib 24576 --reserve 10m"
@@ -156,8 +156,8 @@ check "and starts again" sim agent start "$leader"
 check "the next leader has the reservations" wait_until 30 prints "8" terminal 'skein place --list | grep -c " 24576 MiB"'
 all_ranked() { [ "$(terminal 'skein place --vcpus 1 --memory-mib 1 --dry-run -o json' | jq '.ranking | length')" = 4 ]; }
 check "all hosts have reported to that leader" wait_until 30 all_ranked
-check "and the capacity is not given out again" prints "no host can take" terminal 'skein place --vcpus 1 --memory-mib 24576 2>&1 || :'
+check "and the capacity is not given out again" is_refused_with "no host can take" terminal 'skein place --vcpus 1 --memory-mib 24576'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "all remaining memory is reserved" terminal 'for mib in 8192 2048 512; do while skein place --vcpus 1 --memory-mib $mib --reserve 10m -o name; do :; done; done'
 other=$(hosts_named | grep -vx "$(guest_host web1)" | sed -n 1p)
-check "a migration respects the reservations" prints "MEMORY" terminal "skein migrate web1 $other 2>&1 || :"
+check "a migration respects the reservations" is_refused_with "MEMORY" terminal "skein migrate web1 $other"

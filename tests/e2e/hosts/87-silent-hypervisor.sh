@@ -25,8 +25,8 @@ check "a host that has not reported yet is not removed with its VMs" prints "had
     exits 1 skein host remove --dry-run --directory "$cluster/pki" hv1
 sim agent start hv1
 
-check "a drain does not succeed" wait_until 90 prints "hypervisor on hv1 is not responding" \
-    exits 1 skein drain --yes --wait=3 hv1 $(as admin)
+check "a drain does not succeed" wait_until 90 is_refused_with "hypervisor on hv1 is not responding" \
+    skein drain --yes --wait=3 hv1 $(as admin)
 check "its preview does not show an empty host" prints "VMs may be running on hv1" eval 'skein drain --dry-run hv1 || true'
 check "maintenance is refused" prints "VMs may be running on hv1" exits 1 skein host maintenance --yes hv1 $(as admin)
 check "a removal would drain the host first" prints "migrate its running VMs" \

@@ -98,6 +98,17 @@ prints() {
     ((status == 0)) && grep -qF -- "$text" "$WORK/.printed"
 }
 
+# is_refused_with TEXT CMD...: the command fails, and prints TEXT. wait_until may wait for the right
+# message, but a success of the command ends the wait, because that success is the fault.
+is_refused_with() {
+    local text=$1 status
+    shift
+    _run "$@" >"$WORK/.printed" 2>&1
+    cat "$WORK/.printed"
+    ((status != 0)) || { echo "the command has succeeded" && touch "$WORK/.false-success" && return 1; }
+    ((status < 126)) && grep -qF -- "$text" "$WORK/.printed"
+}
+
 omits() {
     local text=$1 status
     shift
@@ -127,10 +138,12 @@ wait_until() { within $(($1 * 3)) "${@:2}"; }
 within() {
     local end=$((SECONDS + $1)) status attempts=0
     shift
+    rm -f "$WORK/.false-success"
     while :; do
         _run "$@" >"$WORK/.waited" 2>&1
         ((status != 0)) || return 0
         ((SECONDS < end)) || break
+        [ ! -e "$WORK/.false-success" ] || break
         # An attempt takes about 50 ms of CPU time, and several scripts wait at the same time.
         if ((++attempts <= 3)); then sleep 0.2; else sleep 0.7; fi
     done

@@ -26,7 +26,6 @@ LUA
 
 request() { skein migrate "$@" -o json $(as operator) | jq -er .plan >"$WORK/plan"; }
 approve() { skein plan approve "$(cat "$WORK/plan")" --yes --wait=60 $(as "${1-approver}"); }
-refusal() { "$@" 2>&1 || :; }
 answered_by() { skein drain --dry-run hv2 -o json | jq -e --arg p "$1" '.policy == $p'; }
 only_plan_is_of() { # POLICY
     skein plan list -o json | jq -e --arg p "$1" '[.plans[] | select(.state == "PENDING_APPROVAL" and .class == "drain") | .policy] == [$p]'
@@ -41,13 +40,13 @@ check "know their guests" wait_until 30 guests_known 4
 
 check "a large VM waits for hv2" request db1 hv2
 check "its plan reserves the capacity" prints "with plan" skein place --list
-check "so a placement avoids hv2" prints CAPACITY refusal skein place --vcpus 1 --memory-mib 32768 --dry-run
-check "and a second large VM is refused" prints MEMORY refusal skein migrate db2 hv2 $(as operator)
+check "so a placement avoids hv2" is_refused_with CAPACITY skein place --vcpus 1 --memory-mib 32768 --dry-run
+check "and a second large VM is refused" is_refused_with MEMORY skein migrate db2 hv2 $(as operator)
 check "until the plan is cancelled" skein plan cancel --yes "$(cat "$WORK/plan")" $(as operator)
 check "which frees the capacity" wait_until 10 prints hv2 skein place --vcpus 1 --memory-mib 32768 --dry-run
 
 check "a rule keeps two small VMs together" skein rule add --yes --type affinity --vms app,cache pair $(as operator)
-check "a loss cannot be accepted for both" prints "keeps app together with cache" refusal skein migrate --accept-loss snapshots app hv2 $(as operator)
+check "a loss cannot be accepted for both" is_refused_with "keeps app together with cache" skein migrate --accept-loss snapshots app hv2 $(as operator)
 check "a request moves one of them to hv2" request app hv2
 check "and is approved" approve
 check "the leader sees both there" wait_until 10 eval "skein drain --dry-run hv2 -o json | jq -e '.hosts[0].vms == 2 and .moving == []'"
@@ -60,7 +59,7 @@ check "a drain is ordered" skein drain hv2 $(as admin)
 check "and gets one plan" wait_until 20 only_plan_is_of careful_drain
 check "which waits" plan_waits drain
 check "and equals the preview" plan_equals_preview
-check "the drain's author cannot approve it" prints "cannot approve" refusal approve admin
+check "the drain's author cannot approve it" is_refused_with "cannot approve" approve admin
 check "a setting chooses the shipped policy" skein config set policies.drain maintenance_drain $(as admin)
 check "whose plan replaces the other" wait_until 20 only_plan_is_of maintenance_drain
 

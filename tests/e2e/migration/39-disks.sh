@@ -44,7 +44,7 @@ approve() {
 }
 copying() { skein plan show "$1" -o json | jq -e '[.progress[]?] | any(.percent > 0 and .percent < 100 and .remaining_mib > 0)'; }
 
-check "a disk on one host keeps its VM there" eval '{ skein migrate web1 hv2 --wait=20 $(as operator) || :; } 2>&1 | has "LOCAL_DISK"'
+check "a disk on one host keeps its VM there" is_refused_with "LOCAL_DISK" skein migrate web1 hv2 --wait=20 $(as operator)
 check "a pool that is not there is refused" fails ask_copy web1 vda=nowhere
 check "what is not DISK=POOL is wrong usage" exits 2 ask_copy web1 fast
 check "so is a host with it" exits 2 skein migrate --storage vda=ceph web1 hv2 $(as operator)

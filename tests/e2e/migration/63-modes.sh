@@ -83,8 +83,7 @@ test_postcopy() {
             --set "<vm><postcopy_allowed>$1</postcopy_allowed></vm>" >/dev/null
     }
     # shellcheck disable=SC2046
-    check "post-copy of a guest that does not allow it is not planned" eval \
-        '{ skein_on hv3 migrate plain hv2 --mode postcopy $(as operator) 2>&1 || :; } | has "does not allow post-copy"'
+    check "post-copy of a guest that does not allow it is not planned" is_refused_with "does not allow post-copy" skein_on hv3 migrate plain hv2 --mode postcopy $(as operator)
     allows_postcopy yes
     ask_for plain hv2 hv3 --mode postcopy-after-precopy
     check "one that allows it is asked for" wait_until 20 plan_waits hv3
@@ -117,8 +116,7 @@ test_postcopy() {
     check "hot runs on hv1, in one copy" eval 'guest_is hot hv1 && beats_on hot'
 }
 if [ "${SKEIN_LAB_DEBIAN13-}" = all ]; then
-    check "post-copy to libvirt 11.3 is refused" eval \
-        '{ skein_on hv3 migrate hot hv2 --mode postcopy $(as operator) 2>&1 || :; } | has VERSION_DEFECT'
+    check "post-copy to libvirt 11.3 is refused" is_refused_with VERSION_DEFECT skein_on hv3 migrate hot hv2 --mode postcopy $(as operator)
 else
     test_postcopy
 fi

@@ -69,14 +69,14 @@ open_pages migration/72-site-mapping.sh how-to/move-site.md
 # ---- mapping
 check "the sites are defined" configure sites.ams.hosts hv1 sites.fra.hosts hv2
 check "without a mapping, a VM cannot move" wait_until 20 forecast_has 'any(.blocked[]; .vm == "db" and .code == "NETWORK")'
-check "a mapping must be reversible" prints one-to-one eval 'skein config set links.ams.fra.networks a=c,b=c $(as admin) 2>&1 || :'
+check "a mapping must be reversible" is_refused_with one-to-one skein config set links.ams.fra.networks a=c,b=c $(as admin)
 check "networks and pools are mapped" step links.ams.fra.networks
 check "another file server is not trusted" wait_until 20 forecast_has '[.blocked[] | [.vm, .code]] == [["db", "STORAGE"]]'
 check "until it is declared a replica" step links.ams.fra.replicated
 on hv1 "truncate -s 1M $OLD/seed.iso; virsh -q pool-refresh local" >/dev/null
 virsh_on hv1 attach-device db /dev/stdin --config <<<"<disk type='volume'><source pool='local' volume='seed.iso'/><target dev='vdd' bus='virtio'/><readonly/></disk>"
 wait_until 20 needs_iso true >/dev/null
-check "a volume that is not copied cannot be mapped" prints "disk vdd of VM db" eval 'skein migrate --copy-storage --yes db hv2 $(as operator) 2>&1 || :'
+check "a volume that is not copied cannot be mapped" is_refused_with "disk vdd of VM db" skein migrate --copy-storage --yes db hv2 $(as operator)
 on hv2 "truncate -s 1M $OLD/seed.iso; virsh -q pool-refresh local" >/dev/null
 check "even if the destination has that volume" wait_until 30 forecast_has '[.blocked[] | [.vm, .code]] == [["db", "DISK_UNSUPPORTED"]]'
 on hv2 "virsh -q vol-delete --pool local seed.iso" >/dev/null
