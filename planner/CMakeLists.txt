@@ -12,7 +12,7 @@ endfunction()
 
 set(generated "")
 foreach(policy alert_relief balance consolidation enforce_rules maintenance_drain night_consolidation
-               spread_ha thermal_relief)
+               office_hours spread_ha thermal_relief)
     embed(${CMAKE_SOURCE_DIR}/policies/${policy}.lua core/model/${policy}_lua)
 endforeach()
 # The shipped modules become the rows of SHIPPED_MODULES in core/model/shipped.c.

@@ -52,7 +52,7 @@
 ---@field allow? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any, ...: any decides whether the VM may run on the host, in every decision
 ---@field prefer? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any rates the host in points, or as "unknown", in every decision
 ---@field limits? fun(c: skein.Context): skein.Sum|skein.Sum[]|nil returns the sums that every decision keeps
----@field plan? fun(c: skein.Context) requests actions with `c:move`, `c:standby` and `c:wake`
+---@field plan? fun(c: skein.Context) requests actions with `c:move`, `c:standby`, `c:wake`, `c:stop` and `c:start`
 ---@field trigger? fun(c: skein.Context): boolean, string? returns whether to make a plan, and the reason
 ---@field sources? fun(c: skein.Context): skein.Host|skein.Host[]|skein.Hosts the hosts that VMs may leave (default: all)
 ---@field select? fun(c: skein.Context, host: skein.Host): skein.Vm|skein.Vm[]|skein.Vms the VMs that may leave this host (default: all)
@@ -166,6 +166,13 @@ local Context = {}
 ---@return skein.Date
 function Context:date(zone, time) end
 
+---Return whether a time lies in one of the windows. For a text that is no window, return nil and a message.
+---@param windows string such as "22-06" or "mon-fri 08:00-18:00; sat 09-13"
+---@param zone? string a time zone, such as "Europe/Berlin" or "+02:00" (default: "UTC")
+---@param time? seconds a Unix time (default: c.now)
+---@return boolean?, string?
+function Context:during(windows, zone, time) end
+
 ---Request a migration in `plan`.
 ---@param vm skein.Vm
 ---@param hosts skein.Host|skein.Hosts|string|table a host, a host's name, or a list of these
@@ -179,11 +186,23 @@ function Context:move(vm, hosts, why, ...) end
 ---@return boolean # whether any of the hosts qualifies
 function Context:standby(hosts, why, ...) end
 
----In `plan`, request that hosts in standby wake.
+---In `plan`, request that hosts run. Hosts in standby wake, and no optimising policy puts the others into standby.
 ---@param hosts skein.Host|skein.Hosts|string|table a host, a host's name, or a list of these
 ---@param why? string a format for string.format
 ---@return boolean # whether any of the hosts qualifies
 function Context:wake(hosts, why, ...) end
+
+---In `plan`, request that running VMs shut down. Each VM needs the tag `power_policy` with the policy's name.
+---@param vms skein.Vm|skein.Vms|table a VM, or a list of VMs
+---@param why? string a format for string.format
+---@return boolean # whether any of the VMs qualifies
+function Context:stop(vms, why, ...) end
+
+---In `plan`, request that VMs start, on any host that can run them. Only the VMs that this policy has stopped qualify.
+---@param vms skein.Vm|skein.Vms|table a VM, or a list of VMs
+---@param why? string a format for string.format
+---@return boolean # whether any of the VMs qualifies
+function Context:start(vms, why, ...) end
 
 ---With api 2, return a day of an external value, such as "external.price".
 ---@param what string
@@ -586,7 +605,7 @@ function List:all(spec) end
 ---@field emergency? boolean the plan responds to a cooling failure (class "thermal"): VMs move as in a drain, also into hot air, and `stop` and `start` apply if nothing else is planned
 ---@field standby? skein.Host|skein.Host[]|skein.Hosts hosts to power down if they are empty at the end of the plan; requires `emergency`
 ---@field stop? skein.Vm|skein.Vm[]|skein.Vms VMs to shut down; requires the class "safety" or `emergency`, and the VM tag `power_policy`
----@field start? skein.Vm|skein.Vm[]|skein.Vms VMs to start on their current hosts, with the same requirements as `stop`
+---@field start? skein.Vm|skein.Vm[]|skein.Vms VMs to start, on any host that can run them, with the same requirements as `stop`
 ---@field among? skein.Host|skein.Host[]|skein.Hosts restricts the moves and the imbalance to these hosts
 ---@field even? "cpu"|"mem" balances CPU usage or allocated memory (default: both equally)
 ---@field move_cost? fun(vm: skein.Vm): number? an extra cost for moving this VM; cheaper VMs are preferred

@@ -13,10 +13,13 @@
 #define VIEW_SPEAKS_EMERGENCY 15
 /* The class of the leader's own wake-ups. The approval of a host's standby covers them. */
 #define PLAN_CLASS_WAKE "wake"
+/* The class of the leader's own starts of VMs that Skein has stopped. The approval of the shutdown
+ * covers them. */
+#define PLAN_CLASS_START "start"
 
 #define PLAN_CLASSES                                                                               \
     "safety", "drain", "thermal", "user", "optimise", "restore", "rollback", "drill",              \
-        PLAN_CLASS_RECOVERY, PLAN_CLASS_MAKE_ROOM, PLAN_CLASS_WAKE
+        PLAN_CLASS_RECOVERY, PLAN_CLASS_MAKE_ROOM, PLAN_CLASS_WAKE, PLAN_CLASS_START
 
 /* The most VMs that one plan returns to a restored host. Later plans return the others. */
 #define PLAN_RETURN_MOVES_MAX 500

@@ -281,6 +281,8 @@ void guard_authorize_and_run_job(struct guard *g, Skein__Hostd__Request *request
         ledger_cancel_attempt(g->ledger, c.attempt);
     else if (ret->err.code == ERR_OK && c.completes[0] != '\0')
         ledger_mark_succeeded(g->ledger, c.completes);
+    if (ret->err.code == ERR_OK && c.job->kind == HV_START)
+        ledger_set_vm_stopped(g->ledger, c.job->move.uuid, false);
     guard_unlock(g);
 }
 

@@ -83,6 +83,17 @@ static bool is_drain(const struct plan_body *body)
     return strcmp(body->class, "drain") == 0;
 }
 
+/* No signature approves a plan of the class "start", so it may concern only a VM that was shut down
+ * with an approval. An arriving definition proves itself, because its source has checked that. */
+static int check_stopped(const struct check *c, const struct plan_move *move, struct err *err)
+{
+    bool arrives = move->type == PLAN_MIGRATE && strcmp(move->to, c->guard->conf.host) == 0;
+    if (move->type == PLAN_WAKE || arrives || ledger_is_vm_stopped(c->guard->ledger, move->uuid))
+        return 0;
+    return err_set(err, ERR_DENIED, "Skein has not shut down VM %s, so its start needs an approval",
+                   move->vm);
+}
+
 /* Restricts a plan that no user has approved individually, as the agent could have forged it. */
 static int check_standing(const struct check *c, const struct plan_body *body,
                           const struct plan_move *move, const struct gate_verdict *verdict,
@@ -90,6 +101,8 @@ static int check_standing(const struct check *c, const struct plan_body *body,
 {
     if (plan_class_is_ha(body->class)) /* the plan parser allows only HA actions in these classes */
         return guard_verify_ha_enable_command(c, NULL, err);
+    if (work_kind_of(body) == WORK_START)
+        return check_stopped(c, move, err);
     if (verdict->order[0] != '\0' && plan_move_stops(move) && !is_drain(body) &&
         !plan_move_is_policy_power(body, move))
         return err_set(err, ERR_DENIED, "standing order %s does not approve stopping VM %s",
@@ -165,6 +178,21 @@ static int note_leftovers(const struct check *c, struct grant *grant, struct err
     return -(int)err->code;
 }
 
+/* Records what check_stopped() accepts later: a shutdown, or the arrival of a shut-off VM that is
+ * not defined here yet. */
+static void note_stopped_vm(const struct check *c)
+{
+    const struct grant *grant = &c->grant;
+    _cleanup_(hv_result_done) struct hv_result r = {0};
+    bool is_stopped = grant->type == PLAN_SHUTDOWN;
+    if (!grant->is_source && grant->move.how.mode == MIGRATE_OFFLINE) {
+        hypervisor_call(c->guard->hv, &(struct hv_job){.kind = HV_LOOK, .move = grant->move}, &r);
+        is_stopped = r.err.code == ERR_OK && !r.seen.present;
+    }
+    if (is_stopped)
+        ledger_set_vm_stopped(c->guard->ledger, grant->move.uuid, true);
+}
+
 static int grant_new(struct check *c, struct err *err)
 {
     _cleanup_(hv_result_done) struct hv_result observed = {0};
@@ -177,7 +205,10 @@ static int grant_new(struct check *c, struct err *err)
     pthread_mutex_lock(&c->guard->lock);
     int rc = verify_signatures(c, vm, err);
     guard_unlock(c->guard);
-    return rc < 0 ? rc : note_leftovers(c, &c->grant, err);
+    if (rc < 0)
+        return rc;
+    note_stopped_vm(c);
+    return note_leftovers(c, &c->grant, err);
 }
 
 /* Stores the VM's new grant and marks its previous action completed. The caller holds the lock. */

@@ -190,6 +190,27 @@ bool ledger_test_and_clear_deferred_start(const char *directory, const char *uui
     return uuid_is_valid(uuid) && unlink(path) == 0;
 }
 
+/* ---- stopped VMs ---- */
+
+void ledger_set_vm_stopped(const char *directory, const char *uuid, bool is_stopped)
+{
+    _cleanup_(freep) char *name = xasprintf(PERMANENT "stopped-%s", uuid);
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
+    struct err err;
+    if (!uuid_is_valid(uuid))
+        return;
+    if (!is_stopped)
+        unlink(path);
+    else if (put(directory, name, "", 0, &err) < 0)
+        log_err(&err, "cannot record the shutdown of VM %s", uuid);
+}
+
+bool ledger_is_vm_stopped(const char *directory, const char *uuid)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" PERMANENT "stopped-%s", directory, uuid);
+    return uuid_is_valid(uuid) && access(path, F_OK) == 0;
+}
+
 void ledger_delete_expired(const char *directory)
 {
     struct stat st;

@@ -56,6 +56,11 @@ void ledger_write_sealed_address(const char *directory, const char *host, const 
 void ledger_record_deferred_start(const char *directory, const char *uuid);
 bool ledger_test_and_clear_deferred_start(const char *directory, const char *uuid);
 
+/* ---- the VMs that Skein has shut down here, or whose definition it has brought here ---- */
+
+void ledger_set_vm_stopped(const char *directory, const char *uuid, bool is_stopped);
+bool ledger_is_vm_stopped(const char *directory, const char *uuid);
+
 /* Deletes the temporary entries whose signatures have long expired. */
 void ledger_delete_expired(const char *directory);
 

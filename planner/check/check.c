@@ -251,12 +251,20 @@ static bool is_emergency(const struct checker *c)
     return json_path_equals(c->body, "class", "thermal") && json_path_is_true(c->body, "emergency");
 }
 
+static bool may_switch_vms(const struct checker *c)
+{
+    if (json_path_equals(c->body, "class", "optimise"))
+        return json_path_is_true(c->body, "vm_power");
+    return json_path_equals(c->body, "class", "safety");
+}
+
 /* Does the VM's tag allow the plan's policy to shut the VM down? */
 static bool policy_may_stop(const struct checker *c, const json_t *vm)
 {
     const char *policy = text_of(json_object_get(c->body, "policy"), "name");
-    return (json_path_equals(c->body, "class", "safety") || is_emergency(c)) && policy[0] != '\0' &&
-           strcmp(text_of(json_object_get(vm, "tags"), "power_policy"), policy) == 0;
+    if (policy[0] == '\0' || !(may_switch_vms(c) || is_emergency(c)))
+        return false;
+    return strcmp(text_of(json_object_get(vm, "tags"), "power_policy"), policy) == 0;
 }
 
 /* A VM that cannot leave is stopped where it is: only a drain's own order says so. It goes on
@@ -715,6 +723,9 @@ static void find_reserve(struct checker *c)
     int64_t k = c->w.n_plus;
     /* Restarts and evacuations may use the reserve. */
     if (k <= 0 || json_path_equals(c->body, "class", "recovery") || is_emergency(c))
+        return;
+    /* So may the VMs that Skein has stopped, which only take their capacity back. */
+    if (json_path_equals(c->body, "class", "start") || json_path_is_true(c->body, "vm_power"))
         return;
     c->promises_n_plus = json_integer_at_path(reserve, "asked") >= k;
     c->n_plus_with_rules = world_survives(&c->w, k, true);

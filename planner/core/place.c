@@ -20,6 +20,7 @@
 #define N_PLUS_FAILURES 64
 /* A few percent of CPU load are not worth migrating the definition of a shut-off VM. */
 #define HOME_BONUS 0.05
+#define POINT 1000 /* of a preference */
 
 struct candidate {
     int host;
@@ -116,6 +117,13 @@ static int harm_of(const struct model_host *h, enum fitness_level fitness)
     return host_thermal_rank(h) + (fitness == FITNESS_HARMED ? 2 : 0);
 }
 
+static milli get_preference(const struct placing *x, int vm, int host)
+{
+    if (x->policies->prefer != NULL)
+        return x->policies->prefer(x->policies->ctx, vm, host);
+    return x->preferences != NULL ? x->preferences[host] : 0;
+}
+
 static struct candidate assess(struct placing *x, int vm, int host)
 {
     const struct place_job *job = x->job;
@@ -128,12 +136,8 @@ static struct candidate assess(struct placing *x, int vm, int host)
         .repeated = job->previous_host[job->kind == PLACE_MIGRATE ? 0 : vm - job->first] == host};
     c.objections += drawbacks_rank(x->m, vm, host, true);
     c.harm = harm_of(&x->m->hosts[host], c.fitness);
-    if (c.fitness > FITNESS_TIGHT) /* points must not pile VMs onto one of the overloaded hosts */
-        c.preference = 0;
-    else if (x->policies->prefer != NULL)
-        c.preference = x->policies->prefer(x->policies->ctx, vm, host);
-    else if (x->preferences != NULL)
-        c.preference = x->preferences[host];
+    if (c.fitness <= FITNESS_TIGHT) /* points must not pile VMs onto one of the overloaded hosts */
+        c.preference = get_preference(x, vm, host);
     state_put(x->s, vm, host);
     c.must_violations = x->s->hard_violations;
     c.should_cost = x->s->cost + lower_wishes(x->l, vm, host);
@@ -319,9 +323,60 @@ static json_t *drawback_of(struct placing *x, int vm, const struct candidate *c,
     return rule != NULL ? json_sprintf("the should rule %s would be broken", rule) : NULL;
 }
 
-static json_t *rank_json(struct placing *x, int vm, const struct candidate *c)
+/* Says why the host would not be fit with the VM on it. */
+static void describe_bound(const struct placing *x, int vm, int host, char ret[FIT_TEXT_MAX])
+{
+    const struct model_host *h = &x->m->hosts[host];
+    const struct fitness_bounds *fit = &fitness_bounds[FITNESS_FIT];
+    const struct figures after = place_figures_after(x, vm, host);
+    const struct fitness_bound bounds[] = {{FITNESS_FIT, FITNESS_CPU, fit->cpu},
+                                           {FITNESS_FIT, FITNESS_MEMORY, fit->memory}};
+    for (size_t i = 0; i < ARRAY_SIZE(bounds); i++) {
+        int64_t room = known_or_zero(fitness_room(h, &after, fit, bounds[i].resource));
+        if (room < 0) {
+            fitness_describe_excess(h, &bounds[i], -room, ret, FIT_TEXT_MAX);
+            return;
+        }
+    }
+    if (fitness_check_condition(h, fit, ret, FIT_TEXT_MAX) == NULL)
+        snprintf(ret, FIT_TEXT_MAX, "%s would come within the fixed bound of %d °C of overheating",
+                 h->name, (int)fit->heat_margin / 1000);
+}
+
+/* Says that the policies prefer this host to the chosen one, and what has overruled them. Returns a
+ * new reference, or NULL. */
+static json_t *describe_overruled(struct placing *x, int vm, const struct candidate *c,
+                                  const struct candidate *chosen, const json_t *drawback)
+{
+    const struct place_policies *policies = x->policies;
+    char obstacle[FIT_TEXT_MAX], sentence[2 * FIT_TEXT_MAX];
+    if (chosen == NULL || (c->fitness <= chosen->fitness && drawback == NULL))
+        return NULL;
+    milli points = c->fitness > FITNESS_TIGHT ? get_preference(x, vm, c->host) : c->preference;
+    if (points == QUANTITY_UNKNOWN || sat_sub(points, chosen->preference) < POINT)
+        return NULL;
+    if (c->fitness > chosen->fitness)
+        describe_bound(x, vm, c->host, obstacle);
+    else
+        snprintf(obstacle, sizeof obstacle, "%s", json_string_value(drawback));
+    const char *policy = NULL;
+    if (policies->find_advocate != NULL)
+        policy = policies->find_advocate(policies->ctx, vm, c->host, chosen->host);
+    fitness_describe_overruled(vm_label(&x->m->vms[vm]), x->m->hosts[c->host].name, policy,
+                               obstacle, sentence, sizeof sentence);
+    return text_json(sentence);
+}
+
+/* `chosen` is the host that has won over this one, or NULL. */
+static json_t *rank_json(struct placing *x, int vm, const struct candidate *c,
+                         const struct candidate *chosen)
 {
     json_t *o = json_object(), *drawback = drawback_of(x, vm, c, x->s->cost);
+    json_t *overruled = describe_overruled(x, vm, c, chosen, drawback);
+    if (overruled != NULL) {
+        json_decref(drawback);
+        drawback = overruled;
+    }
     json_object_set_new_nocheck(o, "host", json_string(x->m->hosts[c->host].name));
     json_object_set_new_nocheck(o, "cpu_percent",
                                 json_integer(llround(100 * place_cpu_after(x, vm, c->host))));
@@ -360,6 +415,7 @@ static void explain(struct search *q, int vm, const struct ranking *r, int chose
     json_t *ranking = json_array(), *rejected = json_incref(r->rejected);
     int n = r->n, checks = x->n_hosts <= SMALL_CLUSTER ? n : N_PLUS_RANKS;
     set_allowed_violations(q);
+    const struct candidate *winner = FIND_BY_VALUE(list, n, host, chosen);
     bool before_chosen = true;
     for (int i = 0; i < n; i++) {
         struct planner_verdict v;
@@ -371,7 +427,7 @@ static void explain(struct search *q, int vm, const struct ranking *r, int chose
         if ((check || before_chosen) && fails_later(q, vm, list[i].host, check, before_chosen, &v))
             json_array_append_new(rejected, rejection_json(x, list[i].host, &v));
         else
-            json_array_append_new(ranking, rank_json(x, vm, &list[i]));
+            json_array_append_new(ranking, rank_json(x, vm, &list[i], is_chosen ? NULL : winner));
     }
     json_object_set_new(answer, "ranking", ranking);
     json_object_set_new(answer, "rejected", rejected);

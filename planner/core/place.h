@@ -82,6 +82,8 @@ struct place_policies {
     void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret);
     void (*moved)(void *ctx, int vm, int host);
     milli (*prefer)(void *ctx, int vm, int host); /* higher is better; may be NULL */
+    /* Returns the policy that prefers `host` to `other`. Both it and its result may be NULL. */
+    const char *(*find_advocate)(void *ctx, int vm, int host, int other);
     void *ctx;
 };
 

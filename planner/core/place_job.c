@@ -426,6 +426,7 @@ struct lower *place_job_lower(struct place_job *job)
     w->problem =
         (struct planner_problem){.model = job->model,
                                  .mode = PLANNER_MOVES,
+                                 .places_new_vms = job->kind == PLACE_NEW,
                                  .candidate = find_movers(job),
                                  .now = job->model->taken_at,
                                  .override_holds = true,

@@ -262,7 +262,8 @@ double replay_vm_asked(const struct replay *r, int vm)
         return r->vms[vm].gone ? 0 : cloudsim_asked(r->t, vm, r->now) / CLOUDSIM_CORE;
     int sample = MIN(r->sample, r->t->n_samples - 1);
     milli used = r->t->used[(size_t)sample * (size_t)r->t->n_vms + (size_t)vm];
-    return used == QUANTITY_UNKNOWN ? 0 : (double)used / 1000;
+    return used == QUANTITY_UNKNOWN || r->vms[vm].switched == FLEET_STOPPED ? 0
+                                                                            : (double)used / 1000;
 }
 
 /* ---- time */

@@ -58,6 +58,7 @@ struct replay_totals {
     double overheated_s;                       /* of hosts above their maximum CPU temperature */
     double standby_s;                          /* of hosts */
     long wakes;
+    long shutdowns, starts; /* by plans */
     int most_power_changes; /* the most times that one host changed its power state in a UTC day */
     long vms_gone;          /* that CloudSim takes for completed */
 };

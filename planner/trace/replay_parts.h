@@ -47,14 +47,24 @@ struct fleet_host {
     double used_mib; /* follows the moves; NAN: not known */
 };
 
+/* A plan's shutdown or start overrules the trace. */
+enum fleet_switch {
+    FLEET_AS_RECORDED,
+    FLEET_STOPPED, /* until a plan starts the VM */
+    FLEET_STARTED, /* without a load, until the trace shows that the VM runs */
+};
+
 struct fleet_vm {
     json_t *doc; /* within replay.doc */
     int host;    /* -1: nowhere */
     int left;    /* the host before, or -1 */
     bool moving;
     bool is_active; /* running or paused */
-    bool gone;      /* for good: no snapshot has it any more */
-    msec last_move; /* wall, or QUANTITY_UNKNOWN */
+    enum fleet_switch switched;
+    int n_stops;            /* by plans */
+    const char *stopped_by; /* the policy of the last one; within replay.movers */
+    bool gone;              /* for good: no snapshot has it any more */
+    msec last_move;         /* wall, or QUANTITY_UNKNOWN */
     int moves_24h;
     double vcpus, memory_mib, used_mib;
 };
@@ -72,6 +82,7 @@ struct fleet_act {
     int mover;        /* whose plan it is: index of replay.movers */
     int step, vm;     /* vm -1: concerns the host */
     int from, to;     /* from -1: not known */
+    bool is_offline;  /* the VM was shut off when the plan began */
     msec takes, ends; /* ends -1: not begun */
 };
 
@@ -119,6 +130,9 @@ const char *fleet_vm_id(const struct replay *r, int vm); /* its UUID, or else it
 
 /* Starts, stops and restarts the VMs, and sets their memory use, as in the current sample. */
 void fleet_follow_vms(struct replay *r);
+/* Carry out a plan's shutdown and start. */
+void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy);
+void fleet_start_vm(struct replay *r, struct fleet_vm *vm);
 void fleet_set_vm_memory(struct replay *r, struct fleet_vm *vm, double used_mib);
 void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power power);
 

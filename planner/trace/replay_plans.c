@@ -49,17 +49,21 @@ static bool act_new(const struct replay *r, const struct plan_action *a, int mov
     ret->from = fleet_host_named(r, a->from);
     ret->to = fleet_host_named(r, a->to);
     ret->takes = MAX(a->estimate.ms, (msec)1);
-    return a->type == PLAN_MIGRATE && ret->vm >= 0 && ret->to >= 0;
+    if (ret->vm < 0 || ret->to < 0)
+        return false;
+    ret->is_offline = !r->vms[ret->vm].is_active;
+    /* The trace itself shows what became of the VMs of a drain. */
+    if (a->type == PLAN_SHUTDOWN || a->type == PLAN_START)
+        return !text_is(mover_text(r, mover, "class"), "drain");
+    return a->type == PLAN_MIGRATE;
 }
 
 /* Memory of the VMs that run on the host or are on their way to it. */
 static double committed_mib(const struct replay *r, int host)
 {
-    const milli *used =
-        &r->t->used[(size_t)MIN(r->sample, r->t->n_samples - 1) * (size_t)r->t->n_vms];
     double sum = 0;
     for (int v = 0; v < r->t->n_vms; v++)
-        sum += r->vms[v].host == host && used[v] != QUANTITY_UNKNOWN ? r->vms[v].memory_mib : 0;
+        sum += r->vms[v].host == host && r->vms[v].is_active ? r->vms[v].memory_mib : 0;
     for (const struct fleet_act *a = r->acts; a < r->acts + r->n_acts; a++)
         sum +=
             a->type == PLAN_MIGRATE && a->ends >= 0 && a->to == host ? r->vms[a->vm].memory_mib : 0;
@@ -77,6 +81,10 @@ static bool is_admitted(const struct replay *r, const struct fleet_act *a)
     if (a->type == PLAN_STANDBY)
         return committed_mib(r, a->to) == 0;
     const struct fleet_vm *vm = &r->vms[a->vm];
+    if (a->type == PLAN_SHUTDOWN)
+        return !vm->moving;
+    if (a->is_offline)
+        return !vm->is_active && to->power == FLEET_ON;
     return vm->is_active && !vm->moving && vm->host == a->from && to->power == FLEET_ON &&
            committed_mib(r, a->to) + vm->memory_mib <= to->capacity_mib;
 }
@@ -140,13 +148,17 @@ static void act_begin(struct replay *r, struct fleet_act *a)
     if (r->t->cloudsim && a->type == PLAN_MIGRATE) /* however many share the link */
         a->takes = (msec)planetlab_vm(a->vm, r->t->n_vms)->mb * PLANETLAB_MS_PER_MB;
     a->ends = r->now + a->takes;
-    if (a->type != PLAN_MIGRATE)
+    if (a->vm < 0)
         note_power_policy(r, a);
     if (a->type == PLAN_STANDBY)
         fleet_change_power(r, &r->hosts[a->to], FLEET_STANDBY);
     else if (a->type == PLAN_WAKE)
         fleet_change_power(r, &r->hosts[a->to], FLEET_WAKING);
-    else
+    else if (a->type == PLAN_SHUTDOWN)
+        fleet_stop_vm(r, &r->vms[a->vm], mover_text(r, a->mover, "policy"));
+    else if (a->type == PLAN_START)
+        fleet_start_vm(r, &r->vms[a->vm]);
+    else if (!a->is_offline)
         r->vms[a->vm].moving = true;
 }
 
@@ -226,6 +238,8 @@ void fleet_end_due(struct replay *r)
             r->acts[kept++] = a;
         else if (a.type == PLAN_WAKE)
             r->hosts[a.to].power = FLEET_ON;
+        else if (a.type == PLAN_MIGRATE && a.is_offline)
+            r->vms[a.vm].host = a.to;
         else if (a.type == PLAN_MIGRATE)
             vm_arrived(r, &a);
     }
@@ -244,6 +258,8 @@ static bool contradicts(const struct fleet_act *a, const struct fleet_act *b)
 {
     if (a->type == PLAN_MIGRATE && b->type == PLAN_MIGRATE)
         return a->vm == b->vm || a->from == b->to || a->to == b->from;
+    if (a->vm >= 0 || b->vm >= 0)
+        return a->vm == b->vm;
     return a->type == b->type && a->to == b->to;
 }
 

@@ -120,7 +120,7 @@ static void set_in_flight(struct replay *r)
 {
     json_t *list = json_array();
     for (const struct fleet_act *a = r->acts; a < r->acts + r->n_acts; a++)
-        if (a->type == PLAN_MIGRATE && a->ends >= 0)
+        if (a->type == PLAN_MIGRATE && a->ends >= 0 && !a->is_offline)
             json_array_append_new(list, json_pack("{s:s, s:s}", "vm", fleet_vm_id(r, a->vm), "to",
                                                   r->hosts[a->to].name));
     if (json_array_size(list) > 0 || json_object_get(r->doc, "in_flight") != NULL)

@@ -71,10 +71,32 @@ static int choose_host(const struct replay *r, const struct fleet_vm *vm,
 static void set_active(struct replay *r, struct fleet_vm *vm, bool is_active)
 {
     vm->is_active = is_active;
+    json_object_del(vm->doc, "stopped_by");
     json_put_string(vm->doc, "state", is_active ? "running" : "stopped");
     if (vm->host >= 0)
         r->hosts[vm->host].used_mib += is_active ? vm->used_mib : -vm->used_mib;
     r->overlapped = true;
+}
+
+void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy)
+{
+    if (!vm->is_active)
+        return;
+    set_active(r, vm, false);
+    vm->switched = FLEET_STOPPED;
+    vm->stopped_by = policy;
+    vm->n_stops++;
+    json_put_string(vm->doc, "stopped_by", policy);
+    r->totals.shutdowns++;
+}
+
+void fleet_start_vm(struct replay *r, struct fleet_vm *vm)
+{
+    if (vm->is_active)
+        return;
+    set_active(r, vm, true);
+    vm->switched = FLEET_STARTED;
+    r->totals.starts++;
 }
 
 static void start_vm(struct replay *r, struct fleet_vm *vm, struct capacity *left)
@@ -110,7 +132,9 @@ void fleet_follow_vms(struct replay *r)
         struct fleet_vm *vm = &r->vms[v];
         size_t cell = trace_cell(t, r->sample, v);
         bool stops = t->used[cell] == QUANTITY_UNKNOWN || needs_restart(r, vm, t->used[cell]);
-        if (vm->is_active && stops)
+        if (vm->switched == FLEET_STARTED && t->used[cell] != QUANTITY_UNKNOWN)
+            vm->switched = FLEET_AS_RECORDED;
+        if (vm->is_active && stops && vm->switched == FLEET_AS_RECORDED)
             set_active(r, vm, false);
         if (t->memory_mib != NULL && t->memory_mib[cell] > 0) {
             fleet_set_vm_memory(r, vm, t->memory_mib[cell]);
@@ -119,6 +143,8 @@ void fleet_follow_vms(struct replay *r)
     }
     for (int v = 0; v < t->n_vms; v++) {
         if (r->vms[v].is_active || t->used[trace_cell(t, r->sample, v)] == QUANTITY_UNKNOWN)
+            continue;
+        if (r->vms[v].switched == FLEET_STOPPED)
             continue;
         if (left == NULL)
             left = find_capacities(r);

@@ -8,6 +8,7 @@
 /* A VM can return once when a schedule's window opens, and once when it closes. */
 #define RETURNS_MAX 2
 #define BUSY_HOURS_PERCENT 75
+#define STOPS_MAX 4 /* a schedule can have several breaks in a day */
 
 /* Keeps the names sorted, so that equal sets read alike. */
 static void add_policy(json_t *names, const struct replay_move *move)
@@ -92,6 +93,19 @@ static void find_undone_standby(const struct replay *r, json_t *found)
     }
 }
 
+static void find_power_cycles(const struct replay *r, json_t *found)
+{
+    for (int v = 0; v < r->t->n_vms; v++) {
+        const struct fleet_vm *vm = &r->vms[v];
+        if (vm->n_stops <= STOPS_MAX)
+            continue;
+        json_array_append_new(found, json_sprintf("%s stops and starts %s %d times", vm->stopped_by,
+                                                  text_or(vm->doc, "name", fleet_vm_id(r, v)),
+                                                  vm->n_stops));
+        return;
+    }
+}
+
 json_t *unrest_find(const struct replay *r)
 {
     json_t *found = json_array();
@@ -99,5 +113,6 @@ json_t *unrest_find(const struct replay *r)
     if (json_array_size(found) == 0)
         find_endless_moves(r, found);
     find_undone_standby(r, found);
+    find_power_cycles(r, found);
     return found;
 }

@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 
 # The kinds of planning_handle_request(), and the evaluation of a policy, which only the worker's tasks start.
-function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/evaluate/vm_power.c planner/worker/evaluate/trial.c
+function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/evaluate/vm_starts.c planner/worker/evaluate/trial.c
     planner/worker/evaluate/wake.c planner/worker/evaluate/restart_verdicts.c'
 # The searches themselves.
 searches='planner/core/planner.c planner/core/wake.c planner/core/place.c planner/core/site_waves.c planner/core/recovery.c

@@ -18,14 +18,16 @@ set_tests_properties(lua.longrun PROPERTIES LABELS "lua;slow" TIMEOUT 7200 COST 
 
 # Each script gets the program and this folder.
 foreach(script determinism fitness thermal cli guide waiting guards backtest whatif schedule bounds promised answers
-               survey week objectives vm_power modules hooks together)
+               survey week objectives vm_power wishes modules hooks together)
     add_test(NAME lua.${script}
              COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:skein>
                      ${CMAKE_SOURCE_DIR})
     list(APPEND lua_tests lua.${script})
 endforeach()
 add_test(NAME lua.settling COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/settling.py $<TARGET_FILE:skein>)
-set_tests_properties(lua.settling PROPERTIES LABELS "lua;slow")
+add_test(NAME lua.examples
+         COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/examples.py $<TARGET_FILE:skein> ${CMAKE_SOURCE_DIR}/policies/examples)
+set_tests_properties(lua.settling lua.examples PROPERTIES LABELS "lua;slow")
 # The shipped policies' own tests.
 file(GLOB policy_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/policies/*_test.lua)
 foreach(file ${policy_tests})
@@ -34,7 +36,7 @@ foreach(file ${policy_tests})
              COMMAND skein policy test ${CMAKE_SOURCE_DIR}/policies/${name}.lua)
     list(APPEND lua_tests lua.policy.${name})
 endforeach()
-# The policies of release 0.2.0, unchanged: they and their tests must keep working.
+# The policies of release 0.2.0 and the advanced examples of 0.6.0, unchanged: they and their tests must keep working.
 file(GLOB released_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/released/*_test.lua)
 foreach(file ${released_tests})
     string(REGEX REPLACE ".*/(.*)_test.lua" "\\1" name ${file})

@@ -26,7 +26,7 @@ plans other_policy "$(vm web1 on "$stopped"', tags: {want: "on", power_policy: "
 plans transient "$(vm web1 off 'persistent: false')" "" "web1 POLICY"
 plans managed "$(vm web1 off 'manager: "Pacemaker"')" "" "web1 MANAGED"
 plans unreachable "$(vm web1 off) | .hosts[0].state = \"offline\"" "" "web1 SOURCE_STATE"
-plans cordoned "$cool | $(vm web1 on "$stopped") | .hosts[0].state = \"cordoned\"" "" "web1 HOST_STATE"
+plans cordoned "$cool | $(vm web1 on "$stopped") | .hosts[0].state = \"cordoned\"" "migrate web1 hv3, start web1 hv3" ""
 edit hot-host asleep "$cool | $(vm web1 on "$stopped") | .vms |= map(select(.host != \"hv1\" or .name == \"web1\")) |
     .hosts[0] += {state: \"standby\", power: {can_wake: true}}"
 make asleep "$tmp/switch.lua" "$tmp/asleep.snapshot"
@@ -34,9 +34,10 @@ is asleep '[.body.steps[].actions[] | .type + " " + .host] | join(", ")' "wake h
 
 # The starts of one plan count against each other, and the higher priority wins.
 two() { echo "$cool | $(vm web1 on "$stopped, $1") | $(vm web2 on "$stopped, priority: 90, $1")"; }
-plans full "$(two 'memory_mib: 8000')" "start web2 hv1" "web1 MEMORY"
+plans full "$(two 'memory_mib: 8000')" "migrate web1 hv3, start web2 hv1, start web1 hv3" ""
+plans local "$(two 'memory_mib: 8000, local_disk_mib: 100')" "start web2 hv1" "web1 MEMORY"
 plans rule "$(two 'vcpus: 1') | .rules = [{name: \"apart\", type: \"anti-affinity\", vms: [\"web1\", \"web2\"]}]" \
-    "start web2 hv1" "web1 RULE_ANTI_AFFINITY"
+    "migrate web1 hv3, start web2 hv1, start web1 hv3" ""
 
 # The independent checker requires the tag too.
 "$skein" plan verify --snapshot "$tmp/both.snapshot" "$tmp/both.json" >/dev/null || fail "the checker refuses the plan"

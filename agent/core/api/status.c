@@ -11,6 +11,7 @@
 #include "agent/core/api/policy_conflicts.h"
 #include "agent/core/api/reception_health.h"
 #include "agent/core/api/status_definitions.h"
+#include "agent/core/api/stopped_vms.h"
 #include "agent/core/api/thermal_health.h"
 #include "agent/core/api/vm_count.h"
 #include "agent/core/arbiter/approval_rules.h"
@@ -354,6 +355,9 @@ static void put_duty(const struct api_context *c, json_t *o, json_t *health)
         const char *about = text_of(policy, "name"), *name = text_or(policy, "name", "?");
         const char *outcome = text_or(policy, "outcome", "see the log");
         const char *stranded = text_at(policy, "health.stranded");
+        if (text_at(policy, "health.not_started") != NULL)
+            add_health(health, CHECK_VM_NOT_STARTED, about, "policy %s: %s", name,
+                       text_at(policy, "health.not_started"));
         if (text_at(policy, "guard_error") != NULL)
             add_health(health, CHECK_GUARD_FAILS, about, "%s", text_at(policy, "guard_error"));
         if (json_object_get(policy, "broken") != NULL)
@@ -566,6 +570,7 @@ json_t *api_status(const struct api_context *c)
     if (api_leads(c)) {
         vm_findings_add(c, o, health);
         api_add_capacity_findings(c, health);
+        api_add_stopped_vm_findings(c, health);
         api_add_bmc_findings(c, health);
         api_add_policy_conflict_findings(c, health);
         put_duty(c, o, health);

@@ -247,7 +247,9 @@
     X(DRAIN_SCHEDULE_INVALID, "warning", "a scheduled drain will not start",                       \
       "schedule the drain again, and run: skein order remove @")                                   \
     X(DRAIN_OVERDUE, "warning", "a drain is overdue",                                              \
-      "to see which VMs cannot move, run: skein drain --dry-run @")
+      "to see which VMs cannot move, run: skein drain --dry-run @")                                \
+    X(VM_NOT_STARTED, "warning", "a VM that Skein stopped cannot start again",                     \
+      "fix the cause, and Skein tries again; or start the VM yourself: skein vm start VM")
 
 enum check {
 

@@ -28,9 +28,12 @@ static int check_start(void *input, struct buf *result _unused_, struct err *err
         return rc;
     _cleanup_(fleet_model_freep) struct fleet_model *fleet =
         planning_placement_fleet(v->driver->planning, v->s, v->view, v->state);
-    rc = planning_check_start_host(v->driver->planning, v->s, v->view, fleet,
-                                   json_object_get(action, "placement"), move->uuid, move->to, &vm,
-                                   &wake, err);
+    _cleanup_json_ json_t *placement = json_incref(json_object_get(action, "placement"));
+    /* A VM that Skein has stopped only takes its capacity back, so it may use the N+1 reserve. */
+    if (placement == NULL && work_kind_of(v->p->body) != WORK_USER)
+        placement = json_pack("{s:s, s:i}", "vm", move->uuid, "n_plus", 0);
+    rc = planning_check_start_host(v->driver->planning, v->s, v->view, fleet, placement, move->uuid,
+                                   move->to, &vm, &wake, err);
     if (rc == 0 && wake != NULL)
         return err_set(err, ERR_CAPACITY, "%s is in standby",
                        json_string_value(json_array_get(wake, 0)));

@@ -14,6 +14,7 @@
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_pause.h"
 #include "agent/core/sites/sites.h"
+#include "agent/core/state/stopped_vms.h"
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
 #include "planner/core/model/blocker.h"
@@ -240,8 +241,12 @@ bool driver_validate(const struct drive *v)
                                         "stopping VMs in an emergency", "stop the VMs yourself",
                                         &why) < 0)
         return hold_back(v, RECHECK_REFUSED, why.msg);
-    bool is_chosen_start =
-        m->type == PLAN_START && (by_policy || work_kind_of(v->p->body) == WORK_USER);
+    if (work_kind_of(v->p->body) == WORK_VM_POWER &&
+        view_check_min_protocol_version(v->view, v->driver->term->conf, VIEW_SPEAKS_STOPPED_VMS,
+                                        "c:stop and c:start", "stop or start the VMs yourself",
+                                        &why) < 0)
+        return hold_back(v, RECHECK_REFUSED, why.msg);
+    bool is_chosen_start = m->type == PLAN_START && work_kind_of(v->p->body) != WORK_RECOVERY;
     if (is_chosen_start || driver_restart_may_be_outdated(v)) {
         if (v->s->now.mono < v->run->next_validation || driver_action_busy(v))
             return false;

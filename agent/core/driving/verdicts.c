@@ -179,6 +179,12 @@ static bool has_policy(const struct driver *driver, const struct state *state, c
     return policy_text(driver, state, p->body, &len) != NULL;
 }
 
+/* The filter judges running VMs. The host of a shut-off VM is checked before its start. */
+static bool is_filtered_action(const struct plan_move *move)
+{
+    return move->type == PLAN_MIGRATE && move->how.mode != MIGRATE_OFFLINE;
+}
+
 /* Returns the plan's moves as JSON text (planner/worker/evaluate/handlers.h). Caller frees it. */
 static char *moves_text(const struct driver *driver, const struct state *state,
                         const struct plan *p)
@@ -191,7 +197,7 @@ static char *moves_text(const struct driver *driver, const struct state *state,
         if (a[i].type == RECHECK_MIGRATE && a[i].phase == RECHECK_UNDER_WAY)
             json_array_append_new(list, json_pack("{s:s, s:s}", "vm", a[i].uuid, "to", a[i].to));
     for (size_t i = 0; i < p->body->n_moves; i++)
-        if (a[i].type == RECHECK_MIGRATE && a[i].phase == RECHECK_OPEN &&
+        if (is_filtered_action(&p->body->moves[i]) && a[i].phase == RECHECK_OPEN &&
             (asked++ < PREVIEW_MOVES_MAX || a[i].step == step))
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "vm", a[i].uuid, "to",
                                                   a[i].to, "action", p->body->moves[i].id, "later",
@@ -436,7 +442,7 @@ static const struct recheck_action *find_verdict(const struct drive *v, struct v
 bool verdicts_get(const struct drive *v, enum recheck_verdict *ret, struct err *ret_why)
 {
     struct validation *x = validation_of(v->driver, v->p);
-    bool needs_filter = v->i->move->type == PLAN_MIGRATE && has_policy(v->driver, v->state, v->p);
+    bool needs_filter = is_filtered_action(v->i->move) && has_policy(v->driver, v->state, v->p);
     const struct recheck_action *a = find_verdict(v, x, needs_filter);
     if (a == NULL && x->stage != VERDICTS_AWAITED) {
         if (needs_filter && !answer_is_current(x, v->s, v->pass->n_ended)) {

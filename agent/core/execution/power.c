@@ -166,7 +166,7 @@ static int check_stopped_vms(const struct exec *e, const struct step *s,
         return 0;
     if (stopped_vms_check_holds(admin, seen->vms, seen->n_vms, &s->now, err) < 0)
         return -(int)err->code;
-    return stopped_vms_check_autostart(seen->vms, seen->n_vms, err);
+    return stopped_vms_check_autostart(NULL, s->conf->settings, seen->vms, seen->n_vms, err);
 }
 
 /* What is here? A person may have started something since the plan was made. */

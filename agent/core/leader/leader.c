@@ -12,6 +12,7 @@
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/exclusion.h"
 #include "agent/core/state/scheduled_drains.h"
+#include "agent/core/state/stopped_vms.h"
 
 struct leader *leader_new(const struct node_conf *conf)
 {
@@ -33,6 +34,7 @@ static void forget_term(struct leader *d)
     jobs_end_term(&d->term->jobs);
     d->term->uses_claims = false;
     d->term->uses_reserves = false;
+    d->term->records_stopped_vms = false;
     driver_end_term(d->driver);
     needs_end_term(d->needs);
     leader_told_clear(d); /* a new planner does not know what another one told */
@@ -274,6 +276,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     }
     d->term->uses_claims = view_voters_speak(view, d->conf, VIEW_SPEAKS_CLAIMS);
     d->term->uses_reserves = view_voters_speak(view, d->conf, VIEW_SPEAKS_RESERVES);
+    d->term->records_stopped_vms = view_voters_speak(view, d->conf, VIEW_SPEAKS_STOPPED_VMS);
     term_forget_old_proposals(d->term, s);
     jobs_expire(&d->term->jobs, s, view, state);
     agree_on_roots(d, s, view, state);

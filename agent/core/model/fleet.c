@@ -12,6 +12,7 @@
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/state.h"
+#include "agent/core/state/stopped_vms.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/network.h"
 #include "planner/core/model/policy_text.h"
@@ -214,12 +215,29 @@ static void add_rules(json_t *list, const struct state *state, msec wall)
     }
 }
 
+static void add_start_back_offs(json_t *rules, const struct state *state, msec now)
+{
+    Skein__StoppedVm *const *records;
+    for (size_t i = stopped_vms_list(state, &records); i-- > 0;) {
+        msec until = stopped_vm_get_retry_time(state, records[i]);
+        if (until <= now)
+            continue;
+        _cleanup_(freep) char *name =
+            xasprintf(MODEL_BACK_OFF "the start of %.60s has failed, and is repeated at %s",
+                      records[i]->vm, TIME_TEXT(until));
+        json_array_append_new(rules,
+                              json_pack("{s:s, s:s, s:s, s:[s]}", "name", name, "type", "keep",
+                                        "enforcement", "must", "vms", records[i]->uuid));
+    }
+}
+
 /* Also keeps a VM in place for a while after a failed migration. A refusal shows the rule's name.
  */
 static json_t *rules_list(const struct state *state, msec now)
 {
     json_t *list = json_array();
     add_rules(list, state, now);
+    add_start_back_offs(list, state, now);
     struct backoff *items = NULL;
     size_t n = state != NULL ? setbacks(state, now, &items) : 0;
     for (size_t i = 0; i < n; i++) {

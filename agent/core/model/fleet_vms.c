@@ -8,6 +8,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
+#include "agent/core/state/stopped_vms.h"
 #include "agent/core/state/timeline.h"
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
@@ -206,34 +207,15 @@ static struct model_vm *add_vm(struct fleet_model *fleet, const struct view_host
     return o;
 }
 
-/* last_ms has the time of the last attempt for each VM of the fleet. */
-static void note_attempt(struct fleet_model *fleet, uint64_t *last_ms, const struct plan_body *body,
-                         const struct plan_item *item)
-{
-    const struct plan_move *move = item->move;
-    Skein__ActionState result = plan_item_state(item);
-    if ((!plan_move_stops(move) && move->type != PLAN_START) ||
-        (result != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-         result != SKEIN__ACTION_STATE__ACTION_FAILED))
-        return;
-    struct model_vm *vm = fleet_find_vm(fleet, move->uuid);
-    if (vm == NULL || vm->state != VM_STOPPED ||
-        item->report->ended_at_ms < last_ms[vm - fleet->vms])
-        return;
-    last_ms[vm - fleet->vms] = item->report->ended_at_ms;
-    bool by_policy = plan_move_stops(move) && plan_move_is_policy_power(body, move);
-    vm->stopped_by = by_policy ? body->policy : NULL;
-}
-
-/* Adds "stopped_by" to the shut-off VMs, so that a policy can start only the VMs that it shut down.
- * The last attempt of a stored plan to stop or start the VM decides. A failed shutdown counts,
- * because a guest can finish after the timeout. A failed start counts, so it is not repeated. */
+/* A policy can start only the VMs that it has shut down. */
 static void put_stopped_by(struct fleet_model *fleet, const struct state *state)
 {
-    _cleanup_(freep) uint64_t *last_ms = xcalloc(fleet->n_vms + 1, sizeof *last_ms);
-    FOR_EACH_PLAN (p, state)
-        for (size_t k = 0; k < p->body->n_moves; k++)
-            note_attempt(fleet, last_ms, p->body, &p->items[k]);
+    Skein__StoppedVm *const *records;
+    for (size_t i = stopped_vms_list(state, &records); i-- > 0;) {
+        struct model_vm *vm = fleet_find_vm(fleet, records[i]->uuid);
+        if (vm != NULL && vm->state == VM_STOPPED)
+            vm->stopped_by = stopped_vm_get_policy(records[i]);
+    }
 }
 
 /* ---- where they are ---- */

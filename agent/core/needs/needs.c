@@ -2,6 +2,7 @@
 #include "agent/core/needs/needs.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/needs/recover_priv.h"
+#include "agent/core/needs/stopped_vms.h"
 #include "agent/core/needs/wake_duty.h"
 
 struct needs *needs_new(struct planning *planning)
@@ -16,6 +17,7 @@ void needs_end_term(struct needs *needs)
     needs->recovery.is_planning = false;
     needs_forget_restart_advice(needs);
     wake_duty_free(needs);
+    free(TAKE_PTR(needs->start_obstacle));
     need_queue_clear(&needs->queue);
 }
 
@@ -79,6 +81,7 @@ void needs_tick(struct needs *needs, struct step *s, const struct view *view,
         needs_state_policies(&pass);
     needs_state_requests(&pass);
     needs_state_returns(&pass);
+    needs_state_stopped_vms(&pass);
     needs_state_site_waves(&pass);
     need_queue_serve(&needs->queue, needs->term, s, &pass);
     json_decref(pass.site_drains);

@@ -50,6 +50,7 @@ struct needs {
     struct need_queue queue;
     struct requests requests;
     json_t *wave_obstacles;      /* owned; {digest of a site drain: why it got no wave} */
+    char *start_obstacle;        /* owned; why the stopped VMs that are due do not start, or NULL */
     struct wake_duty *wake_duty; /* NULL until a host has been in standby */
     struct leader_recovery recovery;
     struct planning_stop stop;

@@ -5,6 +5,7 @@
 #include "agent/core/fleet/reports.h"
 #include "agent/core/needs/needs.h"
 #include "agent/core/needs/start_plan.h"
+#include "agent/core/needs/stopped_vms.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/planning/placement.h"
 #include "proto/base/shell.h"
@@ -183,6 +184,7 @@ void needs_state_requests(struct needs_pass *pass)
 
 static void end(struct needs *needs, struct step *s, const char *why)
 {
+    needs_note_start_obstacle(needs, why);
     if (needs->requests.nonce[0] != '\0')
         needs_close_request(needs, s, needs->requests.nonce, why);
 }
@@ -264,6 +266,7 @@ void needs_requests_heard(struct needs *needs, struct step *s, const struct view
         end(needs, s, err.msg);
     } else {
         q->failures = 0;
+        needs_note_start_obstacle(needs, NULL);
         put(needs, s, view, state, answer, body);
     }
 }

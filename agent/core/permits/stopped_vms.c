@@ -1,5 +1,7 @@
 #include "agent/core/permits/stopped_vms.h"
 
+#include "agent/core/orders/tags.h"
+#include "agent/core/state/stopped_vms.h"
 #include "planner/core/constraints/fit.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -31,11 +33,22 @@ int stopped_vms_check_holds(const struct admin *admin, Skein__VmDetail *const *v
     return 0;
 }
 
-int stopped_vms_check_autostart(Skein__VmDetail *const *vms, size_t n, struct err *err)
+/* If such a VM starts with its host, the policy stops it again. */
+static bool is_stopped_by_policy(const struct state *state, const struct settings *settings,
+                                 const Skein__VmDetail *vm)
+{
+    if (state == NULL)
+        return tags_get_for_vm(settings, vm, TAG_POWER_POLICY) != NULL;
+    return stopped_vm_get_policy(stopped_vms_find(state, vm->uuid)) != NULL;
+}
+
+int stopped_vms_check_autostart(const struct state *state, const struct settings *settings,
+                                Skein__VmDetail *const *vms, size_t n, struct err *err)
 {
     for (size_t i = 0; i < n; i++) {
         const char *name = or_empty(vms[i]->name);
-        if (is_stopped(vms[i]) && vms[i]->autostart)
+        if (is_stopped(vms[i]) && vms[i]->autostart &&
+            !is_stopped_by_policy(state, settings, vms[i]))
             return err_set(err, ERR_CONFLICT,
                            "a wake-up would start its shut-off VM %s; on that host, run: %s", name,
                            SHELL("virsh autostart --disable %s", name));

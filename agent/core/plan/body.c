@@ -293,6 +293,18 @@ static bool is_plain_migration(const struct plan_move *m)
            !m->how.between_sites && m->map == NULL;
 }
 
+/* Returns true if the action only serves to start a VM as it is defined. */
+static bool is_way_back(const struct plan_move *m)
+{
+    if (m->type == PLAN_START)
+        return m->definition == NULL && m->definition_digest == NULL;
+    if (m->type != PLAN_MIGRATE)
+        return m->type == PLAN_WAKE;
+    if (m->how.mode != MIGRATE_OFFLINE || m->how.storage != MIGRATE_STORAGE_NONE)
+        return false;
+    return m->how.accepted == 0 && !m->how.plain && !m->how.between_sites && m->map == NULL;
+}
+
 /* Returns true if the plan's class allows the action. HA plans run without approval, so a recovery
  * plan may only restart VMs and wake hosts, and a make-room plan may only migrate VMs. */
 static bool is_allowed(const struct plan_body *b, const struct plan_move *m)
@@ -304,6 +316,8 @@ static bool is_allowed(const struct plan_body *b, const struct plan_move *m)
         return is_plain_migration(m);
     if (plan_class_is_wake(b->class))
         return m->type == PLAN_WAKE && b->policy[0] == '\0';
+    if (work_kind_of_class(b->class) == WORK_START)
+        return is_way_back(m) && b->policy[0] == '\0';
     return !restarts;
 }
 
@@ -414,8 +428,11 @@ bool plan_move_is_power(const struct plan_move *m)
 
 bool plan_move_is_policy_power(const struct plan_body *b, const struct plan_move *m)
 {
-    return b->vm_power && (m->type == PLAN_SHUTDOWN || m->type == PLAN_START) &&
-           b->policy[0] != '\0' && (strcmp(b->class, "safety") == 0 || b->emergency);
+    if (m->type != PLAN_SHUTDOWN && m->type != PLAN_START)
+        return false;
+    if (!b->vm_power || b->policy[0] == '\0')
+        return false;
+    return b->emergency || text_is(b->class, "safety") || text_is(b->class, "optimise");
 }
 
 bool plan_move_stops(const struct plan_move *m)
@@ -461,7 +478,8 @@ bool plan_class_is_wake(const char *class)
 
 bool plan_class_is_preapproved(const char *class)
 {
-    return plan_class_is_ha(class) || plan_class_is_wake(class);
+    return plan_class_is_ha(class) || plan_class_is_wake(class) ||
+           work_kind_of_class(class) == WORK_START;
 }
 
 bool plan_class_never_waits(const char *class)
@@ -482,7 +500,7 @@ bool plan_class_is_asked_for(const char *class)
 bool plan_move_overrides_holds(const struct plan_body *b, const struct plan_move *m)
 {
     /* A hold keeps a VM on its host. The VM's own tag has consented to a shutdown by the policy. */
-    return work_of(b)->overrides_holds || plan_move_is_policy_power(b, m);
+    return work_of(b)->overrides_holds || (b->emergency && plan_move_is_policy_power(b, m));
 }
 
 const char *plan_move_what(const struct plan_move *m)

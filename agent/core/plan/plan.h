@@ -117,7 +117,7 @@ bool plan_class_is_recovery(const char *class);
 bool plan_class_is_ha(
     const char *class); /* true for recovery and make-room, which enabling HA approves */
 bool plan_class_is_wake(const char *class);
-bool plan_class_is_preapproved(const char *class); /* true for the HA classes and wake */
+bool plan_class_is_preapproved(const char *class); /* true for the HA classes, wake and start */
 /* True for recovery and wake, which other plans, general approval rules and the circuit breaker do
  * not delay. */
 bool plan_class_never_waits(const char *class);

@@ -92,6 +92,12 @@ static const struct work kinds[WORK_KINDS] = {
                       .priority = 5,
                       .reserved_plans = 2,
                       .approval = APPROVAL_USER},
+    [WORK_START] = {.name = "start",
+                    .class = "start",
+                    .purpose = "Start VMs again after a drain, or after their policy has ended",
+                    .priority = 5,
+                    .approval = APPROVAL_SHUTDOWN,
+                    .passes_breaker = true},
     [WORK_RELIEF] = {.name = "relief",
                      .class = "optimise",
                      .purpose = "Relieve an urgent or saturated host, or wake a host",
@@ -101,6 +107,13 @@ static const struct work kinds[WORK_KINDS] = {
                      .scope = SCOPE_POLICY,
                      .hourly_limit = HOURLY_ALL,
                      .is_preference = true},
+    [WORK_VM_POWER] = {.name = "vm-power",
+                       .class = "optimise",
+                       .purpose = "Stop or start VMs for a policy",
+                       .priority = 6,
+                       .approval = APPROVAL_USER,
+                       .scope = SCOPE_POLICY,
+                       .passes_breaker = true},
     [WORK_OPTIMISE] = {.name = "optimise",
                        .class = "optimise",
                        .purpose = "Balance load or save energy",
@@ -136,6 +149,8 @@ enum work_kind work_kind_of(const struct plan_body *body)
     if (body->emergency)
         return WORK_EMERGENCY;
     enum work_kind kind = work_kind_of_class(body->class);
+    if (kind == WORK_OPTIMISE && body->vm_power)
+        return WORK_VM_POWER;
     bool relieves = (body->urgent || body->has_wake) && !body->has_standby;
     if (kind == WORK_OPTIMISE && relieves)
         return WORK_RELIEF;

@@ -23,7 +23,9 @@ enum work_kind {
     WORK_ROLLBACK,
     WORK_DRILL,
     WORK_RESTORE,
+    WORK_START,
     WORK_RELIEF,
+    WORK_VM_POWER,
     WORK_OPTIMISE,
 };
 
@@ -32,10 +34,11 @@ enum work_kind {
 #define WORK_PRIORITY_LAST 7
 
 enum work_approval {
-    APPROVAL_USER,    /* a user, or a standing order */
-    APPROVAL_REQUEST, /* the same, for a plan that answers a user's signed request */
-    APPROVAL_HA,      /* the admin's consent to high availability */
-    APPROVAL_STANDBY, /* the approval of the host's standby */
+    APPROVAL_USER,     /* a user, or a standing order */
+    APPROVAL_REQUEST,  /* the same, for a plan that answers a user's signed request */
+    APPROVAL_HA,       /* the admin's consent to high availability */
+    APPROVAL_STANDBY,  /* the approval of the host's standby */
+    APPROVAL_SHUTDOWN, /* the approval of the VM's shutdown */
 };
 
 /* Each scope has at most one approved plan, and different scopes run side by side. */

@@ -121,7 +121,9 @@ static int check_no_own_work(const struct departures *d, const struct view_host 
     if (stopped_vms_check_holds(state_admin(d->state), h->vms, h->n_vms, &d->step->now, &hold) < 0)
         return err_set(err, code, "%s", hold.msg);
     /* An update may itself have shut VMs down, and those should start again. */
-    return kind == DEPARTURE_UPDATE ? 0 : stopped_vms_check_autostart(h->vms, h->n_vms, err);
+    if (kind == DEPARTURE_UPDATE)
+        return 0;
+    return stopped_vms_check_autostart(d->state, state_settings(d->state), h->vms, h->n_vms, err);
 }
 
 /* One or two voters have no quorum to spare, so they may be updated one at a time. */

@@ -8,6 +8,7 @@
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/planning.h"
+#include "agent/core/state/automation.h"
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
 
@@ -18,6 +19,23 @@ static void limit_plan_size(json_t *doc)
     json_t *limits = json_object_get(doc, "limits");
     json_object_set_new(limits, "plan_actions", json_integer(PLAN_MOVES_MAX));
     json_object_set_new(limits, "plan_bytes", json_integer(PLAN_BODY_MAX));
+}
+
+/* A standing order approves a plan only as a whole, so shutdowns and starts come in parts. */
+static void add_order_budgets(const struct step *s, const struct state *state, json_t *doc)
+{
+    _cleanup_(freep) struct automation *orders = NULL;
+    _cleanup_json_ json_t *budgets = json_object();
+    size_t n = automation_list(state, s->now.wall, &orders);
+    for (const struct automation *a = orders; a < orders + n; a++) {
+        if (a != automation_of(orders, n, a->policy) || a->state < AUTOMATION_EXPIRING)
+            continue;
+        unsigned used = state_count_order_actions(state, a->vote->key, s->now.wall);
+        json_object_set_new(budgets, a->policy,
+                            json_integer(a->moves_per_hour - MIN(used, a->moves_per_hour)));
+    }
+    if (json_object_size(budgets) > 0)
+        json_object_set(json_object_get(doc, "decision_state"), "order_budgets", budgets);
 }
 
 /* Adds a drain's own limit on concurrent migrations. */
@@ -70,6 +88,7 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
     bool previews_drain = purpose->request != NULL && purpose->request->kind == PLAN_KIND_DRAIN;
     planning_mark_unknown_hosts(s, view, previews_drain ? purpose->request->hosts : NULL, fleet);
     planning_add_guards(planning, state, fleet->terms);
+    add_order_budgets(s, state, fleet->terms);
     reservations_put(planning->reservations, view, s->now.mono, fleet->terms);
     const struct arbiter a = planning_get_arbiter(planning, s, view, state);
     planning_add_reservations_to_snapshot(&a, purpose, fleet->terms);
@@ -208,7 +227,8 @@ static bool is_asked_by_name(const struct plan_request *request)
 /* Returns the priority with which the request is planned around claims, or 0 if it is not. */
 static unsigned get_request_priority(const struct plan_request *request)
 {
-    bool moves_vms = request->kind == PLAN_KIND_MOVES || request->kind == PLAN_KIND_WAVE;
+    bool moves_vms = request->kind == PLAN_KIND_MOVES || request->kind == PLAN_KIND_WAVE ||
+                     request->kind == PLAN_KIND_START;
     if (request->preview || request->class == NULL || !moves_vms)
         return 0;
     return work_get(work_kind_of_class(request->class))->priority;

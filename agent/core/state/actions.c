@@ -89,6 +89,7 @@ int state_apply_permit(struct state *st, const Skein__Permit *t, struct err *err
         skein__action_report__free_unpacked(TAKE_PTR(i->report), NULL);
     skein__permit__free_unpacked(i->permit, NULL);
     i->permit = CODEC_COPY(t);
+    state_stopped_vms_permitted(st, p->body, i);
     st->last.kind = STATE_PERMIT;
     set_text(st->last.plan, sizeof st->last.plan, p->body->id);
     set_text(st->last.action, sizeof st->last.action, i->move->id);
@@ -226,5 +227,6 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
         admin_moved(st->admin, p, i->move);
     state_power_reported(st, p->body, i->move, r);
     state_record_power_result(st, i);
+    state_stopped_vms_reported(st, i, st->last.at);
     return 0;
 }

@@ -62,6 +62,11 @@ Skein__StateImage *state_image(const struct state *st)
     reservations.n_added = st->n_reservations;
     if (reservations.n_added > 0)
         m->reservations = CODEC_COPY(&reservations);
+    Skein__StoppedVms stopped = SKEIN__STOPPED_VMS__INIT;
+    stopped.vms = st->stopped_vms;
+    stopped.n_vms = st->n_stopped_vms;
+    if (st->records_stopped_vms)
+        m->stopped_vms = CODEC_COPY(&stopped);
     if (st->cluster != NULL)
         m->cluster = CODEC_COPY(st->cluster);
     if (st->roll != NULL)
@@ -173,6 +178,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
         ha_restore(fresh->ha, image->inventory, err) < 0 ||
         state_fence_restore(fresh, image, err) < 0 ||
         state_load_cluster_record(fresh, image->cluster, err) < 0 ||
+        state_stopped_vms_restore(fresh, image->stopped_vms, err) < 0 ||
         state_roll_restore(fresh, image->roll, err) < 0)
         return err_wrap(err, "state image");
     timeline_restore(fresh->timeline, image);

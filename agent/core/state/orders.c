@@ -90,8 +90,6 @@ static int find_order(const struct state *st, const char *id, size_t *ret, struc
                    found == 0 ? "is no" : "is more than one", id);
 }
 
-static unsigned spent(const struct state *st, const char *digest, msec at);
-
 /* Puts the open plans of a replaced order under its successor, if the successor covers them. */
 static void hand_over_plans(struct state *st, const char *replaced, const Skein__Vote *successor,
                             const struct order *terms)
@@ -101,7 +99,8 @@ static void hand_over_plans(struct state *st, const char *replaced, const Skein_
         size_t k = FIND_POINTER_INDEX_BY_TEXT(p->votes, p->n_votes, key, replaced);
         if (k == p->n_votes || plan_state_ended(p->state) ||
             order_covers(terms, p->body, st->last.at, &(struct err){0}) < 0 ||
-            spent(st, successor->key, st->last.at) + p->body->n_moves > terms->moves_per_hour)
+            state_count_order_actions(st, successor->key, st->last.at) + p->body->n_moves >
+                terms->moves_per_hour)
             continue;
         Skein__Vote *vote = CODEC_COPY(successor);
         vote->at_ms = p->votes[k]->at_ms; /* a notice period does not start again */
@@ -223,7 +222,7 @@ static bool uses(const struct plan *p, const char *digest)
 }
 
 /* Moves under it that began in the last hour or may yet begin. */
-static unsigned spent(const struct state *st, const char *digest, msec at)
+unsigned state_count_order_actions(const struct state *st, const char *digest, msec at)
 {
     msec hour = state_timer(st, HOUR);
     unsigned n = 0;
@@ -271,7 +270,7 @@ static int check_use(const struct state *st, const struct plan *p, const Skein__
         return err_set(err, ERR_DENIED, "the scheduled drain has not started");
     if (!st->has_large_tables) /* a voter of version 0.4.0 also applies this limit to a roll */
         o.moves_per_hour = MIN(o.moves_per_hour, (unsigned)ORDER_MOVES_MAX);
-    unsigned n = spent(st, vote->key, at);
+    unsigned n = state_count_order_actions(st, vote->key, at);
     if (n + p->body->n_moves > o.moves_per_hour)
         return err_set(err, ERR_LIMIT,
                        "standing order %s has already used %u of its %u migrations per hour",

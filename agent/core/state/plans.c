@@ -186,23 +186,28 @@ static int approve_recovery(const struct state *st, struct plan *p, struct err *
     return 0;
 }
 
-/* Only an approved plan can record a host as being in standby, and that approval covers the way
- * back. A host that is off for another reason, such as fencing, is never switched on like this. */
-static int approve_wake(const struct state *st, struct plan *p, struct err *err)
+/* Only an approved plan can record a host as being in standby, or a VM as stopped, and that
+ * approval covers the way back. A host that is off for another reason, such as fencing, is never
+ * switched on like this. */
+static int approve_way_back(const struct state *st, struct plan *p, struct err *err)
 {
     struct err closed;
-    if (!plan_class_is_wake(p->body->class))
+    bool starts_vms = work_kind_of(p->body) == WORK_START;
+    if (!plan_class_is_wake(p->body->class) && !starts_vms)
         return 0;
-    for (size_t i = 0; i < p->body->n_moves; i++) {
-        const Skein__HostPower *power = state_power(st, p->body->moves[i].to);
-        if (power == NULL || !power->asleep)
+    if (starts_vms && state_check_start_plan(st, p->body, err) < 0)
+        return -(int)err->code;
+    for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
+        const Skein__HostPower *power = state_power(st, m->to);
+        if (m->type == PLAN_WAKE && (power == NULL || !power->asleep))
             return err_set(err, ERR_DENIED, "plan %s: Skein has not put %s into standby",
-                           p->body->id, p->body->moves[i].to);
+                           p->body->id, m->to);
     }
     if (state_judge(st, p, st->last.at, &closed) < 0)
         return 0;
     p->state = SKEIN__PLAN_STATE__PLAN_APPROVED;
-    replace_copy(&p->reason, "the approval of the standby covers the wake-up");
+    replace_copy(&p->reason, starts_vms ? "the approval of the shutdown covers the start"
+                                        : "the approval of the standby covers the wake-up");
     return 0;
 }
 
@@ -211,7 +216,7 @@ int state_apply_put(struct state *st, const Skein__PlanPut *put, struct err *err
     _cleanup_(plan_freep) struct plan *p = NULL;
     if (check_put(st, put, err) < 0 || plan_new(put, &p, err) < 0 ||
         check_vms_free(st, p, err) < 0 || attach_request(st, p, err) < 0 ||
-        approve_recovery(st, p, err) < 0 || approve_wake(st, p, err) < 0)
+        approve_recovery(st, p, err) < 0 || approve_way_back(st, p, err) < 0)
         return -(int)err->code;
     p->changed_at = st->last.at;
     p->made_at = MAX(st->last.at, admin_newest_hold(st->admin));

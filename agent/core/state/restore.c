@@ -225,6 +225,10 @@ static void keep_current(const struct state *st, Skein__StateImage *m)
     EXCHANGE_LIST(m, now, told);
     EXCHANGE_LIST(m, now, alerts);
     keep_current_records(st, m, now, continues);
+    /* A voter that does not support the records must not differ from the others. */
+    if (continues || now->stopped_vms == NULL || now->stopped_vms->n_vms > 0 ||
+        m->stopped_vms == NULL)
+        EXCHANGE(m, now, stopped_vms);
     if (continues || now->n_orders > 0)
         EXCHANGE_LIST(m, now, orders);
     if (continues || now->n_freezes > 0 || (m->n_freezes > 0 && m->freezes[0]->shutdown))

@@ -34,6 +34,7 @@ void state_free(struct state *st)
     codec_free_message_list(st->acknowledgements, st->n_acknowledgements);
     codec_free_message_list(st->alerts, st->n_alerts);
     codec_free_message_list(st->reservations, st->n_reservations);
+    codec_free_message_list(st->stopped_vms, st->n_stopped_vms);
     json_decref(st->signer_checks);
     state_drop_roots(st);
     skein__fence_state__free_unpacked(st->fence, NULL);
@@ -298,6 +299,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_host_changes(st, entry->host_changes, err);
     case SKEIN__ENTRY__KIND_CLUSTER_STEP:
         return state_apply_shutdown_or_start_progress(st, entry->cluster_step, err);
+    case SKEIN__ENTRY__KIND_FORGET_STOPPED_VMS:
+        return state_apply_forget_stopped_vms(st, entry->forget_stopped_vms, err);
     case SKEIN__ENTRY__KIND__NOT_SET:
     case _SKEIN__ENTRY__KIND__CASE_IS_INT_SIZE:
         break;
@@ -336,6 +339,10 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
     }
     if (entry->has_speed_milli)
         st->speed_milli = entry->speed_milli;
+    if (entry->with_stopped_vms && !st->records_stopped_vms) {
+        state_stopped_vms_inherit(st); /* from here on, all voters have the same records */
+        st->records_stopped_vms = true;
+    }
     state_note_change(st);
     retain(st);
     return 0;

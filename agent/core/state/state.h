@@ -67,6 +67,7 @@ enum state_change_kind {
 
     STATE_RESERVATIONS, /* placement reservations were added or have ended */
     STATE_HOSTS,        /* host records have changed */
+    STATE_STOPPED_VMS,  /* records of stopped VMs were removed */
     STATE_CLUSTER, /* a cluster command; sets `stage` (audit event or NULL), `about`, `reason` */
     STATE_REFUSED,
 };
@@ -181,6 +182,8 @@ bool state_plan_matches_vm_group_request(const struct state *st, const Skein__Re
 /* Standing orders in force (some may have expired), oldest first; key is the order's digest. */
 size_t state_orders(const struct state *st, Skein__Vote *const **ret);
 int state_read_order(const Skein__Vote *v, struct order *ret, struct err *err);
+/* Returns how many actions count against the hourly limit of the order with this digest. */
+unsigned state_count_order_actions(const struct state *st, const char *digest, msec at);
 /* One that would approve this waiting plan at wall, its budget included; NULL, and why not. */
 const Skein__Vote *state_order_for(const struct state *st, const struct plan *p, msec wall,
                                    struct err *err);

@@ -46,7 +46,10 @@ struct state {
     size_t n_alerts, cap_alerts;
     Skein__Reservation **reservations; /* likewise */
     size_t n_reservations, cap_reservations;
-    Skein__Roll *roll; /* owned; NULL: there never was one */
+    Skein__StoppedVm **stopped_vms; /* sorted by UUID */
+    size_t n_stopped_vms, cap_stopped_vms;
+    bool records_stopped_vms; /* all voters do; see stopped_vms.h */
+    Skein__Roll *roll;        /* owned; NULL: there never was one */
     struct roll_terms roll_terms;
     struct Skein__FenceState *fence; /* owned; NULL: empty */
     Skein__ClusterRecord *cluster;   /* owned; NULL: empty */
@@ -164,6 +167,20 @@ void state_set_standby_origin(Skein__HostPower *record, const struct plan_body *
 int state_apply_host_changes(struct state *st, const Skein__HostChanges *m, struct err *err);
 /* Applies a transition that an action or a signed command causes, if the record has a status. */
 void state_set_host_phase(struct state *st, const char *host, Skein__HostPhase phase);
+
+/* ---- state/stopped_vms.c ---- */
+
+/* Update the records after a new permit, and after a new report, of any action. */
+void state_stopped_vms_permitted(struct state *st, const struct plan_body *body,
+                                 const struct plan_item *item);
+void state_stopped_vms_reported(struct state *st, const struct plan_item *item, msec at);
+/* Replaces the records by those that follow from the stored plans. */
+void state_stopped_vms_inherit(struct state *st);
+int state_apply_forget_stopped_vms(struct state *st, const Skein__StoppedVms *m, struct err *err);
+/* Checks that a plan of the class "start" concerns only VMs that are due. */
+int state_check_start_plan(const struct state *st, const struct plan_body *body, struct err *err);
+/* Call this after the plans have been restored. m may be NULL. */
+int state_stopped_vms_restore(struct state *st, const Skein__StoppedVms *m, struct err *err);
 
 /* ---- state/told.c ---- */
 

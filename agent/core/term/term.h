@@ -39,9 +39,10 @@ struct term {
     uint64_t number;
     bool leads;
     char leader[HV_NAME_MAX];
-    bool uses_claims;   /* all voters support them; see state/exclusion.h */
-    bool uses_reserves; /* all voters support them; see plan/shared_limits.h */
-    msec began;         /* mono: leads since then */
+    bool uses_claims;         /* all voters support them; see state/exclusion.h */
+    bool uses_reserves;       /* all voters support them; see plan/shared_limits.h */
+    bool records_stopped_vms; /* likewise; see state/stopped_vms.h */
+    msec began;               /* mono: leads since then */
     /* mono: no migration gets a permit until then, unless this voter group has been replaced */
     msec permits_held_until;
     uint64_t permits_held_for_group;

@@ -137,7 +137,10 @@ static void say_delay(struct why *w, const struct model *m, const struct model_h
 
 static bool saves_power(const json_t *policy)
 {
-    return why_policy_is_on(policy) && json_path_equals(policy, "goal", "consolidate");
+    if (!why_policy_is_on(policy))
+        return false;
+    return json_path_equals(policy, "goal", "consolidate") ||
+           json_at(policy, "run.health.kept_awake") != NULL;
 }
 
 /* Prints why no policy puts the host into standby. */
@@ -157,6 +160,12 @@ static void say_power_policies(struct why *w, const struct model *m, const struc
             json_path_equals(policy, "run.health.params.windows", ""))
             why_add_line(w, "The host stays awake until the next night of %s starts, at %s %s.",
                          text_of(policy, "name"), start, text_of(policy, "run.health.params.zone"));
+        const json_t *wish = json_object_get(json_at(policy, "run.health.kept_awake"), host->name);
+        if (wish != NULL) {
+            why_add_line(w, "Policy %s keeps the host awake%s%s", text_of(wish, "policy"),
+                         text_of(wish, "reason")[0] != '\0' ? ": " : ".", text_of(wish, "reason"));
+            return;
+        }
         if (n++ == 0)
             say_delay(w, m, host);
         why_add_line(w, "Policy %s (%s): %s", text_of(policy, "name"), text_of(policy, "mode"),

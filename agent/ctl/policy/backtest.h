@@ -6,6 +6,7 @@
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/trace/csv.h"
 #include "planner/trace/replay.h"
+#include "planner/worker/worker.h"
 
 struct backtest_options {
     char **paths; /* of the policies */
@@ -32,6 +33,7 @@ struct backtest_policy {
     char last_error[sizeof((struct err *)NULL)->msg]; /* also of a single hook call */
     char *blocked_why; /* why its last evaluation left a VM misplaced; owned, or NULL */
     json_t *last_body, *last_hints; /* of its last evaluation; owned, or NULL */
+    char *vm_power_refusal;         /* why it once could not stop or start a VM; owned, or NULL */
 };
 
 /* Begins as {.o = ...}. */
@@ -43,6 +45,7 @@ struct backtest {
     json_t *plans;  /* borrowed; receives the body of each plan that begins, unless it is NULL */
     json_t *import; /* borrowed; the report of import_finish(), or NULL */
     bool assumes_installation;
+    json_t *effects; /* borrowed; collects {policy: {what it has done: true}}, unless it is NULL */
 };
 
 void backtest_done(struct backtest *b);
@@ -52,6 +55,9 @@ int backtest_load(struct backtest *b, struct err *err);
 
 /* Replay the whole trace. A policy that fails loses that evaluation, as it does in an agent. */
 int backtest_run(struct backtest *b, struct replay *r, int n_samples, struct err *err);
+
+struct worker_request backtest_make_request(const struct backtest *b,
+                                            const struct backtest_policy *p, enum worker_task task);
 
 /* The steps of backtest_run(), for a caller that chooses when to evaluate. The second function
  * returns 1 if a plan has begun. */

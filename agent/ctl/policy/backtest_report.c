@@ -94,6 +94,8 @@ static json_t *figures(const struct replay *r)
                                           s->standby_s / 3600, "wake_ups", (json_int_t)s->wakes,
                                           "most_power_changes", s->most_power_changes));
     json_object_set_new(all, "throttled_vm_minutes", json_real(s->throttled_vm_s / 60));
+    json_object_set_new(all, "shutdowns", json_integer(s->shutdowns));
+    json_object_set_new(all, "starts", json_integer(s->starts));
     return all;
 }
 
@@ -165,6 +167,8 @@ static const struct measure {
     {"active_host_hours", "hosts in use (host-hours)", 1},
     {"standby_host_hours", "in standby (host-hours)", 1},
     {"wake_ups", "wake-ups", 0},
+    {"shutdowns", "VM shutdowns", 0},
+    {"starts", "VM starts", 0},
     {"most_power_changes", "max power changes per host/day", 0},
     {"slatah_pct", "SLATAH (% of time overloaded)", 2},
     {"pdm_pct", "PDM (% lost to migrations)", 3},

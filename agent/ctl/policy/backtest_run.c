@@ -19,6 +19,7 @@ static void release_policy(struct backtest_policy *p)
     free(p->source);
     free(p->params_text);
     free(p->blocked_why);
+    free(p->vm_power_refusal);
     json_decref(p->last_body);
     json_decref(p->last_hints);
     json_decref(p->manifest);
@@ -35,8 +36,8 @@ void backtest_done(struct backtest *b)
 
 /* ---- loading ---- */
 
-static struct worker_request request_for(const struct backtest *b, const struct backtest_policy *p,
-                                         enum worker_task task)
+struct worker_request backtest_make_request(const struct backtest *b,
+                                            const struct backtest_policy *p, enum worker_task task)
 {
     return (struct worker_request){.stem = b->stem,
                                    .task = task,
@@ -52,7 +53,7 @@ static struct worker_request request_for(const struct backtest *b, const struct 
 
 static int check(const struct backtest *b, struct backtest_policy *p, struct err *err)
 {
-    struct worker_request req = request_for(b, p, WORKER_CHECK);
+    struct worker_request req = backtest_make_request(b, p, WORKER_CHECK);
     _cleanup_(worker_result_done) struct worker_result checked = {0};
     int rc = worker_run(&req, &checked, err);
     if (rc == 0 && p->manifest == NULL) {
@@ -179,6 +180,9 @@ static void note_health(struct backtest_policy *p, const struct worker_result *r
     json_decref(p->last_hints);
     p->last_body = json_incref(result->body);
     p->last_hints = json_incref(json_at(result->health, "hints"));
+    const json_t *refusal = json_array_get(json_at(result->body, "refused"), 0);
+    if (json_path_is_true(result->body, "vm_power") && text_at(refusal, "message") != NULL)
+        replace_copy(&p->vm_power_refusal, text_at(refusal, "message"));
     free(TAKE_PTR(p->blocked_why));
     bool has_plan = json_array_size(json_at(result->body, "steps")) > 0;
     if (json_path_is_true(result->health, "misplaced") && !has_plan)
@@ -187,10 +191,22 @@ static void note_health(struct backtest_policy *p, const struct worker_result *r
         p->blocked_why = xstrdup(text_at(result->health, "stranded"));
 }
 
+/* The hooks allow, prefer and limits also run in the evaluations of other policies. */
+static void note_other_policies(const struct backtest *b, const json_t *health)
+{
+    json_object_update_recursive(b->effects, json_at(health, "effects"));
+    JSON_EACH_MEMBER (name, message, json_at(health, "guard_errors")) {
+        struct backtest_policy *p = FIND_BY_TEXT(b->policies, b->n_policies, name, name);
+        if (p != NULL && p->last_error[0] == '\0')
+            snprintf(p->last_error, sizeof p->last_error, "%s",
+                     or_empty(json_string_value(message)));
+    }
+}
+
 int backtest_decide(const struct backtest *b, struct backtest_policy *p, struct replay *r,
                     const char *snapshot, size_t len, struct err *err)
 {
-    struct worker_request req = request_for(b, p, WORKER_PLAN);
+    struct worker_request req = backtest_make_request(b, p, WORKER_PLAN);
     req.snapshot = snapshot;
     req.snapshot_len = len;
     _cleanup_(worker_result_done) struct worker_result result = {0};
@@ -204,6 +220,7 @@ int backtest_decide(const struct backtest *b, struct backtest_policy *p, struct 
     if (rc < 0)
         return rc;
     note_health(p, &result);
+    note_other_policies(b, result.health);
     replay_set_memory(r, text_of(result.manifest, "digest"), json_at(result.health, "memory"));
     rc = plan_doc_from_json(result.body, &plan, err);
     if (rc < 0 || !replay_begin(r, plan))

@@ -112,9 +112,9 @@ static void print_manifest(const char *path, const json_t *m, bool with_paramete
 }
 
 struct check_args {
-    const char *roster, *snapshot, *duration;
+    const char *roster, *snapshot, *duration, *at;
     bool uses_cluster;
-    int hours;
+    struct settling_request settling;
     struct backtest_options policies;
 };
 
@@ -124,7 +124,7 @@ static int check_settling(const struct cli *cli, const struct check_args *a, jso
     _cleanup_json_ json_t *report = NULL;
     struct err err = {0};
     fflush(stdout);
-    if (settling_run(cli, &a->policies, a->snapshot, a->hours, &report, &err) < 0)
+    if (settling_run(cli, &a->settling, &report, &err) < 0)
         return cli_failed(&err);
     JSON_EACH (manifest, manifests)
         json_object_set(manifest, "settling", report);
@@ -176,9 +176,13 @@ static CLI_COMMAND(
     "For a single policy, list the decisions that it affects, and its parameters.\n\n"
     "With --cluster or --snapshot, also simulate the policies beside the active ones at a "
     "constant\n"
-    "load. Exit with status 1 if they fail or do not settle. The cluster is not changed.\n\n",
+    "load. Exit with status 1 if they fail or do not settle. The cluster is not changed.\n"
+    "Warn about each hook that never refuses, prefers or acts in the simulation.\n\n",
     OPTION("--cluster", a.uses_cluster, "Simulate the running cluster"),
     OPTION("--snapshot FILE", a.snapshot, "Simulate this snapshot; - is standard input"),
+    OPTION("--at TIME", a.at,
+           "Simulate only from TIME on, such as 2026-11-28T00:00:00Z (default: from the\n"
+           "snapshot's time on, and on later days on which a policy acts)"),
     OPTION("--duration TIME", a.duration, "Simulate this long, from 8h to 24h (default: 24h)"),
     OPTION("--param NAME=VALUE", a.policies.typed_params,
            "Simulate with this parameter in every policy that has it. Write\n"
@@ -195,14 +199,19 @@ static CLI_COMMAND(
     int seconds = SETTLING_HOURS_MAX * 3600;
     if (cli_quantity(cli, "--duration", a.duration, UNIT_SECONDS, seconds, &seconds) != 0)
         return 2;
-    a.hours = (seconds + 3599) / 3600;
-    if (a.hours < SETTLING_HOURS_MIN)
+    a.settling =
+        (struct settling_request){&a.policies, a.snapshot, (seconds + 3599) / 3600, false, 0};
+    if (cli_time(cli, "--at", a.at, &a.settling.has_at, &a.settling.at) != 0)
+        return 2;
+    if (a.settling.hours < SETTLING_HOURS_MIN)
         return cli_usage(cli, "--duration must be at least %dh", SETTLING_HOURS_MIN);
     if (a.uses_cluster && a.snapshot != NULL)
         return cli_usage(cli, "give either --cluster or --snapshot");
     bool simulates = a.uses_cluster || a.snapshot != NULL;
     if (a.duration != NULL && !simulates)
         return cli_usage(cli, "--duration needs --cluster or --snapshot");
+    if (a.at != NULL && !simulates)
+        return cli_usage(cli, "--at needs --cluster or --snapshot");
     if (a.policies.typed_params[0] != NULL && !simulates)
         return cli_usage(cli, "--param needs --cluster or --snapshot");
     _cleanup_json_ json_t *params = NULL;

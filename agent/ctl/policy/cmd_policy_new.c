@@ -5,10 +5,13 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "proto/base/installed.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 
 #define NAME_MAX_LEN 48
+#define EDITOR_FILE ".luarc.json"
 
 static const char policy_body[] =
     "    api = 2,\n"
@@ -81,6 +84,22 @@ static int create(const char *path, const char *text, struct err *err)
     return rc;
 }
 
+/* Configures lua-language-server, unless the directory has a configuration. Returns true if so. */
+static bool create_editor_configuration(void)
+{
+    _cleanup_(freep) char *api = installed_path("share/skein/policies/api.lua");
+    _cleanup_json_ json_t *doc =
+        json_pack("{s:s, s:[s], s:{s:s, s:s, s:s, s:s, s:s}}", "runtime.version", "Lua 5.4",
+                  "workspace.library", api != NULL ? api : "/usr/share/skein/policies/api.lua",
+                  "runtime.builtin", "io", "disable", "os", "disable", "debug", "disable",
+                  "coroutine", "disable", "package", "disable");
+    if (doc == NULL || access(".luarc.jsonc", F_OK) == 0)
+        return false;
+    _cleanup_(freep) char *json = json_dumps(doc, JSON_INDENT(2));
+    _cleanup_(freep) char *text = xasprintf("%s\n", json);
+    return create(EDITOR_FILE, text, &(struct err){0}) == 0;
+}
+
 static bool is_valid_name(const char *name)
 {
     size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789_");
@@ -93,7 +112,8 @@ CLI_PLAIN_COMMAND(
     "usage: skein policy new NAME\n\n"
     "Write a small working policy to NAME.lua, and its tests to NAME_test.lua, in the current\n"
     "directory. Existing files are never overwritten. NAME consists of lower-case letters, digits\n"
-    "and underscores, and starts with a letter.\n",
+    "and underscores, and starts with a letter. Also write " EDITOR_FILE
+    " for your editor, if it is missing.\n",
     EXAMPLES("  skein policy new busy_hosts\n"
              "  skein policy test busy_hosts.lua\n"))
 {
@@ -116,8 +136,10 @@ CLI_PLAIN_COMMAND(
         unlink(policy_path);
         return cli_failed(err);
     }
-    printf("wrote %s and %s\n"
-           "to run the tests: %s\n",
-           policy_path, tests_path, SHELL("skein policy test %s", policy_path));
+    printf("wrote %s and %s\n", policy_path, tests_path);
+    if (create_editor_configuration())
+        puts("wrote " EDITOR_FILE
+             ", for completion and checks in editors with lua-language-server");
+    printf("to run the tests: %s\n", SHELL("skein policy test %s", policy_path));
     return 0;
 }

@@ -6,6 +6,7 @@
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/policy_held.h"
 #include "agent/ctl/policy/policy_prompt.h"
+#include "agent/ctl/policy/settling_days.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/settings.h"
 #include "planner/trace/unrest.h"
@@ -14,6 +15,8 @@
 #include "proto/json_read.h"
 
 #define SAMPLES_PER_HOUR 6 /* several in each cooldown, and at least one in a VM's history */
+#define HOUR_MS ((msec)3600000)
+#define FURTHER_PERIODS_MAX 3
 
 /* ---- the active policies, as [{"name", "source"}] ---- */
 
@@ -87,6 +90,9 @@ static void report_policies(const struct backtest *b, const json_t *snapshot, js
         if (p->blocked_why != NULL)
             json_array_append_new(
                 warnings, json_sprintf("policy %s is blocked: %s", p->name, p->blocked_why));
+        if (p->vm_power_refusal != NULL && p->blocked_why == NULL)
+            json_array_append_new(warnings, json_sprintf("policy %s cannot stop or start a VM: %s",
+                                                         p->name, p->vm_power_refusal));
         if (!is_operand(b, p) || p->last_body == NULL)
             continue;
         json_array_extend(warnings, p->last_hints);
@@ -182,42 +188,164 @@ static int report_lost_saving(const struct backtest *b, struct replay *r, json_t
     return 0;
 }
 
-int settling_run(const struct cli *cli, const struct backtest_options *given,
-                 const char *snapshot_path, int hours, json_t **ret, struct err *err)
-{
-    _cleanup_(freep) char *text = NULL;
-    _cleanup_json_ json_t *active = json_array();
-    struct backtest_options options = *given;
-    options.active = active;
-    _cleanup_(backtest_done) struct backtest b = {.o = &options};
-    _cleanup_(trace_freep) struct trace *t = NULL;
-    _cleanup_(replay_freep) struct replay *r = NULL;
-    size_t len;
-    if (policy_read_snapshot(cli, snapshot_path, &text, &len, err) < 0 ||
-        trace_constant(text, len, hours * SAMPLES_PER_HOUR, 3600000 / SAMPLES_PER_HOUR, &t, err) <
-            0)
-        return -(int)err->code;
-    int rc = snapshot_path != NULL ? list_from_snapshot(t->base, active, err)
-                                   : list_from_cluster(cli, active, err);
-    json_object_del(t->base, "guards"); /* the backtest adds the versions that it runs */
-    if (rc < 0 || backtest_load(&b, err) < 0 || replay_new(t, &r, err) < 0 ||
-        backtest_run(&b, r, t->n_samples, err) < 0)
-        return -(int)err->code;
+/* ---- the periods ---- */
 
+struct settling {
+    const struct cli *cli;
+    const struct settling_request *request;
+    json_t *snapshot, *active, *effects;
+    json_t *idle;    /* warnings about what has had no effect so far */
+    msec next;       /* when a policy does something that no period has shown; 0: never */
+    char policy[64]; /* that policy */
+};
+
+static void settling_done(struct settling *s)
+{
+    json_decref(s->snapshot);
+    json_decref(s->active);
+    json_decref(s->effects);
+    json_decref(s->idle);
+}
+
+static int make_report(const struct backtest *b, const struct trace *t, struct replay *r, int hours,
+                       json_t **ret, struct err *err)
+{
     int n_standbys;
     replay_standbys(r, &n_standbys);
     json_t *conflicts = unrest_find(r);
-    _cleanup_json_ json_t *report = json_pack(
-        "{s:i, s:i, s:o, s:[], s:[], s:[], s:[], s:[]}", "standbys", n_standbys, "hours", hours,
-        "conflicts", conflicts, "policies", "errors", "warnings", "notes", "moves");
-    report_policies(&b, t->base, report);
+    _cleanup_json_ json_t *report =
+        json_pack("{s:i, s:I, s:I, s:i, s:o, s:[], s:[], s:[], s:[], s:[]}", "standbys", n_standbys,
+                  "shutdowns", (json_int_t)replay_totals(r)->shutdowns, "starts",
+                  (json_int_t)replay_totals(r)->starts, "hours", hours, "conflicts", conflicts,
+                  "policies", "errors", "warnings", "notes", "moves");
+    report_policies(b, t->base, report);
     report_moves(t, r, json_at(report, "moves"));
-    for (int i = 0; i < b.n_policies && json_array_size(conflicts) == 0; i++)
-        report_postponed_moves(&b.policies[i], report);
-    json_object_set_new(report, "settles", json_boolean(json_array_size(conflicts) == 0));
+    for (int i = 0; i < b->n_policies && json_array_size(conflicts) == 0; i++)
+        report_postponed_moves(&b->policies[i], report);
     report_overload(r, json_at(report, "warnings"));
-    if (report_lost_saving(&b, r, json_at(report, "warnings"), err) < 0)
+    if (report_lost_saving(b, r, json_at(report, "warnings"), err) < 0)
         return -(int)err->code;
+    *ret = TAKE_PTR(report);
+    return 0;
+}
+
+/* Lists what the given policies have not done yet, and looks for a time at which one does. */
+static int look_ahead(struct settling *s, const struct backtest *b, struct replay *r, bool searches,
+                      struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    if (replay_snapshot(r, &text, &len, err) < 0)
+        return -(int)err->code;
+    json_array_clear(s->idle);
+    s->next = 0;
+    for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
+        if (!is_operand(b, p))
+            continue;
+        settling_warn_of_idle_parts(b, p, s->idle);
+        if (!searches || s->next != 0)
+            continue;
+        s->next = settling_find_active_time(b, p, text, len, replay_now(r));
+        snprintf(s->policy, sizeof s->policy, "%s", p->name);
+    }
+    return 0;
+}
+
+/* Each period begins with the cluster as the snapshot shows it. */
+static int simulate(struct settling *s, msec from, bool searches, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    struct backtest_options options = *s->request->policies;
+    options.active = s->active;
+    _cleanup_(backtest_done) struct backtest b = {.o = &options, .effects = s->effects};
+    _cleanup_(trace_freep) struct trace *t = NULL;
+    _cleanup_(replay_freep) struct replay *r = NULL;
+    int hours = s->request->hours;
+    size_t len;
+    json_object_set_new(s->snapshot, "taken_at", json_string(TIME_TEXT(from)));
+    if (canon_dump(s->snapshot, &text, &len, err) < 0 ||
+        trace_constant(text, len, hours * SAMPLES_PER_HOUR, HOUR_MS / SAMPLES_PER_HOUR, &t, err) <
+            0)
+        return -(int)err->code;
+    json_object_del(t->base, "guards"); /* the backtest adds the versions that it runs */
+    if (backtest_load(&b, err) < 0 || replay_new(t, &r, err) < 0 ||
+        backtest_run(&b, r, t->n_samples, err) < 0 || look_ahead(s, &b, r, searches, err) < 0)
+        return -(int)err->code;
+    return make_report(&b, t, r, hours, ret, err);
+}
+
+static void add_period(json_t *report, const json_t *period, msec from, msec offset,
+                       const char *policy)
+{
+    static const char *const lists[] = {"errors", "warnings"};
+    static const char *const counts[] = {"standbys", "shutdowns", "starts"};
+    json_array_append_new(json_at(report, "further_periods"),
+                          json_pack("{s:s, s:s}", "from", TIME_TEXT(from), "policy", policy));
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        JSON_EACH (text, json_at(period, lists[i]))
+            if (!json_list_contains(json_at(report, lists[i]), json_string_value(text)))
+                json_array_append(json_at(report, lists[i]), text);
+    for (size_t i = 0; i < ARRAY_SIZE(counts); i++)
+        json_integer_set(json_at(report, counts[i]), json_integer_at_path(report, counts[i]) +
+                                                         json_integer_at_path(period, counts[i]));
+    JSON_EACH (text, json_at(period, "conflicts"))
+        json_array_append_new(
+            json_at(report, "conflicts"),
+            json_sprintf("from %s on: %s", TIME_TEXT(from), json_string_value(text)));
+    JSON_EACH (move, json_at(period, "moves")) {
+        json_integer_set(json_at(move, "minute"),
+                         json_integer_at_path(move, "minute") + offset / 60000);
+        json_array_append(json_at(report, "moves"), move);
+    }
+}
+
+static int read_cluster(struct settling *s, msec *ret_taken_at, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_(model_freep) struct model *m = NULL;
+    size_t len;
+    if (policy_read_snapshot(s->cli, s->request->snapshot, &text, &len, err) < 0 ||
+        model_parse(text, len, &m, err) < 0 ||
+        canon_parse(text, len, "snapshot", &s->snapshot, err) < 0)
+        return -(int)err->code;
+    *ret_taken_at = m->taken_at;
+    if (s->request->snapshot != NULL)
+        return list_from_snapshot(s->snapshot, s->active, err);
+    return list_from_cluster(s->cli, s->active, err);
+}
+
+int settling_run(const struct cli *cli, const struct settling_request *request, json_t **ret,
+                 struct err *err)
+{
+    _cleanup_(settling_done) struct settling s = {.cli = cli,
+                                                  .request = request,
+                                                  .active = json_array(),
+                                                  .effects = json_object(),
+                                                  .idle = json_array()};
+    _cleanup_json_ json_t *report = NULL;
+    msec first = 0;
+    if (read_cluster(&s, &first, err) < 0)
+        return -(int)err->code;
+    if (request->has_at)
+        first = request->at;
+    if (simulate(&s, first, !request->has_at, &report, err) < 0)
+        return -(int)err->code;
+    json_object_set_new(report, "from", json_string(TIME_TEXT(first)));
+    json_object_set_new(report, "further_periods", json_array());
+    for (int n = 1; s.next != 0; n++) {
+        _cleanup_json_ json_t *period = NULL;
+        _cleanup_(freep) char *policy = xstrdup(s.policy);
+        msec from = s.next - request->hours * HOUR_MS / 2; /* the hours before set the scene */
+        size_t n_idle = json_array_size(s.idle);
+        if (simulate(&s, from, n < FURTHER_PERIODS_MAX, &period, err) < 0)
+            return -(int)err->code;
+        add_period(report, period, from, from - first, policy);
+        if (json_array_size(s.idle) == n_idle) /* the next search would find the same again */
+            break;
+    }
+    json_array_extend(json_at(report, "warnings"), s.idle);
+    json_object_set_new(report, "settles",
+                        json_boolean(json_array_size(json_at(report, "conflicts")) == 0));
     *ret = TAKE_PTR(report);
     return 0;
 }
@@ -235,10 +363,18 @@ void settling_print(const json_t *report)
         fprintf(stderr, "warning: %s\n", json_string_value(warning));
     printf("\nSimulated for %d hours at a constant load: %s\n",
            (int)json_integer_at_path(clean, "hours"), names);
+    JSON_EACH (period, json_at(clean, "further_periods"))
+        printf("Also simulated from %s on, because %s acts then.\n", text_of(period, "from"),
+               text_of(period, "policy"));
+    puts("Not simulated: other days (see --at), drains, failures, and changes of the load or of "
+         "external values.");
     JSON_EACH (note, json_at(clean, "notes"))
         puts(json_string_value(note));
     if (n_standbys > 0)
         printf("Hosts enter standby %d time%s.\n", n_standbys, n_standbys == 1 ? "" : "s");
+    if (json_integer_at_path(clean, "shutdowns") + json_integer_at_path(clean, "starts") > 0)
+        printf("VM shutdowns: %d, starts: %d.\n", (int)json_integer_at_path(clean, "shutdowns"),
+               (int)json_integer_at_path(clean, "starts"));
     printf("The policies %s, and make %zu migration%s.\n", settles ? "settle" : "do not settle", n,
            n == 1 ? "" : "s");
     JSON_EACH (conflict, json_at(clean, "conflicts"))

@@ -7,12 +7,19 @@
 #define SETTLING_HOURS_MIN 8  /* cooldowns double, so a VM needs hours to return three times */
 #define SETTLING_HOURS_MAX 24 /* in a longer run, daily schedules would look like a conflict */
 
-/* Runs the policies and parameters in `given`, on the snapshot file or, if that is NULL, on
- * the running cluster. *ret is {"settles", "hours", "policies": [NAME], "conflicts": [TEXT],
- * "errors": [TEXT], "warnings": [TEXT], "notes": [TEXT], "standbys",
- * "moves": [{"minute", "policy", "vm", "from", "to"}]}. */
-int settling_run(const struct cli *cli, const struct backtest_options *given,
-                 const char *snapshot_path, int hours, json_t **ret, struct err *err);
+struct settling_request {
+    const struct backtest_options *policies;
+    const char *snapshot; /* a file; NULL: the running cluster */
+    int hours;
+    bool has_at; /* if false, the snapshot's time is followed by the days on which a policy acts */
+    msec at;
+};
+
+/* *ret is {"settles", "from", "hours", "further_periods": [{"from", "policy"}], "policies": [NAME],
+ * "conflicts": [TEXT], "errors": [TEXT], "warnings": [TEXT], "notes": [TEXT], "standbys",
+ * "shutdowns", "starts", "moves": [{"minute", "policy", "vm", "from", "to"}]}. */
+int settling_run(const struct cli *cli, const struct settling_request *request, json_t **ret,
+                 struct err *err);
 
 void settling_print(const json_t *report);
 

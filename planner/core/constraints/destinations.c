@@ -34,6 +34,7 @@ struct destinations {
     const struct model *m;
     struct arena arena;
     struct fitness_bounds bounds[FITNESS_HARMED];
+    struct fitness_bound named[FITNESS_HARMED][FITNESS_MEMORY + 1]; /* for messages */
     bool may_use_hot_air;
     struct destination *hosts;
     int64_t *cores, *memory;          /* [n_vms] */
@@ -237,8 +238,13 @@ struct destinations *destinations_new(const struct planner_problem *p)
     d->heat_per_core = new_amounts(d, m->n_hosts);
     for (enum fitness_resource r = 0; r < FITNESS_RESOURCES; r++)
         d->span[r] = new_amounts(d, m->n_hosts);
-    for (enum fitness_level level = 0; level < FITNESS_HARMED; level++)
+    for (enum fitness_level level = 0; level < FITNESS_HARMED; level++) {
         d->bounds[level] = bounds_for(p, level);
+        d->named[level][FITNESS_CPU] =
+            (struct fitness_bound){level, FITNESS_CPU, d->bounds[level].cpu};
+        d->named[level][FITNESS_MEMORY] =
+            (struct fitness_bound){level, FITNESS_MEMORY, d->bounds[level].memory};
+    }
     for (int64_t step = 0; step < PLANNER_CURVE_POINTS; step++)
         d->step_costs[step] = STEP_COST * step + STEP_SQUARE_COST * step * step +
                               HARM_STEP_COST * MAX(step - STEPS_TO_HARM, (int64_t)0);
@@ -309,7 +315,8 @@ enum fitness_level destinations_level(const struct destinations *d, int host)
 }
 
 /* Returns the limit without its rooms. */
-static struct planner_limit limit_of(const struct destinations *d, enum fitness_resource r)
+static struct planner_limit limit_of(const struct destinations *d, enum fitness_level level,
+                                     enum fitness_resource r)
 {
     static const struct planner_limit limits[] = {
         [FITNESS_CPU] = {.code = "CPU_LIMIT", .name = "CPU", .unit = "cores"},
@@ -321,6 +328,8 @@ static struct planner_limit limit_of(const struct destinations *d, enum fitness_
                             .advice = "wait, because the host has overheated recently"}};
     struct planner_limit limit = limits[r];
     limit.optional = true;
+    if (level < FITNESS_HARMED && r <= FITNESS_MEMORY)
+        limit.bound = &d->named[level][r];
     limit.load = loads_of(d, r);
     limit.scale = r == FITNESS_HEAT ? d->heat_per_core : NULL;
     return limit;
@@ -337,7 +346,7 @@ bool destinations_refuse(const struct destinations *d, int vm, int host, enum fi
             continue;
         if (ret == NULL)
             return true;
-        const struct planner_limit limit = limit_of(d, r);
+        const struct planner_limit limit = limit_of(d, level, r);
         struct fit_refusal why;
         lower_refuse_limit(d->m, &limit, vm, host, room, &why);
         *ret = (struct planner_verdict){.reject = true};
@@ -483,7 +492,7 @@ struct planner_problem destinations_restrict(struct destinations *d,
         limits[i] = p->limits[i];
     for (int i = 0; i < d->n_limited; i++) {
         struct planner_limit *limit = &limits[restricted.n_limits++];
-        *limit = limit_of(d, d->limited[i]);
+        *limit = limit_of(d, level, d->limited[i]);
         limit->room = list_rooms(d, p, level, d->limited[i]);
     }
     restricted.limits = limits;

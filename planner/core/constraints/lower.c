@@ -4,6 +4,7 @@
 
 #include "planner/core/constraints/destinations.h"
 #include "planner/core/constraints/drawbacks.h"
+#include "planner/core/constraints/kept_room.h"
 #include "planner/core/constraints/lower_classes.h"
 #include "planner/core/constraints/lower_pools.h"
 #include "planner/core/constraints/physical_memory.h"
@@ -270,6 +271,19 @@ static void subtract_promises(struct lower *l)
             continue;
         promise(l, x->host, LOWER_MEMORY, known_or_zero(x->memory_mib));
         promise(l, x->host, LOWER_VCPUS, known_or_zero(x->vcpus));
+    }
+}
+
+static void subtract_kept_room(struct lower *l)
+{
+    const struct model *m = l->m;
+    if (!kept_room_binds(l->p))
+        return;
+    for (int v = 0; v < m->n_vms; v++) {
+        if (!kept_room_is_for(m, v))
+            continue;
+        promise(l, m->vms[v].host, LOWER_MEMORY, known_or_zero(m->vms[v].memory_mib));
+        promise(l, m->vms[v].host, LOWER_VCPUS, known_or_zero(m->vms[v].vcpus));
     }
 }
 
@@ -598,6 +612,7 @@ struct lower *lower_new(const struct planner_problem *p, struct verdicts *verdic
         set_capacity(l, h);
     lower_limits(l);
     subtract_promises(l);
+    subtract_kept_room(l);
     set_safety(l, &w);
     lower_rules(l, w.soft_rule);
     mark_rule_hosts(l);

@@ -59,6 +59,9 @@ enum fit_code lower_refuse_limit(const struct model *m, const struct planner_lim
         ret, FIT_LOAD, "%s would exceed its %s limit: %s needs %.1f %s, and the limit leaves %.1f",
         name, limit->name, who, (double)need / 1000, limit->unit,
         (double)MAX(left, (int64_t)0) / 1000);
+    if (limit->bound != NULL && ret != NULL)
+        fitness_describe_excess(&m->hosts[host], limit->bound, lack, ret->message,
+                                sizeof ret->message);
     return fit_relax(ret, c, "load", lack, NULL, "make room for %.1f %s on %s%s%s",
                      (double)lack / 1000, limit->unit, name,
                      limit->advice[0] != '\0' ? ", or " : "", limit->advice);

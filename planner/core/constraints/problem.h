@@ -65,7 +65,8 @@ struct planner_limit {
     bool optional;  /* an unknown load or room does not block a move */
     char code[64];  /* of its refusals */
     char name[32], unit[64];
-    char advice[128]; /* how to change the limit; may be empty */
+    char advice[128];                  /* how to change the limit; may be empty */
+    const struct fitness_bound *bound; /* if the limit is the planner's own; else NULL */
 };
 
 /* A host's cost is given for each percent of load from 0 to 200, and is at most PLANNER_COST_MAX,
@@ -112,7 +113,8 @@ struct planner_problem {
     /* The plan class to check against storage.local (copy_rule.h). If NULL, the class is derived
      * from the mode, except that an explicit request with copy_storage is not checked. */
     const char *job_class;
-    bool power;  /* hosts may be woken for it, and put on standby where it empties them */
+    bool places_new_vms; /* see kept_room.h */
+    bool power;          /* hosts may be woken for it, and put on standby where it empties them */
     bool packed; /* mode moves: they are what packing found, so that hosts may sleep after them */
     const bool *wake;  /* [n_hosts] sleeping hosts that are woken first, whatever follows; NULL =
                         * none.    They take VMs then */

@@ -92,7 +92,7 @@ static int64_t power_share(const struct model_host *h, milli used_cores)
 
 milli figures_watts(const struct model_host *h, const struct figures *f)
 {
-    if (h->state == HOST_STANDBY && (f->is_woken || f->vcpus > 0))
+    if (f->is_woken || (h->state == HOST_STANDBY && f->vcpus > 0))
         return host_watts_at(h, MAX(f->used_cores, (milli)0));
     if (f->used_cores == h->used_cores || h->watts == QUANTITY_UNKNOWN)
         return h->watts;

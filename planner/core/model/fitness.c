@@ -84,8 +84,39 @@ const char *fitness_check_condition(const struct model_host *h, const struct fit
     bool lacks_memory = h->pressure_memory >= bounds->memory_pressure;
     if (!lacks_memory && h->pressure_cpu < bounds->cpu_pressure)
         return NULL;
-    snprintf(message, size, "%s is under %s pressure", h->name, lacks_memory ? "memory" : "CPU");
+    snprintf(message, size, "%s is under %s pressure: %lld %%, and the bound is %lld %%", h->name,
+             lacks_memory ? "memory" : "CPU",
+             (long long)(lacks_memory ? h->pressure_memory : h->pressure_cpu) / 1000,
+             (long long)(lacks_memory ? bounds->memory_pressure : bounds->cpu_pressure) / 1000);
     return "PRESSURE";
+}
+
+void fitness_describe_excess(const struct model_host *h, const struct fitness_bound *bound,
+                             int64_t excess, char *message, size_t size)
+{
+    static const char *const work[FITNESS_HARMED] = {[FITNESS_FIT] =
+                                                         "preferences and optional moves stop",
+                                                     [FITNESS_TIGHT] = "relief stops",
+                                                     [FITNESS_FULL] = "urgent relief stops"};
+    bool is_cpu = bound->resource == FITNESS_CPU;
+    const struct fitness_bounds *fixed = &fitness_bounds[bound->level];
+    int64_t whole = MAX(is_cpu ? h->cores : sat_mul(h->total_mib, 1000), (int64_t)1);
+    milli percent = sat_add(bound->percent, sat_mul(excess, WHOLE) / whole);
+    /* A rounded value must not look as if it were within the bound. */
+    long long shown = MAX(sat_add(percent, 500) / 1000, bound->percent / 1000 + 1);
+    snprintf(message, size, "%s would be at %lld %% %s, and %s at the %sbound of %lld %%", h->name,
+             shown, is_cpu ? "CPU" : "memory use", work[bound->level],
+             bound->percent == (is_cpu ? fixed->cpu : fixed->memory) ? "fixed " : "",
+             (long long)bound->percent / 1000);
+}
+
+void fitness_describe_overruled(const char *vm, const char *host, const char *policy,
+                                const char *obstacle, char *message, size_t size)
+{
+    if (policy != NULL)
+        snprintf(message, size, "%s prefers %s (policy %s), but %s", vm, host, policy, obstacle);
+    else
+        snprintf(message, size, "%s prefers %s, but %s", vm, host, obstacle);
 }
 
 static bool is_within(const struct model_host *h, const struct figures *f,

@@ -40,6 +40,21 @@ int64_t fitness_room(const struct model_host *h, const struct figures *f,
 const char *fitness_check_condition(const struct model_host *h, const struct fitness_bounds *bounds,
                                     char *message, size_t size);
 
+/* The bound of one level on CPU use or memory use. */
+struct fitness_bound {
+    enum fitness_level level;
+    enum fitness_resource resource;
+    milli percent; /* that of the level, unless a policy has raised it */
+};
+
+/* Says that the host would exceed the bound by `excess`, in the resource's unit. */
+void fitness_describe_excess(const struct model_host *h, const struct fitness_bound *bound,
+                             int64_t excess, char *message, size_t size);
+
+/* Says that a VM does not get the host that it prefers. `policy` may be NULL. */
+void fitness_describe_overruled(const char *vm, const char *host, const char *policy,
+                                const char *obstacle, char *message, size_t size);
+
 /* Returns the level of a host with the measured or projected figures f. */
 enum fitness_level fitness_of_host(const struct model_host *h, const struct figures *f);
 

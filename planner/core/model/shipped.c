@@ -9,6 +9,7 @@
 #include "planner/core/model/enforce_rules_lua.h"
 #include "planner/core/model/maintenance_drain_lua.h"
 #include "planner/core/model/night_consolidation_lua.h"
+#include "planner/core/model/office_hours_lua.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped_modules.h"
 #include "planner/core/model/spread_ha_lua.h"

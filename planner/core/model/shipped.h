@@ -40,6 +40,7 @@ bool shipped_is_outdated_night_consolidation(const char *name, const char *sourc
     X(enforce_rules) \
     X(maintenance_drain) \
     X(night_consolidation) \
+    X(office_hours) \
     X(spread_ha) \
     X(thermal_relief)
 /* clang-format on */

@@ -1,5 +1,6 @@
 /* The API's life: views of the fleet, and what policies left behind. */
 #include "planner/core/model/model_extend.h"
+#include "planner/core/model/woken.h"
 #include "planner/worker/api/api_internal.h"
 
 #include <lauxlib.h>
@@ -19,7 +20,8 @@ int api_vm_at(struct api *a, int idx)
 /* ---- moves in the snapshot's view */
 
 /* Fields of hosts and VMs that depend on the placement. */
-static const char *const placed_fields[] = {"host", "vms", "cpu", "mem", "temp", "power", "heat"};
+static const char *const placed_fields[] = {"host",  "vms",  "cpu",    "mem",     "temp",
+                                            "power", "heat", "psi_io", "net_mbps"};
 
 /* Drop the first n of these fields from an object; they are built again when they are read. The
  * names exist as Lua strings and only present keys are cleared, so nothing is allocated. */
@@ -62,12 +64,30 @@ static void forget_vm_list(struct api *a)
     lua_settop(L, top);
 }
 
-void api_move_figures(const struct api *a, struct figures *f, int vm, int host, int sign)
+const struct model_host *api_get_host(const struct api *a, int host)
 {
-    figures_move(f, &a->model->vms[vm], figures_heat_on(a->model, vm, a->heat[vm], host), sign);
+    return a->views[API_SNAPSHOT].figures[host].is_woken ? a->woken[host] : &a->model->hosts[host];
 }
 
-static void recount(struct api *a, int host)
+void api_move_figures(const struct api *a, struct figures *f, int vm, int host, int sign)
+{
+    milli heat = figures_heat_on(a->model, vm, a->heat[vm], host);
+    milli per_core = f->is_woken ? figures_heat_per_core(a->woken[host]) : QUANTITY_UNKNOWN;
+    milli cores = a->model->vms[vm].cpu_used_cores;
+    if (per_core != QUANTITY_UNKNOWN && cores != QUANTITY_UNKNOWN)
+        heat = sat_mul(cores, per_core) / 1000;
+    figures_move(f, &a->model->vms[vm], heat, sign);
+}
+
+static struct figures figures_of_woken_host(const struct model_host *h)
+{
+    return (struct figures){.memory_used_mib = h->used_mib,
+                            .memory_needed_mib = h->used_mib,
+                            .cpu_celsius = h->cpu_celsius,
+                            .is_woken = true};
+}
+
+static void recount_as(struct api *a, int host, bool is_woken)
 {
     const struct model *m = a->model;
     struct view *v = &a->views[API_SNAPSHOT];
@@ -78,12 +98,19 @@ static void recount(struct api *a, int host)
             api_move_figures(a, &v->figures[host], vm, host, -1);
     }
     v->figures[host].cpu_celsius = m->hosts[host].cpu_celsius; /* cooling takes minutes */
+    if (is_woken)
+        v->figures[host] = figures_of_woken_host(a->woken[host]);
     for (int vm = a->first_arrival[host]; vm != MODEL_NONE; vm = a->next_arrival[vm])
         api_move_figures(a, &v->figures[host], vm, host, 1);
     if (a->lifted != MODEL_NONE && v->place[a->lifted] == host &&
         vm_takes_resources(&m->vms[a->lifted]))
         api_move_figures(a, &v->figures[host], a->lifted, host, -1);
     forget_fields(a, v->ref_hosts, host, (int)ARRAY_SIZE(placed_fields));
+}
+
+static void recount(struct api *a, int host)
+{
+    recount_as(a, host, false);
 }
 
 /* The link at which the VM stands, or would stand, among the host's arrivals. */
@@ -141,8 +168,12 @@ void api_mark_failed(struct api *a, int host)
 
 void api_show_woken(struct api *a, int host, bool is_woken)
 {
-    recount(a, host);
-    a->views[API_SNAPSHOT].figures[host].is_woken = is_woken;
+    if (is_woken && a->woken[host] == NULL) {
+        const struct model_host projected = woken_project(a->model, host);
+        a->woken[host] = xmemdup(&projected, sizeof projected);
+    }
+    a->last.which = PROJECTION_NONE;
+    recount_as(a, host, is_woken);
 }
 
 void api_set_why(struct api *a, const char *why, const char *goal)
@@ -276,6 +307,9 @@ int policy_api_new(struct policy *p, const struct model *m, msec now, uint64_t s
                       .heat = xcalloc((size_t)m->n_vms, sizeof *a->heat),
                       .movable = xcalloc((size_t)m->n_vms, sizeof *a->movable),
                       .has_failed = xcalloc((size_t)m->n_hosts, sizeof *a->has_failed),
+                      .n_hosts = m->n_hosts,
+                      .is_asleep = xcalloc((size_t)m->n_hosts, sizeof *a->is_asleep),
+                      .woken = xcalloc((size_t)m->n_hosts, sizeof(struct model_host *)),
                       .first_arrival = xcalloc((size_t)m->n_hosts, sizeof *a->first_arrival),
                       .next_arrival = xcalloc((size_t)m->n_vms, sizeof *a->next_arrival),
                       .last = {.which = PROJECTION_NONE},
@@ -287,8 +321,10 @@ int policy_api_new(struct policy *p, const struct model *m, msec now, uint64_t s
         a->staging = m->n_hosts - 1;
     for (int k = KIND_HOST; p->api >= 2 && k <= KIND_CONTEXT; k++)
         a->reads[k] = json_object();
-    for (int h = 0; h < m->n_hosts; h++)
+    for (int h = 0; h < m->n_hosts; h++) {
         a->first_arrival[h] = MODEL_NONE;
+        a->is_asleep[h] = m->hosts[h].state == HOST_STANDBY;
+    }
     sandbox_set_user(p->sb, a);
     figures_heat(m, a->heat);
     for (int v = 0; v < m->n_vms; v++)
@@ -316,6 +352,10 @@ void policy_api_free(struct api *a)
     free(a->next_arrival);
     free(a->movable);
     free(a->has_failed);
+    for (int h = 0; h < a->n_hosts; h++)
+        free(a->woken[h]);
+    free(a->woken);
+    free(a->is_asleep);
     free(a->past_moves);
     free(a->refusals);
     for (int k = KIND_HOST; k <= KIND_CONTEXT; k++)

@@ -41,7 +41,7 @@ void api_place(struct api *a, int vm, int host);
 void api_lift(struct api *a, int vm);
 /* Leaves the VMs that are on this host out of all lists, until they are placed elsewhere. */
 void api_mark_failed(struct api *a, int host);
-/* Shows the power that a host in standby would draw if it woke, or its real power again. */
+/* Shows a host in standby as it would be after a wake-up (model/woken.h), or as it is again. */
 void api_show_woken(struct api *a, int host, bool is_woken);
 
 /* Sets c.why and c.goal, which are static, and makes c.memory read-only. Call this first. */
@@ -71,9 +71,18 @@ struct api_power {
     const char *unknown_host, *why; /* may be empty */
 };
 
+/* A call of c:stop() or c:start(). */
+struct api_vm_power {
+    bool starts;
+    const int *vms;
+    size_t n_vms;
+    const char *why; /* may be empty */
+};
+
 struct api_mover {
     int (*move)(void *ctx, const struct api_move *move);       /* returns a host, or MODEL_NONE */
     bool (*power)(void *ctx, const struct api_power *request); /* true if any host qualifies */
+    bool (*vm_power)(void *ctx, const struct api_vm_power *request); /* likewise for VMs */
     void *ctx;
 };
 

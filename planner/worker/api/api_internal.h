@@ -61,6 +61,9 @@ struct api {
     milli *heat;
     bool *movable;
     bool *has_failed;             /* [host] see api_mark_failed() */
+    int n_hosts;                  /* of the model, which may be freed first */
+    bool *is_asleep;              /* [host] in the snapshot, whatever a search assumes later */
+    struct model_host **woken;    /* [host] see woken.h; made at its first use */
     struct past_move *past_moves; /* see history.c; listed at their first use */
     int *first_arrival;           /* [host] by api_place(): a VM, or MODEL_NONE */
     int *next_arrival;            /* [vm] the next one on its host, in the model's order */
@@ -186,6 +189,8 @@ int l_seconds_to(lua_State *L);
 int l_request_move(lua_State *L);
 int l_request_standby(lua_State *L);
 int l_request_wake(lua_State *L);
+int l_request_stop(lua_State *L);
+int l_request_start(lua_State *L);
 void l_push_memory(struct api *a);
 void api_note_read(struct api *a, enum kind kind, const char *field);
 void l_push_tags(struct api *a, struct object o); /* the table is not frozen yet */
@@ -208,6 +213,9 @@ void l_new_values(struct api *a, struct object o,
 void l_add_method(struct api *a, const char *name, lua_CFunction f);
 int l_missing_field(lua_State *L);
 int l_list_object_fields(lua_State *L); /* for pairs() */
+
+/* Returns the host, or its projection while api_show_woken() shows that. */
+const struct model_host *api_get_host(const struct api *a, int host);
 
 /* Add the VM to the host's figures (sign +1), or take it away (-1). Never raises. */
 void api_move_figures(const struct api *a, struct figures *f, int vm, int host, int sign);

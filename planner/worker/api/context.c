@@ -3,6 +3,7 @@
 #include "planner/core/plan/predict.h"
 #include "planner/worker/api/api_internal.h"
 #include "planner/worker/api/zone.h"
+#include "proto/base/window.h"
 
 #include <lauxlib.h>
 #include <math.h>
@@ -208,19 +209,69 @@ static void l_push_date(lua_State *L, msec utc, int64_t offset_s)
 }
 
 /* c:date(zone, time): as c.utc, in that zone; of now, or of that time. */
+#define WINDOWS_TEXT_MAX 1024
+
+struct local_time {
+    msec at;
+    int64_t offset_s;
+};
+
+/* Takes the optional arguments (zone, time) of a method of c, from idx on. */
+static struct local_time l_take_local_time(lua_State *L, int idx, const char *method)
+{
+    struct local_time t = {0};
+    const char *zone = luaL_optstring(L, idx, "UTC");
+    lua_Number at = luaL_optnumber(L, idx + 1, (lua_Number)api_of(L)->now / 1000);
+    if (!(at >= 86400 && at <= 2e11))
+        luaL_error(L, "c:%s requires a time such as c.now + duration(\"48h\")", method);
+    if (!zone_offset(zone, (int64_t)at, &t.offset_s))
+        luaL_error(L, "c:%s: there is no time zone '%s'; use a name such as \"Europe/Berlin\"",
+                   method, zone);
+    t.at = (msec)at * 1000;
+    return t;
+}
+
+static int is_any_window_open(const char *list, struct local_time t, bool *ret, struct err *err)
+{
+    do {
+        size_t len = window_list_first_entry_length(list);
+        _cleanup_(freep) char *entry = xasprintf("%.*s", (int)len, list);
+        _cleanup_(freep) char *text = window_normalise(entry);
+        struct window window;
+        if (window_parse(text, &window, err) < 0)
+            return -(int)err->code;
+        *ret |= window_open(&window, 1, window.has_zone ? t.at : t.at + t.offset_s * 1000);
+        list += len + strspn(list + len, ",; ");
+    } while (*list != '\0');
+    return 0;
+}
+
+/* c:during(windows, zone, time). The text often is a tag, so a mistake in it raises no error. */
+static int l_during(lua_State *L)
+{
+    struct err err;
+    bool is_open = false;
+    if (object_of(sandbox_identity(L, 1)).kind != KIND_CONTEXT)
+        return luaL_error(L, "write c:during(\"mon-fri 08:00-18:00\"), with a colon");
+    size_t len;
+    const char *list = luaL_checklstring(L, 2, &len);
+    if (len > WINDOWS_TEXT_MAX)
+        return luaL_error(L, "c:during: the text has more than %d bytes", WINDOWS_TEXT_MAX);
+    if (is_any_window_open(list, l_take_local_time(L, 3, "during"), &is_open, &err) == 0) {
+        lua_pushboolean(L, is_open);
+        return 1;
+    }
+    lua_pushnil(L);
+    lua_pushstring(L, err.msg);
+    return 2;
+}
+
 static int l_date(lua_State *L)
 {
-    int64_t offset_s;
     if (object_of(sandbox_identity(L, 1)).kind != KIND_CONTEXT)
         return luaL_error(L, "date must be called on the cluster, as in c:date(\"Europe/Berlin\")");
-    const char *zone = luaL_optstring(L, 2, "UTC");
-    lua_Number at = luaL_optnumber(L, 3, (lua_Number)api_of(L)->now / 1000);
-    if (!(at >= 86400 && at <= 2e11))
-        return luaL_error(L, "c:date requires a time such as c.now + duration(\"48h\")");
-    if (!zone_offset(zone, (int64_t)at, &offset_s))
-        return luaL_error(
-            L, "c:date: there is no time zone '%s'; use a name such as \"Europe/Berlin\"", zone);
-    l_push_date(L, (msec)at * 1000, offset_s);
+    const struct local_time t = l_take_local_time(L, 2, "date");
+    l_push_date(L, t.at, t.offset_s);
     return 1;
 }
 
@@ -278,12 +329,15 @@ static void l_new_context(struct api *a, int view)
     l_add_method(a, "move", l_request_move);
     l_add_method(a, "standby", l_request_standby);
     l_add_method(a, "wake", l_request_wake);
+    l_add_method(a, "stop", l_request_stop);
+    l_add_method(a, "start", l_request_start);
     l_put_text(L, "goal", a->goal);
     l_add_method(a, "history", l_history);
     l_put_text(L, "why", a->why != NULL ? a->why : "policy");
     l_add_method(a, "refuse", l_refuse);
     l_add_method(a, "survives", l_survives);
     l_add_method(a, "date", l_date);
+    l_add_method(a, "during", l_during);
     l_add_method(a, "usual", l_usual);
     l_add_method(a, "usual_range", l_usual_range);
     l_freeze(L, "context", object_identity(KIND_CONTEXT, view, 0));

@@ -51,6 +51,17 @@ static void l_call_with_pair(lua_State *L, struct call *c, int n_results)
     luaL_checkstack(L, 6, NULL);
 }
 
+/* A host in standby is judged as it would be after its wake-up. */
+static int run_with_pair(struct call *c, lua_CFunction f, struct err *err)
+{
+    if (!c->k->api->is_asleep[c->host])
+        return hooks_run(c, f, err);
+    api_show_woken(c->k->api, c->host, true);
+    int rc = hooks_run(c, f, err);
+    api_show_woken(c->k->api, c->host, false);
+    return rc;
+}
+
 /* A hook that returns nothing allows the pair. A returned nil refuses it, so that
  * `return host.tags.gpu` means what it says. */
 static int l_allow(lua_State *L)
@@ -79,7 +90,9 @@ int hook_allow(struct hooks *k, int vm, int host, struct planner_verdict *ret, s
 {
     struct call c = {.k = k, .hook = HOOK_ALLOW, .vm = vm, .host = host, .verdict = ret};
     ret->reject = false;
-    return k->policy->has[HOOK_ALLOW] ? hooks_run(&c, l_allow, err) : 0;
+    int rc = k->policy->has[HOOK_ALLOW] ? run_with_pair(&c, l_allow, err) : 0;
+    k->policy->has_had_effect[POLICY_EFFECT_REFUSAL] |= ret->reject;
+    return rc;
 }
 
 static int l_prefer(lua_State *L)
@@ -107,7 +120,9 @@ int hook_prefer(struct hooks *k, int vm, int host, milli *ret, struct err *err)
 {
     struct call c = {.k = k, .hook = HOOK_PREFER, .vm = vm, .host = host, .numbers = ret};
     *ret = 0;
-    return k->policy->has[HOOK_PREFER] ? hooks_run(&c, l_prefer, err) : 0;
+    int rc = k->policy->has[HOOK_PREFER] ? run_with_pair(&c, l_prefer, err) : 0;
+    k->policy->has_had_effect[POLICY_EFFECT_POINTS] |= *ret != 0 && *ret != QUANTITY_UNKNOWN;
+    return rc;
 }
 
 /* ---- limits ---- */
@@ -239,6 +254,7 @@ int l_request_move(lua_State *L)
     lua_settop(L, MAX(lua_gettop(L), 4));
     l_take_reason(L, a->policy, 4, move.why);
     l_take_hosts(L, 3, "c:move: the destination", &move);
+    a->policy->has_had_effect[POLICY_EFFECT_MOVE] = true;
     int host = a->mover->move(a->mover->ctx, &move);
     if (host == MODEL_NONE)
         lua_pushnil(L);
@@ -259,6 +275,8 @@ static int l_request_power(lua_State *L, bool wakes)
     lua_settop(L, MAX(lua_gettop(L), 3));
     l_take_reason(L, a->policy, 3, given.why);
     l_take_hosts(L, 2, wakes ? "c:wake: the host" : "c:standby: the host", &given);
+    if (ARRAY_CONTAINS(given.hosts, a->model->n_hosts, true))
+        a->policy->has_had_effect[wakes ? POLICY_EFFECT_WAKE : POLICY_EFFECT_STANDBY] = true;
     const struct api_power request = {wakes, given.hosts, given.unknown_host, given.why};
     lua_pushboolean(L, a->mover->power(a->mover->ctx, &request));
     return 1;
@@ -272,6 +290,61 @@ int l_request_standby(lua_State *L)
 int l_request_wake(lua_State *L)
 {
     return l_request_power(L, true);
+}
+
+/* Sets request->vms, which the stack owns, from the VM or the list of VMs at idx. */
+static void l_take_vms(lua_State *L, int idx, const char *verb, struct api_vm_power *request)
+{
+    bool is_list = lua_istable(L, idx) && sandbox_identity(L, idx) == 0;
+    lua_Integer n = is_list ? MAX(luaL_len(L, idx), (lua_Integer)0) : 1;
+    if (n > INT_MAX)
+        luaL_error(L, "c:%s: the list is too long", verb);
+    int *vms = lua_newuserdatauv(L, (size_t)n * sizeof *vms, 0);
+    for (lua_Integer i = 0; i < n; i++) {
+        if (is_list)
+            lua_geti(L, idx, i + 1);
+        else
+            lua_pushvalue(L, idx);
+        vms[i] = api_vm_at(api_of(L), -1);
+        if (vms[i] == MODEL_NONE)
+            luaL_error(L, "c:%s: the VM is %s; give a VM or a list of VMs", verb,
+                       lua_isnil(L, -1) ? "nil" : "not a VM");
+        lua_pop(L, 1);
+    }
+    request->vms = vms;
+    request->n_vms = (size_t)n;
+}
+
+/* (c, vms, why, ...) */
+static int l_request_vm_power(lua_State *L, bool starts)
+{
+    struct api *a = api_of(L);
+    const char *verb = starts ? "start" : "stop";
+    char why[FIT_TEXT_MAX] = "";
+    struct api_vm_power request = {.starts = starts, .why = why};
+    if (a->mover == NULL)
+        return luaL_error(L, "c:%s can be called only from the hook plan", verb);
+    if (object_of(sandbox_identity(L, 1)).kind != KIND_CONTEXT)
+        return luaL_error(L, "write c:%s(vms, why), with a colon", verb);
+    if (strcmp(a->policy->class, "optimise") != 0 && strcmp(a->policy->class, "safety") != 0)
+        return luaL_error(L, "c:%s requires the class \"optimise\" or \"safety\"", verb);
+    lua_settop(L, MAX(lua_gettop(L), 3));
+    l_take_reason(L, a->policy, 3, why);
+    l_take_vms(L, 2, verb, &request);
+    if (request.n_vms > 0)
+        a->policy->has_had_effect[starts ? POLICY_EFFECT_START : POLICY_EFFECT_STOP] = true;
+    lua_pushboolean(L, a->mover->vm_power(a->mover->ctx, &request));
+    return 1;
+}
+
+int l_request_stop(lua_State *L)
+{
+    return l_request_vm_power(L, false);
+}
+
+int l_request_start(lua_State *L)
+{
+    return l_request_vm_power(L, true);
 }
 
 static int l_plan(lua_State *L)

@@ -248,7 +248,7 @@ static void l_push_thermal(lua_State *L, const struct model_host *h)
 /* Parts of an object that are made when first read; 1 pushed, or 0. */
 static int l_host_part(struct api *a, struct object o, const char *key)
 {
-    const struct model_host *h = &a->model->hosts[o.index];
+    const struct model_host *h = api_get_host(a, o.index);
     const struct part *part = api_part_named(key);
     lua_State *L = a->L;
     HOST_FIELDS(PUSH_IF_ASKED)
@@ -437,7 +437,8 @@ const char *const api_context_fields[] = {"now",         "taken_at",
                                           "memory",      "history",
                                           "stopped_vms", "goal",
                                           "standby",     "wake",
-                                          NULL};
+                                          "stop",        "start",
+                                          "during",      NULL};
 
 static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_fields,
                                                   api_context_fields};

@@ -199,7 +199,7 @@ static void project(struct api *a, uintptr_t which)
     const struct view *view = &a->views[view_of(which)];
     bool there = view->place[vm] == host && vm != a->lifted;
     bool after = (which & PROJECTION_AFTER) != 0;
-    a->last = (struct projected){which, &a->model->hosts[host], view->figures[host]};
+    a->last = (struct projected){which, api_get_host(a, host), view->figures[host]};
     if (after != there)
         api_move_figures(a, &a->last.figures, vm, host, after ? 1 : -1);
 }

@@ -44,6 +44,25 @@ struct hook_health {
     char last_error[SANDBOX_TEXT_MAX + 1];
 };
 
+/* What a policy can do: X(enum suffix, name in its health). */
+#define POLICY_EFFECTS(X)                                                                          \
+    X(REFUSAL, "allow")                                                                            \
+    X(POINTS, "prefer")                                                                            \
+    X(TRIGGER, "trigger")                                                                          \
+    X(MOVE, "c:move")                                                                              \
+    X(STANDBY, "c:standby")                                                                        \
+    X(WAKE, "c:wake")                                                                              \
+    X(STOP, "c:stop")                                                                              \
+    X(START, "c:start")
+
+enum policy_effect {
+
+#define X(name, text) POLICY_EFFECT_##name,
+    POLICY_EFFECTS(X)
+#undef X
+        POLICY_EFFECT_COUNT
+};
+
 struct policy {
     struct sandbox *sb;  /* borrowed */
     const char *file;    /* borrowed */
@@ -68,6 +87,7 @@ struct policy {
         ref_wait, ref_allow, ref_judge, ref_series_meta, ref_fallback, ref_told, ref_version,
         ref_compile_limits, ref_handle;
     struct hook_health health[HOOK_COUNT];
+    bool has_had_effect[POLICY_EFFECT_COUNT];
     struct err spent;                     /* what ended its time, once that is over */
     int64_t pairs_asked, pairs_not_asked; /* by the search; the budget was used up */
 

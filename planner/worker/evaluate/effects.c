@@ -83,7 +83,10 @@ void effects_describe(const struct evaluation *e, json_t *lines)
         effects_say(lines, "limits: binds %s%s", all,
                     repairs ? "; moves VMs if a limit is exceeded" : "");
     if (p->has[HOOK_PLAN])
-        effects_say(lines, "plan: proposes its own actions, and affects no other decision");
+        effects_say(lines, "plan: proposes its own actions%s",
+                    mentions(e, ":wake")
+                        ? "; no optimising policy puts a host of c:wake into standby"
+                        : ", and affects no other decision");
     if (p->has[HOOK_TRIGGER])
         describe_triggered(e, lines);
     if (p->has[HOOK_PERMIT] || p->has[HOOK_MIGRATION])
@@ -119,10 +122,12 @@ void effects_find_idle_hooks(const struct evaluation *e, json_t *warnings)
             p->file, p->line[HOOK_OBJECTIVE]);
     else if (p->guards && !p->has[HOOK_FILTER] && !p->has[HOOK_RULES] && o->n_plus <= 0)
         effects_say(warnings, "%s: guards = true has no effect without filter or rules", p->file);
-    bool requests = mentions(e, ":move") || mentions(e, ":standby") || mentions(e, ":wake");
+    bool requests = mentions(e, ":move") || mentions(e, ":standby") || mentions(e, ":wake") ||
+                    mentions(e, ":stop") || mentions(e, ":start");
     if (p->has[HOOK_PLAN] && !requests && !mentions(e, "memory") && !mentions(e, "print"))
         effects_say(warnings,
-                    "%s:%d: plan never calls c:move, c:standby or c:wake, so it has no effect",
+                    "%s:%d: plan never calls c:move, c:standby, c:wake, c:stop or c:start, so it "
+                    "has no effect",
                     p->file, p->line[HOOK_PLAN]);
 }
 

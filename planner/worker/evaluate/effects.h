@@ -12,6 +12,8 @@ void effects_find_idle_hooks(const struct evaluation *e, json_t *warnings);
 
 /* Finds expressions that have the same result in every cluster (pitfalls.c). */
 void effects_find_pitfalls(const struct policy *p, json_t *warnings);
+/* Finds undefined names, missing results and contradictory conditions (slips.c). */
+void effects_find_slips(const struct policy *p, json_t *warnings);
 
 /* Finds the tags, external values, scope and limits that match nothing in this snapshot. */
 void effects_find_unmatched(const struct evaluation *e, json_t *hints);

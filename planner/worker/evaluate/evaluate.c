@@ -8,7 +8,10 @@
 #include "planner/worker/evaluate/dense_hosts.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/kept_awake.h"
+#include "planner/worker/evaluate/overruled.h"
 #include "planner/worker/evaluate/thermal.h"
+#include "planner/worker/evaluate/vm_power.h"
 #include "planner/worker/evaluate/wishes.h"
 #include "proto/base/clock.h"
 #include "proto/base/order.h"
@@ -24,6 +27,7 @@ void evaluation_done(struct evaluation *e)
     shared_free(e->shared);
     json_decref(e->memory);
     json_decref(e->guard_errors);
+    json_decref(e->kept_awake);
     guards_free(e->guards);
     policy_api_free(e->api);
     policy_done(&e->policy);
@@ -437,9 +441,14 @@ static int evaluate(struct evaluation *e, struct err *err)
     if (e->wishes == NULL && (rc = describe_search(e, err)) < 0)
         return rc;
     approval_groups_prepare(e);
-    if (!e->objective.is_emergency && (e->objective.stop != NULL || e->objective.start != NULL))
-        return evaluation_plan_vm_power(e, err);
-    rc = e->wishes != NULL ? wishes_plan(e->wishes, err) : evaluation_plan(e, err);
+    if (!e->objective.is_emergency && (e->objective.stop != NULL || e->objective.start != NULL)) {
+        rc = vm_power_plan(e, err);
+        if (rc < 0 || e->wishes == NULL || e->result->n_actions > 0)
+            return rc;
+        if (!wishes_turn_to_moves(e->wishes))
+            return 0;
+    }
+    rc = kept_awake_plan(e, e->wishes != NULL ? wishes_plan : evaluation_plan, err);
     if (rc < 0)
         return rc;
     if (e->objective.is_emergency && (rc = evaluation_finish_emergency(e, err)) < 0)
@@ -450,6 +459,7 @@ static int evaluate(struct evaluation *e, struct err *err)
     if (e->wishes == NULL) /* the refusal of a wish already names the cooldown */
         name_cooldowns(e);
     word_actions(e);
+    overruled_explain_actions(e);
     ask_unplaceable(e);
     add_fallbacks(e);
     if (!e->is_preview && approval_groups_keep_first(e, err) < 0)

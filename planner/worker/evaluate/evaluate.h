@@ -39,12 +39,14 @@ struct evaluation {
     struct shared *shared;        /* see evaluation_load_shared() */
     struct wishes *wishes;        /* only for a policy without a trigger */
     json_t *memory;               /* c.memory after the evaluation, or NULL */
+    json_t *kept_awake;           /* {host: {"policy", "reason"}}, or NULL; see kept_awake.h */
     json_t *settings;             /* [{name, params}] */
     msec now;
     uint64_t seed;
     unsigned trigger_reads; /* api_cluster_reads() after trigger and sources */
     bool triggered;
     char reason[FIT_TEXT_MAX];
+    char not_started[FIT_TEXT_MAX], not_stopped[FIT_TEXT_MAX]; /* one obstacle of each, or "" */
 
     struct objective objective;
     bool *is_source, *candidate, *nobody;

@@ -35,6 +35,8 @@ bool evaluation_objective_refuses(struct evaluation *e, int vm, int host,
 
 /* Returns how far the next search may fill a destination (need.c). */
 struct planner_fitness evaluation_fitness_terms(const struct evaluation *e);
+/* Returns the fitness of the snapshot's hosts, which e owns. */
+struct destinations *evaluation_get_destinations(struct evaluation *e);
 /* Returns true, and sets ret, if this one move in the snapshot would fill the host further. */
 bool evaluation_host_is_unfit(struct evaluation *e, int vm, int host, struct planner_verdict *ret);
 
@@ -68,10 +70,6 @@ int evaluation_fail_if_spent(const struct evaluation *e, struct err *err);
 /* Plans to wake the hosts that a placement, a rolling update or the N+k reserve needs, even if the
  * policy did not trigger. This replaces a consolidation plan, but not a drain's migrations. */
 int evaluation_plan_wakeups(struct evaluation *e, struct err *err);
-
-/* Sets e->result for an objective with `stop` or `start`. A VM that is already in the requested
- * state is skipped without a refusal. */
-int evaluation_plan_vm_power(struct evaluation *e, struct err *err);
 
 /* Reads the moves of the policy's waiting plan from the snapshot's decision_state: {"waiting":
  * [{"policy": NAME, "moves": [{"vm": UUID, "to": HOST}]}]}. Returns their number, or 0 if any of

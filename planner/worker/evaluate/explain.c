@@ -3,6 +3,7 @@
 #include "planner/core/constraints/places.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/overruled.h"
 #include "planner/worker/shared/points.h"
 #include "proto/canon.h"
 
@@ -74,6 +75,8 @@ static bool shared_hooks_refuse(struct evaluation *e, int vm, int host, struct p
         *ret = objections.first;
         return true;
     }
+    if (e->req->explain_vm != NULL && overruled_explain_host(e, vm, host, ret->reason))
+        return false;
     if (!e->shared->prefers || ret->reason[0] != '\0')
         return false;
     milli there = shared_preference(e->shared, NULL, vm, host);
@@ -83,6 +86,16 @@ static bool shared_hooks_refuse(struct evaluation *e, int vm, int host, struct p
                      "the preference is %.12g, and %.12g for the present host",
                      (double)there / 1000, (double)here / 1000);
     return false;
+}
+
+static bool is_unfit(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
+{
+    char wish[FIT_TEXT_MAX];
+    if (!evaluation_host_is_unfit(e, vm, host, ret))
+        return false;
+    if (e->req->explain_vm != NULL && overruled_explain_host(e, vm, host, wish))
+        memcpy(ret->message, wish, sizeof ret->message);
+    return true;
 }
 
 static void add_points(struct buf *text, const json_t *points)
@@ -127,7 +140,7 @@ static void explain_pair(struct evaluation *e, struct places *places, int vm, in
     else if (!evaluation_objective_refuses(e, vm, host, &v))
         hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_REASON, &v);
     if (v.reject || guards_refuse(e->guards, API_SNAPSHOT, vm, host, &v) ||
-        shared_hooks_refuse(e, vm, host, &v) || evaluation_host_is_unfit(e, vm, host, &v)) {
+        shared_hooks_refuse(e, vm, host, &v) || is_unfit(e, vm, host, &v)) {
         add_refusal(list, answer_of(e, vm, host, e->policy.name), v.code, v.message);
     } else if (e->unguarded[0] != '\0') {
         add_refusal(list, answer_of(e, vm, host, e->policy.name), fit_code_name(FIT_GUARD_BROKEN),

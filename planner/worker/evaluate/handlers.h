@@ -43,6 +43,12 @@ struct sandbox_coverage;
 int placement_run_with_coverage(const struct worker_request *req, struct sandbox_clock *clock,
                                 struct sandbox_coverage *coverage, json_t **ret, struct err *err);
 
+struct model_base;
+/* One placement within another task. `task` is as req->moves above. *ret is the answer of
+ * place_run(), with the VM as "placed", in the form that a reservation needs. */
+int placement_choose_host(const struct worker_request *req, struct model_base *base,
+                          const json_t *task, json_t **ret, struct err *err);
+
 /* req->moves is a list of Lua expressions or statements, which run in order with the global c.
  * *ret is {manifest, log}, with the output of the last one. */
 task_handler expression_run;

@@ -89,7 +89,7 @@ enum planner_need evaluation_need_of_move(struct evaluation *e, const struct des
                                                                          : NEED_OPTIONAL;
 }
 
-static struct destinations *destinations_of(struct evaluation *e)
+struct destinations *evaluation_get_destinations(struct evaluation *e)
 {
     if (e->destinations == NULL) {
         struct planner_problem p;
@@ -103,14 +103,14 @@ void evaluation_count_move(struct evaluation *e, int vm, int host)
 {
     const struct model_vm *v = &e->model->vms[vm];
     if (!v->in_flight) /* or else it counts already */
-        destinations_move(destinations_of(e), vm, v->host, host);
+        destinations_move(evaluation_get_destinations(e), vm, v->host, host);
 }
 
 bool evaluation_host_is_unfit(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
 {
     if (e->model->vms[vm].host == MODEL_NONE)
         return false;
-    const struct destinations *d = destinations_of(e);
+    const struct destinations *d = evaluation_get_destinations(e);
     enum planner_need need =
         e->policy.has[HOOK_TRIGGER] ? need_of(e) : evaluation_need_of_move(e, d, vm);
     bool is_urgent = evaluation_vm_is_urgent(e, vm);

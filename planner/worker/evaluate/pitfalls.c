@@ -71,7 +71,8 @@ static void check_comparison(const struct scan *s, const struct token *t)
 {
     bool equates = IS_CODE(t + 1, "==", "~="), orders = IS_CODE(t + 1, "<", "<=", ">", ">=");
     bool is_literal = t[2].kind == TOKEN_TEXT;
-    bool is_text = is_literal || (token_is(t + 3, ".") && IS_CODE(t + 4, "tags", "params"));
+    bool is_text = is_literal || (token_is(t + 3, ".") && IS_CODE(t + 4, "tags", "params", "name"));
+    bool follows_name = IS_CODE(t - 3, "==", "~=") && token_is(t - 4, "name");
     bool is_version = AMONG(t, "qemu", "libvirt");
     if (token_is(t - 2, "tags")) {
         if ((equates || orders) && is_number_or_boolean(t + 2))
@@ -85,7 +86,8 @@ static void check_comparison(const struct scan *s, const struct token *t)
              "with api = 1, versions are ordered as text, so 10.0 is less than 9.2; use api = 2");
     } else if (is_version && equates && is_text && s->policy->api >= 2) {
         warn(s, t, "a version never equals a text; compare it with version(\"9.2.0\")");
-    } else if (token_is(t, "host") && token_is(t - 2, "vm") && equates && is_text) {
+    } else if (token_is(t, "host") && token_is(t - 2, "vm") &&
+               (equates ? is_text : follows_name && !token_is(t + 1, "."))) {
         warn(s, t, "vm.host is a host and never equals a text; use vm.host.name");
     } else if (token_is(t, "why") && token_is(t - 2, "c") && equates && is_literal) {
         check_why(s, t + 2);
@@ -162,9 +164,31 @@ struct body {
     bool returns_value, uses_host, expects_new_vms;
     const struct token *source_field;     /* vm.host.FIELD */
     const struct token *ambiguous_return; /* return nil, or return "text" */
+    const struct token *numeric_return;   /* return 0, or ... or 0 */
     const struct token *text_comparison;  /* host == "name" */
     const struct token *end;
 };
+
+/* Returns true for a literal, a tag, and a name such as vm.host.name. */
+static bool is_text_operand(const struct token *t)
+{
+    if (t->kind == TOKEN_TEXT || token_is(t + 2, "tags"))
+        return true;
+    while (token_is(t + 1, "."))
+        t += 2;
+    return token_is(t, "name") && token_is(t - 1, ".");
+}
+
+/* Returns true for the number in "return 0", and in "and 1 or 0". */
+static bool is_numeric_result(const struct token *t)
+{
+    if (t->kind != TOKEN_NAME || !isdigit((unsigned char)t->at[0]))
+        return false;
+    if (!IS_CODE(t + 1, "end", "else", "elseif", ","))
+        return false;
+    return token_is(t - 1, "return") ||
+           (token_is(t - 1, "or") && token_is(t - 2, "1") && token_is(t - 3, "and"));
+}
 
 /* `name` is the hook's name in: function P.name(c, vm, host) */
 static struct body read_body(const struct token *name)
@@ -187,9 +211,11 @@ static struct body read_body(const struct token *name)
             if (is_alone && (token_is(t + 1, "nil") || t[1].kind == TOKEN_TEXT))
                 b.ambiguous_return = t;
         }
+        if (nested_from == 0 && is_numeric_result(t))
+            b.numeric_return = t;
         if (host != NULL && is_same_name(t, host)) {
             b.uses_host = true;
-            if (IS_CODE(t + 1, "==", "~=") && (t[2].kind == TOKEN_TEXT || token_is(t + 4, "tags")))
+            if (IS_CODE(t + 1, "==", "~=") && is_text_operand(t + 2))
                 b.text_comparison = t;
         }
         bool reads_source = is_same_name(t, vm) && token_is(t + 1, ".") && token_is(t + 2, "host");
@@ -232,6 +258,8 @@ static void check_hook(const struct scan *s, const struct token *name)
         warn(s, b.ambiguous_return,
              "in allow, nil refuses and a text allows; write `return true` or `return false, "
              "\"reason\"`");
+    if (token_is(name, "allow") && b.numeric_return != NULL)
+        warn(s, b.numeric_return, "in Lua, every number is true, even 0; return true or false");
     const struct token *scan = is_filter ? NULL : find_cluster_scan(s, name);
     if (scan != NULL)
         effects_say(s->warnings,

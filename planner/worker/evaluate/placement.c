@@ -14,6 +14,7 @@
 #include "planner/core/standby_bound.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/shared/partial.h"
+#include "planner/worker/shared/points.h"
 #include "proto/canon.h"
 
 struct consulted {
@@ -260,6 +261,12 @@ static milli prefer(void *ctx, int vm, int host)
     return shared_preference(c->shared, NULL, vm, host);
 }
 
+static const char *find_advocate(void *ctx, int vm, int host, int other)
+{
+    struct consultation *c = ctx;
+    return points_find_advocate(c->shared, vm, host, other);
+}
+
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     struct consultation *c = ctx;
@@ -398,24 +405,15 @@ int placement_run(const struct worker_request *req, struct sandbox_clock *clock,
     return placement_run_with_coverage(req, clock, NULL, ret, err);
 }
 
-int placement_run_with_coverage(const struct worker_request *req, struct sandbox_clock *clock,
-                                struct sandbox_coverage *coverage, json_t **ret, struct err *err)
+/* *ret_placed, unless that is NULL, gets the first VM as a reservation stores it. */
+static int run_task(const struct worker_request *req, struct sandbox_clock *clock,
+                    struct sandbox_coverage *coverage, struct model_base *base, const json_t *task,
+                    json_t **ret, json_t **ret_placed, struct err *err)
 {
-    _cleanup_json_ json_t *task = NULL;
-    _cleanup_(model_base_freep) struct model_base *base = NULL;
     _cleanup_(consultation_done) struct consultation c = {.req = req, .clock = clock};
-    int rc;
-    if (req->moves == NULL || req->snapshot == NULL)
-        return err_set(err, ERR_INVALID, "the request describes no placement");
-    if ((rc = canon_parse(req->moves, strlen(req->moves), "placement", &task, err)) < 0)
-        return rc;
-    /* A partial snapshot may lack the source of a reserved migration, and therefore its VM. */
-    if (json_path_is_true(task, "partial"))
-        JSON_EACH (item, json_object_get(task, "reserved"))
-            json_object_del(json_object_get(item, "vm"), "host");
-    if ((rc = model_base_parse(req->snapshot, req->snapshot_len, &base, err)) < 0 ||
-        (rc = place_job_init(base, json_object_get(task, "request"),
-                             json_object_get(task, "reserved"), &c.job, err)) < 0)
+    int rc = place_job_init(base, json_object_get(task, "request"),
+                            json_object_get(task, "reserved"), &c.job, err);
+    if (rc < 0)
         return rc;
     const json_t *list = c.job.kind != PLACE_EXISTS ? json_object_get(task, "policies") : NULL;
     c.terms = json_pack("{s:i, s:[], s:[], s:[], s:[], s:[]}", "n_plus", 0, "warnings", "rules",
@@ -436,10 +434,48 @@ int placement_run_with_coverage(const struct worker_request *req, struct sandbox
     bool reusable = c.job.kind == PLACE_NEW && c.shared->policies == NULL;
     for (size_t i = 0; i < c.n_policies; i++)
         reusable = reusable && !c.policies[i].binding;
-    const struct place_policies policies = {
-        .terms = c.terms, .judge = judge, .moved = moved, .prefer = prefer, .ctx = &c};
+    const struct place_policies policies = {.terms = c.terms,
+                                            .judge = judge,
+                                            .moved = moved,
+                                            .prefer = prefer,
+                                            .find_advocate = find_advocate,
+                                            .ctx = &c};
     *ret = json_pack("{s:{s:o, s:O, s:b}}", "notes", "answer", place_run(&c.job, &policies),
                      "terms", c.terms, "reusable", reusable);
     warn_of_shared_errors(&c, c.job.warnings);
+    if (ret_placed != NULL)
+        *ret_placed = json_incref(json_array_get(c.job.vms, 0));
+    return 0;
+}
+
+int placement_run_with_coverage(const struct worker_request *req, struct sandbox_clock *clock,
+                                struct sandbox_coverage *coverage, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *task = NULL;
+    _cleanup_(model_base_freep) struct model_base *base = NULL;
+    int rc;
+    if (req->moves == NULL || req->snapshot == NULL)
+        return err_set(err, ERR_INVALID, "the request describes no placement");
+    if ((rc = canon_parse(req->moves, strlen(req->moves), "placement", &task, err)) < 0)
+        return rc;
+    /* A partial snapshot may lack the source of a reserved migration, and therefore its VM. */
+    if (json_path_is_true(task, "partial"))
+        JSON_EACH (item, json_object_get(task, "reserved"))
+            json_object_del(json_object_get(item, "vm"), "host");
+    if ((rc = model_base_parse(req->snapshot, req->snapshot_len, &base, err)) < 0)
+        return rc;
+    return run_task(req, clock, coverage, base, task, ret, NULL, err);
+}
+
+int placement_choose_host(const struct worker_request *req, struct model_base *base,
+                          const json_t *task, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *result = NULL, *placed = NULL;
+    struct worker_request for_others = *req;
+    for_others.params = NULL; /* they belong to the policy that is being evaluated */
+    if (run_task(&for_others, NULL, NULL, base, task, &result, &placed, err) < 0)
+        return -(int)err->code;
+    *ret = json_incref(json_at(result, "notes.answer"));
+    json_object_set(*ret, "placed", placed);
     return 0;
 }

@@ -160,6 +160,10 @@ int power_wishes_plan(struct wishes *w, struct err *err)
         _cleanup_(planner_result_freep) struct planner_result *stuck = TAKE_PTR(e->result);
         if (plan_power_only(w, err) < 0)
             return -(int)err->code;
+        if (e->result->n_actions == 0 && e->result->n_refusals == 0 && e->n_sources > 0 &&
+            !e->none_moves)
+            sandbox_text(e->result->reason, sizeof e->result->reason,
+                         "the other hosts cannot take its VMs, or lack the N+1 reserve without it");
         /* Without any action, the refusals of the VMs that must move matter most. */
         if (stuck != NULL && e->result->n_actions == 0) {
             planner_result_free(e->result);

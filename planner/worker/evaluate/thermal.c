@@ -4,6 +4,7 @@
 #include "planner/core/model/thermal_model.h"
 #include "planner/core/power.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
+#include "planner/worker/evaluate/vm_power.h"
 
 void evaluation_delay_probes(struct evaluation *e)
 {
@@ -22,5 +23,5 @@ int evaluation_finish_emergency(struct evaluation *e, struct err *err)
         free(TAKE_PTR(o->start));
         return 0;
     }
-    return evaluation_plan_vm_power(e, err);
+    return vm_power_plan(e, err);
 }

@@ -62,6 +62,11 @@ static bool ignore_power(void *ctx _unused_, const struct api_power *request _un
     return false;
 }
 
+static bool ignore_vm_power(void *ctx _unused_, const struct api_vm_power *request _unused_)
+{
+    return false;
+}
+
 static void try_prefer(struct evaluation *e, json_t *warnings)
 {
     milli used, empty;
@@ -140,7 +145,8 @@ static int try_plan(struct evaluation *e, struct err *err)
  * that is called: functions are no data. */
 static bool is_perhaps_nil(const char *message)
 {
-    if (strstr(message, "c:move: ") != NULL || strstr(message, ": the host is ") != NULL)
+    if (strstr(message, ": the VM is ") != NULL || strstr(message, "c:move: ") != NULL ||
+        strstr(message, ": the host is ") != NULL)
         return strstr(message, " is nil;") != NULL;
     if (strstr(message, ": attempt to ") != NULL)
         return strstr(message, "nil") != NULL && strstr(message, ": attempt to call ") == NULL;
@@ -188,7 +194,8 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
         return rc;
     complete_metrics(e.model);
     try_choice(&e);
-    hook_plan(&e.hooks, &(struct api_mover){.move = ignore_move, .power = ignore_power}, NULL);
+    hook_plan(&e.hooks, &(struct api_mover){ignore_move, ignore_power, ignore_vm_power, NULL},
+              NULL);
     if (!sandbox_is_spent(e.sandbox) && (rc = api_save_memory(e.api, &e.memory, err)) < 0)
         return rc;
     _cleanup_json_ json_t *of_hooks = json_array();
@@ -216,6 +223,7 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
                 req->policy_name));
     effects_find_idle_hooks(&e, warnings);
     effects_find_pitfalls(&e.policy, warnings);
+    effects_find_slips(&e.policy, warnings);
     json_t *manifest = policy_manifest(&e.policy), *affects = json_array();
     effects_describe(&e, affects);
     json_object_set_new(manifest, "affects", affects);

@@ -1,66 +1,32 @@
-/* vm_power.c - the plan for an objective with `stop` or `start`.
- *
- * The plan has one step and no migrations. A start never relies on the capacity that a shutdown of
- * the same plan frees, because a guest can ignore the shutdown request. */
+#include "planner/worker/evaluate/vm_power.h"
+
+#include "planner/core/constraints/kept_room.h"
 #include "planner/core/model/tag_key.h"
-#include "planner/core/place.h"
-#include "planner/core/planner.h"
-#include "planner/core/wake.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
+#include "planner/worker/evaluate/vm_starts.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
-/* Each start costs one placement. Later plans handle the remaining VMs. */
-#define ACTIONS_MAX 100
-#define PLACEMENTS_MAX 200
+/* ---- which VMs ---- */
 
-struct power_plan {
-    struct evaluation *e;
-    struct model_base *base; /* parsed for the first start */
-    json_t *reserved;        /* the VMs that this plan starts, as place_job_init() takes them */
-    int placements;
-    bool *wake; /* [n_hosts] the hosts in standby on which VMs are to start; or NULL */
-};
-
-static void power_plan_done(struct power_plan *p)
+static bool needs_action(const struct evaluation *e, int v)
 {
-    model_base_free(p->base);
-    json_decref(p->reserved);
-    free(p->wake);
-}
-
-static void add_refusal(struct planner_result *r, int vm, const struct fit_refusal *why)
-{
-    r->refusals = xrealloc(r->refusals, (size_t)r->n_refusals + 1, sizeof *r->refusals);
-    struct planner_refusal *x = &r->refusals[r->n_refusals++];
-    *x = (struct planner_refusal){.vm = vm, .host = MODEL_NONE, .nearest = MODEL_NONE, .why = *why};
-    sandbox_text(x->code, sizeof x->code, "%s", fit_code_name(why->code));
-    if (r->n_refusals == 1)
-        sandbox_text(r->reason, sizeof r->reason, "%s", why->message);
-}
-
-static void add_action(struct evaluation *e, enum plan_action_type type, int vm)
-{
-    struct planner_result *r = e->result;
-    int host = e->model->vms[vm].host;
-    r->actions = xrealloc(r->actions, (size_t)r->n_actions + 1, sizeof *r->actions);
-    struct planner_action *a = &r->actions[r->n_actions++];
-    *a = (struct planner_action){.type = type, .vm = vm, .from = host, .to = host};
-    sandbox_text(a->reason, sizeof a->reason, "policy %s %s the VM", e->policy.name,
-                 type == PLAN_START ? "starts" : "shuts down");
-    r->n_steps = 1;
-    if (type == PLAN_START) { /* the VM has no other host to start on */
-        evaluation_load_shared(e);
-        shared_describe_objections(e->shared, vm, host, a->overrides);
-    }
+    const struct model_vm *vm = &e->model->vms[v];
+    const struct objective *o = &e->objective;
+    if (vm->host == MODEL_NONE || !policy_in_scope(&e->policy, vm))
+        return false;
+    if (vm->state == VM_RUNNING)
+        return o->stop != NULL && o->stop[v];
+    return vm->state == VM_STOPPED && o->start != NULL && o->start[v];
 }
 
 static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refusal *ret)
 {
     const struct model_vm *vm = &e->model->vms[v];
     const struct model_host *host = &e->model->hosts[vm->host];
-    const char *allowed = model_tag(&vm->tags, TAG_POWER_POLICY), *name = vm_label(vm);
-    if (allowed == NULL || strcmp(allowed, e->policy.name) != 0)
+    const char *name = vm_label(vm);
+    if (!text_is(model_tag(&vm->tags, TAG_POWER_POLICY), e->policy.name))
         return fit_refuse(
             ret, FIT_POLICY, "this policy may not stop or start %s; to allow it, run: %s", name,
             SHELL("skein tag %s %s=%s", shell_choose_vm_name_or_uuid(vm->name, vm->id),
@@ -75,71 +41,139 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
                           "%s keeps running until two sensors show that the air of %s is near its "
                           "critical threshold",
                           name, host->name);
-    if (vm->manager != NULL || vm->carried)
-        return fit_refuse(ret, FIT_MANAGED, "only the manager of %s may stop or start it", name);
-    if (vm->persistent == TRI_NO)
-        return fit_refuse(ret, FIT_POLICY, "%s is transient, so a shutdown would delete it", name);
-    if (vm->in_flight)
-        return fit_refuse(ret, FIT_IN_FLIGHT, "%s is being migrated", name);
-    bool can_wake = e->req->power && wake_host_may_be_woken(e->model, vm->host);
-    if (host->state == HOST_OFFLINE || host->state == HOST_UNKNOWN ||
-        (host->state == HOST_STANDBY && !can_wake))
-        return fit_refuse(ret, FIT_SOURCE_STATE, "%s is on %s, which is %s", name, host->name,
-                          host_state_name(host->state));
-    const char *keep = vm->keep_rule != MODEL_NONE ? e->model->rules[vm->keep_rule].name : "";
-    if (starts_with(keep, MODEL_CLAIM))
-        return fit_refuse(ret, FIT_IN_FLIGHT, "%s has to wait for another plan", name);
-    if (vm->state == VM_RUNNING && strncmp(keep, MODEL_BACK_OFF, strlen(MODEL_BACK_OFF)) == 0)
-        return fit_refuse(ret, FIT_BACK_OFF, "%s", keep + strlen(MODEL_BACK_OFF));
-    return FIT_OK;
+    if (e->wishes != NULL && vm_power_check_hold(vm, e->now, ret) != FIT_OK)
+        return FIT_HOLD;
+    return vm_power_check(e->model, v, e->req->power, ret);
 }
 
-/* Starts the VM on its current host, if the checks of skein place accept that host. */
-static int plan_start(struct power_plan *p, int v, struct err *err)
+/* ---- c:stop() and c:start() ---- */
+
+static bool add_vm(struct wishes *w, int v, const struct api_vm_power *request)
 {
-    struct evaluation *e = p->e;
+    struct evaluation *e = w->e;
     const struct model_vm *vm = &e->model->vms[v];
-    const char *host = e->model->hosts[vm->host].name;
-    _cleanup_(place_job_done) struct place_job job = {0};
-    _cleanup_json_ json_t *request =
-        json_pack("{s:s, s:s}", "vm", vm->uuid != NULL ? vm->uuid : vm->name, "host", host);
-    int rc = 0;
-    if (p->base == NULL)
-        rc = model_base_parse(e->req->snapshot, e->req->snapshot_len, &p->base, err);
-    if (rc < 0 || (rc = place_job_init(p->base, request, p->reserved, &job, err)) < 0)
-        return rc;
-    p->placements++;
-    _cleanup_json_ json_t *answer = place_run(&job, &(struct place_policies){0});
-    if (json_is_string(json_object_get(answer, "host"))) {
-        add_action(e, PLAN_START, v);
-        json_array_append_new(
-            p->reserved, json_pack("{s:s, s:O}", "host", host, "vm", json_array_get(job.vms, 0)));
-        return 0;
+    if (vm->host == MODEL_NONE || !policy_in_scope(&e->policy, vm))
+        return false;
+    if (vm->state != (request->starts ? VM_STOPPED : VM_RUNNING))
+        return false;
+    if (request->starts && !text_is(vm->stopped_by, e->policy.name)) {
+        sandbox_text(w->remark, sizeof w->remark,
+                     "%s stays shut off, because this policy has not stopped it", vm_label(vm));
+        return false;
     }
-    if (json_object_get(answer, "wake") != NULL && wake_host_may_be_woken(e->model, vm->host)) {
-        if (p->wake == NULL)
-            p->wake = xcalloc((size_t)e->model->n_hosts, sizeof *p->wake);
-        p->wake[vm->host] = true;
-    }
-    const json_t *rejected = json_array_get(json_object_get(answer, "rejected"), 0);
-    const char *code = json_string_value(json_object_get(rejected, "code"));
-    const char *message = json_string_value(json_object_get(rejected, "message"));
-    struct fit_refusal why = {0};
-    fit_refuse(&why, code != NULL ? fit_code_from_name(code) : FIT_POLICY, "cannot start %s: %s",
-               vm_label(vm), message != NULL ? message : "its host does not accept it");
-    add_refusal(e->result, v, &why);
-    return 0;
+    bool **marks = request->starts ? &e->objective.start : &e->objective.stop;
+    if (*marks == NULL)
+        *marks = xcalloc((size_t)e->model->n_vms, sizeof **marks);
+    (*marks)[v] = true;
+    free(w->vm_power_why[v]);
+    w->vm_power_why[v] =
+        xasprintf("%s should %s%s%s", vm_label(vm), request->starts ? "start" : "shut down",
+                  request->why[0] != '\0' ? ": " : "", request->why);
+    struct fit_refusal ignored;
+    return check_vm(e, v, &ignored) == FIT_OK;
 }
 
-/* Plans only the wake actions. The VMs start in the next plan. */
-static int plan_wakes(const struct power_plan *p, struct err *err)
+bool vm_power_add_wish(void *wishes, const struct api_vm_power *request)
 {
-    struct evaluation *e = p->e;
-    const struct planner_problem problem = {
-        .model = e->model, .mode = PLANNER_MOVES, .now = e->now, .wake = p->wake, .seed = e->seed};
-    planner_result_free(TAKE_PTR(e->result));
-    return planner_run(&problem, &e->result, err);
+    bool is_accepted = false;
+    for (size_t i = 0; i < request->n_vms; i++)
+        is_accepted |= add_vm(wishes, request->vms[i], request);
+    return is_accepted;
 }
+
+/* ---- regaining room ---- */
+
+struct shortage {
+    int64_t mib, vcpus; /* positive: the host lacks this much */
+    int waiting;        /* a VM that is to start, or MODEL_NONE */
+};
+
+static void add_to_shortage(struct shortage *s, const struct model_vm *vm, int sign)
+{
+    s->mib += sign * known_or_zero(vm->memory_mib);
+    s->vcpus += sign * known_or_zero(vm->vcpus);
+}
+
+static struct shortage find_shortage(const struct evaluation *e, const struct model_host *h)
+{
+    const struct model *m = e->model;
+    struct shortage s = {.mib = -known_or_zero(host_memory_for_vms_mib(h)),
+                         .vcpus = -known_or_zero(host_vcpus(h)),
+                         .waiting = MODEL_NONE};
+    for (int i = 0; i < h->n_vms; i++) {
+        struct fit_refusal ignored;
+        int v = h->vms[i];
+        if (vm_takes_resources(&m->vms[v])) {
+            add_to_shortage(&s, &m->vms[v], 1);
+        } else if (needs_action(e, v) && kept_room_is_for(m, v) &&
+                   check_vm(e, v, &ignored) == FIT_OK) {
+            add_to_shortage(&s, &m->vms[v], 1);
+            s.waiting = v;
+        }
+    }
+    return s;
+}
+
+static bool may_make_room(const struct wishes *w, int v)
+{
+    const struct evaluation *e = w->e;
+    if (w->of[v] != NULL || !policy_in_scope(&e->policy, &e->model->vms[v]))
+        return false;
+    return !kept_room_vm_is_tied(e->model, v) &&
+           fit_movable(e->model, v, e->now, e->policy.cooldown_ms, false, NULL) == FIT_OK;
+}
+
+/* Returns the smallest VM that ends the shortage of memory, or else the largest, or MODEL_NONE. */
+static int choose_vm_to_move(const struct wishes *w, const struct model_host *h, int64_t mib)
+{
+    const struct model_vm *vms = w->e->model->vms;
+    int best = MODEL_NONE;
+    for (int i = 0; i < h->n_vms; i++) {
+        int v = h->vms[i];
+        if (!may_make_room(w, v))
+            continue;
+        if (best == MODEL_NONE)
+            best = v;
+        else if (vms[best].memory_mib < mib)
+            best = vms[v].memory_mib > vms[best].memory_mib ? v : best;
+        else if (vms[v].memory_mib >= mib && vms[v].memory_mib < vms[best].memory_mib)
+            best = v;
+    }
+    return best;
+}
+
+static void regain_room_on(struct wishes *w, int host, struct shortage s, const bool *others)
+{
+    const struct model *m = w->e->model;
+    _cleanup_(freep) char *why = xasprintf("%s needs the room, because it can start only on %s",
+                                           vm_label(&m->vms[s.waiting]), m->hosts[host].name);
+    while (s.mib > 0 || s.vcpus > 0) {
+        int v = choose_vm_to_move(w, &m->hosts[host], s.mib);
+        if (v == MODEL_NONE)
+            return;
+        wishes_add(w, v, others, WISH_MUST, why);
+        if (w->of[v] == NULL) /* the plan is full */
+            return;
+        add_to_shortage(&s, &m->vms[v], -1);
+    }
+}
+
+void vm_power_regain_room(struct wishes *w)
+{
+    const struct model *m = w->e->model;
+    if (w->e->objective.start == NULL)
+        return;
+    _cleanup_(freep) bool *others = memset(xmalloc((size_t)m->n_hosts), true, (size_t)m->n_hosts);
+    for (int h = 0; h < m->n_hosts; h++) {
+        struct shortage s = find_shortage(w->e, &m->hosts[h]);
+        others[h] = false;
+        if (s.waiting != MODEL_NONE && m->hosts[h].state == HOST_UP)
+            regain_room_on(w, h, s, others);
+        others[h] = true;
+    }
+}
+
+/* ---- the plan ---- */
 
 static int by_falling_priority(const void *a, const void *b, void *model)
 {
@@ -155,20 +189,73 @@ static int by_rising_priority(const void *a, const void *b, void *model)
     return by_falling_priority(b, a, model);
 }
 
-static bool needs_action(const struct evaluation *e, int v)
+/* A standing order counts every action, and approves a plan only as a whole. */
+static int count_allowed_actions(const struct evaluation *e)
 {
-    const struct model_vm *vm = &e->model->vms[v];
-    const struct objective *o = &e->objective;
-    return vm->host != MODEL_NONE && policy_in_scope(&e->policy, vm) &&
-           ((o->stop != NULL && o->stop[v] && vm->state == VM_RUNNING) ||
-            (o->start != NULL && o->start[v] && vm->state == VM_STOPPED));
+    const char *text = e->model->decision_state_json;
+    _cleanup_json_ json_t *state = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    json_int_t budget = json_integer_value(
+        json_object_get(json_object_get(state, "order_budgets"), e->policy.name));
+    int64_t most = VM_POWER_ACTIONS_MAX;
+    if (e->objective.max_moves > 0)
+        most = MIN(most, e->objective.max_moves);
+    return (int)(budget > 0 ? MIN(most, (int64_t)budget) : most);
 }
 
-int evaluation_plan_vm_power(struct evaluation *e, struct err *err)
+static void add_shutdown(struct evaluation *e, int vm)
+{
+    int host = e->model->vms[vm].host;
+    struct planner_action *a = vm_power_add_action(
+        e->result,
+        (struct planner_action){.type = PLAN_SHUTDOWN, .vm = vm, .from = host, .to = host});
+    sandbox_text(a->reason, sizeof a->reason, "policy %s shuts down the VM", e->policy.name);
+}
+
+static void describe_actions(struct evaluation *e)
+{
+    struct planner_result *r = e->result;
+    for (struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++) {
+        if (a->type != PLAN_START && a->type != PLAN_SHUTDOWN)
+            continue;
+        if (e->wishes != NULL)
+            sandbox_text(a->reason, sizeof a->reason, "%s", e->wishes->vm_power_why[a->vm]);
+        if (a->type == PLAN_START) {
+            evaluation_load_shared(e);
+            shared_describe_objections(e->shared, a->vm, a->to, a->overrides);
+        }
+    }
+    if (r->n_actions > 0)
+        r->reason[0] = '\0';
+}
+
+/* Keeps a refusal for the policy's health, unless it passes by itself or a user has asked for it.
+ */
+static void note_obstacles(struct evaluation *e)
+{
+    const struct planner_result *r = e->result;
+    for (int i = r->n_refusals - 1; i >= 0; i--) {
+        const struct fit_refusal *why = &r->refusals[i].why;
+        int vm = r->refusals[i].vm;
+        if (vm == MODEL_NONE || why->code == FIT_IN_FLIGHT || why->code == FIT_BACK_OFF)
+            continue;
+        if (e->model->vms[vm].state == VM_STOPPED)
+            sandbox_text(e->not_started, sizeof e->not_started, "%s", why->message);
+        else if (e->wishes != NULL && why->code != FIT_HOLD)
+            sandbox_text(e->not_stopped, sizeof e->not_stopped, "%s", why->message);
+    }
+}
+
+int vm_power_plan(struct evaluation *e, struct err *err)
 {
     const struct model *m = e->model;
-    _cleanup_(power_plan_done) struct power_plan p = {.e = e, .reserved = json_array()};
     _cleanup_(freep) int *vms = xcalloc((size_t)m->n_vms + 1, sizeof *vms);
+    _cleanup_(freep) char *reason = xasprintf("policy %s starts the VM", e->policy.name);
+    struct vm_starts starts = {.req = e->req,
+                               .model = m,
+                               .now = e->now,
+                               .vms = vms,
+                               .actions_max = count_allowed_actions(e),
+                               .reason = reason};
     size_t n = 0;
     for (int v = 0; v < m->n_vms; v++)
         if (needs_action(e, v))
@@ -176,21 +263,20 @@ int evaluation_plan_vm_power(struct evaluation *e, struct err *err)
     bool sheds_load = e->objective.is_emergency && e->objective.stop != NULL;
     qsort_r(vms, n, sizeof *vms, sheds_load ? by_rising_priority : by_falling_priority, e->model);
     e->allowance.left = INT64_MAX; /* the hourly limit counts only migrations */
-    int64_t most = e->objective.max_moves > 0 ? e->objective.max_moves : ACTIONS_MAX;
-    int rc = evaluation_propose_nothing(e, "no VM needs to be stopped or started", err);
-    for (size_t i = 0; rc == 0 && i < n && e->result->n_actions < MIN(most, ACTIONS_MAX); i++) {
+    if (evaluation_propose_nothing(e, "no VM needs to be stopped or started", err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < n && e->result->n_actions < starts.actions_max; i++) {
         struct fit_refusal why = {0};
-        int v = vms[i];
-        if (check_vm(e, v, &why) != FIT_OK)
-            add_refusal(e->result, v, &why);
-        else if (m->vms[v].state == VM_RUNNING)
-            add_action(e, PLAN_SHUTDOWN, v);
-        else if (p.placements < PLACEMENTS_MAX)
-            rc = plan_start(&p, v, err);
+        if (check_vm(e, vms[i], &why) != FIT_OK)
+            vm_power_add_refusal(e->result, vms[i], &why);
+        else if (m->vms[vms[i]].state == VM_RUNNING)
+            add_shutdown(e, vms[i]);
+        else
+            vms[starts.n_vms++] = vms[i];
     }
-    if (rc == 0 && e->result->n_actions == 0 && p.wake != NULL)
-        rc = plan_wakes(&p, err);
-    if (rc == 0 && e->result->n_actions > 0)
-        e->result->reason[0] = '\0';
-    return rc;
+    if (vm_starts_plan(&starts, e->result, err) < 0)
+        return -(int)err->code;
+    describe_actions(e);
+    note_obstacles(e);
+    return 0;
 }

@@ -4,6 +4,7 @@
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/need.h"
 #include "planner/worker/evaluate/power_wishes.h"
+#include "planner/worker/evaluate/vm_power.h"
 #include "planner/worker/shared/points.h"
 #include "planner/worker/shared/shared.h"
 #include "proto/base/texts.h"
@@ -21,8 +22,11 @@ void wishes_free(struct wishes *w)
 {
     if (w == NULL)
         return;
-    for (int v = 0; v < w->e->model->n_vms; v++)
+    for (int v = 0; v < w->e->model->n_vms; v++) {
         drop_wish(w, v);
+        free(w->vm_power_why[v]);
+    }
+    free(w->vm_power_why);
     search_state_freep(&w->solve.s);
     lower_freep(&w->solve.l);
     destinations_free(w->destinations);
@@ -315,6 +319,26 @@ static void describe_wishes(struct wishes *w)
                      w->of[first]->why);
 }
 
+/* Shutdowns and starts go before the other wishes. */
+static void describe_vm_power(struct wishes *w)
+{
+    struct evaluation *e = w->e;
+    const char *first = NULL;
+    int n = 0;
+    for (int v = e->model->n_vms - 1; v >= 0; v--)
+        if (w->vm_power_why[v] != NULL) {
+            first = w->vm_power_why[v];
+            n++;
+        }
+    if (n == 0)
+        return;
+    e->triggered = true;
+    if (n == 1)
+        sandbox_text(e->reason, sizeof e->reason, "%s", first);
+    else
+        sandbox_text(e->reason, sizeof e->reason, "%s (and %d more)", first, n - 1);
+}
+
 static void select_sources(struct wishes *w)
 {
     struct evaluation *e = w->e;
@@ -334,6 +358,7 @@ int wishes_collect(struct evaluation *e, struct err *err)
     w->e = e;
     w->of = xcalloc((size_t)e->model->n_vms + 1, sizeof(struct wish *));
     w->power_why = xcalloc((size_t)e->model->n_hosts + 1, sizeof(char *));
+    w->vm_power_why = xcalloc((size_t)e->model->n_vms + 1, sizeof(char *));
     evaluation_allocate_sources(e);
     memset(e->candidate, true, (size_t)e->model->n_vms * sizeof *e->candidate);
     int rc = hook_objective(&e->hooks, &e->objective, err); /* only sets the defaults */
@@ -349,8 +374,11 @@ int wishes_collect(struct evaluation *e, struct err *err)
         sandbox_text(w->remark, sizeof w->remark, "the policy is outside its schedule");
     } else if (rc == 0) {
         evaluation_show(e, e->shared->at);
-        rc = hook_plan(&e->hooks, &(struct api_mover){on_move, power_wishes_add, w}, err);
+        const struct api_mover mover = {on_move, power_wishes_add, vm_power_add_wish, w};
+        rc = hook_plan(&e->hooks, &mover, err);
     }
+    if (rc == 0)
+        vm_power_regain_room(w);
     if (rc == 0 && own != NULL)
         wishes_add_repairs(w);
     if (rc == 0 && own != NULL && sandbox_is_spent(own->sandbox))
@@ -360,7 +388,20 @@ int wishes_collect(struct evaluation *e, struct err *err)
     e->shared->n_questions = 0;
     select_sources(w);
     describe_wishes(w);
+    describe_vm_power(w);
     return rc;
+}
+
+bool wishes_turn_to_moves(struct wishes *w)
+{
+    struct evaluation *e = w->e;
+    if (w->n_wishes == 0 && power_wishes_reason(w) == NULL)
+        return false;
+    free(TAKE_PTR(e->objective.stop));
+    free(TAKE_PTR(e->objective.start));
+    planner_result_free(TAKE_PTR(e->result));
+    describe_wishes(w);
+    return true;
 }
 
 /* ---- planning ---- */
@@ -398,12 +439,13 @@ static int plan_moves(struct wishes *w, struct err *err)
     return has_other_choices ? evaluation_plan(e, err) : 0;
 }
 
-int wishes_plan(struct wishes *w, struct err *err)
+int wishes_plan(struct evaluation *e, struct err *err)
 {
-    if (w->n_wishes > 0 && plan_moves(w, err) < 0)
+    struct wishes *w = e->wishes;
+    if (w->n_wishes > 0 && !w->is_power_only && plan_moves(w, err) < 0)
         return -(int)err->code;
-    if (w->n_wishes > 0 && w->is_out_of_time)
-        w->e->result->stopped_by = "clock";
+    if (e->result != NULL && w->is_out_of_time)
+        e->result->stopped_by = "clock";
     return power_wishes_plan(w, err);
 }
 

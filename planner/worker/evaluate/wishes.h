@@ -41,6 +41,7 @@ struct wishes {
     struct planner_move *waiting; /* the policy's plan that awaits approval */
     int n_waiting;
     char **power_why;          /* [n_hosts] why the host should wake or enter standby, or NULL */
+    char **vm_power_why;       /* [n_vms] why the VM should shut down or start, or NULL */
     bool is_power_only;        /* the search serves only those requests (power_wishes.h) */
     bool has_misplaced_vms;    /* a VM is on a refused host, or a sum is above its limit */
     bool is_out_of_time;       /* the preferences of some VMs were not examined */
@@ -63,8 +64,11 @@ void wishes_add_repairs(struct wishes *w);
  */
 int wishes_find_stranded_vm(const struct wishes *w);
 
+/* Drops the shutdowns and starts, none of which is possible, if the policy has other wishes. */
+bool wishes_turn_to_moves(struct wishes *w);
+
 /* Sets e->result. */
-int wishes_plan(struct wishes *w, struct err *err);
+int wishes_plan(struct evaluation *e, struct err *err);
 
 /* Returns the reason for a VM's move in e->result. */
 const char *wishes_explain_move(const struct wishes *w, int vm);

@@ -4,6 +4,7 @@
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/wishes.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define PRINTED_KEPT 20 /* lines of output that the leader keeps */
 
@@ -120,6 +121,32 @@ static void put_stranded_vm(json_t *health, const struct evaluation *e)
                                      e->model->hosts[vm->host].name, e->wishes->of[v]->why));
 }
 
+static void add_effects(json_t *effects, const struct policy *p)
+{
+    static const char *const names[] = {
+#define X(name, text) text,
+        POLICY_EFFECTS(X)
+#undef X
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (p->has_had_effect[i])
+            json_put_flag(json_put_object(effects, p->name), names[i], true);
+}
+
+/* Returns a new object {policy: {effect: true}} with what each policy has done. */
+static json_t *list_effects(struct evaluation *e)
+{
+    json_t *effects = json_object();
+    e->policy.has_had_effect[POLICY_EFFECT_TRIGGER] = e->triggered && e->policy.has[HOOK_TRIGGER];
+    add_effects(effects, &e->policy);
+    for (const struct shared_policy *p = e->shared != NULL ? e->shared->policies : NULL; p != NULL;
+         p = p->next)
+        add_effects(effects, &p->policy);
+    JSON_EACH_MEMBER (host, wish, e->kept_awake)
+        json_put_flag(json_put_object(effects, text_of(wish, "policy")), "c:wake", true);
+    return effects;
+}
+
 json_t *evaluation_health(struct evaluation *e)
 {
     _cleanup_json_ json_t *errors = json_object(), *printed = json_array(), *hints = json_array();
@@ -139,8 +166,15 @@ json_t *evaluation_health(struct evaluation *e)
     put_unless_empty(health, "printed", printed);
     put_unless_empty(health, "hints", hints);
     put_unless_empty(health, "memory", e->memory);
+    put_unless_empty(health, "kept_awake", e->kept_awake);
+    _cleanup_json_ json_t *effects = list_effects(e);
+    put_unless_empty(health, "effects", effects);
     if (e->wishes != NULL && e->wishes->has_misplaced_vms)
         json_object_set_new(health, "misplaced", json_true());
     put_stranded_vm(health, e);
+    if (e->not_stopped[0] != '\0')
+        json_object_set_new(health, "stranded", clean_json(e->not_stopped));
+    if (e->not_started[0] != '\0')
+        json_object_set_new(health, "not_started", clean_json(e->not_started));
     return health;
 }

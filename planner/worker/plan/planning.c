@@ -11,6 +11,7 @@ int planning_handle_request(const struct planning *p, json_t **ret, struct err *
         [PLAN_KIND_MOVES] = planning_handle_migration_request,
         [PLAN_KIND_DRILL] = planning_handle_wake_or_standby_request,
         [PLAN_KIND_WAKE] = planning_handle_wake_request,
+        [PLAN_KIND_START] = planning_handle_start_request,
         [PLAN_KIND_WAVE] = planning_handle_site_drain_wave_request,
         [PLAN_KIND_ROLL] = planning_handle_rolling_update_request,
         [PLAN_KIND_GOAL] = planning_handle_goal_request,

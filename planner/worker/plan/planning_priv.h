@@ -17,6 +17,7 @@ planning_kind planning_handle_goal_request; /* always makes a plan, which can be
 planning_kind planning_handle_migration_request;
 planning_kind planning_handle_wake_or_standby_request;
 planning_kind planning_handle_wake_request;
+planning_kind planning_handle_start_request;
 /* The outcome is {"policy", "ms", "stopped_by", "hosts": [{"host", "vms"}], "wakes": [HOST],
  *   "moving": [{"vm", "from", "to", "arrives"}], "moves": see planning_list_moves(),
  *   "shut_off": see planning_list_shut_off_vms(),

@@ -89,13 +89,13 @@ json_t *points_list_shares(struct shared *s, int vm, int host)
     return shares;
 }
 
-const char *points_find_opponent(struct shared *s, int vm, int host, milli *ret_loss)
+static const char *find_loser(struct shared *s, int vm, int from, int host, milli *ret_loss)
 {
     const char *name = NULL;
     *ret_loss = 0;
     for (struct shared_policy *p = s->policies; p != NULL; p = p->next) {
         milli there = shared_preference(s, p, vm, host);
-        milli here = shared_preference(s, p, vm, s->at[vm]);
+        milli here = shared_preference(s, p, vm, from);
         if (here == QUANTITY_UNKNOWN)
             continue;
         if (there == QUANTITY_UNKNOWN)
@@ -106,4 +106,15 @@ const char *points_find_opponent(struct shared *s, int vm, int host, milli *ret_
         }
     }
     return name;
+}
+
+const char *points_find_opponent(struct shared *s, int vm, int host, milli *ret_loss)
+{
+    return find_loser(s, vm, s->at[vm], host, ret_loss);
+}
+
+const char *points_find_advocate(struct shared *s, int vm, int host, int other)
+{
+    milli loss;
+    return find_loser(s, vm, host, other, &loss);
 }

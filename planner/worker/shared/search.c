@@ -28,6 +28,8 @@ struct refused_pair {
 struct vm_notes {
     struct scale *scale; /* made at its first use */
     bool may_override, has_ban;
+    bool may_lose_points;
+    milli least_loss; /* of the moves that its preference has prevented; 0: there was none */
 };
 
 struct search {
@@ -83,14 +85,21 @@ static bool is_less_preferred(struct search *x, int vm, int host, struct planner
 {
     const struct model *m = x->given->model;
     int home = m->vms[vm].host;
-    if (!x->terms.is_optional || !x->shared->prefers || leaves_urgent_host(x->given, vm))
+    struct vm_notes *notes = &x->vms[vm];
+    bool relieves = x->given->mode == PLANNER_RELIEVE;
+    if (!x->shared->prefers || !(x->terms.is_optional || relieves))
+        return false;
+    bool must_leave = relieves || leaves_urgent_host(x->given, vm);
+    if (must_leave && notes->may_lose_points)
         return false;
     milli here = preference(x, vm, home), there = preference(x, vm, host);
     bool is_known = here != QUANTITY_UNKNOWN && there != QUANTITY_UNKNOWN;
     if (is_known ? here - there < SHARED_POINT : !x->shared->is_exhausted)
         return false;
-    if (shared_host_is_unfit(x->shared, vm, home))
+    if (notes->may_lose_points && shared_host_is_unfit(x->shared, vm, home))
         return false;
+    milli loss = is_known ? here - there : SHARED_POINT;
+    notes->least_loss = notes->least_loss > 0 ? MIN(notes->least_loss, loss) : loss;
     struct shared_policy *p = x->shared->policies;
     while (p->next != NULL &&
            shared_preference(x->shared, p, vm, home) <= shared_preference(x->shared, p, vm, host))
@@ -436,6 +445,121 @@ static int try_overrides(struct search *x, struct planner_result **best, struct 
     return 0;
 }
 
+/* ---- relief at the cost of points ---- */
+
+static bool moves_vm_off(const struct planner_result *r, int host)
+{
+    for (int i = 0; i < r->n_actions; i++)
+        if (r->actions[i].type == PLAN_MIGRATE && r->actions[i].from == host)
+            return true;
+    return false;
+}
+
+/* Balancing takes the VMs without a preference first. Those with one follow in a later plan, if the
+ * host is still not fit by then. An urgent host does not wait for that. */
+static bool permit_losses_in_balancing(struct search *x, const struct planner_result *r)
+{
+    const struct model *m = x->given->model;
+    bool any = false;
+    shared_show(x->shared, m, NULL);
+    for (int v = 0; v < m->n_vms; v++) {
+        int home = m->vms[v].host;
+        if (x->vms[v].least_loss == 0)
+            continue;
+        bool is_needed = !moves_vm_off(r, home);
+        if (leaves_urgent_host(x->given, v))
+            is_needed |= sat_mul(r->after[home].used_cores, 100000) >
+                         sat_mul(m->hosts[home].cores, fitness_bounds[FITNESS_TIGHT].cpu);
+        else if (x->given->mode == PLANNER_CONSOLIDATE || !shared_host_is_unfit(x->shared, v, home))
+            is_needed = false;
+        x->vms[v].may_lose_points = is_needed;
+        any |= is_needed;
+    }
+    return any;
+}
+
+/* Chooses the VMs that lose the fewest points, until their load covers the missing relief. */
+static bool permit_losses_on(struct search *x, int host, int64_t missing)
+{
+    const struct model_host *h = &x->given->model->hosts[host];
+    bool any = false;
+    while (missing > 0 && x->given->vm_load != NULL) {
+        int best = MODEL_NONE;
+        for (int i = 0; i < h->n_vms; i++) {
+            const struct vm_notes *notes = &x->vms[h->vms[i]];
+            if (notes->least_loss == 0 || notes->may_lose_points)
+                continue;
+            if (best == MODEL_NONE || notes->least_loss < x->vms[best].least_loss)
+                best = h->vms[i];
+        }
+        if (best == MODEL_NONE)
+            break;
+        x->vms[best].may_lose_points = any = true;
+        missing -= known_or_zero(x->given->vm_load[best]);
+    }
+    return any;
+}
+
+static bool wakes_host(const struct planner_result *r)
+{
+    return FIND_BY_VALUE(r->actions, r->n_actions, type, PLAN_WAKE) != NULL;
+}
+
+/* No preference is worth an unrelieved host, an overloaded destination or a wake-up. */
+static bool is_poor_relief(const struct planner_problem *p, const struct planner_result *r)
+{
+    return unmet_goal(p, r) > 0 || r->fitness > FITNESS_TIGHT || wakes_host(r);
+}
+
+static bool is_better_relief(const struct planner_problem *p, const struct planner_result *a,
+                             const struct planner_result *b)
+{
+    if (unmet_goal(p, a) != unmet_goal(p, b))
+        return unmet_goal(p, a) < unmet_goal(p, b);
+    if (MAX(a->fitness, FITNESS_TIGHT) != MAX(b->fitness, FITNESS_TIGHT))
+        return a->fitness < b->fitness;
+    return wakes_host(b) && !wakes_host(a);
+}
+
+static int search_with_losses(struct search *x, struct planner_result **best, struct err *err)
+{
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    x->n_noted = 0;
+    if (find_checked_result(x, &r, err) < 0)
+        return -(int)err->code;
+    /* Of two results that achieve nothing, only the later one names the real obstacles. */
+    if (x->terms.is_optional || (*best)->n_actions == 0 || is_better_relief(x->given, r, *best)) {
+        planner_result_free(*best);
+        *best = TAKE_PTR(r);
+    }
+    return 0;
+}
+
+/* The first search has cost no VM a point. Replaces *best if a host needs more relief than that. */
+static int try_losses(struct search *x, struct planner_result **best, struct err *err)
+{
+    const struct planner_problem *p = x->given;
+    bool any = false;
+    if (!x->shared->prefers)
+        return 0;
+    if (x->terms.is_optional)
+        return permit_losses_in_balancing(x, *best) ? search_with_losses(x, best, err) : 0;
+    if (p->mode != PLANNER_RELIEVE)
+        return 0;
+    for (int i = 0; i < p->n_sources; i++)
+        any |= permit_losses_on(x, p->sources[i], missing_relief(p, *best, p->sources[i]));
+    if (any && search_with_losses(x, best, err) < 0)
+        return -(int)err->code;
+    any = false;
+    if (!is_poor_relief(p, *best))
+        return 0;
+    for (int v = 0; v < p->model->n_vms; v++) {
+        any |= x->vms[v].least_loss > 0;
+        x->vms[v].may_lose_points = true;
+    }
+    return any ? search_with_losses(x, best, err) : 0;
+}
+
 /* ---- related VMs ---- */
 
 static bool is_better_with_groups(const struct planner_problem *p,
@@ -521,6 +645,8 @@ static int try_groups(struct search *x, struct planner_result **best, struct err
         .ranks = x->ranks,
         .groups = groups,
         .vms = xcalloc((size_t)p->model->n_vms + 1, sizeof *grouped.vms)};
+    for (int v = 0; v < p->model->n_vms; v++)
+        grouped.vms[v].may_lose_points = x->vms[v].may_lose_points;
     grouped.problem.model = &groups->model;
     grouped.problem.judge_ctx = &grouped;
     if (find_checked_result(&grouped, &r, err) < 0)
@@ -590,7 +716,8 @@ int shared_search(struct shared *s, const struct planner_problem *p, struct shar
     }
     if (x.ranks)
         enable_scores(&x);
-    if (find_checked_result(&x, &r, err) < 0 || try_groups(&x, &r, err) < 0 ||
+    if (find_checked_result(&x, &r, err) < 0 || try_losses(&x, &r, err) < 0 ||
+        try_groups(&x, &r, err) < 0 ||
         (terms.authority == SHARED_LAST_RESORT && x.n_noted > 0 && try_overrides(&x, &r, err) < 0))
         return -(int)err->code;
     report_refusals(&x, r);

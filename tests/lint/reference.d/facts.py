@@ -140,7 +140,8 @@ def classes(source: str) -> list[str]:
     if len(kinds) < 5:
         raise SystemExit("reference: facts.py cannot read the table of kinds in work.c")
     approvals = {"APPROVAL_USER": "A user or a standing order", "APPROVAL_REQUEST": "A user",
-                 "APPROVAL_HA": "`skein ha enable`", "APPROVAL_STANDBY": "The approval of the standby"}
+                 "APPROVAL_HA": "`skein ha enable`", "APPROVAL_STANDBY": "The approval of the standby",
+                 "APPROVAL_SHUTDOWN": "The approval of the shutdown"}
     hourly = {"HOURLY_EXEMPT": "no", "HOURLY_OWN_CLASS": "within its class", "HOURLY_ALL": "yes"}
     return ["A plan's [class](../concepts/policies.md#classes) and content determine its kind of work.\n"
             "If [plans compete](../concepts/plans.md#competing-plans) for a VM, capacity or a migration slot, "

@@ -1,0 +1,20 @@
+/* vm_power.h - a policy's shutdowns and starts: c:stop() and c:start(), or `stop` and `start` in
+ * its objective. Inside the worker only.
+ *
+ * A start never relies on the capacity that a shutdown of the same plan frees, because a guest can
+ * ignore the request to shut down. */
+#ifndef SKEIN_PLANNER_WORKER_EVALUATE_VM_POWER_H
+#define SKEIN_PLANNER_WORKER_EVALUATE_VM_POWER_H
+
+#include "planner/worker/evaluate/wishes.h"
+
+/* The callback of struct api_mover. */
+bool vm_power_add_wish(void *wishes, const struct api_vm_power *request);
+
+/* Adds wishes that move other VMs away, if a VM can start only on its host and lacks room there. */
+void vm_power_regain_room(struct wishes *w);
+
+/* Sets e->result. A VM that is already in the requested state is skipped without a refusal. */
+int vm_power_plan(struct evaluation *e, struct err *err);
+
+#endif

@@ -1,0 +1,45 @@
+/* start.c - the leader's own plan that starts the VMs that Skein has stopped. */
+#include "planner/core/planner.h"
+#include "planner/worker/evaluate/vm_starts.h"
+#include "planner/worker/plan/planning_priv.h"
+
+static enum fit_code check_vm(const struct planning *p, int v, struct fit_refusal *ret)
+{
+    if (vm_power_check_hold(&p->model->vms[v], planning_get_time(p), ret) != FIT_OK)
+        return FIT_HOLD;
+    return vm_power_check(p->model, v, p->task->power, ret);
+}
+
+int planning_handle_start_request(const struct planning *p, json_t **ret, struct err *err)
+{
+    const struct model *m = p->model;
+    _cleanup_(freep) int *vms = xcalloc(json_array_size(p->request->vms) + 1, sizeof *vms);
+    _cleanup_(planner_result_freep) struct planner_result *result = NULL;
+    struct vm_starts starts = {.req = p->task,
+                               .model = m,
+                               .now = planning_get_time(p),
+                               .vms = vms,
+                               .actions_max = VM_POWER_ACTIONS_MAX,
+                               .reason = "Skein has shut the VM down, and starts it again"};
+    const struct planner_problem no_moves = {
+        .model = m, .mode = PLANNER_MOVES, .now = starts.now, .n_plus = QUANTITY_UNKNOWN};
+    if (planner_run(&no_moves, &result, err) < 0)
+        return -(int)err->code;
+    sandbox_text(result->reason, sizeof result->reason, "no host reports the VMs as shut off");
+    JSON_EACH (uuid, p->request->vms) {
+        struct fit_refusal why = {0};
+        int v = model_find_vm(m, json_string_value(uuid));
+        if (v == MODEL_NONE || m->vms[v].host == MODEL_NONE || m->vms[v].state != VM_STOPPED)
+            continue;
+        if (check_vm(p, v, &why) == FIT_OK)
+            vms[starts.n_vms++] = v;
+        else
+            vm_power_add_refusal(result, v, &why);
+    }
+    if (vm_starts_plan(&starts, result, err) < 0)
+        return -(int)err->code;
+    if (result->n_actions > 0)
+        return planning_make_result_with_plan(p, m, result, ret, err);
+    *ret = planning_make_result_without_plan(result->reason);
+    return 0;
+}
