@@ -1,26 +1,14 @@
--- Migrates VMs off each host whose vCPU ratio exceeds the cluster's average by more than 25 %.
-local P = policy { name = "even_vcpus", api = 1, goal = "relieve" }
+-- No host has more vCPUs per core than 125 % of the average of the running hosts.
+local P = policy { name = "even_vcpus", api = 2 }
 
-local function excess(c) -- returns a function that gives a host's excess vCPUs
+function P.limits(c)
+    if c.why ~= "policy" then return {} end -- an even spread is no reason to refuse a new VM
     local up = c.hosts:where{ state = "up" }
     local vcpus, cores = up:sum("cpu.vcpus"), up:sum("cpu.cores")
-    return function(host)
-        if not (vcpus and cores and cores > 0 and host.cpu.vcpus and host.cpu.cores) then return 0 end
-        return host.cpu.vcpus - math.ceil(1.25 * vcpus / cores * host.cpu.cores)
-    end
-end
-
-function P.sources(c)
-    local over = excess(c)
-    return c.hosts:where(function(h) return over(h) > 0 end)
-end
-
-function P.trigger(c) return #P.sources(c) > 0, #P.sources(c) .. " hosts have too many vCPUs" end
-
-function P.objective(c)
-    local over = excess(c)
-    return { resource = { unit = "vCPUs", load = function(vm) return vm.vcpus end, relief = over,
-                          room = function(host) return math.max(-over(host), 0) end } }
+    if not vcpus or not cores or cores == 0 then return {} end
+    local largest = c.vms:max("vcpus") or 0 -- every VM must fit somewhere
+    local function share(host) return host.cpu.cores and math.max(math.ceil(1.25 * vcpus / cores * host.cpu.cores), largest) end
+    return { { name = "vCPUs", load = "vcpus", max = share } }
 end
 
 return P

@@ -1,28 +1,16 @@
-local function together(gold_mib)
-    return given("six-hosts"):with{
-        hosts = { h3 = { temperature = { cpu_celsius = 70 } }, h4 = { temperature = { cpu_celsius = 70 } } },
-        vms = {
-            vm1 = { tags = { tier = "gold" }, memory_mib = gold_mib, memory_used_mib = gold_mib },
-            vm2 = { tags = { tier = "batch" } },
-            vm3 = { tags = { tier = "gold" } },
-        },
-    }
-end
+local gold, batch = { tags = { tier = "gold" } }, { tags = { tier = "batch" } }
 
 test("gold and batch apart: nothing to do", function()
-    given("six-hosts"):with{ vms = { vm1 = { tags = { tier = "gold" } } } }:run()
+    given("three-hosts"):with{ vms = { vm1 = gold, vm3 = batch } }:run()
     expect.no_moves()
 end)
 
-test("the smaller side goes, to a cool rack", function()
-    together(8192):run()
-    expect.move("vm2"):to("h5")
-    expect.stays("vm1")
-    expect.rejected("vm2", "h2", "GOLD_BESIDE_BATCH")
+test("one of two VMs leaves", function()
+    given("three-hosts"):with{ vms = { vm1 = gold, vm2 = batch } }:run()
+    expect.moves(1)
 end)
 
-test("gold moves only with the DBA's approval", function()
-    together(1024):run()
-    expect.move("vm1")
-    expect.waits("vm1", "dba")
+test("a drain keeps them apart", function()
+    given("three-hosts"):with{ vms = { vm1 = gold, vm3 = batch } }:drain("h1")
+    expect.move("vm1"):to("h3")
 end)

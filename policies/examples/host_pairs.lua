@@ -1,5 +1,10 @@
--- All VMs of a host with the tag successor=HOST move to that host.
+-- All VMs of a host with the tag successor=HOST move to that host, and no other VM takes their place.
 local P = policy { name = "host_pairs", api = 2 }
+
+function P.allow(c, vm, host)
+    if host.tags.successor and host ~= vm.host then return false, "the host is being replaced" end
+    return true
+end
 
 function P.plan(c)
     for _, vm in ipairs(c.vms) do

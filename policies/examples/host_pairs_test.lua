@@ -14,3 +14,8 @@ test("a misspelt successor is reported", function()
     expect.moves(2)
     expect.rejected("vm1", nil, "NO_HOST")
 end)
+
+test("a new VM avoids the emptied hosts", function()
+    successors("h4"):with{ vms = { vm1 = unknown, vm2 = unknown, vm5 = unknown } }:place{ vcpus = 1 }
+    expect.placed("h3")
+end)

@@ -3,20 +3,13 @@
 -- external.host.on_battery, which is 1 on battery. To react only after five minutes, use a query such as min by
 -- (host) (min_over_time(ups_on_battery[5m])). Make the policy automatic, so that its plans do not wait for
 -- approval during a power failure.
-local P = policy { name = "shed_load", api = 1, class = "safety" }
+local P = policy { name = "shed_load", api = 2, class = "safety", scope = { power_policy = "shed_load" } }
 
-local function battery(vm) return vm.tags.power_policy == P.name and vm.host and vm.host.external.on_battery end
+local function battery(vm) return vm.host and vm.host.external.on_battery end
 
-function P.objective(c)
-    return {
-        stop = c.vms:where(function(vm) return vm.state == "running" and battery(vm) == 1 end),
-        start = c.vms:where(function(vm) return vm.stopped_by == c.policy and battery(vm) == 0 end),
-    }
-end
-
-function P.trigger(c)
-    local todo = P.objective(c)
-    return #todo.stop + #todo.start > 0, ("%d VMs to stop on battery, %d to start"):format(#todo.stop, #todo.start)
+function P.plan(c)
+    c:stop(c.vms:where(function(vm) return battery(vm) == 1 end), "its host runs on battery")
+    c:start(c.stopped_vms:where(function(vm) return battery(vm) == 0 end), "mains power has returned")
 end
 
 return P

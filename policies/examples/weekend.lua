@@ -1,28 +1,15 @@
--- Consolidates from Friday evening to Monday morning, except for backup hosts. Then wakes all hosts without moving VMs.
-local ZONE <const> = "Europe/Berlin"
-local P = policy {
-    name = "weekend", api = 1, goal = "consolidate",
-    schedule = {
-        { from = "18:00", to = "24:00", days = "fri", zone = ZONE },
-        { from = "00:00", to = "24:00", days = "sat,sun", zone = ZONE },
-        { from = "00:00", to = "06:00", days = "mon", zone = ZONE },
-    },
-}
+-- From Friday evening to Monday morning, as many hosts as possible enter standby, except for the backup hosts.
+local P = policy { name = "weekend", api = 2 }
 
-local function asleep(c) return c.hosts:where{ state = "standby" } end
+local function is_backup(host) return host.tags.role == "backup" end
 
-function P.trigger(c)
-    if c.window.open then return true, "weekend" end
-    return #asleep(c) > 0, #asleep(c) .. " hosts sleep outside the weekend"
-end
-
-function P.sources(c)
-    return c.window.open and c.hosts or {}
-end
-
-function P.objective(c)
-    if not c.window.open then return { goal = "balance", wake = asleep(c) } end
-    return { awake = c.hosts:where{ tags = { role = "backup" } } }
+function P.plan(c)
+    if c:during("fri 18:00-24:00; sat-sun 00:00-24:00; mon 00:00-06:00", "Europe/Berlin") then
+        c:wake(c.hosts:where(is_backup), "backups run at the weekend")
+        c:standby(c.hosts:where(function(host) return not is_backup(host) end), "it is the weekend")
+    else
+        c:wake(c.hosts:where{ power = { standby_by = c.policy } }, "the weekend is over")
+    end
 end
 
 return P

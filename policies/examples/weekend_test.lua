@@ -6,7 +6,7 @@ end)
 
 test("on Monday it wakes", function()
     given("two-hosts"):at("2026-11-23T07:00:00Z"):with{
-        hosts = { h2 = { state = "standby" } },
+        hosts = { h2 = { state = "standby", power = { standby_by = "weekend" } } },
         vms = { vm3 = { host = "h1" }, vm4 = { host = "h1" } },
     }:run()
     expect.wake("h2")

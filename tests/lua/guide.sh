@@ -2,7 +2,7 @@
 . "$(dirname "$0")/lib.sh"
 
 awk -v OUT="$tmp" -f "$src/tests/e2e/lib/lua-files.awk" "$src/README.md" "$src"/docs/*/*.md
-for example in "$policies"/examples/*.lua; do
+for example in "$policies"/examples/*.lua "$src"/tests/lua/former_examples/*.lua; do
     shown=$tmp/${example##*/}
     [ ! -e "$shown" ] || tail -n +2 "$shown" | cmp -s - "$example" || fail "the guide's ${example##*/} differs from $example"
     cp "$example" "$shown"
@@ -21,7 +21,7 @@ done
 
 # The examples for common tasks are short, and the skeleton works and overwrites nothing.
 mkdir "$tmp/new"
-for policy in $(sed -nE 's/^\| .* \| \[`([a-z_]+\.lua)`.*/\1/p' "$src/docs/how-to/advanced-policies.md" | grep -v gold_apart); do
+for policy in $(sed -nE 's/^\| .* \| \[`([a-z_]+\.lua)`.*/\1/p' "$src/docs/how-to/advanced-policies.md"); do
     [ "$(grep -vc '^--' "$tmp/$policy")" -lt 30 ] || fail "$policy has 30 lines of code or more"
 done
 program=$(realpath "$skein")

@@ -22,11 +22,11 @@ cp "$WORK/world.json" "$SIM_FOLDER/" && chmod 644 "$SIM_FOLDER/world.json"
 check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/world.json" --policies thermal_relief --evaluate 1 --speed 10
 check "all guests are known" wait_until 60 guests_known 8
 
-# From the guide alone: its example, checked and tested.
-cp "$REPO"/policies/examples/gold_apart*.lua "$SIM_FOLDER"
+# An advanced policy, checked and tested.
+cp "$REPO"/tests/lua/released/gold_apart*.lua "$SIM_FOLDER"
 GOLD=$SIM_FOLDER/gold_apart.lua
 chmod 644 "$SIM_FOLDER"/gold_apart*.lua
-check "the guide's policy is one" skein policy check "$GOLD"
+check "the policy passes the check" skein policy check "$GOLD"
 check "its tests pass" skein policy test "$GOLD"
 
 signed() { # PERSON ARGUMENTS...: skein policy ..., signed by that person

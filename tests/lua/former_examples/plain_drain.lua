@@ -1,3 +1,4 @@
+-- A test fixture. Do not copy it: it is installed only because earlier releases installed it.
 -- A minimal drain. Its test shows a should rule that keeps VMs without the tag gpu off the GPU hosts, unless the
 -- drain would fail otherwise.
 local P = policy { name = "plain_drain", api = 1, goal = "drain", class = "drain" }

@@ -1,0 +1,5 @@
+test("16-0-8 becomes 8-8-8", function()
+    given("three-hosts"):with{ vms = { vm3 = { host = "h1" }, vm4 = { host = "h1" } } }:run()
+    expect.moves(2)
+    expect.stays("vm5")
+end)
