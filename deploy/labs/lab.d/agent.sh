@@ -33,10 +33,17 @@ END
     [ ! -e "$STATE/agent.extra" ] || sed "s/@HOST@/$host/g; s/@N@/${host#hv}/g" "$STATE/agent.extra"
 }
 
+# Prints the capabilities of the packaged unit, as in ",+net_admin,+chown".
+hostd_capabilities() {
+    sed -n '/^CapabilityBoundingSet=/ { s/.*=/ /; s/ CAP_/,+/g; p }' "$REPO/deploy/systemd/skein-hostd.service" | tr '[:upper:]' '[:lower:]'
+}
+
 # hostd_start HOST: does what the two units do before the agent starts. A loop restarts skein-hostd, as systemd would.
 # The agent's user may be unable to reach the build directory, so the directory is mounted. skein-hostd runs from its real
 # path, because the start gate runs the same program right after a boot.
 hostd_start() {
+    local limits=""
+    [ ! -e "$STATE/confined" ] || limits="setpriv --no-new-privs --bounding-set -all$(hostd_capabilities)"
     # shellcheck disable=SC2016
     in_host "$1" sh -ec '
         mkdir -p /run/skein-build
@@ -51,8 +58,8 @@ hostd_start() {
             kill -9 "$(cat /run/hostd.pid)" 2>/dev/null || : # it may be of another build
             exit
         fi
-        setsid sh -c "while sleep 0.05; do /run/skein-hostd.program & echo \$! >/run/hostd.pid; wait; done" \
-            </dev/null >>/var/log/skein/agent.log 2>&1 9>&- &' - "$(build_folder)" || die "cannot prepare skein-hostd on $1"
+        setsid sh -c "while sleep 0.05; do $2 /run/skein-hostd.program & echo \$! >/run/hostd.pid; wait; done" \
+            </dev/null >>/var/log/skein/agent.log 2>&1 9>&- &' - "$(build_folder)" "$limits" || die "cannot prepare skein-hostd on $1"
 }
 
 agent_start() {

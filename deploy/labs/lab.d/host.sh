@@ -34,12 +34,17 @@ log_outputs = "2:file:/var/log/libvirt/libvirtd.log"
 END
 }
 
+# The account of QEMU. A lab creates libvirt-qemu if the machine lacks it.
+qemu_user() {
+    if [ -e "$STATE/qemu-root" ]; then echo root; else echo libvirt-qemu; fi
+}
+
 host_qemu_conf() {
     cat <<END
 security_driver = "none"
-user = "root"
-group = "root"
-dynamic_ownership = 0
+user = "$(qemu_user)"
+group = "$(qemu_user)"
+dynamic_ownership = $([ -e "$STATE/qemu-root" ] && echo 0 || echo 1)
 remember_owner = 0
 stdio_handler = "file"
 cgroup_controllers = []

@@ -57,7 +57,7 @@ start_lab() {
 
 cmd_up() {
     local count="" agents="" witness="" hostd=1 build="" extra="" disk="" debian13=${SKEIN_LAB_DEBIAN13-} all host programs
-    local backports=${SKEIN_LAB_BACKPORTS-}
+    local backports=${SKEIN_LAB_BACKPORTS-} qemu_root=${SKEIN_LAB_QEMU_ROOT-} confined=""
     while [ $# -gt 0 ]; do
         case $1 in
         --agents)
@@ -72,6 +72,16 @@ cmd_up() {
             ;;
         --hostd)
             hostd=1
+            shift
+            continue
+            ;;
+        --qemu-root)
+            qemu_root=1
+            shift
+            continue
+            ;;
+        --confined)
+            confined=1
             shift
             continue
             ;;
@@ -110,6 +120,8 @@ cmd_up() {
     mapfile -t all < <(hosts)
     agent_settings "$build" "$extra"
     [ -z "$hostd" ] || touch "$STATE/hostd"
+    [ -z "$qemu_root" ] || touch "$STATE/qemu-root"
+    [ -z "$confined" ] || touch "$STATE/confined"
     build_programs & # like all that runs here in the background, it holds the lock until it ends
     programs=$!
     lab_pki_roots

@@ -7,6 +7,7 @@
 # timeout: 3600
 # covers: agent/core/ha/ agent/core/needs/recover agent/core/execution/restart.c
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # post-copy needs the machine's sysctl vm.unprivileged_userfaultfd otherwise
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"

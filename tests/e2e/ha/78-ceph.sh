@@ -6,6 +6,7 @@
 # duration: 600
 # runs: nightly
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # only root can read Ceph's files
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/witness.sh"

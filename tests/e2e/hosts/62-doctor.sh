@@ -6,6 +6,7 @@
 # duration: 180
 # covers: agent/ctl/inspect/doctor agent/io/libvirt/migration/check.c agent/io/libvirt/host/examine.c agent/io/config/libvirt_check
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # the stand-ins for QEMU and its files need root
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"

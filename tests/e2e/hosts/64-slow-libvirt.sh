@@ -5,6 +5,7 @@
 # duration: 120
 # covers: agent/io/libvirt/observe agent/io/libvirt/query agent/io/libvirt/vm/domain_state.c
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # the stand-ins for QEMU and its files need root
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"
 # shellcheck source=tests/e2e/lib/lab.sh

@@ -2,11 +2,13 @@
 # mesh.sh - what tests with agents on real hypervisors share. Source lib.sh and lab.sh first.
 
 # agents_of_own N [TEXT]: a lab of N hosts with agents, whose configuration gets TEXT; a planner is elected. AGENT_DISK: MiB
-# that they have for their state. AGENT_HOSTD=0: they run as root, without skein-hostd.
+# that they have for their state. AGENT_HOSTD=0: they run as root, without skein-hostd. AGENT_CONFINED=1: skein-hostd has
+# only the capabilities of its unit.
 agents_of_own() {
     local n=$1 text=${2-} layout=()
     # LeakSanitizer could not check the libvirt code in skein-hostd, which ends with _exit().
     if [ "${AGENT_HOSTD-}" = 0 ] || [[ ${SKEIN_SANITIZED-} == *address* ]]; then layout=(--single-process); fi
+    [ -z "${AGENT_CONFINED-}" ] || layout+=(--confined)
     printf '%s\n' "policies = { active = [ \"thermal_relief\" ]; evaluate_interval_s = 1; };" \
         "capacity = { cpu_overcommit = 8.0; };" "$text" >"$WORK/agent.extra"
     lab_of_own "$n" --agents --agent-config "$WORK/agent.extra" ${AGENT_DISK:+--agent-disk "$AGENT_DISK"} "${layout[@]}"

@@ -8,6 +8,7 @@
 # covers: agent/io/managers/nova agent/core/managers/ deploy/labs/openstack
 # shellcheck disable=SC2046,SC2034 # `as` prints several words on purpose; lib/mesh.sh reads PEOPLE
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # Nova's files belong to root
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"

@@ -7,6 +7,7 @@
 # duration: 150
 # covers: agent/core/execution/convergence agent/io/libvirt/migration/move.c agent/io/libvirt/migration/way.c
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # post-copy needs the machine's sysctl vm.unprivileged_userfaultfd otherwise
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"

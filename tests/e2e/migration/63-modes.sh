@@ -5,6 +5,7 @@
 # needs: lab
 # duration: 180
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # post-copy needs the machine's sysctl vm.unprivileged_userfaultfd otherwise
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"
 # shellcheck source=tests/e2e/lib/lab.sh

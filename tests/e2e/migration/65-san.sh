@@ -6,6 +6,7 @@
 # duration: 90
 # covers: agent/io/host/storage/device agent/io/libvirt/storage/device.c agent/io/libvirt/host/host.c
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # libvirt would change the owner of the machine's loop devices
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"

@@ -13,6 +13,7 @@
 # covers: agent/core/execution/ agent/io/libvirt/
 # shellcheck disable=SC2046,SC2034,SC2086 # `as` and options are several words; lib/mesh.sh reads PEOPLE
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # post-copy needs the machine's sysctl vm.unprivileged_userfaultfd otherwise
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"

@@ -9,6 +9,7 @@
 # duration: 180
 # timeout: 21600
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # only root can read Ceph's files
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"

@@ -8,6 +8,7 @@
 # timeout: 1800
 # shellcheck disable=SC2046,SC2034 # `as` reads PEOPLE and prints options
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # only root can read Ceph's files
 command -v ceph-mon ceph-osd rbd >/dev/null || { echo "1..0 # SKIP Ceph is not installed" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"

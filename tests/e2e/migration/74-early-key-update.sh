@@ -6,6 +6,7 @@
 # needs: lab
 # duration: 30
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # the stand-ins for QEMU and its files need root
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/mesh.sh"

@@ -8,6 +8,7 @@
 # timeout: 7200
 # runs: nightly
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # the stand-ins for QEMU and its files need root
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"
 # shellcheck source=tests/e2e/lib/lab.sh

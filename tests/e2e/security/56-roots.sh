@@ -7,6 +7,7 @@
 # build: sanitized
 # covers: agent/io/daemon/trust/agent_roots agent/io/certificates/ agent/core/state/roots
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # a host joins again, without a group for QEMU's keys
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"
