@@ -270,6 +270,20 @@ enum refusal_by {
     X(MAY_NOT_RECEIVE, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                    \
       "migrations to the destination have failed, or its libvirt is set to reject them",           \
       "run skein doctor on the destination")                                                       \
+    X(CONSOLE_WEAKER, OF_MOVE, FINAL, BY_ALL,                                                      \
+      "the destination's qemu.conf protects a console of the VM less: password, SASL, TLS or "     \
+      "listen address",                                                                            \
+      "change qemu.conf on the destination and restart libvirt, or use --accept-loss console")     \
+    X(CONFINEMENT_WEAKER, OF_MOVE, FINAL, BY_ALL,                                                  \
+      "the destination's qemu.conf confines the VM less, for example by running QEMU as root",     \
+      "change qemu.conf on the destination and restart libvirt, or use --accept-loss confinement") \
+    X(SETTING_DIFFERS, OF_MOVE, FINAL, BY_ALL,                                                     \
+      "a setting of qemu.conf that the VM depends on differs on the destination",                  \
+      "make the setting equal on both hosts, and restart libvirt")                                 \
+    X(FORWARDING_DELAY, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                   \
+      "spanning tree on the destination's bridge keeps an arriving guest unreachable",             \
+      "turn spanning tree off (nmcli connection modify BRIDGE bridge.stp no), or set the forward " \
+      "delay to 2 seconds")                                                                        \
     X(HOOKS_DIFFER, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                       \
       "a libvirt hook of the source is missing or different on the destination",                   \
       "install the same hooks on both hosts, and reload libvirt")                                  \

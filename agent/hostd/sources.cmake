@@ -117,6 +117,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/config/host_security.c
     agent/io/config/libvirt_check.c
     agent/io/config/libvirt_conf.c
+    agent/io/config/qemu_settings.c
     agent/io/config/settings_file.c
     agent/io/config/syntax.c
     agent/io/effects/roll_program.c
@@ -150,6 +151,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/sensors/throttle.c
     agent/io/host/storage/device.c
     agent/io/host/storage/digest.c
+    agent/io/host/storage/file_attributes.c
     agent/io/host/storage/file_records.c
     agent/io/host/storage/files.c
     agent/io/host/storage/image.c
@@ -159,6 +161,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/served_health.c
     agent/io/host/storage/served_storage.c
     agent/io/host/qemu_process.c
+    agent/io/host/swtpm.c
     agent/io/host/unapplied_edits.c
     agent/io/hostd/binding.c
     agent/io/hostd/job_codec.c
@@ -198,6 +201,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/definition/xml_placement.c
     agent/io/definition/xml_privileges.c
     agent/io/definition/xml_rbd.c
+    agent/io/definition/xml_settings.c
     agent/io/definition/xml_tree.c
     agent/io/libvirt/admin.c
     agent/io/libvirt/host/examine.c
@@ -236,6 +240,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/kept_disks.c
     agent/io/libvirt/storage/leftovers.c
     agent/io/libvirt/storage/leftovers_release.c
+    agent/io/libvirt/storage/likeness.c
     agent/io/libvirt/storage/open_images.c
     agent/io/libvirt/storage/rbd.c
     agent/io/libvirt/storage/rbd_watch.c
@@ -245,6 +250,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/vm/definition.c
     agent/io/libvirt/vm/describe.c
     agent/io/libvirt/vm/domain_state.c
+    agent/io/libvirt/vm/inherited.c
     agent/io/libvirt/vm/kept_metadata.c
     agent/io/libvirt/vm/media.c
     agent/io/libvirt/vm/privileges.c

@@ -212,6 +212,8 @@ static void copy_connectivity(const struct model_host *from, Skein__HostCapabili
         network->name = xstrdup(given->name);
         network->uplink = xstrdup(network_uplink_names[given->uplink]);
         network->port = copy_or_null(given->port);
+        if (given->blocked_s > 0)
+            CODEC_SET(network, blocked_s, (uint32_t)given->blocked_s);
         network->forward = xstrdup(network_forward_names[given->forward]);
         copy_strings(&given->gateways, &network->gateways, &network->n_gateways);
         ARRAY_PUSH(to->connectivity, to->n_connectivity, network);

@@ -362,6 +362,16 @@ static bool has_networks(const json_t *host, const json_t *vm)
     return true;
 }
 
+static bool lacks_any(const json_t *offers, const char *words)
+{
+    JSON_EACH (v, offers) {
+        const char *have = or_empty(json_string_value(v));
+        if (starts_with(have, "lacks:") && list_has_word(words, ' ', have + strlen("lacks:")))
+            return true;
+    }
+    return false;
+}
+
 static bool need_met(const struct w_vm *vm, const json_t *host, const char *need)
 {
     const json_t *offers = json_object_get(host, "offers");
@@ -377,6 +387,18 @@ static bool need_met(const struct w_vm *vm, const json_t *host, const char *need
     if (starts_with(need, "segment"))
         return (!next_start && json_list_contains(vm->accepted, "networks")) ||
                digest_agrees(offers, need);
+    if (starts_with(need, "console") && json_list_contains(vm->accepted, "console"))
+        return true;
+    if (starts_with(need, "confinement") && json_list_contains(vm->accepted, "confinement"))
+        return true;
+    static const char *const with_words[] = {"console@", "confinement:", "setting:", "swtpm"};
+    for (size_t i = 0; i < ARRAY_SIZE(with_words) && colon != NULL; i++)
+        if (starts_with(need, with_words[i]))
+            return !lacks_any(offers, colon + 1);
+    if (starts_with(need, "writable:")) {
+        _cleanup_(freep) char *read_only = xasprintf("read-only%s", colon);
+        return !json_list_contains(offers, read_only);
+    }
     if (starts_with(need, "value"))
         return digest_agrees(offers, need);
     if (colon != NULL && (starts_with(need, "mtu") || starts_with(need, "port"))) {

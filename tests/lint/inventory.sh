@@ -1,16 +1,27 @@
 #!/usr/bin/env bash
-# Checks that the tables in docs/reference/vm-inventory.md match planner/core/model/inventory.h. --write regenerates them.
+# Checks that the tables in docs/reference/vm-inventory.md match planner/core/model/inventory.h and
+# agent/io/config/qemu_settings.h. --write regenerates them.
 set -eu
 export LC_ALL=C
 cd "$(dirname "$0")/../.."
 page=docs/reference/vm-inventory.md
 
-# One line per item, with its columns separated by "@".
-items=$(printf '%s\n' '#include "planner/core/model/inventory.h"' '#undef true' '#undef false' \
-    '#define ROW(id, name, text, a, b, c, d, code, acceptable, from, to) %% name@text@a@b@c@d@code@acceptable@from@to' 'INVENTORY(ROW)' |
-    cpp -P -I. - | tr '\n' ' ' | sed 's/%%/\n/g' | sed -nE '2,$ { s/ *@ */@/g; s/" +"//g; s/"//g; s/^ +| +$//g; p }')
-
-table() { # modes or hosts
+rows() { # HEADER TABLE COLUMN...: one line per row, with its columns separated by "@"
+    printf '%s\n' "#include \"$1\"" '#undef true' '#undef false' \
+        "#define ROW(id, $(IFS=, && echo "${*:3}")) %% $(IFS=@ && echo "${*:3}")" "$2(ROW)" |
+        cpp -P -I. - | tr '\n' ' ' | sed 's/%%/\n/g' | sed -nE '2,$ { s/ *@ */@/g; s/" +"//g; s/"//g; s/^ +| +$//g; p }'
+}
+items=$(rows planner/core/model/inventory.h INVENTORY name text a b c d code acceptable from to)
+settings_table() {
+    rows agent/io/config/qemu_settings.h GUARANTEES word item condition | awk -F@ '
+        BEGIN {
+            rule["CONSOLE"] = rule["CONFINEMENT"] = "not weaker"; rule["HOST_SETTINGS"] = "equal"; rule["FILE_ATTRIBUTES"] = "warning"
+            print "| Name in messages | Item | Rule | A host has it if |\n|---|---|---|---|"
+        }
+        { item = tolower($2); gsub(/_/, "-", item); printf "| `%s` | `%s` | %s | %s |\n", $1, item, rule[$2], $3 }'
+}
+table() { # modes, hosts or settings
+    [ "$1" != settings ] || { settings_table && return; }
     awk -F@ -v table="$1" '
         BEGIN {
             word["LIBVIRT"] = "transferred (libvirt)"; word["SKEIN"] = "transferred (Skein)"

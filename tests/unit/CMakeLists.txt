@@ -50,6 +50,8 @@ foreach(name test_agent_io_state test_agent_io_needs test_agent_io_needs_files t
     target_link_libraries(${name} PRIVATE skein_libvirt)
 endforeach()
 target_link_libraries(test_agent_io_observe PRIVATE skein_libvirt)
+target_link_libraries(test_agent_io_inherited PRIVATE skein_libvirt)
+target_link_libraries(test_agent_io_likeness PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_open_images PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_kept_metadata PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_reception PRIVATE skein_libvirt)

@@ -86,6 +86,22 @@ static void check_uplinks(const struct api_context *c, const struct view_host *h
                      host->name, first->name, more, cause));
 }
 
+static void check_bridges(const struct api_context *c, const struct view_host *host, json_t **users,
+                          json_t *health)
+{
+    for (size_t i = 0; i < host->capability->n_connectivity; i++) {
+        const Skein__HostNetwork *network = host->capability->connectivity[i];
+        if (network->blocked_s <= NETWORK_BLOCKED_TOLERATED_S || network->name == NULL ||
+            !is_used(c->view, network->name, users))
+            continue;
+        api_add_finding(health, CHECK_FORWARDING_DELAY, host->name,
+                        json_sprintf("%s: spanning tree (STP) on network %s keeps an arriving "
+                                     "guest unreachable for up to %u s, so policies avoid the host",
+                                     host->name, network->name, network->blocked_s));
+        return;
+    }
+}
+
 static void check_silent_guests(const struct api_context *c, const struct view_host *source,
                                 json_t *health)
 {
@@ -130,6 +146,7 @@ void api_check_networks(const struct api_context *c, json_t *health)
                 SKEIN__HOST_STATE__HOST_MAINTENANCE)
             continue;
         check_uplinks(c, host, &users, &connected, health);
+        check_bridges(c, host, &users, health);
         if (!is_decided)
             check_local_networks(host, reported, health);
     }

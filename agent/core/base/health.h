@@ -83,6 +83,9 @@
       "check the file server, and the network path to it from @")                                  \
     X(UPLINK_DOWN, "warning", "the uplink of a guest network is down",                             \
       "on @, check the device (ip link), its cable and its switch port")                           \
+    X(FORWARDING_DELAY, "warning", "a bridge keeps arriving guests unreachable",                   \
+      "on @, turn spanning tree off (nmcli connection modify BRIDGE bridge.stp no), or set the "   \
+      "forward delay to 2 seconds")                                                                \
     X(CANNOT_RECEIVE, "warning", "a host cannot receive migrations", "run skein doctor @")         \
     X(HOOK_MISSING, "info", "some hosts lack a libvirt hook that others have",                     \
       "install /etc/libvirt/hooks/@ on all hosts; a script that does nothing is enough if a host " \

@@ -138,6 +138,7 @@ static void set_connectivity(struct fleet_model *fleet, struct model_host *h,
         network->uplink = network_parse_uplink(report->uplink);
         network->forward = network_parse_forward(report->forward);
         network->port = reported_text(report->port);
+        network->blocked_s = METRIC_GET(report, blocked_s);
         network->gateways = reported_texts(report->gateways, report->n_gateways);
     }
 }

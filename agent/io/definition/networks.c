@@ -30,10 +30,12 @@ void networks_add_links(Skein__HostCapability *cap, const struct link *links, si
             !codec_text_ok(link->name, CODEC_NAME_MAX))
             continue;
         struct uplink uplink = uplink_of(link, links, n);
-        Skein__HostNetwork *network =
-            uplink.state != UPLINK_UNKNOWN ? find_or_add(cap, link->name) : NULL;
+        bool has_facts = uplink.state != UPLINK_UNKNOWN || link->blocked_s > 0;
+        Skein__HostNetwork *network = has_facts ? find_or_add(cap, link->name) : NULL;
         if (network == NULL)
             continue;
+        network->has_blocked_s = link->blocked_s > 0;
+        network->blocked_s = link->blocked_s;
         _cleanup_(freep) char *port = xml_clean(uplink.port);
         replace_copy(&network->uplink, network_uplink_names[uplink.state]);
         replace_copy(&network->port, port);
@@ -92,4 +94,6 @@ void networks_add_xml(Skein__HostCapability *cap, const char *xml)
     set_forwarding(device, root); /* a VM can also name the bridge, such as virbr0 */
     replace_copy(&network->uplink, device->uplink);
     replace_copy(&network->port, device->port);
+    network->has_blocked_s = device->has_blocked_s;
+    network->blocked_s = device->blocked_s;
 }

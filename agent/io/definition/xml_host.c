@@ -112,6 +112,16 @@ static void read_cells(Skein__HostCapability *cap, node_t root, uint32_t page_ki
     }
 }
 
+static void read_account(Skein__HostCapability *cap, node_t host)
+{
+    foreach (security, host, "secmodel") {
+        _xml_text_ model = xml_content(xml_child(security, "model"));
+        _cleanup_(freep) char *label = xml_clean_content(xml_child(security, "baselabel"));
+        if (text_is(model, "dac") && label != NULL)
+            xml_add_host_feature(cap, XML_OFFER_ACCOUNT, label);
+    }
+}
+
 int caps_xml_parse(const char *text, uint32_t page_kib, Skein__HostCapability *cap,
                    struct caps_xml *ret, struct err *err)
 {
@@ -130,6 +140,7 @@ int caps_xml_parse(const char *text, uint32_t page_kib, Skein__HostCapability *c
     read_guest(cap, &c, root);
     read_emulators(cap, &c, root);
     read_clock(cap, cpu);
+    read_account(cap, xml_child(root, "host"));
     read_cells(cap, root, page_kib);
     *ret = c;
     return 0;

@@ -86,6 +86,7 @@ void xml_add_content(char ***items, size_t *n, node_t node);
 /* Appends a formatted string to the list. Returns false if it is too long or not valid text. */
 bool xml_string_list_append_printf(char ***items, size_t *n, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+#define XML_OFFER_ACCOUNT "runs-as" /* QEMU's user and group, as in "runs-as:+107:+107" */
 /* Adds "KIND:VALUE" to the features that the host offers. value may be NULL. */
 void xml_add_host_feature(Skein__HostCapability *cap, const char *kind, const char *value);
 /* The names of the features that a <cpu> requires, sorted. */

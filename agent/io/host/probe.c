@@ -213,6 +213,11 @@ bool probe_mount_of(const char *mounts, const char *path, struct probe_mount *re
     return probe_mount_next(&best, ret);
 }
 
+char *probe_host_mountinfo(void)
+{
+    return probe_read_text("/proc/1/mountinfo");
+}
+
 /* A line is "ID PARENT DEVICE ROOT MOUNT_POINT OPTIONS [TAG]... - TYPE SOURCE SUPER_OPTIONS", as
  * proc(5) describes. Both lists of options begin with "ro" or "rw". */
 bool probe_is_read_only(const char *mountinfo, const char *mount_point)
@@ -227,11 +232,14 @@ bool probe_is_read_only(const char *mountinfo, const char *mount_point)
             s = mount_field(s, field, sizeof field);
         if (strcmp(field, mount_point) != 0)
             continue;
+        s = mount_field(s, field, sizeof field);
+        bool is_mount_read_only = strncmp(field, "ro", 2) == 0;
         while (field[0] != '\0' && strcmp(field, "-") != 0)
             s = mount_field(s, field, sizeof field);
         for (int i = 0; i < FIELDS_TO_SUPER_OPTIONS; i++)
             s = mount_field(s, field, sizeof field);
-        is_read_only = strncmp(field, "ro", 2) == 0; /* a later line covers an earlier one */
+        /* A later line covers an earlier one. */
+        is_read_only = is_mount_read_only || strncmp(field, "ro", 2) == 0;
     }
     return is_read_only;
 }

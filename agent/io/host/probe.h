@@ -46,9 +46,10 @@ bool probe_mount_next(const char **mounts, struct probe_mount *ret);
 /* The one that path (absolute, clean) stands on. False: none. */
 bool probe_mount_of(const char *mounts, const char *path, struct probe_mount *ret);
 
-/* Returns true if the file system on top of the mount point is read-only. mountinfo is the text of
- * /proc/self/mountinfo. The flags of the mount itself do not count, because a service's sandbox
- * sets them. A read-only bind mount of a writable file system is therefore not detected. */
+/* The text of /proc/1/mountinfo, or NULL. A service's own table shows the read-only mounts of its
+ * sandbox, which QEMU does not have. The caller frees it. */
+char *probe_host_mountinfo(void);
+/* Returns true if the top mount at the mount point, or its file system, is read-only. */
 bool probe_is_read_only(const char *mountinfo, const char *mount_point);
 
 /* Where path leads by this host's symbolic links; the caller frees it. Links on a shared file

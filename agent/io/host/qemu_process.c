@@ -11,8 +11,7 @@
 #include "proto/base/fd.h"
 #include "proto/base/util.h"
 
-/* Returns the arguments, one on each line, or NULL. */
-static char *read_arguments(pid_t pid)
+char *qemu_process_read_arguments(pid_t pid)
 {
     _cleanup_(freep) char *path = xasprintf("/proc/%d/cmdline", (int)pid), *argument = NULL;
     _cleanup_(fclosep) FILE *file = fopen(path, "re");
@@ -32,11 +31,23 @@ int qemu_process_find(const char *name, const char *uuid, pid_t *ret, struct err
     if (text == NULL)
         return err_set(err, ERR_NOT_FOUND, "QEMU has no PID file in " QEMU_RUN_DIRECTORY);
     pid_t pid = (pid_t)strtol(text, NULL, 10);
-    _cleanup_(freep) char *arguments = read_arguments(pid);
+    _cleanup_(freep) char *arguments = qemu_process_read_arguments(pid);
     if (arguments == NULL || strstr(arguments, uuid) == NULL)
         return err_set(err, ERR_NOT_FOUND, "QEMU's process is not visible in /proc");
     *ret = pid;
     return 0;
+}
+
+void qemu_process_read_account(pid_t pid, uid_t *ret_user, gid_t *ret_group)
+{
+    _cleanup_(freep) char *path = xasprintf("/proc/%d/status", (int)pid);
+    _cleanup_(freep) char *status = probe_read_text(path);
+    const char *user = status != NULL ? strstr(status, "\nUid:") : NULL;
+    const char *group = status != NULL ? strstr(status, "\nGid:") : NULL;
+    if (user == NULL || group == NULL)
+        return;
+    *ret_user = (uid_t)strtoul(user + strlen("\nUid:"), NULL, 10);
+    *ret_group = (gid_t)strtoul(group + strlen("\nGid:"), NULL, 10);
 }
 
 static void add_file(struct open_files *files, const char *name, const struct statx *st)

@@ -10,9 +10,15 @@
 #include "proto/base/err.h"
 
 #define QEMU_RUN_DIRECTORY "/run/libvirt/qemu" /* libvirt's PID and status files */
+#define QEMU_DRIVER_PID_FILE QEMU_RUN_DIRECTORY "/driver.pid"
 
 /* Finds the process by libvirt's PID file, and verifies that it runs the VM with this UUID. */
 int qemu_process_find(const char *name, const char *uuid, pid_t *ret, struct err *err);
+
+/* Returns the arguments, one on each line, or NULL. The caller frees them. */
+char *qemu_process_read_arguments(pid_t pid);
+/* Leaves the results unchanged if the process has ended. */
+void qemu_process_read_account(pid_t pid, uid_t *ret_user, gid_t *ret_group);
 
 struct file_identity {
     bool is_device;

@@ -3,6 +3,7 @@
 #include "planner/core/constraints/fit_network.h"
 #include "planner/core/model/cpu_list.h"
 #include "planner/core/model/libvirt_hook.h"
+#include "planner/core/model/network.h"
 #include "proto/base/format.h"
 #include "proto/base/util.h"
 
@@ -12,6 +13,7 @@ enum {
     RANK_FAILURE = 2, /* for each one, so that a drain tries all hosts in turn */
     RANK_SHARED_CPU = 3,
     RANK_DOUBT = 3,
+    RANK_FORWARDING_DELAY = 4,
     RANK_HOOK_MISSING = 5,
     FAILURES_COUNTED = 8
 };
@@ -129,6 +131,20 @@ static void review_pins(struct review *r)
     }
 }
 
+static void review_bridges(struct review *r)
+{
+    for (int i = 0; i < r->vm->networks.n && r->vm->state == VM_RUNNING; i++) {
+        const struct model_network *network = network_find(r->to, r->vm->networks.items[i]);
+        if (network == NULL || network->blocked_s <= NETWORK_BLOCKED_TOLERATED_S)
+            continue;
+        add(r, RANK_FORWARDING_DELAY, FIT_FORWARDING_DELAY,
+            "spanning tree (STP) on network %s of %s keeps an arriving guest unreachable for up to "
+            "%d s",
+            network->name, r->to->name, (int)network->blocked_s);
+        return;
+    }
+}
+
 static void review_failures(struct review *r)
 {
     int64_t n = r->to->failed_arrivals;
@@ -150,6 +166,8 @@ static int review(struct review r)
     if (is_migration && r.to->may_not_receive != NULL)
         add(&r, RANK_DOUBT, FIT_MAY_NOT_RECEIVE, "migrations to %s may fail: %s", r.to->name,
             r.to->may_not_receive);
+    if (is_migration)
+        review_bridges(&r);
     review_hooks(&r);
     review_pins(&r);
     return r.rank;
@@ -189,8 +207,12 @@ enum fit_code drawbacks_check_optional_move(const struct model *m, int vm, int h
 
 bool drawbacks_are_possible(const struct model *m)
 {
-    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         if (h->hooks.n > 0 || h->may_not_receive != NULL || h->failed_arrivals > 0)
             return true;
+        for (int i = 0; i < h->n_connectivity; i++)
+            if (h->connectivity[i].blocked_s > NETWORK_BLOCKED_TOLERATED_S)
+                return true;
+    }
     return false;
 }

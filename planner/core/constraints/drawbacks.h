@@ -7,6 +7,7 @@
  *   a common hook for networks is missing        all moves and restarts
  *   another VM has one of its dedicated CPUs     all moves and restarts
  *   libvirt is set to reject the other hosts     all migrations
+ *   spanning tree blocks a new port for long     all migrations of running VMs
  *   any other difference in hooks                VMs that must leave their host
  *   shared CPUs, if they are already shared      VMs that must leave their host
  *   the last migrations to the host have failed  VMs that must migrate */

@@ -64,6 +64,29 @@ static bool lists(const struct model_host *h, const char *kind, const char *valu
     return false;
 }
 
+static bool has_words(const struct model_need *need)
+{
+    static const char *const prefixes[] = {"console:", "confinement:", "setting:", "swtpm:"};
+    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+        if (starts_with(need->offer, prefixes[i]))
+            return true;
+    return false;
+}
+
+/* Returns the first of the need's words that the host lacks, or NULL. */
+static const char *find_lacking_word(const struct model_need *need, const struct model_host *h)
+{
+    const char *words = strchr(need->offer, ':') + 1;
+    for (int i = 0; i < h->offers.n; i++) {
+        if (!starts_with(h->offers.items[i], OFFER_LACKS ":"))
+            continue;
+        const char *word = h->offers.items[i] + strlen(OFFER_LACKS ":");
+        if (list_has_word(words, ' ', word))
+            return word;
+    }
+    return NULL;
+}
+
 static bool is_digest(const char *kind)
 {
     return strcmp(kind, "rules") == 0 || strcmp(kind, "segment") == 0 || strcmp(kind, "value") == 0;
@@ -155,6 +178,10 @@ static bool is_met(const struct model_need *need, const struct model_host *h)
     }
     if (is_same_file(need))
         return compare_file(need, h) == FIT_OK;
+    if (has_words(need))
+        return find_lacking_word(need, h) == NULL;
+    if (strcmp(need->kind, NEED_WRITABLE) == 0)
+        return !lists(h, OFFER_READ_ONLY ":", need->offer + kind);
     if (starts_with(need->kind, "vacant"))
         return !lists(h, "busy:", need->offer + kind);
     if (strcmp(need->kind, "present") == 0)
@@ -224,6 +251,8 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
     bool pending = is_same_file(need) && compare_file(need, h) == FIT_CHECKSUM_PENDING;
     const struct kind *kind = find_kind(pending ? "same/pending" : need->kind);
     const char *value = need->offer + strcspn(need->offer, ":") + 1;
+    if (has_words(need))
+        value = find_lacking_word(need, h);
     /* a file's size stands behind its path: it tells it from others, and is nothing to read */
     bool file = strncmp(need->kind, "file", 4) == 0 || is_digest(need->kind) || is_same_file(need);
     bool next = is_of_next_start(need);

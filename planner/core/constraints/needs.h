@@ -11,13 +11,20 @@
  *
  * "rules:NAME DIGEST", "segment:" and "value:" compare content: they are met unless the host lists
  * NAME with another digest. "stale:HOST" is met on every host but HOST. If OF begins with
- * NEED_NEXT_START, only the persistent definition has the need. */
+ * NEED_NEXT_START, only the persistent definition has the need.
+ *
+ * "console:", "confinement:", "setting:" and "swtpm:" have a list of words. They are met unless the
+ * host lists "lacks:WORD" for one of them. "writable:MOUNT" is met unless it lists
+ * "read-only:MOUNT". */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_NEEDS_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_NEEDS_H
 
 #include "planner/core/constraints/fit.h"
 
 #define NEED_NEXT_START '+'
+#define NEED_WRITABLE "writable"
+#define OFFER_READ_ONLY "read-only"
+#define OFFER_LACKS "lacks"
 
 /* "same:PATH DIGEST" is met unless the host lists "digest:PATH" with another checksum. */
 #define NEEDS_DIGEST_PENDING "?" /* still being computed */
@@ -72,6 +79,22 @@
       "mount the shared storage on {host}, or create the same symbolic link")                      \
     X("tpm", TPM, "{host} cannot emulate the TPM of {vm}",                                         \
       "install swtpm and swtpm-tools on {host}")                                                   \
+    X("swtpm", TPM, "swtpm on {host} lacks the feature {value}, which the TPM of {vm} needs",      \
+      "upgrade swtpm on {host}")                                                                   \
+    X("swtpm/state", TPM,                                                                          \
+      "{host} keeps TPM state on shared storage, but the state of {vm} is local",                  \
+      "shut {vm} down, and move its state to the same shared storage")                             \
+    X("console", CONSOLE_WEAKER,                                                                   \
+      "the {of} console of {vm} would be less protected on {host}, which lacks {value} in "        \
+      "qemu.conf",                                                                                 \
+      "change qemu.conf on {host} and restart libvirt, or use --accept-loss console")              \
+    X("confinement", CONFINEMENT_WEAKER,                                                           \
+      "{vm} would be less confined on {host}, which lacks {value} in qemu.conf",                   \
+      "change qemu.conf on {host} and restart libvirt, or use --accept-loss confinement")          \
+    X("setting", SETTING_DIFFERS, "{host} lacks {value} in qemu.conf, which {vm} depends on",      \
+      "change qemu.conf on {host}, and restart libvirt")                                           \
+    X("writable", STORAGE, "{value} is mounted read-only on {host}, but {vm} writes to it",        \
+      "mount it read-write on {host}")                                                             \
     X("vendor", CPU_VENDOR,                                                                        \
       "{vm} needs a CPU from {value}, but {host} has a CPU from another vendor",                   \
       "choose a host with a CPU from {value}")                                                     \

@@ -1,6 +1,7 @@
 #include "planner/core/constraints/side_effects.h"
 
 #include "planner/core/constraints/drawbacks.h"
+#include "planner/core/constraints/file_changes.h"
 #include "planner/core/constraints/fit_network.h"
 #include "planner/core/model/cpu_list.h"
 #include "planner/core/model/network.h"
@@ -67,7 +68,10 @@ static void add_caution(json_t *doc, const struct model_vm *vm, const char *text
         caution = json_pack("{s:s, s:[]}", "text", text, "vms");
         json_array_append_new(cautions, caution);
     }
-    json_array_append_new(json_object_get(caution, "vms"), json_string(vm_label(vm)));
+    json_t *vms = json_object_get(caution, "vms");
+    const char *last = json_string_value(json_array_get(vms, json_array_size(vms) - 1));
+    if (!text_is(last, vm_label(vm))) /* several of its disks can give the same text */
+        json_array_append_new(vms, json_string(vm_label(vm)));
 }
 
 void side_effects_add_cautions(json_t *doc, const struct model_vm *vm,
@@ -127,6 +131,17 @@ static void add_drawbacks(json_t *doc, const struct model *m, const struct plann
     }
 }
 
+static void add_file_changes(json_t *doc, const struct model *m, const struct planner_action *a)
+{
+    const struct model_vm *vm = &m->vms[a->vm];
+    for (int i = 0; i < vm->n_needs; i++) {
+        _cleanup_(freep) char *text = file_changes_describe(&vm->needs[i], &m->hosts[a->to],
+                                                            a->how.storage != MIGRATE_STORAGE_NONE);
+        if (text != NULL)
+            add_caution(doc, vm, text);
+    }
+}
+
 void side_effects_put_cautions(json_t *doc, const struct model *m, const struct planner_result *r)
 {
     for (int i = 0; i < r->n_actions; i++) {
@@ -137,8 +152,12 @@ void side_effects_put_cautions(json_t *doc, const struct model *m, const struct 
         }
         if (a->type == PLAN_MIGRATE && a->from == m->vms[a->vm].host)
             side_effects_add_cautions(doc, &m->vms[a->vm], &m->hosts[a->from]);
-        if (a->type == PLAN_MIGRATE)
+        if (a->type == PLAN_MIGRATE) {
             add_drawbacks(doc, m, r, a);
+            add_file_changes(doc, m, a);
+        }
+        if (a->type == PLAN_COPY_STORAGE)
+            add_caution(doc, &m->vms[a->vm], FILE_CHANGES_OF_POOL_MOVE);
     }
 }
 

@@ -2,10 +2,11 @@
  * Pure.
  *
  * The items come from libvirt's domain schema and from the state that its QEMU driver keeps outside
- * the definition (see qemuDomainUndefineFlags and qemuDomainRemoveInactiveCommon).
- * agent/io/libvirt/migration/transfer.c transfers the items that this table assigns to Skein.
- * Requests and plans name items in "accept_loss". tests/lint/inventory.sh --write generates
- * docs/reference/vm-inventory.md from the table. Never rename an item: signed plans contain it. */
+ * the definition (see qemuDomainUndefineFlags and qemuDomainRemoveInactiveCommon), followed by what
+ * a VM takes from its host. agent/io/libvirt/migration/transfer.c transfers the items that this
+ * table assigns to Skein. Requests and plans name items in "accept_loss". tests/lint/inventory.sh
+ * --write generates docs/reference/vm-inventory.md from the table. Never rename an item: signed
+ * plans contain it. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_INVENTORY_H
 #define SKEIN_PLANNER_CORE_MODEL_INVENTORY_H
 
@@ -177,7 +178,37 @@ enum inventory_handling {
       VERIFIED, VERIFIED, NONE, VERIFIED, OPEN_IMAGES, true,                                       \
       "The path of each image must still lead to the file that QEMU has open. A request can "      \
       "accept an image that Skein cannot verify, but not one that was replaced.",                  \
-      "QEMU opens each path again.")
+      "QEMU opens each path again.")                                                               \
+    X(CONSOLE, "console",                                                                          \
+      "The authentication, TLS and listen address that consoles and serial ports take from "       \
+      "qemu.conf",                                                                                 \
+      VERIFIED, VERIFIED, VERIFIED, NONE, CONSOLE_WEAKER, true,                                    \
+      "The host's settings count, and those with which the VM was started. What the definition "   \
+      "sets itself migrates with it.",                                                             \
+      "No setting may be weaker.")                                                                 \
+    X(CONFINEMENT, "confinement",                                                                  \
+      "QEMU's user, security driver, sandbox and other limits from qemu.conf", VERIFIED, VERIFIED, \
+      VERIFIED, NONE, CONFINEMENT_WEAKER, true,                                                    \
+      "The host's settings count, and the user and sandbox with which the VM was started.",        \
+      "No setting may be weaker.")                                                                 \
+    X(HOST_SETTINGS, "host-settings", "Settings of qemu.conf that must be equal", VERIFIED,        \
+      VERIFIED, VERIFIED, NONE, SETTING_DIFFERS, false, "-",                                       \
+      "nbd_tls must be equal, unless each NBD disk sets tls itself.")                              \
+    X(SWTPM, "swtpm", "The abilities of swtpm that the VM's TPM uses", VERIFIED, VERIFIED, NONE,   \
+      NONE, TPM, false, "-",                                                                       \
+      "swtpm must support the TPM's version, encryption, profile, state file and shared state.")   \
+    X(WRITABLE_MOUNTS, "writable-mounts",                                                          \
+      "Write access to the shared file systems of disks, UEFI variables and TPM state", VERIFIED,  \
+      VERIFIED, VERIFIED, NONE, STORAGE, false, "-",                                               \
+      "The file system must not be mounted read-only.")                                            \
+    X(FORWARDING, "forwarding", "A bridge port that forwards the guest's packets at once",         \
+      VERIFIED, VERIFIED, NONE, NONE, FORWARDING_DELAY, false, "-",                                \
+      "If spanning tree blocks a new port for more than 4 seconds, balancing and consolidation "   \
+      "do not use the host. Other plans avoid it, and warn if they use it.")                       \
+    X(FILE_ATTRIBUTES, "file-attributes",                                                          \
+      "The owner, group, mode, ACL and preallocation of files that are copied", SKEIN, SKEIN,      \
+      SKEIN, LIBVIRT, OK, false, "-",                                                              \
+      "Users and groups are mapped by name. The plan warns of whatever changes.")
 
 enum inventory_item {
 

@@ -158,6 +158,7 @@ static const struct field network_fields[] = {
     {"forward", FIELD_WORD, offsetof(struct model_network, forward),
      ONE_OF(network_forward_names, FORWARD_BRIDGE)},
     {"gateways", FIELD_STRINGS, offsetof(struct model_network, gateways), NULL},
+    {"blocked_s", FIELD_CEIL, offsetof(struct model_network, blocked_s), NULL},
     {"silent_guest", FIELD_STRING, offsetof(struct model_network, silent_guest), NULL},
     {0},
 };

@@ -35,7 +35,11 @@ struct model_network {
     enum network_forward forward;
     struct model_strings gateways;
     const char *silent_guest; /* a VM that has not answered since it arrived here, or NULL */
+    int64_t blocked_s;        /* for how long spanning tree blocks a new port; not positive: none */
 };
+
+/* The shortest time that spanning tree allows, which libvirt's own networks have. */
+#define NETWORK_BLOCKED_TOLERATED_S 4
 
 /* Returns NULL if the host reports nothing about the network. name must belong to the model. */
 const struct model_network *network_find(const struct model_host *host, const char *name);

@@ -2,6 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "planner/check/check.h"
+#include "planner/core/constraints/drawbacks.h"
 #include "planner/core/constraints/side_effects.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/planner.h"
@@ -185,9 +186,24 @@ static void only_a_requested_migration_ejects_a_medium(void **state _unused_)
     assert_int_equal(fit_movable(m, 0, 0, 0, true, NULL), FIT_MEDIUM);
 }
 
+static void spanning_tree_is_avoided_and_announced(void **state _unused_)
+{
+    _cleanup_(model_freep) struct model *m =
+        model_with(UP, UP ",'blocked_s':30", UP ",'blocked_s':4");
+    assert_true(drawbacks_are_possible(m));
+    assert_int_equal(drawbacks_check_optional_move(m, 0, B, NULL), FIT_FORWARDING_DELAY);
+    assert_int_equal(drawbacks_check_optional_move(m, 0, C, NULL), FIT_OK);
+    assert_true(drawbacks_rank(m, 0, B, true) > drawbacks_rank(m, 0, C, true));
+    _cleanup_json_ json_t *body = plan_move_to_b(m);
+    assert_string_equal(text_at(json_array_get(json_at(body, "cautions"), 0), "text"),
+                        "spanning tree (STP) on network lan of b keeps an arriving guest "
+                        "unreachable for up to 30 s");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(spanning_tree_is_avoided_and_announced),
         cmocka_unit_test(planner_and_checker_refuse_only_a_loss),
         cmocka_unit_test(a_start_avoids_a_host_only_if_another_is_better),
         cmocka_unit_test(equal_vms_differ_by_the_uplink_of_their_source),

@@ -61,6 +61,18 @@ static bool belongs_to_guest(const struct link *l, struct payload attributes)
             starts_with(l->name, "vb-"));
 }
 
+/* A new port listens for one forward delay, and learns for another. A daemon that runs rapid
+ * spanning tree instead of the kernel has no fixed delay. */
+static uint32_t read_blocked_seconds(struct payload bridge)
+{
+    enum { KERNEL_STP = 1, TICKS_PER_SECOND = 100 };
+
+    uint32_t state = 0, delay = 0;
+    copy_attribute(bridge, IFLA_BR_STP_STATE, &state, sizeof state);
+    copy_attribute(bridge, IFLA_BR_FORWARD_DELAY, &delay, sizeof delay);
+    return state == KERNEL_STP ? (2 * delay + TICKS_PER_SECOND / 2) / TICKS_PER_SECOND : 0;
+}
+
 static void read_link(const struct nlmsghdr *h, struct link *ret)
 {
     const struct ifinfomsg *m = NLMSG_DATA(h);
@@ -72,6 +84,9 @@ static void read_link(const struct nlmsghdr *h, struct link *ret)
     copy_attribute(list, IFLA_MASTER, &ret->master, sizeof ret->master);
     copy_attribute(find_attribute(list, IFLA_LINKINFO), IFLA_INFO_KIND, ret->kind,
                    sizeof ret->kind - 1);
+    if (strcmp(ret->kind, "bridge") == 0)
+        ret->blocked_s = read_blocked_seconds(
+            find_attribute(find_attribute(list, IFLA_LINKINFO), IFLA_INFO_DATA));
     uint8_t carrier = 1;
     copy_attribute(list, IFLA_CARRIER, &carrier, sizeof carrier);
     ret->is_enabled = (m->ifi_flags & IFF_UP) != 0;

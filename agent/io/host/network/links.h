@@ -22,9 +22,10 @@ struct link {
     char kind[16]; /* "bridge", "openvswitch", "vlan", "tun"; "": a card */
     uint32_t mtu;  /* 0: not said */
     uint32_t index;
-    uint32_t master; /* the index of the bridge or bond that it is a part of; 0: of none */
-    uint32_t parent; /* the index of the device below a VLAN or macvlan; otherwise 0 */
-    int64_t bytes;   /* received and sent */
+    uint32_t master;    /* the index of the bridge or bond that it is a part of; 0: of none */
+    uint32_t parent;    /* the index of the device below a VLAN or macvlan; otherwise 0 */
+    int64_t bytes;      /* received and sent */
+    uint32_t blocked_s; /* of a bridge: for how long spanning tree blocks a new port */
     bool loopback;
     bool is_enabled; /* administratively up */
     bool has_carrier;

@@ -40,7 +40,7 @@ static void examine_pools(virConnectPtr conn, struct hv_findings *f)
 static void examine_mounts(struct hv_findings *f)
 {
     _cleanup_(freep) char *mounts = probe_mounts();
-    _cleanup_(freep) char *mountinfo = probe_read_text("/proc/self/mountinfo");
+    _cleanup_(freep) char *mountinfo = probe_host_mountinfo();
     if (mounts == NULL || mountinfo == NULL)
         return;
     const char *rest = mounts;

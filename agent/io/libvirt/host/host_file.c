@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "agent/io/definition/xml_priv.h"
+#include "agent/io/libvirt/storage/likeness.h"
 #include "proto/base/hash.h"
 
 #define POOL_PREFIX "skein-transfer-"
@@ -24,6 +25,7 @@ struct host_file {
     bool exists;             /* before the action */
     unsigned long long size; /* FILE_UPLOAD */
     virStreamPtr stream; /* open after FILE_UPLOAD, and after FILE_DOWNLOAD if the file exists */
+    const char *permissions; /* the XML element for a file that the action creates */
     FILE *local;
     bool is_sparse; /* zeros are sent as holes */
 };
@@ -66,14 +68,13 @@ static void close_pool(virStoragePoolPtr pool)
 }
 
 static virStorageVolPtr create_volume(virStoragePoolPtr pool, const char *name,
-                                      unsigned long long size)
+                                      const struct host_file *f)
 {
     _xml_text_ text = escaped(name);
     _cleanup_(freep) char *xml =
         xasprintf("<volume><name>%s</name><capacity>%llu</capacity><allocation>0</allocation>"
-                  "<target><format type='raw'/><permissions><mode>0600</mode></permissions>"
-                  "</target></volume>",
-                  text, size);
+                  "<target><format type='raw'/>%s</target></volume>",
+                  text, f->size, f->permissions);
     return virStorageVolCreateXML(pool, xml, 0);
 }
 
@@ -127,7 +128,7 @@ static int use_pool(virStoragePoolPtr pool, enum file_action action, struct host
     f->exists = volume != NULL;
     if (!f->exists && action != FILE_UPLOAD)
         return 0;
-    if (!f->exists && (volume = create_volume(pool, name, f->size)) == NULL)
+    if (!f->exists && (volume = create_volume(pool, name, f)) == NULL)
         return libvirt_error(err, "cannot create %s", f->path);
     *created = *created || !f->exists;
     if (action == FILE_UPLOAD && !*created)
@@ -274,7 +275,12 @@ static int send_contents(struct libvirt *lv, const char *uuid, struct host_file 
 int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
                      bool replace, struct err *err)
 {
-    _cleanup_(host_file_close) struct host_file f = {.path = path};
+    _cleanup_call_ struct libvirt_call here = {0};
+    _cleanup_(freep) char *permissions = NULL;
+    if (libvirt_begin(lv, &here, err) < 0 ||
+        likeness_remote_permissions_xml(path, here.conn, conn, &permissions, err) < 0)
+        return -(int)err->code;
+    _cleanup_(host_file_close) struct host_file f = {.path = path, .permissions = permissions};
     /* The local file is opened first: its contents survive even if both paths are one file. */
     if (open_local(&f, err) < 0 || (replace && host_file_delete(conn, path, err) < 0) ||
         perform(conn, FILE_UPLOAD, &f, err) < 0)

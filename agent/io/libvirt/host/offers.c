@@ -13,7 +13,10 @@
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/host/pool_list.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/storage/likeness.h"
+#include "agent/io/libvirt/vm/inherited.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "agent/io/libvirt/vm/tpm.h"
 #include "proto/codec.h"
 #include "proto/interfaces.h"
 #include "proto/json_read.h"
@@ -232,15 +235,6 @@ static void offer_devices(Skein__HostCapability *cap)
     globfree(&found);
 }
 
-static void offer_tpm(Skein__HostCapability *cap)
-{
-    static const char *const paths[] = {"/usr/bin/swtpm", "/usr/local/bin/swtpm"};
-    bool found = false;
-    for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
-        found = found || access(paths[i], X_OK) == 0;
-    xml_add_host_feature(cap, "tpm", found ? "emulator" : NULL);
-}
-
 void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap)
 {
     offer_addresses(cap);
@@ -248,7 +242,9 @@ void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap)
     offer_ways(pools, cap);
     offer_links(cap);
     offer_devices(cap);
-    offer_tpm(cap);
+    tpm_offer(pools, cap);
+    inherited_offer(pools, cap);
+    likeness_offer(pools, cap);
     if (access("/sys/class/misc/rdma_cm", F_OK) == 0)
         strings_add(&cap->offers, &cap->n_offers, JUDGE_RDMA_OFFER);
 }

@@ -5,6 +5,7 @@
 #include "agent/io/host/last_run.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/observe/observer.h"
+#include "agent/io/libvirt/storage/likeness.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/model/arrival_memory.h"
@@ -67,6 +68,7 @@ void observer_refresh_detail(const struct observer *o, struct known_domain *k)
     fill_manager(o, vm);
     contents_require(o->facts->capability, vm);
     fill_disks(&o->facts->pools, &k->description.xml, vm);
+    likeness_describe(o->facts->capability, vm);
 }
 
 /* A domain whose definition cannot be read still occupies the host. */

@@ -10,6 +10,7 @@
 #include "agent/io/libvirt/host/host_file.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/kept_disks.h"
+#include "agent/io/libvirt/storage/likeness.h"
 #include "planner/core/constraints/needs.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/clock.h"
@@ -352,6 +353,7 @@ static int plan_file(virConnectPtr conn, const struct host_pools *pools,
     empty.target = disk->target;
     empty.path = xstrdup(layer->path);
     empty.format = (char *)"raw";
+    empty.attributes = layer->attributes;
     empty.allocated_mib = (layer->size_bytes + 0xfffff) >> 20;
     struct copy *copy = copies_add(copies, empty);
     copy->digest = layer->digest != NULL ? layer->digest : NEEDS_DIGEST_PENDING;
@@ -411,14 +413,25 @@ static uint64_t initial_capacity(const Skein__DiskImage *disk)
     return disk->capacity_bytes & ~UINT64_C(1023);
 }
 
+/* qemu-img cannot preallocate an overlay. */
+static Skein__Preallocation choose_preallocation(const Skein__DiskImage *disk,
+                                                 const Skein__DiskLayer *backing)
+{
+    if (disk->attributes == NULL || backing != NULL)
+        return SKEIN__PREALLOCATION__PREALLOCATION_NONE;
+    return disk->attributes->preallocation;
+}
+
 /* qcow2 version 3 is needed to store zeros without allocating them, and to store bitmaps. */
-static char *volume_xml(const Skein__DiskImage *disk, const Skein__DiskLayer *backing)
+static char *volume_xml(const Skein__DiskImage *disk, const Skein__DiskLayer *backing,
+                        const Skein__HostCapability *here)
 {
     struct buf b = {0};
+    bool is_full = choose_preallocation(disk, backing) == SKEIN__PREALLOCATION__PREALLOCATION_FULL;
     add_escaped(&b, "<volume><name>", strrchr(disk->path, '/') + 1, "</name>");
     /* Allocate a logical volume fully, or libvirt would create a sparse snapshot volume. */
     buf_addf(&b, "<capacity>%" PRIu64 "</capacity><allocation>%" PRIu64 "</allocation>",
-             initial_capacity(disk), disk->device ? disk->capacity_bytes : 0);
+             initial_capacity(disk), disk->device || is_full ? initial_capacity(disk) : 0);
     if (disk->device) {
         buf_adds(&b, "</volume>");
         return buf_take(&b);
@@ -434,7 +447,8 @@ static char *volume_xml(const Skein__DiskImage *disk, const Skein__DiskLayer *ba
         add_escaped(&b, by_uuid ? "uuid='" : "usage='",
                     by_uuid ? disk->secret_uuid : disk->secret_usage, "'/></encryption>");
     }
-    buf_adds(&b, "</target>");
+    _cleanup_(freep) char *permissions = likeness_permissions_xml(disk->attributes, here);
+    buf_addf(&b, "%s</target>", permissions);
     if (backing != NULL) {
         add_escaped(&b, "<backingStore><path>", backing->path, "</path>");
         add_escaped(&b, "<format type='", backing->format, "'/></backingStore>");
@@ -457,28 +471,35 @@ static int complete_volume(virStorageVolPtr volume, const struct disk_move *move
 
 /* libvirt refuses to create a volume over an existing file. */
 static int create_volume(virConnectPtr conn, const struct disk_move *move, const struct copy *copy,
-                         struct err *err)
+                         const Skein__HostCapability *here, struct err *err)
 {
     const Skein__DiskImage *disk = &copy->disk;
-    _cleanup_(freep) char *xml = volume_xml(disk, disk_copy_backing(disk, move->how));
+    const Skein__DiskLayer *backing = disk_copy_backing(disk, move->how);
+    _cleanup_(freep) char *xml = volume_xml(disk, backing, here);
+    bool has_metadata =
+        text_is(disk->format, "qcow2") &&
+        choose_preallocation(disk, backing) != SKEIN__PREALLOCATION__PREALLOCATION_NONE;
     _cleanup_pool_ virStoragePoolPtr pool = NULL;
     _cleanup_volume_ virStorageVolPtr volume = NULL;
     if (libvirt_refresh_pool(conn, copy->pool->xml.name, &pool, err) < 0)
         return -(int)err->code;
     unsigned attempts = 0;
     do
-        volume = virStorageVolCreateXML(pool, xml, 0);
+        volume = virStorageVolCreateXML(
+            pool, xml, has_metadata ? VIR_STORAGE_VOL_CREATE_PREALLOC_METADATA : 0);
     while (volume == NULL && disks_retry_creation(&attempts));
     if (volume == NULL)
         return libvirt_error(err, "cannot create %s on %s", disk->path, move->to);
     int rc = complete_volume(volume, move, disk, err);
+    if (rc == 0 && !disk->device)
+        rc = likeness_complete(disk->path, disk->attributes, here, err);
     if (rc < 0)
         virStorageVolDelete(volume, 0);
     return rc;
 }
 
 static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const struct copy *copy,
-                        struct err *err)
+                        const Skein__HostCapability *here, struct err *err)
 {
     const char *path = copy->disk.path;
     bool reused = copy->preparation == DISK_REUSE;
@@ -488,7 +509,7 @@ static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const 
     if (copy->preparation == DISK_REPLACE &&
         leftovers_delete_volume(conn, copy->pool, path, err) < 0)
         return -(int)err->code;
-    if (!reused && create_volume(conn, move, copy, err) < 0)
+    if (!reused && create_volume(conn, move, copy, here, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *real = realpath(path, NULL);
     enum file_kind kind = reused && !copy->created ? FILE_KIND_REUSED : FILE_KIND_DISK_COPY;
@@ -534,7 +555,7 @@ static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
     if (rc == 0)
         close_earlier_records(move->vm->uuid);
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = prepare_copy(conn, move, &copies[i], err);
+        rc = prepare_copy(conn, move, &copies[i], cap, err);
     return rc;
 }
 

@@ -266,12 +266,12 @@ static void describe_holes(const struct context *c, const struct disk_chain *cha
                            Skein__DiskImage *disk)
 {
     unsigned long libvirt = 0, qemu = 0;
+    disk->has_discards = disk->discards = chain->discards;
     if (!disk_is_raw_file(disk) || disk->read_only)
         return;
     virConnectGetVersion(virDomainGetConnect(c->dom), &qemu);
     virConnectGetLibVersion(virDomainGetConnect(c->dom), &libvirt);
     _cleanup_(freep) char *version = xasprintf("%lu.%lu", qemu / 1000000, qemu / 1000 % 1000);
-    disk->has_discards = disk->discards = chain->discards;
     disk->has_fills_holes = disk->fills_holes =
         migration_qemu_allocates_sparse_holes(version) &&
         !(chain->discards && libvirt >= DISKS_DETECT_ZEROES_SINCE);

@@ -8,6 +8,7 @@
 #include "agent/io/definition/networks.h"
 #include "agent/io/definition/state.h"
 #include "agent/io/definition/xml_priv.h"
+#include "agent/io/host/qemu_process.h"
 #include "agent/io/host/storage/file_records.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/constraints/needs.h"
@@ -246,9 +247,12 @@ void contents_offer_own(virConnectPtr conn, const struct host_pools *pools,
  * changes the modification time of their directory. */
 uint64_t contents_stamp(const struct host_pools *pools)
 {
-    static const char *const paths[] = {
-        LIBVIRT_CONF_DIRECTORY "/nwfilter", LIBVIRT_CONF_DIRECTORY "/secrets",
-        LIBVIRT_CONF_DIRECTORY "/qemu.conf", "/run/libvirt/network", STATE_SAVE_DIRECTORY};
+    static const char *const paths[] = {LIBVIRT_CONF_DIRECTORY "/nwfilter",
+                                        LIBVIRT_CONF_DIRECTORY "/secrets",
+                                        LIBVIRT_CONF_DIRECTORY "/qemu.conf",
+                                        QEMU_DRIVER_PID_FILE,
+                                        "/run/libvirt/network",
+                                        STATE_SAVE_DIRECTORY};
     uint64_t stamp = file_records_generation(); /* changes if a migration adds or deletes a file */
     struct stat st;
     for (size_t i = 0; pools->mounts != NULL && i < ARRAY_SIZE(paths); i++)

@@ -16,6 +16,7 @@
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/vm/backup.h"
+#include "agent/io/libvirt/vm/inherited.h"
 #include "agent/io/libvirt/vm/media.h"
 #include "agent/io/libvirt/vm/restart_needs.h"
 #include "agent/io/libvirt/vm/state.h"
@@ -368,6 +369,8 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
         needs_check_cache(&n, qemu, d->vm);
     }
     describe_devices(dom, pools, d, libvirt);
+    inherited_describe(dom, text, home, pools, d);
+    tpm_require_features(text, pools, d);
     state_describe(dom, text, home, pools, d);
     backup_add_migration_blocker(dom, text, !pools->far, d->vm);
     needs_done(&n);
@@ -388,6 +391,7 @@ void libvirt_describe_cold_start(virDomainPtr dom, const char *text, const struc
         describe_shared_file(home, pools, &needs->files[i], d);
     needs_tell(needs, home, libvirt_name_file, pools, d->vm);
     needs_as_at_home(home, d);
+    inherited_describe_cold_start(text, home, pools, d);
     shares_folders(pools, d);
 }
 

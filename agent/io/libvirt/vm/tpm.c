@@ -5,7 +5,9 @@
 
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/qemu_process.h"
+#include "agent/io/host/swtpm.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "planner/core/constraints/needs.h"
 #include "tls/pki/file.h"
 
 #define DEFAULT_DIRECTORY "/var/lib/libvirt/swtpm/"
@@ -54,6 +56,57 @@ void tpm_describe(const struct host_pools *pools, unsigned long libvirt, struct 
         xml_add_blocker(
             d->vm, "TPM", "start {vm}, and migrate it while it is running",
             "an offline migration would lose its TPM state, which may hold disk encryption keys");
+}
+
+/* ---- what the destination must support ---- */
+
+#define FEATURE_MIGRATION "cmdarg-migration"
+#define LOCAL_STATE "local-tpm-state" /* the host can receive state that is not shared */
+#define RECEIVES_INTO_SHARED_SINCE                                                                 \
+    "12.0" /* libvirt; older versions expect to find the state there */
+
+static const struct {
+    const char *feature, *xml; /* swtpm's name, and what uses it inside a <tpm> element */
+} features[] = {{"tpm-1.2", " version='1.2'"},
+                {"tpm-2.0", " version='2.0'"},
+                {"cmdarg-pwd-fd", "<encryption "},
+                {"cmdarg-profile", "<profile "},
+                {"nvram-backend-file", "<source type='file'"}};
+
+void tpm_offer(const struct host_pools *pools, Skein__HostCapability *cap)
+{
+    const char *program = swtpm_find();
+    xml_add_host_feature(cap, "tpm", program != NULL ? "emulator" : NULL);
+    if (program == NULL)
+        return;
+    _cleanup_(freep) char *capabilities = swtpm_read_capabilities(program);
+    for (size_t i = 0; i < ARRAY_SIZE(features); i++)
+        if (!swtpm_has_feature(capabilities, features[i].feature))
+            xml_add_host_feature(cap, OFFER_LACKS, features[i].feature);
+    bool migrates = swtpm_has_feature(capabilities, FEATURE_MIGRATION);
+    if (!migrates)
+        xml_add_host_feature(cap, OFFER_LACKS, FEATURE_MIGRATION);
+    bool fills_shared =
+        migrates && strverscmp(or_empty(cap->libvirt), RECEIVES_INTO_SHARED_SINCE) >= 0;
+    if (!fills_shared && state_is_shared(pools, DEFAULT_DIRECTORY "state"))
+        xml_add_host_feature(cap, OFFER_LACKS, LOCAL_STATE);
+}
+
+void tpm_require_features(const char *text, const struct host_pools *pools, struct domain_xml *d)
+{
+    Skein__VmDetail *vm = d->vm;
+    const char *start = strstr(text, "<tpm "),
+               *end = start != NULL ? strstr(start, "</tpm>") : NULL;
+    if (d->tpm == NULL || end == NULL || !d->active || vm->manager != NULL)
+        return;
+    for (size_t i = 0; i < ARRAY_SIZE(features); i++)
+        if (memmem(start, (size_t)(end - start), features[i].xml, strlen(features[i].xml)) != NULL)
+            xml_string_list_append_printf(&vm->needs, &vm->n_needs, "swtpm:%s",
+                                          features[i].feature);
+    if (state_is_shared(pools, d->tpm))
+        strings_add(&vm->needs, &vm->n_needs, "swtpm:" FEATURE_MIGRATION);
+    else if (starts_with(d->tpm, DEFAULT_DIRECTORY))
+        strings_add(&vm->needs, &vm->n_needs, "swtpm/state:" LOCAL_STATE);
 }
 
 /* ---- the files ---- */

@@ -16,6 +16,11 @@
 /* Adds a blocker to d->vm if libvirt of this version would refuse or lose the state. */
 void tpm_describe(const struct host_pools *pools, unsigned long libvirt, struct domain_xml *d);
 
+/* Adds this host's swtpm, and the features that it lacks, to cap. */
+void tpm_offer(const struct host_pools *pools, Skein__HostCapability *cap);
+/* Adds the features that the destination's swtpm needs for a running VM. */
+void tpm_require_features(const char *text, const struct host_pools *pools, struct domain_xml *d);
+
 /* Returns true only if it is certain that there is no state at path (domain_xml.tpm). */
 bool tpm_state_is_gone(const char *mounts, const char *path);
 

@@ -501,17 +501,17 @@ static void mounts_are_found(void **state)
     assert_false(probe_mount_of("", "/x", &m));
 }
 
-static void read_only_file_systems_are_told_from_sandboxed_ones(void **state)
+static void read_only_mounts_and_file_systems_are_found(void **state)
 {
     (void)state;
     static const char info[] =
         "30 1 0:40 / /srv/a\\040b ro shared:7 master:2 - nfs4 nas:/a ro,hard\n"
-        "31 1 0:41 / /srv/sandboxed ro,nosuid - nfs4 nas:/b rw,hard\n"
+        "31 1 0:41 / /srv/bound ro,nosuid - nfs4 nas:/b rw,hard\n"
         "32 1 0:42 / /srv/covered ro - nfs4 nas:/c ro\n"
         "33 32 0:43 / /srv/covered rw - nfs4 nas:/d rw\n"
-        "34 1 0:44 / /srv/truncated ro";
+        "34 1 0:44 / /srv/truncated";
     assert_true(probe_is_read_only(info, "/srv/a b"));
-    assert_false(probe_is_read_only(info, "/srv/sandboxed"));
+    assert_true(probe_is_read_only(info, "/srv/bound"));
     assert_false(probe_is_read_only(info, "/srv/covered"));
     assert_false(probe_is_read_only(info, "/srv/truncated"));
     assert_false(probe_is_read_only(info, "/srv"));
@@ -725,7 +725,7 @@ int main(void)
         cmocka_unit_test(pressure_is_parsed),
         cmocka_unit_test(memory_is_parsed),
         cmocka_unit_test(mounts_are_found),
-        cmocka_unit_test(read_only_file_systems_are_told_from_sandboxed_ones),
+        cmocka_unit_test(read_only_mounts_and_file_systems_are_found),
         cmocka_unit_test(shared_mounts_are_storage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

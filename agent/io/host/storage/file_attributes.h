@@ -1,0 +1,42 @@
+/* file_attributes.h - the owner, group, mode and ACL of a file, in a form that holds on other
+ * hosts.
+ *
+ * Users and groups are named, because hosts number them differently. QEMU's own account is
+ * ATTRIBUTES_QEMU, because distributions also name it differently. An ID without a name is
+ * "+NUMBER". A name that the destination lacks never gains access for anybody else. */
+#ifndef SKEIN_AGENT_IO_HOST_STORAGE_FILE_ATTRIBUTES_H
+#define SKEIN_AGENT_IO_HOST_STORAGE_FILE_ATTRIBUTES_H
+
+#include <sys/types.h>
+
+#include "proto/codec.h"
+
+#define ATTRIBUTES_QEMU ":qemu" /* no name contains a colon */
+
+struct account {
+    uid_t user;
+    gid_t group;
+};
+
+/* Returns NULL unless path is a regular file on a responsive file system. The caller frees it. */
+Skein__FileAttributes *file_attributes_read(const char *path, struct account qemu);
+
+/* What libvirt can set when it creates a file. */
+struct file_permissions {
+    struct account owner;
+    mode_t mode; /* without the access that only the ACL grants */
+};
+
+/* Maps the attributes to this host. An unknown owner becomes QEMU, and an unknown group root. With
+ * a NULL, the file is private to root. */
+struct file_permissions file_attributes_map(const Skein__FileAttributes *a, struct account qemu);
+
+/* Gives a new file the ACL of `a`, and removes what it has inherited from its directory. Entries of
+ * unknown users and groups are left out. Needs CAP_CHOWN, but not CAP_FOWNER. */
+int file_attributes_set_acl(const char *path, const Skein__FileAttributes *a, struct account qemu,
+                            struct err *err);
+
+/* Returns true if this process can set ACLs in the directory. */
+bool file_attributes_can_set_acl(const char *directory);
+
+#endif

@@ -1,0 +1,219 @@
+#include "agent/io/libvirt/storage/likeness.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "agent/io/definition/xml_priv.h"
+#include "agent/io/host/storage/mounts.h"
+#include "agent/io/libvirt/vm/inherited.h"
+#include "planner/core/constraints/file_changes.h"
+#include "proto/base/fd.h"
+
+#define NAMES_BYTES_MAX 200 /* in one offer */
+#define NAME_OFFERS_MAX 16  /* about 400 names; a plan warns about the others without need */
+
+static void attributes_drop(Skein__FileAttributes **a)
+{
+    skein__file_attributes__free_unpacked(TAKE_PTR(*a), NULL);
+}
+
+/* ---- the host ---- */
+
+/* A directory service can have too many names to list, so this reads only the local file. */
+static void offer_names(const char *kind, const char *path, Skein__HostCapability *cap)
+{
+    _cleanup_(fclosep) FILE *file = fopen(path, "re");
+    _cleanup_(freep) char *line = NULL;
+    _cleanup_(buf_done) struct buf names = {0};
+    size_t size = 0, offers = 0;
+    while (file != NULL && offers < NAME_OFFERS_MAX && getline(&line, &size, file) > 0) {
+        buf_addf(&names, "%s%.*s", names.len > 0 ? " " : "",
+                 (int)MIN(strcspn(line, ":\n"), (size_t)32), line);
+        if (names.len < NAMES_BYTES_MAX)
+            continue;
+        _cleanup_(freep) char *full = buf_take(&names);
+        xml_string_list_append_printf(&cap->offers, &cap->n_offers, "%s:%s", kind, full);
+        offers++;
+    }
+    if (names.len > 0)
+        xml_string_list_append_printf(&cap->offers, &cap->n_offers, "%s:%s", kind, names.data);
+}
+
+void likeness_offer(const struct host_pools *pools, Skein__HostCapability *cap)
+{
+    offer_names(OFFER_USERS, "/etc/passwd", cap);
+    offer_names(OFFER_GROUPS, "/etc/group", cap);
+    for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++) {
+        bool is_directory = strcmp(p->xml.type, "dir") == 0 || strcmp(p->xml.type, "fs") == 0;
+        if (p->shared || !is_directory || mounts_is_on_hung_fuse(pools->mounts, p->xml.path))
+            continue;
+        if (!file_attributes_can_set_acl(p->xml.path))
+            xml_add_host_feature(cap, OFFER_NO_ACL, p->xml.path);
+    }
+}
+
+/* ---- the originals ---- */
+
+struct original {
+    Skein__VmDetail *vm;
+    struct account qemu;
+    guarantee_set guarantees;
+};
+
+static void add_need(const struct original *o, const char *kind, const char *of, const char *value)
+{
+    xml_string_list_append_printf(&o->vm->needs, &o->vm->n_needs, "%s@%s:%s", kind, of, value);
+}
+
+static bool is_everywhere(const char *name)
+{
+    return strcmp(name, ATTRIBUTES_QEMU) == 0 || strcmp(name, "root") == 0;
+}
+
+static void require_name(const struct original *o, bool is_group, const char *of, const char *name)
+{
+    if (!is_everywhere(name) && name[0] != '+')
+        add_need(o, is_group ? NEED_GROUP : NEED_USER, of, name);
+}
+
+static bool belongs_to_qemu(const Skein__FileAttributes *a)
+{
+    return strcmp(a->owner, ATTRIBUTES_QEMU) == 0 && strcmp(a->group, ATTRIBUTES_QEMU) == 0;
+}
+
+/* libvirt gives the files of a running VM to QEMU. It remembers their owners in extended attributes
+ * that only CAP_SYS_ADMIN can read. */
+static void describe_owner(const struct original *o, const char *of, Skein__FileAttributes *a)
+{
+    bool is_static = (o->guarantees & GIVES(STATIC_OWNERS)) != 0;
+    bool is_remembered = (o->guarantees & GIVES(FORGETS_OWNERS)) == 0;
+    if (is_static && !belongs_to_qemu(a))
+        add_need(o, NEED_STATIC_OWNER, of, guarantee_word(GUARANTEE_STATIC_OWNERS));
+    if (is_static || !belongs_to_qemu(a) || o->vm->state == SKEIN__VM_STATE__VM_STOPPED)
+        return;
+    CODEC_SET(a, is_lent, true);
+    if (is_remembered)
+        add_need(o, NEED_CHANGE, of, CHANGE_HIDDEN_OWNER);
+}
+
+static Skein__FileAttributes *describe_file(const struct original *o, const char *of,
+                                            const char *path)
+{
+    Skein__FileAttributes *a = file_attributes_read(path, o->qemu);
+    if (a == NULL)
+        return NULL;
+    describe_owner(o, of, a);
+    require_name(o, false, of, a->owner);
+    require_name(o, true, of, a->group);
+    for (size_t i = 0; i < a->n_acl; i++)
+        require_name(o, a->acl[i]->is_group, of, a->acl[i]->name);
+    _cleanup_(freep) char *directory = xasprintf("%.*s", (int)(strrchr(path, '/') - path), path);
+    if (a->n_acl > 0)
+        add_need(o, NEED_ACL, of, directory);
+    return a;
+}
+
+/* A thin image that the guest has filled counts as preallocated, which takes no more space. */
+static void describe_preallocation(const struct original *o, Skein__DiskImage *disk)
+{
+    struct stat st;
+    if (disk->attributes == NULL || disk->capacity_bytes == 0 || stat(disk->path, &st) < 0)
+        return;
+    bool is_qcow2 = text_is(disk->format, "qcow2");
+    bool is_full = (uint64_t)st.st_blocks * 512 >= disk->capacity_bytes;
+    bool has_metadata = is_qcow2 && (uint64_t)st.st_size >= disk->capacity_bytes;
+    if (!is_full && !has_metadata)
+        return;
+    /* libvirt preallocates no encrypted image, and a copy with discard='unmap' punches holes. */
+    if (disk->encrypted || (is_full && disk->discards) ||
+        o->vm->state == SKEIN__VM_STATE__VM_STOPPED) {
+        if (is_full)
+            add_need(o, NEED_CHANGE, disk->target, CHANGE_PREALLOCATION);
+        return;
+    }
+    if (!is_qcow2)
+        add_need(o, NEED_CHANGE, disk->target, CHANGE_RAW_PREALLOCATION);
+    CODEC_SET(disk->attributes, preallocation,
+              is_full ? SKEIN__PREALLOCATION__PREALLOCATION_FULL
+                      : SKEIN__PREALLOCATION__PREALLOCATION_METADATA);
+}
+
+static void describe_disk(const struct original *o, Skein__DiskImage *disk)
+{
+    if (!disk->shared && !disk->read_only) {
+        disk->attributes = describe_file(o, disk->target, disk->path);
+        describe_preallocation(o, disk);
+    }
+    for (size_t i = 0; i < disk->n_reads; i++)
+        if (!disk->reads[i]->shared && !disk->flattens)
+            disk->reads[i]->attributes = describe_file(o, disk->target, disk->reads[i]->path);
+}
+
+static void describe_nvram(const struct original *o)
+{
+    _cleanup_(attributes_drop) Skein__FileAttributes *a =
+        file_attributes_read(o->vm->nvram_path, o->qemu);
+    if (a == NULL)
+        return;
+    if (a->n_acl > 0 || !is_everywhere(a->owner) || !is_everywhere(a->group))
+        add_need(o, NEED_CHANGE, "nvram", CHANGE_NVRAM_ACCESS);
+}
+
+void likeness_describe(const Skein__HostCapability *home, Skein__VmDetail *vm)
+{
+    const struct original o = {vm, inherited_read_qemu_account(home),
+                               inherited_read_guarantees(home)};
+    if (vm->manager != NULL || o.guarantees == 0) /* not this machine's files */
+        return;
+    for (size_t i = 0; i < vm->n_disks; i++)
+        describe_disk(&o, vm->disks[i]);
+    describe_nvram(&o);
+}
+
+/* ---- the copies ---- */
+
+static char *format_permissions(struct file_permissions p)
+{
+    return xasprintf(
+        "<permissions><mode>0%03o</mode><owner>%u</owner><group>%u</group></permissions>", p.mode,
+        p.owner.user, p.owner.group);
+}
+
+char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__HostCapability *here)
+{
+    struct account qemu = inherited_read_qemu_account(here);
+    struct file_permissions p = file_attributes_map(a, qemu);
+    bool is_static = (inherited_read_guarantees(here) & GIVES(STATIC_OWNERS)) != 0;
+    if (a == NULL && is_static) /* an older source; nothing else would give the file to QEMU */
+        p.owner = qemu;
+    if (a != NULL && a->is_lent && !is_static) /* libvirt lends it to QEMU here too */
+        p.owner = (struct account){0};
+    return format_permissions(p);
+}
+
+int likeness_complete(const char *path, const Skein__FileAttributes *a,
+                      const Skein__HostCapability *here, struct err *err)
+{
+    _cleanup_(freep) char *directory = xasprintf("%.*s", (int)(strrchr(path, '/') - path), path);
+    if (a == NULL || !file_attributes_can_set_acl(directory)) /* the plan has said so */
+        return 0;
+    return file_attributes_set_acl(path, a, inherited_read_qemu_account(here), err);
+}
+
+int likeness_remote_permissions_xml(const char *path, virConnectPtr here, virConnectPtr there,
+                                    char **ret, struct err *err)
+{
+    _cleanup_(host_capability_drop) Skein__HostCapability *source = NULL, *destination = NULL;
+    if (host_recent_capability(here, &source, err) < 0 ||
+        host_recent_capability(there, &destination, err) < 0)
+        return -(int)err->code;
+    struct account qemu = inherited_read_qemu_account(destination);
+    _cleanup_(attributes_drop) Skein__FileAttributes *a =
+        file_attributes_read(path, inherited_read_qemu_account(source));
+    if (a != NULL && !is_everywhere(a->owner))
+        free(TAKE_PTR(a->owner));
+    if (a != NULL && !is_everywhere(a->group))
+        free(TAKE_PTR(a->group));
+    *ret = format_permissions(file_attributes_map(a, qemu));
+    return 0;
+}

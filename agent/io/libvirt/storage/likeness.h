@@ -1,0 +1,29 @@
+/* likeness.h - makes the files that Skein creates match their originals in owner, group, mode, ACL
+ * and preallocation, and reports what would differ (planner/core/constraints/file_changes.h).
+ *
+ * A destination creates the copies of disks itself, so it can map names and set ACLs. The source
+ * creates UEFI variables and saved memory through the destination's libvirt, which takes numbers
+ * only, so only root and QEMU's account can be mapped for those. */
+#ifndef SKEIN_AGENT_IO_LIBVIRT_STORAGE_LIKENESS_H
+#define SKEIN_AGENT_IO_LIBVIRT_STORAGE_LIKENESS_H
+
+#include "agent/io/libvirt/host/host.h"
+
+/* Adds this host's users, its groups, and the pools in which it cannot set ACLs to cap. */
+void likeness_offer(const struct host_pools *pools, Skein__HostCapability *cap);
+
+/* Adds the current attributes of the VM's local files to vm, and the needs that follow from them.
+ */
+void likeness_describe(const Skein__HostCapability *home, Skein__VmDetail *vm);
+
+/* Returns the <permissions> element for a copy on this host. The caller frees it. */
+char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__HostCapability *here);
+/* Completes a copy that was created with those permissions. */
+int likeness_complete(const char *path, const Skein__FileAttributes *a,
+                      const Skein__HostCapability *here, struct err *err);
+
+/* Sets *ret to the <permissions> element for a copy of a local file on the host of `there`. */
+int likeness_remote_permissions_xml(const char *path, virConnectPtr here, virConnectPtr there,
+                                    char **ret, struct err *err);
+
+#endif

@@ -1,0 +1,63 @@
+#include "planner/core/constraints/file_changes.h"
+
+#include "planner/core/constraints/needs.h"
+#include "planner/core/model/migration.h"
+#include "proto/base/texts.h"
+#include "proto/base/util.h"
+
+/* A host that lists no names, as before 0.7.0, maps none either. */
+static bool has_name(const struct model_host *host, const char *prefix, const char *name)
+{
+    for (int i = 0; i < host->offers.n; i++) {
+        const char *offer = host->offers.items[i];
+        if (starts_with(offer, prefix) && list_has_word(offer + strlen(prefix), ' ', name))
+            return true;
+    }
+    return false;
+}
+
+static bool has_offer(const struct model_host *host, const char *kind, const char *value)
+{
+    _cleanup_(freep) char *offer = xasprintf("%s:%s", kind, value);
+    return texts_contain_n(host->offers.items, host->offers.n, offer);
+}
+
+static char *describe_missing_name(const struct model_need *need, const char *name,
+                                   const struct model_host *to)
+{
+    return xasprintf("%s has no local %s %s, so the copy of disk %s loses that owner or ACL entry, "
+                     "unless a directory service provides the name",
+                     to->name, need->kind, name, need->of);
+}
+
+char *file_changes_describe(const struct model_need *need, const struct model_host *to,
+                            bool copies_disks)
+{
+    const char *value = strchr(need->offer, ':') + 1;
+    if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_NVRAM_ACCESS) == 0)
+        return xstrdup("the copy of the UEFI variables loses its ACL, and any owner or group other "
+                       "than root and QEMU's");
+    if (!copies_disks)
+        return NULL;
+    if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_HIDDEN_OWNER) == 0)
+        return xstrdup("libvirt hides the owner that a running VM's disk gets back at a shutdown "
+                       "(remember_owner), so the copy then belongs to root");
+    if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_PREALLOCATION) == 0)
+        return xasprintf("disk %s is preallocated, but its copy may be sparse", need->of);
+    if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_RAW_PREALLOCATION) == 0 &&
+        !migration_qemu_allocates_sparse_holes(to->qemu))
+        return xasprintf("disk %s is preallocated, but QEMU on %s may make the unwritten parts of "
+                         "its copy sparse",
+                         need->of, to->name);
+    if (strcmp(need->kind, NEED_USER) == 0 && !has_name(to, OFFER_USERS ":", value))
+        return describe_missing_name(need, value, to);
+    if (strcmp(need->kind, NEED_GROUP) == 0 && !has_name(to, OFFER_GROUPS ":", value))
+        return describe_missing_name(need, value, to);
+    if (strcmp(need->kind, NEED_ACL) == 0 && has_offer(to, OFFER_NO_ACL, value))
+        return xasprintf("Skein cannot set ACLs in %s on %s, so the copy of disk %s has none",
+                         value, to->name, need->of);
+    if (strcmp(need->kind, NEED_STATIC_OWNER) == 0 && has_offer(to, OFFER_LACKS, value))
+        return xasprintf("libvirt on %s changes the owner and group of disk %s (dynamic_ownership)",
+                         to->name, need->of);
+    return NULL;
+}

@@ -1,0 +1,104 @@
+/* A copy matches its original, or the plan says what changes. */
+#include "tests/lib/test.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/io/host/storage/file_attributes.h"
+#include "planner/core/constraints/file_changes.h"
+#include "proto/base/fd.h"
+
+#define NOBODY_HAS_IT "no-such-name"
+
+static const struct account qemu = {107, 108};
+
+static void names_are_mapped_without_widening_access(void **state _unused_)
+{
+    Skein__FileAttributes a = SKEIN__FILE_ATTRIBUTES__INIT;
+    a.owner = (char *)"+1234";
+    a.group = (char *)ATTRIBUTES_QEMU;
+    a.mode = 04660;
+    struct file_permissions p = file_attributes_map(&a, qemu);
+    assert_int_equal(p.owner.user, 1234);
+    assert_int_equal(p.owner.group, 108);
+    assert_int_equal(p.mode, 0660);
+
+    a.owner = a.group = (char *)NOBODY_HAS_IT;
+    CODEC_SET(&a, group_permissions, 4); /* the 6 in the mode is only the ACL's mask */
+    p = file_attributes_map(&a, qemu);
+    assert_int_equal(p.owner.user, 107);
+    assert_int_equal(p.owner.group, 0);
+    assert_int_equal(p.mode, 0640);
+}
+
+static void an_acl_is_copied_and_an_inherited_one_is_removed(void **state _unused_)
+{
+    char path[] = "/dev/shm/skein-acl-XXXXXX";
+    struct err err;
+    if (!file_attributes_can_set_acl("/dev/shm"))
+        skip();
+    _cleanup_(closep) int fd = mkstemp(path);
+    Skein__AclEntry known = SKEIN__ACL_ENTRY__INIT, unknown = SKEIN__ACL_ENTRY__INIT;
+    known.name = (char *)ATTRIBUTES_QEMU;
+    known.permissions = 6;
+    unknown.name = (char *)NOBODY_HAS_IT;
+    Skein__FileAttributes a = SKEIN__FILE_ATTRIBUTES__INIT;
+    a.mode = 0660;
+    CODEC_SET(&a, group_permissions, 0);
+    a.acl = (Skein__AclEntry *[]){&unknown, &known};
+    a.n_acl = 2;
+    assert_ok(file_attributes_set_acl(path, &a, qemu, &err), &err);
+    Skein__FileAttributes *read = file_attributes_read(path, qemu);
+    assert_int_equal(read->mode, 0660);
+    assert_true(read->has_group_permissions && read->group_permissions == 0);
+    assert_int_equal(read->n_acl, 1);
+    assert_string_equal(read->acl[0]->name, ATTRIBUTES_QEMU);
+    assert_int_equal(read->acl[0]->permissions, 6);
+    skein__file_attributes__free_unpacked(read, NULL);
+
+    a.n_acl = 0;
+    a.has_group_permissions = false;
+    assert_ok(file_attributes_set_acl(path, &a, qemu, &err), &err);
+    read = file_attributes_read(path, qemu);
+    assert_false(read->has_group_permissions);
+    skein__file_attributes__free_unpacked(read, NULL);
+    unlink(path);
+}
+
+static void a_plan_names_each_change(void **state _unused_)
+{
+    static const struct {
+        const char *kind, *offer, *text;
+    } cases[] = {{"group", "group:backup", NULL},
+                 {"user", "user:backup", "b has no local user backup"},
+                 {"acl", "acl:/srv", NULL},
+                 {"acl", "acl:/home/vms", "cannot set ACLs in /home/vms on b"},
+                 {"owner", "owner:dynamic_ownership=0", "libvirt on b changes the owner"},
+                 {"change", "change:preallocation", "disk vda is preallocated"},
+                 {"change", "change:raw-preallocation", "QEMU on b may make"},
+                 {"secret", "secret:1", NULL}};
+
+    const char *offers[] = {"users:root backups", "groups:root backup", "no-acl:/home/vms",
+                            "lacks:dynamic_ownership=0"};
+    const struct model_host host = {.name = "b",
+                                    .offers = {.items = offers, .n = ARRAY_SIZE(offers)}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const struct model_need need = {
+            .kind = cases[i].kind, .of = "vda", .offer = cases[i].offer};
+        _cleanup_(freep) char *text = file_changes_describe(&need, &host, true);
+        assert_null(file_changes_describe(&need, &host, false));
+        assert_int_equal(text != NULL, cases[i].text != NULL);
+        if (text != NULL)
+            assert_non_null(strstr(text, cases[i].text));
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(names_are_mapped_without_widening_access),
+        cmocka_unit_test(an_acl_is_copied_and_an_inherited_one_is_removed),
+        cmocka_unit_test(a_plan_names_each_change),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
