@@ -1,0 +1,87 @@
+#!/usr/bin/env bash
+# What a VM takes from its host: open images, qemu.conf, writable mounts, the bridge, and the attributes of its files.
+# A loss is refused or announced before the approval. skein-hostd has only the capabilities of its unit.
+#
+# needs: lab curl setfacl
+# duration: 150
+# covers: agent/io/libvirt/vm/inherited agent/io/libvirt/storage/likeness agent/io/libvirt/storage/open_images
+# covers: agent/io/config/qemu_settings agent/io/host/storage/file_attributes agent/io/host/qemu_process
+# shellcheck disable=SC2016 # the hosts' shells expand their scripts
+set -eu
+# shellcheck source=tests/e2e/lib/lib.sh
+. "$(dirname "$0")/../lib/lib.sh"
+# shellcheck source=tests/e2e/lib/lab.sh
+. "$E2E/lib/lab.sh"
+# shellcheck source=tests/e2e/lib/mesh.sh
+. "$E2E/lib/mesh.sh"
+# shellcheck source=tests/e2e/lib/inventory.sh
+. "$E2E/lib/inventory.sh"
+AGENT_CONFINED=1 agents_of_own 2
+
+describe_again() { virsh_on hv1 "suspend $1; resume $1" >/dev/null; } # otherwise the host does so within two minutes
+clone() { # NAME [DEVICES]
+    lab exec hv1 qemu-img create -q -f qcow2 -b $SHARED/base.qcow2 -F qcow2 "$SHARED/$1.qcow2"
+    start_vm "$1" "$(disk_xml "$SHARED/$1.qcow2" vda)${2-}"
+}
+
+# ---- open images
+lab exec hv1 qemu-img create -q -f qcow2 $SHARED/base.qcow2 16M
+clone old
+lab exec hv1 sh -c 'mv "$0" "$0.old" && cp "$0.old" "$0"' $SHARED/base.qcow2
+edit_qemu_conf hv1 'vnc_password = "lab-only"'
+restart_libvirtd hv1
+clone shop "<graphics type='vnc'/><interface type='bridge'><source bridge='lan'/><model type='rtl8139'/></interface>"
+check "a replaced base is refused although another VM uses the new one" wait_until 10 refused "backing file of disk vda was deleted or replaced" old hv2
+check "that cannot be accepted" refused BLOCKED --accept-loss open-images old hv2
+lab exec hv1 rm /run/libvirt/qemu/old.pid
+describe_again old
+check "an unknown identity is refused" wait_until 10 refused "OPEN_IMAGES.*no PID file" old hv2
+check "that can be accepted" migrated --accept-loss open-images old hv2
+
+# ---- qemu.conf
+check "a console does not lose its password" wait_until 10 refused "CONSOLE_WEAKER.*vnc_password" shop hv2
+check "no report contains the password" omits lab-only lab exec hv1 curl -fsS --unix-socket /run/skein/agent.sock http://localhost/v1/snapshot
+edit_qemu_conf hv2 'vnc_password = "lab-only"' 'vnc_listen = "0.0.0.0"'
+check "a setting counts only once libvirt has loaded it" refused CONSOLE_WEAKER shop hv2
+restart_libvirtd hv2
+check "a console does not move to all addresses" wait_until 10 refused "CONSOLE_WEAKER.*vnc_listen=loopback" shop hv2
+edit_qemu_conf hv2 'user = "root"'
+restart_libvirtd hv2
+check "QEMU does not become root" wait_until 10 refused "CONFINEMENT_WEAKER.*user=unprivileged" --accept-loss console shop hv2
+
+# ---- mounts and bridges
+accept=(--accept-loss "console,confinement")
+lab exec hv2 mount -o bind,ro $SHARED $SHARED
+check "a read-only mount is refused" wait_until 10 refused "$SHARED is mounted read-only on hv2" "${accept[@]}" shop hv2
+lab exec hv2 umount -l $SHARED
+lab exec hv2 ip link set lan type bridge forward_delay 1500 stp_state 1
+check "a plan announces spanning tree" wait_until 10 warns "unreachable for up to 30 s" "${accept[@]}" shop hv2
+check "so does the status" prints FORWARDING_DELAY eval 'skein_on hv1 status || :'
+lab exec hv2 ip link set lan type bridge stp_state 0
+check "both losses can be accepted" migrated "${accept[@]}" shop hv2
+
+# ---- the attributes of copies, on hosts that number a group differently
+attributes() { # HOST FILE
+    lab exec "$1" sh -c 'getfacl -p "$0" && echo "$(($(du -m "$0" | cut -f1) / 16 * 16)) MiB"' "$2"
+}
+lab exec hv2 sh -c 'sed "s/^backup:x:[0-9]*/backup:x:4321/; /^games:/d" /etc/group >/run/group && mount --bind /run/group /etc/group'
+lab exec hv1 truncate -s 128K $SHARED/vars.fd
+for dynamic in 0 1; do
+    for host in hv1 hv2; do
+        edit_qemu_conf $host 'user = "libvirt-qemu"' "dynamic_ownership = $dynamic"
+        restart_libvirtd $host
+    done
+    vm=db$dynamic
+    files=("$LOCAL/$vm.qcow2" "$LOCAL/$vm.raw" "$LOCAL/$vm.iso" "/var/lib/libvirt/qemu/nvram/${vm}_VARS.fd")
+    lab exec hv1 sh -ec 'qemu-img create -q -f qcow2 -o preallocation=falloc "$0" 32M && yes | head -c 16M >"$1" && yes | head -c 1M >"$2"
+        chown libvirt-qemu:backup "$0" "$1" && chmod 640 "$0" && chmod 600 "$1" && setfacl -m u:nobody:r,g:backup:rw "$1" "$2"' "${files[@]}"
+    start_vm $vm "$(disk_xml "${files[0]}" vda) $(disk_xml "${files[1]}" vdb) $(cdrom_xml "${files[2]}")" "$FLASH"
+    lab exec hv1 setfacl -m g:games:r "${files[0]}"
+    check "a plan names a group that the destination lacks" wait_until 10 warns "hv2 has no local group games" --copy-storage $vm hv2
+    check "and that this QEMU may punch holes into a raw copy" grep -q "disk vdb is preallocated" "$WORK/shown"
+    lab exec hv1 setfacl -b "${files[0]}"
+    wait_until 10 eval '! warns games --copy-storage $vm hv2' >/dev/null
+    before=$(for file in "${files[@]}"; do attributes hv1 "$file"; done)
+    check "the VM migrates with dynamic_ownership = $dynamic" migrated --copy-storage $vm hv2
+    check "its files have the same attributes" diff <(echo "$before") <(for file in "${files[@]}"; do attributes hv2 "$file"; done)
+done
