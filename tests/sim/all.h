@@ -44,11 +44,10 @@
     X(P_REQUEST, "P6", "only open work of at least equal priority refuses a request") \
     X(P_VOTER, "P7", "a dead voter is replaced") \
     X(P_CLUSTER, "P8", "a cluster shutdown or start reaches every VM") \
-    X(P_NEIGHBOUR, "P9", "one VM's approval rule delays no other VM's drain or evacuation") \
-    X(P_ANSWER, "P10", "a user's request gets a plan or a refusal") \
-    X(P_WAKE, "P11", "a host wakes if the running hosts are saturated") \
-    X(P_FALLBACK, "P12", "a drain stops a VM that cannot move, if its fallback says so") \
-    X(P_RELIEF, "P13", "the optimising policy relieves a saturated host") \
+    X(P_ANSWER, "P9", "a user's request gets a plan or a refusal") \
+    X(P_WAKE, "P10", "a host wakes if the running hosts are saturated") \
+    X(P_FALLBACK, "P11", "a drain stops a VM that cannot move, if its fallback says so") \
+    X(P_RELIEF, "P12", "the optimising policy relieves a saturated host") \
     X(T_STATE, "T1", "an accepted command has changed the replicated state") \
     X(T_RESTRICTION, "T2", "no migration begins against a freeze or a cordon") \
     X(T_ACTION, "T3", "a successful action has taken place") \
@@ -272,8 +271,6 @@ void all_set_gates(struct sim *s, json_t *rules); /* takes the list; before the 
 bool all_gates_delay(const struct sim *s, const struct plan *p, int vm);
 /* Returns true if a closed window keeps work of this class from moving the VM from or to there. */
 bool all_gates_close_host(const struct sim *s, const char *class, int vm, int host);
-/* Returns true if a rule delays other work of this class that could share a plan with the VM. */
-bool all_gates_delay_neighbour(const struct sim *s, const char *class, int vm);
 
 /* ---- all_rules.c ---- */
 

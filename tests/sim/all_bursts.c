@@ -1,5 +1,5 @@
 /* all_bursts.c - a user's script fills one of the cluster's queues, and keeps it full. */
-#include "agent/core/state/capacity.h"
+#include "agent/core/plan/shared_limits.h"
 #include "tests/sim/all.h"
 
 #define BURST_NAME "burst"
@@ -41,10 +41,10 @@ static const struct all_burst {
     bool refills;
 } bursts[] = {
     /* The requests fill their own queue first, and then that of the open plans. */
-    {make_migration, STATE_OPEN_MAX, .refills = true},
-    {make_migration, STATE_OPEN_MAX, .refills = true},
-    {make_migration, STATE_OPEN_MAX, .refills = true},
-    {make_order, ORDERS_MAX, .refills = false},
+    {make_migration, ROUTINE_PLANS_MAX, .refills = true},
+    {make_migration, ROUTINE_PLANS_MAX, .refills = true},
+    {make_migration, ROUTINE_PLANS_MAX, .refills = true},
+    {make_order, ROUTINE_ORDERS_MAX, .refills = false},
     {make_freeze, ADMIN_FREEZES_MAX, .refills = false},
 };
 

@@ -213,20 +213,3 @@ bool all_gates_close_host(const struct sim *s, const char *class, int vm, int ho
     }
     return false;
 }
-
-bool all_gates_delay_neighbour(const struct sim *s, const char *class, int vm)
-{
-    int host = ha_running_on(s, vm);
-    for (int other = 0; text_is(class, "drain") && other < s->n_vms; other++)
-        if (ha_running_on(s, other) == host && all_gates_close_host(s, class, other, host))
-            return true;
-    FOR_EACH_PLAN (p, s->witness) {
-        if (plan_state_ended(p->state) || !text_is(p->body->class, class))
-            continue;
-        FOR_EACH_GATE_RULE (rule, s)
-            if (window_open(rule->windows, rule->n_windows, p->made_at) &&
-                delays_plan(s, rule, p, NULL))
-                return true;
-    }
-    return false;
-}

@@ -42,11 +42,6 @@ static void judge(struct sim *s, enum all_check check, int vm, msec *clock, bool
     FOR_EACH_PLAN (p, s->witness)
         if (all_plan_is_open(p) && !all_is_burst_plan(s, p))
             describe_plan(s, p, vm, &text);
-    bool is_grouped =
-        check == P_DRAIN || check == P_EVACUATION || check == P_PLAN || check == P_LONE_PLAN;
-    if (is_grouped &&
-        (all_gates_delay_neighbour(s, "drain", vm) || all_gates_delay_neighbour(s, "thermal", vm)))
-        check = P_NEIGHBOUR;
     all_require(s, check, false, "%s", text.data);
 }
 

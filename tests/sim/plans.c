@@ -397,7 +397,7 @@ static void orphaned(struct sim *s, struct later *l)
 
 void plans_evaluate(struct sim *s, struct sim_host *h, uint64_t token, struct evaluation *e)
 {
-    if (e->policy != NULL)
+    if (e->policy != NULL && s->ha == NULL)
         witness_planning(s, h, e);
     struct later *l = sim_later(s, sim_between(s, 20, 300), h->index, evaluated);
     l->orphaned = orphaned;
