@@ -150,6 +150,9 @@ void ovs_apply_reply(const json_t *reply, struct link *links, size_t n)
             if (link == NULL || !json_path_equals(interface, "type", "internal"))
                 continue;
             link->is_switched = true;
+            /* A bridge in user space is a tap device, whose random MAC address may look like one
+             * that libvirt has given to a guest's. */
+            link->is_guest = false;
             link->uplink = best;
         }
     }

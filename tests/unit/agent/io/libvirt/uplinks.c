@@ -120,7 +120,9 @@ static void switch_to(struct server *s, const char *fail_mode, const char *devic
 static void open_vswitch_is_followed_through_patch_ports(void **state _unused_)
 {
     struct server s = healthy;
+    s.links[OVS].is_guest = true; /* by its random MAC address */
     switch_to(&s, "standalone", "bond0");
+    assert_false(s.links[OVS].is_guest);
     assert_int_equal(uplink(&s, OVS).state, UPLINK_UP);
     assert_int_equal(s.links[OVS].uplink.mbps, 25000);
     s.links[ETH0].has_carrier = s.links[ETH1].has_carrier = false;
