@@ -117,11 +117,41 @@ int world_processor(const struct world *w, int h)
     return h;
 }
 
+/* Returns true if the text begins with a version such as "10.1.2" that is 10.1 or later. */
+static bool is_10_1_or_later(const char *version)
+{
+    char *end;
+    long major = strtol(version, &end, 10);
+    return *end == '.' && (major > 10 || (major == 10 && strtol(end + 1, NULL, 10) >= 1));
+}
+
+/* Returns a copy of the host's "cpu", with the features that QEMU 10.1 and later give to older
+ * machine types on AMD hosts without listing them. */
+static json_t *cpu_for(const json_t *vm, const json_t *host)
+{
+    static const char *const newer[] = {"-questing", "-resolute", "-rhel9.8", "-rhel10.2"};
+    json_t *cpu = json_object_get(host, "cpu");
+    const char *model = or_empty(text(cpu, "model")), *machine = or_empty(text(vm, "machine"));
+    bool is_amd = starts_with(model, "EPYC") || starts_with(model, "Opteron");
+    bool is_old = starts_with(machine, "pc-") && !is_10_1_or_later(strrchr(machine, '-') + 1);
+    for (size_t i = 0; i < ARRAY_SIZE(newer); i++)
+        is_old = is_old && strstr(machine, newer[i]) == NULL;
+    if (!is_amd || !is_old || !is_10_1_or_later(or_empty(text(host, "qemu"))))
+        return json_incref(cpu);
+    cpu = json_deep_copy(cpu);
+    _cleanup_(json_decrefp) json_t *hidden =
+        json_pack("[s, s, s, s, s, s, s]", "arch-capabilities", "gds-no", "mds-no",
+                  "pschange-mc-no", "rdctl-no", "rfds-no", "skip-l1dfl-vmentry");
+    json_array_extend(json_object_get(cpu, "features"), hidden);
+    return cpu;
+}
+
 /* home: where the VM was at first; from: where it would come from. */
 static bool cpu_runs(const json_t *vm, const json_t *host, const json_t *from, const json_t *home)
 {
     const char *want = text(vm, "cpu_model");
-    const json_t *cpu = json_object_get(host, "cpu"), *other = json_object_get(from, "cpu");
+    _cleanup_(json_decrefp) json_t *cpu = cpu_for(vm, host);
+    const json_t *other = json_object_get(from, "cpu");
     const json_t *here = json_object_get(cpu, "features");
     const json_t *there = json_object_get(other, "features");
     const json_t *without = json_object_get(vm, "cpu_without");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/model/defects.h"
 #include "proto/base/texts.h"
 
 bool processor_is_hosts(const char *cpu_model)
@@ -105,10 +106,29 @@ static void add_lack(struct lacks *l, const char *f)
         snprintf(l->names + len, sizeof l->names - len, " ...");
 }
 
+/* Returns true if QEMU gives the feature to the VM on this host, although the host does not list
+ * it. KVM emulates these features, and QEMU 10.1 hides them on AMD CPUs, except from older machine
+ * types (x-arch-cap-always-on). */
+static bool is_hidden_feature(const struct model_vm *vm, const struct model_host *h, const char *f)
+{
+    static const char *const emulated[] = {"arch-capabilities", "gds-no",   "mds-no",
+                                           "pschange-mc-no",    "rdctl-no", "rfds-no",
+                                           "skip-l1dfl-vmentry"};
+    if (!texts_contain_n(emulated, ARRAY_SIZE(emulated), f) || h->cpu_model == NULL)
+        return false;
+    if (!starts_with(h->cpu_model, "EPYC") && !starts_with(h->cpu_model, "Opteron"))
+        return false;
+    if (vm->machine == NULL || !starts_with(vm->machine, "pc-")) /* an alias is the newest type */
+        return false;
+    return defect_is_in_version(QEMU_HIDES_ARCH_CAPABILITIES, h->qemu) &&
+           !defect_is_in_version(QEMU_HIDES_ARCH_CAPABILITIES, defect_qemu_of_machine(vm->machine));
+}
+
 /* The first feature of have, without those of but, that h lacks; NULL: none. Both are sorted. Where
  * all is given, it gets each of them. */
-static const char *first_lacking(const struct model_host *have, const struct model_strings *but,
-                                 const struct model_host *h, struct lacks *all)
+static const char *first_lacking(const struct model_vm *vm, const struct model_host *have,
+                                 const struct model_strings *but, const struct model_host *h,
+                                 struct lacks *all)
 {
     int k = 0;
     for (int i = 0; i < have->cpu_features.n; i++) {
@@ -116,6 +136,8 @@ static const char *first_lacking(const struct model_host *have, const struct mod
         while (k < h->cpu_features.n && strcmp(h->cpu_sorted[k], f) < 0)
             k++;
         if ((k < h->cpu_features.n && h->cpu_sorted[k] == f) || model_list_has(but, f))
+            continue;
+        if (is_hidden_feature(vm, h, f))
             continue;
         if (all == NULL)
             return f;
@@ -156,7 +178,8 @@ static enum fit_code check_features(const struct model_vm *vm, const struct mode
         return fit_refuse(ret, FIT_UNKNOWN_CPU_FEATURES, "the CPU features of %s are not known",
                           h->name);
     for (int i = 0; i < vm->cpu_features.n && (ret != NULL || lacks.n == 0); i++)
-        if (!model_list_has(&h->cpu_features, vm->cpu_features.items[i]))
+        if (!model_list_has(&h->cpu_features, vm->cpu_features.items[i]) &&
+            !is_hidden_feature(vm, h, vm->cpu_features.items[i]))
             add_lack(&lacks, vm->cpu_features.items[i]);
     return lacks.n > 0 ? refuse_feature(vm, h, &lacks, ret) : FIT_OK;
 }
@@ -174,7 +197,7 @@ static enum fit_code check_whole(const struct model_vm *vm, const struct model_h
         return fit_refuse(ret, FIT_UNKNOWN_CPU_MODEL, "the CPU model of %s is not known",
                           h->cpu_model == NULL ? h->name : from->name);
     if (h->cpu_features.known && from->cpu_features.known)
-        f = first_lacking(from, &none, h, ret != NULL ? &lacks : NULL);
+        f = first_lacking(vm, from, &none, h, ret != NULL ? &lacks : NULL);
     if (h->cpu_model != from->cpu_model)
         return refuse_model(vm, h, from->cpu_model, &lacks, ret);
     return f == NULL ? check_features(vm, h, ret) : refuse_feature(vm, h, &lacks, ret);
@@ -212,7 +235,7 @@ enum fit_code processor_check(const struct model *m, const struct model_vm *vm,
     if (processor_is_hosts(vm->cpu_model))
         return check_whole(vm, h, from, ret);
     if (vm->cpu_without.known && home->cpu_features.known && h->cpu_features.known &&
-        first_lacking(home, &vm->cpu_without, h, ret != NULL ? &lacks : NULL) == NULL)
+        first_lacking(vm, home, &vm->cpu_without, h, ret != NULL ? &lacks : NULL) == NULL)
         return FIT_OK;
     return check_named(vm, h, &lacks, ret);
 }

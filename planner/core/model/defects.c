@@ -95,6 +95,15 @@ static const struct defect defects[DEFECT_COUNT] = {
             .reference = "QEMU commit 03bfc2188f06",
             .response = "use KVM; skein doctor reports NO_KVM",
         },
+    [QEMU_HIDES_ARCH_CAPABILITIES] =
+        {
+            .program = DEFECT_IN_QEMU,
+            .versions = {{"10.1", NULL}},
+            .effect = "an AMD host no longer lists the emulated arch-capabilities features, which "
+                      "older machine types still get",
+            .reference = "libvirt 12.5 release notes",
+            .response = "Skein counts these features for machine types up to 10.0",
+        },
     [LIBVIRT_POSTCOPY_RECOVERY] =
         {
             .name = "postcopy-recovery",
