@@ -288,6 +288,11 @@ bool probe_is_shared(const char *mounts, const char *path)
 static const char *own_name(const struct probe_mount *m, const char *kind)
 {
     const char *path = strstr(m->source, ":/");
+    const char *user_end = strchr(m->source, '@'), *equals = strstr(m->source, "=/");
+    /* "USER@FSID.NAME=/PATH": each host may have its own user. */
+    if (strcmp(kind, "ceph") == 0 && user_end != NULL && equals != NULL && user_end < equals &&
+        (path == NULL || equals < path))
+        return user_end + 1;
     if (strcmp(kind, "glusterfs") == 0) /* any of its hosts: "hv1:/vms" */
         path = strchr(m->source, ':');
     bool any_server = strcmp(kind, "glusterfs") == 0 || strcmp(kind, "ceph") == 0;

@@ -558,6 +558,7 @@ static void shared_file_systems_have_names(void **state)
         {"hv1:/images /srv/vms fuse.glusterfs rw 0 0\n", "glusterfs images on /srv/vms"},
         {"localhost:images /srv/vms fuse.glusterfs rw 0 0\n", "glusterfs images on /srv/vms"},
         {"mon1,mon2:/vms /srv/vms ceph rw 0 0\n", "ceph vms on /srv/vms"},
+        {"hv1@b3ac.cephfs=/vms /srv/vms ceph rw 0 0\n", "ceph b3ac.cephfs=/vms on /srv/vms"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
