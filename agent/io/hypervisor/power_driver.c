@@ -148,6 +148,16 @@ static int no_driver(struct err *err)
                          "power.driver is off in this host's configuration");
 }
 
+/* `option` is passed to systemctl, and may be NULL. */
+static int run_poweroff(bool owns_machine, const char *option, struct err *err)
+{
+    if (!owns_machine)
+        return err_set(
+            err, ERR_UNSUPPORTED,
+            "this host runs no libvirt, so it can power off only if power.driver is \"command\"");
+    return run(SYSTEMCTL, "poweroff", option, NULL, err);
+}
+
 int power_driver_standby(const struct power_driver *p, const char *host, bool owns_machine,
                          struct err *err)
 {
@@ -156,7 +166,7 @@ int power_driver_standby(const struct power_driver *p, const char *host, bool ow
     if (p->command[0] != '\0')
         return run(p->command, "standby", host, NULL, err);
     if (strcmp(p->driver, "bmc") == 0)
-        return power_driver_power_off(p, host, owns_machine, err);
+        return run_poweroff(owns_machine, NULL, err);
     return run(SYSTEMCTL, "suspend", NULL, NULL, err);
 }
 
@@ -165,11 +175,8 @@ int power_driver_power_off(const struct power_driver *p, const char *host, bool 
 {
     if (strcmp(p->driver, "command") == 0)
         return run(p->command, "off", host, NULL, err);
-    if (!owns_machine)
-        return err_set(
-            err, ERR_UNSUPPORTED,
-            "this host runs no libvirt, so it can power off only if power.driver is \"command\"");
-    return run(SYSTEMCTL, "poweroff", NULL, NULL, err);
+    /* From systemd 257 on, an inhibitor also blocks root. Unlike a standby, this cannot wait. */
+    return run_poweroff(owns_machine, "--ignore-inhibitors", err);
 }
 
 int power_driver_wake(const struct power_driver *p, const char *host, const char *mac,
