@@ -43,6 +43,10 @@ jobs:
     container:
       image: debian:12
       options: --init --privileged # the labs create namespaces and mounts
+      # The machines' overlays cannot keep their upper layers on the container's own overlay.
+      volumes:
+        - /var/lib/skein-machines-tests
+        - /var/lib/skein-kvm-lab-tests
     timeout-minutes: 360
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
