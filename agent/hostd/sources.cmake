@@ -250,6 +250,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/vm/definition.c
     agent/io/libvirt/vm/describe.c
     agent/io/libvirt/vm/domain_state.c
+    agent/io/libvirt/vm/gate_probe.c
     agent/io/libvirt/vm/inherited.c
     agent/io/libvirt/vm/kept_metadata.c
     agent/io/libvirt/vm/media.c

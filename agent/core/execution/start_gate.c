@@ -250,6 +250,8 @@ static void list_stored(struct start_gate *g, struct step *s, const struct err *
     } else if (err->code == ERR_DENIED && g->stored == NULL && g->removal == REMOVAL_NOT_REFUSED) {
         g->removal = REMOVAL_REFUSED;
     } else {
+        if (err->code == ERR_INCOMPATIBLE) /* libvirt cannot run the gate */
+            reporter_gate_stored(g->reporter, NULL);
         g->store_mono = s->now.mono + (g->removal == REMOVAL_DEFERRED ? STORE_CHECK : STORE_RETRY);
         if (strcmp(err->msg, g->failure.msg) != 0)
             effect_notice(s, "cannot update the start gate: %s", err->msg);

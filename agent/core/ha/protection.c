@@ -24,7 +24,7 @@ static const struct ha_obstacle obstacles[] = {
      "the running VM's disks differ from its definition, or a disk is being copied",
      "wait for the block job to end, or apply the disk change with both virsh --live and --config"},
     {HA_OBSTACLE_NO_GATE, "the start gate is not active on the VM's host",
-     "check the agent's log on that host"},
+     "see skein status, and the agent's log on that host"},
     {HA_OBSTACLE_NO_DEFINITION, "the agent cannot read or sign the VM's definition",
      "check the agent's log on the VM's host"},
     {HA_OBSTACLE_NO_SPACE, "the inventory has no space for the VM's definition",

@@ -22,6 +22,11 @@
  * were refused during the boot. */
 #define START_GATE_USED "used-"
 #define START_GATE_DEFERRED "deferred-"
+/* The hook refuses this VM, and creates the file START_GATE_PROBED if it can reach the agent
+ * (agent/io/libvirt/vm/gate_probe.h). */
+#define START_GATE_PROBE_NAME "skein-start-gate-probe"
+#define START_GATE_PROBE_UUID "5ce1a000-6a7e-4000-8000-000000000001"
+#define START_GATE_PROBED "probed"
 
 /* The hook sends one line, "KIND LISTED UUID [DISK-KEY]...". The agent answers START_GATE_YES, or
  * the reason. */

@@ -132,22 +132,33 @@ static bool is_listed(const struct gate_vm *vm)
     return strstr(list, vm->uuid) != NULL;
 }
 
-/* Returns false if the agent does not answer. */
-static bool ask_agent(const char *state_dir, const char *line, time_t timeout_s, char *ret,
-                      size_t size)
+/* Returns a connected socket, or -1. */
+static int connect_to_agent(const char *state_dir, time_t timeout_s)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const struct timeval timeout = {.tv_sec = timeout_s};
-    size_t len = 0;
     _cleanup_(freep) char *directory = state_file_get_agent_dir(state_dir);
     snprintf(address.sun_path, sizeof address.sun_path, "%s/" START_GATE_SOCKET, directory);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return false;
+        return -1;
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-    if (connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 &&
-        send(fd, line, strlen(line), MSG_NOSIGNAL) > 0)
+    if (connect(fd, (const struct sockaddr *)&address, sizeof address) == 0)
+        return fd;
+    close(fd);
+    return -1;
+}
+
+/* Returns false if the agent does not answer. */
+static bool ask_agent(const char *state_dir, const char *line, time_t timeout_s, char *ret,
+                      size_t size)
+{
+    size_t len = 0;
+    int fd = connect_to_agent(state_dir, timeout_s);
+    if (fd < 0)
+        return false;
+    if (send(fd, line, strlen(line), MSG_NOSIGNAL) > 0)
         for (ssize_t n; len + 1 < size && (n = read(fd, ret + len, size - 1 - len)) > 0;)
             len += (size_t)n;
     close(fd);
@@ -236,6 +247,24 @@ static int prepare(struct gate_vm *vm)
     return 1;
 }
 
+/* Does what a real start needs, and refuses the VM in any case. */
+static int answer_probe(const struct gate_vm *vm)
+{
+    struct err err = {0};
+    _cleanup_(freep) char *marker = start_gate_path(vm->state_dir, "", START_GATE_PROBED);
+    int fd = connect_to_agent(vm->state_dir, OTHER_TIMEOUT_S);
+    if (fd < 0) {
+        fprintf(stderr, "cannot connect to skein-agent: %m\n");
+        return 1;
+    }
+    close(fd);
+    if (file_write(marker, "", 0, FILE_KEY_MODE, FILE_ANY_GROUP, &err) < 0)
+        fprintf(stderr, "%s\n", err.msg);
+    else
+        fputs("Skein has tested its start gate, which works. This refusal is expected\n", stderr);
+    return 1;
+}
+
 void start_gate_main_if_asked(int argc, char **argv)
 {
     if (argc != 5 || strcmp(argv[1], START_GATE_ARGUMENT) != 0)
@@ -246,7 +275,9 @@ void start_gate_main_if_asked(int argc, char **argv)
         exit(1);
     }
     int status = 0;
-    if (strcmp(argv[4], "prepare") == 0)
+    if (strcmp(vm.uuid, START_GATE_PROBE_UUID) == 0)
+        status = answer_probe(&vm);
+    else if (strcmp(argv[4], "prepare") == 0)
         status = prepare(&vm);
     else
         put_marker(&vm, "incoming-");

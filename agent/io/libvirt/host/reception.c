@@ -7,6 +7,7 @@
 #include "agent/io/config/libvirt_check.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/network/listener.h"
+#include "agent/io/libvirt/vm/gate_probe.h"
 #include "planner/core/model/libvirt_hook.h"
 #include "proto/base/fd.h"
 #include "proto/base/hash.h"
@@ -100,6 +101,9 @@ static char *find_port_obstacle(const char *directory)
 
 char *reception_find_obstacle(const char *directory)
 {
+    char *gate = gate_probe_describe_failure();
+    if (gate != NULL)
+        return gate;
     if (access("/proc/net/tcp", R_OK) < 0)
         return NULL; /* the source of each migration still checks the connection */
     if (!listener_is_on(TLS_PORT))

@@ -7,6 +7,7 @@
 
 #include "agent/io/host/last_run.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/observe/observer.h"
 #include "proto/base/clock.h"
 #include "proto/base/order.h"
@@ -69,6 +70,8 @@ static void add_domain(struct domain_list *list, virDomainPtr dom, struct listed
 {
     d.id = virDomainGetID(dom);
     if (virDomainGetUUIDString(dom, d.uuid) < 0 || !uuid_is_valid(d.uuid))
+        return;
+    if (strcmp(d.uuid, START_GATE_PROBE_UUID) == 0) /* it exists for a moment, and never runs */
         return;
     /* Capacity and placement rules need the size and the tags of every VM, so this cannot wait. */
     if (!is_known_run(list, &d)) {

@@ -8,6 +8,7 @@
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/rbd.h"
+#include "agent/io/libvirt/vm/gate_probe.h"
 #include "agent/io/libvirt/vm/kept_metadata.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "proto/base/tidy.h"
@@ -211,11 +212,21 @@ static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_
     return 0;
 }
 
+static int store_gate(struct libvirt *lv, const char *uuids, struct err *err)
+{
+    if (start_gate_store(lv->state_dir, uuids, err) < 0)
+        return -(int)err->code;
+    if (uuids != NULL)
+        return gate_probe_verify(lv, err);
+    gate_probe_forget(lv);
+    return 0;
+}
+
 int libvirt_gate(struct hypervisor *hv, const char *uuids, struct err *err)
 {
-    const struct libvirt *lv = (struct libvirt *)hv;
+    struct libvirt *lv = (struct libvirt *)hv;
     if (libvirt_is_local(lv) && strstr(lv->uri, "/system") != NULL && lv->state_dir != NULL)
-        return start_gate_store(lv->state_dir, uuids, err);
+        return store_gate(lv, uuids, err);
     return uuids == NULL
                ? 0
                : err_set(err, ERR_UNSUPPORTED,
