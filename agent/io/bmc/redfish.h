@@ -31,7 +31,7 @@ const char *redfish_path(const json_t *link);
 /* Ignores letter case and a trailing slash, in which a BMC's links differ. NULL equals nothing. */
 bool redfish_same_path(const char *a, const char *b);
 
-/* These return a borrowed resource, or NULL. The path may be NULL. */
+/* These return a borrowed resource with all pages of its lists, or NULL. The path may be NULL. */
 const json_t *redfish_get(struct redfish *r, const char *path);
 const json_t *redfish_get_layout(struct redfish *r, const char *path); /* its readings may be old */
 

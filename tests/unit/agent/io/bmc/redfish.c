@@ -130,6 +130,21 @@ static void a_dump_replays_without_identifiers(void **state _unused_)
     }
 }
 
+static void a_list_is_read_with_all_its_pages_or_not_at_all(void **state _unused_)
+{
+    _cleanup_json_ json_t *server =
+        json_pack("{s:{s:[i], s:s}, s:{s:[i], s:s}, s:{s:[i]}}", "/l", "Members", 1,
+                  "Members@odata.nextLink", "https://bmc/l?$skip=1", "/l?$skip=1", "Members", 2,
+                  "Members@odata.nextLink", "?$skip=2", "/l?$skip=2", "Members", 3);
+    _cleanup_json_ json_t *broken = json_deep_copy(server);
+    _cleanup_(redfish_done) struct redfish whole = {.request = redfish_replay, .context = server};
+    _cleanup_(redfish_done) struct redfish part = {.request = redfish_replay, .context = broken};
+    assert_int_equal(json_array_size(json_at(redfish_get(&whole, "/l"), "Members")), 3);
+    json_object_del(broken, "/l?$skip=2");
+    assert_null(redfish_get(&part, "/l"));
+    assert_int_equal(part.failure.code, ERR_IO);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +155,7 @@ int main(void)
         cmocka_unit_test(the_newer_schemas_are_read),
         cmocka_unit_test(the_layout_saves_requests_but_supplies_no_reading),
         cmocka_unit_test(a_dump_replays_without_identifiers),
+        cmocka_unit_test(a_list_is_read_with_all_its_pages_or_not_at_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
