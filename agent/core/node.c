@@ -71,6 +71,7 @@ void node_free(struct node *node)
     news_done(&node->news);
     detail_parts_done(&node->detail_parts);
     sought_free(node->sought);
+    skein__bmc_turns__free_unpacked(node->bmc.turns, NULL);
     tally_done(&node->tally);
     plan_cache_done(&node->plans);
     refusals_done(&node->refusals);
@@ -168,7 +169,8 @@ struct fence_context node_fence_context(const struct node *node, struct step *s)
     const struct ha_consent *consent = step_votes(node->conf, node->conf->host)
                                            ? ha_consent(state_ha(node->state))
                                            : reporter_consent(node->reporter);
-    return (struct fence_context){s, node->view, node->state, consent, node->leader};
+    return (struct fence_context){s,       node->view,   node->state,
+                                  consent, node->leader, node_get_current_bmc_turns(node, s)};
 }
 
 char *node_metrics(struct node *node, struct moment now)

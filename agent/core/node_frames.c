@@ -354,6 +354,10 @@ void node_frame_received(struct node *node, struct step *s, const char *from,
         if (strcmp(from, node->leader) == 0)
             node_take_sought(node, s, frame->sought);
         break;
+    case SKEIN__FRAME__KIND_BMC_TURNS:
+        if (strcmp(from, node->leader) == 0)
+            node_take_bmc_turns(node, s, frame->bmc_turns);
+        break;
     case SKEIN__FRAME__KIND_CAPABILITY:
         if (text_is(frame->capability->host, from))
             view_capability(node->view, frame->capability, s->now);

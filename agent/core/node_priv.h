@@ -20,6 +20,15 @@
 #include "agent/core/storage/sought.h"
 #include "proto/base/hash.h"
 
+/* node_bmc.c */
+struct node_bmc {
+    Skein__BmcTurns *turns; /* the last that the leader has given to this host, or NULL */
+    msec received_mono;
+    bool is_used;     /* an observation has started their checks */
+    msec assign_mono; /* on the leader: when it next gives out turns */
+    int64_t round;    /* on the leader: the last round that it has begun */
+};
+
 struct node {
     const struct node_conf *conf;
     struct view *view;
@@ -62,6 +71,7 @@ struct node {
     bool to_seek, seeking; /* a new path waits for an observation; for the end of this one */
     uint64_t order_since;  /* the time of the last drain or maintenance order for this host */
     bool confirms_order;   /* the poll under way is the first since that order */
+    struct node_bmc bmc;
     bool hypervisor_responds;
     bool hypervisor_busy; /* the last poll failed only because the first list of VMs is slow */
     bool poll_failed;     /* the last poll failed; false until the first poll ends */
@@ -109,6 +119,13 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
 void node_observe_and_tell(struct node *node, struct step *s);
 void node_tell_at_once(struct node *node, struct step *s);
 void node_send_capability(const struct node *node, struct step *s, const char *to);
+void node_give_bmc_turns(struct node *node, struct step *s); /* does nothing unless it leads */
+void node_take_bmc_turns(struct node *node, const struct step *s, const Skein__BmcTurns *turns);
+/* Returns a new message for the next observation. Each turn is returned only once. */
+Skein__BmcTurns *node_use_bmc_turns(struct node *node, const struct step *s);
+/* Returns this round's turns, or NULL if the leader may be too old to give out any. */
+const Skein__BmcTurns *node_get_current_bmc_turns(const struct node *node, const struct step *s);
+
 /* What the planner says is sought; it is copied. */
 void node_take_sought(struct node *node, const struct step *s, const Skein__Sought *sought);
 /* The planner has learnt of these VMs: what is new of their paths is sought at once. */

@@ -542,7 +542,7 @@ int fence_command_result(const struct fence_device *device, int status, const ch
         return err_set(err, ERR_IO, BMC_CERTIFICATE_UNTRUSTED);
     /* fence_redfish ignores the HTTP status, and then fails to parse the error document. */
     if (fence_device_uses_redfish(device) && strstr(output, "KeyError: 'Members'") != NULL)
-        return err_set(err, ERR_IO,
+        return err_set(err, ERR_UNAUTHENTICATED,
                        "the BMC refuses to list its systems for this user and password");
     _cleanup_(freep) char *line = last_line(device, output);
     return err_set(err, ERR_IO, "%s failed with exit status %d%s%s", device->agent, status,

@@ -6,8 +6,11 @@
 
 static struct fence_context fence_context_of(const struct api_context *c)
 {
-    return (struct fence_context){c->step, c->view, c->state, ha_consent(state_ha(c->state)),
-                                  c->leader};
+    return (struct fence_context){.step = c->step,
+                                  .view = c->view,
+                                  .state = c->state,
+                                  .consent = ha_consent(state_ha(c->state)),
+                                  .leader = c->leader};
 }
 
 int api_show_fence(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,

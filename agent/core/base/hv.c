@@ -15,6 +15,7 @@ struct hv_job hv_job_take(struct hv_job *job)
     job->fence = NULL;
     job->facts = NULL;
     job->sought = NULL;
+    job->bmc_turns = NULL;
     job->sensors = NULL;
     job->action = NULL;
     job->command = NULL;
@@ -40,6 +41,7 @@ void hv_job_done(struct hv_job *job)
     free(TAKE_PTR(job->address_seal));
     skein__manager_facts__free_unpacked(TAKE_PTR(job->facts), NULL);
     skein__sought__free_unpacked(TAKE_PTR(job->sought), NULL);
+    skein__bmc_turns__free_unpacked(TAKE_PTR(job->bmc_turns), NULL);
     skein__sensor_settings__free_unpacked(TAKE_PTR(job->sensors), NULL);
     skein__start_action__free_unpacked(TAKE_PTR(job->action), NULL);
     skein__vote__free_unpacked(TAKE_PTR(job->command), NULL);

@@ -276,6 +276,7 @@ struct hv_job {
     Skein__Sought *sought;      /* OBSERVE: files to look for, or NULL; likewise */
     /* OBSERVE: replaces the sensor settings, unless it is NULL; owned by the job */
     Skein__SensorSettings *sensors;
+    Skein__BmcTurns *bmc_turns; /* OBSERVE: the BMCs to check, or NULL; owned by the job */
     /* The signed authorization of the job, which skein-hostd verifies again
      * (agent/hostd/guard.h). The job owns these members, and each may be NULL. */
     Skein__StartAction *action; /* the plan, its approvals and the permit */

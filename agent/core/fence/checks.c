@@ -2,7 +2,9 @@
  * the results to the leader. A device that reports "off" for a running host belongs to another
  * machine, so its drill is revoked. */
 #include "agent/core/fence/fence_priv.h"
+#include "agent/core/fleet/bmc_state.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 
 #define LIST_EVERY_MS 3000
 #define LIST_PER_DEVICE_MS 20
@@ -55,7 +57,7 @@ void fence_checks_send_report(struct fence_checks *k, const struct fence_context
     Skein__FenceReport *copy = (Skein__FenceReport *)codec_copy(&k->report->base);
     for (size_t i = 0, messages = 0; i < copy->n_devices; i++) {
         Skein__FenceDevice *device = copy->devices[i];
-        device->has_version = 0;
+        device->has_version = device->has_is_bmc = 0;
         if (device->message != NULL && ++messages > MESSAGES_MAX)
             replace_copy(&device->message, "see the fencer's log");
     }
@@ -204,6 +206,20 @@ void fence_checks_pong(struct fence_checks *k, const struct fence_context *c, co
 
 /* ---- time ---- */
 
+/* A fence agent does not report a refused login as such, so it logs in to a BMC only during this
+ * host's turn to check that BMC (fleet/bmc_turns.h). */
+static bool may_log_in(const struct fence_context *c, const Skein__FenceDevice *device)
+{
+    const Skein__BmcStatus *own =
+        bmc_state_find_status(view_find(c->view, c->step->conf->host), device->host);
+    if (!device->is_bmc || own == NULL)
+        return true;
+    if (own->result == BMC_LOGIN_REFUSED)
+        return false;
+    return c->bmc_turns == NULL ||
+           texts_contain_n(c->bmc_turns->checks, c->bmc_turns->n_checks, device->host);
+}
+
 static bool is_due(const struct fence_checks *k, const struct fence_context *c,
                    const Skein__FenceDevice *device)
 {
@@ -211,8 +227,10 @@ static bool is_due(const struct fence_checks *k, const struct fence_context *c,
     for (size_t i = 0; i < FENCE_CHECKS_AT_ONCE; i++)
         if (k->checks[i].job != 0 && strcmp(k->checks[i].host, device->host) == 0)
             return false;
-    return device->id != NULL &&
-           (age < 0 || age >= (device->power == FENCE_POWER(ON) ? CHECK_EVERY_MS : RECHECK_MS));
+    msec interval = device->power == FENCE_POWER(ON) ? CHECK_EVERY_MS : RECHECK_MS;
+    if (device->id == NULL || (age >= 0 && age < interval))
+        return false;
+    return may_log_in(c, device);
 }
 
 static void start_check(struct fence_checks *k, const struct fence_context *c,

@@ -25,6 +25,7 @@ struct fence_context {
     const struct state *state;
     const struct ha_consent *consent; /* as this agent has verified it; NULL: disabled */
     const char *leader;               /* "": none is known */
+    const Skein__BmcTurns *bmc_turns; /* of this round; NULL: checks need no turn */
 };
 
 struct fence *fence_new(void);

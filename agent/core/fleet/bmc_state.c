@@ -5,7 +5,7 @@
 
 struct bmc_checkers bmc_checkers_list(const struct view *view)
 {
-    struct bmc_checkers checkers = {0};
+    struct bmc_checkers checkers = {.view = view};
     FOR_EACH_VIEW_HOST (h, view) {
         bool checks = h->capability != NULL && h->capability->n_bmc_statuses > 0;
         if (checks && view_reachable(h))
@@ -19,13 +19,48 @@ void bmc_checkers_done(struct bmc_checkers *checkers)
     free(checkers->hosts);
 }
 
-static const Skein__BmcStatus *find_status(const Skein__HostCapability *c, const char *host)
+const Skein__BmcStatus *bmc_state_find_status(const struct view_host *checker, const char *host)
 {
+    const Skein__HostCapability *c = checker != NULL ? checker->capability : NULL;
+    if (c == NULL)
+        return NULL;
     size_t at =
         LOWER_BOUND(i, c->n_bmc_statuses, strcmp(or_empty(c->bmc_statuses[i]->host), host) < 0);
     if (at == c->n_bmc_statuses || !text_is(c->bmc_statuses[at]->host, host))
         return NULL;
     return c->bmc_statuses[at];
+}
+
+static void add_refusals(struct bmc_refusals *sum, const Skein__BmcStatus *status,
+                         uint64_t record_ms, uint64_t recovered_ms)
+{
+    if (status == NULL || status->refusals == 0 || status->refused_ms <= recovered_ms)
+        return;
+    /* A status without the time of a record is about other credentials. */
+    if (status->record_ms == 0 || status->record_ms + BMC_SAME_RECORD_MS < record_ms)
+        return;
+    sum->count += MIN(status->refusals, (uint32_t)BMC_REFUSALS_MAX);
+    sum->last_at = MAX(sum->last_at, sat_signed(status->refused_ms));
+    sum->record_ms = MAX(sum->record_ms, status->record_ms);
+}
+
+struct bmc_refusals bmc_state_count_refusals(const struct bmc_checkers *checkers, const char *host,
+                                             uint64_t record_ms)
+{
+    const struct view_host *own = view_find(checkers->view, host);
+    struct bmc_refusals sum = {0};
+    uint64_t recovered_ms = 0;
+    for (size_t i = 0; i < checkers->n; i++) {
+        const Skein__BmcStatus *status = bmc_state_find_status(checkers->hosts[i], host);
+        if (status != NULL)
+            recovered_ms = MAX(recovered_ms, status->recovered_ms);
+    }
+    for (size_t i = 0; i < checkers->n; i++)
+        add_refusals(&sum, bmc_state_find_status(checkers->hosts[i], host), record_ms,
+                     recovered_ms);
+    if (own != NULL && own->capability != NULL)
+        add_refusals(&sum, own->capability->bmc_sensors, record_ms, recovered_ms);
+    return sum;
 }
 
 static struct bmc_state judge(const Skein__BmcStatus *status, const Skein__Machine *machine)
@@ -66,10 +101,18 @@ struct bmc_state bmc_state_get(const struct bmc_checkers *checkers, const char *
 {
     struct bmc_state best = {0};
     for (size_t i = 0; i < checkers->n; i++) {
-        const Skein__BmcStatus *status = find_status(checkers->hosts[i]->capability, host);
+        const Skein__BmcStatus *status = bmc_state_find_status(checkers->hosts[i], host);
         if (status == NULL)
             continue;
         struct bmc_state state = judge(status, capability != NULL ? capability->machine : NULL);
+        /* After another host's refusal, this one does not check any more. */
+        if (state.result != BMC_MISMATCH && state.result != BMC_LOGIN_REFUSED &&
+            bmc_state_count_refusals(checkers, host, status->record_ms).count > 0) {
+            state.result = BMC_LOGIN_REFUSED;
+            state.lasting = true;
+            err_set(&state.why, ERR_CONFLICT,
+                    "the login was refused; check the user name and the password");
+        }
         state.checker = checkers->hosts[i]->name;
         if (best.checker == NULL || rank(&state) > rank(&best))
             best = state;

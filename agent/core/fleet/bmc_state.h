@@ -12,10 +12,25 @@
 struct bmc_checkers {
     const struct view_host **hosts;
     size_t n;
+    const struct view *view;
 };
 
 struct bmc_checkers bmc_checkers_list(const struct view *view);
 void bmc_checkers_done(struct bmc_checkers *checkers);
+
+/* Returns the result of the checker's checks of the host's BMC, or NULL. `checker` may be NULL. */
+const Skein__BmcStatus *bmc_state_find_status(const struct view_host *checker, const char *host);
+
+struct bmc_refusals {
+    uint32_t count;
+    msec last_at;       /* wall clock */
+    uint64_t record_ms; /* of the newest record that was refused */
+};
+
+/* Counts the logins to the host's BMC that have been refused since the last success, on all hosts.
+ * Records from before record_ms do not count, because they may have an older password. */
+struct bmc_refusals bmc_state_count_refusals(const struct bmc_checkers *checkers, const char *host,
+                                             uint64_t record_ms);
 
 struct bmc_state {
     const char *checker;    /* the host whose result this is; NULL: no host checks the BMC */

@@ -140,6 +140,8 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_THRESHOLDS 14     /* "token-approve", and "privileged" VM starts */
 #define VIEW_SPEAKS_CLUSTER 14        /* the "cluster-" commands, and freezes with "keep_ha" */
 #define VIEW_SPEAKS_RDMA 14           /* migrations with "rdma" */
+#define VIEW_SPEAKS_VERBATIM 17       /* offline migrations with "copy_storage" */
+#define VIEW_SPEAKS_BMC_TURNS 17      /* the leader sends BmcTurns */
 #define VIEW_SPEAKS_SEALS 14          /* VmDefinition.seal */
 #define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolling updates with "fallback" or "fallbacks" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);

@@ -131,8 +131,15 @@ static bool reception_differs(const Skein__HostCapability *a, const Skein__HostC
            !codec_equal(&a->reception->base, &b->reception->base);
 }
 
+static uint32_t count_sensor_refusals(const Skein__HostCapability *c)
+{
+    return c->bmc_sensors != NULL ? c->bmc_sensors->refusals : 0;
+}
+
 static bool bmc_statuses_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
 {
+    if (count_sensor_refusals(a) != count_sensor_refusals(b))
+        return true;
     if (a->n_bmc_statuses != b->n_bmc_statuses)
         return true;
     for (size_t i = 0; i < a->n_bmc_statuses; i++)

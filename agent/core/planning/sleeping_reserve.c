@@ -26,7 +26,7 @@ static int check_waker(const struct departures *d, const char *waker, const char
                                 : "set the same power.driver and power.segment on both");
     if (!uses_bmc)
         return 0;
-    struct bmc_state bmc = bmc_state_get(&(struct bmc_checkers){&h, 1}, host, sleeper);
+    struct bmc_state bmc = bmc_state_get(&(struct bmc_checkers){&h, 1, d->view}, host, sleeper);
     if (bmc.result == BMC_OK)
         return 0;
     return err_set(err, bmc.why.code, "%s might not reach the BMC of %s: %s", waker, host,

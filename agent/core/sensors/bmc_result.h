@@ -14,4 +14,11 @@ enum bmc_result {
     BMC_PENDING = 8,       /* the first request has not ended yet */
 };
 
+/* After a refused login, the checks of a BMC pause, and they end after this many refusals. Some
+ * firmware locks the account at the fifth. */
+#define BMC_REFUSED_PAUSE_MS 300000
+#define BMC_REFUSALS_MAX 3
+/* skein bmc add stores a record on all hosts within this time. A later record is another one. */
+#define BMC_SAME_RECORD_MS 10000
+
 #endif

@@ -8,14 +8,17 @@
 
 struct bmc_monitor; /* opaque */
 
-/* `program` is the path of skein-bmc, and `directory` has the records. Copies the strings. */
+/* `program` is the path of skein-bmc, and `directory` has the records. Refused logins are
+ * remembered in state_dir, which may be NULL. Copies the strings. */
 struct bmc_monitor *bmc_monitor_new(const char *program, const char *directory,
-                                    const char *own_host);
+                                    const char *own_host, const char *state_dir);
 void bmc_monitor_free(struct bmc_monitor *monitor); /* NULL is fine */
 
-/* Sets the sorted list of hosts with a record. A new or changed record is checked at once. */
-void bmc_monitor_set_hosts(struct bmc_monitor *monitor, char *const *hosts, size_t n);
-/* Collects results, starts the checks that are due, and fills the capability's "bmc_statuses". */
-void bmc_monitor_report(struct bmc_monitor *monitor, msec now, Skein__HostCapability *capability);
+/* Sets the sorted list of hosts with a record. A changed record discards its results. */
+void bmc_monitor_set_hosts(struct bmc_monitor *monitor, char *const *hosts, size_t n, msec now);
+/* Collects results, starts the checks that are due and have a turn, and fills the capability's
+ * "bmc_statuses". `turns` may be NULL. */
+void bmc_monitor_report(struct bmc_monitor *monitor, const Skein__BmcTurns *turns, msec now,
+                        Skein__HostCapability *capability);
 
 #endif

@@ -6,26 +6,77 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/base/clock.h"
 #include "proto/base/process.h"
 #include "proto/base/tidy.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "tls/pki/file.h"
 
 #define RUN_TIMEOUT_MS 175000 /* skein-bmc ends itself earlier, unless it hangs in the kernel */
 #define REAP_TIMEOUT_MS 200
 #define RETRY_MS 20000
 #define LASTING_MS 60000 /* a BMC is often busy or restarts, which needs no operator */
-/* Refused logins can lock the account, which fencing needs too. The pause doubles three times. */
-#define REFUSED_PAUSE_MS 300000
-#define REFUSED_DOUBLINGS 3u
 #define OUTPUT_MAX 65536
 #define ERROR_MAX 200
 #define ERROR_PREFIX "skein-bmc: "
+
+static void remember_refusals(const struct bmc_poll *poll)
+{
+    if (poll->memory == NULL)
+        return;
+    if (poll->refusals == 0) {
+        unlink(poll->memory);
+        return;
+    }
+    _cleanup_(freep) char *text =
+        xasprintf("{\"version\": %llu, \"refusals\": %u, \"refused_ms\": %lld}\n",
+                  (unsigned long long)poll->version, poll->refusals, (long long)poll->refused_wall);
+    file_write(poll->memory, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, &(struct err){0});
+}
+
+static void pause_after_refusal(struct bmc_poll *poll, msec remaining, msec now)
+{
+    poll->due_at = poll->refusals >= BMC_REFUSALS_MAX ? INT64_MAX : now + remaining;
+}
+
+void bmc_poll_set_credentials(struct bmc_poll *poll, uint64_t version, const char *memory, msec now)
+{
+    bmc_poll_reset(poll);
+    poll->version = version;
+    poll->memory = copy_or_null(memory);
+    _cleanup_json_ json_t *kept = memory != NULL ? json_load_file(memory, 0, NULL) : NULL;
+    if (kept == NULL || (uint64_t)json_integer_at_path(kept, "version") != version)
+        return;
+    poll->refusals = poll->failures = (unsigned)json_integer_at_path(kept, "refusals");
+    poll->refused_wall = json_integer_at_path(kept, "refused_ms");
+    poll->result = BMC_LOGIN_REFUSED;
+    poll->error = xstrdup("the login was refused; check the user name and the password");
+    poll->failing_since = poll->ended_at = MAX(now, (msec)1);
+    msec age = MAX(clock_wall() - poll->refused_wall, (msec)0);
+    pause_after_refusal(poll, BMC_REFUSED_PAUSE_MS - age, now);
+}
+
+/* A BMC counts refusals until a login succeeds, so an outage in between does not clear them. */
+static void count_refusals(struct bmc_poll *poll, enum bmc_result result)
+{
+    bool has_logged_in = result == BMC_OK || result == BMC_PARTIAL || result == BMC_MISMATCH;
+    if (result == BMC_LOGIN_REFUSED) {
+        poll->refusals++;
+        poll->refused_wall = clock_wall();
+        remember_refusals(poll);
+    } else if (has_logged_in && poll->refusals > 0) {
+        poll->refusals = 0;
+        remember_refusals(poll);
+    }
+}
 
 static void note_result(struct bmc_poll *poll, enum bmc_result result, const char *error, msec now)
 {
     poll->pid = 0;
     poll->result = result;
     poll->ended_at = now;
-    poll->refusals = result == BMC_LOGIN_REFUSED ? poll->refusals + 1 : 0;
+    count_refusals(poll, result);
     free(TAKE_PTR(poll->error));
     if (result == BMC_OK) {
         poll->failures = 0;
@@ -35,8 +86,8 @@ static void note_result(struct bmc_poll *poll, enum bmc_result result, const cha
     if (poll->failures++ == 0)
         poll->failing_since = poll->started_at;
     poll->due_at = poll->started_at + RETRY_MS;
-    if (poll->refusals > 0)
-        poll->due_at = now + ((msec)REFUSED_PAUSE_MS << MIN(poll->refusals - 1, REFUSED_DOUBLINGS));
+    if (result == BMC_LOGIN_REFUSED)
+        pause_after_refusal(poll, BMC_REFUSED_PAUSE_MS, now);
 }
 
 bool bmc_poll_is_due(const struct bmc_poll *poll, msec now)
@@ -116,6 +167,10 @@ Skein__BmcStatus *bmc_poll_get_status(const struct bmc_poll *poll)
     bool has_lasted = poll->failures > 0 && poll->ended_at - poll->failing_since >= LASTING_MS;
     if (needs_operator || has_lasted)
         CODEC_SET(status, lasting, 1);
+    if (poll->refusals > 0) {
+        CODEC_SET(status, refusals, poll->refusals);
+        CODEC_SET(status, refused_ms, (uint64_t)poll->refused_wall);
+    }
     return status;
 }
 
@@ -129,5 +184,6 @@ void bmc_poll_reset(struct bmc_poll *poll)
     }
     buf_done(&poll->output);
     free(poll->error);
+    free(poll->memory);
     *poll = (struct bmc_poll){0};
 }

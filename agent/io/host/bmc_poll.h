@@ -1,5 +1,5 @@
 /* bmc_poll.h - runs skein-bmc repeatedly for one BMC, and decides when the next run is due.
- * Never waits for the BMC. Not thread-safe. All times are monotonic. */
+ * Never waits for the BMC. Not thread-safe. Times are monotonic, unless noted. */
 #ifndef SKEIN_AGENT_IO_HOST_BMC_POLL_H
 #define SKEIN_AGENT_IO_HOST_BMC_POLL_H
 
@@ -16,10 +16,20 @@ struct bmc_poll {
     msec started_at, due_at;
     struct buf output; /* of the present or the last run */
     enum bmc_result result;
-    char *error;                 /* of the last run, or NULL */
-    unsigned failures, refusals; /* in a row */
+    char *error;       /* of the last run, or NULL */
+    unsigned failures; /* in a row */
     msec failing_since, ended_at;
+    /* Refused logins since the last success. They end the runs at BMC_REFUSALS_MAX. */
+    unsigned refusals;
+    msec refused_wall;
+    uint64_t version; /* of the file with the credentials; 0: none */
+    char *memory;     /* the file that keeps the refusals across restarts, or NULL */
 };
+
+/* Starts again with the credentials of this version, and restores their refusals from the file
+ * `memory`, which may be NULL. */
+void bmc_poll_set_credentials(struct bmc_poll *poll, uint64_t version, const char *memory,
+                              msec now);
 
 bool bmc_poll_is_due(const struct bmc_poll *poll, msec now);
 void bmc_poll_start(struct bmc_poll *poll, const char *const *argv, msec now);

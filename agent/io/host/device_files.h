@@ -17,6 +17,12 @@ int device_files_load(const char *directory, const char *host, struct fence_devi
 /* Returns the same version without reading the file, or 0 if there is no file. */
 uint64_t device_files_get_version(const char *directory, const char *host);
 
+/* Returns the wall-clock time at which the file got this version. */
+static inline uint64_t device_files_version_to_ms(uint64_t version)
+{
+    return version / 1000000;
+}
+
 /* Returns ERR_NOT_FOUND if the directory has no BMC for the host. */
 int device_files_load_bmc(const char *directory, const char *host, struct bmc_record *ret,
                           struct err *err);

@@ -71,6 +71,7 @@ static const struct binding job_binding[] = {
     {BIND(hv_job, facts)},
     {BIND(hv_job, sought)},
     {BIND(hv_job, sensors)},
+    {BIND(hv_job, bmc_turns)},
     {BIND(hv_job, action)},
     {BIND(hv_job, command)},
     {0},

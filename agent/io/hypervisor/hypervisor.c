@@ -85,7 +85,7 @@ int hypervisor_open_in(const struct hypervisor_program *program, const struct hy
         digest_open(conf->state_dir);
     bool wakes_through_bmcs = power_driver_get_device_directory(conf->power) != NULL;
     (*ret)->power_facts = power_facts_new(conf->fence_directory, wakes_through_bmcs, conf->host,
-                                          (*ret)->is_local_libvirt);
+                                          conf->state_dir, (*ret)->is_local_libvirt);
     (*ret)->firewall = firewall;
     snprintf((*ret)->host, sizeof(*ret)->host, "%s", conf->host);
     snprintf((*ret)->migration_address, sizeof(*ret)->migration_address, "%s",
@@ -203,16 +203,18 @@ static void answer_sought(const Skein__Sought *sought, Skein__HostCapability *ca
         files_offer(mounts, sought->paths[i], cap);
 }
 
-static int call_observe(struct hypervisor *hv, const Skein__Sought *sought, struct hv_result *ret)
+static int call_observe(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
+    if (job->bmc_turns != NULL && hv->sensors != NULL)
+        sensors_note_refused_bmc_record(hv->sensors, job->bmc_turns->refused_record_ms);
     firewall_keep(hv->firewall);
     int rc = hv->ops->observe(hv, &ret->detail, &ret->clock, &ret->err);
     if (rc == 0 && hv->is_local_libvirt)
         sanlock_find_leases(ret->detail);
     if (rc == 0 && hv->power_facts != NULL && ret->detail->capability != NULL)
-        power_facts_add(hv->power_facts, ret->detail->capability);
-    if (rc == 0 && sought != NULL)
-        answer_sought(sought, ret->detail->capability);
+        power_facts_add(hv->power_facts, job->bmc_turns, ret->detail->capability);
+    if (rc == 0 && job->sought != NULL)
+        answer_sought(job->sought, ret->detail->capability);
     return rc;
 }
 
@@ -281,7 +283,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_OBSERVE:
         if (job->sensors != NULL && hv->sensors != NULL)
             sensors_configure(hv->sensors, job->sensors);
-        return call_observe(hv, job->sought, ret);
+        return call_observe(hv, job, ret);
     case HV_LOOK:
         return ops->look(hv, move->uuid, &ret->seen, err);
     case HV_LOOK_REMOTE:

@@ -31,7 +31,7 @@ struct power_facts {
 };
 
 struct power_facts *power_facts_new(const char *device_directory, bool wakes_through_bmcs,
-                                    const char *host, bool examines_machine)
+                                    const char *host, const char *state_dir, bool examines_machine)
 {
     struct power_facts *facts = xcalloc(1, sizeof *facts);
     facts->directory = copy_or_null(device_directory);
@@ -40,7 +40,7 @@ struct power_facts *power_facts_new(const char *device_directory, bool wakes_thr
     facts->machine = examines_machine ? dmi_read_machine() : NULL;
     _cleanup_(freep) char *program = installed_path("lib/skein/skein-bmc");
     if (program != NULL && device_directory != NULL)
-        facts->monitor = bmc_monitor_new(program, device_directory, host);
+        facts->monitor = bmc_monitor_new(program, device_directory, host, state_dir);
     pthread_mutex_init(&facts->lock, NULL);
     return facts;
 }
@@ -92,7 +92,7 @@ static void refresh(struct power_facts *facts)
         facts->n_bmcs = list_bmcs(facts->directory, &facts->bmcs);
     }
     if (facts->monitor != NULL)
-        bmc_monitor_set_hosts(facts->monitor, facts->bmcs, facts->n_bmcs);
+        bmc_monitor_set_hosts(facts->monitor, facts->bmcs, facts->n_bmcs, clock_mono());
     if (facts->examines_machine) {
         texts_free(facts->serves, facts->n_serves);
         facts->n_serves = served_storage_list("", &facts->serves);
@@ -101,12 +101,13 @@ static void refresh(struct power_facts *facts)
     }
 }
 
-void power_facts_add(struct power_facts *facts, Skein__HostCapability *capability)
+void power_facts_add(struct power_facts *facts, const Skein__BmcTurns *turns,
+                     Skein__HostCapability *capability)
 {
     pthread_mutex_lock(&facts->lock);
     refresh(facts);
     if (facts->monitor != NULL)
-        bmc_monitor_report(facts->monitor, clock_mono(), capability);
+        bmc_monitor_report(facts->monitor, turns, clock_mono(), capability);
     if (facts->machine != NULL)
         capability->machine = CODEC_COPY(facts->machine);
     if (facts->wakes_through_bmcs)

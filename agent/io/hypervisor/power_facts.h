@@ -13,11 +13,12 @@ struct power_facts; /* opaque */
 /* device_directory is copied. With NULL, no BMCs are reported. They are monitored with every power
  * driver, because fencing also needs them, but "bmcs" lists them only if wakes_through_bmcs. */
 struct power_facts *power_facts_new(const char *device_directory, bool wakes_through_bmcs,
-                                    const char *host, bool examines_machine);
+                                    const char *host, const char *state_dir, bool examines_machine);
 void power_facts_free(struct power_facts *facts); /* NULL is fine */
 
 /* Appends to the capability's "bmcs", "bmc_statuses" and "serves", and sets "machine" and
- * "own_work". */
-void power_facts_add(struct power_facts *facts, Skein__HostCapability *capability);
+ * "own_work". Checks the BMCs in `turns`, which may be NULL. */
+void power_facts_add(struct power_facts *facts, const Skein__BmcTurns *turns,
+                     Skein__HostCapability *capability);
 
 #endif

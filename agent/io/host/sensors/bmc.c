@@ -20,7 +20,7 @@
 struct bmc {
     char *arguments[ARGUMENTS + 1]; /* of skein-bmc, NULL-ended */
     char *record_directory, *host;  /* or NULL */
-    uint64_t record_version;
+    uint64_t refused_record_ms;     /* see bmc_note_refused_record() */
     struct bmc_poll poll;
     msec answered;        /* monotonic */
     msec duration;        /* of the run that gave the last answer */
@@ -72,12 +72,24 @@ struct bmc *bmc_new(const struct bmc_conf *conf)
     return b;
 }
 
+void bmc_note_refused_record(struct bmc *b, uint64_t record_ms)
+{
+    if (b != NULL)
+        b->refused_record_ms = record_ms;
+}
+
+static bool is_record_refused(const struct bmc *b)
+{
+    return b->refused_record_ms != 0 &&
+           device_files_version_to_ms(b->poll.version) <= b->refused_record_ms + BMC_SAME_RECORD_MS;
+}
+
 static void ask(struct bmc *b, msec now)
 {
     const char *const by_record[] = {b->arguments[0], b->arguments[1], b->record_directory, b->host,
                                      NULL};
     bool uses_record = !is_there(b);
-    if (uses_record && !has_record(b)) {
+    if (uses_record && (is_record_refused(b) || !has_record(b))) {
         b->poll.due_at = now + EVERY;
         return;
     }
@@ -86,14 +98,26 @@ static void ask(struct bmc *b, msec now)
     bmc_poll_start(&b->poll, uses_record ? by_record : (const char *const *)b->arguments, now);
 }
 
-/* A corrected password ends the pause after a refused login. */
-static void notice_new_record(struct bmc *b)
+static uint64_t get_credentials_version(const struct bmc *b)
 {
-    uint64_t version = b->host != NULL ? device_files_get_version(b->record_directory, b->host) : 0;
-    if (version == b->record_version)
+    const char *password_file = b->arguments[4];
+    struct stat st;
+    if (b->host != NULL)
+        return device_files_get_version(b->record_directory, b->host);
+    if (password_file == NULL || stat(password_file, &st) < 0)
+        return 0;
+    return (uint64_t)st.st_ctim.tv_sec * 1000000000u + (uint64_t)st.st_ctim.tv_nsec;
+}
+
+/* A corrected password ends the pause after a refused login. */
+static void notice_new_credentials(struct bmc *b, msec now)
+{
+    uint64_t version = get_credentials_version(b);
+    const char *cache = b->arguments[1];
+    if (version == b->poll.version)
         return;
-    bmc_poll_reset(&b->poll);
-    b->record_version = version;
+    _cleanup_(freep) char *memory = cache[0] != '\0' ? xasprintf("%s/refusals.json", cache) : NULL;
+    bmc_poll_set_credentials(&b->poll, version, memory, now);
     b->temperatures_at = 0;
 }
 
@@ -174,7 +198,7 @@ void bmc_read(struct bmc *b, struct sensor_list *list)
     msec now = clock_mono();
     if (b == NULL)
         return;
-    notice_new_record(b);
+    notice_new_credentials(b, now);
     collect(b, now);
     if (bmc_poll_is_due(&b->poll, now))
         ask(b, now);
@@ -189,8 +213,12 @@ Skein__BmcStatus *bmc_get_failure(const struct bmc *b)
     /* One broken resource is common, and harmless as long as the temperatures arrive. */
     if (b == NULL || (b->poll.result == BMC_PARTIAL && b->temperatures_at == b->answered))
         return NULL;
-    if (b->poll.failures > 0)
-        return bmc_poll_get_status(&b->poll);
+    if (b->poll.failures > 0) {
+        Skein__BmcStatus *failure = bmc_poll_get_status(&b->poll);
+        if (b->host != NULL && b->poll.refusals > 0)
+            CODEC_SET(failure, record_ms, device_files_version_to_ms(b->poll.version));
+        return failure;
+    }
     if (b->temperatures_at == 0 || b->answered - b->temperatures_at < FRESH)
         return NULL;
     Skein__BmcStatus *status = codec_new_message(&skein__bmc_status__descriptor);

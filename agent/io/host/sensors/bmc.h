@@ -25,6 +25,9 @@ void bmc_free(struct bmc *bmc);                   /* NULL is fine; ends what ask
 /* Adds what it said last, if that is not old, and sees to it that it is asked again. Never blocks.
  */
 void bmc_read(struct bmc *bmc, struct sensor_list *list);
+/* Reports that the BMC has refused a record that was stored at this time, or with 0 that it has
+ * not. No login uses the same record meanwhile. */
+void bmc_note_refused_record(struct bmc *bmc, uint64_t record_ms);
 /* Returns a new message if the temperatures are missing because of a fault, and otherwise NULL. */
 Skein__BmcStatus *bmc_get_failure(const struct bmc *bmc);
 /* Returns the monotonic time of the response that bmc_read() has used. */

@@ -115,6 +115,13 @@ void sensors_close(struct sensors *s)
     free(s);
 }
 
+void sensors_note_refused_bmc_record(struct sensors *s, uint64_t record_ms)
+{
+    pthread_mutex_lock(&s->lock);
+    bmc_note_refused_record(s->bmc, record_ms);
+    pthread_mutex_unlock(&s->lock);
+}
+
 void sensors_configure(struct sensors *s, const Skein__SensorSettings *settings)
 {
     pthread_mutex_lock(&s->lock);

@@ -26,6 +26,8 @@ int sensors_open(const struct sensors_conf *conf, struct sensors **ret, struct e
 void sensors_close(struct sensors *sensors); /* NULL is fine */
 /* Applies the host's signed settings, which take precedence over the names in sensors_conf. */
 void sensors_configure(struct sensors *sensors, const Skein__SensorSettings *settings);
+/* See bmc_note_refused_record(). */
+void sensors_note_refused_bmc_record(struct sensors *s, uint64_t record_ms);
 /* Applies these settings to a simulated host, whose sensors are "sim/inlet", "sim/cpu" and so on.
  */
 void sensors_filter_simulated(struct sensors *sensors, Skein__HostSummary *summary);

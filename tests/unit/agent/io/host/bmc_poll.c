@@ -33,11 +33,27 @@ static void an_outage_is_reported_after_a_minute(void **state _unused_)
 
 static void only_a_refused_login_causes_a_long_pause(void **state _unused_)
 {
-    static const msec minutes[] = {5, 10, 20, 40, 40};
     _cleanup_(bmc_poll_reset) struct bmc_poll poll = {0};
     expect(&poll, BMC_CERTIFICATE, 20000, true);
-    for (size_t i = 0; i < ARRAY_SIZE(minutes); i++)
-        expect(&poll, BMC_LOGIN_REFUSED, minutes[i] * 60000, true);
+    expect(&poll, BMC_LOGIN_REFUSED, 300000, true);
+    expect(&poll, BMC_FAILED, 20000, true);
+    expect(&poll, BMC_LOGIN_REFUSED, 300000, true);
+    expect(&poll, BMC_LOGIN_REFUSED, INT64_MAX - poll.due_at - 1, true);
+}
+
+static void refusals_outlast_a_restart_but_not_a_new_password(void **state _unused_)
+{
+    char memory[] = "/tmp/skein-refusals.XXXXXX";
+    _cleanup_(bmc_poll_reset) struct bmc_poll poll = {0};
+    close(mkstemp(memory));
+    bmc_poll_set_credentials(&poll, 1, memory, 0);
+    expect(&poll, BMC_LOGIN_REFUSED, 300000, true);
+    bmc_poll_set_credentials(&poll, 1, memory, 0);
+    assert_int_equal(poll.refusals, 1);
+    assert_false(bmc_poll_is_due(&poll, INTERVAL));
+    bmc_poll_set_credentials(&poll, 2, memory, 0);
+    assert_true(bmc_poll_is_due(&poll, 0));
+    unlink(memory);
 }
 
 int main(void)
@@ -45,6 +61,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_outage_is_reported_after_a_minute),
         cmocka_unit_test(only_a_refused_login_causes_a_long_pause),
+        cmocka_unit_test(refusals_outlast_a_restart_but_not_a_new_password),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
