@@ -84,7 +84,8 @@ enum refusal_by {
       "detach the device")                                                                         \
     X(SNAPSHOTS, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                             \
       "the VM has snapshots that depend on files on its host's own storage",                       \
-      "delete the snapshots (virsh snapshot-delete), or use --accept-loss snapshots")              \
+      "shut the VM down and migrate it then, delete the snapshots (virsh snapshot-delete), or "    \
+      "use --accept-loss snapshots")                                                               \
     X(CHECKPOINTS, OF_VM, ADVICE, BY_DOCTOR,                                                       \
       "the VM has backup checkpoints, which migrate with it but do not survive a pool move",       \
       "after a pool move with --accept-loss checkpoints, take a full backup")                      \

@@ -35,6 +35,7 @@ take_sources(skein_hostd_shared skein_planner_core
     planner/core/model/defects.c
     planner/core/model/rekey.c
     planner/core/model/site_map.c
+    planner/core/model/storage_rule.c
     planner/core/model/sites.c
     planner/core/model/tag_key.c
     planner/core/model/way.c
@@ -89,6 +90,7 @@ take_sources(skein_hostd_shared skein_agent_core
     agent/core/sensors/sensor.c
     agent/core/sensors/steady.c
     agent/core/storage/disk_check.c
+    agent/core/storage/verbatim.c
 )
 
 take_sources(skein_hostd_shared skein_agent_setup
@@ -206,6 +208,8 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/admin.c
     agent/io/libvirt/host/examine.c
     agent/io/libvirt/host/host.c
+    agent/io/libvirt/host/file_copy.c
+    agent/io/libvirt/host/file_window.c
     agent/io/libvirt/host/host_file.c
     agent/io/libvirt/host/offers.c
     agent/io/libvirt/host/pacemaker.c
@@ -237,6 +241,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/disk.c
     agent/io/libvirt/storage/disks_copy.c
     agent/io/libvirt/storage/disks_describe.c
+    agent/io/libvirt/storage/disks_send.c
     agent/io/libvirt/storage/kept_disks.c
     agent/io/libvirt/storage/leftovers.c
     agent/io/libvirt/storage/leftovers_release.c
@@ -244,6 +249,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/open_images.c
     agent/io/libvirt/storage/rbd.c
     agent/io/libvirt/storage/rbd_watch.c
+    agent/io/libvirt/storage/snapshot_files.c
     agent/io/libvirt/storage/writers.c
     agent/io/libvirt/vm/backup.c
     agent/io/libvirt/vm/contents.c

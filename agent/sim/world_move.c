@@ -126,7 +126,7 @@ int world_migrate(struct world *w, size_t host, const struct hv_move *move, uint
     m->cut_since = -1;
     m->total_mib = m->guest->memory_mib + OWN_MIB;
     m->round_mib = m->remaining_mib = m->live ? m->guest->used_mib + OWN_MIB : 0;
-    if (m->live && move->how.storage != MIGRATE_STORAGE_NONE)
+    if (move->how.storage != MIGRATE_STORAGE_NONE)
         m->disks_mib = (double)m->guest->detail->local_disk_mib;
     m->total_mib += m->disks_mib;
     source->job = m;
@@ -423,12 +423,14 @@ static bool settle(struct world *w, struct migration *m)
     if (stands_still(m))
         return false;
     if (m->phase == PHASE_SETUP && w->now >= m->until) {
-        if (!m->live)
+        if (!m->live && m->disks_mib <= 0)
             return finish(w, m), true;
         m->phase = m->disks_mib > 0 ? PHASE_DISKS : PHASE_COPY;
         if (m->disks_mib > 0)
             m->remaining_mib = m->disks_mib;
     } else if (m->phase == PHASE_DISKS && m->remaining_mib <= LEAST_MIB) {
+        if (!m->live)
+            return finish(w, m), true;
         m->phase = PHASE_COPY;
         m->remaining_mib = m->round_mib;
         m->round_seconds = 0;

@@ -484,7 +484,10 @@ static bool take_space(struct w_host *host, int i, double mib)
     if (host->copied_in == NULL)
         host->copied_in = xcalloc(json_array_size(storages) + 1, sizeof *host->copied_in);
     host->copied_in[i] += mib;
-    return host->copied_in[i] <= json_number_value(room);
+    /* A copy leaves 5 % of the pool free, and at most 50 GiB. */
+    const json_t *total = json_object_get(json_array_get(storages, (size_t)i), "total_mib");
+    int64_t reserve = (int64_t)MIN(MAX(json_number_value(total), 0.0) / 20, 51200.0);
+    return mib == 0 || host->copied_in[i] <= json_number_value(room) - (double)reserve;
 }
 
 /* Reserves space for the VM's disk copies on host h. Returns false if they do not fit. */

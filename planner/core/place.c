@@ -135,6 +135,8 @@ static struct candidate assess(struct placing *x, int vm, int host)
         .cost = place_cost(x, vm, host),
         .repeated = job->previous_host[job->kind == PLACE_MIGRATE ? 0 : vm - job->first] == host};
     c.objections += drawbacks_rank(x->m, vm, host, true);
+    if (job->kind == PLACE_START && job->copy_storage) /* `vm` is a stand-in without disks */
+        c.objections += drawbacks_rank_growth(x->m, job->existing, host);
     c.harm = harm_of(&x->m->hosts[host], c.fitness);
     if (c.fitness <= FITNESS_TIGHT) /* points must not pile VMs onto one of the overloaded hosts */
         c.preference = get_preference(x, vm, host);

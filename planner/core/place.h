@@ -47,7 +47,7 @@ struct place_job {
     const char *arch;  /* the VM needs this architecture; NULL: any. Borrowed from the request */
     int64_t n_plus;    /* QUANTITY_UNKNOWN: that of the snapshot and the policies */
     int64_t reserve_s; /* 0: reserve nothing */
-    bool copy_storage; /* PLACE_MIGRATE: local disks may be copied */
+    bool copy_storage; /* the local disks of an existing VM may be copied */
     bool skip_policies;
     struct place_lowering *lowering; /* owned; shared by place_candidates() and place_run() */
 };

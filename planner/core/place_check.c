@@ -60,14 +60,14 @@ static enum fit_code check_relocation(const struct place_job *job, int host,
 {
     const struct model_vm *vm = &job->base->vms[job->existing];
     if (vm->manager != NULL || vm->in_flight)
-        return fit_offline(job->model, job->existing, host, why);
+        return fit_offline(job->model, job->existing, host, job->copy_storage, why);
     if (host == vm->host)
         return FIT_OK;
     for (int i = 0; i < vm->n_devices; i++)
         if (!vm->devices[i].migratable)
             return fit_refuse(why, FIT_DEVICE, "%s uses a device of %s: %s", vm_label(vm),
                               job->base->hosts[vm->host].name, vm->devices[i].type);
-    return fit_offline(job->model, job->existing, host, why);
+    return fit_offline(job->model, job->existing, host, job->copy_storage, why);
 }
 
 /* Migrations copy a disk to any local pool, but a new VM's definition names its pool. */

@@ -113,18 +113,9 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
     if (how->mode == MIGRATE_OFFLINE && !stopped)
         return err_set(err, ERR_CONFLICT, "VM %s is not shut off, so it cannot be migrated offline",
                        vm->name);
-    if (how->mode != MIGRATE_OFFLINE && stopped &&
-        (vm->local_disk_mib > 0 || how->storage != MIGRATE_STORAGE_NONE))
-        return err_set(
-            err, ERR_CONFLICT,
-            "VM %s is shut off, and Skein copies a local disk only while its VM is "
-            "active; on the VM's host, run: %s; then run: %s",
-            vm->name,
-            SHELL("virsh start --paused %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)),
-            SHELL("skein migrate --copy-storage %s",
-                  shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
     if (how->mode != MIGRATE_OFFLINE && stopped)
-        return err_set(err, ERR_CONFLICT, "VM %s is shut off; try: --mode offline", vm->name);
+        return err_set(err, ERR_CONFLICT, "VM %s is shut off; try: --mode offline%s", vm->name,
+                       vm->local_disk_mib > 0 ? " --copy-storage" : "");
     if (migrate_is_postcopy(how->mode) && !vm->postcopy_allowed)
         return err_set(err, ERR_DENIED,
                        "VM %s does not allow post-copy (postcopy_allowed in its metadata)",
@@ -258,6 +249,11 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
         return -(int)err->code;
     if (how.rdma && view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_RDMA,
                                                     "RDMA", "omit --rdma", err) < 0)
+        return -(int)err->code;
+    if (migration_is_verbatim_copy(&how) &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_VERBATIM,
+                                        "copying the disks of a shut-off VM",
+                                        "start the VM first (virsh start --paused)", err) < 0)
         return -(int)err->code;
     if (check_no_backup(vm, err) < 0)
         return -(int)err->code;

@@ -115,7 +115,8 @@ int driver_check_link(const struct drive *v, struct err *err)
     const char *to = sites_of_host(sites, v->view, m->to);
     if ((from != to || m->map != NULL) && check_mapping(v, err) < 0)
         return -(int)err->code;
-    if (from == to || m->how.mode == MIGRATE_OFFLINE)
+    bool sends_data = m->how.mode != MIGRATE_OFFLINE || migration_is_verbatim_copy(&m->how);
+    if (from == to || !sends_data)
         return 0;
     if (!m->how.between_sites)
         return err_set(err, ERR_CONFLICT,

@@ -291,7 +291,8 @@ void action_progress(const struct exec *e, const struct action *a, struct step *
     m.transferred_mib = p->transferred_mib;
     if (p->total_mib > 0)
         m.percent = (uint32_t)((p->total_mib - m.remaining_mib) * 100 / p->total_mib);
-    m.has_dirty_milli_mib_s = m.has_bandwidth_milli_mib_s = m.has_iteration = p->running;
+    m.has_dirty_milli_mib_s = m.has_iteration = p->running;
+    m.has_bandwidth_milli_mib_s = p->running || p->bandwidth_milli_mib_s > 0;
     m.dirty_milli_mib_s = p->dirty_milli_mib_s;
     m.bandwidth_milli_mib_s = p->bandwidth_milli_mib_s;
     m.iteration = p->iteration;

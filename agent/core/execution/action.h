@@ -92,6 +92,7 @@ struct state_transfer {
     uint64_t job;      /* 0: none is running */
     msec retry_mono;   /* not before */
     msec failing_mono; /* since when it has failed; 0: it has not */
+    msec renewal_mono; /* when a verbatim copy next renews its reservation */
     bool pending;      /* as this host last reported */
     struct err err;    /* of the last attempt */
 };
@@ -396,6 +397,8 @@ enum settled carry_settled(const struct action *a, const struct step *s, enum se
  * starts or repeats the transfer if one is pending, and may end the action as NEEDS_OPERATOR. */
 bool transfer_is_finished(struct action *a, struct step *s, bool arrived);
 void transfer_give_up(struct action *a, struct step *s);
+/* Keeps the destination's reservation while the files of a shut-off VM are being copied. */
+void transfer_renew_reservation(struct action *a, struct step *s);
 bool transfer_hv(struct action *a, const struct step *s, const struct hv_result *result);
 
 /* execution/settle.c */

@@ -192,7 +192,9 @@ enum convergence_advice convergence_look(struct convergence *l, const struct hv_
 
 void convergence_phase(const struct convergence *l, char *ret, size_t size)
 {
-    if (l->switched)
+    if (l->mode == MIGRATE_OFFLINE)
+        snprintf(ret, size, "offline");
+    else if (l->switched)
         snprintf(ret, size, "post-copy, running on the destination");
     else if (l->hopeless != 0)
         snprintf(ret, size, "pre-copy, does not converge");

@@ -677,6 +677,7 @@ bool move_tick(struct exec *e, struct action *a, struct step *s)
         if (bandwidth_update_share(e, a, s))
             action_job(a, s, HV_TUNE);
         guard_between_samples(e, a, s);
+        transfer_renew_reservation(a, s);
         tick_running(a, s);
         break;
     case EXEC_ADOPTED:

@@ -36,14 +36,17 @@ static Skein__JournalState journal_of(const struct reserve *r, const Skein__Look
     return h != NULL && reserve_is_held(h) ? SKEIN__JOURNAL_STATE__JOURNAL_RESERVED : journal;
 }
 
-/* A source that looks still waits for the VM's manager, in whose queue the move may be. */
+/* A source that looks still waits for the VM's manager, in whose queue the move may be, or is
+ * still copying the files of a shut-off VM. */
 static void renew(const struct reserve *r, const struct step *s, const char *from,
                   const Skein__LookVm *q)
 {
-    if (s->conf->manager.name == NULL || q->plan == NULL || q->action == NULL)
+    if (q->plan == NULL || q->action == NULL)
         return;
     struct hold *h = reserve_find(r, q->plan, q->action);
-    if (h != NULL && reserve_is_held(h) && strcmp(h->record->from, from) == 0)
+    if (h == NULL || !reserve_is_held(h) || strcmp(h->record->from, from) != 0)
+        return;
+    if (s->conf->manager.name != NULL || migration_is_verbatim_copy(&h->how))
         h->deadline_mono = MAX(h->deadline_mono, s->now.mono + s->conf->reservation_lifetime);
 }
 

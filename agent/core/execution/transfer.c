@@ -4,6 +4,18 @@
  * with every look, so it needs no journal. */
 #include "agent/core/execution/action.h"
 
+#define RENEWAL_PERIOD 10000 /* ms; well below the lifetime of a reservation */
+
+/* The destination sees no incoming VM. It deletes an incomplete copy only under its reservation,
+ * and it writes the received data to disk at each look. */
+void transfer_renew_reservation(struct action *a, struct step *s)
+{
+    if (!migration_is_verbatim_copy(&a->move.how) || s->now.mono < a->transfer.renewal_mono)
+        return;
+    a->transfer.renewal_mono = s->now.mono + RENEWAL_PERIOD;
+    settle_ask_there(a, s);
+}
+
 void transfer_give_up(struct action *a, struct step *s)
 {
     const struct err *err = &a->transfer.err;
@@ -24,6 +36,13 @@ bool transfer_is_finished(struct action *a, struct step *s, bool arrived)
         move_poll_progress(a, s); /* the reports keep the leader waiting */
     if (t->job != 0 || a->migrating || s->now.mono < t->retry_mono)
         return false;
+    /* The transfer deletes the originals. Only an answer from the destination's agent proves that
+     * the copies are on its disks, because libvirt does not sync an upload. */
+    if (arrived && migration_is_verbatim_copy(&a->move.how) && !a->there.told) {
+        err_set(&t->err, ERR_UNAVAILABLE, "the agent on %s has not confirmed the copied files",
+                a->record->to);
+        return false;
+    }
     a->move.arrived = arrived;
     if (a->state == EXEC_SETTLE && t->failing_mono != 0 &&
         s->now.mono - t->failing_mono >= EXEC_TIDY_PATIENCE) {

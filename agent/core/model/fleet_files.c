@@ -2,7 +2,7 @@
 
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/model/reported.h"
-#include "agent/core/storage/disk_check.h"
+#include "agent/core/storage/verbatim.h"
 #include "planner/core/model/fields_value.h"
 #include "planner/core/model/model_fields.h"
 #include "proto/base/sorted.h"
@@ -11,8 +11,6 @@
 /* Limits the (VM, host) pairs that are checked for file name conflicts, because snapshots are built
  * in the main loop. The destination detects any other conflict, but only after the approval. */
 #define PAIRS_MAX 5000
-
-static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
 
 /* ---- the files of a VM ---- */
 
@@ -47,20 +45,21 @@ static struct model_file *add_file(struct fleet_model *fleet, struct model_vm *o
 void fleet_add_read_only_files(struct fleet_model *fleet, const Skein__VmDetail *vm,
                                const Skein__HostCapability *home, struct model_vm *o)
 {
-    /* Send no files for a VM that has snapshots, because a disk copy would not transfer those. */
+    const struct migration_choice *how = verbatim_choose_full_copy(vm);
+    /* Send no files for a VM that has snapshots, because a live copy would not transfer those. */
     if (texts_contain_n(vm->state_items, vm->n_state_items, inventory_name(ITEM_SNAPSHOTS)) &&
-        vm->local_disk_mib == 0)
+        vm->local_disk_mib == 0 && !migration_is_verbatim_copy(how))
         return;
     for (size_t i = 0; i < vm->n_disks; i++) {
         const Skein__DiskImage *disk = vm->disks[i];
         for (size_t k = 0; k < disk->n_reads; k++) {
             const Skein__DiskLayer *layer = disk->reads[k];
-            if (!disk_copy_includes_read_only_file(disk, layer, &full_copy) ||
+            if (!disk_copy_includes_read_only_file(disk, layer, how) ||
                 !field_text_is_valid(layer->path))
                 continue;
-            struct model_file *file = add_file(fleet, o, disk->target, layer->path, layer->pool,
-                                               (layer->size_bytes + 0xfffff) >> 20,
-                                               !layer->backing && is_in_pool(home, layer->path));
+            struct model_file *file = add_file(
+                fleet, o, disk->target, layer->path, layer->pool, disk_read_only_file_mib(layer),
+                disk_read_only_file_may_be_deleted(layer) && is_in_pool(home, layer->path));
             file->read_only = TRI_YES;
         }
     }
@@ -69,17 +68,20 @@ void fleet_add_read_only_files(struct fleet_model *fleet, const Skein__VmDetail 
 static void add_disks(struct fleet_model *fleet, const Skein__VmDetail *vm,
                       const Skein__HostCapability *home, struct model_vm *o)
 {
-    for (size_t i = 0; i < vm->n_disks; i++) {
-        const Skein__DiskImage *disk = vm->disks[i];
-        if (!disk_is_copied(disk, &full_copy) || disk->path == NULL || disk->path[0] != '/' ||
+    const struct migration_choice *how = verbatim_choose_full_copy(vm);
+    for (size_t i = 0; verbatim_image_at(vm, i) != NULL; i++) {
+        const Skein__DiskImage *disk = verbatim_image_at(vm, i);
+        if (!disk_is_copied(disk, how) || disk->path == NULL || disk->path[0] != '/' ||
             !field_text_is_valid(path_of(disk)))
             continue;
-        bool is_kept = disk->snapshots > 0 || disk->bitmaps > 0 ||
-                       (disk->device && disk->logical_volume == NULL) ||
+        bool loses = (disk->snapshots > 0 || disk->bitmaps > 0) && !migration_is_verbatim_copy(how);
+        bool is_kept = loses || (disk->device && disk->logical_volume == NULL) ||
                        !is_in_pool(home, path_of(disk));
         struct model_file *file = add_file(fleet, o, disk->target, path_of(disk), disk->pool,
-                                           disk_copy_mib(disk, &full_copy), !is_kept);
-        if (disk_needs_sparse_copy(disk, &full_copy))
+                                           disk_copy_mib(disk, how), !is_kept);
+        if (disk_growth_mib(disk, how) > 0)
+            file->growth_mib = (int64_t)MIN(disk_growth_mib(disk, how), (uint64_t)INT32_MAX);
+        if (disk_needs_sparse_copy(disk, how))
             file->needs_holes = TRI_YES;
     }
 }
@@ -168,7 +170,7 @@ static void add_refusal(struct fleet_model *fleet, struct model_vm *o, const cha
 static void check_host(struct file_index *f, const struct subject *s, const struct view_host *to)
 {
     struct err why = {0};
-    const struct disk_move move = {s->vm, &full_copy, to->name, NULL};
+    const struct disk_move move = {s->vm, verbatim_choose_full_copy(s->vm), to->name, NULL};
     if (to == s->from || text_index_put(s->checked, to->name, 0) != TEXT_INDEX_NONE)
         return;
     f->pairs++;
@@ -198,12 +200,12 @@ static void check_other_contents(struct file_index *f, const struct subject *s,
 /* Refuses a copy that would fail even on an ideal destination, with all pools and no files. */
 static int check_source(const Skein__VmDetail *vm, struct err *err)
 {
-    const struct disk_move move = {vm, &full_copy, "the destination", NULL};
+    const struct disk_move move = {vm, verbatim_choose_full_copy(vm), "the destination", NULL};
     const struct disk_target empty = {.in_pool = true};
     enum disk_preparation preparation;
     int rc = disk_check_source(&move, err);
     for (size_t i = 0; i < vm->n_disks && rc == 0; i++)
-        if (disk_is_copied(vm->disks[i], &full_copy))
+        if (disk_is_copied(vm->disks[i], move.how))
             rc = disk_check_target(&move, vm->disks[i], &empty, &preparation, err);
     return rc;
 }
@@ -218,12 +220,13 @@ static void add_refusals(struct file_index *f, const Skein__VmDetail *vm,
         add_refusal(f->fleet, o, "*", &why);
         return;
     }
-    for (size_t i = 0; i < vm->n_disks; i++) {
-        const Skein__DiskImage *disk = vm->disks[i];
-        if (disk_is_copied(disk, &full_copy))
+    const struct migration_choice *how = verbatim_choose_full_copy(vm);
+    for (size_t i = 0; verbatim_image_at(vm, i) != NULL; i++) {
+        const Skein__DiskImage *disk = verbatim_image_at(vm, i);
+        if (disk_is_copied(disk, how))
             check_namesakes(f, &s, path_of(disk));
         for (size_t k = 0; k < disk->n_reads; k++)
-            if (disk_copy_includes_read_only_file(disk, disk->reads[k], &full_copy))
+            if (disk_copy_includes_read_only_file(disk, disk->reads[k], how))
                 check_other_contents(f, &s, disk->reads[k]);
     }
 }
@@ -235,7 +238,7 @@ void fleet_add_files(struct fleet_model *fleet, const struct view *view)
         if (o->local_disk_mib <= 0 && !o->need_texts.known)
             continue;
         const Skein__VmDetail *vm = view_vm_on(view, o->home_name, o->uuid);
-        if (vm == NULL || vm->manager != NULL || vm->state == SKEIN__VM_STATE__VM_STOPPED)
+        if (vm == NULL || vm->manager != NULL)
             continue;
         const struct view_host *from = view_find(view, o->home_name);
         add_disks(fleet, vm, from->capability, o);
@@ -253,9 +256,9 @@ void fleet_add_disk_sizes(struct fleet_model *fleet, const struct view *view)
         uint64_t largest = 0;
         int n = 0;
         for (size_t k = 0; vm != NULL && k < vm->n_disks; k++) {
-            if (!disk_is_copied(vm->disks[k], &full_copy))
+            if (!disk_is_copied(vm->disks[k], verbatim_choose_full_copy(vm)))
                 continue;
-            largest = MAX(largest, disk_copy_mib(vm->disks[k], &full_copy));
+            largest = MAX(largest, disk_copy_mib(vm->disks[k], verbatim_choose_full_copy(vm)));
             n++;
         }
         if (n < 2)

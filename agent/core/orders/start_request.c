@@ -52,9 +52,9 @@ bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SI
         return false;
     const struct plan_move *first = &body->moves[wakes], *start = &body->moves[body->n_moves - 1];
     bool relocates = first->type == PLAN_MIGRATE && first->how.mode == MIGRATE_OFFLINE &&
-                     first->how.accepted == 0 && first->step < start->step &&
-                     strcmp(first->uuid, start->uuid) == 0 && strcmp(first->to, start->to) == 0 &&
-                     start->definition == NULL;
+                     first->how.storage == MIGRATE_STORAGE_NONE && first->how.accepted == 0 &&
+                     first->step < start->step && strcmp(first->uuid, start->uuid) == 0 &&
+                     strcmp(first->to, start->to) == 0 && start->definition == NULL;
     if (start->type != PLAN_START || start->autostart || (first != start && !relocates))
         return false;
     write_parameters(start->definition, ret);

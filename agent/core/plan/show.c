@@ -163,7 +163,8 @@ static void add_how(struct buf *b, const struct migration_choice *how)
         buf_addf(b, " --compressed --comp-methods zstd --comp-zstd-level %u", how->zstd_level);
     if (migration_uses_multifd(how))
         buf_addf(b, " --parallel --parallel-connections %u", MAX(how->parallel, 1u));
-    if (how->storage != MIGRATE_STORAGE_NONE)
+    /* virsh cannot copy the files of a shut-off VM. */
+    if (how->storage != MIGRATE_STORAGE_NONE && !migration_is_verbatim_copy(how))
         buf_adds(b, how->storage == MIGRATE_STORAGE_ALL ? " --copy-storage-all"
                                                         : " --copy-storage-inc");
     if (how->disks[0] != '\0')

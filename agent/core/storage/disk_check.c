@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "agent/core/base/hv_needs.h"
+#include "agent/core/storage/verbatim.h"
 #include "planner/core/constraints/needs.h"
+#include "planner/core/model/storage_rule.h"
 #include "proto/base/format.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
@@ -29,13 +31,28 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
            (how->disks[0] == '\0' || list_has_word(how->disks, ',', or_empty(disk->target)));
 }
 
-/* Only shared or read-only disks have files to send. Other backing files are merged or reused. */
 bool disk_copy_includes_read_only_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
                                        const struct migration_choice *how)
 {
-    return how->storage != MIGRATE_STORAGE_NONE && (disk->shared || disk->read_only) &&
-           !layer->shared && or_empty(layer->path)[0] == '/' && layer->size_bytes > 0 &&
-           layer->size_bytes <= DISK_SENT_FILE_MAX;
+    bool is_local_file = !layer->shared && or_empty(layer->path)[0] == '/' && layer->size_bytes > 0;
+    if (how->storage == MIGRATE_STORAGE_NONE || !is_local_file)
+        return false;
+    /* A verbatim copy keeps the whole chain. A snapshot's file is copied like a disk. */
+    if (migration_is_verbatim_copy(how))
+        return !layer->of_snapshot;
+    /* A live copy merges or reuses the backing files of the disks that it copies. */
+    return (disk->shared || disk->read_only) && layer->size_bytes <= DISK_SENT_FILE_MAX;
+}
+
+bool disk_read_only_file_may_be_deleted(const Skein__DiskLayer *layer)
+{
+    return !layer->backing && layer->size_bytes <= DISK_SENT_FILE_MAX;
+}
+
+uint64_t disk_read_only_file_mib(const Skein__DiskLayer *layer)
+{
+    return layer->has_allocated_mib ? layer->allocated_mib
+                                    : layer->size_bytes / MIB + (layer->size_bytes % MIB != 0);
 }
 
 bool disk_copy_has_read_only_files(const Skein__VmDetail *vm, const struct migration_choice *how)
@@ -86,8 +103,8 @@ Skein__DiskImage disk_describe_dest_image(const struct disk_move *move,
 
 bool disk_uses_path(const Skein__VmDetail *vm, const char *path)
 {
-    for (size_t i = 0; i < vm->n_disks; i++) {
-        const Skein__DiskImage *disk = vm->disks[i];
+    for (size_t i = 0; verbatim_image_at(vm, i) != NULL; i++) {
+        const Skein__DiskImage *disk = verbatim_image_at(vm, i);
         if (equal(disk->path, path) ||
             (disk->logical_volume != NULL && equal(disk->logical_volume, path)))
             return true;
@@ -134,22 +151,29 @@ static uint64_t data_mib(const Skein__DiskImage *disk, const struct migration_ch
 
 uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how)
 {
+    if (migration_is_verbatim_copy(how))
+        return disk->device ? full_mib(disk) : MAX(disk->allocated_mib, UINT64_C(1));
     uint64_t zeros = disk->zeros_mib;
     if (disk_copy_backing(disk, how) == NULL)
         zeros += disk->backing_zeros_mib;
     return fills_capacity(disk) ? full_mib(disk) : MIN(data_mib(disk, how) + zeros, full_mib(disk));
 }
 
+uint64_t disk_growth_mib(const Skein__DiskImage *disk, const struct migration_choice *how)
+{
+    return full_mib(disk) - MIN(disk_copy_mib(disk, how), full_mib(disk));
+}
+
 bool disk_needs_sparse_copy(const Skein__DiskImage *disk, const struct migration_choice *how)
 {
+    if (migration_is_verbatim_copy(how))
+        return false;
     return disk_is_raw_file(disk) && !disk->discards &&
            full_mib(disk) > data_mib(disk, how) + GROWTH_TOLERATED_MIB;
 }
 
-__attribute__((format(printf, 5, 6))) static int refuse(struct err *err, enum fit_code code,
-                                                        const struct disk_move *move,
-                                                        const Skein__DiskImage *disk,
-                                                        const char *fmt, ...)
+int disk_refuse(struct err *err, enum fit_code code, const struct disk_move *move,
+                const Skein__DiskImage *disk, const char *fmt, ...)
 {
     char why[ERR_MSG_MAX];
     FORMAT_ARGS(why, sizeof why, fmt);
@@ -214,10 +238,10 @@ static int check_thin(const struct disk_move *move, const Skein__DiskImage *disk
     uint64_t data = data_mib(disk, move->how);
     if (copy_mib <= data + GROWTH_TOLERATED_MIB || accepts(move, ITEM_THIN_PROVISIONING))
         return 0;
-    return refuse(err, FIT_DISK_LOSS, move, disk,
-                  "the thin image would grow from %" PRIu64 " MiB to as much as %" PRIu64
-                  " MiB, because %s; use --accept-loss thin-provisioning",
-                  data, copy_mib, cause);
+    return disk_refuse(err, FIT_DISK_LOSS, move, disk,
+                       "the thin image would grow from %" PRIu64 " MiB to as much as %" PRIu64
+                       " MiB, because %s; use --accept-loss thin-provisioning",
+                       data, copy_mib, cause);
 }
 
 static int check_growth(const struct disk_move *move, const Skein__DiskImage *disk, struct err *err)
@@ -234,19 +258,22 @@ static int check_growth(const struct disk_move *move, const Skein__DiskImage *di
 static int check_losses(const struct disk_move *move, const Skein__DiskImage *disk, struct err *err)
 {
     bool pool_move = move->how->mode == MIGRATE_STORAGE;
+    if (migration_is_verbatim_copy(move->how)) /* it loses nothing */
+        return verbatim_check_source(move, disk, err);
     if (disk->snapshots > 0 && !accepts(move, ITEM_INTERNAL_SNAPSHOTS))
-        return refuse(
+        return disk_refuse(
             err, FIT_DISK_LOSS, move, disk,
-            "the copy would lack the image's internal snapshots (%u); delete the snapshots, or use "
-            "--accept-loss internal-snapshots, which keeps the old file",
-            disk->snapshots);
+            "the copy would lack the image's internal snapshots (%u); %sdelete the "
+            "snapshots, or use --accept-loss internal-snapshots, which keeps the old file",
+            disk->snapshots, pool_move ? "" : "shut the VM down and migrate it then, ");
     if (pool_move && disk->checkpoints && !accepts(move, ITEM_CHECKPOINTS))
-        return refuse(err, FIT_DISK_LOSS, move, disk,
-                      "a move to another pool loses the bitmaps of the disk's backup checkpoints; "
-                      "delete the checkpoints (virsh checkpoint-delete), or use --accept-loss "
-                      "checkpoints");
+        return disk_refuse(
+            err, FIT_DISK_LOSS, move, disk,
+            "a move to another pool loses the bitmaps of the disk's backup checkpoints; "
+            "delete the checkpoints (virsh checkpoint-delete), or use --accept-loss "
+            "checkpoints");
     if (disk->bitmaps > 0 && !accepts(move, ITEM_BITMAPS))
-        return refuse(
+        return disk_refuse(
             err, FIT_DISK_LOSS, move, disk,
             "the copy would lack the dirty bitmaps that belong to no libvirt checkpoint (%u); "
             "remove the bitmaps, or use --accept-loss bitmaps, which keeps the old file",
@@ -268,13 +295,13 @@ static int check_supported(const struct disk_move *move, const Skein__DiskImage 
     /* An incremental copy of a volume fails, because the destination's libvirt looks for the target
      * file before it has resolved the volume's path. */
     if (feature == NULL && disk->pool != NULL && move->how->storage == MIGRATE_STORAGE_INCREMENTAL)
-        return refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
-                      "libvirt cannot copy a disk with type='volume' incrementally; use "
-                      "--copy-storage=all");
+        return disk_refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
+                           "libvirt cannot copy a disk with type='volume' incrementally; use "
+                           "--copy-storage=all");
     if (feature == NULL)
         return 0;
-    return refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
-                  "Skein does not copy a disk with %s; move the disk by hand", feature);
+    return disk_refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
+                       "Skein does not copy a disk with %s; move the disk by hand", feature);
 }
 
 /* A mapping can give two files of a VM the same path. */
@@ -284,10 +311,10 @@ static int check_mapped_path(const struct disk_move *move, const Skein__DiskImag
     _cleanup_(freep) char *path = site_map_path(move->map, disk->path);
     bool is_taken = false;
     if (disk->device && disk->pool == NULL && strcmp(path, disk->path) != 0)
-        return refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
-                      "Skein cannot map the block device %s to %s; define the disk with "
-                      "type='volume'",
-                      disk->path, path);
+        return disk_refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
+                           "Skein cannot map the block device %s to %s; define the disk with "
+                           "type='volume'",
+                           disk->path, path);
     for (size_t i = 0; i < move->vm->n_disks && strcmp(path, disk->path) != 0; i++) {
         const Skein__DiskImage *other = move->vm->disks[i];
         _cleanup_(freep) char *there = site_map_path(
@@ -298,10 +325,11 @@ static int check_mapped_path(const struct disk_move *move, const Skein__DiskImag
     }
     if (!is_taken)
         return 0;
-    return refuse(err, FIT_DISK_IN_USE, move, disk,
-                  "the disk is mapped to %s, where the VM has another file; move one of the two "
-                  "disks to another path (skein migrate --storage)",
-                  path);
+    return disk_refuse(
+        err, FIT_DISK_IN_USE, move, disk,
+        "the disk is mapped to %s, where the VM has another file; move one of the two "
+        "disks to another path (skein migrate --storage)",
+        path);
 }
 
 static bool copies_target(const struct disk_move *move, const char *target)
@@ -339,8 +367,8 @@ static int check_mapped_pools(const struct disk_move *move, struct err *err)
 
 int disk_check_source(const struct disk_move *move, struct err *err)
 {
-    for (size_t i = 0; i < move->vm->n_disks; i++) {
-        const Skein__DiskImage *disk = move->vm->disks[i];
+    for (size_t i = 0; verbatim_image_at(move->vm, i) != NULL; i++) {
+        const Skein__DiskImage *disk = verbatim_image_at(move->vm, i);
         if (disk_is_copied(disk, move->how) &&
             (check_supported(move, disk, err) < 0 || check_losses(move, disk, err) < 0 ||
              check_mapped_path(move, disk, err) < 0))
@@ -394,26 +422,29 @@ static int check_file(const struct disk_move *move, const Skein__DiskImage *disk
     if (file->blank && fits(move, disk, file) && (file->owner == NULL || own))
         return 0;
     if (!may_destroy && !file->blank)
-        return refuse(err, FIT_DISK_EXISTS, move, disk,
-                      "%s already exists on %s and would be overwritten; move that file away, or "
-                      "use " ACCEPT_FILES " to overwrite it",
-                      disk->path, move->to);
+        return disk_refuse(
+            err, FIT_DISK_EXISTS, move, disk,
+            "%s already exists on %s and would be overwritten; move that file away, or "
+            "use " ACCEPT_FILES " to overwrite it",
+            disk->path, move->to);
     if (may_destroy && target->in_pool) {
         *ret = DISK_REPLACE;
         return 0;
     }
     if (disk_must_be_saved(move, file))
-        return refuse(err, FIT_DISK_NO_POOL, move, disk,
-                      "%s has kept %s, and can save that file under another name only in a storage "
-                      "pool; create a pool in that directory (virsh pool-create-as)",
-                      move->to, disk->path);
+        return disk_refuse(
+            err, FIT_DISK_NO_POOL, move, disk,
+            "%s has kept %s, and can save that file under another name only in a storage "
+            "pool; create a pool in that directory (virsh pool-create-as)",
+            move->to, disk->path);
     if (may_destroy && full && fits(move, disk, file))
         return 0;
-    return refuse(err, FIT_DISK_EXISTS, move, disk,
-                  "%s already exists on %s, but is not a blank %s%s image of %" PRIu64
-                  " bytes%s; move that file away, and create a matching image",
-                  disk->path, move->to, disk->encrypted ? "encrypted " : "", or_empty(disk->format),
-                  disk->capacity_bytes, full ? "" : " with the same backing file");
+    return disk_refuse(err, FIT_DISK_EXISTS, move, disk,
+                       "%s already exists on %s, but is not a blank %s%s image of %" PRIu64
+                       " bytes%s; move that file away, and create a matching image",
+                       disk->path, move->to, disk->encrypted ? "encrypted " : "",
+                       or_empty(disk->format), disk->capacity_bytes,
+                       full ? "" : " with the same backing file");
 }
 
 /* Checks the target of a block device and chooses how to prepare it. Skein can create only logical
@@ -433,29 +464,35 @@ static int check_device(const struct disk_move *move, const Skein__DiskImage *di
     if (accepts(move, ITEM_DESTINATION_FILES))
         return 0;
     if (file != NULL)
-        return refuse(err, FIT_DISK_EXISTS, move, disk,
-                      "the copy would overwrite the block device %s on %s; remove the device, or "
-                      "check that it holds no data and use " ACCEPT_FILES,
-                      disk->path, move->to);
+        return disk_refuse(
+            err, FIT_DISK_EXISTS, move, disk,
+            "the copy would overwrite the block device %s on %s; remove the device, or "
+            "check that it holds no data and use " ACCEPT_FILES,
+            disk->path, move->to);
     if (disk->logical_volume != NULL)
-        return refuse(err, FIT_DISK_NO_POOL, move, disk,
-                      "%s has no active pool in which to create the logical volume %s; define a "
-                      "pool of the type logical for that volume group (virsh pool-define-as)",
-                      move->to, disk->path);
-    return refuse(err, FIT_DISK_EXISTS, move, disk,
-                  "Skein creates only linear logical volumes with raw contents; make sure that %s "
-                  "has a block device %s that may be overwritten, then use " ACCEPT_FILES,
-                  move->to, disk->path);
+        return disk_refuse(
+            err, FIT_DISK_NO_POOL, move, disk,
+            "%s has no active pool in which to create the logical volume %s; define a "
+            "pool of the type logical for that volume group (virsh pool-define-as)",
+            move->to, disk->path);
+    return disk_refuse(
+        err, FIT_DISK_EXISTS, move, disk,
+        "Skein creates only linear logical volumes with raw contents; make sure that %s "
+        "has a block device %s that may be overwritten, then use " ACCEPT_FILES,
+        move->to, disk->path);
 }
 
 int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk,
                       const struct disk_target *target, enum disk_preparation *ret, struct err *err)
 {
     if (target->used_by != NULL)
-        return refuse(err, FIT_DISK_IN_USE, move, disk,
-                      "%s on %s is in use by %s; move one of the two disks to another path (skein "
-                      "migrate --storage)",
-                      disk->path, move->to, target->used_by);
+        return disk_refuse(
+            err, FIT_DISK_IN_USE, move, disk,
+            "%s on %s is in use by %s; move one of the two disks to another path (skein "
+            "migrate --storage)",
+            disk->path, move->to, target->used_by);
+    if (migration_is_verbatim_copy(move->how))
+        return verbatim_check_target(move, disk, target, ret, err);
     if (disk->device)
         return check_device(move, disk, target, ret, err);
     if (check_growth(move, disk, err) < 0)
@@ -465,10 +502,11 @@ int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk
     *ret = DISK_CREATE;
     return target->in_pool
                ? 0
-               : refuse(err, FIT_DISK_NO_POOL, move, disk,
-                        "%s has no active storage pool in the directory of %s; create a pool there "
-                        "(virsh pool-create-as), or create a blank %s image of %" PRIu64 " bytes",
-                        move->to, disk->path, or_empty(disk->format), disk->capacity_bytes);
+               : disk_refuse(
+                     err, FIT_DISK_NO_POOL, move, disk,
+                     "%s has no active storage pool in the directory of %s; create a pool there "
+                     "(virsh pool-create-as), or create a blank %s image of %" PRIu64 " bytes",
+                     move->to, disk->path, or_empty(disk->format), disk->capacity_bytes);
 }
 
 static const char *offered_digest(const Skein__HostCapability *host, const char *path)
@@ -502,29 +540,38 @@ int disk_check_read_only_file_copy(const struct disk_move *move, const Skein__Di
                !file->kept_for_site;
     *ret = DISK_REUSE;
     if (directory != NULL && !disk_is_in_directory(layer->path, directory))
-        return refuse(err, FIT_DISK_NO_POOL, move, disk,
-                      "the read-only volume %s is in pool %s, which has the directory %s on %s; "
-                      "give the pool the same directory on both hosts",
-                      layer->path, layer->pool, directory, move->to);
+        return disk_refuse(
+            err, FIT_DISK_NO_POOL, move, disk,
+            "the read-only volume %s is in pool %s, which has the directory %s on %s; "
+            "give the pool the same directory on both hosts",
+            layer->path, layer->pool, directory, move->to);
     if (creates && target->used_by == NULL && (own || is_absent(to, layer->path))) {
         *ret = own ? DISK_REPLACE : DISK_CREATE;
         return 0;
     }
     if (creates && is_absent(to, layer->path))
-        return refuse(err, FIT_DISK_IN_USE, move, disk,
-                      "%s is missing on %s, but %s would read it there; give one of the two VMs "
-                      "another file",
-                      layer->path, move->to, target->used_by);
+        return disk_refuse(
+            err, FIT_DISK_IN_USE, move, disk,
+            "%s is missing on %s, but %s would read it there; give one of the two VMs "
+            "another file",
+            layer->path, move->to, target->used_by);
+    /* The general check does not cover the backing files of a disk that is copied. */
+    if (disk_is_copied(disk, move->how) && is_absent(to, layer->path))
+        return disk_refuse(err, FIT_DISK_NO_POOL, move, disk,
+                           "%s has no active storage pool in the directory of the backing file %s; "
+                           "define a pool there (virsh pool-define-as), or copy that file first",
+                           move->to, layer->path);
     enum fit_code code = needs_compare_digests(
         layer->digest != NULL ? layer->digest : NEEDS_DIGEST_NONE, offered_digest(to, layer->path));
     if (code == FIT_CHECKSUM_PENDING)
-        return refuse(err, code, move, disk, "the checksum of %s is not ready; try again shortly",
-                      layer->path);
+        return disk_refuse(err, code, move, disk,
+                           "the checksum of %s is not ready; try again shortly", layer->path);
     if (code != FIT_OK)
-        return refuse(err, code, move, disk,
-                      "%s has another file at %s, which Skein does not overwrite; move that file "
-                      "away, or give the VM's file another name",
-                      move->to, layer->path);
+        return disk_refuse(
+            err, code, move, disk,
+            "%s has another file at %s, which Skein does not overwrite; move that file "
+            "away, or give the VM's file another name",
+            move->to, layer->path);
     return 0;
 }
 
@@ -536,14 +583,16 @@ static int check_layer(const struct disk_move *move, const Skein__DiskImage *dis
     if (layer->digest != NULL && !is_absent(to, layer->path))
         code = needs_compare_digests(layer->digest, offered_digest(to, layer->path));
     if (code == FIT_CHECKSUM_PENDING)
-        return refuse(err, code, move, disk,
-                      "the checksum of the disk's backing file %s is not ready; try again shortly",
-                      layer->path);
+        return disk_refuse(
+            err, code, move, disk,
+            "the checksum of the disk's backing file %s is not ready; try again shortly",
+            layer->path);
     if (code != FIT_OK)
-        return refuse(err, code, move, disk,
-                      "an incremental copy needs an identical backing file %s on %s; copy that "
-                      "file first, or use --copy-storage=all",
-                      layer->path, move->to);
+        return disk_refuse(
+            err, code, move, disk,
+            "an incremental copy needs an identical backing file %s on %s; copy that "
+            "file first, or use --copy-storage=all",
+            layer->path, move->to);
     return 0;
 }
 
@@ -615,14 +664,20 @@ static int check_reported(const struct disk_move *move, const Skein__DiskImage *
     _cleanup_(freep) char *user = NULL;
     struct disk_target target = reported_target(move, path, to, vms, n_vms, &user);
     enum disk_preparation preparation;
+    if (migration_is_verbatim_copy(move->how)) {
+        if (verbatim_check_path(move, original, path, err) < 0)
+            return -(int)err->code;
+        return disk_check_target(move, disk, &target, &preparation, err);
+    }
     /* A host reports only some of the files outside its pools. It checks the others itself. */
     if (target.file == NULL && accepts(move, ITEM_DESTINATION_FILES))
         target.in_pool = true;
     if (!to->checks_disks && user == NULL && !accepts(move, ITEM_DESTINATION_FILES))
-        return refuse(err, FIT_DISK_EXISTS, move, disk,
-                      "the agent on %s is too old to check whether %s already exists; upgrade that "
-                      "agent, or check the path yourself and use " ACCEPT_FILES,
-                      move->to, disk->path);
+        return disk_refuse(
+            err, FIT_DISK_EXISTS, move, disk,
+            "the agent on %s is too old to check whether %s already exists; upgrade that "
+            "agent, or check the path yourself and use " ACCEPT_FILES,
+            move->to, disk->path);
     return disk_check_target(move, disk, &target, &preparation, err);
 }
 
@@ -646,15 +701,18 @@ static int check_pool_move(const struct disk_move *move, const Skein__HostCapabi
         if (check_thin(move, disk, needed, "the pool's file system may not support hole punching",
                        err) < 0)
             return -(int)err->code;
-        if (pool->has_free_mib && pool->free_mib < needed)
-            return refuse(err, FIT_STORAGE_SPACE, move, disk,
-                          "the copy needs %" PRIu64 " MiB, but pool %s has %" PRIu64 " MiB free",
-                          needed, pool->name, pool->free_mib);
+        int64_t total = sat_signed(pool->total_mib);
+        if (pool->has_free_mib &&
+            storage_usable_mib(sat_signed(pool->free_mib), total) < sat_signed(needed))
+            return disk_refuse(err, FIT_STORAGE_SPACE, move, disk,
+                               "the copy needs %" PRIu64 " MiB, but pool %s has %" PRIu64
+                               " MiB free, of which %" PRId64 " MiB must stay free",
+                               needed, pool->name, pool->free_mib, storage_reserve_mib(total));
     }
     _cleanup_(freep) char *hung = xasprintf("hung:%s", move->how->pool);
     if (texts_contain_n(host->offers, host->n_offers, hung))
-        return refuse(err, FIT_STORAGE_HUNG, move, disk,
-                      "pool %s does not respond; check its file server", move->how->pool);
+        return disk_refuse(err, FIT_STORAGE_HUNG, move, disk,
+                           "pool %s does not respond; check its file server", move->how->pool);
     return 0;
 }
 
@@ -667,8 +725,8 @@ int disk_check_move(const struct disk_move *move, const Skein__HostCapability *t
         return 0;
     if (move->how->mode == MIGRATE_STORAGE)
         return check_pool_move(move, to, err);
-    for (size_t i = 0; i < move->vm->n_disks; i++) {
-        const Skein__DiskImage *disk = move->vm->disks[i];
+    for (size_t i = 0; verbatim_image_at(move->vm, i) != NULL; i++) {
+        const Skein__DiskImage *disk = verbatim_image_at(move->vm, i);
         if (check_reported_files(move, disk, to, vms, n_vms, err) < 0 ||
             (disk_is_copied(disk, move->how) &&
              check_reported(move, disk, to, vms, n_vms, err) < 0))

@@ -12,8 +12,8 @@
 /* A host's offer while it saves a kept disk of the VM with this UUID under another name. */
 #define DISK_SAVING_OFFER "saving:%s"
 
-/* The largest read-only file that is transferred with a disk copy. libvirtd may buffer a whole
- * upload in memory, and an upload reports no progress. */
+/* The largest read-only file that a live copy transfers, and that the source deletes afterwards. A
+ * larger one is probably installation media, which do not belong to one VM. */
 #define DISK_SENT_FILE_MAX (UINT64_C(256) << 20)
 
 /* One migration of one VM. */
@@ -38,6 +38,10 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
 /* Returns true if the migration sends this read-only file to a destination that lacks the file. */
 bool disk_copy_includes_read_only_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
                                        const struct migration_choice *how);
+/* Returns true if the source may delete a read-only file that it has sent. */
+bool disk_read_only_file_may_be_deleted(const Skein__DiskLayer *layer);
+/* The space that the copy of a read-only file occupies. */
+uint64_t disk_read_only_file_mib(const Skein__DiskLayer *layer);
 bool disk_copy_has_read_only_files(const Skein__VmDetail *vm, const struct migration_choice *how);
 /* Returns true if the disk is an unencrypted raw image in a file. */
 bool disk_is_raw_file(const Skein__DiskImage *disk);
@@ -46,7 +50,7 @@ bool disk_is_raw_file(const Skein__DiskImage *disk);
 Skein__DiskImage disk_describe_dest_image(const struct disk_move *move,
                                           const Skein__DiskImage *disk,
                                           const Skein__HostCapability *to);
-/* Does the VM have path as a layer of one of its disks? */
+/* Does the VM have path as a layer of one of its disks, or as a file of a snapshot? */
 bool disk_uses_path(const Skein__VmDetail *vm, const char *path);
 /* Is the path that of a kept disk's copy? The copy of a disk that was saved under another name is
  * known only by its file name, because the VM may have moved again. */
@@ -60,6 +64,14 @@ const Skein__DiskLayer *disk_copy_backing(const Skein__DiskImage *disk,
 bool disk_needs_sparse_copy(const Skein__DiskImage *disk, const struct migration_choice *how);
 /* The space that the copy occupies, at least 1. */
 uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how);
+/* By how much the copy can still grow. */
+uint64_t disk_growth_mib(const Skein__DiskImage *disk, const struct migration_choice *how);
+
+/* Sets err to "CODE: cannot copy disk ... of VM ...: ", followed by the formatted text. */
+__attribute__((format(printf, 5, 6))) int disk_refuse(struct err *err, enum fit_code code,
+                                                      const struct disk_move *move,
+                                                      const Skein__DiskImage *disk, const char *fmt,
+                                                      ...);
 
 /* Refuses if a copy would lose something that the request does not accept. */
 int disk_check_source(const struct disk_move *move, struct err *err);

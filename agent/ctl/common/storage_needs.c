@@ -1,5 +1,7 @@
 #include "agent/ctl/common/storage_needs.h"
 
+#include <stdio.h>
+
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 
@@ -41,4 +43,20 @@ char *storage_format_config_command(json_t *values)
     JSON_EACH_MEMBER (key, value, values)
         shell_append_quoted_printf(&line, " %s %s", key, json_string_value(value));
     return buf_take(&line);
+}
+
+void storage_warn_of_host_tools(void)
+{
+    fflush(stdout);
+    fputs("warning: a copied disk is deleted on its old host. If Puppet or another tool there "
+          "creates a VM whose disk is missing, it creates the moved VM again; see \"Tools that run "
+          "on the host\" in the guide \"Use Skein with your other tools\"\n",
+          stderr);
+}
+
+void storage_warn_if_copies_are_allowed(const json_t *values)
+{
+    const char *rule = json_string_value(json_object_get(values, STORAGE_LOCAL_KEY));
+    if (rule != NULL && storage_parse_local_disk_rule(rule) != STORAGE_LOCAL_STAY)
+        storage_warn_of_host_tools();
 }

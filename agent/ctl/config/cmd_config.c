@@ -6,6 +6,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/setting_values.h"
+#include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
@@ -265,6 +266,7 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
             print_change(key, json_find_object_by_string(json_at(before, "settings"), "key", key),
                          json_find_object_by_string(json_at(after, "settings"), "key", key));
     }
+    storage_warn_if_copies_are_allowed(values);
     warn_of_inactive_drain_policy(cli,
                                   json_string_value(json_object_get(values, "policies.drain")));
     return 0;

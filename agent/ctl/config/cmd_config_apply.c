@@ -1,6 +1,7 @@
 /* skein config diff and apply: compare the cluster with a file, and make the cluster match it. */
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/config/bmcs.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/config/difference.h"
@@ -129,6 +130,8 @@ static int send_steps(const struct cli *cli, const struct comparison *c,
 static void warn_of_steps(const struct cli *cli, const json_t *steps)
 {
     struct err err;
+    JSON_EACH (step, steps)
+        storage_warn_if_copies_are_allowed(json_at(step, "command.values"));
     JSON_EACH (step, steps)
         if (json_path_equals(step, "command.type", "ha-disable") &&
             ha_warn_before_disabling(cli, &err) < 0)

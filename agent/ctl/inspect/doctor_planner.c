@@ -65,7 +65,7 @@ static json_t *without_back_off(const json_t *snapshot, const char *uuid, const 
 }
 
 /* Previews skein migrate for the VM, with a copy of its local disks. For a shut-off VM, the preview
- * is an offline migration, which moves only the definition. */
+ * is an offline migration. */
 static int add_refusals(const struct cli *cli, const json_t *snapshot, const struct model_vm *vm,
                         const char *to, json_t *findings, struct err *err)
 {

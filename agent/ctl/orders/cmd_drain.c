@@ -290,8 +290,8 @@ CLI_COMMAND(
     HELP_ENTRY("--fallback VM=WHAT", "override the fallback for one VM (repeatable)"),
     OPTION("--include-shut-off", a.include_shut_off,
            "also migrate the VMs that are shut off, for example to retire the\n"
-           "hosts; each gets its own plan. By default, these VMs stay and are\n"
-           "listed"),
+           "hosts; each gets its own plan, which copies its local disks. By\n"
+           "default, these VMs stay and are listed"),
     OPTION("--dry-run", a.dry_run, "show which VMs can migrate, without starting a drain"),
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
                  "wait until no remaining VM can migrate; the exit status is 0 only\n"

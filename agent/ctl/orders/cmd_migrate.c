@@ -8,6 +8,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/preview.h"
+#include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/vm_holds.h"
@@ -189,17 +190,33 @@ static void warn_of_side_effects(const struct cli *cli, const char *plan)
         plan_print_cautions(stderr, json_object_get(doc, "body"), "");
 }
 
-static int request(const struct cli *cli, const struct sign_args *args, bool has_settings,
-                   const struct migration_choice *choice, struct signer **signer, json_t **ret,
-                   struct err *err)
+/* A shut-off VM migrates offline, unless the user has asked for something else. */
+static int choose_mode(const struct how_args *given, const json_t *vm, struct migration_choice *how,
+                       struct err *err)
+{
+    if (given->mode != NULL || given->place != NULL || !json_path_equals(vm, "state", "stopped"))
+        return 0;
+    how->mode = MIGRATE_OFFLINE;
+    how->auto_converge = false;
+    if (migration_check(how, err) < 0)
+        return err_wrap(err, "VM %s is shut off", text_of(vm, "name"));
+    return 0;
+}
+
+static int request(const struct cli *cli, const struct sign_args *args,
+                   const struct how_args *given, struct migration_choice *choice,
+                   struct signer **signer, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *vms = NULL;
     const json_t *vm = NULL;
     int rc;
     if ((rc = cli_call(cli, "/v1/vms", NULL, &vms, err)) < 0 ||
         (rc = vm_find_in(vms, cli->operands[0], &vm, err)) < 0 ||
+        (rc = choose_mode(given, vm, choice, err)) < 0 ||
         (rc = sign_open(cli, args, signer, err)) < 0)
         return rc;
+    bool has_settings = way_given(given) || given->place != NULL || choice->accepted != 0 ||
+                        choice->mode == MIGRATE_OFFLINE;
     warn_of_holds(cli, vm);
     placement_warn_of_tags(text_of(vm, "name"), json_object_get(vm, "tags"));
     const char *to = cli->n_operands > 1 ? cli->operands[1] : text_or(vm, "host", "");
@@ -223,6 +240,8 @@ static int request(const struct cli *cli, const struct sign_args *args, bool has
     rc = post_request(cli, *signer, vm, command, ret, err);
     if (rc == 0)
         warn_of_side_effects(cli, text_at(*ret, "plan"));
+    if (rc == 0 && choice->storage != MIGRATE_STORAGE_NONE)
+        storage_warn_of_host_tools();
     if (rc < 0 && rc != -ERR_TIMEOUT && chosen != NULL) { /* after a timeout, a plan may follow */
         _cleanup_json_ json_t *released = NULL;
         reservations_ask_release(cli, text_or(vm, "uuid", ""), &released, &(struct err){0});
@@ -245,7 +264,8 @@ CLI_COMMAND(
     "                     [--copy-storage[=WHICH]] [--disks LIST] [--accept-loss LIST] VM [HOST]\n"
     "       skein migrate [...] --storage DISK=POOL VM\n\n"
     "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
-    "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"
+    "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused,\n"
+    "and a shut-off VM stays shut off.\n"
     "The plan includes the VMs that a must rule keeps on the same host as VM.\n"
     "Without HOST, the destination is the best host according to skein place. Capacity for a\n"
     "running VM is reserved on that host until the plan ends.\n\n" SELF_APPROVAL_HELP
@@ -253,7 +273,7 @@ CLI_COMMAND(
     OPTION("--mode MODE", a.args.mode,
            "precopy; postcopy: switch to post-copy if pre-copy does not\n"
            "converge; postcopy-after-precopy: switch after the first pass;\n"
-           "offline: migrate a VM that is shut off. Post-copy requires\n"
+           "offline: the default for a shut-off VM. Post-copy requires\n"
            "postcopy_allowed in the VM's metadata"),
     OPTION("--xbzrle", a.args.xbzrle, "compress pages that are sent more than once"),
     OPTION("--parallel N", a.args.parallel,
@@ -269,7 +289,8 @@ CLI_COMMAND(
            "abort the migration after TIME (30s, 5m, 2h; at most 7d), and do\n"
            "not start it if it is predicted to take longer"),
     OPTION_MAYBE("--copy-storage[=WHICH]", a.args.copies, a.args.storage,
-                 "copy the VM's local disks: all (default) or incremental"),
+                 "copy the VM's local disks: all (default) or incremental; the files\n"
+                 "of a shut-off VM are copied as they are, with its snapshots"),
     OPTION("--disks LIST", a.args.disks, "copy only these disks, for example vda,vdb"),
     OPTION("--no-tls", a.args.plain,
            "send the VM's memory unencrypted; requires an admin's exception"),
@@ -289,6 +310,7 @@ CLI_COMMAND(
              "  skein migrate --mode postcopy db1 hv3\n"
              "  skein migrate --bandwidth 50 --downtime 100 db1 hv3\n"
              "  skein migrate --deadline 5m --wait db1 hv3\n"
+             "  skein migrate --copy-storage --wait template hv3\n"
              "  skein migrate --copy-storage --disks vdb web1 hv3\n"
              "  skein migrate --copy-storage --accept-loss snapshots web1 hv3\n"
              "  skein migrate --storage vda=ceph-ssd --wait web1\n"))
@@ -307,9 +329,8 @@ CLI_COMMAND(
                          "--storage keeps the VM on its host, so do not specify a destination");
     if (cli->n_operands == 1 && a.args.place == NULL && how.accepted != 0)
         return cli_usage(cli, "the destination host is missing, and --accept-loss requires one");
-    bool has_settings = way_given(&a.args) || a.args.place != NULL || how.accepted != 0;
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    if (request(cli, &a.sign, has_settings, &how, &signer, &answer, err) < 0) {
+    if (request(cli, &a.sign, &a.args, &how, &signer, &answer, err) < 0) {
         const char *to = cli->n_operands > 1 ? cli->operands[1] : "";
         if (a.wait.given && a.wait.seconds == NULL && isdigit((unsigned char)to[0]))
             fputs("hint: to limit the wait, write --wait=SECONDS\n", stderr);

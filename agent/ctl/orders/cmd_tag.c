@@ -3,6 +3,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/setting_values.h"
+#include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/tag_catalog.h"
 #include "agent/ctl/orders/cmd_cluster.h"
@@ -208,6 +209,7 @@ static int change_tags(const struct cli *cli, const struct sign_args *sign, cons
                        const json_t *subjects, json_t *changes, struct err *err)
 {
     _cleanup_json_ json_t *values = json_object();
+    storage_warn_if_copies_are_allowed(changes);
     JSON_EACH (subject, subjects) {
         enum tag_kind kind = json_is_true(json_object_get(subject, "is_host")) ? TAG_HOST : TAG_VM;
         if (kind == TAG_VM)

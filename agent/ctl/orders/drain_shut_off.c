@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include "agent/ctl/common/lifetime.h"
+#include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/migration.h"
@@ -35,12 +37,18 @@ json_t *shut_off_of_records(const json_t *records)
     return list;
 }
 
+/* Returns true if the VM's local files are copied. */
+static bool is_copied(const json_t *vm)
+{
+    return json_at(vm, "copy_mib") != NULL;
+}
+
 /* ---- for people ---- */
 
 void shut_off_print(FILE *to, const json_t *list)
 {
     _cleanup_json_ json_t *shown = text_sanitize_json_copy(list);
-    size_t n = json_array_size(shown), unplanned = 0;
+    size_t n = json_array_size(shown), unplanned = 0, copied = 0;
     if (n == 0)
         return;
     fprintf(to, "%zu VM%s shut off:\n", n, n == 1 ? " is" : "s are");
@@ -48,7 +56,12 @@ void shut_off_print(FILE *to, const json_t *list)
         const char *vm = text_or(o, "vm", "?"), *host = text_or(o, "host", "?");
         const char *message = text_at(o, "message");
         if (text_at(o, "to") != NULL) {
-            fprintf(to, "  %s moves offline from %s to %s\n", vm, host, text_at(o, "to"));
+            fprintf(to, "  %s moves offline from %s to %s", vm, host, text_at(o, "to"));
+            if (is_copied(o))
+                fprintf(to, ", which copies %s of files and then deletes its disks on %s",
+                        MIB_TEXT(number_at(o, "copy_mib")), host);
+            copied += is_copied(o);
+            fputc('\n', to);
             continue;
         }
         unplanned += message == NULL;
@@ -62,6 +75,8 @@ void shut_off_print(FILE *to, const json_t *list)
               "HOST\n",
               to);
     fflush(to);
+    if (copied > 0)
+        storage_warn_of_host_tools();
 }
 
 /* ---- moving them ---- */
@@ -69,15 +84,18 @@ void shut_off_print(FILE *to, const json_t *list)
 #define NEW_LEADER_MS 20000
 
 /* A drained leader hands over, and its successor learns the hosts' VMs a moment later. */
-static int request_one(const struct self_approval *approval, const json_t *vm, msec give_up_at,
-                       json_t **ret, struct err *err)
+static int request_one(const struct self_approval *approval, const json_t *vm, msec lifetime,
+                       msec give_up_at, json_t **ret, struct err *err)
 {
+    const struct migration_choice how = {.mode = MIGRATE_OFFLINE,
+                                         .storage = is_copied(vm) ? MIGRATE_STORAGE_ALL
+                                                                  : MIGRATE_STORAGE_NONE};
     for (;;) {
-        json_t *command =
-            json_pack("{s:s, s:s, s:s, s:s, s:o}", "type", "migrate", "vm", text_at(vm, "vm"),
-                      "uuid", text_at(vm, "uuid"), "to", text_at(vm, "to"), "parameters",
-                      migration_request(&(struct migration_choice){.mode = MIGRATE_OFFLINE}));
-        int rc = sign_post(approval->cli, approval->signer, command, "/v1/migrations", ret, err);
+        json_t *command = json_pack("{s:s, s:s, s:s, s:s, s:o}", "type", "migrate", "vm",
+                                    text_at(vm, "vm"), "uuid", text_at(vm, "uuid"), "to",
+                                    text_at(vm, "to"), "parameters", migration_request(&how));
+        int rc = sign_post_for(approval->cli, approval->signer, lifetime, command, "/v1/migrations",
+                               ret, err);
         if ((rc != -ERR_NOT_FOUND && rc != -ERR_UNAVAILABLE) || clock_mono() >= give_up_at)
             return rc;
         sleep(1);
@@ -88,12 +106,15 @@ void shut_off_request(struct self_approval *approval, const struct drain_hosts *
                       FILE *to)
 {
     msec give_up_at = clock_mono() + NEW_LEADER_MS;
+    int64_t mib = 0; /* a copy may have to wait for all others */
+    JSON_EACH (o, list)
+        mib = sat_add(mib, MAX(number_at(o, "copy_mib"), 0));
     JSON_EACH (o, list) {
         _cleanup_json_ json_t *answer = NULL;
         struct err err;
         if (text_at(o, "to") == NULL)
             continue;
-        int rc = request_one(approval, o, give_up_at, &answer, &err);
+        int rc = request_one(approval, o, lifetime_for_request(mib, 0), give_up_at, &answer, &err);
         const char *plan = rc == 0 ? text_of(answer, "plan") : "";
         if (rc == 0)
             json_put_string(o, "plan", plan);
@@ -111,23 +132,18 @@ void shut_off_request(struct self_approval *approval, const struct drain_hosts *
     }
 }
 
-/* 1: the plan has succeeded; 0: it has ended otherwise. */
-static int wait_for_one(const struct cli *cli, const char *plan, msec until, struct err *err)
+/* Returns 1 if the plan has succeeded, and 0 if it has ended otherwise. */
+static int wait_for_one(const struct cli *cli, const char *plan, msec until, FILE *to,
+                        struct err *err)
 {
-    for (msec answered = clock_mono();; follow_pause()) {
-        _cleanup_json_ json_t *doc = NULL;
-        int rc = cli_http_get_json(cli, &doc, err, "/v1/plans/%s", plan);
-        if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
-            return rc;
-        if (rc == 0 && plan_has_ended(text_of(doc, "state")))
-            return strcmp(text_at(doc, "state"), "SUCCEEDED") == 0;
-        if (rc == 0)
-            answered = clock_mono();
-        if (until != 0 && clock_mono() >= until)
-            return err_set(err, ERR_TIMEOUT,
-                           "plan %s, which moves a shut-off VM, has not ended yet; see: %s", plan,
-                           SHELL("skein plan show %s", plan));
-    }
+    _cleanup_json_ json_t *doc = NULL;
+    msec limit = until != 0 ? MAX(until - clock_mono(), (msec)1) : 0;
+    int rc = plan_follow(cli, plan, to, limit, &doc, err);
+    if (rc == -ERR_TIMEOUT)
+        return err_set(err, ERR_TIMEOUT,
+                       "plan %s, which moves a shut-off VM, has not ended yet; see: %s", plan,
+                       SHELL("skein plan show %s", plan));
+    return rc < 0 ? rc : json_path_equals(doc, "state", "SUCCEEDED");
 }
 
 int shut_off_wait(const struct cli *cli, const json_t *list, msec limit, FILE *to, struct err *err)
@@ -137,7 +153,7 @@ int shut_off_wait(const struct cli *cli, const json_t *list, msec limit, FILE *t
     JSON_EACH (o, list) {
         const char *plan = text_at(o, "plan");
         _cleanup_(freep) char *vm = text_escape(text_or(o, "vm", "?"));
-        int moved = plan != NULL ? wait_for_one(cli, plan, until, err) : 0;
+        int moved = plan != NULL ? wait_for_one(cli, plan, until, to, err) : 0;
         if (moved < 0)
             return moved;
         if (moved > 0)

@@ -56,6 +56,8 @@ static bool user_agrees(const struct fleet *f, const struct storage_needs *needs
             "With storage.local set to drain, a drain, a rolling update or a critically hot host\n"
             "copies these disks to another host, and then deletes the originals.\n",
             needs->local);
+    if (needs->local > 0)
+        storage_warn_of_host_tools();
     if (needs->unlocked > 0)
         printf(
             "\nVMs with shared disks that no lock guards, such as Ceph RBD images: %zu\n"
@@ -111,6 +113,7 @@ void fleet_print_storage_settings(const struct fleet *f)
     _cleanup_(freep) char *command = storage_format_config_command(values);
     if (command != NULL)
         printf("== cluster settings\n%s\n\n", command);
+    storage_warn_if_copies_are_allowed(values);
 }
 
 int fleet_apply_storage_settings(const struct ssh *ssh, const struct fleet *f, struct err *err)

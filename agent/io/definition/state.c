@@ -48,9 +48,10 @@ char *state_nvram_path(const char *domain)
 
 /* ---- snapshots ---- */
 
-static void add_layers(struct state_strings *files, node_t disk)
+static void add_layers(struct state_strings *files, node_t disk, bool with_backing)
 {
-    for (node_t layer = disk; layer != NULL; layer = xml_child(layer, "backingStore")) {
+    for (node_t layer = disk; layer != NULL;
+         layer = with_backing ? xml_child(layer, "backingStore") : NULL) {
         node_t source = xml_child(layer, "source");
         _xml_text_ file = xml_attr(source, "file");
         _xml_text_ device = xml_attr(source, "dev");
@@ -65,7 +66,8 @@ static void add_layers(struct state_strings *files, node_t disk)
     }
 }
 
-int state_snapshot_files(const char *snapshot, struct state_strings *files, struct err *err)
+static int add_snapshot_files(const char *snapshot, bool with_backing, struct state_strings *files,
+                              struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     if (xml_parse("snapshot", snapshot, "domainsnapshot", &doc, err) < 0)
@@ -75,13 +77,23 @@ int state_snapshot_files(const char *snapshot, struct state_strings *files, stru
     if (memory != NULL)
         strings_add(&files->items, &files->n, memory);
     foreach (disk, xml_child(root, "disks"), "disk")
-        add_layers(files, disk);
+        add_layers(files, disk, with_backing);
     foreach (disk, xml_child(xml_child(root, "domain"), "devices"), "disk")
         if (xml_child(disk, "readonly") == NULL)
-            add_layers(files, disk);
+            add_layers(files, disk, with_backing);
     if (files->n >= XML_ITEMS_MAX)
         return err_set(err, ERR_LIMIT, "the snapshots use more than %d files", XML_ITEMS_MAX - 1);
     return 0;
+}
+
+int state_snapshot_files(const char *snapshot, struct state_strings *files, struct err *err)
+{
+    return add_snapshot_files(snapshot, true, files, err);
+}
+
+int state_snapshot_own_files(const char *snapshot, struct state_strings *files, struct err *err)
+{
+    return add_snapshot_files(snapshot, false, files, err);
 }
 
 /* ---- digests ---- */

@@ -21,6 +21,8 @@ char *state_nvram_path(const char *domain);
 /* Adds the paths that a <domainsnapshot> needs for a revert: its memory file and all layers of its
  * writable disks. A volume is added as "POOL/VOLUME". Network disks are left out. */
 int state_snapshot_files(const char *snapshot, struct state_strings *files, struct err *err);
+/* The same without backing files: only the files that the VM has written itself. */
+int state_snapshot_own_files(const char *snapshot, struct state_strings *files, struct err *err);
 
 /* Computes one digest for each of n <filter> documents. A digest covers the filter's rules and
  * those of all filters that it refers to, but no UUID. ret_digests receives "NAME DIGEST" lines. */

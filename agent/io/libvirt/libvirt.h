@@ -33,6 +33,15 @@ struct subject;  /* host/host.h: a VM that would leave */
 struct observer; /* observe/observer.h: what is kept from one observation to the next */
 
 /* A migration that this process carries out. On the stack of its thread, listed in lv->moves. */
+/* The files that a migration uploads itself (host/file_copy.h). */
+struct libvirt_uploads {
+    bool is_copying;
+    uint64_t expected_bytes, sent_bytes; /* without holes */
+    msec began;                          /* monotonic; 0: not yet */
+    uint32_t limit_mib_s;                /* 0: none */
+    int64_t next_ns;                     /* monotonic; when the limit allows more data */
+};
+
 struct libvirt_move {
     struct libvirt_move *next;
     const char *uuid;
@@ -42,7 +51,7 @@ struct libvirt_move {
     uint64_t disk_mib;     /* the disks' part of stats.transferred_mib */
     msec paused_at;        /* monotonic; when the switchover began, or 0 */
 
-    uint64_t file_bytes, file_bytes_left; /* of the file that is being copied, or 0 */
+    struct libvirt_uploads files;
 
     const struct hv_move *shaped; /* NULL: the traffic is not shaped; see site_link.h */
     msec shaped_at;               /* monotonic; the last check of the rules */

@@ -1,16 +1,20 @@
 #include "planner/core/constraints/drawbacks.h"
 
+#include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_network.h"
 #include "planner/core/model/cpu_list.h"
 #include "planner/core/model/libvirt_hook.h"
 #include "planner/core/model/network.h"
 #include "proto/base/format.h"
+#include "proto/base/units.h"
 #include "proto/base/util.h"
 
 /* A missing hook can cut a guest off, whereas a failed migration only costs time. */
 enum {
     RANK_HOOK_DIFFERS = 1,
-    RANK_FAILURE = 2, /* for each one, so that a drain tries all hosts in turn */
+    RANK_POOL_OVERCOMMITTED = 1,
+    RANK_POOL_TIGHT = 2, /* see TIGHT_POOL_FACTOR */
+    RANK_FAILURE = 2,    /* for each one, so that a drain tries all hosts in turn */
     RANK_SHARED_CPU = 3,
     RANK_DOUBT = 3,
     RANK_FORWARDING_DELAY = 4,
@@ -19,6 +23,10 @@ enum {
 };
 
 #define NEIGHBOURS_COMPARED 16 /* on each side, to avoid a quadratic cost in a large fleet */
+
+/* A pool is tight if its thin disks can grow by this many times its usable space. Few guests fill
+ * their disks, so a pool that is only a little overcommitted is much safer. */
+#define TIGHT_POOL_FACTOR 4
 
 struct review {
     const struct model *m;
@@ -153,6 +161,47 @@ static void review_failures(struct review *r)
             "the last migration to %s failed", r->to->name);
 }
 
+static int64_t growth_in_directory_mib(const struct model_vm *vm, const char *directory)
+{
+    int64_t mib = 0;
+    for (const struct model_file *file = vm->files; file < vm->files + vm->n_files; file++)
+        if (file->directory == directory && file->growth_mib > 0)
+            mib = sat_add(mib, file->growth_mib);
+    return mib;
+}
+
+/* Compares the space that the copies leave in the file's pool with the growth of all disks in it.
+ * Returns true if that is a drawback. */
+static bool review_pool(struct review *r, const struct model_file *file)
+{
+    const struct model_storage *pool = fit_files_find_pool(file, r->to);
+    if (pool == NULL || pool->free_mib == QUANTITY_UNKNOWN)
+        return false;
+    int64_t left = fit_pool_usable_mib(pool);
+    int64_t growth = growth_in_directory_mib(r->vm, file->directory);
+    for (int i = 0; i < r->vm->n_files; i++)
+        if (r->vm->files[i].directory == file->directory)
+            left = MAX(sat_sub(left, r->vm->files[i].mib), (int64_t)0);
+    for (int i = 0; i < r->to->n_vms; i++)
+        growth =
+            sat_add(growth, growth_in_directory_mib(&r->m->vms[r->to->vms[i]], file->directory));
+    if (growth <= left)
+        return false;
+    add(r, growth / TIGHT_POOL_FACTOR >= left ? RANK_POOL_TIGHT : RANK_POOL_OVERCOMMITTED,
+        FIT_STORAGE_SPACE,
+        "the thin disks in pool %s on %s can grow by more than its free space after the copy",
+        pool->name, r->to->name);
+    return true;
+}
+
+/* Overcommitted pools are common, so they must not stop balancing or consolidation. */
+static void review_growth(struct review *r)
+{
+    for (int i = 0; i < r->vm->n_files && r->must_leave; i++)
+        if (r->vm->files[i].read_only != TRI_YES && review_pool(r, &r->vm->files[i]))
+            return;
+}
+
 static int review(struct review r)
 {
     if (r.vm->host == MODEL_NONE || r.to == &r.m->hosts[r.vm->host])
@@ -170,6 +219,7 @@ static int review(struct review r)
         review_bridges(&r);
     review_hooks(&r);
     review_pins(&r);
+    review_growth(&r);
     return r.rank;
 }
 
@@ -177,6 +227,14 @@ int drawbacks_rank(const struct model *m, int vm, int host, bool must_leave)
 {
     return review((struct review){
         .m = m, .vm = &m->vms[vm], .to = &m->hosts[host], .must_leave = must_leave});
+}
+
+int drawbacks_rank_growth(const struct model *m, int vm, int host)
+{
+    struct review r = {.m = m, .vm = &m->vms[vm], .to = &m->hosts[host], .must_leave = true};
+    if (r.vm->host != host)
+        review_growth(&r);
+    return r.rank;
 }
 
 void drawbacks_list(const struct model *m, int vm, int host, drawback_found found, void *arg)

@@ -10,6 +10,7 @@
  *   spanning tree blocks a new port for long     all migrations of running VMs
  *   any other difference in hooks                VMs that must leave their host
  *   shared CPUs, if they are already shared      VMs that must leave their host
+ *   thin disks could outgrow the pool            VMs that must leave their host
  *   the last migrations to the host have failed  VMs that must migrate */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_DRAWBACKS_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_DRAWBACKS_H
@@ -19,11 +20,15 @@
 /* Returns 0 if the host has no drawback for the VM, and a higher number for a worse host. */
 int drawbacks_rank(const struct model *m, int vm, int host, bool must_leave);
 
+/* Returns only the part of the rank that concerns the growth of thin disks. */
+int drawbacks_rank_growth(const struct model *m, int vm, int host);
+
 /* Refuses a host that has a rank for a VM that could also stay. */
 enum fit_code drawbacks_check_optional_move(const struct model *m, int vm, int host,
                                             struct fit_refusal *ret);
 
-/* Returns false if only VMs with dedicated CPUs can have a rank, which saves the search a call. */
+/* Returns false if only VMs with dedicated CPUs or local files can have a rank, which saves the
+ * search a call. */
 bool drawbacks_are_possible(const struct model *m);
 
 typedef void (*drawback_found)(void *arg, enum fit_code code, const char *text);

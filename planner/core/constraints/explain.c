@@ -65,11 +65,7 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
         return fit_relax(ret, c, "load", lack, NULL, "free %.1f %s of headroom on %s",
                          (double)lack / 1000, unit, name);
     case LOWER_DISK:
-        c = fit_refuse(ret, FIT_STORAGE_SPACE,
-                       "%s needs %" PRId64 " MiB of local storage, %s has %" PRId64, who, need,
-                       name, MAX(room, 0));
-        return fit_relax(ret, c, "disk_mib", lack, NULL, "free %" PRId64 " MiB of disk on %s", lack,
-                         name);
+        return fit_refuse_copy_space(who, name, need, room, ret);
     default:
         c = fit_refuse(ret, FIT_HUGEPAGES,
                        "%s needs %" PRId64 " pages of %" PRId64 " KiB, %s has %" PRId64 " free",

@@ -125,7 +125,7 @@ static enum fit_code check_blockers(const struct model_vm *vm, struct fit_refusa
                      b.said);
 }
 
-/* Devices of its host stay there: of a VM that is shut off only the definition goes. */
+/* Host devices stay on their host, which matters only to a VM that is not shut off. */
 static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal *ret)
 {
     for (int i = 0; i < vm->n_devices && vm->state != VM_STOPPED; i++)
@@ -246,7 +246,8 @@ enum fit_code fit_may_leave(const struct model *m, int v, struct fit_refusal *re
                : refuse_kept(vm, &m->rules[vm->keep_rule], ret);
 }
 
-enum fit_code fit_offline(const struct model *m, int v, int host, struct fit_refusal *ret)
+enum fit_code fit_offline(const struct model *m, int v, int host, bool copy_storage,
+                          struct fit_refusal *ret)
 {
     const struct model_vm *vm = &m->vms[v];
     if (vm->in_flight || vm->host == MODEL_NONE)
@@ -254,7 +255,11 @@ enum fit_code fit_offline(const struct model *m, int v, int host, struct fit_ref
     if (vm->manager != NULL)
         return refuse_managed(vm, ret);
     enum fit_code c = fit_may_leave(m, v, ret);
-    return c == FIT_OK ? fit_compatible(m, v, host, false, ret) : c;
+    if (c == FIT_OK)
+        c = fit_compatible(m, v, host, copy_storage, ret);
+    if (c == FIT_OK && copy_storage)
+        c = fit_check_copy_space(m, vm, &m->hosts[host], ret);
+    return c;
 }
 
 static enum fit_code check_handover(const struct model_vm *vm, struct fit_refusal *ret)

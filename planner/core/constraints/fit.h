@@ -36,8 +36,10 @@ enum fit_code fit_movable(const struct model *m, int vm, msec now, msec cooldown
 /* The part of that which does not ask whether it runs, nor for times. Its host is known. */
 enum fit_code fit_may_leave(const struct model *m, int vm, struct fit_refusal *ret);
 
-/* May the definition of this VM, which is shut off, go there? It takes no room. */
-enum fit_code fit_offline(const struct model *m, int vm, int host, struct fit_refusal *ret);
+/* Checks an offline migration of a shut-off VM, which takes no capacity except for the space of
+ * the files that it copies. */
+enum fit_code fit_offline(const struct model *m, int vm, int host, bool copy_storage,
+                          struct fit_refusal *ret);
 
 /* Everything about the pair that no other VM changes: states, compatibility, storage, versions. */
 enum fit_code fit_compatible(const struct model *m, int vm, int host, bool copy_storage,
@@ -67,6 +69,10 @@ const char *fit_mount(const struct model_host *h, const char *storage);
 bool fit_has_local_disk(const struct model_vm *vm, const struct model_host *from);
 const struct model_storage *fit_copy_target(const struct model *m, const struct model_vm *vm,
                                             const struct model_host *h);
+/* Returns the pool's free space above its reserve (storage_rule.h). */
+int64_t fit_pool_usable_mib(const struct model_storage *pool);
+enum fit_code fit_refuse_copy_space(const char *vm, const char *host, int64_t needed_mib,
+                                    int64_t usable_mib, struct fit_refusal *ret);
 
 /* "CODE: message (possible if: relax)"; to be freed. */
 char *fit_sentence(const char *code, const struct fit_refusal *why);

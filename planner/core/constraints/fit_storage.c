@@ -1,8 +1,11 @@
 #include "planner/core/constraints/fit_storage.h"
 
+#include <inttypes.h>
+
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/constraints/needs.h"
+#include "planner/core/model/storage_rule.h"
 #include "proto/base/shell.h"
 
 static const struct model_storage *find_storage(const struct model_host *h, const char *name)
@@ -44,7 +47,7 @@ const struct model_storage *fit_copy_target(const struct model *m, const struct 
     for (int i = 0; i < vm->n_files; i++) { /* the pool with the least space limits the copy */
         const struct model_storage *s = fit_files_find_pool(&vm->files[i], h);
         if (s != NULL && vm->files[i].read_only != TRI_YES &&
-            (best == NULL || s->free_mib < best->free_mib))
+            (best == NULL || fit_pool_usable_mib(s) < fit_pool_usable_mib(best)))
             best = s;
     }
     if (best != NULL)
@@ -79,17 +82,17 @@ enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm 
     enum fit_code refused = copy_storage ? fit_check_file_copies(vm, from, h, ret) : FIT_OK;
     if (refused != FIT_OK || !fit_has_local_disk(vm, from))
         return refused;
+    if (vm->state == VM_STOPPED && from->site != h->site) {
+        fit_refuse(ret, FIT_LOCAL_DISK, "%s has a local disk", vm_label(vm));
+        return fit_relax(ret, FIT_LOCAL_DISK, NULL, QUANTITY_UNKNOWN, NULL,
+                         "start the VM (virsh start --paused is enough), because the disks of a "
+                         "shut-off VM are copied only within a site");
+    }
     if (!copy_storage) {
         enum fit_code c = fit_refuse(ret, FIT_LOCAL_DISK, "%s has a local disk", vm_label(vm));
         if (ret == NULL)
             return c;
         const char *argument = shell_choose_vm_name_or_uuid(vm->name, vm->uuid);
-        if (vm->state == VM_STOPPED)
-            return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all",
-                             "start the VM, because only an active VM's disks are copied (on %s: "
-                             "%s; then: %s)",
-                             from->name, SHELL("virsh start --paused %s", argument),
-                             SHELL("skein migrate --copy-storage %s", argument));
         return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all", "copy the disk (%s)",
                          SHELL("skein migrate --copy-storage %s", argument));
     }
@@ -105,6 +108,48 @@ enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm 
     if (s->free_mib == QUANTITY_UNKNOWN)
         return fit_refuse(ret, FIT_UNKNOWN_STORAGE, "the free space of %s on %s is not known",
                           s->name, h->name);
+    return FIT_OK;
+}
+
+int64_t fit_pool_usable_mib(const struct model_storage *pool)
+{
+    return storage_usable_mib(pool->free_mib, pool->total_mib);
+}
+
+enum fit_code fit_refuse_copy_space(const char *vm, const char *host, int64_t needed_mib,
+                                    int64_t usable_mib, struct fit_refusal *ret)
+{
+    int64_t lack = sat_sub(needed_mib, usable_mib);
+    fit_refuse(ret, FIT_STORAGE_SPACE,
+               "%s needs %" PRId64 " MiB of local storage, %s has %" PRId64
+               " above the pool's reserve of free space",
+               vm, needed_mib, host, MAX(usable_mib, 0));
+    return fit_relax(ret, FIT_STORAGE_SPACE, "disk_mib", lack, NULL,
+                     "free %" PRId64 " MiB of disk on %s", lack, host);
+}
+
+static int64_t copied_into_mib(const struct model_vm *vm, const struct model_host *h,
+                               const struct model_storage *pool)
+{
+    int64_t mib = 0;
+    for (const struct model_file *file = vm->files; file < vm->files + vm->n_files; file++)
+        if (fit_files_find_pool(file, h) == pool && fit_copy_would_send_file(vm, file, h))
+            mib = sat_add(mib, file->mib);
+    return mib;
+}
+
+enum fit_code fit_check_copy_space(const struct model *m, const struct model_vm *vm,
+                                   const struct model_host *h, struct fit_refusal *ret)
+{
+    for (const struct model_storage *pool = h->storage; pool < h->storage + h->n_storage; pool++) {
+        int64_t mib = copied_into_mib(vm, h, pool);
+        /* Without a list of files, only the total size is known. */
+        if (vm->n_files == 0 && pool == fit_copy_target(m, vm, h))
+            mib = vm->local_disk_mib;
+        if (mib > fit_pool_usable_mib(pool))
+            return fit_refuse_copy_space(vm_label(vm), h->name, mib, fit_pool_usable_mib(pool),
+                                         ret);
+    }
     return FIT_OK;
 }
 

@@ -13,6 +13,9 @@ enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm
 enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm *vm,
                                    const struct model_host *h, const struct model_host *from,
                                    bool copy_storage, struct fit_refusal *ret);
+/* Checks that h's pools have space for this VM's copies alone. A search counts the space itself. */
+enum fit_code fit_check_copy_space(const struct model *m, const struct model_vm *vm,
+                                   const struct model_host *h, struct fit_refusal *ret);
 
 /* Like fit_mount(), but with the server's address instead of its name, if that is known. */
 const char *fit_storage_get_address(const struct model_host *h, const char *storage);

@@ -179,7 +179,7 @@ static void survey_vms(struct lower *l)
                 physical_memory_get_vm_resident_mib(vm);
             l->resident_at_home[vm->home] += physical_memory_get_vm_resident_mib(vm);
         }
-        l->has_drawbacks |= vm->dedicated_cpus != NULL;
+        l->has_drawbacks |= vm->dedicated_cpus != NULL || vm->n_files > 0;
         add_disk_kind(l, v);
         lower_classes_add(l, &classes, v);
         if (vm->numa_nodes > 0)
@@ -203,7 +203,7 @@ static int64_t free_disk(const struct lower *l, const struct model_host *h)
     for (int k = 0; k < l->n_disk_kinds; k++) {
         const struct model_storage *s = fit_copy_target(l->m, &l->m->vms[l->disk_kinds[k]], h);
         if (s != NULL)
-            least = MIN(least, known_or_zero(s->free_mib));
+            least = MIN(least, fit_pool_usable_mib(s));
     }
     return least == INT64_MAX ? 0 : least;
 }

@@ -57,7 +57,7 @@ void lower_set_vm_storage_pool_demand(const struct lower *l, const struct model_
     }
 }
 
-/* If the host lacks the pool, returns the free space of the storage from fit_copy_target(). */
+/* If the host lacks the pool, returns the usable space of the storage from fit_copy_target(). */
 int64_t lower_get_storage_pool_free_mib(const struct lower *l, const struct model_host *h,
                                         int resource)
 {
@@ -70,11 +70,11 @@ int64_t lower_get_storage_pool_free_mib(const struct lower *l, const struct mode
             const struct model_storage *pool = fit_files_find_pool(file, h);
             if (pool == NULL)
                 other = fit_copy_target(l->m, vm, h);
-            else if (least == NULL || pool->free_mib < least->free_mib)
+            else if (least == NULL || fit_pool_usable_mib(pool) < fit_pool_usable_mib(least))
                 least = pool;
         }
     }
     if (least == NULL)
         least = other;
-    return least != NULL ? MAX(least->free_mib, 0) : 0;
+    return least != NULL ? fit_pool_usable_mib(least) : 0;
 }

@@ -69,9 +69,9 @@ enum inventory_handling {
       "The checkpoints are redefined. Their bitmaps are stored in the disk images.")               \
     X(SNAPSHOTS, "snapshots", "Metadata of libvirt snapshots, and the current snapshot", SKEIN,    \
       REFUSED, SKEIN, NONE, SNAPSHOTS, true,                                                       \
-      "The migration is refused unless all disk and memory files of all snapshots are on shared "  \
-      "storage. The snapshot metadata is removed for the migration, and restored if the "          \
-      "migration fails.",                                                                          \
+      "A live migration is refused unless all disk and memory files of all snapshots are on "      \
+      "shared storage. An offline migration copies the local files. The snapshot metadata is "     \
+      "removed for the migration, and restored if the migration fails.",                           \
       "The snapshots are redefined.")                                                              \
     X(NVRAM, "nvram", "UEFI variables, such as boot entries and Secure Boot keys", SKEIN, SKEIN,   \
       SKEIN, NONE, NVRAM_IN_USE, false,                                                            \
@@ -106,55 +106,57 @@ enum inventory_handling {
       "-")                                                                                         \
     X(DISK_CONTENTS, "disk-contents",                                                              \
       "The data of a writable disk in a raw or qcow2 file, or in a logical volume", VERIFIED,      \
-      LIBVIRT, VERIFIED, LIBVIRT, LOCAL_DISK, false,                                               \
+      LIBVIRT, SKEIN, LIBVIRT, LOCAL_DISK, false,                                                  \
       "After a copy, the source file is deleted if it is local, in a storage pool and unused. "    \
       "Otherwise the file is kept, and skein leftovers lists it.",                                 \
       "A disk that is not copied must be on the same shared storage. An incomplete copy is "       \
       "deleted.")                                                                                  \
     X(DESTINATION_FILES, "destination-files",                                                      \
-      "Existing files and devices at the paths of copied disks", NONE, REFUSED, NONE, NONE,        \
+      "Existing files and devices at the paths of copied disks", NONE, REFUSED, REFUSED, NONE,     \
       DISK_EXISTS, true,                                                                           \
       "With --accept-loss destination-files, the disk's file on the source host is kept.",         \
       "The copy may overwrite a blank image, or an unchanged file that the same VM left behind. "  \
-      "A file that another VM or image uses is never overwritten.")                                \
-    X(BACKING_FILES, "backing-files", "The backing files of a disk", VERIFIED, LIBVIRT, VERIFIED,  \
+      "A file that another VM or image uses is never overwritten. An offline migration replaces "  \
+      "only the VM's own leftovers.")                                                              \
+    X(BACKING_FILES, "backing-files", "The backing files of a disk", VERIFIED, LIBVIRT, SKEIN,     \
       LIBVIRT, FILE_DIFFERS, false, "Backing files are never deleted.",                            \
-      "A full copy merges the backing chain into one image. A local backing file must have the "   \
-      "same checksum on both hosts if the disk is not copied, or if the copy is incremental. "     \
-      "A disk copy sends a missing backing file of up to 256 MiB below a shared disk.")            \
+      "A full live copy merges the backing chain into one image. A local backing file must have "  \
+      "the same checksum on both hosts if the disk is not copied, or if the copy is incremental. " \
+      "A disk copy sends a missing backing file of up to 256 MiB below a shared disk. An offline " \
+      "migration sends any missing backing file.")                                                 \
     X(READ_ONLY_FILES, "read-only-files",                                                          \
-      "Read-only disks, and media in CD-ROM and floppy drives", VERIFIED, SKEIN, VERIFIED,         \
-      LIBVIRT, FILE_DIFFERS, false,                                                                \
+      "Read-only disks, and media in CD-ROM and floppy drives", VERIFIED, SKEIN, SKEIN, LIBVIRT,   \
+      FILE_DIFFERS, false,                                                                         \
       "A file stays on the source host, unless a pool move or a disk copy has moved it and no "    \
       "other VM uses it.",                                                                         \
       "A local file must have the same path and checksum on both hosts. A disk copy sends a "      \
-      "missing file of up to 256 MiB.")                                                            \
-    X(ENCRYPTION, "encryption", "LUKS encryption of a raw or qcow2 image", NONE, SKEIN, NONE,      \
+      "missing file of up to 256 MiB, or of any size for a shut-off VM.")                          \
+    X(ENCRYPTION, "encryption", "LUKS encryption of a raw or qcow2 image", NONE, SKEIN, SKEIN,     \
       SKEIN, DISK_UNSUPPORTED, false,                                                              \
       "The copy is refused if the image uses another encryption format or cipher, has additional " \
       "key slots, or is unencrypted with an encrypted backing file.",                              \
       "The copy is encrypted with the same secret.")                                               \
     X(THIN_PROVISIONING, "thin-provisioning", "Unallocated regions of a disk image", NONE, SKEIN,  \
-      NONE, LIBVIRT, DISK_LOSS, true,                                                              \
+      SKEIN, LIBVIRT, DISK_LOSS, true,                                                             \
       "A copy that would store more than 32 MiB of zeros is refused. This affects sparse raw "     \
       "images with LUKS encryption, raw images without discard='unmap' on QEMU 9.1 and later, "    \
       "and shared file systems without support for holes.",                                        \
       "The copy is sparse. The destination needs free space for the uncompressed data of the "     \
       "whole backing chain.")                                                                      \
     X(INTERNAL_SNAPSHOTS, "internal-snapshots", "Snapshots inside a qcow2 image", NONE, REFUSED,   \
-      NONE, REFUSED, DISK_LOSS, true,                                                              \
+      SKEIN, REFUSED, DISK_LOSS, true,                                                             \
       "With --accept-loss internal-snapshots, the disk's file on the source host is kept.",        \
       "An existing file that contains snapshots is overwritten only with --accept-loss "           \
       "destination-files.")                                                                        \
     X(BITMAPS, "bitmaps", "Dirty bitmaps inside a qcow2 image that belong to no checkpoint", NONE, \
-      REFUSED, NONE, REFUSED, DISK_LOSS, true,                                                     \
+      REFUSED, SKEIN, REFUSED, DISK_LOSS, true,                                                    \
       "With --accept-loss bitmaps, the disk's file on the source host is kept.", "-")              \
     X(IMAGE_OPTIONS, "image-options",                                                              \
       "The format, cluster size and subclusters of an image, and its security labels", NONE,       \
-      SKEIN, NONE, LIBVIRT, DISK_UNSUPPORTED, false,                                               \
+      SKEIN, SKEIN, LIBVIRT, DISK_UNSUPPORTED, false,                                              \
       "The copy is refused if the image is neither raw nor qcow2, or uses an unknown qcow2 "       \
       "feature.",                                                                                  \
-      "The copy uses qcow2 version 3, and is not compressed.")                                     \
+      "A live copy uses qcow2 version 3, and is not compressed.")                                  \
     X(DATA_FILES, "data-files", "The external data file of a qcow2 image", VERIFIED, REFUSED,      \
       VERIFIED, REFUSED, DISK_UNSUPPORTED, false, "A data file must be on shared storage.", "-")   \
     X(SOURCE_OPTIONS, "source-options",                                                            \
@@ -164,7 +166,7 @@ enum inventory_handling {
       "A disk with such a setting is neither copied nor deleted.", "-")                            \
     X(SHAREABLE_DISKS, "shareable-disks", "Disks that several VMs write to", VERIFIED, REFUSED,    \
       VERIFIED, REFUSED, DISK_UNSUPPORTED, false, "The disk must be on shared storage.", "-")      \
-    X(BLOCK_DEVICES, "block-devices", "Disks that are block devices", VERIFIED, LIBVIRT, VERIFIED, \
+    X(BLOCK_DEVICES, "block-devices", "Disks that are block devices", VERIFIED, LIBVIRT, SKEIN,    \
       LIBVIRT, DEVICE_DIFFERS, false, "Only a copied logical volume is deleted.",                  \
       "A shared device must have the same identity and size on both hosts. Skein creates logical " \
       "volumes. A copy to another local device requires --accept-loss destination-files.")         \

@@ -64,8 +64,8 @@ static const struct {
     {MIGRATION_OFFLINE, MIGRATION_AUTO_CONVERGE, no_memory},
     {MIGRATION_OFFLINE, MIGRATION_XBZRLE, no_memory},
     {MIGRATION_OFFLINE, MIGRATION_PARALLEL, no_memory},
-    {MIGRATION_OFFLINE, MIGRATION_STORAGE_ALL, "libvirt copies disks of running VMs only"},
-    {MIGRATION_OFFLINE, MIGRATION_STORAGE_INCREMENTAL, "libvirt copies disks of running VMs only"},
+    {MIGRATION_OFFLINE, MIGRATION_STORAGE_INCREMENTAL,
+     "an offline migration copies the files as they are, and reuses identical backing files"},
     {MIGRATION_XBZRLE, MIGRATION_PARALLEL,
      "QEMU does not support xbzrle compression over parallel connections"},
     {MIGRATION_ZSTD, MIGRATION_XBZRLE, "a migration can use only one compression method"},
@@ -147,6 +147,11 @@ static unsigned features_of(const struct migration_choice *c)
     return set;
 }
 
+bool migration_is_verbatim_copy(const struct migration_choice *c)
+{
+    return c->mode == MIGRATE_OFFLINE && c->storage != MIGRATE_STORAGE_NONE;
+}
+
 bool migration_uses_multifd(const struct migration_choice *c)
 {
     return c->parallel > 1 || c->zstd_level > 0;
@@ -202,6 +207,13 @@ int migration_check(const struct migration_choice *c, struct err *err)
     if (c->disks[0] != '\0' && c->storage == MIGRATE_STORAGE_NONE && c->mode != MIGRATE_STORAGE)
         return err_set(err, ERR_INVALID,
                        "a list of disks requires a storage copy (--copy-storage)");
+    if (migration_is_verbatim_copy(c) && c->disks[0] != '\0')
+        return err_set(err, ERR_UNSUPPORTED,
+                       "an offline migration copies all local disks; omit --disks");
+    if (migration_is_verbatim_copy(c) && c->between_sites)
+        return err_set(err, ERR_UNSUPPORTED,
+                       "the disks of a shut-off VM are copied only within a site; start the VM "
+                       "first (virsh start --paused is enough)");
     if (c->rdma && !c->plain)
         return err_set(err, ERR_UNSUPPORTED, "RDMA cannot be encrypted, so tls must be false");
     if (c->rdma && c->between_sites)

@@ -17,7 +17,7 @@
     X(PRECOPY, "precopy")                                                                          \
     X(POSTCOPY, "postcopy") /* pre-copy first, switched when it does not converge */               \
     X(POSTCOPY_AFTER_PRECOPY, "postcopy-after-precopy") /* switched after the first round */       \
-    X(OFFLINE, "offline") /* a stopped VM: only its definition goes */                             \
+    X(OFFLINE, "offline") /* a shut-off VM: no memory is transferred */                            \
     X(STORAGE, "storage") /* the VM stays, one of its disks goes to another pool of its host */
 
 enum migrate_mode {
@@ -125,6 +125,9 @@ const char *migration_conflict(enum migration_feature a, enum migration_feature 
  * and has no deadline. */
 int migration_check(const struct migration_choice *c, struct err *err);
 enum inventory_mode migration_inventory_mode(const struct migration_choice *c);
+
+/* Returns true if the migration copies the local files of a shut-off VM, byte for byte. */
+bool migration_is_verbatim_copy(const struct migration_choice *c);
 bool migration_uses_multifd(const struct migration_choice *c); /* zstd always requires multifd */
 /* The rate by which the migration can exceed the bandwidth limit that QEMU is given. */
 uint32_t migration_multifd_excess_mib_s(const struct migration_choice *c);

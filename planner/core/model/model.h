@@ -228,6 +228,7 @@ struct model_file {
     const char *directory;   /* the directory part of `path` */
     const char *pool;        /* the pool, if the VM refers to the file as a volume; or NULL */
     int64_t mib;
+    int64_t growth_mib;   /* by how much a thin disk can still grow; may be unknown */
     enum tri read_only;   /* TRI_YES: the file is copied only if the destination lacks it */
     enum tri deleted;     /* TRI_YES: the source deletes its file after the copy */
     enum tri needs_holes; /* TRI_YES: the copy is refused if it would not stay sparse */

@@ -412,6 +412,7 @@ static const struct field file_fields[] = {
     {"path", FIELD_STRING, FILE_FIELD(path), NULL},
     {"pool", FIELD_STRING, FILE_FIELD(pool), NULL},
     {"mib", FIELD_CEIL, FILE_FIELD(mib), NULL},
+    {"growth_mib", FIELD_CEIL, FILE_FIELD(growth_mib), NULL},
     {"read_only", FIELD_BOOL, FILE_FIELD(read_only), NULL},
     {"deleted", FIELD_BOOL, FILE_FIELD(deleted), NULL},
     {"needs_holes", FIELD_BOOL, FILE_FIELD(needs_holes), NULL},

@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "proto/base/units.h"
 #include "proto/base/util.h"
 
 static const char *const local_names[] = {[STORAGE_LOCAL_STAY] = "stay",
@@ -70,4 +71,17 @@ bool storage_local_allows_copy(enum storage_local rule, const struct storage_job
         break;
     }
     return true;
+}
+
+int64_t storage_reserve_mib(int64_t total_mib)
+{
+    if (total_mib <= 0)
+        return 0;
+    return MIN(sat_mul(total_mib, STORAGE_RESERVE_PERCENT) / 100, STORAGE_RESERVE_MAX_MIB);
+}
+
+int64_t storage_usable_mib(int64_t free_mib, int64_t total_mib)
+{
+    int64_t reserve_mib = storage_reserve_mib(total_mib);
+    return free_mib > reserve_mib ? free_mib - reserve_mib : 0;
 }

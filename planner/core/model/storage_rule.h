@@ -5,6 +5,7 @@
 #define SKEIN_PLANNER_CORE_MODEL_STORAGE_RULE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "proto/base/err.h"
 
@@ -43,5 +44,15 @@ struct storage_job {
 };
 
 bool storage_local_allows_copy(enum storage_local rule, const struct storage_job *job);
+
+/* A full pool pauses every VM that writes to a thin disk in it, so a copy leaves this share of the
+ * pool free. The limit keeps a very large pool from withholding terabytes. */
+#define STORAGE_RESERVE_PERCENT 5
+#define STORAGE_RESERVE_MAX_MIB (INT64_C(50) << 10)
+
+/* Returns the space that a copy must leave free. A negative size is unknown. */
+int64_t storage_reserve_mib(int64_t total_mib);
+/* Returns the space that copies may take from a pool, which is 0 if its free space is unknown. */
+int64_t storage_usable_mib(int64_t free_mib, int64_t total_mib);
 
 #endif

@@ -240,6 +240,8 @@ static void add_storage(const struct model_vm *vm, int64_t kib_s,
         int64_t share_mib_s = MAX(how->bandwidth_mib_s / vm->local_disks, (int64_t)1);
         ms = MAX(ms, ms_for(sat_mul(vm->largest_disk_mib, 1024), share_mib_s * 1024));
     }
+    if (migration_is_verbatim_copy(how)) /* the source reads every file back */
+        ms = sat_mul(ms, 2);
     ret->ms = sat_add(ret->ms, ms);
 }
 

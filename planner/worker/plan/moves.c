@@ -1,6 +1,7 @@
 /* moves.c - plans explicit requests: a user's migration, a restore, a rollback or a wake test. */
 #include <stdio.h>
 
+#include "planner/core/plan/predict.h"
 #include "planner/core/wake.h"
 #include "planner/worker/plan/planning_priv.h"
 #include "planner/worker/shared/search.h"
@@ -127,7 +128,13 @@ static json_t *refused_answer(const char *why, json_t *refused)
     return answer;
 }
 
-/* Plans an offline migration, which moves only a shut-off VM's definition and needs no search. */
+/* Returns true if the VM has files that an offline migration to the host has to copy. */
+static bool needs_offline_copy(const struct model *m, struct planner_move at)
+{
+    return fit_offline(m, at.vm, at.to, false, NULL) != FIT_OK;
+}
+
+/* Plans the offline migration of a shut-off VM, which needs no search. */
 static int move_offline(const struct named_moves *x, json_t **ret, struct err *err)
 {
     const struct planner_move at = x->moves[0];
@@ -135,20 +142,26 @@ static int move_offline(const struct named_moves *x, json_t **ret, struct err *e
     struct fit_refusal why = {0};
     _cleanup_(freep) char *obstacle = NULL;
     if (vm->state != VM_STOPPED) {
-        obstacle = xasprintf("VM %s is not shut off; an offline migration moves only the "
-                             "definition of a VM that is shut off",
-                             vm_label(vm));
+        obstacle =
+            xasprintf("VM %s is not shut off, so it cannot be migrated offline", vm_label(vm));
         *ret = planning_make_result_without_plan(obstacle);
         return 0;
     }
-    if (fit_offline(x->model, at.vm, at.to, &why) != FIT_OK) {
+    struct migration_choice how = x->how;
+    /* A VM whose files were copied when it left needs another copy to return. */
+    bool may_copy = x->p->request->copy_storage || has_class(x->p, "rollback");
+    if (may_copy && needs_offline_copy(x->model, at))
+        how.storage = MIGRATE_STORAGE_ALL;
+    if (fit_offline(x->model, at.vm, at.to, migration_is_verbatim_copy(&how), &why) != FIT_OK) {
         const char *code = fit_code_name(why.code);
         obstacle = fit_sentence(code, &why);
         *ret = refused_answer(obstacle, json_pack("[o]", refusal_json(code, &why)));
         return 0;
     }
     struct planner_action move = {
-        .type = PLAN_MIGRATE, .vm = at.vm, .from = vm->host, .to = at.to, .how = x->how};
+        .type = PLAN_MIGRATE, .vm = at.vm, .from = vm->host, .to = at.to, .how = how};
+    if (migration_is_verbatim_copy(&how))
+        predict_as_asked(x->model, at.vm, vm->host, at.to, &how, &move.how, &move.estimate);
     snprintf(move.reason, sizeof move.reason, "requested by a user");
     _cleanup_(shared_freep) struct shared *shared =
         evaluation_new_shared(x->p->task, x->model, WHY_REQUEST);

@@ -1,4 +1,8 @@
-/* shut_off.c - chooses new hosts for shut-off VMs, which take no capacity and need no search. */
+/* shut_off.c - chooses new hosts for shut-off VMs, which take no capacity except for the space
+ * of their local files, and need no search. */
+#include "planner/core/constraints/drawbacks.h"
+#include "planner/core/model/storage_rule.h"
+#include "planner/core/plan/applied.h"
 #include "planner/worker/plan/planning_priv.h"
 
 json_t *planning_list_shut_off_vms(const struct model *m, const json_t *hosts)
@@ -69,39 +73,100 @@ static int64_t *free_memory(const struct model *m)
     return mib;
 }
 
+/* A drain that includes shut-off VMs asks for their copies, so only "stay" forbids them. */
+static bool may_copy_files(const struct model *m, const struct model_vm *vm)
+{
+    const char *tag = model_tag(&vm->tags, STORAGE_LOCAL_KEY);
+    return storage_local_allows_copy(tag != NULL ? storage_parse_local_disk_rule(tag)
+                                                 : m->storage_local,
+                                     &(struct storage_job){.class = "drain", .asks_to_copy = true});
+}
+
+struct destination {
+    int host;
+    bool copies;     /* the VM's files must be copied */
+    int growth_rank; /* see drawbacks_rank_growth() */
+    milli preference;
+    int64_t free_memory_mib;
+};
+
 /* Of the preferred hosts, that with the most free memory is the likeliest to be able to start the
  * VM later. */
+static bool is_better(const struct destination *a, const struct destination *best)
+{
+    if (best->host == MODEL_NONE)
+        return true;
+    if (a->growth_rank != best->growth_rank)
+        return a->growth_rank < best->growth_rank;
+    if (a->preference != best->preference)
+        return a->preference > best->preference;
+    return a->free_memory_mib > best->free_memory_mib;
+}
+
+/* Sets to->copies if the VM fits only with a copy of its files. */
+static bool fits(const struct model *m, int vm, struct destination *to, struct fit_refusal *why)
+{
+    if (fit_offline(m, vm, to->host, false, why) == FIT_OK)
+        return true;
+    to->copies = may_copy_files(m, &m->vms[vm]);
+    return to->copies && fit_offline(m, vm, to->host, true, why) == FIT_OK;
+}
+
+static void put_refusal(json_t *o, const struct fit_refusal *why)
+{
+    _cleanup_(freep) char *text = why->code != FIT_OK ? fit_sentence(fit_code_name(why->code), why)
+                                                      : xstrdup("there is no other host");
+    json_object_set_new(o, "message", planning_sanitize_text(text));
+}
+
+/* Returns the host of each VM after the plan, as applied_new() expects it. */
+static int *hosts_after(const struct model *m, const struct planner_result *plan)
+{
+    int *at = xcalloc((size_t)m->n_vms + 1, sizeof *at);
+    for (int v = 0; v < m->n_vms; v++)
+        at[v] = MODEL_NONE;
+    for (int i = 0; plan != NULL && i < plan->n_actions; i++)
+        if (plan->actions[i].type == PLAN_MIGRATE)
+            at[plan->actions[i].vm] = plan->actions[i].to;
+    return at;
+}
+
 void planning_place_shut_off_vms(const struct model *m, const json_t *destinations,
                                  struct shared *s, struct evaluation *e, json_t *list)
 {
     _cleanup_(freep) int64_t *mib = free_memory(m);
+    _cleanup_(freep) int *at = hosts_after(m, e != NULL ? e->result : NULL);
+    /* In this model, the pools lack the space of all copies that have been planned so far. */
+    _cleanup_(model_freep) struct model *after = applied_new(m, at);
     JSON_EACH (o, list) {
         struct fit_refusal why = {0};
         int vm = model_find_vm(m, json_string_value(json_object_get(o, "uuid")));
-        int best = MODEL_NONE;
-        milli best_preference = QUANTITY_UNKNOWN;
+        struct destination best = {.host = MODEL_NONE};
         s->n_questions = 0;
         for (int h = 0; vm >= 0 && h < m->n_hosts; h++) {
             if (m->hosts[h].state != HOST_UP ||
                 (destinations != NULL && !json_list_contains(destinations, m->hosts[h].name)))
                 continue;
-            milli preference = shared_preference(s, NULL, vm, h);
-            bool is_better = best == MODEL_NONE || preference > best_preference ||
-                             (preference == best_preference && mib[h] > mib[best]);
-            if (is_better && fit_offline(m, vm, h, &why) == FIT_OK && rules_allow(m, vm, h, &why) &&
-                hooks_allow(s, vm, h, &why) && policy_allows(e, vm, h, &why)) {
-                best = h;
-                best_preference = preference;
-            }
+            struct destination to = {.host = h,
+                                     .growth_rank = drawbacks_rank_growth(after, vm, h),
+                                     .preference = shared_preference(s, NULL, vm, h),
+                                     .free_memory_mib = mib[h]};
+            if (is_better(&to, &best) && fits(after, vm, &to, &why) &&
+                rules_allow(m, vm, h, &why) && hooks_allow(s, vm, h, &why) &&
+                policy_allows(e, vm, h, &why))
+                best = to;
         }
-        if (best != MODEL_NONE) {
-            json_object_set_new(o, "to", json_string(m->hosts[best].name));
-            mib[best] -= MAX(m->vms[vm].memory_mib, 0);
-        } else if (why.code != FIT_OK) {
-            _cleanup_(freep) char *text = fit_sentence(fit_code_name(why.code), &why);
-            json_object_set_new(o, "message", planning_sanitize_text(text));
-        } else {
-            json_object_set_new(o, "message", json_string("there is no other host"));
+        if (best.host == MODEL_NONE) {
+            put_refusal(o, &why);
+            continue;
         }
+        json_object_set_new(o, "to", json_string(m->hosts[best.host].name));
+        mib[best.host] -= MAX(m->vms[vm].memory_mib, 0);
+        if (!best.copies)
+            continue;
+        json_object_set_new(o, "copy_mib", json_integer(MAX(m->vms[vm].local_disk_mib, 0)));
+        at[vm] = best.host;
+        model_free(after);
+        after = applied_new(m, at);
     }
 }

@@ -158,10 +158,12 @@ check "why offers the storage tag" why "no drain or policy moves it" "skein vm t
 check "which is set" admin vm tag files storage.local=drain
 check "and lets only drains move the VM" wait_until 10 why "only a drain" "skein vm tag files storage.local=always" files
 check "a migration names the option" prints "skein migrate --copy-storage files" exits 1 admin vm migrate files
-for way in "" "hv1" "hv1 --copy-storage" "hv1 --mode offline"; do
+for way in "" "hv1" "hv1 --mode offline"; do
     # shellcheck disable=SC2086
-    check "a shut-off VM must be started first ($way)" prints "virsh start --paused archive" exits 1 admin migrate archive $way
+    check "also for a shut-off VM ($way)" prints "skein migrate --copy-storage archive" exits 1 admin migrate archive $way
 done
+check "which then moves offline" prints "creates the moved VM again" admin migrate --copy-storage archive
+check "after its approval" approve user
 
 # ---- a plan that cannot start yet
 check "the cluster is frozen" admin cluster freeze --for 3h

@@ -143,6 +143,7 @@ static bool parse_record(const json_t *o, struct file_record *r)
     char kind[32];
     *r = (struct file_record){.obsolete = json_is_true(json_object_get(o, "obsolete")),
                               .in_progress = json_is_true(json_object_get(o, "in_progress")),
+                              .is_verbatim = json_is_true(json_object_get(o, "verbatim")),
                               .obsolete_since = clock_wall(),
                               .since = json_integer_value(json_object_get(o, "since_ms"))};
     if (!copy_text(o, "kind", kind, sizeof kind))
@@ -170,11 +171,12 @@ static int save(struct err *err)
     _cleanup_json_ json_t *doc = json_pack("{s:s, s:o}", "schema", "skein.files/1", "files", list);
     for (const struct file_record *r = records; r < records + n_records; r++)
         json_array_append_new(
-            list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:I, s:s*}", "path",
+            list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:I, s:s*, s:b}", "path",
                             r->path, "uuid", r->uuid, "vm", r->vm, "kind", kind_names[r->kind],
                             "identity", r->identity, "version", r->version, "obsolete", r->obsolete,
                             "in_progress", r->in_progress, "keep", r->keep, "since_ms",
-                            (json_int_t)r->since, "copy", r->copy[0] != '\0' ? r->copy : NULL));
+                            (json_int_t)r->since, "copy", r->copy[0] != '\0' ? r->copy : NULL,
+                            "verbatim", r->is_verbatim));
     if (canon_dump(doc, &text, &len, err) < 0)
         return -(int)err->code;
     return file_write(store, text, len, 0600, FILE_ANY_GROUP, err);

@@ -35,14 +35,16 @@ struct file_record {
     char path[512];
     char uuid[UUID_SIZE], vm[256];
     enum file_kind kind;
-    char identity[64];   /* inode and birth time */
-    char version[64];    /* size and modification time; "": not sealed */
-    bool in_progress;    /* it belongs to the VM's latest migration, whose outcome is not known */
-    msec obsolete_since; /* wall clock; in memory only */
-    bool obsolete;       /* the VM is known to have a newer copy, so the file can be deleted */
-    char keep[160];      /* why Skein must never delete or overwrite the file; "": no reason */
+    char identity[64];     /* inode and birth time */
+    char version[64];      /* size and modification time; "": not sealed */
+    bool in_progress;      /* it belongs to the VM's latest migration, whose outcome is not known */
+    msec obsolete_since;   /* wall clock; in memory only */
+    bool obsolete;         /* the VM is known to have a newer copy, so the file can be deleted */
+    bool is_verbatim;      /* the file is, or has, a byte-for-byte copy, which lacks nothing */
+    uint64_t expected_mib; /* the space that a DISK_COPY takes when complete; in memory only */
+    char keep[160];        /* why Skein must never delete or overwrite the file; "": no reason */
     /* For an OLD_DISK, the path or file name of the VM's new copy. For a DISK_COPY, the expected
-     * checksum of a read-only file that the source is sending. "" if unknown. */
+     * checksum of a file that the source is sending. "" if unknown. */
     char copy[512];
     msec since; /* wall clock */
 };
@@ -80,7 +82,7 @@ int file_record_leftover(const char *path, const char *uuid, const char *vm, enu
  * kept for a site counts too. */
 bool file_record_owns(const char *path, const char *uuid);
 bool file_record_is_kept_for_site(const struct file_record *record);
-/* Returns true if the record is for a read-only file that another host may still be sending. */
+/* Returns true if the record is for a file that another host may still be sending. */
 bool file_record_is_incoming_transfer(const struct file_record *record);
 
 #endif

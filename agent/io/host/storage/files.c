@@ -81,18 +81,18 @@ bool files_is_locked(const char *path)
     return is_range_locked(path, QEMU_LOCKS, QEMU_LOCKS_LEN);
 }
 
-/* Any other may be a seed of cloud-init's or a base image, unless a VM writes to it. */
-static bool is_at_rest(const char *path)
+bool files_is_at_rest(const char *path)
 {
     return !is_range_locked(path, QEMU_WRITES, 1);
 }
 
+/* A file with another name may be a cloud-init seed or a base image, unless a VM writes to it. */
 static void take(struct search *s, const char *path)
 {
     char text[PATH_MAX + 32];
     if (s->n >= s->most || is_named_so(path) == s->others || !files_name(path, text, sizeof text))
         return;
-    if (!texts_contain_n(s->found, s->n, text) && (!s->others || is_at_rest(path)))
+    if (!texts_contain_n(s->found, s->n, text) && (!s->others || files_is_at_rest(path)))
         s->found[s->n++] = xstrdup(text);
 }
 
@@ -212,7 +212,7 @@ void files_offer(const char *mounts, const char *path, Skein__HostCapability *ca
         add_offer(cap, answer);
     if (answer == NULL || strncmp(answer, "file:", 5) != 0)
         return;
-    if (is_at_rest(path)) {
+    if (files_is_at_rest(path)) {
         digest_file(path, digest);
         files_report(path, cap);
     }
@@ -243,8 +243,12 @@ Skein__DiskFile *files_describe(const char *path)
     if (image.backing[0] != '\0')
         file->backing = xstrdup(codec_text_ok(image.backing, CODEC_NAME_MAX) ? image.backing : "?");
     bool is_volume = strncmp(path, "/dev/", 5) == 0;
-    if ((image.readable || is_volume) && image.snapshots == 0 && file_record_get(path, &record) &&
-        file_record_owns(path, record.uuid)) {
+    if (!file_record_get(path, &record))
+        return file;
+    /* Internal snapshots exist only in this file, unless it was copied byte for byte. */
+    bool is_replaceable =
+        record.is_verbatim || ((image.readable || is_volume) && image.snapshots == 0);
+    if (is_replaceable && file_record_owns(path, record.uuid)) {
         file->owner = xstrdup(record.uuid);
         file->has_kept_for_site = file->kept_for_site = file_record_is_kept_for_site(&record);
     }

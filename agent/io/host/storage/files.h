@@ -40,6 +40,8 @@ void files_report(const char *path, Skein__HostCapability *cap);
 
 /* Does a QEMU process have the image open? Also true if that cannot be determined. */
 bool files_is_locked(const char *path);
+/* Returns true if it is certain that no QEMU process has the image open for writing. */
+bool files_is_at_rest(const char *path);
 
 /* It is certain that nothing is at that absolute path any more. */
 bool files_is_gone(const char *path);

@@ -111,8 +111,7 @@ static const char *local_disk_remedy(const struct domain_xml *d)
     if (d->active)
         return "move the disk to a shared pool (skein migrate --storage), or copy it (skein "
                "migrate --copy-storage)";
-    return "start the VM, because only an active VM's disks are copied (virsh start --paused, then "
-           "skein migrate --copy-storage)";
+    return "copy the disk (skein migrate --copy-storage)";
 }
 
 static const char *lock_remedy(const struct domain_disk *disk)

@@ -5,13 +5,13 @@
 #include <libvirt/libvirt-qemu.h>
 #include <unistd.h>
 
+#include "agent/io/libvirt/host/file_copy.h"
 #include "agent/io/libvirt/host/host.h"
-#include "agent/io/libvirt/host/host_file.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/migration/handover.h"
 #include "agent/io/libvirt/migration/site_link.h"
 #include "agent/io/libvirt/migration/site_move.h"
-#include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/storage/disks_send.h"
 #include "agent/io/libvirt/vm/media.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "agent/io/libvirt/vm/tpm.h"
@@ -50,6 +50,8 @@ int libvirt_look(struct hypervisor *hv, const char *uuid, struct hv_seen *ret, s
     int rc = libvirt_begin((struct libvirt *)hv, &call, err);
     if (rc == 0)
         rc = libvirt_look_on(call.conn, uuid, ret, err);
+    if (rc == 0)
+        rc = disks_sync_incoming_files(uuid, err);
     if (rc == 0)
         ret->transfer_pending = transfer_is_pending((struct libvirt *)hv, uuid);
     if (rc == 0 && !ret->job)
@@ -264,6 +266,18 @@ static int migrate_failed(struct libvirt *lv, virDomainPtr dom, const struct hv_
     return -(int)err->code;
 }
 
+/* QEMU copies the disks of a running VM during the migration. All other files are sent now. */
+static int prepare_disk_copy(struct libvirt *lv, virDomainPtr dom, struct subject *s,
+                             const struct hv_move *move, struct libvirt_disks *ret_mirrored,
+                             struct disks_originals *ret_originals, struct err *err)
+{
+    if (move->how.mode != MIGRATE_OFFLINE && libvirt_copied_disks(s, move, ret_mirrored, err) < 0)
+        return -(int)err->code;
+    if (disks_leaving(s, move, err) < 0)
+        return -(int)err->code;
+    return disks_send(lv, dom, s, move, ret_originals, err);
+}
+
 /* `s` describes the VM if the migration copies disks. */
 static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
                    const struct hv_move *move, bool is_shaped, struct err *err)
@@ -271,6 +285,7 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
     int state, reason;
     struct params params __attribute__((cleanup(params_done))) = {0};
     struct libvirt_disks disks __attribute__((cleanup(libvirt_disks_done))) = {0};
+    _cleanup_(disks_originals_done) struct disks_originals originals = {0};
     _cleanup_(freep) char *uri = libvirt_peer_uri(lv, move->to);
     if (virDomainGetState(dom, &state, &reason, 0) < 0)
         return libvirt_error(err, "VM \"%s\"", move->vm);
@@ -283,9 +298,9 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
         (running && libvirt_check_ports(move, NULL, err) < 0) ||
         (running && !move->recover && media_eject_vanished(dom, err) < 0) ||
         (move->how.storage != MIGRATE_STORAGE_NONE &&
-         (libvirt_copied_disks(s, move, &disks, err) < 0 ||
-          disks_leaving(lv, dom, s, move, err) < 0 ||
-          disks_add_sparse_params(s, move, &params.items, &params.n, &params.max, err) < 0)) ||
+         prepare_disk_copy(lv, dom, s, move, &disks, &originals, err) < 0) ||
+        (disks.n > 0 &&
+         disks_add_sparse_params(s, move, &params.items, &params.n, &params.max, err) < 0) ||
         migrate_params(move, &disks, state, is_shaped, &params, err) < 0 ||
         site_move_add_definitions(lv, dom, move, &disks, &params.items, &params.n, &params.max,
                                   err) < 0 ||
@@ -294,6 +309,9 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
     uint32_t pause = move->first_downtime_ms > 0 ? move->first_downtime_ms : move->how.downtime_ms;
     if (running && pause > 0 && !move->recover && virDomainMigrateSetMaxDowntime(dom, pause, 0) < 0)
         return libvirt_error(err, "setting the maximum downtime of VM \"%s\"", move->vm);
+    if (migration_is_verbatim_copy(&move->how) &&
+        disks_check_copies_are_current(dom, s, &originals, err) < 0)
+        return -(int)err->code;
     if (libvirt_is_cancelled(lv, move->uuid))
         return err_set(err, ERR_CANCELLED, "VM \"%s\": cancelled before the migration began",
                        move->vm);
@@ -307,7 +325,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
                     struct err *err)
 {
     struct libvirt *lv = (struct libvirt *)hv;
-    struct libvirt_move self = {.uuid = move->uuid};
+    struct libvirt_move self = {.uuid = move->uuid, .files.limit_mib_s = move->bandwidth_mib_s};
     _cleanup_call_ struct libvirt_call call = {0};
     _cleanup_(subject_done) struct subject s = {0};
     if (libvirt_check_name("host", move->to, "", err) < 0 ||
@@ -334,9 +352,10 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
     site_link_end(&self);
-    if (rc == 0)
+    /* The originals of a verbatim copy stay until the destination confirms it (transfer.c). */
+    if (rc == 0 && !migration_is_verbatim_copy(&move->how))
         disks_left(call.conn, move);
-    else
+    if (rc < 0)
         disks_stayed(call.dom, move);
     if (rc < 0)
         handover_blocklist_ceph_clients(&handover, call.dom, move);
@@ -344,7 +363,9 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     if (move->handover && self.paused_at != 0) /* libvirt's downtime excludes the handover */
         ret->downtime_ms = MAX(ret->downtime_ms, (uint32_t)(start + took - self.paused_at));
     ret->elapsed_ms = (uint64_t)took;
-    if (self.disk_mib >= disks.capacity_mib)
+    if (move->how.mode == MIGRATE_OFFLINE)
+        ret->transferred_mib = self.files.sent_bytes >> 20;
+    else if (self.disk_mib >= disks.capacity_mib)
         ret->transferred_mib -= disks.holes_mib;
     return rc < 0 ? rc : resumed;
 }
@@ -369,6 +390,9 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
     struct params p __attribute__((cleanup(params_done))) = {0};
     int type = VIR_DOMAIN_JOB_NONE, state, reason;
     *ret = (struct hv_progress){0};
+    /* libvirt has no job yet, and refuses the question for a VM that is shut off. */
+    if (file_copy_get_progress((struct libvirt *)hv, uuid, ret))
+        return 0;
     if (libvirt_begin_domain(hv, uuid, &call, err) < 0)
         return -(int)err->code;
     if (virDomainGetJobStats(call.dom, &type, &p.items, &p.n, 0) < 0)
@@ -394,14 +418,15 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
     int throttle = 0; /* an int, unlike the others; absent while the guest is not slowed */
     virTypedParamsGetInt(p.items, p.n, VIR_DOMAIN_JOB_AUTO_CONVERGE_THROTTLE, &throttle);
     ret->throttle_percent = (uint32_t)MIN(MAX(throttle, 0), 100);
-    if (!ret->running)
-        host_file_get_progress((struct libvirt *)hv, uuid, ret);
     return 0;
 }
 
 int libvirt_tune(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
+    file_copy_set_bandwidth((struct libvirt *)hv, move->uuid, move->bandwidth_mib_s);
+    if (move->how.mode == MIGRATE_OFFLINE)
+        return 0;
     if (libvirt_begin_domain(hv, move->uuid, &call, err) < 0)
         return -(int)err->code;
     if (virDomainMigrateSetMaxDowntime(call.dom, move->first_downtime_ms, 0) < 0)

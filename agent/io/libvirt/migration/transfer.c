@@ -15,10 +15,12 @@
 #include "agent/io/definition/state.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/file_records.h"
+#include "agent/io/libvirt/host/file_copy.h"
 #include "agent/io/libvirt/host/host_file.h"
 #include "agent/io/libvirt/host/pool_list.h"
 #include "agent/io/libvirt/migration/edits.h"
 #include "agent/io/libvirt/migration/site_move.h"
+#include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "agent/io/libvirt/vm/tpm.h"
@@ -33,6 +35,7 @@
  *   autostart         the flag to set on the destination; absent if its agent sets the flag
  *   checkpoints       their XML, parents first
  *   snapshots         likewise; current_snapshot is an index into this list
+ *   disks_copied      the files of a shut-off VM were copied, and are deleted after its arrival
  *   drop_snapshots    the request accepted their loss, so they are only restored on a failure
  *   paused            the VM is paused, so its disks must be activated on the destination
  *   nvram             the path of local UEFI variables
@@ -315,7 +318,7 @@ static bool peer_lists_pools(const struct transfer *t)
  * and writes to it only when the guest resumes (pflash_post_load). */
 static int send_nvram(struct transfer *t, const char *path, bool is_running, struct err *err)
 {
-    enum host_file_state state;
+    enum file_copy_target state;
     if (connect_peer(t, err) < 0)
         return -(int)err->code;
     if (access(path, F_OK) < 0 && errno == ENOENT)
@@ -323,16 +326,16 @@ static int send_nvram(struct transfer *t, const char *path, bool is_running, str
     /* Any hung pool blocks an upload. libvirt then creates the file from the template. */
     if (is_running && !peer_lists_pools(t))
         return check_nvram_unused(t, path, err);
-    if (host_file_compare(t->peer.conn, path, &state, err) < 0)
+    const struct file_copy copy = {t->lv, t->move->uuid, t->peer.conn};
+    if (file_copy_compare(&copy, path, &state, err) < 0)
         return -(int)err->code;
-    if (state == HOST_FILE_EQUAL) /* perhaps the same file, on storage not known to be shared */
+    if (state == FILE_COPY_EQUAL) /* perhaps the same file, on storage not known to be shared */
         return 0;
-    if (state == HOST_FILE_DIFFERENT && check_nvram_unused(t, path, err) < 0)
+    if (state == FILE_COPY_DIFFERENT && check_nvram_unused(t, path, err) < 0)
         return -(int)err->code;
-    if (state == HOST_FILE_ABSENT && record_flag(t, "nvram_created", err) < 0)
+    if (state == FILE_COPY_ABSENT && record_flag(t, "nvram_created", err) < 0)
         return -(int)err->code;
-    return host_file_upload(t->lv, t->move->uuid, t->peer.conn, path, state == HOST_FILE_DIFFERENT,
-                            err);
+    return file_copy_create(&copy, path, state == FILE_COPY_DIFFERENT, err);
 }
 
 static int send_save(struct transfer *t, virDomainPtr dom, const char *path, struct err *err)
@@ -347,8 +350,8 @@ static int send_save(struct transfer *t, virDomainPtr dom, const char *path, str
         file_record_init(path, t->move->uuid, t->move->vm, FILE_KIND_SAVED_STATE, &image, err) < 0)
         return -(int)err->code;
     file_record_seal(&image);
-    if (record_flag(t, "save_copied", err) < 0 ||
-        host_file_upload(t->lv, t->move->uuid, t->peer.conn, path, false, err) < 0)
+    const struct file_copy copy = {t->lv, t->move->uuid, t->peer.conn};
+    if (record_flag(t, "save_copied", err) < 0 || file_copy_create(&copy, path, false, err) < 0)
         return -(int)err->code;
     if (virDomainIsActive(dom) != 0 || file_record_state(&image, NULL) != FILE_INTACT)
         return err_set(err, ERR_CONFLICT,
@@ -392,6 +395,8 @@ static int begin(struct transfer *t, virDomainPtr dom, const struct host_pools *
          collect_save(t, dom, err) < 0))
         return -(int)err->code;
     collect_autostart(t, &here);
+    if (migration_is_verbatim_copy(&t->move->how))
+        json_object_set_new(t->record, "disks_copied", json_true());
     if (here.state == SKEIN__VM_STATE__VM_PAUSED) {
         if (paused_activate_disks(dom, err) < 0)
             return -(int)err->code;
@@ -523,6 +528,8 @@ static int clean_source(const struct transfer *t, virConnectPtr here, struct err
     const char *nvram = text_at(t->record, "nvram");
     if (nvram != NULL && access(nvram, F_OK) == 0)
         file_record_leftover(nvram, t->move->uuid, t->move->vm, FILE_KIND_NVRAM, &ignored);
+    if (json_path_is_true(t->record, "disks_copied"))
+        disks_left(here, t->move);
     return json_path_is_true(t->record, "save_copied")
                ? host_file_delete(here, text_at(t->record, "save"), err)
                : 0;

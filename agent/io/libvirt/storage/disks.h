@@ -40,14 +40,15 @@ bool disks_retry_creation(unsigned *attempts);
 int disks_precheck(struct subject *s, const struct hv_move *move, struct err *err);
 /* Source: adds the same checks to the doctor's findings. */
 void disks_examine(struct subject *s, struct hv_findings *f);
-/* On the source: records the files that the migration will leave behind, and uploads each read-only
- * file for which the destination has created an empty placeholder. */
-int disks_leaving(struct libvirt *lv, virDomainPtr dom, struct subject *s,
-                  const struct hv_move *move, struct err *err);
+/* On the source: records the disks that the migration will leave behind. */
+int disks_leaving(struct subject *s, const struct hv_move *move, struct err *err);
+/* On the source: records one such file. `keep` and `copy` are described in file_records.h. */
+int disks_record_original(const struct hv_move *move, const char *path, enum file_kind kind,
+                          const char *keep, const char *copy, struct err *err);
 /* On the source: adds the migration parameters with which QEMU keeps raw images sparse. */
 int disks_add_sparse_params(const struct subject *s, const struct hv_move *move,
                             virTypedParameterPtr *params, int *n, int *max, struct err *err);
-/* Source: the migration has failed. Drops those records if the VM still runs here. */
+/* Source: the migration has failed. Drops those records if the VM is still here. */
 void disks_stayed(virDomainPtr dom, const struct hv_move *move);
 /* Source: libvirt has completed the migration, so the old disk files are obsolete. */
 void disks_left(virConnectPtr conn, const struct hv_move *move);
@@ -57,6 +58,9 @@ void disks_left(virConnectPtr conn, const struct hv_move *move);
 int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
                   const Skein__HostCapability *cap, const Skein__VmDetail *vm,
                   const struct hv_move *move, struct err *err);
+/* Destination: writes the files of a shut-off VM that are arriving or have just arrived to disk,
+ * which libvirt does not do. This also shows that their source is still at work. */
+int disks_sync_incoming_files(const char *uuid, struct err *err);
 /* Destination: the VM has stayed on its source, so the files created for it are obsolete. */
 int disks_discard(virConnectPtr conn, const char *uuid, struct err *err);
 

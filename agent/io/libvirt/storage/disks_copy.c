@@ -1,22 +1,27 @@
 /* disks_copy.c - both ends of a migration that copies disks to another host. */
+#include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
-#include "agent/core/storage/disk_check.h"
+#include "agent/core/storage/verbatim.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/files.h"
-#include "agent/io/libvirt/host/host_file.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/kept_disks.h"
 #include "agent/io/libvirt/storage/likeness.h"
 #include "planner/core/constraints/needs.h"
 #include "planner/core/model/blocker.h"
+#include "planner/core/model/storage_rule.h"
 #include "proto/base/clock.h"
+#include "proto/base/fd.h"
 #include "proto/base/log.h"
 
 #define CREATION_ATTEMPTS 40 /* each failure takes some milliseconds */
+#define RENEWAL_AGE 30000    /* ms; well below the age at which leftovers.c seals a record */
 
 bool disks_retry_creation(unsigned *attempts)
 {
@@ -59,7 +64,8 @@ static void add_finding(struct hv_findings *f, const struct err *err)
 void disks_examine(struct subject *s, struct hv_findings *f)
 {
     static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
-    static const struct migration_choice offline = {.mode = MIGRATE_OFFLINE};
+    static const struct migration_choice offline = {.mode = MIGRATE_OFFLINE,
+                                                    .storage = MIGRATE_STORAGE_ALL};
     const struct disk_move move = {s->d.vm, s->d.active ? &full_copy : &offline, "", NULL};
     struct err err;
     if (disks_verify_mounts(s->d.vm, &err) < 0)
@@ -68,23 +74,25 @@ void disks_examine(struct subject *s, struct hv_findings *f)
         add_finding(f, &err);
 }
 
-/* Records a file that a migration creates or leaves behind. Anything other than a regular file or a
- * logical volume is skipped, because Skein never deletes it. */
-static int record_file(const Skein__VmDetail *vm, const char *path, enum file_kind kind,
-                       const char *keep, const char *copy, struct err *err)
+/* Anything other than a regular file or a logical volume is skipped, because Skein never deletes
+ * it. */
+int disks_record_original(const struct hv_move *move, const char *path, enum file_kind kind,
+                          const char *keep, const char *copy, struct err *err)
 {
     struct file_record record;
     struct err ignored;
-    if (path == NULL || file_record_init(path, vm->uuid, vm->name, kind, &record, &ignored) < 0)
+    if (path == NULL || file_record_init(path, move->uuid, move->vm, kind, &record, &ignored) < 0)
         return 0;
+    record.is_verbatim = migration_is_verbatim_copy(&move->how);
+    if (record.is_verbatim) /* a file that changes from now on is never deleted */
+        file_record_seal(&record);
     snprintf(record.keep, sizeof record.keep, "%s", keep);
     if (strlen(copy) < sizeof record.copy)
         snprintf(record.copy, sizeof record.copy, "%s", copy);
     return file_record_put(&record, err);
 }
 
-static int record_disk(const Skein__VmDetail *vm, const Skein__DiskImage *disk,
-                       const struct hv_move *move, struct err *err)
+static int record_disk(const Skein__DiskImage *disk, const struct hv_move *move, struct err *err)
 {
     const struct migration_choice *how = &move->how;
     _cleanup_(freep) char *copy = site_map_path(&move->map, disk->path);
@@ -95,62 +103,28 @@ static int record_disk(const Skein__VmDetail *vm, const Skein__DiskImage *disk,
         keep = "the copy may be encrypted with another passphrase";
     if (disk->snapshots > 0 || disk->bitmaps > 0)
         keep = "it holds internal snapshots or bitmaps that were not copied";
+    if (migration_is_verbatim_copy(how)) /* it loses nothing */
+        keep = "";
     for (size_t i = 0; i < disk->n_reads; i++)
-        if (!disk->reads[i]->shared && record_file(vm, disk->reads[i]->path, FILE_KIND_BACKING,
-                                                   LEFTOVERS_BACKING_REASON, "", err) < 0)
+        if (!disk->reads[i]->shared && !disk->reads[i]->of_snapshot &&
+            disks_record_original(move, disk->reads[i]->path, FILE_KIND_BACKING,
+                                  LEFTOVERS_BACKING_REASON, "", err) < 0)
             return -(int)err->code;
-    return record_file(vm, disk->device ? disk->logical_volume : disk->path, FILE_KIND_OLD_DISK,
-                       keep, copy, err);
+    return disks_record_original(move, disk->device ? disk->logical_volume : disk->path,
+                                 FILE_KIND_OLD_DISK, keep, copy, err);
 }
 
-/* Sends a read-only file, and records the source's copy for deletion. The source keeps its copy if
- * nothing was sent, if it is a backing file, if another VM uses it, or if the VM changes sites. */
-static int send_file(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
-                     const Skein__DiskLayer *layer, const struct hv_move *move, struct err *err)
-{
-    _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
-    _cleanup_(freep) char *key = xasprintf("files of %s", move->uuid);
-    _cleanup_(freep) char *user = NULL;
-    if (libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, &peer, err) < 0)
-        return -(int)err->code;
-    int sent = host_file_upload_if_remote_is_empty(lv, move->uuid, peer.conn, layer->path, err);
-    if (sent < 0)
-        return err_wrap(err, "cannot send a file of VM %s to %s", move->vm, move->to);
-    if (sent == 0 || layer->backing || move->how.between_sites)
-        return 0;
-    if (leftovers_find_vm_using_file(virDomainGetConnect(dom), &s->pools, layer->path, move->uuid,
-                                     &user, err) < 0)
-        return -(int)err->code;
-    if (user != NULL)
-        return 0;
-    return record_file(s->d.vm, layer->path, FILE_KIND_OLD_DISK, "", layer->path, err);
-}
-
-static int send_files(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
-                      const struct hv_move *move, struct err *err)
-{
-    for (size_t i = 0; i < s->d.vm->n_disks; i++) {
-        const Skein__DiskImage *disk = s->d.vm->disks[i];
-        for (size_t k = 0; k < disk->n_reads; k++)
-            if (disk_copy_includes_read_only_file(disk, disk->reads[k], &move->how) &&
-                send_file(lv, dom, s, disk->reads[k], move, err) < 0)
-                return -(int)err->code;
-    }
-    return 0;
-}
-
-int disks_leaving(struct libvirt *lv, virDomainPtr dom, struct subject *s,
-                  const struct hv_move *move, struct err *err)
+int disks_leaving(struct subject *s, const struct hv_move *move, struct err *err)
 {
     if (disks_precheck(s, move, err) < 0 || leftovers_lock(err) < 0)
         return -(int)err->code;
     int rc = 0;
     close_earlier_records(move->uuid);
-    for (size_t i = 0; i < s->d.vm->n_disks && rc == 0; i++)
-        if (disk_is_copied(s->d.vm->disks[i], &move->how))
-            rc = record_disk(s->d.vm, s->d.vm->disks[i], move, err);
+    for (size_t i = 0; verbatim_image_at(s->d.vm, i) != NULL && rc == 0; i++)
+        if (disk_is_copied(verbatim_image_at(s->d.vm, i), &move->how))
+            rc = record_disk(verbatim_image_at(s->d.vm, i), move, err);
     leftovers_unlock();
-    return rc < 0 ? rc : send_files(lv, dom, s, move, err);
+    return rc;
 }
 
 int disks_add_sparse_params(const struct subject *s, const struct hv_move *move,
@@ -169,7 +143,9 @@ int disks_add_sparse_params(const struct subject *s, const struct hv_move *move,
 void disks_stayed(virDomainPtr dom, const struct hv_move *move)
 {
     size_t n;
-    if (!libvirt_domain_is_running(dom))
+    bool is_here = migration_is_verbatim_copy(&move->how) ? virDomainIsPersistent(dom) == 1
+                                                          : libvirt_domain_is_running(dom);
+    if (!is_here)
         return;
     _cleanup_(freep) struct file_record *records = file_records_list(&n);
     for (const struct file_record *r = records; r < records + n; r++)
@@ -177,13 +153,28 @@ void disks_stayed(virDomainPtr dom, const struct hv_move *move)
             file_record_forget(r->path);
 }
 
+/* An image cannot be deleted before its overlays, so this repeats while it makes progress. */
+static void remove_obsolete(virConnectPtr conn, const struct host_pools *pools,
+                            struct file_record *records, size_t n)
+{
+    _cleanup_(freep) struct err *kept = xcalloc(n + 1, sizeof *kept);
+    for (size_t before = n + 1; n < before;) {
+        before = n;
+        n = 0;
+        for (size_t i = 0; i < before; i++)
+            if (leftovers_remove(conn, pools, &records[i], &kept[n]) < 0)
+                records[n++] = records[i];
+    }
+    for (size_t i = 0; i < n; i++)
+        log_info("VM %s: an obsolete disk file was not deleted: %s", records[i].vm, kept[i].msg);
+}
+
 /* Marks the files of this kind from the VM's latest migration as obsolete. leftovers_scan()
  * deletes them if this attempt does not. */
 static int retire(virConnectPtr conn, const char *uuid, enum file_kind kind, struct err *err)
 {
     _cleanup_(host_pools_done) struct host_pools pools = {0};
-    struct err kept;
-    size_t n;
+    size_t n, n_obsolete = 0;
     if (host_pools_read(conn, &pools, err) < 0 || leftovers_lock(err) < 0)
         return -(int)err->code;
     _cleanup_(freep) struct file_record *records = file_records_list(&n);
@@ -193,9 +184,9 @@ static int retire(virConnectPtr conn, const char *uuid, enum file_kind kind, str
         r->obsolete = true;
         r->obsolete_since = clock_wall();
         r->in_progress = false;
-        if (leftovers_remove(conn, &pools, r, &kept) < 0)
-            log_info("VM %s: an obsolete disk file was not deleted: %s", r->vm, kept.msg);
+        records[n_obsolete++] = *r;
     }
+    remove_obsolete(conn, &pools, records, n_obsolete);
     leftovers_unlock();
     return 0;
 }
@@ -211,6 +202,45 @@ void disks_left(virConnectPtr conn, const struct hv_move *move)
         log_warn("VM %s: the old disk files were not deleted: %s", move->vm, err.msg);
 }
 
+static int sync_file(const char *path, struct err *err)
+{
+    if (files_is_below(path, "/dev")) /* the kernel syncs a block device when libvirt closes it */
+        return 0;
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (fd < 0 ? errno != ENOENT : fsync(fd) < 0)
+        return err_set(err, ERR_IO, "cannot write the copy %s to disk: %s", path, strerror(errno));
+    return 0;
+}
+
+/* A record that is not renewed gets sealed, and its file is then listed as a leftover. */
+static void renew_record(const char *path)
+{
+    struct file_record record;
+    struct err ignored; /* the next look tries again */
+    if (leftovers_lock(&ignored) < 0)
+        return;
+    if (file_record_get(path, &record) && file_record_is_incoming_transfer(&record)) {
+        record.since = clock_wall();
+        file_record_put(&record, &ignored);
+    }
+    leftovers_unlock();
+}
+
+int disks_sync_incoming_files(const char *uuid, struct err *err)
+{
+    size_t n;
+    _cleanup_(freep) struct file_record *records = file_records_list(&n);
+    for (const struct file_record *r = records; r < records + n; r++) {
+        if (!r->is_verbatim || r->kind != FILE_KIND_DISK_COPY || strcmp(r->uuid, uuid) != 0)
+            continue;
+        if (sync_file(r->path, err) < 0)
+            return -(int)err->code;
+        if (file_record_is_incoming_transfer(r) && clock_wall() - r->since >= RENEWAL_AGE)
+            renew_record(r->path);
+    }
+    return 0;
+}
+
 int disks_discard(virConnectPtr conn, const char *uuid, struct err *err)
 {
     return retire(conn, uuid, FILE_KIND_DISK_COPY, err);
@@ -222,6 +252,7 @@ struct copy {
     Skein__DiskImage disk;        /* only `path` is owned; a read-only file counts as a raw image */
     const char *digest;           /* checksum of a read-only file; NULL for a disk */
     const struct host_pool *pool; /* NULL: none */
+    uint64_t mib;                 /* the space that the complete copy takes */
     enum disk_preparation preparation;
     uint64_t freed_mib;      /* occupied by the file that is at the path now */
     bool created;            /* that file was created by Skein for this VM */
@@ -305,6 +336,7 @@ static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
                file_record_get(disk->path, &record);
     copy->created = own && record.kind == FILE_KIND_DISK_COPY;
     copy->pool = leftovers_pool_of(pools, disk->path);
+    copy->mib = disk_copy_mib(disk, move->how);
     copy->freed_mib = file != NULL ? file->allocated_mib : 0;
     copy->must_save =
         own && !disk->device && disk_must_be_saved(move, file) && !kept_disks_is_saved(&record);
@@ -339,7 +371,13 @@ static int plan_file(virConnectPtr conn, const struct host_pools *pools,
     for (size_t i = 0; i < copies->n; i++)
         if (strcmp(copies->items[i].disk.path, layer->path) == 0 && copies->items[i].digest != NULL)
             return 0;
-    if (probe_is_shared(pools->mounts, layer->path))
+    bool is_shared = probe_is_shared(pools->mounts, layer->path);
+    if (is_shared && disk_is_copied(disk, move->how)) /* nothing else would compare the two files */
+        return disk_refuse(err, FIT_FILE_DIFFERS, move, disk,
+                           "its local backing file %s is on shared storage on %s; use the same "
+                           "mounts on both hosts",
+                           layer->path, move->to);
+    if (is_shared)
         return 0;
     if (leftovers_find_user(conn, pools, layer->path, move->vm->uuid, &user, err) < 0)
         return -(int)err->code;
@@ -354,8 +392,8 @@ static int plan_file(virConnectPtr conn, const struct host_pools *pools,
     empty.path = xstrdup(layer->path);
     empty.format = (char *)"raw";
     empty.attributes = layer->attributes;
-    empty.allocated_mib = (layer->size_bytes + 0xfffff) >> 20;
     struct copy *copy = copies_add(copies, empty);
+    copy->mib = disk_read_only_file_mib(layer);
     copy->digest = layer->digest != NULL ? layer->digest : NEEDS_DIGEST_PENDING;
     copy->pool = pool;
     copy->preparation = preparation;
@@ -368,6 +406,25 @@ static bool file_system_of(const struct copy *copy, struct statvfs *ret)
            statvfs(copy->pool != NULL ? copy->pool->xml.path : copy->disk.path, ret) == 0;
 }
 
+/* Returns the space that the unfinished copies of other VMs will still take on the file system. */
+static uint64_t promised_mib(const struct statvfs *fs, const char *except_uuid)
+{
+    size_t n;
+    uint64_t mib = 0, bytes;
+    struct statvfs other;
+    _cleanup_(freep) struct file_record *records = file_records_list(&n);
+    for (const struct file_record *r = records; r < records + n; r++) {
+        bool is_unfinished = r->in_progress && r->version[0] == '\0' && r->expected_mib > 0;
+        if (!is_unfinished || strcmp(r->uuid, except_uuid) == 0)
+            continue;
+        if (statvfs(r->path, &other) < 0 || other.f_fsid != fs->f_fsid)
+            continue;
+        if (file_record_state(r, &bytes) == FILE_INTACT)
+            mib += r->expected_mib - MIN(bytes >> 20, r->expected_mib);
+    }
+    return mib;
+}
+
 /* Several pools can be on one file system. */
 static int check_space(const struct disk_move *move, const struct copy *copies, size_t n,
                        struct err *err)
@@ -377,20 +434,26 @@ static int check_space(const struct disk_move *move, const struct copy *copies, 
         if (!file_system_of(&copies[i], &fs))
             continue;
         uint64_t needed = 0, available = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
+        uint64_t reserve = 0;
         bool saves = false;
+        available -= MIN(promised_mib(&fs, move->vm->uuid), available);
         for (const struct copy *c = copies; c < copies + n; c++) {
             if (!file_system_of(c, &other) || other.f_fsid != fs.f_fsid)
                 continue;
             /* A file that is being saved exists twice, and its saved copy stays. */
-            needed += MAX(disk_copy_mib(&c->disk, move->how), c->must_save ? c->freed_mib : 0);
+            needed += MAX(c->mib, c->must_save ? c->freed_mib : 0);
             available += c->must_save ? 0 : c->freed_mib;
             saves = saves || c->must_save;
+            if (c->digest == NULL) /* a small read-only file must not block a migration */
+                reserve = (uint64_t)storage_reserve_mib((int64_t)(fs.f_blocks * fs.f_frsize >> 20));
         }
-        if (needed > available)
+        if (needed + reserve > available)
             return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
                                  "the disks of VM %s need %" PRIu64 " MiB on the file system of "
-                                 "%s, but %s has %" PRIu64 " MiB free there%s",
+                                 "%s, but %s has %" PRIu64 " MiB free there, of which %" PRIu64
+                                 " MiB must stay free%s",
                                  move->vm->name, needed, copies[i].disk.path, move->to, available,
+                                 reserve,
                                  saves ? "; free some space, or release the VM's kept disks (skein "
                                          "leftovers --release)"
                                        : "");
@@ -517,16 +580,43 @@ static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const 
         return reused && real != NULL && strcmp(real, path) != 0 ? 0 : -(int)err->code;
     if (copy->digest != NULL)
         snprintf(record.copy, sizeof record.copy, "%s", copy->digest);
+    record.expected_mib = copy->disk.device ? 0 : copy->mib;
+    record.is_verbatim = migration_is_verbatim_copy(move->how);
+    if (record.is_verbatim && copy->digest == NULL) /* it may be the backing file of the next VM */
+        snprintf(record.copy, sizeof record.copy, NEEDS_DIGEST_PENDING);
     return file_record_put(&record, err);
+}
+
+/* The source uploads the whole file, including its header, into an empty one. */
+static void make_placeholder(Skein__DiskImage *disk)
+{
+    if (disk->device)
+        return;
+    disk->format = (char *)"raw";
+    disk->capacity_bytes = disk->cluster_bytes = 0;
+    disk->encrypted = false;
+}
+
+static int plan_image(virConnectPtr conn, const struct host_pools *pools,
+                      const Skein__HostCapability *cap, const struct disk_move *move,
+                      const Skein__DiskImage *disk, struct copies *copies, struct err *err)
+{
+    struct copy *copy = copies_add(copies, disk_describe_dest_image(move, disk, cap));
+    if (plan_copy(conn, pools, move, copy, err) < 0)
+        return -(int)err->code;
+    if (!migration_is_verbatim_copy(move->how))
+        return 0;
+    make_placeholder(&copy->disk);
+    return verbatim_check_path(move, disk, copy->disk.path, err);
 }
 
 static int plan_disk(virConnectPtr conn, const struct host_pools *pools,
                      const Skein__HostCapability *cap, const struct disk_move *move,
                      const Skein__DiskImage *disk, struct copies *copies, struct err *err)
 {
-    if (disk_is_copied(disk, move->how))
-        return plan_copy(conn, pools, move,
-                         copies_add(copies, disk_describe_dest_image(move, disk, cap)), err);
+    if (disk_is_copied(disk, move->how) &&
+        plan_image(conn, pools, cap, move, disk, copies, err) < 0)
+        return -(int)err->code;
     for (size_t i = 0; i < disk->n_reads; i++)
         if (disk_copy_includes_read_only_file(disk, disk->reads[i], move->how) &&
             plan_file(conn, pools, cap, move, disk, disk->reads[i], copies, err) < 0)
@@ -541,8 +631,8 @@ static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
 {
     _cleanup_(copies_done) struct copies planned = {0};
     const Skein__VmDetail *vm = move->vm;
-    for (size_t i = 0; i < vm->n_disks; i++)
-        if (plan_disk(conn, pools, cap, move, vm->disks[i], &planned, err) < 0)
+    for (size_t i = 0; verbatim_image_at(vm, i) != NULL; i++)
+        if (plan_disk(conn, pools, cap, move, verbatim_image_at(vm, i), &planned, err) < 0)
             return -(int)err->code;
     const struct copy *copies = planned.items;
     size_t n = planned.n;
@@ -569,8 +659,10 @@ int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
     if (move->how.storage == MIGRATE_STORAGE_NONE || vm->n_disks == 0)
         return 0;
     bool complete = vm->name != NULL && vm->uuid != NULL;
-    for (size_t i = 0; i < vm->n_disks; i++)
-        complete = complete && vm->disks[i]->target != NULL && vm->disks[i]->format != NULL;
+    for (size_t i = 0; verbatim_image_at(vm, i) != NULL; i++) {
+        const Skein__DiskImage *disk = verbatim_image_at(vm, i);
+        complete = complete && disk->target != NULL && disk->format != NULL;
+    }
     if (!complete)
         return err_set(
             err, ERR_INVALID,

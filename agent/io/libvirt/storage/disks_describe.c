@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent/core/storage/disk_check.h"
+#include "agent/core/storage/verbatim.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/digest.h"
@@ -13,6 +13,7 @@
 #include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/open_images.h"
+#include "agent/io/libvirt/storage/snapshot_files.h"
 #include "agent/io/libvirt/storage/writers.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "proto/codec.h"
@@ -143,13 +144,16 @@ static bool is_shared(const struct context *c, const char *path)
 }
 
 /* The guest may write to a data file, so a checksum cannot stand in for sharing it. */
-static void check_data_file(const struct context *c, const Skein__DiskImage *disk,
+static void check_data_file(const struct context *c, Skein__DiskImage *disk,
                             const struct disk_layer *layer, const struct image *image)
 {
     const char *path = image->data_file[0] != '\0' ? image->data_file : layer->data_file;
     if ((disk->shared || disk->read_only) && !is_shared(c, path))
         xml_add_blocker(c->d->vm, "DISK_UNSUPPORTED", "move the data file to shared storage",
                         "disk %s keeps its data in the local file %s", disk->target, path);
+    /* A live copy merges a backing file with its data file, but a verbatim copy would miss it. */
+    if (!c->d->active && !is_shared(c, path))
+        set_unsupported(&disk->unsupported, "an external data file");
 }
 
 static void describe_top(const struct context *c, const struct disk_chain *chain,
@@ -209,9 +213,10 @@ static void add_read(const struct context *c, const struct disk_layer *layer, bo
     CODEC_SET(read, shared, backing ? is_shared(c, layer->path) : disk->shared);
     CODEC_SET(read, backing, backing);
     read->pool = xml_clean(layer->pool);
-    if (c->d->active && !read->shared && read->path != NULL && stat(read->path, &st) == 0 &&
-        S_ISREG(st.st_mode))
+    if (!read->shared && read->path != NULL && stat(read->path, &st) == 0 && S_ISREG(st.st_mode))
         CODEC_SET(read, size_bytes, (uint64_t)st.st_size);
+    if (read->has_size_bytes && !c->d->active)
+        CODEC_SET(read, allocated_mib, to_mib((uint64_t)st.st_blocks * 512));
     ARRAY_PUSH(disk->reads, disk->n_reads, read);
     bool comparable = read->path != NULL && !(backing && layer->kind == DISK_BLOCK);
     if (!read->shared && !comparable && layer->path != NULL && !disk->flattens)
@@ -336,6 +341,8 @@ void disks_describe(virDomainPtr dom, const char *text, const struct host_pools 
         return;
     if (d->active)
         open_images_describe(dom, pools->mounts, &chains, d);
+    else
+        snapshot_files_describe(dom, pools, vm);
     writers_describe(&(struct writers_host){pools->mounts, WRITERS_RUN_DIRECTORY}, text, vm);
     arrival_describe(pools, text, vm);
     arrival_describe(pools, next, vm);
@@ -357,6 +364,8 @@ static void refresh_read(Skein__VmDetail *vm, const Skein__DiskImage *disk, Skei
     free(TAKE_PTR(read->digest));
     /* A backup's overlay turns the whole disk into a backing file until the backup ends. */
     if (disk->flattens && state_is_blocked_by(vm, FIT_BACKUP))
+        return;
+    if (read->of_snapshot) /* it is copied like a disk, and never compared */
         return;
     if (read->shared || read->path == NULL || !digest_file(read->path, digest))
         return;
@@ -397,7 +406,7 @@ static void check_hung(const struct host_pools *pools, Skein__VmDetail *vm,
 
 void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
 {
-    static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
+    const struct migration_choice *full_copy = verbatim_choose_full_copy(vm);
     uint64_t total = 0, sent = 0;
     for (size_t i = 0; i < vm->n_disks && vm->manager == NULL; i++) {
         Skein__DiskImage *disk = vm->disks[i];
@@ -405,10 +414,10 @@ void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
         check_hung(pools, vm, disk);
         for (size_t k = 0; k < disk->n_reads; k++) {
             refresh_read(vm, disk, disk->reads[k]);
-            if (disk_copy_includes_read_only_file(disk, disk->reads[k], &full_copy))
-                sent += to_mib(disk->reads[k]->size_bytes);
+            if (disk_copy_includes_read_only_file(disk, disk->reads[k], full_copy))
+                sent += disk_read_only_file_mib(disk->reads[k]);
         }
-        if (!disk_is_copied(disk, &full_copy))
+        if (!disk_is_copied(disk, full_copy))
             continue;
         if (disk->path != NULL && !disk->device) {
             image_read(disk->path, disk->format,
@@ -418,8 +427,10 @@ void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
             if (vm->state != SKEIN__VM_STATE__VM_STOPPED && !leftovers_pool_of(pools, disk->path))
                 add_need(vm, "inspect", disk, disk->path);
         }
-        total += disk_copy_mib(disk, &full_copy);
+        total += disk_copy_mib(disk, full_copy);
     }
+    for (size_t i = 0; i < vm->n_snapshot_files; i++)
+        total += disk_copy_mib(vm->snapshot_files[i], full_copy);
     if (total > 0)
         vm->local_disk_mib = total + sent;
 }

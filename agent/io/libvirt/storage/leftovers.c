@@ -264,7 +264,7 @@ static const char *reason_to_keep(const struct host_pools *pools, const struct f
     image_read(record->path, NULL, 0, &image);
     if (!image.readable || stat(record->path, &st) < 0)
         return "the agent cannot read it";
-    if (image.snapshots > 0)
+    if (image.snapshots > 0 && !record->is_verbatim)
         return "it holds internal snapshots that were not copied";
     return st.st_nlink > 1 ? "it has other hard links" : NULL;
 }

@@ -117,6 +117,8 @@ static Skein__FileAttributes *describe_file(const struct original *o, const char
 static void describe_preallocation(const struct original *o, Skein__DiskImage *disk)
 {
     struct stat st;
+    if (o->vm->state == SKEIN__VM_STATE__VM_STOPPED) /* its files are copied as they are */
+        return;
     if (disk->attributes == NULL || disk->capacity_bytes == 0 || stat(disk->path, &st) < 0)
         return;
     bool is_qcow2 = text_is(disk->format, "qcow2");
@@ -125,8 +127,7 @@ static void describe_preallocation(const struct original *o, Skein__DiskImage *d
     if (!is_full && !has_metadata)
         return;
     /* libvirt preallocates no encrypted image, and a copy with discard='unmap' punches holes. */
-    if (disk->encrypted || (is_full && disk->discards) ||
-        o->vm->state == SKEIN__VM_STATE__VM_STOPPED) {
+    if (disk->encrypted || (is_full && disk->discards)) {
         if (is_full)
             add_need(o, NEED_CHANGE, disk->target, CHANGE_PREALLOCATION);
         return;
@@ -167,6 +168,9 @@ void likeness_describe(const Skein__HostCapability *home, Skein__VmDetail *vm)
         return;
     for (size_t i = 0; i < vm->n_disks; i++)
         describe_disk(&o, vm->disks[i]);
+    for (size_t i = 0; i < vm->n_snapshot_files; i++)
+        if (vm->snapshot_files[i]->path != NULL)
+            describe_disk(&o, vm->snapshot_files[i]);
     describe_nvram(&o);
 }
 

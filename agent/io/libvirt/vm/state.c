@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/core/storage/disk_check.h"
 #include "agent/io/definition/needs.h"
 #include "agent/io/definition/state.h"
 #include "agent/io/definition/xml_priv.h"
@@ -20,6 +21,9 @@
 #include "proto/codec.h"
 
 #define NEXT_START_REMEDY "change the definition (virsh edit {vm}), or use --accept-loss next-start"
+#define SNAPSHOTS_OFFLINE_REMEDY                                                                   \
+    "shut the VM down to move it with its snapshots (skein migrate --copy-storage {vm}), delete "  \
+    "them, or use --accept-loss snapshots"
 
 static void add_item(Skein__VmDetail *vm, enum inventory_item item)
 {
@@ -168,8 +172,17 @@ int state_list_vm_snapshot_files(virDomainPtr dom, struct state_strings *files, 
     return rc;
 }
 
-/* Only the metadata is transferred. A disk copy contains neither internal snapshots nor the other
- * layers and branches of external ones. */
+static bool has_local_disk(const Skein__VmDetail *vm)
+{
+    for (size_t i = 0; i < vm->n_disks; i++)
+        if (disk_is_copied(vm->disks[i],
+                           &(struct migration_choice){.storage = MIGRATE_STORAGE_ALL}))
+            return true;
+    return false;
+}
+
+/* A live disk copy contains neither internal snapshots nor the other layers and branches of
+ * external ones. Only the copy of a shut-off VM's files keeps them (storage/snapshot_files.h). */
 static void describe_snapshots(virDomainPtr dom, const struct host_pools *pools,
                                struct domain_xml *d)
 {
@@ -186,9 +199,12 @@ static void describe_snapshots(virDomainPtr dom, const struct host_pools *pools,
         return;
     }
     const char *local = NULL;
-    for (size_t i = 0; i < files.n && local == NULL; i++)
-        if (!snapshot_path_is_shared(pools, files.items[i], d->vm))
+    for (size_t i = 0; i < files.n; i++)
+        if (!snapshot_path_is_shared(pools, files.items[i], d->vm) && local == NULL)
             local = files.items[i];
+    bool is_copied = has_local_disk(d->vm);
+    if (is_copied && !d->active)
+        return;
     for (size_t i = 0; i < d->n_disks && local == NULL; i++) {
         char storage[CODEC_NAME_MAX + 1];
         bool shared;
@@ -199,7 +215,7 @@ static void describe_snapshots(virDomainPtr dom, const struct host_pools *pools,
     if (local == NULL)
         return;
     _cleanup_(freep) char *label = text_label(local, CODEC_NAME_MAX);
-    xml_add_blocker(d->vm, "SNAPSHOTS", remedy,
+    xml_add_blocker(d->vm, "SNAPSHOTS", is_copied ? SNAPSHOTS_OFFLINE_REMEDY : remedy,
                     "the VM has snapshots, and %s is not on shared storage", label);
 }
 

@@ -458,7 +458,7 @@ static void a_vm_that_is_shut_off_wants_no_network(void **state _unused_)
     _cleanup_(model_freep) struct model *m = model_with(
         "{'v':{'state':'stopped','hugepages_kib':1048576,'numa':9},'b':{'networks':['wan']}}");
     int v = model_find_vm(m, "v"), b = model_find_host(m, "b");
-    assert_int_equal(fit_offline(m, v, b, &why), FIT_OK);
+    assert_int_equal(fit_offline(m, v, b, false, &why), FIT_OK);
 }
 
 static void saved_memory_needs_its_cpu_and_networks(void **state _unused_)
@@ -468,8 +468,8 @@ static void saved_memory_needs_its_cpu_and_networks(void **state _unused_)
     _cleanup_(model_freep) struct model *net =
         model_with("{'v':{'state':'stopped','managed_save':true},'b':{'networks':['wan']}}");
     int v = model_find_vm(cpu, "v"), b = model_find_host(cpu, "b");
-    assert_int_equal(fit_offline(cpu, v, b, NULL), FIT_CPU_MODEL);
-    assert_int_equal(fit_offline(net, v, b, NULL), FIT_NETWORK);
+    assert_int_equal(fit_offline(cpu, v, b, false, NULL), FIT_CPU_MODEL);
+    assert_int_equal(fit_offline(net, v, b, false, NULL), FIT_NETWORK);
 }
 
 static void a_file_of_another_size_is_not_called_missing(void **state _unused_)
@@ -478,7 +478,7 @@ static void a_file_of_another_size_is_not_called_missing(void **state _unused_)
     _cleanup_(model_freep) struct model *m =
         model_with("{'v':{'state':'stopped','needs':['file@+kernel:/boot/a 9']},"
                    "'b':{'offers':['file:/boot/a 8']}}");
-    assert_int_equal(fit_offline(m, model_find_vm(m, "v"), model_find_host(m, "b"), &why),
+    assert_int_equal(fit_offline(m, model_find_vm(m, "v"), model_find_host(m, "b"), false, &why),
                      FIT_NEXT_START);
     assert_string_equal(why.message,
                         "/boot/a, which v reads as kernel, has different contents on b");
@@ -515,7 +515,7 @@ static void a_shut_off_vm_must_be_started_for_a_disk_copy(void **state _unused_)
     struct fit_refusal why = {0};
     _cleanup_(model_freep) struct model *m =
         model_with("{'v':{'state':'stopped','local_disk_mib':5}}");
-    assert_int_equal(fit_offline(m, model_find_vm(m, "v"), model_find_host(m, "b"), &why),
+    assert_int_equal(fit_offline(m, model_find_vm(m, "v"), model_find_host(m, "b"), false, &why),
                      FIT_LOCAL_DISK);
     assert_non_null(strstr(why.relax, "start the VM"));
 }

@@ -353,6 +353,9 @@ static void pool_moves(void **state)
     assert_string_equal(check(&f), "STORAGE_SPACE");
     pool.free_mib = 5;
     assert_string_equal(check(&f), "");
+    pool.total_mib = 20; /* 1 MiB must stay free */
+    assert_string_equal(check(&f), "STORAGE_SPACE");
+    pool.total_mib = 0;
     pool.no_holes = 1;
     assert_string_equal(check(&f), "");
     f.disk.format = (char *)"raw";
@@ -454,6 +457,47 @@ static void a_read_only_file_replaces_only_its_own_leftover(void **state _unused
     }
 }
 
+static void a_verbatim_copy_loses_nothing_and_overwrites_nothing(void **state _unused_)
+{
+    struct fixture f;
+    init(&f);
+    f.how.mode = MIGRATE_OFFLINE;
+    f.disk.snapshots = f.disk.bitmaps = 1;
+    f.disk.compressed_mib = f.disk.backing_mib = 50;
+    assert_string_equal(check(&f), "");
+    assert_int_equal(disk_copy_mib(&f.disk, &f.how), 5);
+    assert_int_equal(disk_growth_mib(&f.disk, &f.how), 95);
+    f.to.n_disk_files = 1;
+    f.file.blank = 1;
+    f.how.accepted = inventory_bit(ITEM_DESTINATION_FILES);
+    assert_string_equal(check(&f), "DISK_EXISTS");
+    f.file.owner = (char *)UUID;
+    assert_int_equal(preparation(&f, true), DISK_REPLACE);
+    f.to.n_pool_directories = 0;
+    assert_string_equal(check(&f), "DISK_NO_POOL");
+}
+
+static void a_verbatim_copy_needs_every_file(void **state _unused_)
+{
+    struct fixture f;
+    init(&f);
+    f.how.mode = MIGRATE_OFFLINE;
+    f.disk.n_reads = 1;
+    assert_string_equal(check(&f), "DISK_UNSUPPORTED"); /* the backing file has no size */
+    f.base.size_bytes = 4096 * MIB;
+    assert_true(disk_copy_includes_read_only_file(&f.disk, &f.base, &f.how));
+    f.offer = (char *)"digest:/images/base bb";
+    f.to.n_offers = 1;
+    assert_string_equal(check(&f), "FILE_DIFFERS");
+    f.offer = (char *)"digest:/images/base aa";
+    assert_string_equal(check(&f), "");
+    Skein__DiskImage memory = SKEIN__DISK_IMAGE__INIT, *files = &memory;
+    memory.path = (char *)"/elsewhere/web.mem";
+    f.vm.snapshot_files = &files;
+    f.vm.n_snapshot_files = 1;
+    assert_string_equal(check(&f), "DISK_NO_POOL");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -476,6 +520,8 @@ int main(void)
         cmocka_unit_test(a_private_secret_must_be_accepted_where_nothing_tests_it),
         cmocka_unit_test(a_pointless_or_incomplete_choice_of_disks_is_refused),
         cmocka_unit_test(pool_moves),
+        cmocka_unit_test(a_verbatim_copy_loses_nothing_and_overwrites_nothing),
+        cmocka_unit_test(a_verbatim_copy_needs_every_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,344 @@
+#include "agent/io/libvirt/host/file_copy.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "agent/io/libvirt/host/file_window.h"
+#include "agent/io/libvirt/host/host_file.h"
+#include "agent/io/libvirt/storage/likeness.h"
+#include "proto/base/clock.h"
+
+#define CHUNK_BYTES ((size_t)262120) /* the largest stream message that every libvirt accepts */
+#define HOLE_RECEIVED (-3)           /* from virStreamRecvFlags() */
+#define BURST_NS INT64_C(100000000)  /* a limited copy may catch up on this much idle time */
+
+/* ---- progress and bandwidth; all in struct libvirt_move ---- */
+
+/* Requires lv->lock. */
+static struct libvirt_move *find_move(struct libvirt *lv, const char *uuid)
+{
+    struct libvirt_move *m = lv->moves;
+    while (m != NULL && strcmp(m->uuid, uuid) != 0)
+        m = m->next;
+    return m;
+}
+
+void file_copy_expect(const struct file_copy *c, uint64_t bytes)
+{
+    pthread_mutex_lock(&c->lv->lock);
+    struct libvirt_move *m = find_move(c->lv, c->uuid);
+    if (m != NULL) {
+        m->files.expected_bytes = MAX(m->files.expected_bytes, m->files.sent_bytes + bytes);
+        m->files.began = m->files.began != 0 ? m->files.began : clock_mono();
+    }
+    pthread_mutex_unlock(&c->lv->lock);
+}
+
+static void set_copying(const struct file_copy *c, bool is_copying)
+{
+    pthread_mutex_lock(&c->lv->lock);
+    struct libvirt_move *m = find_move(c->lv, c->uuid);
+    if (m != NULL)
+        m->files.is_copying = is_copying;
+    pthread_mutex_unlock(&c->lv->lock);
+}
+
+bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret)
+{
+    pthread_mutex_lock(&lv->lock);
+    const struct libvirt_move *m = find_move(lv, uuid);
+    bool is_copying = m != NULL && m->files.is_copying;
+    if (is_copying) {
+        ret->total_mib = MAX(m->files.expected_bytes, m->files.sent_bytes) >> 20;
+        ret->transferred_mib = m->files.sent_bytes >> 20;
+        ret->remaining_mib = ret->total_mib - ret->transferred_mib;
+        ret->elapsed_ms = (uint64_t)(clock_mono() - m->files.began);
+        uint64_t rate = (m->files.sent_bytes >> 10) * 1000000 / 1024 / (ret->elapsed_ms + 1);
+        ret->bandwidth_milli_mib_s = (uint32_t)MIN(rate, (uint64_t)UINT32_MAX);
+    }
+    pthread_mutex_unlock(&lv->lock);
+    return is_copying;
+}
+
+void file_copy_set_bandwidth(struct libvirt *lv, const char *uuid, uint32_t mib_s)
+{
+    pthread_mutex_lock(&lv->lock);
+    struct libvirt_move *m = find_move(lv, uuid);
+    if (m != NULL)
+        m->files.limit_mib_s = mib_s;
+    pthread_mutex_unlock(&lv->lock);
+}
+
+/* Counts sent bytes, and waits until the bandwidth limit allows more. */
+static void account(const struct file_copy *c, size_t bytes)
+{
+    int64_t now_ns = clock_mono() * 1000000, wait_ns = 0;
+    pthread_mutex_lock(&c->lv->lock);
+    struct libvirt_move *m = find_move(c->lv, c->uuid);
+    if (m != NULL)
+        m->files.sent_bytes += bytes;
+    if (m != NULL && m->files.limit_mib_s > 0) {
+        int64_t takes_ns = (int64_t)bytes * 1000000000 / ((int64_t)m->files.limit_mib_s << 20);
+        m->files.next_ns = MAX(m->files.next_ns, now_ns - BURST_NS) + takes_ns;
+        wait_ns = m->files.next_ns - now_ns;
+    }
+    pthread_mutex_unlock(&c->lv->lock);
+    if (wait_ns > 0)
+        nanosleep(&(struct timespec){wait_ns / 1000000000, wait_ns % 1000000000}, NULL);
+}
+
+/* ---- streams ---- */
+
+static void stream_abort(virStreamPtr *stream)
+{
+    if (*stream == NULL)
+        return;
+    virStreamAbort(*stream);
+    virStreamFree(*stream);
+}
+
+/* An upload has been written when this returns. */
+static int stream_finish(virStreamPtr *stream, const char *path, struct err *err)
+{
+    int rc = virStreamFinish(*stream) < 0 ? libvirt_error(err, "cannot close %s", path) : 0;
+    virStreamFree(TAKE_PTR(*stream));
+    return rc;
+}
+
+/* ---- the original ---- */
+
+struct original {
+    const char *path;
+    uint64_t size;
+    bool is_sparse;
+    int fd;             /* of a file; -1 for a logical volume */
+    struct stat opened; /* of a file */
+    virConnectPtr here; /* reads a logical volume; NULL for a file */
+    struct file_window window;
+};
+
+static void original_close(struct original *o)
+{
+    if (o->fd >= 0)
+        close(o->fd);
+    file_window_done(&o->window);
+}
+
+static int original_open(struct original *o, struct err *err)
+{
+    o->fd = open(o->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (o->fd < 0 || fstat(o->fd, &o->opened) < 0)
+        return err_set(err, ERR_IO, "cannot read %s: %s", o->path, strerror(errno));
+    if (!S_ISREG(o->opened.st_mode))
+        return err_set(err, ERR_INCOMPATIBLE, "%s is not a regular file", o->path);
+    o->size = (uint64_t)o->opened.st_size;
+    /* SEEK_HOLE also finds preallocated space, which must stay allocated. */
+    o->is_sparse = (uint64_t)o->opened.st_blocks * 512 < o->size;
+    return 0;
+}
+
+static uint64_t data_bytes(const struct original *o)
+{
+    return o->is_sparse ? file_window_count_data(o->fd, o->size) : o->size;
+}
+
+uint64_t file_copy_measure(const char *path)
+{
+    _cleanup_(original_close) struct original o = {.path = path, .fd = -1};
+    return original_open(&o, &(struct err){0}) == 0 ? data_bytes(&o) : 0;
+}
+
+static int read_volume(struct original *o, struct err *err)
+{
+    _cleanup_(stream_abort) virStreamPtr stream = NULL;
+    size_t length = (size_t)MIN(o->size - o->window.offset, (uint64_t)FILE_WINDOW_BYTES);
+    char *data = file_window_add_data(&o->window, length);
+    const struct host_file_range range = {o->window.offset, length, false};
+    if (host_file_open_for_reading(o->here, o->path, range, &stream, err) < 0)
+        return -(int)err->code;
+    for (size_t done = 0; done < length;) {
+        int n = virStreamRecv(stream, data + done, MIN(length - done, CHUNK_BYTES));
+        if (n < 0)
+            return libvirt_error(err, "cannot read %s", o->path);
+        if (n == 0)
+            return err_set(err, ERR_IO, "the logical volume %s has shrunk", o->path);
+        done += (size_t)n;
+    }
+    return stream_finish(&stream, o->path, err);
+}
+
+/* Returns 1 if it has read another window, and 0 at the end. */
+static int read_next_window(struct original *o, struct err *err)
+{
+    struct stat now;
+    file_window_advance(&o->window);
+    if (o->here != NULL && o->window.offset == o->size)
+        return 0;
+    if (o->here != NULL)
+        return read_volume(o, err) < 0 ? -(int)err->code : 1;
+    if (fstat(o->fd, &now) < 0 || now.st_mtim.tv_sec != o->opened.st_mtim.tv_sec ||
+        now.st_mtim.tv_nsec != o->opened.st_mtim.tv_nsec)
+        return err_set(err, ERR_CONFLICT, "%s was modified while it was being copied", o->path);
+    if (file_window_read(&o->window, o->fd, o->size, o->is_sparse, err) < 0)
+        return err_wrap(err, "cannot read %s", o->path);
+    return o->window.length > 0;
+}
+
+/* ---- one window ---- */
+
+static int send_data(const struct file_copy *c, virStreamPtr stream,
+                     const struct file_extent *extent, const char *to, struct err *err)
+{
+    for (size_t sent = 0; sent < extent->length;) {
+        if (libvirt_is_cancelled(c->lv, c->uuid))
+            return err_set(err, ERR_CANCELLED, "the copy of %s was cancelled", to);
+        int n = virStreamSend(stream, extent->data + sent,
+                              MIN((size_t)extent->length - sent, CHUNK_BYTES));
+        if (n <= 0)
+            return libvirt_error(err, "cannot write %s", to);
+        sent += (size_t)n;
+        account(c, (size_t)n);
+    }
+    return 0;
+}
+
+static int send_window(const struct file_copy *c, const struct original *o, const char *to,
+                       struct err *err)
+{
+    const struct file_window *w = &o->window;
+    _cleanup_(stream_abort) virStreamPtr stream = NULL;
+    const struct host_file_range range = {w->offset, w->length, o->is_sparse};
+    if (host_file_open_for_writing(c->there, to, range, &stream, err) < 0)
+        return -(int)err->code;
+    for (const struct file_extent *e = w->extents; e < w->extents + w->n_extents; e++) {
+        if (e->data != NULL && send_data(c, stream, e, to, err) < 0)
+            return -(int)err->code;
+        if (e->data == NULL && virStreamSendHole(stream, (long long)e->length, 0) < 0)
+            return libvirt_error(err, "cannot write %s", to);
+    }
+    return stream_finish(&stream, to, err);
+}
+
+/* Returns 1 if the destination's file has the contents of the window, and 0 if not. */
+static int compare_window(const struct file_copy *c, const struct original *o, const char *to,
+                          struct err *err)
+{
+    const struct file_window *w = &o->window;
+    struct file_window_cursor at = {0};
+    _cleanup_(stream_abort) virStreamPtr stream = NULL;
+    _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
+    const struct host_file_range range = {w->offset, w->length, o->is_sparse};
+    if (host_file_open_for_reading(c->there, to, range, &stream, err) < 0)
+        return -(int)err->code;
+    for (;;) {
+        int n = virStreamRecvFlags(stream, chunk, CHUNK_BYTES, VIR_STREAM_RECV_STOP_AT_HOLE);
+        long long length = n;
+        if (n == 0)
+            break;
+        if (n == HOLE_RECEIVED && virStreamRecvHole(stream, &length, 0) < 0)
+            length = -1;
+        if (length < 0)
+            return libvirt_error(err, "cannot read %s", to);
+        if (!file_window_matches(w, &at, n > 0 ? chunk : NULL, (uint64_t)length))
+            return 0;
+    }
+    return stream_finish(&stream, to, err) < 0 ? -(int)err->code : at.extent == w->n_extents;
+}
+
+/* ---- whole files ---- */
+
+static int copy_windows(const struct file_copy *c, struct original *o, const char *to,
+                        struct err *err)
+{
+    for (;;) {
+        int more = read_next_window(o, err);
+        if (more <= 0)
+            return more;
+        int equal = send_window(c, o, to, err) < 0 ? -1 : compare_window(c, o, to, err);
+        if (equal < 0)
+            return -(int)err->code;
+        if (equal == 0)
+            return err_set(err, ERR_IO,
+                           "the copy of %s differs from the original; check the free space and "
+                           "the disks of the destination",
+                           o->path);
+    }
+}
+
+static int copy_contents(const struct file_copy *c, struct original *o, const char *to,
+                         struct err *err)
+{
+    file_copy_expect(c, data_bytes(o));
+    set_copying(c, true);
+    int rc = copy_windows(c, o, to, err);
+    set_copying(c, false);
+    return rc;
+}
+
+int file_copy_compare(const struct file_copy *c, const char *path, enum file_copy_target *ret,
+                      struct err *err)
+{
+    _cleanup_(original_close) struct original o = {.path = path, .fd = -1};
+    uint64_t size = 0;
+    int exists = original_open(&o, err) < 0 ? -1 : host_file_get_size(c->there, path, &size, err);
+    if (exists < 0)
+        return -(int)err->code;
+    *ret = exists > 0 ? FILE_COPY_DIFFERENT : FILE_COPY_ABSENT;
+    if (exists == 0 || size != o.size)
+        return 0;
+    int more, equal = 1;
+    while (equal > 0 && (more = read_next_window(&o, err)) != 0)
+        equal = more < 0 ? more : compare_window(c, &o, path, err);
+    if (equal > 0)
+        *ret = FILE_COPY_EQUAL;
+    return MIN(equal, 0);
+}
+
+int file_copy_create(const struct file_copy *c, const char *path, bool replace, struct err *err)
+{
+    _cleanup_(original_close) struct original o = {.path = path, .fd = -1};
+    _cleanup_call_ struct libvirt_call here = {0};
+    _cleanup_(freep) char *permissions = NULL;
+    if (libvirt_begin(c->lv, &here, err) < 0 ||
+        likeness_remote_permissions_xml(path, here.conn, c->there, &permissions, err) < 0)
+        return -(int)err->code;
+    /* The local file is opened first: its contents survive even if both paths are one file. */
+    if (original_open(&o, err) < 0 || (replace && host_file_delete(c->there, path, err) < 0) ||
+        host_file_create(c->there, path, o.size, permissions, err) < 0)
+        return -(int)err->code;
+    return copy_contents(c, &o, path, err);
+}
+
+/* The VM may have got other disks after the destination prepared its files. */
+static int check_prepared(const struct file_copy *c, const char *to, uint64_t expected_size,
+                          struct err *err)
+{
+    uint64_t size = 0;
+    int exists = host_file_get_size(c->there, to, &size, err);
+    if (exists < 0)
+        return exists;
+    if (exists == 0 || size != expected_size)
+        return err_set(err, ERR_CONFLICT, "the destination has not prepared %s for the copy", to);
+    return 0;
+}
+
+int file_copy_fill(const struct file_copy *c, const char *path, const char *to, struct err *err)
+{
+    _cleanup_(original_close) struct original o = {.path = path, .fd = -1};
+    if (original_open(&o, err) < 0 || check_prepared(c, to, 0, err) < 0)
+        return -(int)err->code;
+    return copy_contents(c, &o, to, err);
+}
+
+int file_copy_fill_volume(const struct file_copy *c, virConnectPtr here, const char *path,
+                          uint64_t size, const char *to, struct err *err)
+{
+    _cleanup_(original_close) struct original o = {
+        .path = path, .size = size, .fd = -1, .here = here};
+    if (check_prepared(c, to, size, err) < 0)
+        return -(int)err->code;
+    return copy_contents(c, &o, to, err);
+}

@@ -1,0 +1,46 @@
+/* file_copy.h - copies a local file or logical volume to another host, byte for byte and in
+ * constant memory. Every copy is read back and compared. A sparse file stays sparse, and a fully
+ * allocated file stays allocated. A partial file remains after a failure. */
+#ifndef SKEIN_AGENT_IO_LIBVIRT_HOST_FILE_COPY_H
+#define SKEIN_AGENT_IO_LIBVIRT_HOST_FILE_COPY_H
+
+#include "agent/io/libvirt/libvirt.h"
+
+/* The migration that a copy belongs to. The copy reports its progress there, obeys its bandwidth
+ * limit, and stops with ERR_CANCELLED when it is cancelled. */
+struct file_copy {
+    struct libvirt *lv;
+    const char *uuid;    /* of the VM */
+    virConnectPtr there; /* the destination */
+};
+
+enum file_copy_target { FILE_COPY_ABSENT, FILE_COPY_EQUAL, FILE_COPY_DIFFERENT };
+
+/* Compares the local file with the destination's file at the same path. */
+int file_copy_compare(const struct file_copy *c, const char *path, enum file_copy_target *ret,
+                      struct err *err);
+
+/* Creates the file at the same path. An existing file is an error unless `replace` is set. */
+int file_copy_create(const struct file_copy *c, const char *path, bool replace, struct err *err);
+
+/* Writes the file into the empty file `to`, which the destination has prepared. */
+int file_copy_fill(const struct file_copy *c, const char *path, const char *to, struct err *err);
+
+/* Writes a logical volume of `size` bytes into the volume `to` of the same size. The agent cannot
+ * open block devices, so it reads the volume through the local libvirt, `here`. */
+int file_copy_fill_volume(const struct file_copy *c, virConnectPtr here, const char *path,
+                          uint64_t size, const char *to, struct err *err);
+
+/* Returns the number of bytes that a copy of the file sends, or 0 if it cannot be read. */
+uint64_t file_copy_measure(const char *path);
+
+/* Announces that the next copies send this many bytes, so that their progress has one total. */
+void file_copy_expect(const struct file_copy *c, uint64_t bytes);
+
+/* Returns true and fills *ret if the VM's migration is copying files. */
+bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret);
+
+/* Changes the bandwidth limit of the VM's copies. 0 removes the limit. */
+void file_copy_set_bandwidth(struct libvirt *lv, const char *uuid, uint32_t mib_s);
+
+#endif
