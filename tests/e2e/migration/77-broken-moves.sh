@@ -129,13 +129,19 @@ done
 vm=common directory=$SHARED options=()
 start_full_vm $vm $directory
 break_each_phase
-home=hv1
+has_own_definition() { virsh_on "$1" list --all --persistent --name | has -x $vm && omits persistent_state virsh_on "$1" dumpxml --inactive $vm; }
+virsh_on hv1 destroy $vm >/dev/null
+check "it migrates offline" migrated --mode offline $vm hv2
+check "its definition replaces the temporary one" has_own_definition hv2
+virsh_on hv2 start $vm >/dev/null
 if [ -n "$swtpm" ]; then
-    home=hv2
-    check "it migrates with its shared state" migrated $vm hv2
-    check "the temporary definition is replaced" omits persistent_state virsh_on hv2 dumpxml --inactive $vm
+    check "it migrates live with its shared state" migrated $vm hv1
+    check "its definition replaces the temporary one again" has_own_definition hv1
+    virsh_on hv1 undefine --keep-nvram --keep-tpm --snapshots-metadata $vm >/dev/null
+    check "it also migrates as a transient VM" migrated $vm hv2
+    check "which it remains" omits $vm virsh_on hv2 list --all --persistent --name
 fi
 check "no state is reported as lost" omits VM_STATE_LOST eval 'skein_on hv1 status || :'
-lab exec $home sh -c 'rm "$0"/tpm2/*.permall' "$TPM_STATE/$uuid"
-virsh_on $home "suspend $vm; resume $vm" >/dev/null # so that the host describes the VM again
+lab exec hv2 sh -c 'rm "$0"/tpm2/*.permall' "$TPM_STATE/$uuid"
+virsh_on hv2 "suspend $vm; resume $vm" >/dev/null # so that the host describes the VM again
 check "lost TPM state is an error" wait_until 15 prints "TPM state of VM common" eval 'skein_on hv1 status || :'

@@ -42,6 +42,7 @@
  *   nvram_created     the destination had no such file before
  *   tpm               the path of TPM state on shared storage
  *   tpm_guarded       this transfer has defined the VM on the destination (vm/tpm.h)
+ *   tpm_guard_extra   no persistent definition migrates, so nothing replaces that guard
  *   save              the path of the managed save image
  *   save_copied       the destination has a copy, complete or not, that this transfer created
  *   save_running      the guest was running, not paused, when it was saved
@@ -366,6 +367,8 @@ static int guard_tpm(struct transfer *t, virDomainPtr dom, struct err *err)
         return -(int)err->code;
     if (there.persistent) /* an old definition has the same effect */
         return 0;
+    if (!t->move->persistent && t->move->how.mode != MIGRATE_OFFLINE)
+        json_object_set_new(t->record, "tpm_guard_extra", json_true());
     if (record_flag(t, "tpm_guarded", err) < 0)
         return -(int)err->code;
     return tpm_define_guard(dom, t->peer.conn, err);
@@ -497,9 +500,7 @@ static int register_save(struct transfer *t, virDomainPtr dom, struct err *err)
 /* Without a persistent definition to replace it, the guard would outlive a transient VM. */
 static int restore_transience(const struct transfer *t, virDomainPtr dom, struct err *err)
 {
-    if (t->move->persistent || t->move->how.mode == MIGRATE_OFFLINE)
-        return 0;
-    if (!json_path_is_true(t->record, "tpm_guarded") || virDomainIsPersistent(dom) == 0)
+    if (!json_path_is_true(t->record, "tpm_guard_extra") || virDomainIsPersistent(dom) == 0)
         return 0;
     return tpm_undefine_guard(dom, err);
 }
