@@ -43,10 +43,8 @@ char *summary_describe_plans(const json_t *policy)
 {
     static const struct {
         const char *key, *noun;
-    } counts[] = {{"plans", "plan"},
-                  {"migrations", "migration"},
-                  {"standbys", "power-off"},
-                  {"wake_ups", "wake-up"},
+    } counts[] = {{"plans", "plan"},      {"migrations", "migration"}, {"stops", "VM stop"},
+                  {"starts", "VM start"}, {"standbys", "power-off"},   {"wake_ups", "wake-up"},
                   {"failures", "failure"}};
 
     struct buf text = {0};

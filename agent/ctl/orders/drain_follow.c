@@ -5,6 +5,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "agent/ctl/show/vm_outcomes.h"
 #include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -336,7 +337,8 @@ static const struct table_column columns[] = {
 
 void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
 {
-    size_t n = 0, moved = 0, all = 0;
+    _cleanup_json_ json_t *actions = json_array();
+    size_t n = 0;
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
     JSON_EACH (plan, plans) {
         struct err err;
@@ -348,12 +350,12 @@ void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
         n++;
         text_tidy_json(&report);
         JSON_EACH (move, json_object_get(report, "moves")) {
-            all++;
-            moved += json_path_equals(move, "state", "SUCCEEDED");
+            json_array_append(actions, move);
             table_add_row(t, move);
         }
     }
     table_print(t, to);
-    if (all > 0)
-        fprintf(to, "\n%zu of %zu moved by %zu plan%s\n", moved, all, n, n == 1 ? "" : "s");
+    _cleanup_(freep) char *outcomes = vm_outcomes_describe(actions);
+    if (outcomes != NULL)
+        fprintf(to, "\n%s by %zu plan%s\n", outcomes, n, n == 1 ? "" : "s");
 }

@@ -67,6 +67,10 @@ static void put_sums(FILE *to, const json_t *doc)
     fputs("<dl class=\"sums\">\n", to);
     page_sum(to, "plans", text_number(number_at(doc, "plans"), a), "");
     page_sum(to, "VMs moved", text_number(sum_of(reasons, "succeeded"), a), "");
+    if (number_at(doc, "stopped") > 0)
+        page_sum(to, "VMs stopped", text_number(number_at(doc, "stopped"), a), "");
+    if (number_at(doc, "started") > 0)
+        page_sum(to, "VMs started", text_number(number_at(doc, "started"), a), "");
     page_sum(to, "failures", text_number(sum_of(json_at(doc, "causes"), "moves"), a), "");
     page_sum(to, "longest downtime", text_ms(number_at(doc, "downtime_ms.longest"), a), "");
     page_sum(to, "host hours saved", with_unit(milli_at(doc, "saved.host_hours"), "", a), "");

@@ -41,7 +41,7 @@ static json_t *spread(struct figures *f)
 struct totals {
     json_t *states, *classes, *outcomes, *failures; /* owned by the answer */
     struct figures durations, downtimes, errors;
-    int64_t mib, moves, ended, succeeded;
+    int64_t mib, moves, ended, succeeded, stopped, started;
 };
 
 /* Returns true if the action has ended, including one that the leader cancelled as invalid. */
@@ -67,16 +67,19 @@ static void add_move(struct totals *m, const json_t *move)
     bool succeeded = json_path_equals(move, "state", "SUCCEEDED");
     if (text_at(move, "failure.kind") != NULL)
         json_count_up(m->failures, text_at(move, "failure.kind"));
-    bool is_power_action =
-        json_path_equals(move, "type", "wake") || json_path_equals(move, "type", "standby");
-    if (is_power_action) /* a boot would also distort the durations */
+    if (number_at(move, "transferred_mib") != QUANTITY_UNKNOWN)
+        m->mib = sat_add(m->mib, number_at(move, "transferred_mib"));
+    if (succeeded) {
+        m->stopped += json_path_equals(move, "type", "shutdown");
+        m->stopped += json_path_equals(move, "type", "suspend");
+        m->started += json_path_equals(move, "type", "start");
+    }
+    if (!text_is_move(move)) /* a boot or a shutdown would also distort the durations */
         return;
     m->moves++;
     m->ended += has_ended(move);
     m->succeeded += succeeded;
     json_count_up(m->outcomes, state);
-    if (number_at(move, "transferred_mib") != QUANTITY_UNKNOWN)
-        m->mib = sat_add(m->mib, number_at(move, "transferred_mib"));
     if (!succeeded)
         return;
     add(&m->durations, ms);
@@ -244,6 +247,8 @@ json_t *month_plans(const char *month, const json_t *reports)
         (json_int_t)m.mib, "duration_ms", spread(&m.durations), "downtime_ms", spread(&m.downtimes),
         "prediction_error_pct", median(&m.errors), "success_pct",
         m.ended > 0 ? json_integer((json_int_t)(m.succeeded * 100 / m.ended)) : json_null());
+    json_put_integer(o, "stopped", m.stopped);
+    json_put_integer(o, "started", m.started);
     free(m.durations.items);
     free(m.downtimes.items);
     free(m.errors.items);

@@ -18,6 +18,9 @@ static void put_plans(FILE *to, const json_t *o)
     put_counts(to, "plans", json_object_get(o, "states"));
     put_counts(to, "classes", json_object_get(o, "classes"));
     put_counts(to, "moves", json_object_get(o, "outcomes"));
+    if (number_at(o, "stopped") > 0 || number_at(o, "started") > 0)
+        fprintf(to, "VMs       %lld stopped, %lld started\n", (long long)number_at(o, "stopped"),
+                (long long)number_at(o, "started"));
     put_counts(to, "failures", json_object_get(o, "failures"));
     if (number_at(o, "success_pct") != QUANTITY_UNKNOWN)
         fprintf(to, "success   %lld %%\n", (long long)number_at(o, "success_pct"));

@@ -204,6 +204,11 @@ static void count_action(json_t *counts, const json_t *action)
         json_count_up(counts, "standbys");
     else if (json_path_equals(action, "type", "wake"))
         json_count_up(counts, "wake_ups");
+    else if (json_path_equals(action, "type", "shutdown") ||
+             json_path_equals(action, "type", "suspend"))
+        json_count_up(counts, "stops");
+    else if (json_path_equals(action, "type", "start"))
+        json_count_up(counts, "starts");
 }
 
 static bool count_automatic_plan(void *policies, const struct archive_event *event)
@@ -214,8 +219,8 @@ static bool count_automatic_plan(void *policies, const struct archive_event *eve
         return true;
     json_t *counts = json_find_object_by_string(policies, "policy", policy);
     if (counts == NULL) {
-        counts = json_pack("{s:s, s:i, s:i, s:i, s:i}", "policy", policy, "migrations", 0,
-                           "standbys", 0, "wake_ups", 0, "failures", 0);
+        counts = json_pack("{s:s, s:i, s:i, s:i, s:i, s:i, s:i}", "policy", policy, "migrations", 0,
+                           "stops", 0, "starts", 0, "standbys", 0, "wake_ups", 0, "failures", 0);
         json_array_append_new(policies, counts);
     }
     json_count_up(counts, "plans");

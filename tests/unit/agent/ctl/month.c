@@ -5,6 +5,7 @@
 #include "agent/ctl/report/month_plans.h"
 #include "agent/ctl/report/month_show.h"
 #include "agent/ctl/show/text.h"
+#include "agent/ctl/show/vm_outcomes.h"
 #include "proto/canon.h"
 
 /* ' stands for ". */
@@ -195,6 +196,24 @@ static void the_totals_agree_with_the_actions(void **state _unused_)
     assert_int_equal(number_at(doc, "success_pct"), 50);
 }
 
+static void a_shutdown_is_no_move(void **state _unused_)
+{
+    _cleanup_json_ json_t *reports =
+        parse("[{'id':'a','state':'PARTIAL','moves':[{'vm':'a','state':'FAILED'},"
+              "{'vm':'a','state':'SUCCEEDED'},{'vm':'b','state':'FAILED'},"
+              "{'vm':'c','state':'NEEDS_OPERATOR'},{'vm':'hv1','type':'wake','state':'SUCCEEDED'},"
+              "{'vm':'d','type':'shutdown','state':'SUCCEEDED','duration_ms':9000},"
+              "{'vm':'d','type':'start','state':'SUCCEEDED'}]}]");
+    _cleanup_json_ json_t *doc = month_plans("2026-11", reports);
+    assert_int_equal(number_at(doc, "moves"), 4);
+    assert_int_equal(number_at(doc, "outcomes.SUCCEEDED"), 1);
+    assert_int_equal(number_at(doc, "stopped"), 1);
+    assert_int_equal(number_at(doc, "started"), 1);
+    assert_true(json_is_null(json_at(doc, "duration_ms.longest")));
+    _cleanup_(freep) char *text = vm_outcomes_describe(json_at(doc, "actions"));
+    assert_string_equal(text, "1 of 4 moved, 1 stopped, 1 left behind, 1 unknown");
+}
+
 #define SHOWN(call)                                                                                \
     ({                                                                                             \
         char *text_ = NULL;                                                                        \
@@ -245,6 +264,7 @@ int main(void)
         cmocka_unit_test(a_day_has_its_highest_heat),
         cmocka_unit_test(moves_are_counted_by_reason_and_cause),
         cmocka_unit_test(the_totals_agree_with_the_actions),
+        cmocka_unit_test(a_shutdown_is_no_move),
         cmocka_unit_test(text_stays_text),
         cmocka_unit_test(a_mail_has_short_plain_lines),
     };
