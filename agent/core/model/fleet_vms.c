@@ -10,6 +10,7 @@
 #include "agent/core/state/state.h"
 #include "agent/core/state/stopped_vms.h"
 #include "agent/core/state/timeline.h"
+#include "planner/core/model/drain_fallback.h"
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
 #include "proto/codec.h"
@@ -156,13 +157,45 @@ static void put_manual_move(struct model_vm *o, const char *host, const Skein__V
     o->previous_host = reported_text(r->host);
 }
 
-/* What the drain of its host orders of this VM alone. */
+static bool was_stopped_by(const Skein__HostAdmin *drain, const char *uuid,
+                           const struct state *state)
+{
+    const struct plan_move subject = {.type = PLAN_SHUTDOWN, .uuid = (char *)uuid};
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        if (p->made_at < (msec)drain->since_ms || work_kind_of(p->body) != WORK_DRAIN)
+            continue;
+        FOR_EACH_ITEM_OF_SUBJECT (item, p, &subject)
+            if (plan_move_stops(item->move) &&
+                plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+                return true;
+    }
+    return false;
+}
+
+/* A host stays drained while it reboots, and libvirt's autostart then starts its VMs. */
+static bool has_outlived_fallback(const Skein__HostAdmin *drain, const char *uuid,
+                                  const struct state *state)
+{
+    const Skein__Roll *roll = state_roll(state);
+    const Skein__RollHost *update = roll_host(roll, drain->host);
+    /* The host was empty when its update began. */
+    if (update != NULL && text_is(drain->drain, roll->id) && update->stage >= ROLL_STAGE(WORKS))
+        return true;
+    return was_stopped_by(drain, uuid, state);
+}
+
+/* Sets the fallback of this VM, if it differs from that of its host's drain. */
 static void put_fallback(struct model_vm *o, const char *host, const Skein__VmDetail *vm,
                          const struct state *state)
 {
     const Skein__HostAdmin *order = state != NULL ? admin_host(state_admin(state), host) : NULL;
-    if (order != NULL && order->state == SKEIN__HOST_STATE__HOST_DRAINING && vm->uuid != NULL)
-        o->drain_fallback = reported_text(admin_fallback_of(order, vm->uuid));
+    if (order == NULL || order->state != SKEIN__HOST_STATE__HOST_DRAINING || vm->uuid == NULL)
+        return;
+    const char *own = admin_fallback_of(order, vm->uuid);
+    o->drain_fallback = reported_text(own);
+    if (drain_fallback_stops(own != NULL ? own : order->fallback) &&
+        has_outlived_fallback(order, vm->uuid, state))
+        o->drain_fallback = "wait";
 }
 
 static struct model_vm *add_vm(struct fleet_model *fleet, const struct view_host *host,

@@ -1,6 +1,7 @@
 #include "agent/core/orders/admin_priv.h"
 
 #include "agent/core/orders/freeze.h"
+#include "planner/core/model/drain_fallback.h"
 #include "proto/base/sorted.h"
 #include "proto/codec.h"
 
@@ -178,8 +179,8 @@ static int check_stop(const struct admin *a, const struct plan_move *m, struct e
         return 0;
     const char *own = r != NULL ? admin_fallback_of(r, m->uuid) : NULL;
     const char *ordered = own != NULL ? own : r != NULL ? r->fallback : NULL;
-    if (r == NULL || r->state != DRAINING || ordered == NULL ||
-        strcmp(ordered, plan_action_type_name(m->type)) != 0)
+    if (r == NULL || r->state != DRAINING ||
+        !text_is(drain_fallback_get_action(ordered), plan_action_type_name(m->type)))
         return err_set(err, ERR_CANCELLED,
                        "no drain of %s orders that VM %s %s if it cannot be migrated", m->from,
                        m->vm, m->type == PLAN_SUSPEND ? "is saved" : "is shut down");

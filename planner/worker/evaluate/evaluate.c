@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/model/drain_fallback.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/planner.h"
 #include "planner/worker/evaluate/approval_groups.h"
@@ -15,6 +16,7 @@
 #include "planner/worker/evaluate/wishes.h"
 #include "proto/base/clock.h"
 #include "proto/base/order.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 /* The search stops early enough to say what it has found. */
@@ -333,10 +335,9 @@ static enum plan_action_type fallback_of(const struct evaluation *e,
         host->state != HOST_DRAINING)
         return PLAN_MIGRATE;
     const char *ordered = vm->drain_fallback != NULL ? vm->drain_fallback : host->drain_fallback;
-    return ordered == NULL                    ? PLAN_MIGRATE
-           : strcmp(ordered, "shutdown") == 0 ? PLAN_SHUTDOWN
-           : strcmp(ordered, "suspend") == 0  ? PLAN_SUSPEND
-                                              : PLAN_MIGRATE;
+    if (!drain_fallback_stops(ordered))
+        return PLAN_MIGRATE;
+    return text_is(drain_fallback_get_action(ordered), "suspend") ? PLAN_SUSPEND : PLAN_SHUTDOWN;
 }
 
 static bool acts_on(const struct planner_result *r, int vm)

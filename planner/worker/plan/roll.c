@@ -6,6 +6,7 @@
  * therefore go first. */
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/side_effects.h"
+#include "planner/core/model/drain_fallback.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/round.h"
 #include "planner/worker/evaluate/approval_groups.h"
@@ -60,8 +61,7 @@ static bool voters_remain(const struct model *m, const json_t *hosts)
 
 static bool is_stopped(const json_t *vm)
 {
-    const char *fallback = text_at(vm, "fallback");
-    return strcmp(fallback, "shutdown") == 0 || strcmp(fallback, "suspend") == 0;
+    return drain_fallback_stops(text_at(vm, "fallback"));
 }
 
 /* Returns what blocks the drain. VMs that a fallback stops are added to `stopped` instead. */

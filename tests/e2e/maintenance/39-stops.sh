@@ -51,6 +51,10 @@ check "the report says how a person would have done it" eval 'skein report "$pla
     jq -e "any(.moves[]; .type == \"shutdown\" and (.virsh | endswith(\" shutdown gpu1\")) and .state == \"SUCCEEDED\")"'
 audited() { sim skein "$1" audit list --limit 200 -o json | jq -e --arg e "$2" 'any(.entries[]; .record.event == $e)'; }
 check "its host has it in the audit" audited hv1 shutdown.succeeded
+check "the VM starts, as after a reboot" sim ctl vm hv1 start 00000000-0000-4000-8000-000000000011
+check "which the leader sees" wait_until 20 vm_is gpu1 running hv1
+sleep 8
+check "the drain does not stop it again" eval 'skein plan list -o json | jq -e "all(.plans[]; .state != \"PENDING_APPROVAL\")"'
 
 check "a drain without such an order" ordered --fallback skip hv2
 sleep 4
