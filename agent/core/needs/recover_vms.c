@@ -4,8 +4,7 @@
 #include "agent/core/needs/recover_priv.h"
 #include "agent/core/state/cluster.h"
 
-#define RETURNING_MS 8000   /* a VM waits this long for its own host */
-#define UNREPORTED_MS 10000 /* a host may not have reported a VM that it has just started */
+#define RETURNING_MS 8000 /* a VM waits this long for its own host */
 /* The inventory may mark the VMs of a rebooted host as down this long after the reboot. */
 #define UNRECORDED_MS 30000
 #define EXPECTED_MS 300000   /* how long capacity is kept for the VMs of an unreachable host */
@@ -109,6 +108,21 @@ void recovery_add_vms_to_restart(struct recovery_round *r)
     }
 }
 
+/* Returns true if the VM has started on its destination, which has not listed its VMs since. */
+static bool is_started_but_unlisted(const struct recovery_round *r,
+                                    const struct recovery_attempt *a, const Skein__VmRecord *record)
+{
+    const char *to = a->item->move->to;
+    if (plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+        return false;
+    if (record == NULL || ha_holder(record, to) == NULL)
+        return false;
+    const struct view_host *host = view_find(r->view, to);
+    if (remembered_is_away(host))
+        return false; /* the inventory answers for such a host */
+    return !reports_has_listed_vms(host, reports_since_wall(r->s, a->ended));
+}
+
 void recovery_account_for_starting_vms(struct recovery_round *r)
 {
     const char *last = "";
@@ -116,9 +130,7 @@ void recovery_account_for_starting_vms(struct recovery_round *r)
         const struct recovery_attempt *a = &r->attempts[i];
         const struct plan_move *m = a->item->move;
         const Skein__VmRecord *record = ha_vm(state_ha(r->state), m->uuid);
-        bool is_new = plan_item_state(a->item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-                      recovery_time_is_recent(r, a->ended, UNREPORTED_MS) && record != NULL &&
-                      ha_holder(record, m->to) != NULL;
+        bool is_new = is_started_but_unlisted(r, a, record);
         struct restart_vm *vm =
             (a->open || is_new) && strcmp(m->uuid, last) != 0 && view_find(r->view, m->to) != NULL
                 ? add_vm(r, record)
