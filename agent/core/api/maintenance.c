@@ -8,6 +8,7 @@
 #include "planner/core/constraints/fit.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 /* Does this VM run here as far as is known, so that the host is not empty? */
 static bool runs(const Skein__VmDetail *vm)
@@ -26,10 +27,14 @@ static json_t *vms_json(const struct view_host *host)
     return list;
 }
 
-static json_int_t unlisted_vms(const struct api_context *c, const char *name, const json_t *vms)
+static json_int_t unlisted_vms(const struct api_context *c, const char *name, size_t n_listed,
+                               size_t n_arriving)
 {
-    if (json_array_size(vms) > 0)
+    if (n_listed > 0)
         return 0;
+    /* An arriving VM keeps the drain open, so none has to be assumed until the host reports. */
+    if (n_arriving > 0)
+        return (json_int_t)occupancy_count_vms_since(c->view, c->state, c->step, name, 0);
     return (json_int_t)occupancy_count_vms(c->view, c->state, c->step, name);
 }
 
@@ -194,7 +199,6 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "host", json_string(r->host));
     json_object_set_new(o, "state", json_string(admin_state_name(r->state)));
     json_object_set_new(o, "vms", vms);
-    json_object_set_new(o, "unlisted", json_integer(unlisted_vms(c, r->host, vms)));
     json_object_set_new(o, "hypervisor_silent",
                         json_boolean(reports_hypervisor_is_down(host, c->step)));
     json_object_set_new(
@@ -216,8 +220,11 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     add_outcome(c, o, blocked, vms);
     drop_planned_vms(c, blocked);
     json_object_set_new(o, "blocked", blocked);
+    size_t n_listed = json_array_size(vms);
     if (admin_drains(state_admin(c->state), r->host))
         add_arrivals(c, r->host, vms);
+    size_t n_arriving = json_array_size(vms) - n_listed;
+    json_put_integer(o, "unlisted", unlisted_vms(c, r->host, n_listed, n_arriving));
     return o;
 }
 
