@@ -122,6 +122,16 @@ static int follow(const struct cli *cli, const char *host, msec limit, struct er
     }
 }
 
+/* The host's own summary can be older than the start of a migration to it. */
+static bool expects_vm(const struct cli *cli, const char *host)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    struct err ignored;
+    if (cli_http_get_json(cli, &doc, &ignored, "/v1/vms?host=%s", host) < 0)
+        return false; /* an empty host must be able to shut down without a leader */
+    return json_array_size(json_at(doc, "arrivals")) > 0;
+}
+
 static int vacate(const struct cli *cli, msec limit, struct err *err)
 {
     _cleanup_json_ json_t *status = NULL, *own = NULL;
@@ -141,7 +151,7 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
     if ((rc = find(cli, "/v1/hosts", "name", host, &own, err)) < 0 ||
         (rc = tell_agent(cli, SIGUSR1, err)) < 0)
         return rc;
-    if (number_at(own, "vms") == 0 && number_at(own, "in_flight") <= 0) {
+    if (number_at(own, "vms") == 0 && number_at(own, "in_flight") <= 0 && !expects_vm(cli, host)) {
         printf("%s: no VMs are running\n", host);
         return 0;
     }
