@@ -32,7 +32,7 @@ struct words {
 
 /* Mattermost makes links of <URL|TEXT> and calls <!channel> even in code, backticks end code,
  * Teams fills {{DATE()}} in, and all of them make links of what looks like one. */
-static void add_inert(struct buf *b, const char *text)
+static char *make_inert(const char *text)
 {
     static const struct {
         const char *from, *to;
@@ -54,7 +54,42 @@ static void add_inert(struct buf *b, const char *text)
     _cleanup_(freep) char *whole = buf_take(&inert);
     bool cut = text_cut(whole, SENTENCE_MAX);
     text_tidy(whole);
-    buf_addf(b, "%s%s", whole, cut ? "…" : "");
+    return xasprintf("%s%s", whole, cut ? "…" : "");
+}
+
+/* Returns where the first command in the text may start, or NULL. */
+static const char *find_command(const char *text)
+{
+    static const char *const programs[] = {"skein ", "virsh ", "systemctl "};
+    const char *first = NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(programs); i++) {
+        const char *at = strstr(text, programs[i]);
+        if (at != NULL && (first == NULL || at < first))
+            first = at;
+    }
+    return first;
+}
+
+/* Users paste commands into shells, where a replaced character or a cut can give them another
+ * meaning. A command's end is unknown, so the text must be unchanged from its first command on. */
+static void add_message(struct buf *b, const char *text)
+{
+    _cleanup_(freep) char *inert = make_inert(text);
+    const char *command = find_command(text);
+    if (command == NULL || ends_with(inert, command)) {
+        buf_adds(b, inert);
+        return;
+    }
+    _cleanup_(freep) char *before = xasprintf("%.*s", (int)(command - text), text);
+    _cleanup_(freep) char *shown = make_inert(before);
+    buf_addf(b, "%s… (for the whole text, run: skein alarm list)", shown);
+}
+
+/* Any part of a remedy can be a command, so it is shown unchanged or not at all. */
+static void add_remedy(struct buf *b, const char *remedy)
+{
+    _cleanup_(freep) char *inert = make_inert(remedy);
+    buf_adds(b, strcmp(inert, remedy) == 0 ? remedy : "to see the remedy, run: skein alarm list");
 }
 
 static bool is_over(const json_t *notice)
@@ -75,13 +110,13 @@ static struct line line_of(const struct form_context *c, const json_t *notice, b
     struct buf b = {0};
     buf_addf(&b, "%s[%s] ", is_in_incident ? "As a result: " : "",
              is_over(notice) ? "over" : text_of(notice, "severity"));
-    add_inert(&b, text_of(notice, "message"));
+    add_message(&b, text_of(notice, "message"));
     /* The remedy of a cause also ends its warnings. */
     bool follows_cause = is_in_incident && finding_get_severity(notice) != FINDING_ERROR;
     bool needs_action = !is_over(notice) && !follows_cause;
     if (needs_action) {
         buf_adds(&b, "\nWhat to do: ");
-        add_inert(&b, text_of(notice, "remedy"));
+        add_remedy(&b, text_of(notice, "remedy"));
     }
     return (struct line){buf_take(&b), needs_action ? link_of(c, notice) : NULL};
 }
@@ -102,7 +137,7 @@ static void words_make_summary(const struct form_context *c, const json_t *notic
         struct buf text = {0};
         JSON_EACH (line, paragraph) {
             buf_adds(&text, text.len > 0 ? "\n" : "");
-            add_inert(&text, json_string_value(line));
+            add_message(&text, json_string_value(line));
         }
         w->lines[w->n++].text = buf_take(&text);
     }

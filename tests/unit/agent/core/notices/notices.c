@@ -288,6 +288,32 @@ static void others_text_stays_text(void **state _unused_)
     }
 }
 
+static void assert_shown(const char *message, const char *remedy, const char *expected)
+{
+    _cleanup_json_ json_t *doc = json_pack("{s:[{s:s, s:s, s:s}]}", "notices", "severity", "error",
+                                           "message", message, "remedy", remedy);
+    _cleanup_(freep) char *text = form_render(&(struct receiver){.form = FORM_NTFY, .topic = "t"},
+                                              &(struct form_context){"dc1", "", "a@b", WALL}, doc);
+    _cleanup_json_ json_t *sent = json_loads(text, 0, NULL);
+    assert_string_equal(text_in(sent, "message"), expected);
+}
+
+static void a_suggested_command_is_never_altered(void **state _unused_)
+{
+    static const char omitted[] =
+        "[error] m\nWhat to do: to see the remedy, run: skein alarm list\n";
+    _cleanup_(freep) char *long_remedy = xasprintf("skein tag web a=%0400d", 1);
+    assert_shown("m", "skein tag web 'a=b c'", "[error] m\nWhat to do: skein tag web 'a=b c'\n");
+    assert_shown("m", "skein tag web 'a=`;id;`'", omitted);
+    assert_shown("m", "skein tag web owner=a@example.org", omitted);
+    assert_shown("m", long_remedy, omitted);
+    assert_shown("a@b failed; try: skein why web", "r",
+                 "[error] a(at)b failed; try: skein why web\nWhat to do: r\n");
+    assert_shown("it failed; try: skein why 'a`b'", "r",
+                 "[error] it failed; try: … (for the whole text, run: skein alarm list)\n"
+                 "What to do: r\n");
+}
+
 static void a_thousand_notices_fit_into_one_message(void **state _unused_)
 {
     _cleanup_(freep) char *name = xcalloc(2001, 1);
@@ -352,6 +378,7 @@ int main(void)
         cmocka_unit_test(approvers_are_reminded_before_a_plan_expires),
         cmocka_unit_test(ignored_codes_are_not_wanted),
         cmocka_unit_test(others_text_stays_text),
+        cmocka_unit_test(a_suggested_command_is_never_altered),
         cmocka_unit_test(a_thousand_notices_fit_into_one_message),
         cmocka_unit_test(mail_has_its_head),
         cmocka_unit_test(receivers_are_read_as_people_write_them),
