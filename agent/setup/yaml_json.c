@@ -1,3 +1,5 @@
+/* The values are built from libyaml's events. Its own loader searches all anchors for each anchor
+ * and alias, which takes quadratic time. */
 #include "agent/setup/yaml_json.h"
 
 #include <string.h>
@@ -5,20 +7,82 @@
 
 #include "proto/canon.h"
 
+/* What a value counts towards YAML_JSON_ALIAS_BYTES_MAX, besides its text. */
+#define SCALAR_BYTES 32
+#define COLLECTION_BYTES 96
+
 struct reader {
-    yaml_document_t document;
-    size_t nodes;
+    yaml_parser_t parser;
+    yaml_event_t event; /* the current one */
+    const char *text, *what;
     json_t *lines;       /* NULL unless the reader is strict */
-    const char *problem; /* what the strict reader has refused */
-    size_t problem_line;
+    json_t *anchors;     /* by name: [value, nodes, bytes, levels] */
+    size_t nodes, bytes; /* so far, with aliases expanded */
+    size_t alias_bytes;  /* the part of `bytes` that aliases have added */
+    unsigned deepest;    /* the deepest level in the value that is being read */
+    struct err *err;
 };
 
-static json_t *refuse(struct reader *r, const yaml_node_t *n, const char *problem)
+static void reader_done(struct reader *r)
 {
-    r->problem = problem;
-    r->problem_line = n->start_mark.line + 1;
-    return NULL;
+    yaml_event_delete(&r->event);
+    yaml_parser_delete(&r->parser);
+    json_decref(r->anchors);
 }
+
+/* ---- errors ---- */
+
+static int refuse_at(struct reader *r, size_t line, const char *problem)
+{
+    return err_set(r->err, ERR_INVALID, "%s, line %zu: %s", r->what, line, problem);
+}
+
+static size_t current_line(const struct reader *r)
+{
+    return r->event.start_mark.line + 1;
+}
+
+static int refuse_syntax(struct reader *r)
+{
+    const yaml_parser_t *parser = &r->parser;
+    size_t line = parser->problem_mark.line + 1;
+    /* An error in the encoding has an offset instead of a line. */
+    size_t offset = parser->error == YAML_READER_ERROR ? parser->problem_offset : 0;
+    for (size_t i = 0; i < offset && r->text[i] != '\0'; i++)
+        line += r->text[i] == '\n';
+    const char *problem = parser->problem != NULL ? parser->problem : "invalid YAML";
+    if (parser->context != NULL && parser->context_mark.line + 1 != line)
+        return err_set(r->err, ERR_INVALID, "%s, line %zu: %s %s that starts in line %zu", r->what,
+                       line, problem, parser->context, parser->context_mark.line + 1);
+    return err_set(r->err, ERR_INVALID, "%s, line %zu: %s%s", r->what, line, problem,
+                   strstr(problem, "cannot start") != NULL ? ", such as a tab or @" : "");
+}
+
+static int advance(struct reader *r)
+{
+    yaml_event_delete(&r->event);
+    return yaml_parser_parse(&r->parser, &r->event) ? 0 : refuse_syntax(r);
+}
+
+/* Counts values that reach down to this level, and enforces the limits. */
+static int count(struct reader *r, size_t nodes, size_t bytes, unsigned level)
+{
+    r->nodes += nodes;
+    r->bytes += bytes;
+    r->deepest = MAX(r->deepest, level);
+    if (level > YAML_JSON_DEPTH_MAX)
+        return err_set(r->err, ERR_LIMIT, "%s, line %zu: nested more than %d levels deep", r->what,
+                       current_line(r), YAML_JSON_DEPTH_MAX);
+    if (r->alias_bytes > YAML_JSON_ALIAS_BYTES_MAX)
+        return err_set(r->err, ERR_LIMIT, "%s, line %zu: aliases expand to more than %d MiB",
+                       r->what, current_line(r), YAML_JSON_ALIAS_BYTES_MAX >> 20);
+    if (r->nodes > YAML_JSON_NODES_MAX)
+        return err_set(r->err, ERR_LIMIT, "%s, line %zu: more than %d values", r->what,
+                       current_line(r), YAML_JSON_NODES_MAX);
+    return 0;
+}
+
+/* ---- lines ---- */
 
 static char *line_key(const json_t *mapping, const char *key)
 {
@@ -31,7 +95,11 @@ size_t yaml_json_get_line(const json_t *lines, const json_t *mapping, const char
     return (size_t)json_integer_value(json_object_get(lines, place));
 }
 
-static json_t *value_of(struct reader *r, int node, unsigned depth);
+/* ---- values ---- */
+
+/* Reads the value that starts with the current event, which is inside `level` collections. The
+ * current event is then the value's last. */
+static int read_value(struct reader *r, unsigned level, json_t **ret);
 
 /* A merge key (<<) supplies the keys that the mapping does not define itself. */
 static void merge(json_t *o)
@@ -43,125 +111,183 @@ static void merge(json_t *o)
         json_object_update_missing(o, item);
 }
 
-static json_t *mapping_of(struct reader *r, const yaml_node_t *n, unsigned depth)
+static int read_key(struct reader *r, unsigned level, char **ret)
 {
-    _cleanup_json_ json_t *o = json_object();
-    for (const yaml_node_pair_t *p = n->data.mapping.pairs.start; p < n->data.mapping.pairs.top;
-         p++) {
-        const yaml_node_t *key = yaml_document_get_node(&r->document, p->key);
-        _cleanup_json_ json_t *value = value_of(r, p->value, depth + 1);
-        if (r->lines != NULL && key->type != YAML_SCALAR_NODE)
-            return refuse(r, key,
-                          "a key is not a string; templates such as {{ x }} are not expanded");
-        if (value == NULL || key->type != YAML_SCALAR_NODE)
-            return NULL;
-        const char *name = (const char *)key->data.scalar.value;
-        if (r->lines != NULL) {
-            _cleanup_(freep) char *place = line_key(o, name);
-            if (json_object_get(o, name) != NULL)
-                return refuse(r, key, "this key is repeated");
-            json_object_set_new(r->lines, place,
-                                json_integer((json_int_t)key->start_mark.line + 1));
-        }
-        json_object_set(o, name, value);
-    }
-    merge(o);
-    return TAKE_PTR(o);
-}
-
-static json_t *sequence_of(struct reader *r, const yaml_node_t *n, unsigned depth)
-{
-    _cleanup_json_ json_t *list = json_array();
-    for (const yaml_node_item_t *i = n->data.sequence.items.start; i < n->data.sequence.items.top;
-         i++)
-        if (json_array_append_new(list, value_of(r, *i, depth + 1)) < 0)
-            return NULL;
-    return TAKE_PTR(list);
-}
-
-static json_t *value_of(struct reader *r, int node, unsigned depth)
-{
-    const yaml_node_t *n = yaml_document_get_node(&r->document, node);
-    if (n == NULL || depth > YAML_JSON_DEPTH_MAX || ++r->nodes > YAML_JSON_NODES_MAX)
-        return NULL;
-    if (r->lines != NULL && n->tag[0] == '!')
-        return refuse(r, n,
-                      "YAML tags are not supported; put quotes around a value that starts with !");
-    if (n->type == YAML_MAPPING_NODE)
-        return mapping_of(r, n, depth);
-    if (n->type == YAML_SEQUENCE_NODE)
-        return sequence_of(r, n, depth);
-    const char *text = (const char *)n->data.scalar.value;
-    bool plain = n->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-    return plain && (text[0] == '\0' || strcmp(text, "~") == 0 || strcmp(text, "null") == 0)
-               ? json_null()
-               : json_string(text);
-}
-
-static int parser_open(yaml_parser_t *parser, const char *text, const char *what, struct err *err)
-{
-    if (!yaml_parser_initialize(parser))
-        return err_set(err, ERR_NO_MEMORY, "%s: out of memory", what);
-    yaml_parser_set_input_string(parser, (const unsigned char *)text, strlen(text));
+    _cleanup_json_ json_t *key = NULL;
+    size_t line = current_line(r);
+    if (read_value(r, level, &key) < 0)
+        return -(int)r->err->code;
+    r->nodes--; /* the limit counts only values */
+    /* As a key, "null" is a word like any other. */
+    if (r->event.type == YAML_SCALAR_EVENT)
+        *ret = xstrdup((const char *)r->event.data.scalar.value);
+    else if (json_is_string(key))
+        *ret = xstrdup(json_string_value(key));
+    else
+        return refuse_at(r, line,
+                         "a key is not a string; templates such as {{ x }} are not expanded");
     return 0;
 }
 
-/* libyaml needs quadratic time for deep nesting, so the depth is checked before the document is
- * loaded. Syntax errors are left to the loader. */
-static int check_depth(const char *text, const char *what, struct err *err)
+/* In {...}, YAML reads "password:SECRET", or the "CRET" of "password: SE,CRET", as a key without a
+ * value. A later message about that key would show the secret. `key_end` is where the key ends, and
+ * the current event is the value. */
+static bool is_stray_text(const struct reader *r, const char *key, size_t key_end,
+                          const json_t *previous_value)
 {
-    _cleanup_(yaml_parser_delete) yaml_parser_t parser = {0};
-    yaml_event_t event;
-    int depth = 0;
-    int rc = parser_open(&parser, text, what, err);
-    if (rc < 0)
-        return rc;
-    while (yaml_parser_parse(&parser, &event)) {
-        yaml_event_type_t type = event.type;
-        size_t line = event.start_mark.line + 1;
-        yaml_event_delete(&event);
-        if (type == YAML_STREAM_END_EVENT)
-            break;
-        depth += type == YAML_MAPPING_START_EVENT || type == YAML_SEQUENCE_START_EVENT;
-        depth -= type == YAML_MAPPING_END_EVENT || type == YAML_SEQUENCE_END_EVENT;
-        if (depth > YAML_JSON_DEPTH_MAX)
-            return err_set(err, ERR_LIMIT, "%s, line %zu: nested more than %d levels deep", what,
-                           line, YAML_JSON_DEPTH_MAX);
-    }
-    return 0;
+    if (r->event.start_mark.index != r->event.end_mark.index)
+        return false; /* it has a value */
+    if (strpbrk(key, ":= ") != NULL)
+        return true;
+    bool has_colon = r->event.start_mark.index > key_end;
+    return !has_colon && json_is_string(previous_value);
 }
 
-static int set_syntax_error(const yaml_parser_t *parser, const char *text, const char *what,
-                            struct err *err)
+static int read_mapping(struct reader *r, unsigned level, json_t *mapping)
 {
-    size_t line = parser->problem_mark.line + 1;
-    /* An error in the encoding has an offset instead of a line. */
-    for (size_t i = 0;
-         parser->error == YAML_READER_ERROR && i < parser->problem_offset && text[i] != '\0'; i++)
-        line += text[i] == '\n';
-    const char *problem = parser->problem != NULL ? parser->problem : "invalid YAML";
-    if (parser->context != NULL && parser->context_mark.line + 1 != line)
-        return err_set(err, ERR_INVALID, "%s, line %zu: %s %s that starts in line %zu", what, line,
-                       problem, parser->context, parser->context_mark.line + 1);
-    return err_set(err, ERR_INVALID, "%s, line %zu: %s%s", what, line, problem,
-                   strstr(problem, "cannot start") != NULL ? ", such as a tab or @" : "");
-}
-
-static int check_no_further_document(yaml_parser_t *parser, const char *text, const char *what,
-                                     struct err *err)
-{
-    for (;;) {
-        _cleanup_(yaml_document_delete) yaml_document_t document = {0};
-        if (!yaml_parser_load(parser, &document))
-            return set_syntax_error(parser, text, what, err);
-        const yaml_node_t *root = yaml_document_get_root_node(&document);
-        if (root == NULL)
+    bool is_flow = r->event.data.mapping_start.style == YAML_FLOW_MAPPING_STYLE;
+    const json_t *previous_value = NULL;
+    while (advance(r) == 0) {
+        _cleanup_(freep) char *key = NULL;
+        _cleanup_json_ json_t *value = NULL;
+        if (r->event.type == YAML_MAPPING_END_EVENT) {
+            merge(mapping);
             return 0;
-        if (root->type != YAML_SCALAR_NODE || root->data.scalar.length > 0)
-            return err_set(err, ERR_INVALID,
-                           "%s, line %zu: a second document starts here; remove the ---", what,
-                           document.start_mark.line + 1);
+        }
+        size_t line = current_line(r);
+        if (read_key(r, level, &key) < 0)
+            break;
+        size_t key_end = r->event.end_mark.index;
+        if (advance(r) < 0 || read_value(r, level, &value) < 0)
+            break;
+        if (r->lines != NULL) {
+            _cleanup_(freep) char *place = line_key(mapping, key);
+            if (is_flow && json_is_null(value) && is_stray_text(r, key, key_end, previous_value))
+                return refuse_at(r, line,
+                                 "an entry in {...} has no value; put a space after each colon, "
+                                 "and quotes around a value that contains a comma");
+            if (json_object_get(mapping, key) != NULL)
+                return refuse_at(r, line, "this key is repeated");
+            json_object_set_new(r->lines, place, json_integer((json_int_t)line));
+        }
+        json_object_set(mapping, key, value);
+        previous_value = json_object_get(mapping, key);
     }
+    return -(int)r->err->code;
+}
+
+static int read_sequence(struct reader *r, unsigned level, json_t *list)
+{
+    while (advance(r) == 0) {
+        json_t *item = NULL;
+        if (r->event.type == YAML_SEQUENCE_END_EVENT)
+            return 0;
+        if (read_value(r, level, &item) < 0)
+            break;
+        json_array_append_new(list, item);
+    }
+    return -(int)r->err->code;
+}
+
+static json_t *scalar_of(const yaml_event_t *event)
+{
+    const char *text = (const char *)event->data.scalar.value;
+    bool is_null = text[0] == '\0' || strcmp(text, "~") == 0 || strcmp(text, "null") == 0;
+    if (is_null && event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE)
+        return json_null();
+    return json_string_nocheck(text); /* libyaml has checked the encoding */
+}
+
+/* The limits are checked before anything is copied. */
+static int read_alias(struct reader *r, unsigned level, json_t **ret)
+{
+    json_t *anchor = json_object_get(r->anchors, (const char *)r->event.data.alias.anchor), *value;
+    json_int_t nodes, bytes, levels;
+    if (json_unpack(anchor, "[o, I, I, I]", &value, &nodes, &bytes, &levels) < 0)
+        return refuse_at(r, current_line(r), "found undefined alias");
+    r->alias_bytes += (size_t)bytes;
+    if (count(r, (size_t)nodes, (size_t)bytes, level + (unsigned)levels) < 0)
+        return -(int)r->err->code;
+    *ret = json_deep_copy(value);
+    return 0;
+}
+
+/* Gets the anchor and the tag of a scalar, a sequence or a mapping. Either may be NULL. */
+static void get_properties(const yaml_event_t *event, const yaml_char_t **ret_anchor,
+                           const yaml_char_t **ret_tag)
+{
+    if (event->type == YAML_SCALAR_EVENT) {
+        *ret_anchor = event->data.scalar.anchor;
+        *ret_tag = event->data.scalar.tag;
+    } else if (event->type == YAML_SEQUENCE_START_EVENT) {
+        *ret_anchor = event->data.sequence_start.anchor;
+        *ret_tag = event->data.sequence_start.tag;
+    } else {
+        *ret_anchor = event->data.mapping_start.anchor;
+        *ret_tag = event->data.mapping_start.tag;
+    }
+}
+
+static int read_content(struct reader *r, unsigned level, json_t **ret)
+{
+    if (r->event.type == YAML_SCALAR_EVENT) {
+        *ret = scalar_of(&r->event);
+        return count(r, 1, SCALAR_BYTES + r->event.data.scalar.length, level);
+    }
+    bool is_list = r->event.type == YAML_SEQUENCE_START_EVENT;
+    *ret = is_list ? json_array() : json_object();
+    if (count(r, 1, COLLECTION_BYTES, level + 1) < 0)
+        return -(int)r->err->code;
+    return is_list ? read_sequence(r, level + 1, *ret) : read_mapping(r, level + 1, *ret);
+}
+
+static int read_value(struct reader *r, unsigned level, json_t **ret)
+{
+    if (r->event.type == YAML_ALIAS_EVENT)
+        return read_alias(r, level, ret);
+    const yaml_char_t *anchor, *tag;
+    get_properties(&r->event, &anchor, &tag);
+    bool has_local_tag = tag != NULL && tag[0] == '!' && tag[1] != '\0';
+    if (r->lines != NULL && has_local_tag)
+        return refuse_at(
+            r, current_line(r),
+            "YAML tags are not supported; put quotes around a value that starts with !");
+
+    _cleanup_(freep) char *name = anchor != NULL ? xstrdup((const char *)anchor) : NULL;
+    _cleanup_json_ json_t *value = NULL;
+    size_t nodes = r->nodes, bytes = r->bytes;
+    unsigned deepest = r->deepest;
+    r->deepest = level;
+    if (read_content(r, level, &value) < 0)
+        return -(int)r->err->code;
+    if (name != NULL)
+        json_object_set_new(r->anchors, name,
+                            json_pack("[O, I, I, I]", value, (json_int_t)(r->nodes - nodes),
+                                      (json_int_t)(r->bytes - bytes),
+                                      (json_int_t)(r->deepest - level)));
+    r->deepest = MAX(r->deepest, deepest);
+    *ret = TAKE_PTR(value);
+    return 0;
+}
+
+/* ---- documents ---- */
+
+/* The current event is the end of a document. */
+static int check_no_further_document(struct reader *r)
+{
+    size_t line = 0;
+    while (advance(r) == 0) {
+        yaml_event_type_t type = r->event.type;
+        if (type == YAML_STREAM_END_EVENT)
+            return 0;
+        if (type == YAML_DOCUMENT_START_EVENT)
+            line = current_line(r);
+        bool is_marker = type == YAML_DOCUMENT_START_EVENT || type == YAML_DOCUMENT_END_EVENT;
+        bool is_empty = type == YAML_SCALAR_EVENT && r->event.data.scalar.length == 0;
+        if (!is_marker && !is_empty)
+            return refuse_at(r, line, "a second document starts here; remove the ---");
+    }
+    return -(int)r->err->code;
 }
 
 int yaml_json_read(const char *text, const char *what, json_t **ret, struct err *err)
@@ -172,25 +298,24 @@ int yaml_json_read(const char *text, const char *what, json_t **ret, struct err 
 int yaml_json_read_strict(const char *text, const char *what, json_t **ret, json_t *lines,
                           struct err *err)
 {
-    _cleanup_(yaml_parser_delete) yaml_parser_t parser = {0};
-    struct reader r = {.lines = lines};
-    int rc;
-    if ((rc = check_depth(text, what, err)) < 0 || (rc = parser_open(&parser, text, what, err)) < 0)
-        return rc;
-    if (!yaml_parser_load(&parser, &r.document))
-        return set_syntax_error(&parser, text, what, err);
-    _cleanup_json_ json_t *doc =
-        yaml_document_get_root_node(&r.document) != NULL ? value_of(&r, 1, 0) : json_null();
-    yaml_document_delete(&r.document);
-    if (r.problem != NULL)
-        return err_set(err, ERR_INVALID, "%s, line %zu: %s", what, r.problem_line, r.problem);
-    if (doc == NULL)
-        return err_set(err, ERR_INVALID,
-                       "%s: a key is not a string, or aliases expand to more than %d values or %d "
-                       "levels",
-                       what, YAML_JSON_NODES_MAX, YAML_JSON_DEPTH_MAX);
-    if (lines != NULL && (rc = check_no_further_document(&parser, text, what, err)) < 0)
-        return rc;
+    _cleanup_(reader_done) struct reader r = {
+        .text = text, .what = what, .lines = lines, .anchors = json_object(), .err = err};
+    _cleanup_json_ json_t *doc = NULL;
+    if (!yaml_parser_initialize(&r.parser))
+        return err_set(err, ERR_NO_MEMORY, "%s: out of memory", what);
+    yaml_parser_set_input_string(&r.parser, (const unsigned char *)text, strlen(text));
+    do {
+        if (advance(&r) < 0)
+            return -(int)err->code;
+    } while (r.event.type == YAML_STREAM_START_EVENT || r.event.type == YAML_DOCUMENT_START_EVENT);
+    if (r.event.type == YAML_STREAM_END_EVENT) {
+        *ret = json_null();
+        return 0;
+    }
+    if (read_value(&r, 0, &doc) < 0 || advance(&r) < 0)
+        return -(int)err->code;
+    if (lines != NULL && check_no_further_document(&r) < 0)
+        return -(int)err->code;
     *ret = TAKE_PTR(doc);
     return 0;
 }

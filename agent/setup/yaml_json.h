@@ -8,14 +8,16 @@
 #include "proto/base/err.h"
 
 #define YAML_JSON_DEPTH_MAX 32
-#define YAML_JSON_NODES_MAX 1000000 /* after expansion, because nested aliases multiply */
+#define YAML_JSON_NODES_MAX 1000000          /* after expansion, because nested aliases multiply */
+#define YAML_JSON_ALIAS_BYTES_MAX (16 << 20) /* that all aliases together expand to */
 
 /* Reads the first document of text. An empty document gives JSON's null.
  * Error messages begin with what, and never quote the text, which may contain secrets. */
 int yaml_json_read(const char *text, const char *what, json_t **ret, struct err *err);
 
-/* The same, but refuses what would be lost silently: a repeated key, a tag such as !vault, and a
- * second document. Records the line of each key in the object `lines`. */
+/* The same, but refuses what would be lost silently: a repeated key, a tag such as !vault, text
+ * in {...} that lacks a value, and a second document. Records the line of each key in the object
+ * `lines`. */
 int yaml_json_read_strict(const char *text, const char *what, json_t **ret, json_t *lines,
                           struct err *err);
 /* Returns the line of a key in one of that document's mappings, or 0. */

@@ -2,6 +2,7 @@
 
 #include <yaml.h>
 
+#include "proto/base/tidy.h"
 #include "proto/canon.h"
 
 /* Returns true if some YAML tool would change the text when it reads and writes it again, such as
@@ -57,7 +58,7 @@ static int append_output(void *text, unsigned char *bytes, size_t len)
     return 1;
 }
 
-char *yaml_write(const json_t *value)
+static char *emit(const json_t *value, bool keeps_unicode)
 {
     yaml_emitter_t emitter;
     yaml_document_t document;
@@ -65,10 +66,18 @@ char *yaml_write(const json_t *value)
     REQUIRE(yaml_emitter_initialize(&emitter));
     REQUIRE(yaml_document_initialize(&document, NULL, NULL, NULL, true, true));
     yaml_emitter_set_output(&emitter, append_output, &text);
-    yaml_emitter_set_unicode(&emitter, true);
+    yaml_emitter_set_unicode(&emitter, keeps_unicode);
     yaml_emitter_set_width(&emitter, -1);
     add_value(&document, value);
     REQUIRE(yaml_emitter_dump(&emitter, &document)); /* also frees the document */
     yaml_emitter_delete(&emitter);
     return buf_take(&text);
+}
+
+/* libyaml escapes either all characters beyond ASCII, or none of those that a terminal obeys or
+ * hides, such as a direction override. */
+char *yaml_write(const json_t *value)
+{
+    _cleanup_(freep) char *text = emit(value, true), *visible = text_escape_lines(text);
+    return strcmp(text, visible) == 0 ? TAKE_PTR(text) : emit(value, false);
 }

@@ -397,6 +397,8 @@ CLI_COMMAND(
         "  skein survey hv1 hv2 -o json | skein policy eval --snapshot - policies/balance.lua\n"
         "  skein survey --every 5m --to week hv1 hv2 hv3\n"))
 {
+    _cleanup_(freep) char *url = prometheus_hide_password(o.past.access.url);
+    o.past.access.url = url;
     o.timeout = 10;
     int rc = cli_quantity(cli, "--timeout", o.timeout_text, UNIT_SECONDS, TIMEOUT_MAX, &o.timeout);
     if (rc != 0 || (rc = check_usage(cli, &o)) != 0)

@@ -52,6 +52,24 @@ const json_t *prometheus_get_warnings(const struct prometheus *p)
 
 /* ---- access ---- */
 
+char *prometheus_hide_password(const char *argument)
+{
+    if (argument == NULL)
+        return NULL;
+    char *copy = xstrdup(argument);
+    const char *scheme_end = strstr(argument, "://");
+    const char *user = scheme_end != NULL ? scheme_end + strlen("://") : argument;
+    const char *at = memrchr(user, '@', strcspn(user, "/?#"));
+    const char *colon = at != NULL ? memchr(user, ':', (size_t)(at - user)) : NULL;
+    if (colon == NULL)
+        return copy;
+    memset((char *)(uintptr_t)(colon + 1), 'x', (size_t)(at - colon - 1));
+    fputs("warning: a password in the URL of --prometheus is visible in the shell's history, and "
+          "briefly in the process list; use --prometheus-user and --prometheus-password-file\n",
+          stderr);
+    return copy;
+}
+
 static void move_credential(struct prometheus *p, CURLU *url, CURLUPart part, CURLoption option)
 {
     char *value = NULL;

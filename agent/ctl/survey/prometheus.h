@@ -12,6 +12,10 @@ struct prometheus_access {
 
 struct prometheus;
 
+/* Returns a copy of a command-line argument, or NULL for NULL. If the URL contains a password, this
+ * warns, and overwrites the password in the argument, which all local users can read. */
+char *prometheus_hide_password(const char *argument);
+
 int prometheus_new(const struct prometheus_access *access, struct prometheus **ret,
                    struct err *err);
 void prometheus_free(struct prometheus *p);
