@@ -17,7 +17,6 @@
 #define REAP_TIMEOUT_MS 200
 #define RETRY_MS 20000
 #define LASTING_MS 60000 /* a BMC is often busy or restarts, which needs no operator */
-#define OUTPUT_MAX 65536
 #define ERROR_MAX 200
 #define ERROR_PREFIX "skein-bmc: "
 
@@ -100,10 +99,13 @@ void bmc_poll_start(struct bmc_poll *poll, const char *const *argv, msec now)
     int ends[2];
     buf_done(&poll->output);
     poll->started_at = now;
-    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0) {
+    if (pipe2(ends, O_CLOEXEC) < 0) {
         note_result(poll, BMC_FAILED, strerror(errno), now);
         return;
     }
+    /* The program waits at a full pipe. A large pipe saves it from waiting for several polls. */
+    fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    fcntl(ends[0], F_SETPIPE_SZ, BMC_OUTPUT_MAX);
     const int files[] = {PROCESS_NULL, ends[1], ends[1]};
     const struct process_conf conf = {
         .argv = argv,
@@ -126,9 +128,12 @@ void bmc_poll_start(struct bmc_poll *poll, const char *const *argv, msec now)
 static void read_output(struct bmc_poll *poll)
 {
     char bytes[4096];
-    ssize_t n;
-    while ((n = read(poll->pipe, bytes, sizeof bytes)) > 0 && poll->output.len < OUTPUT_MAX)
+    while (poll->output.len <= BMC_OUTPUT_MAX) {
+        ssize_t n = read(poll->pipe, bytes, sizeof bytes);
+        if (n <= 0)
+            break;
         buf_add(&poll->output, bytes, (size_t)n);
+    }
 }
 
 bool bmc_poll_collect(struct bmc_poll *poll, msec interval, msec now)
@@ -138,9 +143,10 @@ bool bmc_poll_collect(struct bmc_poll *poll, msec interval, msec now)
         return false;
     bool has_ended = process_ended(poll->pid, &status);
     read_output(poll);
+    bool is_too_large = poll->output.len > BMC_OUTPUT_MAX;
     if (!has_ended) {
         /* A process that hangs in the kernel survives this, and no other run starts meanwhile. */
-        if (now - poll->started_at > RUN_TIMEOUT_MS)
+        if (is_too_large || now - poll->started_at > RUN_TIMEOUT_MS)
             kill(poll->pid, SIGKILL);
         return false;
     }
@@ -150,7 +156,9 @@ bool bmc_poll_collect(struct bmc_poll *poll, msec interval, msec now)
     if (starts_with(error, ERROR_PREFIX))
         error += strlen(ERROR_PREFIX);
     poll->due_at = poll->started_at + interval;
-    if (WIFEXITED(status))
+    if (is_too_large)
+        note_result(poll, BMC_FAILED, "the BMC's answer is larger than 1 MiB", now);
+    else if (WIFEXITED(status))
         note_result(poll, (enum bmc_result)WEXITSTATUS(status), error, now);
     else
         note_result(poll, BMC_FAILED, "the query did not finish", now);

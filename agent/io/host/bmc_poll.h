@@ -9,6 +9,8 @@
 #include "proto/base/units.h"
 #include "proto/codec.h"
 
+#define BMC_OUTPUT_MAX (1 << 20) /* about 20,000 sensors */
+
 /* Initialise with zeros. */
 struct bmc_poll {
     pid_t pid; /* 0: no run is in progress */

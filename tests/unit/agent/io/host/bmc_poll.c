@@ -56,10 +56,30 @@ static void refusals_outlast_a_restart_but_not_a_new_password(void **state _unus
     unlink(memory);
 }
 
+static void poll_bytes(struct bmc_poll *poll, int bytes)
+{
+    _cleanup_(freep) char *script = xasprintf("yes 'C\t21\tInlet' | head -c %d", bytes);
+    bmc_poll_start(poll, (const char *const[]){"/bin/sh", "-c", script, NULL}, 1);
+    while (!bmc_poll_collect(poll, INTERVAL, 1))
+        usleep(20000);
+}
+
+static void a_large_answer_is_whole_or_fails(void **state _unused_)
+{
+    _cleanup_(bmc_poll_reset) struct bmc_poll poll = {0};
+    poll_bytes(&poll, BMC_OUTPUT_MAX);
+    assert_int_equal(poll.result, BMC_OK);
+    assert_int_equal(poll.output.len, BMC_OUTPUT_MAX);
+    poll_bytes(&poll, 5 * BMC_OUTPUT_MAX);
+    assert_int_equal(poll.result, BMC_FAILED);
+    assert_string_equal(poll.error, "the BMC's answer is larger than 1 MiB");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_outage_is_reported_after_a_minute),
+        cmocka_unit_test(a_large_answer_is_whole_or_fails),
         cmocka_unit_test(only_a_refused_login_causes_a_long_pause),
         cmocka_unit_test(refusals_outlast_a_restart_but_not_a_new_password),
     };
