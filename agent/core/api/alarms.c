@@ -14,6 +14,8 @@
 
 /* The log entries of one round, which must leave room in Raft's queue (plan/shared_limits.h). */
 #define CHANGES_MAX 64
+#define EXTENT_SLACK 10 /* by which an acknowledgement may exceed the extent, plus 25 % */
+
 #define WATCH_EVERY_MS 5000
 #define RESOLVED_MS 20000 /* a shorter absence can be a new leader's lack of reports */
 
@@ -158,6 +160,13 @@ int alarms_admit(const struct api_context *c, const struct trust_command *t, jso
                        "review it, and acknowledge it again",
                        (long long)json_integer_at_path(finding, "extent"),
                        (long long)command.extent);
+    /* The alarm may have eased since the user saw it, but must be able to return as worse. */
+    int64_t extent = json_integer_at_path(finding, "extent");
+    if (command.extent > extent + extent / 4 + EXTENT_SLACK)
+        return err_set(err, ERR_CONFLICT,
+                       "the alarm is much milder than acknowledged (\"extent\" is %lld, not %lld); "
+                       "review it, and acknowledge it again",
+                       (long long)extent, (long long)command.extent);
     return 0;
 }
 
