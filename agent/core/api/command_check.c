@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/command_schema.h"
-#include "agent/core/orders/storage.h"
+#include "agent/core/orders/key_roles.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/scheduled_drains.h"
@@ -183,11 +183,9 @@ static int check(const struct api_context *c, const struct trust_command *t, str
     if (json_at(t->command, "source") == NULL &&
         json_dumpb(t->command, NULL, 0, JSON_COMPACT) > COMMAND_ENVELOPE_MAX)
         return err_set(err, ERR_LIMIT, "the command is larger than %u bytes", COMMAND_ENVELOPE_MAX);
-    if (api_admit_without_proposal(c, t, family, err) < 0 ||
-        tags_require_admin_for_failure_domain(t, err) < 0 ||
-        tags_check_command(state_gates(c->state), t, err) < 0)
+    if (api_admit_without_proposal(c, t, family, err) < 0 || key_check_tag_request(t, err) < 0)
         return -(int)err->code;
-    return storage_require_admin_for_unlocked_tag(t, err);
+    return tags_check_command(state_gates(c->state), t, err);
 }
 
 int api_check_command(struct api *api, struct api_context *c, const struct caller *caller,

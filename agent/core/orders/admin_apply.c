@@ -128,6 +128,8 @@ static int apply_freeze(struct admin *a, const struct admin_command *c, const Sk
 /* Its owner takes a freeze or hold back, or an admin. */
 static bool may_take_back(const struct admin_command *c, const Skein__Vote *v)
 {
+    /* Admin only: `skein unfreeze` for another user's freeze */
+    /* Admin only: `skein vm hold` and `skein vm release` for a VM that another user holds */
     return (c->roles & TRUST_ADMIN) != 0 || strcmp(c->person, v->person) == 0 ||
            strcmp(c->key, v->key) == 0;
 }

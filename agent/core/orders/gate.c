@@ -134,6 +134,7 @@ int gate_command(const struct trust_command *c, struct gate_vote *ret, struct er
     if (read_verb(c, &v, err) < 0 || read_command(c->command, &v, err) < 0)
         return -(int)err->code;
     /* A domain definition can give its guest any file or device of the host. */
+    /* Admin only: `skein vm start --xml` */
     if (v.verb == GATE_MIGRATE && json_object_get(c->command, "source") != NULL &&
         (v.roles & TRUST_ADMIN) == 0)
         return err_set(err, ERR_DENIED, "%s cannot define a new VM, which requires the admin role",

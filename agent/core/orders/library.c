@@ -396,6 +396,7 @@ static int apply_resume(struct library *l, const struct library_command *c,
 {
     if (l->pause == NULL)
         return err_set(err, ERR_CONFLICT, "the policies are not paused");
+    /* Admin only: `skein policy resume` after another user's pause */
     if ((c->roles & TRUST_ADMIN) == 0 && strcmp(c->person, l->pause->person) != 0)
         return err_set(err, ERR_DENIED,
                        "the policies were paused by %s; only that user or an admin can resume them",

@@ -1,6 +1,7 @@
 #include "agent/core/orders/settings.h"
 
 #include "agent/core/base/messages.h"
+#include "agent/core/orders/key_roles.h"
 #include "agent/core/orders/settings_index.h"
 #include "agent/core/orders/settings_log.h"
 #include "proto/base/sorted.h"
@@ -254,6 +255,9 @@ json_t *settings_command_values(const struct trust_command *c)
     return json_object_get(c->command, "values");
 }
 
+#define SETTING_ROW(key) key,
+static const char *const operator_settings[] = {OPERATOR_SETTINGS(SETTING_ROW) NULL};
+
 static int check_value(const struct trust_command *c, const char *key, const json_t *value,
                        struct err *err)
 {
@@ -267,7 +271,7 @@ static int check_value(const struct trust_command *c, const char *key, const jso
         return err_set(err, ERR_INVALID,
                        "%s: the value must be one line of text with at most %d bytes", key,
                        SETTINGS_VALUE_MAX);
-    if (text_is(key, BREAKER_RESET_KEY) && (c->roles & TRUST_OPERATOR) != 0)
+    if (texts_contain(operator_settings, key) && (c->roles & TRUST_OPERATOR) != 0)
         return 0;
     if ((c->roles & (is_tag ? TRUST_OPERATOR | TRUST_ADMIN : TRUST_ADMIN)) == 0)
         return err_set(err, ERR_DENIED, "%s has no role that may change %s; this requires the %s",

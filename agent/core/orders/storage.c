@@ -1,25 +1,7 @@
 #include "agent/core/orders/storage.h"
 
+#include "agent/core/orders/key_roles.h"
 #include "agent/core/orders/tags.h"
-#include "proto/json_read.h"
-
-/* Returns true if a user who is not an admin sets the tag that allows migration without locks. */
-static bool exceeds_role(const char *key, const char *value, unsigned roles)
-{
-    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 && storage_unlocked_setting_is_allow(value) &&
-           (roles & TRUST_ADMIN) == 0;
-}
-
-int storage_require_admin_for_unlocked_tag(const struct trust_command *c, struct err *err)
-{
-    JSON_EACH_MEMBER (setting, value, settings_command_values(c)) {
-        struct tag_key tag;
-        if (tag_setting_parse(setting, &tag) &&
-            exceeds_role(tag.key, json_string_value(value), c->roles))
-            return err_set(err, ERR_DENIED, "only an admin may set the tag %s=allow", tag.key);
-    }
-    return 0;
-}
 
 static const char *tag_of(const struct settings *settings, const Skein__VmDetail *vm,
                           const char *key)
@@ -29,7 +11,8 @@ static const char *tag_of(const struct settings *settings, const Skein__VmDetail
     const char *value = tags_get(settings, TAG_VM, vm->uuid, key);
     if (value != NULL) {
         _cleanup_(freep) char *setting = tag_setting(TAG_VM, vm->uuid, key);
-        if (!exceeds_role(key, value, settings_vote(settings, setting)->roles))
+        bool is_by_admin = (settings_vote(settings, setting)->roles & TRUST_ADMIN) != 0;
+        if (is_by_admin || !key_is_admin_tag(TAG_VM, key, value))
             return value;
     }
     for (size_t i = 0; i < vm->n_tags; i++)

@@ -8,10 +8,6 @@
 #include "agent/core/orders/settings.h"
 #include "planner/core/model/storage_rule.h"
 
-/* Refuses a command that sets the tag storage.unlocked to allow migration, unless an admin signed
- * it. The voters skip this check, because all versions must apply a command identically. */
-int storage_require_admin_for_unlocked_tag(const struct trust_command *c, struct err *err);
-
 /* Returns the VM's tag if set, or else the value of the cluster setting, or else NULL. */
 const char *storage_get_vm_setting(const struct settings *settings, const Skein__VmDetail *vm,
                                    const char *key);

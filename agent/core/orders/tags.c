@@ -97,19 +97,6 @@ char *tags_copy_failure_domain(const struct settings *settings, const char *host
     return failure_domain_normalize(path);
 }
 
-int tags_require_admin_for_failure_domain(const struct trust_command *c, struct err *err)
-{
-    if ((c->roles & TRUST_ADMIN) != 0)
-        return 0;
-    JSON_EACH_MEMBER (setting, value, settings_command_values(c)) {
-        struct tag_key tag;
-        bool is_host_tag = tag_setting_parse(setting, &tag) && tag.kind == TAG_HOST;
-        if (is_host_tag && strcmp(tag.key, TAG_FAILURE_DOMAIN) == 0)
-            return err_set(err, ERR_DENIED, "only an admin may change the tag %s", tag.key);
-    }
-    return 0;
-}
-
 /* ---- approval rules ---- */
 
 struct tagged {

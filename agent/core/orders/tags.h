@@ -34,10 +34,9 @@ const char *tags_get_for_vm(const struct settings *settings, const Skein__VmDeta
 /* Returns the host's signed sensor settings, which borrow from the store. */
 Skein__SensorSettings tags_get_sensor_settings(const struct settings *settings, const char *host);
 
-/* A failure domain decides a host's site, so only an admin's tag counts. The first function returns
- * the normalised path to be freed, or NULL. The second refuses a command of any other user. */
+/* A failure domain decides a host's site, so only an admin's tag counts. Returns the normalised
+ * path to be freed, or NULL. */
 char *tags_copy_failure_domain(const struct settings *settings, const char *host);
-int tags_require_admin_for_failure_domain(const struct trust_command *c, struct err *err);
 
 /* Does the VM or host have all tags of the approval rule? NULL has no tags. */
 bool tags_vm_matches(const struct settings *settings, const struct gate_rule *rule,

@@ -25,6 +25,7 @@ int tags_check_command(const struct gate_rules *rules, const struct trust_comman
         if (json_is_string(value) && tag_check(tag.key, json_string_value(value), err) < 0)
             return -(int)err->code;
         const struct gate_rule *rule = rule_using(rules, &tag);
+        /* Admin only: `skein vm tag` and `skein host tag` for a key that an approval rule uses */
         if (rule != NULL && (c->roles & TRUST_ADMIN) == 0)
             return err_set(err, ERR_DENIED,
                            "approval rule %s uses the tag %s, so only an admin may change that tag",

@@ -515,6 +515,7 @@ static int apply_admin(struct state *st, const struct trust_command *t,
     state_drop_ended_drains(st, scheduled);
     for (size_t i = 0; c->verb == ADMIN_HOLD && i < st->n_plans; i++)
         admin_hold_after(st->admin, c->uuid, st->plans[i]->made_at);
+    /* Admin only: `skein host remove` */
     bool is_removal =
         c->verb == ADMIN_RESTORE && c->no_return && text_is(c->reason, REMOVAL_REASON);
     for (size_t i = 0; is_removal && (t->roles & TRUST_ADMIN) != 0 && i < c->n_hosts; i++)

@@ -96,7 +96,25 @@ def defaults(config: str, description: str, constants: Constants) -> list[str]:
             table(["Key", "Default", "Range"], sorted(rows))]
 
 
-def roles(header: str) -> list[str]:
+def role_exceptions(root: pathlib.Path, constants: Constants) -> tuple[list[list[str]], list[str]]:
+    """Return the rows for single settings and tags, and the cases that the source marks with "Admin only:"."""
+    keys = (root / "agent/core/orders/key_roles.h").read_text()
+    rows = [[f"`skein config {verb}`", *ROLES["BY_ADMIN"]] for verb in ("set", "unset")]
+    for key in re.findall(r"\bX\((\w+)\)", keys.replace("(X)", "")):
+        rows.append([f"`skein config set {constants.body(key).strip(chr(34))}`", *ROLES["BY_OPERATOR"]])
+    for subject, key, word in re.findall(r'X\("(\w+)", (\w+), "(\w*)"', keys):
+        tag = constants.body(key).strip('"') + (f"={word}" if word else "")
+        rows += [[f"`skein {kind} tag` for `{tag}`", *ROLES["BY_ADMIN"]]
+                 for kind in (("host", "vm") if subject == "any" else (subject,))]
+    cases = sorted(case for directory in SOURCE_DIRECTORIES for path in (root / directory).rglob("*.c")
+                   for case in re.findall(r"/\* Admin only: (.*) \*/", path.read_text()))
+    if len(rows) < 5 or not cases:
+        raise SystemExit("reference: facts.py cannot read key_roles.h or the comments \"Admin only:\"")
+    return rows, cases
+
+
+def roles(header: str, root: pathlib.Path, constants: Constants) -> list[str]:
+    exceptions, cases = role_exceptions(root, constants)
     found = re.findall(r'X\(\w+, "([a-z-]+)", "/[^"]+",[\s\\]+(\w+),', header)
     rows = [[f"`skein {command}`", *ROLES[signers]]
             for kind, signers in found for command in COMMANDS.get(kind, [kind.replace("-", " ")])]
@@ -104,14 +122,9 @@ def roles(header: str) -> list[str]:
         raise SystemExit("reference: facts.py cannot read the rows of command_types.h")
     return ["Every [role](../concepts/users-and-certificates.md#roles), including `viewer`, can read the cluster "
             "state.\nA command that changes the cluster needs one of the marked roles.",
-            table(["Command", "`operator`", "`approver`", "`admin`"], sorted(rows)),
-            "The following commands always need the admin role:",
-            "- `skein config set` and `skein config unset`\n"
-            "- `skein vm start --xml`\n"
-            "- `skein vm tag` and `skein host tag` for a key that an approval rule uses, "
-            "or for `storage.unlocked=allow`\n"
-            "- `skein unfreeze` for another user's freeze\n"
-            "- Changes of the roster with `skein user` and `skein roster`"]
+            table(["Command", "`operator`", "`approver`", "`admin`"], sorted(rows + exceptions)),
+            "These cases also need the admin role:",
+            "\n".join(f"- {case[0].upper()}{case[1:]}" for case in cases)]
 
 
 def initializers(source: str, prefix: str) -> list[dict[str, str]]:

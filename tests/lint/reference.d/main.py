@@ -39,8 +39,8 @@ def pages(skein: str) -> dict[str, tuple[str, str, list[str]]]:
                           configuration(constants)),
         "limits": ("Limits", "`tests/lint/reference.d/limits.in` and the constants that it names",
                    facts.limits(read("tests/lint/reference.d/limits.in"), constants)),
-        "roles": ("Roles", "`agent/core/orders/command_types.h`",
-                  facts.roles(read("agent/core/orders/command_types.h"))),
+        "roles": ("Roles", "`command_types.h` and `key_roles.h` in `agent/core/orders`, and the checks in the source",
+                  facts.roles(read("agent/core/orders/command_types.h"), ROOT, constants)),
         "plan-classes": ("Plan classes", "`agent/core/plan/work.c` and `shared_limits.c`",
                          facts.classes(read("agent/core/plan/work.c"))
                          + facts.reserves(read("agent/core/plan/shared_limits.c"), constants)),

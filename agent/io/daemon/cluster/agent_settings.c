@@ -6,7 +6,7 @@
 #include "agent/core/api/api.h"
 #include "agent/core/base/health_report.h"
 #include "agent/core/orders/command_schema.h"
-#include "agent/core/orders/storage.h"
+#include "agent/core/orders/key_roles.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/sites/sites.h"
 #include "agent/io/certificates/renewer.h"
@@ -399,8 +399,7 @@ bool agent_settings_call(struct agent *a, uint64_t token, const Skein__ApiCall *
     int rc = command_open_request(a->node_conf->trust, a->node_conf->cluster_uuid, call->body.data,
                                   call->body.len, clock_wall(), &c, &err);
     if (!tests && (rc < 0 || settings_check(&c, &err) < 0 ||
-                   (storage_require_admin_for_unlocked_tag(&c, &err) == 0 &&
-                    tags_require_admin_for_failure_domain(&c, &err) == 0 &&
+                   (key_check_tag_request(&c, &err) == 0 &&
                     check_changes(a, settings_command_values(&c), &err) == 0)))
         return false;
     if (!tests || rc < 0 || start_test(a, token, &c, &err) < 0)

@@ -1,6 +1,7 @@
 /* A host applies the storage rules from its own copy of the signed settings. */
 #include "tests/lib/test.h"
 
+#include "agent/core/orders/key_roles.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/permits/verify.h"
 #include "proto/canon.h"
@@ -16,8 +17,7 @@ static void set(struct settings *settings, const char *key, const char *value, u
     const struct trust_command c = {.command = command, .person = "ada", .roles = roles};
     const ProtobufCBinaryData envelope = {1, (uint8_t *)"x"};
     bool is_ignored = roles == TRUST_OPERATOR && strcmp(value, "allow") == 0;
-    assert_int_equal(storage_require_admin_for_unlocked_tag(&c, &err),
-                     is_ignored ? -ERR_DENIED : 0);
+    assert_int_equal(key_check_tag_request(&c, &err), is_ignored ? -ERR_DENIED : 0);
     assert_ok(settings_apply(settings, &c, &envelope, 1, &err), &err);
 }
 
