@@ -46,6 +46,8 @@ static void complete_summary(struct node *node, struct step *s, Skein__HostSumma
     summary->voters = s->conf->begins ? 0 : s->conf->group.number;
     summary->has_trust = s->conf->trust_number != 0;
     summary->trust = s->conf->trust_number;
+    summary->has_trust_digest = s->conf->trust_digest != 0;
+    summary->trust_digest = s->conf->trust_digest;
     summary->has_renewed = summary->has_trust;
     summary->renewed = s->conf->renewed;
     if (node->leader[0] != '\0' && summary->planner == NULL) {

@@ -21,6 +21,7 @@ take_sources(skein_hostd_shared skein_tls
     tls/signed/passkey.c
     tls/signed/roster.c
     tls/signed/seal.c
+    tls/signed/succession.c
     tls/signed/voucher.c
     tls/transport/knock.c
 )

@@ -10,6 +10,7 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/authority/authority_priv.h"
+#include "tls/authority/lineage.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
@@ -44,9 +45,9 @@ static int put_person(const char *directory, const char *name, const struct pki_
 }
 
 /* Both roots' lists in one file, as all that read lists take it. */
-static int write_crl(const char *directory, const struct pki_root *machines,
-                     const struct pki_root *people, const char *previous, gnutls_x509_crt_t revoke,
-                     bool revoke_person, msec now, struct err *err)
+static int sign_crl(const struct pki_root *machines, const struct pki_root *people,
+                    const char *previous, gnutls_x509_crt_t revoke, bool revoke_person, msec now,
+                    char **ret, struct err *err)
 {
     _cleanup_(freep) char *a = NULL, *b = NULL;
     int rc;
@@ -54,8 +55,8 @@ static int write_crl(const char *directory, const struct pki_root *machines,
             0 ||
         (rc = pki_crl(people, previous, revoke_person ? revoke : NULL, CRL_DAYS, now, &b, err)) < 0)
         return rc;
-    _cleanup_(freep) char *both = xasprintf("%s%s", a, b);
-    return file_write_world_readable_in_dir(directory, "crl.pem", both, err);
+    *ret = xasprintf("%s%s", a, b);
+    return 0;
 }
 
 static char *ask_given(void *user, const char *path _unused_)
@@ -131,7 +132,7 @@ int authority_create(const char *directory, const struct cluster *cluster, const
     _cleanup_(pki_root_done) struct pki_root machines = {0};
     _cleanup_(pki_root_done) struct pki_root people = {0};
     _cleanup_(freep) char *issued = xasprintf("%s/issued", directory);
-    _cleanup_(freep) char *path = xasprintf("%s/cluster.json", directory);
+    _cleanup_(freep) char *path = xasprintf("%s/cluster.json", directory), *crl = NULL;
     int rc;
     if ((rc = name_check("person", admin, err)) < 0 || (rc = check_unused(directory, err)) < 0 ||
         (rc = check_custody(roots, err)) < 0 ||
@@ -141,7 +142,8 @@ int authority_create(const char *directory, const struct cluster *cluster, const
         (rc = pki_root_create(cluster, ROOT_PEOPLE, PKI_ROOT_DAYS, now, &people, err)) < 0 ||
         (rc = pki_root_save(directory, roots->directory, &machines, roots->passphrase, err)) < 0 ||
         (rc = pki_root_save(directory, roots->directory, &people, roots->passphrase, err)) < 0 ||
-        (rc = write_crl(directory, &machines, &people, NULL, NULL, false, now, err)) < 0 ||
+        (rc = sign_crl(&machines, &people, NULL, NULL, false, now, &crl, err)) < 0 ||
+        (rc = file_write_world_readable_in_dir(directory, "crl.pem", crl, err)) < 0 ||
         (rc = create_admin(directory, cluster, &people, admin, passphrase, now, err)) < 0 ||
         (rc = first_roster(directory, cluster, admin, passphrase, roots->one_person, now, err)) < 0)
         return rc;
@@ -177,10 +179,7 @@ static int load_lists(struct authority *a, msec now, struct err *err)
     if (a->machines.key == NULL ||
         (anchor_crl_number(machines) > 0 && anchor_crl_number(people) > 0))
         return 0;
-    if ((rc = authority_renew_crl(a, now, err)) < 0)
-        return rc;
-    free(TAKE_PTR(a->crl));
-    return file_read_in_dir(a->directory, "crl.pem", CRL_MAX, &a->crl, err);
+    return authority_renew_crl(a, now, err);
 }
 
 static int load_roots(struct authority *a, const struct pki_keys *keys, struct err *err)
@@ -228,6 +227,49 @@ int authority_open(const char *directory, const struct pki_keys *keys, msec now,
     return 0;
 }
 
+int authority_reload(struct authority *a, msec now, struct err *err)
+{
+    struct authority fresh;
+    if (authority_open(a->directory, NULL, now, &fresh, err) < 0)
+        return -(int)err->code;
+    if (gnutls_x509_crt_equals(fresh.machines.crt, a->machines.crt) != 0) {
+        fresh.machines.key = TAKE_PTR(a->machines.key);
+        fresh.people.key = TAKE_PTR(a->people.key);
+    }
+    fresh.keys = a->keys;
+    fresh.review = a->review;
+    fresh.review_arg = a->review_arg;
+    authority_done(a);
+    *a = fresh;
+    return 0;
+}
+
+uint64_t authority_crl_number(const struct authority *a)
+{
+    const char *const documents[] = {a->machines_document, a->people_document};
+    uint64_t sum = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(documents); i++) {
+        _cleanup_(anchor_freep) struct anchor *anchor = NULL;
+        struct err ignored;
+        if (anchor_new(documents[i], a->crl, &anchor, &ignored) == 0)
+            sum += anchor_crl_number(anchor);
+    }
+    return sum;
+}
+
+int authority_check_unchanged(const struct authority *a, const char *name, const char *text,
+                              struct err *err)
+{
+    _cleanup_(freep) char *stored = NULL;
+    if (file_read_in_dir(a->directory, name, CRL_MAX, &stored, err) < 0)
+        return -(int)err->code;
+    if (strcmp(stored, text) != 0)
+        return err_set(err, ERR_CONFLICT,
+                       "another command has changed %s/%s meanwhile; run this command again",
+                       a->directory, name);
+    return 0;
+}
+
 int authority_behind(gnutls_x509_crt_t root, const char *document, char **ret, struct err *err)
 {
     char key[HASH_HEX_SIZE];
@@ -266,7 +308,8 @@ static int issue_uses(const struct authority *a, const struct pki_request *reque
         if ((rc = layout_put(&layout, uses[i], crt, pair.key, err)) < 0)
             return rc;
     }
-    return layout_put_rest(&layout, err);
+    rc = layout_put_rest(&layout, err);
+    return rc < 0 ? rc : lineage_mark_installed(a, err);
 }
 
 int authority_issue_host(const struct authority *a, const struct pki_request *request,
@@ -512,20 +555,36 @@ static int find_revoked(const struct authority *a, const char *which, gnutls_x50
     return crt_load(which, ret, err);
 }
 
+int authority_write_crl(struct authority *a, const char *previous, gnutls_x509_crt_t revoke,
+                        msec now, struct err *err)
+{
+    _cleanup_(freep) char *crl = NULL;
+    struct subject s = {.use = USE_COUNT};
+    if (revoke != NULL && read_issued(a, revoke, &s, err) < 0)
+        return -(int)err->code;
+    if (sign_crl(&a->machines, &a->people, previous, revoke, s.use == USE_PERSON, now, &crl, err) <
+            0 ||
+        authority_check_unchanged(a, "crl.pem", a->crl, err) < 0)
+        return -(int)err->code;
+    if (lineage_add_crl(a, crl, err) < 0 ||
+        file_write_world_readable_in_dir(a->directory, "crl.pem", crl, err) < 0)
+        return -(int)err->code;
+    free(a->crl);
+    a->crl = TAKE_PTR(crl);
+    return 0;
+}
+
 int authority_renew_crl(struct authority *a, msec now, struct err *err)
 {
-    return write_crl(a->directory, &a->machines, &a->people, a->crl, NULL, false, now, err);
+    return authority_write_crl(a, a->crl, NULL, now, err);
 }
 
 int authority_revoke(struct authority *a, const char *which, msec now, struct err *err)
 {
     _cleanup_(crt_freep) gnutls_x509_crt_t crt = NULL;
-    struct subject s;
-    int rc;
-    if ((rc = find_revoked(a, which, &crt, err)) < 0 || (rc = read_issued(a, crt, &s, err)) < 0)
-        return rc;
+    if (find_revoked(a, which, &crt, err) < 0)
+        return -(int)err->code;
     if (authority_has_revoked(a, crt))
         return err_set(err, ERR_EXISTS, "%s is already revoked", which);
-    return write_crl(a->directory, &a->machines, &a->people, a->crl, crt, s.use == USE_PERSON, now,
-                     err);
+    return authority_write_crl(a, a->crl, crt, now, err);
 }

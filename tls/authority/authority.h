@@ -2,11 +2,13 @@
  * the revocation lists, the roster, the admins, and a copy of every certificate issued.
  *   machines.pem machines.key people.pem people.key crl.pem cluster.json roster.json
  *   roster.next.json        the next roster, while it lacks admins' signatures
+ *   lineage.json            what the roster and the lists were derived from (lineage.h)
  *   people/NAME.{pem,key}   admins' own
  *   issued/SERIAL.pem       each certificate, for listing and revoking
  *   {machines,people}.next.{pem,key}  new roots, until a roster that names them is in force
  *   {machines,people}.old.key         those of the roots before, until these are retired
- * Keep it off the hosts. Not safe against two writers at once. */
+ * Keep it off the hosts. Writers lock the directory with flock(). Earlier releases do not, so a
+ * write also fails with ERR_CONFLICT if the file has changed since it was read. */
 #ifndef SKEIN_TLS_AUTHORITY_AUTHORITY_H
 #define SKEIN_TLS_AUTHORITY_AUTHORITY_H
 
@@ -16,6 +18,8 @@
 #include "proto/base/units.h"
 #include "tls/pki/pki.h"
 #include "tls/signed/roster.h"
+
+#define AUTHORITY_NEXT_ROSTER "roster.next.json"
 
 /* How the roots' keys are kept, and what the first roster says. */
 struct authority_custody {
@@ -43,12 +47,19 @@ struct authority {
     struct anchor *anchor;                     /* owned: the people root */
     bool waits;                                /* the roster written last lacks signatures: ... */
     char lacks[256];                           /* ... how many */
+    /* Called before any roster is signed, and may refuse it. NULL: none. */
+    int (*review)(void *arg, const struct authority *a, const struct roster *next, struct err *err);
+    void *review_arg;
 };
 
 /* keys NULL: the roots' keys need not be there; whoever issues, revokes or replaces needs them. */
 int authority_open(const char *directory, const struct pki_keys *keys, msec now,
                    struct authority *ret, struct err *err);
 void authority_done(struct authority *a);
+/* Reads the documents again, but not the root CA keys. Pointers into a->roster become invalid. */
+int authority_reload(struct authority *a, msec now, struct err *err);
+/* Returns the sum of the numbers of both revocation lists, as hosts report it. */
+uint64_t authority_crl_number(const struct authority *a);
 
 /* Three certificates and what a host needs to check others, laid out below out:
  *   CA/cacert.pem; libvirt/{servercert,clientcert}.pem, libvirt/private/{serverkey,clientkey}.pem;
@@ -92,6 +103,8 @@ int authority_issue_person(struct authority *a, const struct person_request *req
 /* The admin named, or the only one of the roster's whose key lies here. */
 int authority_open_admin(const struct authority *a, const struct admin_request *by,
                          struct identity **ret, struct err *err);
+/* Counts the admins of this roster who can sign another. Passkeys and revoked keys cannot. */
+unsigned authority_count_signers(const struct authority *a, const struct roster *roster);
 /* ERR_CONFLICT while a next version waits for signatures. */
 int authority_roster_free(const struct authority *a, struct err *err);
 
@@ -133,7 +146,8 @@ int authority_list(const struct authority *a, msec now, json_t **ret, struct err
 int authority_list_file(const struct authority *a, const char *path, msec now, json_t *list,
                         struct err *err);
 
-/* Sign the revocation lists again, with the same entries and a later expiry. */
+/* Both of these functions update a->crl.
+ * Sign the revocation lists again, with the same entries and a later expiry. */
 int authority_renew_crl(struct authority *a, msec now, struct err *err);
 /* Put a certificate on its root's list; ERR_EXISTS when it stands there already. which: the serial
  * number of one in issued/, or the file of one that an issuer made. */

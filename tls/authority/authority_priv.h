@@ -15,6 +15,14 @@ int authority_next_roster(const struct authority *a, const struct roster_change 
 /* Into force where enough admins signed it, else to wait; a->waits says which. */
 int authority_put_roster(struct authority *a, const char *text, msec now, struct err *err);
 
+/* Fails with ERR_CONFLICT unless the directory's file still has this text. */
+int authority_check_unchanged(const struct authority *a, const char *name, const char *text,
+                              struct err *err);
+/* Signs and stores lists with the entries of all lists in `previous`, and `revoke` (may be NULL).
+ */
+int authority_write_crl(struct authority *a, const char *previous, gnutls_x509_crt_t revoke,
+                        msec now, struct err *err);
+
 /* Each certificate in issued/, until one answers negatively. */
 int authority_each_issued(const struct authority *a,
                           int (*each)(void *arg, gnutls_x509_crt_t crt, struct err *err), void *arg,

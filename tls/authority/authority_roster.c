@@ -6,10 +6,9 @@
 
 #include "tls/authority/authority_priv.h"
 #include "tls/authority/authority_users.h"
+#include "tls/authority/lineage.h"
 #include "tls/pki/file.h"
 #include "tls/pki/roots.h"
-
-#define NEXT "roster.next.json"
 
 int authority_load_admin(const char *directory, const char *name, identity_passphrase ask,
                          void *user, struct identity **ret, struct err *err)
@@ -56,7 +55,7 @@ int authority_open_admin(const struct authority *a, const struct admin_request *
 
 static char *next_path(const struct authority *a)
 {
-    return xasprintf("%s/" NEXT, a->directory);
+    return xasprintf("%s/" AUTHORITY_NEXT_ROSTER, a->directory);
 }
 
 int authority_roster_free(const struct authority *a, struct err *err)
@@ -96,6 +95,21 @@ static int change_roster(struct roster *next, const struct roster_change *change
     return rc;
 }
 
+/* Every signature on a roster is preceded by this check. */
+static int review(const struct authority *a, const struct roster *next, struct err *err)
+{
+    unsigned signers = authority_count_signers(a, next);
+    if (signers < next->threshold)
+        return err_set(
+            err, ERR_CONFLICT,
+            "nobody could change this roster again: it requires %u admin signatures, but "
+            "only %u of its admins can sign, because that needs a valid certificate; "
+            "first add an admin with skein user add, or lower the threshold with skein "
+            "roster set --threshold",
+            next->threshold, signers);
+    return a->review != NULL ? a->review(a->review_arg, a, next, err) : 0;
+}
+
 int authority_next_roster(const struct authority *a, const struct roster_change *change,
                           const struct identity *admin, msec now, char **ret, struct err *err)
 {
@@ -105,8 +119,14 @@ int authority_next_roster(const struct authority *a, const struct roster_change 
         return rc;
     next->version++;
     next->issued_at = now;
-    rc = change_roster(next, change, err);
-    return rc < 0 ? rc : roster_sign(next, admin, ret, err);
+    _cleanup_(roster_freep) struct roster *complete = NULL;
+    if (change_roster(next, change, err) < 0 || roster_complete(next, &complete, err) < 0 ||
+        review(a, complete, err) < 0)
+        return -(int)err->code;
+    if (roster_sign(next, admin, ret, err) < 0 ||
+        authority_check_unchanged(a, "roster.json", a->roster_text, err) < 0)
+        return -(int)err->code;
+    return lineage_add_roster(a, complete, err);
 }
 
 int authority_put_roster(struct authority *a, const char *text, msec now, struct err *err)
@@ -124,6 +144,8 @@ int authority_put_roster(struct authority *a, const char *text, msec now, struct
     if (rc < 0 && !a->waits)
         return rc;
     *err = (struct err){0};
+    if (authority_check_unchanged(a, "roster.json", a->roster_text, err) < 0)
+        return -(int)err->code;
     rc = file_write_world_readable(a->waits ? next : current, text, err);
     if (rc == 0 && !a->waits && unlink(next) < 0 && errno != ENOENT)
         return err_set(err, ERR_IO, "%s: %s", next, strerror(errno));
@@ -133,6 +155,7 @@ int authority_put_roster(struct authority *a, const char *text, msec now, struct
 static int check_admin(const struct roster *roster, const struct identity *id, struct err *err)
 {
     const struct roster_person *p = roster_by_key(roster, identity_key(id));
+    /* Admin only: changes of the roster with `skein user` and `skein roster` */
     if (p == NULL || (p->roles & ROLE_ADMIN) == 0)
         return err_set(err, ERR_DENIED, "%s is not an admin in this roster",
                        p != NULL ? p->name : "the key's owner");
@@ -140,15 +163,11 @@ static int check_admin(const struct roster *roster, const struct identity *id, s
 }
 
 /* Signatures of admins of the roster in force count, and those of admins of the next. */
-static int check_signer(const struct authority *a, const char *next, const struct identity *id,
-                        struct err *err)
+static int check_signer(const struct authority *a, const struct roster *waiting,
+                        const struct identity *id, struct err *err)
 {
-    _cleanup_(roster_freep) struct roster *waiting = NULL;
     struct err unused;
-    int rc = roster_peek(next, strlen(next), &waiting, err);
-    if (rc < 0 || check_admin(waiting, id, &unused) == 0)
-        return rc;
-    return check_admin(a->roster, id, err);
+    return check_admin(waiting, id, &unused) == 0 ? 0 : check_admin(a->roster, id, err);
 }
 
 int authority_check_admin(const struct authority *a, const struct admin_request *by,
@@ -183,12 +202,14 @@ int authority_roster_sign(struct authority *a, const struct admin_request *by, m
 {
     _cleanup_(identity_freep) struct identity *admin = NULL;
     _cleanup_(freep) char *path = next_path(a), *text = NULL, *both = NULL;
+    _cleanup_(roster_freep) struct roster *waiting = NULL;
     int rc;
     if (!file_exists(path))
         return err_set(err, ERR_NOT_FOUND, "%s: no roster is waiting for signatures", path);
     if ((rc = file_read(path, ROSTER_MAX, &text, NULL, err)) < 0 ||
         (rc = authority_open_admin(a, by, &admin, err)) < 0 ||
-        (rc = check_signer(a, text, admin, err)) < 0 ||
+        (rc = roster_peek(text, strlen(text), &waiting, err)) < 0 ||
+        (rc = check_signer(a, waiting, admin, err)) < 0 || (rc = review(a, waiting, err)) < 0 ||
         (rc = roster_cosign(text, strlen(text), admin, &both, err)) < 0)
         return rc;
     return authority_put_roster(a, both, now, err);

@@ -7,8 +7,6 @@
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
 
-#define CRL_MAX (4 << 20)
-
 void user_credentials_done(struct user_credentials *c)
 {
     secret_freep(&c->key);
@@ -49,7 +47,7 @@ struct key_search {
     const struct authority *a;
     const char *digest;
     gnutls_pubkey_t key; /* owned; NULL: not found yet */
-    bool revoked;
+    bool revoked, has_unrevoked;
 };
 
 static int look_for_key(void *arg, gnutls_x509_crt_t crt, struct err *err)
@@ -59,11 +57,34 @@ static int look_for_key(void *arg, gnutls_x509_crt_t crt, struct err *err)
     int rc = spki_digest(crt, digest, err);
     if (rc < 0 || strcmp(digest, s->digest) != 0)
         return rc;
-    s->revoked = s->revoked || authority_has_revoked(s->a, crt);
+    if (authority_has_revoked(s->a, crt))
+        s->revoked = true;
+    else
+        s->has_unrevoked = true;
     if (s->key == NULL && ((rc = gnutls_pubkey_init(&s->key)) < 0 ||
                            (rc = gnutls_pubkey_import_x509(s->key, crt, 0)) < 0))
         return tls_error(err, rc, "cannot read the public key");
     return 0;
+}
+
+static bool can_sign(const struct authority *a, const struct roster_person *person)
+{
+    if ((person->roles & ROLE_ADMIN) == 0 || !roster_person_has_key(person))
+        return false;
+    struct key_search search = {.a = a, .digest = person->key};
+    struct err ignored;
+    authority_each_issued(a, look_for_key, &search, &ignored);
+    pubkey_freep(&search.key);
+    /* Another copy of the directory may have issued a certificate that this one lacks. */
+    return !search.revoked || search.has_unrevoked;
+}
+
+unsigned authority_count_signers(const struct authority *a, const struct roster *roster)
+{
+    unsigned n = 0;
+    for (size_t i = 0; i < roster->n_people; i++)
+        n += can_sign(a, &roster->people[i]);
+    return n;
 }
 
 int authority_renew_user(const struct authority *a, const char *name, int days, msec now,
@@ -140,17 +161,12 @@ int authority_revoke_named(struct authority *a, const char *name, bool user, mse
     *ret_n = 0;
     for (size_t i = 0; rc == 0 && i < json_array_size(list); i++) {
         const json_t *entry = json_array_get(list, i);
-        char *crl = NULL;
         if (!json_path_equals(entry, "name", name) || !json_path_equals(entry, "status", "valid") ||
             json_path_equals(entry, "use", "root") ||
             json_path_equals(entry, "use", "person") != user)
             continue;
         rc = authority_revoke(a, json_string_value(json_object_get(entry, "serial")), now, err);
-        if (rc < 0 || (rc = file_read_in_dir(a->directory, "crl.pem", CRL_MAX, &crl, err)) < 0)
-            break;
-        free(a->crl); /* the next list follows this one */
-        a->crl = crl;
-        ++*ret_n;
+        *ret_n += rc == 0;
     }
     return rc;
 }

@@ -2,6 +2,8 @@
 
 #include <pthread.h>
 
+#include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/revoked.h"
@@ -199,6 +201,16 @@ bool anchor_is_root(const struct anchor *anchor, gnutls_x509_crt_t crt)
 uint64_t anchor_crl_number(const struct anchor *anchor)
 {
     return anchor->crl_number;
+}
+
+bool anchor_crl_follows(const struct anchor *next, const struct anchor *previous)
+{
+    if (next->crl_number < previous->crl_number)
+        return false;
+    _cleanup_json_ json_t *missing = crl_entries(previous->crl), *kept = crl_entries(next->crl);
+    JSON_EACH_MEMBER (serial, unused, kept)
+        json_object_del(missing, serial);
+    return json_object_size(missing) == 0;
 }
 
 msec anchor_crl_next_update(const struct anchor *anchor)

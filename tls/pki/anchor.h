@@ -26,6 +26,10 @@ msec anchor_crl_next_update(const struct anchor *anchor);
 /* The number of the newest list, which grows with each, whichever root signs; 0 without a list. */
 uint64_t anchor_crl_number(const struct anchor *anchor);
 
+/* Returns true if the newest list of `next` has every entry of the newest list of `previous`, and
+ * not a lower number. */
+bool anchor_crl_follows(const struct anchor *next, const struct anchor *previous);
+
 /* When the first of these was revoked, by the newest list; INT64_MAX: none was. */
 msec anchor_revoked_at(const struct anchor *anchor, const gnutls_x509_crt_t *chain, unsigned n);
 

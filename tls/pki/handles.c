@@ -100,6 +100,25 @@ bool crl_names(gnutls_x509_crl_t crl, gnutls_x509_crt_t crt)
     return crl_when(crl, crt) != INT64_MAX;
 }
 
+json_t *crl_entries(gnutls_x509_crl_t crl)
+{
+    json_t *entries = json_object();
+    gnutls_x509_crl_iter_t iter = NULL;
+    while (crl != NULL) {
+        uint8_t serial[64];
+        char hex[2 * sizeof serial + 1];
+        size_t len = sizeof serial, hex_size = sizeof hex;
+        time_t when;
+        if (gnutls_x509_crl_iter_crt_serial(crl, &iter, serial, &len, &when) < 0)
+            break;
+        const gnutls_datum_t bytes = datum_of(serial, len);
+        if (gnutls_hex_encode(&bytes, hex, &hex_size) == 0)
+            json_object_set_new(entries, hex, json_integer(when));
+    }
+    gnutls_x509_crl_iter_deinit(iter);
+    return entries;
+}
+
 uint64_t crl_number(gnutls_x509_crl_t crl)
 {
     uint8_t bytes[32];

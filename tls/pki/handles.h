@@ -5,6 +5,7 @@
 #include <gnutls/abstract.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
+#include <jansson.h>
 
 #include "proto/base/err.h"
 #include "proto/base/units.h"
@@ -80,6 +81,9 @@ int chain_of_peer(gnutls_session_t session, struct chain *chain, struct err *err
 bool crl_names(gnutls_x509_crl_t crl, gnutls_x509_crt_t crt);
 /* Since when; INT64_MAX: it does not. */
 msec crl_when(gnutls_x509_crl_t crl, gnutls_x509_crt_t crt);
+/* Returns a new object that maps each serial number, in hexadecimal, to the time of its revocation
+ * in seconds. `crl` may be NULL. */
+json_t *crl_entries(gnutls_x509_crl_t crl);
 uint64_t crl_number(gnutls_x509_crl_t crl); /* 0: it has none */
 
 /* The (first) certificate of a PEM file; gnutls_x509_crt_deinit. What file_read says, or ERR_TLS.

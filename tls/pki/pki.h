@@ -100,9 +100,9 @@ int pki_key_pem(gnutls_x509_privkey_t key, const char *passphrase, char **ret, s
 int pki_key_save(const char *directory, const char *name, gnutls_x509_privkey_t key,
                  const char *passphrase, mode_t mode, gid_t group, struct err *err);
 
-/* A list of revoked certificates: PEM, to be freed. previous (NULL: none) is the list that it
- * follows, whose entries it keeps and whose number it passes by one; revoke (NULL: none) is added.
- */
+/* A list of revoked certificates: PEM, to be freed. previous (NULL: none) has the lists that it
+ * follows, whose entries it keeps and whose highest number it passes by one; revoke (NULL: none) is
+ * added. */
 int pki_crl(const struct pki_root *root, const char *previous, gnutls_x509_crt_t revoke, int days,
             msec now, char **ret, struct err *err);
 

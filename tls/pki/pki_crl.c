@@ -1,6 +1,8 @@
 /* Lists of what is revoked. */
 #include "tls/pki/pki.h"
 
+#include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/pki_priv.h"
 
@@ -12,40 +14,42 @@ static bool is_by_root(gnutls_x509_crl_t crl, gnutls_x509_crt_t root)
            memcmp(issuer.data, subject.data, issuer.size) == 0;
 }
 
-static int copy_entries(gnutls_x509_crl_t from, gnutls_x509_crl_t to)
+/* `entries` is as from crl_entries(). */
+static int add_entries(const json_t *entries, gnutls_x509_crl_t to)
 {
-    int n = gnutls_x509_crl_get_crt_count(from);
-    for (int i = 0; i < n; i++) {
+    JSON_EACH_MEMBER (hex, when, entries) {
         uint8_t serial[64];
         size_t len = sizeof serial;
-        time_t when;
-        int rc = gnutls_x509_crl_get_crt_serial(from, (unsigned)i, serial, &len, &when);
-        if (rc < 0 || (rc = gnutls_x509_crl_set_crt_serial(to, serial, len, when)) < 0)
+        const gnutls_datum_t text = datum_text(hex);
+        int rc = gnutls_hex_decode(&text, serial, &len);
+        if (rc == 0)
+            rc = gnutls_x509_crl_set_crt_serial(to, serial, len, (time_t)json_integer_value(when));
+        if (rc < 0)
             return rc;
     }
-    return n < 0 ? n : 0;
+    return 0;
 }
 
-/* Take over what the root's own list among those in text says. */
+/* Copies the entries of all of this root's lists in the text, and passes their highest number. */
 static int follow(const struct pki_root *root, const char *text, gnutls_x509_crl_t to,
                   uint64_t *number)
 {
+    _cleanup_json_ json_t *entries = json_object();
     gnutls_datum_t pem = datum_text(text);
     gnutls_x509_crl_t *lists;
     unsigned n;
     int rc = gnutls_x509_crl_list_import2(&lists, &n, &pem, GNUTLS_X509_FMT_PEM, 0);
     if (rc < 0)
         return rc;
-    rc = 0;
     for (unsigned i = 0; i < n; i++) {
-        if (rc == 0 && is_by_root(lists[i], root->crt)) {
-            *number = crl_number(lists[i]) + 1;
-            rc = copy_entries(lists[i], to);
+        if (is_by_root(lists[i], root->crt)) {
+            *number = MAX(*number, crl_number(lists[i]) + 1);
+            json_object_update_missing_new(entries, crl_entries(lists[i]));
         }
         gnutls_x509_crl_deinit(lists[i]);
     }
     gnutls_free(lists);
-    return rc;
+    return add_entries(entries, to);
 }
 
 static int fill_crl(const struct pki_root *root, uint64_t number, int days, msec now,
@@ -77,7 +81,8 @@ static int copy_list(gnutls_x509_crl_t from, gnutls_x509_crl_t to)
         (rc = gnutls_x509_crl_set_this_update(to, gnutls_x509_crl_get_this_update(from))) < 0 ||
         (rc = gnutls_x509_crl_set_next_update(to, gnutls_x509_crl_get_next_update(from))) < 0)
         return rc;
-    return copy_entries(from, to);
+    _cleanup_json_ json_t *entries = crl_entries(from);
+    return add_entries(entries, to);
 }
 
 /* A certificate for its name alone: a list is written in it. */

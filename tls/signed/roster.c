@@ -68,6 +68,18 @@ const struct roster_person *roster_by_name(const struct roster *roster, const ch
     return FIND_BY_TEXT(roster->people, roster->n_people, name, name);
 }
 
+void roster_make_placeholder_key(const char *name, char ret[HASH_HEX_SIZE])
+{
+    hash_domain_hex("skein.no-key/1", name, strlen(name), ret);
+}
+
+bool roster_person_has_key(const struct roster_person *person)
+{
+    char placeholder[HASH_HEX_SIZE];
+    roster_make_placeholder_key(person->name, placeholder);
+    return strcmp(person->key, placeholder) != 0;
+}
+
 static size_t position_of(const struct roster *roster, const char *name)
 {
     return LOWER_BOUND(i, roster->n_people, strcmp(roster->people[i].name, name) < 0);
@@ -106,8 +118,7 @@ static size_t passkey_position(const struct roster *roster, const char *id)
     return LOWER_BOUND(i, roster->n_passkeys, strcmp(roster->passkeys[i].id, id) < 0);
 }
 
-/* Returns the passkey with this ID, or NULL. */
-static const struct passkey *roster_passkey(const struct roster *roster, const char *id)
+const struct passkey *roster_passkey(const struct roster *roster, const char *id)
 {
     return FIND_BY_TEXT(roster->passkeys, roster->n_passkeys, id, id);
 }
@@ -217,7 +228,7 @@ json_t *roles_json(roles set)
     return out;
 }
 
-static json_t *body_json(const struct roster *roster)
+static json_t *people_json(const struct roster *roster)
 {
     json_t *people = json_array();
     for (size_t i = 0; i < roster->n_people; i++) {
@@ -225,10 +236,22 @@ static json_t *body_json(const struct roster *roster)
         json_array_append_new(people, json_pack("{s:s, s:o, s:s}", "name", p->name, "roles",
                                                 roles_json(p->roles), "key", p->key));
     }
+    return people;
+}
+
+json_t *roster_users_json(const struct roster *roster)
+{
+    return json_pack("{s:I, s:i, s:b, s:o}", "roster_version", (json_int_t)roster->version,
+                     "threshold", (int)roster->threshold, "one_person", roster->gates->one_person,
+                     "users", people_json(roster));
+}
+
+static json_t *body_json(const struct roster *roster)
+{
     json_t *body =
         json_pack("{s:s, s:I, s:I, s:s, s:o}", "cluster", roster->cluster, "version",
                   (json_int_t)roster->version, "threshold", (json_int_t)roster->threshold,
-                  "issued_at", TIME_TEXT(roster->issued_at), "people", people);
+                  "issued_at", TIME_TEXT(roster->issued_at), "people", people_json(roster));
     if (roster->gates_json != NULL)
         json_object_set(body, "gates", roster->gates_json);
     if (roster->machines_root[0] != '\0')
@@ -429,6 +452,16 @@ static int parse_body(json_t *body, struct roster *roster, struct err *err)
                        ", but must be between 1 and the number of admins (%zu)",
                        (int64_t)threshold, admins);
     roster->threshold = roster->gates->threshold = (unsigned)threshold;
+    return canon_digest(ROSTER_SCHEMA, body, roster->digest, err);
+}
+
+int roster_complete(const struct roster *roster, struct roster **ret, struct err *err)
+{
+    _cleanup_json_ json_t *body = body_json(roster);
+    _cleanup_(roster_freep) struct roster *copy = xcalloc(1, sizeof *copy);
+    if (parse_body(body, copy, err) < 0)
+        return -(int)err->code;
+    *ret = TAKE_PTR(copy);
     return 0;
 }
 

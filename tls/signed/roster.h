@@ -55,6 +55,7 @@ struct roster {
     uint64_t version;   /* from 1 */
     unsigned threshold; /* admins' signatures that a version needs */
     msec issued_at;
+    char digest[HASH_HEX_SIZE];   /* of the body; set when a document is parsed */
     struct roster_person *people; /* owned; sorted by name */
     size_t n_people;
     json_t *gates_json;       /* owned; as it is signed; NULL: absent */
@@ -87,6 +88,17 @@ int roster_peek(const char *bytes, size_t len, struct roster **ret, struct err *
 const struct roster_person *roster_by_key(const struct roster *roster, const char *key);
 const struct roster_person *roster_by_name(const struct roster *roster, const char *name);
 
+/* Returns the passkey with this ID, or NULL. */
+const struct passkey *roster_passkey(const struct roster *roster, const char *id);
+
+/* An invited user has only passkeys. The roster requires a unique key digest, so such a user gets a
+ * placeholder that no certificate can match. */
+void roster_make_placeholder_key(const char *name, char ret[HASH_HEX_SIZE]);
+bool roster_person_has_key(const struct roster_person *person);
+
+/* Returns the response of GET /v1/users, as a new reference. */
+json_t *roster_users_json(const struct roster *roster);
+
 /* Who of the roster a subject is, by name and key together; borrowed. ERR_DENIED: nobody. */
 int roster_admit(const struct roster *roster, const struct subject *subject,
                  const struct roster_person **ret, struct err *err);
@@ -112,6 +124,10 @@ int roster_remove(struct roster *roster, const char *name, struct err *err);
 /* These gate rules (NULL: none) with or without the word that one person suffices (proto/gates.h).
  * New reference. */
 json_t *roster_one_person(const json_t *gates, bool suffices);
+
+/* Returns a copy of a changed roster as it will be read, with its digest. Fails if it is invalid.
+ */
+int roster_complete(const struct roster *roster, struct roster **ret, struct err *err);
 
 /* The document that states roster, with one signature; to be freed. issued_at and version are as
  * they stand in it. roster_cosign adds another to a document (it does not check it). */

@@ -74,7 +74,7 @@ function usersCard(users, view) {
   }
   /** @param {User} user */
   const row = ({ name, roles }) => [name, form(`user ${name} ${roles}`, ({ all }) => changeUser(view, 'set', name, all('roles')), roleBoxes(roles), h('button', {}, 'Save the roles'),
-    actionButton('Remove', `remove ${name}`, () => changeUser(view, 'remove', name), `Remove the user ${name}? Automation that this user signed stops.`))]
+    actionButton('Remove', `remove ${name}`, () => changeUser(view, 'remove', name), `Remove the user ${name}? The automation, exceptions, holds, freezes and join tokens that this user signed end.`))]
   return card('Users', longTable(['Name', 'Roles'], users.map(row), 'user'),
     form('new user', ({ text, all, reset }) => changeUser(view, 'add', text('user'), all('roles')).then((done) => (reset(), done)),
       field('Name', 'user', { required: true, size: 12 }), roleBoxes(['viewer']), h('button', {}, 'Add the user')))

@@ -207,8 +207,8 @@ int api_hand_on(struct api *api, struct api_context *c, const struct caller *cal
 
 /* A planner judges what people signed once the voters have agreed on a roster, which is a moment
  * after the first of all elections; until then a call waits, here or where it came from. */
-static bool wait_for_roster(struct api *api, struct api_context *c, const struct caller *caller,
-                            const struct api_request *r)
+bool api_wait_for_roster(struct api *api, struct api_context *c, const struct caller *caller,
+                         const struct api_request *r)
 {
     struct err err;
     bool judges = c->step->conf->trust->follow == NULL || state_roots(c->state) != NULL;
@@ -307,7 +307,8 @@ static const struct route {
     {"GET", "/v1/users", .place = SHELL},
     {"POST", "/v1/invitations", PLANNER, .post = api_relay_invitation},
     {"POST", "/v1/invitations/claim", PLANNER, .post = api_relay_invitation},
-    {"POST", "/v1/roots", .place = SHELL},
+    {"GET", "/v1/roots", .place = SHELL},
+    {"POST", "/v1/roots", PLANNER, .post = api_publish_roots},
     COMMAND_FAMILIES(SIGNED_ROUTES)
     // clang-format on
 };
@@ -487,7 +488,7 @@ static int dispatch(struct api *api, struct api_context *c, const struct caller 
             return read_here(api, c, caller, &r, route, err);
         if (route->place != SIGNED_COMMAND)
             return read_at_planner(api, c, caller, &r, route, err);
-        if (!wait_for_roster(api, c, caller, &r))
+        if (!api_wait_for_roster(api, c, caller, &r))
             api_command(api, c, caller, &r, route->pattern);
         return 0;
     }
@@ -603,7 +604,7 @@ void api_reply(struct api *api, struct api_context *c, const char *from, const S
 static bool is_repeatable(const Skein__ApiCall *call)
 {
     return strcmp(call->method, "GET") == 0 || strcmp(call->path, "/v1/placements") == 0 ||
-           strcmp(call->path, "/v1/previews") == 0 ||
+           strcmp(call->path, "/v1/previews") == 0 || strcmp(call->path, "/v1/roots") == 0 ||
            strcmp(call->path, "/v1/commands/check") == 0 ||
            starts_with(call->path, INVITATIONS_PATH);
 }

@@ -76,4 +76,19 @@ bool api_waits(const struct api *api); /* a call waits for api_tick or an answer
 /* Returns true if a path or query is printable ASCII without spaces, and is not too long. */
 bool api_target_is_plain(const char *text);
 
+/* The body of POST /v1/roots. */
+struct publication {
+    json_t *doc;              /* owned; the other members borrow from it */
+    struct trust_roots roots; /* only the texts are set */
+    json_t *ancestors;        /* tls/signed/succession.h; NULL: the origin is unknown */
+};
+
+static inline void publication_done(struct publication *p)
+{
+    json_decref(p->doc);
+}
+
+int api_read_publication(const uint8_t *body, size_t len, struct publication *ret, struct err *err);
+json_t *api_publication_answer(const struct trust_roots *roots); /* a new reference */
+
 #endif

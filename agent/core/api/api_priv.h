@@ -118,6 +118,16 @@ void api_check_fencing(const struct api_context *c, json_t *health);
 int api_hand_on(struct api *api, struct api_context *c, const struct caller *caller,
                 const struct api_request *r, bool merges_status, struct err *err);
 
+/* Returns true if the request waits, because this leader's voters have no roster yet. */
+bool api_wait_for_roster(struct api *api, struct api_context *c, const struct caller *caller,
+                         const struct api_request *r);
+
+/* ---- api/roots.c ---- */
+
+api_post api_publish_roots;
+/* Adds a finding for each host whose roster or revocation list the voters have not accepted. */
+void api_check_rosters(const struct api_context *c, json_t *health);
+
 /* ---- api/forward.c ---- */
 
 /* True if the request names another host (?host=); it is then forwarded or refused. */
@@ -253,6 +263,9 @@ void api_check_all_vms(const struct api_context *c, json_t *status, json_t *heal
 
 /* Describes who signed an order, when and why. */
 json_t *api_order_json(const Skein__Vote *v, uint64_t since);
+
+/* Adds "certificate" and "passkey", one of which has made the signature. Returns the object. */
+json_t *api_put_signer(json_t *object, const Skein__Vote *v);
 
 /* status_guards.c */
 void api_check_guards(const struct api_context *c, json_t *health);

@@ -242,8 +242,11 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
         "{s:I, s:i, s:I, s:I}", "vms", (json_int_t)ha_vms(ha, &vms), "vms_max", HA_VMS_MAX,
         "definition_bytes", (json_int_t)ha_definition_bytes(ha), "definition_bytes_max",
         (json_int_t)ha_definition_bytes_max(state_has_large_tables(c->state)));
+    json_t *consent = api_ha_consent_json(c);
+    if (ha_consent(ha) != NULL)
+        api_put_signer(consent, ha_consent_vote(ha));
     *ret = json_pack("{s:b, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "enabled",
-                     ha_consent(ha) != NULL, "consent", api_ha_consent_json(c), "voters",
+                     ha_consent(ha) != NULL, "consent", consent, "voters",
                      (json_int_t)c->step->conf->n_voters, "old_voters", old_hosts(c, true),
                      "old_hosts", old_hosts(c, false), "inventory", inventory, "hosts", list,
                      "fencing", api_fencing_json(c, only), "vms", vms_json(c, only));

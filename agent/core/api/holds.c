@@ -136,6 +136,8 @@ static json_t *holds_json(const struct api_context *c, Skein__Hold *const *holds
         json_object_set_new(o, "vm", json_string(h->vm));
         json_object_set_new(o, "uuid", json_string(h->uuid));
         json_object_set_new(o, "until", canon_time(h->until_ms));
+        if (h->n_without > 0)
+            api_put_signer(o, h->vote);
         for (size_t k = 0; k < h->n_without; k++)
             json_array_append_new(json_put_array(o, "without"), json_string(h->without[k]));
         json_array_append_new(list, o);

@@ -5,10 +5,25 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
+/* Returns the ID of the passkey that signed the command, or JSON's null. */
+static json_t *passkey_of(const Skein__Vote *v)
+{
+    _cleanup_json_ json_t *envelope =
+        json_loadb((const char *)v->envelope.data, v->envelope.len, 0, NULL);
+    return json_pack("s?", text_at(envelope, "passkey.id"));
+}
+
+json_t *api_put_signer(json_t *object, const Skein__Vote *v)
+{
+    json_object_set_new(object, "certificate", plan_signer(v));
+    json_object_set_new(object, "passkey", passkey_of(v));
+    return object;
+}
+
 json_t *api_order_json(const Skein__Vote *v, uint64_t since)
 {
-    return json_pack("{s:s, s:s, s:o}", "person", v->person, "reason", v->reason, "since",
-                     canon_time(since));
+    return json_pack("{s:s, s:s, s:o, s:o}", "person", v->person, "reason", v->reason, "since",
+                     canon_time(since), "passkey", passkey_of(v));
 }
 
 static json_t *standing_json(const struct state *state, const Skein__Vote *v)
@@ -28,7 +43,7 @@ static json_t *standing_json(const struct state *state, const Skein__Vote *v)
     if (json_object_get(o, "start_at") != NULL)
         json_object_set_new(o, "started",
                             json_boolean(state_scheduled_drain_has_started(state, v)));
-    json_object_set_new(o, "certificate", plan_signer(v));
+    api_put_signer(o, v);
     json_object_set_new(o, "id", json_stringn(v->key, MIN(strlen(v->key), (size_t)12)));
     json_object_set_new(o, "digest", json_string(v->key));
     json_object_set_new(o, "person", json_string(v->person));

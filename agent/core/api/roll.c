@@ -31,7 +31,7 @@ json_t *api_roll(const struct api_context *c)
         json_array_append_new(hosts, host_json(c, r->hosts[i]));
         moves += r->hosts[i]->moves;
     }
-    return json_pack(
+    json_t *roll = json_pack(
         "{s:s, s:s, s:b, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:i, s:i, s:o, s:I, s:o}", "id", r->id,
         "state", roll_state_name(r->state), "over", roll_is_over(r), "message",
         api_text(r->state == ROLL_STATE(RUNS) ? waits : r->reason), "program", t->program, "person",
@@ -39,6 +39,7 @@ json_t *api_roll(const struct api_context *c)
         "changed_at", canon_time(r->changed_ms), "expires_at", canon_time(r->vote->expires_at_ms),
         "parallel", (int)t->parallel, "n_plus", (int)t->n_plus, "windows",
         windows != NULL ? json_incref(windows) : json_array(), "moves", moves, "hosts", hosts);
+    return api_put_signer(roll, r->vote);
 }
 
 json_t *api_show_roll(const struct api_context *c)

@@ -22,6 +22,7 @@
 #include "planner/core/model/fleet_json.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
+#include "proto/trust_digest.h"
 
 #define PLANS_LIMIT 100 /* of a list, when the caller names no limit */
 
@@ -113,6 +114,12 @@ static void add_host_status(const struct api_context *c, const struct view_host 
         json_object_set_new(
             o, "trust",
             json_pack("{s:I, s:b}", "number", (json_int_t)s->trust, "renewed", s->renewed));
+    if (s != NULL && s->has_trust_digest)
+        json_object_set_new(json_object_get(o, "trust"), "digest",
+                            json_sprintf(TRUST_DIGEST_FORMAT, s->trust_digest));
+    if (host->capability != NULL)
+        json_put_text(json_object_get(o, "trust"), "certificate_serial",
+                      host->capability->certificate_serial);
 }
 
 int api_show_hosts(const struct api_context *c, const struct api_request *r, json_t **ret,

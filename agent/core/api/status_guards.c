@@ -95,6 +95,7 @@ void api_check_guards(const struct api_context *c, json_t *health)
                             api_text(err.msg));
     if (!api_leads(c))
         return;
+    api_check_rosters(c, health);
     Skein__Rule *const *rules = NULL;
     size_t n_rules = rulebook_rules(state_rulebook(c->state), &rules);
     for (size_t k = 0; k < n_rules; k++)

@@ -47,10 +47,11 @@ static void add_approvals(const struct api_context *c, const Skein__Token *token
 static json_t *token_json(const struct api_context *c, const Skein__Token *token)
 {
     msec wall = c->step->now.wall;
-    json_t *o = json_pack("{s:s%, s:s, s:s, s:s, s:s, s:o}", "id", token->hash,
-                          (size_t)(TOKENS_ID_SIZE - 1), "host", token->host, "role", token->role,
-                          "until", TIME_TEXT((msec)token->vote->expires_at_ms), "status",
-                          tokens_status(token, wall), "created", vote_json(token->vote));
+    json_t *o =
+        json_pack("{s:s%, s:s, s:s, s:s, s:s, s:o}", "id", token->hash,
+                  (size_t)(TOKENS_ID_SIZE - 1), "host", token->host, "role", token->role, "until",
+                  TIME_TEXT((msec)token->vote->expires_at_ms), "status", tokens_status(token, wall),
+                  "created", api_put_signer(vote_json(token->vote), token->vote));
     add_approvals(c, token, o);
     if (token->revoked != NULL)
         json_object_set_new(o, "revoked", vote_json(token->revoked));

@@ -114,6 +114,9 @@
       "skein-agent")                                                                               \
     X(CRL_EXPIRES, "warning", "the certificate revocation list expires soon or has expired",       \
       "as the owner of the CA, run skein cert renew-crl, then: skein cert publish")                \
+    X(ROSTER_DIFFERS, "error", "a host uses another roster or revocation list than the cluster",   \
+      "copy roster.json and crl.pem from /etc/pki/skein on another host to this host, and "        \
+      "restart its agent")                                                                         \
     X(ISSUER_UNAVAILABLE, "warning", "hosts cannot renew their certificates",                      \
       "start the agent on the certificate issuer and read its log, or name another issuer: skein " \
       "config set issuer.from HOST:PORT")                                                          \

@@ -75,6 +75,7 @@ struct node_conf {
     const Skein__HostDetail *own; /* what the configuration knows of this host: laid over what the
                                    * hypervisor says in every observation */
     uint64_t trust_number;        /* HostSummary's trust; 0: not said */
+    uint64_t trust_digest;        /* changes with trust_number */
     bool renewed;                 /* likewise */
     bool shuts_down;              /* this host's root has said so */
     const char *migration_address;

@@ -37,6 +37,7 @@ struct trust_roots {
     uint64_t revocations; /* of the lists: both numbers together, which only grow */
     uint64_t roster_version;
     unsigned speaks; /* likewise; 0 also where it is not known */
+    uint64_t digest; /* proto/trust_digest.h */
 };
 
 /* The certificate that expires first among those that signed the roster. */
@@ -60,6 +61,12 @@ struct trust {
      * names. */
     int (*follow)(void *arg, const struct trust_roots *roots, const struct trust *previous, msec at,
                   struct trust **ret, struct err *err);
+    /* Checks that `next` drops no change of `current`: each document is the same, or was derived
+     * from it (tls/signed/succession.h). The answer depends on what this host, `own`, remembers, so
+     * no voter may ask while it applies an entry. May be NULL. */
+    int (*check_successor)(const struct trust *own, const struct trust *current,
+                           const struct trust_roots *next, const json_t *ancestors,
+                           struct err *err);
     void (*drop)(struct trust *trust); /* of one that follow made */
     /* What it judges by, also this host's own; lives as long as trust, or until it is reloaded. */
     const struct trust_roots *(*roots)(const struct trust *trust);

@@ -143,6 +143,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_VERBATIM 17       /* offline migrations with "copy_storage" */
 #define VIEW_SPEAKS_BMC_TURNS 17      /* the leader sends BmcTurns */
 #define VIEW_SPEAKS_SEALS 14          /* VmDefinition.seal */
+#define VIEW_SPEAKS_PUBLICATIONS 17   /* Roots.replaces; the leader serves POST /v1/roots */
 #define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolling updates with "fallback" or "fallbacks" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 /* Returns an error unless all voters and all reachable hosts support the protocol version. The

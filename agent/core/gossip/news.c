@@ -76,6 +76,9 @@ bool news_is_important(const struct news *n, const Skein__HostSummary *summary, 
         return true;
     if (n->urgent_at != 0 && now - n->urgent_at < URGENT_EVERY)
         return false;
+    /* A command waits until all hosts report the roster that it has published. */
+    if (n->told->trust_digest != summary->trust_digest)
+        return true;
     return state_is_news(n->told, summary) || load_is_news(n->told, summary) ||
            heat_is_news(n->told, summary);
 }

@@ -6,6 +6,7 @@
 #include "agent/core/fleet/reports.h"
 #include "agent/core/leader/host_records.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/roots.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/planning/placement.h"
 #include "agent/core/state/automation.h"
@@ -195,30 +196,21 @@ static void agree_on_roots(struct leader *d, struct step *s, const struct view *
     if (trust->follow == NULL || s->now.mono < d->roots_at || term_is_busy(d->term, "roots"))
         return;
     d->roots_at = s->now.mono + LEADER_ROOTS_MS;
-    const struct trust_roots *own = trust->roots(trust), *agreed = state_roots(state);
-    struct trust_roots next = agreed != NULL ? *agreed : *own;
-    if (own->revocations > next.revocations)
-        next.crl = own->crl;
-    if (own->roster_version > next.roster_version) {
-        next.roster = own->roster;
-        next.machines = own->machines;
-        next.people = own->people;
-        next.speaks = own->speaks;
-    }
-    if (agreed != NULL && next.crl == agreed->crl && next.roster == agreed->roster)
+    struct trust_roots next;
+    if (!leader_get_newer_roots(s, state, &next))
         return;
     if (!view_voters_speak(view, d->conf, next.speaks)) {
         effect_trace(s, "duty: the new roster is delayed until all voters support its format");
         return;
     }
     struct err err;
-    if (state_check_roots(state, &next, s->now.wall, &err) < 0) {
+    if (state_check_roots(state, &next, NULL, s->now.wall, &err) < 0) {
         effect_trace(s, "duty: cannot propose the root CA update: %s", err.msg);
         return;
     }
-    Skein__Roots *roots = state_roots_message(&next);
-    CODEC_SET(roots, judge, 1);
-    roots->has_state_lost = roots->state_lost = agreed == NULL && had_state_before(d, view);
+    Skein__Roots *roots = leader_make_roots_entry(s, view, state, &next);
+    roots->has_state_lost = roots->state_lost =
+        state_roots(state) == NULL && had_state_before(d, view);
     term_propose(d->term, s, "roots", LEADER_ENTRY(ROOTS, roots, roots));
     skein__roots__free_unpacked(roots, NULL);
 }

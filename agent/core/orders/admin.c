@@ -255,6 +255,22 @@ static void expire_holds(struct holds *l, msec at)
             messages_remove(l->items, &l->n, i);
 }
 
+static void end_invalid_holds(struct holds *l, vote_is_valid_fn *is_valid, void *arg)
+{
+    for (size_t i = l->n; i-- > 0;)
+        if (!is_valid(arg, l->items[i]->vote))
+            messages_remove(l->items, &l->n, i);
+}
+
+void admin_end_invalid(struct admin *a, vote_is_valid_fn *is_valid, void *arg)
+{
+    for (size_t i = a->n_freezes; i-- > 0;)
+        if (!a->freezes[i]->shutdown && !is_valid(arg, a->freezes[i]->vote))
+            messages_remove(a->freezes, &a->n_freezes, i);
+    end_invalid_holds(&a->holds, is_valid, arg);
+    end_invalid_holds(&a->exceptions, is_valid, arg);
+}
+
 void admin_expire(struct admin *a, msec at)
 {
     for (size_t i = a->n_freezes; i-- > 0;)

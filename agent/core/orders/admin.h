@@ -98,6 +98,8 @@ void admin_hold_after(struct admin *a, const char *uuid, msec moment);
 msec admin_newest_hold(const struct admin *a);
 /* What has ended by then is forgotten. */
 void admin_expire(struct admin *a, msec at);
+/* Ends the exceptions, holds and freezes that are no longer valid. A shutdown stays. */
+void admin_end_invalid(struct admin *a, vote_is_valid_fn *is_valid, void *arg);
 /* A move of this plan has succeeded: who left for a drain is remembered, who came home is not. */
 void admin_moved(struct admin *a, const struct plan *p, const struct plan_move *m);
 /* A VM that other work moves off a draining host also returns, unless a user chose its new host. */

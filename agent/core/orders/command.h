@@ -72,6 +72,9 @@ struct command_by {
 #define COMMAND_BY(c)                                                                              \
     (&(struct command_by){(c)->person, (c)->key, (c)->reason, (c)->roles, (c)->expires_at})
 
+/* Decides whether the signer of a stored command still has the authority for it. */
+typedef bool vote_is_valid_fn(void *arg, const Skein__Vote *vote);
+
 /* What the state keeps of it, with the command's own word. Borrows everything. */
 Skein__Vote command_vote(const char *verdict, const struct command_by *by,
                          const ProtobufCBinaryData *envelope, msec at);

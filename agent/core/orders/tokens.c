@@ -208,6 +208,22 @@ int tokens_use(struct tokens *t, const Skein__TokenUse *use, msec at, const Skei
     return 0;
 }
 
+void tokens_revoke_invalid(struct tokens *t, vote_is_valid_fn *is_valid, void *arg, msec at)
+{
+    struct err ignored;
+    for (size_t i = 0; i < t->n; i++) {
+        Skein__Token *token = t->items[i];
+        if (judge(token, at, &ignored) < 0 || is_valid(arg, token->vote))
+            continue;
+        const struct command_by by = {.person = "a roster change",
+                                      .key = "",
+                                      .reason = "its creator's signature is no longer valid",
+                                      .expires_at = (msec)token->vote->expires_at_ms};
+        const Skein__Vote vote = command_vote("token-revoke", &by, &token->vote->envelope, at);
+        token->revoked = CODEC_COPY(&vote);
+    }
+}
+
 /* ---- the image ---- */
 
 void tokens_image(const struct tokens *t, Skein__StateImage *image)

@@ -77,6 +77,9 @@ int tokens_apply(struct tokens *t, const struct tokens_command *c,
 int tokens_use(struct tokens *t, const Skein__TokenUse *use, msec at, const Skein__Token **ret,
                struct err *err);
 
+/* Revokes the open tokens that are no longer valid. */
+void tokens_revoke_invalid(struct tokens *t, vote_is_valid_fn *is_valid, void *arg, msec at);
+
 void tokens_image(const struct tokens *t, Skein__StateImage *image);
 int tokens_restore(struct tokens *t, const Skein__StateImage *image, struct err *err);
 

@@ -77,12 +77,19 @@ static void add_to_history(struct state *st, const json_t *before)
 int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *err)
 {
     bool is_first = st->agreed == NULL;
+    uint64_t held = is_first ? 0 : state_roots(st)->digest;
+    if (roots->has_replaces && roots->replaces != held)
+        return err_set(err, ERR_CONFLICT,
+                       "another roster or revocation list was published at the same time; repeat "
+                       "the change");
     _cleanup_json_ json_t *before = is_first ? NULL : json_loads(state_roots(st)->roster, 0, NULL);
     int rc = state_verify_and_replace_root_cas(st, roots, st->last.at, err);
     if (rc < 0)
         return rc;
     if (is_first && roots->state_lost)
         state_set_state_loss_time(st, st->last.at);
+    if (roots->has_replaces)
+        state_end_invalid_signatures(st);
     if (roots->judge)
         open_waiting(st);
     st->last.kind = STATE_ROOTS;
@@ -99,15 +106,22 @@ const struct trust_roots *state_roots(const struct state *st)
     return st->agreed != NULL ? st->agreed->roots(st->agreed) : NULL;
 }
 
-int state_check_roots(const struct state *st, const struct trust_roots *roots, msec wall,
-                      struct err *err)
+int state_check_roots(const struct state *st, struct trust_roots *roots, const json_t *ancestors,
+                      msec wall, struct err *err)
 {
-    const struct trust *trust = st->conf->trust;
+    const struct trust *own = st->conf->trust;
     struct trust *next;
-    int rc = trust->follow(trust->arg, roots, st->agreed, wall, &next, err);
-    if (rc == 0)
-        trust->drop(next);
-    return rc;
+    if (st->agreed != NULL && own->check_successor != NULL &&
+        own->check_successor(own, st->agreed, roots, ancestors, err) < 0)
+        return -(int)err->code;
+    if (own->follow(own->arg, roots, st->agreed, wall, &next, err) < 0)
+        return -(int)err->code;
+    const struct trust_roots *checked = next->roots(next);
+    roots->roster_version = checked->roster_version;
+    roots->revocations = checked->revocations;
+    roots->speaks = checked->speaks;
+    own->drop(next);
+    return 0;
 }
 
 int state_trust(const struct state *st, const struct trust **ret, struct err *err)

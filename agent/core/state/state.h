@@ -196,9 +196,10 @@ int state_roll_goes(const struct state *st, msec wall, struct err *err);
 
 /* By what the voters judge what people signed; NULL: nothing is agreed on yet. */
 const struct trust_roots *state_roots(const struct state *st);
-/* Would these be agreed on at wall? */
-int state_check_roots(const struct state *st, const struct trust_roots *roots, msec wall,
-                      struct err *err);
+/* Checks that the voters would accept these documents at wall, and that they drop no change of the
+ * agreed ones. Sets their numbers. `ancestors` is as for trust.check_successor. */
+int state_check_roots(const struct state *st, struct trust_roots *roots, const json_t *ancestors,
+                      msec wall, struct err *err);
 Skein__Roots *state_roots_message(const struct trust_roots *roots); /* new */
 
 /* A host's record (hosts.h), or NULL; and all records, sorted by host. */

@@ -131,6 +131,11 @@ int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *e
 int state_verify_and_replace_root_cas(struct state *st, const Skein__Roots *roots, msec at,
                                       struct err *err);
 void state_drop_roots(struct state *st);
+
+/* ---- state/signatures.c ---- */
+
+/* Ends the stored commands that the agreed roster and revocation list no longer authorize. */
+void state_end_invalid_signatures(struct state *st);
 /* By what commands are judged when they are applied. */
 int state_trust(const struct state *st, const struct trust **ret, struct err *err);
 

@@ -7,16 +7,20 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/ctl/certificates/identity_dir.h"
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/finding.h"
+#include "agent/ctl/common/fetch.h"
+#include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/authority/authority_users.h"
+#include "tls/authority/lineage.h"
 #include "tls/authority/renew.h"
 #include "tls/pki/file.h"
+#include "tls/pki/revoked.h"
 
 #define PUBLIC_KEY_MAX 8192
 #define ROTATE_RETRIES 2
@@ -27,6 +31,7 @@ struct options {
     const char *dns[CLI_MANY_MAX + 1], *addresses[CLI_MANY_MAX + 1];
     bool agent_only, new_keys;
     const struct cli *cli; /* the operands name certificate files */
+    struct roster_preview *preview;
 };
 
 static size_t count(const char *const *texts)
@@ -187,6 +192,42 @@ static int check_revoke(const struct cli *cli, const struct options *o)
                      : cli_usage(cli, "specify only one of: certificate files, --host, --person");
 }
 
+/* An issuer, or another copy of the directory, may have issued the certificate that the host uses.
+ * A stolen host can report any serial number, so the number alone is not revoked. */
+static int check_host_is_revoked(const struct authority *a, const struct options *o,
+                                 struct err *err)
+{
+    _cleanup_json_ json_t *doc =
+        o->preview->cli != NULL ? fetch_optional(o->preview->cli, "/v1/hosts") : NULL;
+    text_tidy_json(&doc);
+    const json_t *host = json_find_object_by_string(json_at(doc, "hosts"), "name", o->host);
+    const char *serial = text_at(host, "trust.certificate_serial");
+    if (serial == NULL || revoked_has_serial(a->crl, serial))
+        return 0;
+    return err_set(err, ERR_NOT_FOUND,
+                   "%s uses the certificate %.48s, which %s does not have, so the host stays a "
+                   "member; pass the files issued/%s.*.pem from the issuer's state directory to "
+                   "skein cert revoke, or repeat this command in the copy of the identity "
+                   "directory that issued the certificate; then run skein cert publish",
+                   o->host, serial, a->directory, o->host);
+}
+
+static int explain_no_certificate(const struct authority *a, const struct options *o,
+                                  const char *name, struct err *err)
+{
+    const struct roster_person *user = o->person != NULL ? roster_by_name(a->roster, name) : NULL;
+    if (user != NULL && !roster_person_has_key(user))
+        return err_set(err, ERR_NOT_FOUND, "%s has only passkeys; to end their access, run: %s",
+                       name, SHELL("skein user remove %s", name));
+    if (o->person != NULL && user == NULL && lineage_has_removed_invited_user(a, name)) {
+        printf("%s had only passkeys, which ended with the removal; there is nothing to revoke\n",
+               name);
+        return 0;
+    }
+    return err_set(err, ERR_NOT_FOUND, "%.64s has no valid certificate; try: skein cert list",
+                   name);
+}
+
 static int revoke_named(struct authority *a, const struct options *o, struct err *err)
 {
     const char *name = o->host != NULL ? o->host : o->person;
@@ -196,41 +237,42 @@ static int revoke_named(struct authority *a, const struct options *o, struct err
                        "%s signed the current roster, which would become invalid; another admin "
                        "must first run: %s",
                        name, SHELL("skein user remove %s", name));
-    if (o->person != NULL && finding_warn_if_user_enabled_ha(o->cli, name, false, err) < 0)
+    if (o->person != NULL && roster_preview_revocation(o->preview, a, name, err) < 0)
         return -(int)err->code;
     int rc = authority_revoke_named(a, name, o->person != NULL, args_now(), &n, err);
     if (rc < 0)
         return rc;
-    if (n == 0)
-        return err_set(err, ERR_NOT_FOUND, "%.64s has no valid certificate; try: skein cert list",
-                       name);
-    printf("revoked %u certificate%s of %s\n", n, n == 1 ? "" : "s", name);
-    return 0;
+    if (n > 0)
+        printf("revoked %u certificate%s of %s\n", n, n == 1 ? "" : "s", name);
+    if (o->host != NULL && check_host_is_revoked(a, o, err) < 0)
+        return -(int)err->code;
+    return n > 0 ? 0 : explain_no_certificate(a, o, name, err);
 }
 
-/* Warns if the certificate belongs to the admin who enabled HA. Ignores an unreadable file. */
-static int check_ha_signer_of(const struct cli *cli, const char *path, struct err *err)
+/* Previews the revocation of a certificate if it is a user's. `which` is as for authority_revoke(),
+ * which also reports an unreadable file. */
+static int preview_certificate(const struct authority *a, const struct options *o,
+                               const char *which, struct err *err)
 {
-    char dn[512];
-    char *name = pki_certificate_dn(path, dn, sizeof dn, NULL) == 0 ? strstr(dn, "CN=") : NULL;
-    if (name == NULL)
+    _cleanup_(freep) char *issued = xasprintf("%s/issued/%s.pem", a->directory, which);
+    _cleanup_json_ json_t *list = json_array();
+    struct err ignored;
+    authority_list_file(a, file_exists(issued) ? issued : which, args_now(), list, &ignored);
+    const json_t *entry = json_array_get(list, 0);
+    /* The certificate of a replaced key has signed nothing that is still in force. */
+    if (roster_by_key(a->roster, text_of(entry, "key")) == NULL ||
+        json_path_equals(entry, "status", "revoked"))
         return 0;
-    name[strcspn(name, ",")] = '\0';
-    return finding_warn_if_user_enabled_ha(cli, name + strlen("CN="), false, err);
+    return roster_preview_revocation(o->preview, a, text_of(entry, "name"), err);
 }
 
 /* One that is on the list already does not hold the others up. */
 static int run_revoke(struct authority *a, const struct options *o, struct err *err)
 {
-    const struct pki_keys keys = args_root_keys();
     if (o->cli->n_operands == 0 && revoke_named(a, o, err) < 0)
         return -(int)err->code;
     for (int i = 0; i < o->cli->n_operands; i++) {
-        int rc = check_ha_signer_of(o->cli, o->cli->operands[i], err);
-        if (rc == 0 && i > 0) { /* with the list as it is now */
-            authority_done(a);
-            rc = authority_open(o->directory, &keys, args_now(), a, err);
-        }
+        int rc = preview_certificate(a, o, o->cli->operands[i], err);
         if (rc == 0)
             rc = authority_revoke(a, o->cli->operands[i], args_now(), err);
         if (rc < 0 && (rc != -ERR_EXISTS || o->cli->n_operands == 1))
@@ -285,13 +327,15 @@ static const struct verb {
     int (*run)(struct authority *a, const struct options *o, struct err *err);
     bool on_host; /* it has no authority's directory */
     bool keys;    /* it signs by the roots' */
+    bool updates; /* it changes or copies the roster or the revocation list */
     int max_files;
 } verbs[] = {
-    {"issue", "cert issue", check_issue, run_issue, .keys = true},
+    {"issue", "cert issue", check_issue, run_issue, .keys = true, .updates = true},
     {"issuer", "cert issuer", check_issuer, run_issuer, .keys = true},
     {"list", "cert list", NULL, run_list, .max_files = INT_MAX},
-    {"revoke", "cert revoke", check_revoke, run_revoke, .keys = true, .max_files = INT_MAX},
-    {"renew-crl", "cert renew-crl", NULL, run_renew_crl, .keys = true},
+    {"revoke", "cert revoke", check_revoke, run_revoke, .keys = true, .updates = true,
+     .max_files = INT_MAX},
+    {"renew-crl", "cert renew-crl", NULL, run_renew_crl, .keys = true, .updates = true},
     {"rotate", "cert rotate", check_rotate, run_rotate, .on_host = true},
 };
 
@@ -326,7 +370,8 @@ static CLI_COMMAND(
     "issuer.key and issuer.listen in skein-agent.conf(5). The agent keeps a copy of every\n"
     "certificate that it issues in its state directory, as issued/HOST.SERIAL.pem. Pass these\n"
     "files to \"list\" or \"revoke\". A host that has renewed its certificates has several.\n\n"
-    "\"renew-crl\" extends the revocation list by ten years, without revoking anything.\n\n"
+    "\"renew-crl\" extends the revocation list by ten years, without revoking anything. Like\n"
+    "\"revoke\", it first adds the cluster's revocations if an agent answers.\n\n"
     "\"rotate\" runs on a host. It uses the current certificates in DIR (default: /etc/pki) to\n"
     "request new ones from an issuer. Afterwards, reload the agent (SIGHUP) and libvirtd. If\n"
     "issuer.from is set, the agent renews its certificates automatically.\n\n"
@@ -361,18 +406,23 @@ static CLI_COMMAND(
              "  skein cert list --directory /root/dc1 -o json\n"
              "  skein cert revoke --directory /root/dc1 5D0A63F1C2B34E55A1B2C3D4E5F60718\n"))
 {
-    _cleanup_(authority_done) struct authority a = {0};
     const struct pki_keys keys = args_root_keys();
     const struct verb *verb = FIND_VERB(strchr(cli->command, ' ') + 1);
-    int rc;
+    _cleanup_(identity_dir_done) struct identity_dir dir = {
+        .cli = cli, .keys = verb->keys ? &keys : NULL, .preview.to = stdout};
+    int rc = 0;
     o.cli = cli;
+    o.preview = &dir.preview;
     if (!verb->on_host && (rc = cli_identity_directory(cli, &o.directory)) != 0)
         return rc;
     if (verb->check != NULL && (rc = verb->check(cli, &o)) != 0)
         return rc;
-    if ((!verb->on_host &&
-         authority_open(o.directory, verb->keys ? &keys : NULL, args_now(), &a, err) < 0) ||
-        verb->run(&a, &o, err) < 0)
+    dir.path = o.directory;
+    if (verb->updates)
+        rc = identity_dir_open(&dir, err);
+    else if (!verb->on_host)
+        rc = authority_open(o.directory, dir.keys, args_now(), &dir.a, err);
+    if (rc < 0 || verb->run(&dir.a, &o, err) < 0)
         return cli_failed(err);
     return 0;
 }

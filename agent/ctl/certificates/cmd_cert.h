@@ -1,5 +1,6 @@
-/* cmd_cert.h - the commands that work on the authority's directory, with no agent. argv[0] is the
- * command's own name. They return the exit status: 0 done, 1 refused or failed, 2 wrong usage. */
+/* cmd_cert.h - the commands that work on the authority's directory, some with no agent. argv[0] is
+ * the command's own name. They return the exit status: 0 done, 1 refused or failed, 2 wrong usage.
+ */
 #ifndef SKEIN_AGENT_CTL_CERTIFICATES_CMD_CERT_H
 #define SKEIN_AGENT_CTL_CERTIFICATES_CMD_CERT_H
 
@@ -15,14 +16,6 @@
  * names, else asked at the terminal. */
 struct pki_keys args_root_keys(void);
 
-/* Refuses an identity directory of another cluster, and an outdated copy. required: fail also if no
- * agent answers. */
-int cert_check_directory(const struct cli *cli, const struct authority *a, bool required,
-                         struct err *err);
-/* Publishes the directory's roster and revocation list, and waits for all reachable hosts except
- * the one that without names (may be NULL). */
-int cert_publish(const struct cli *cli, const char *directory, const char *without, FILE *to,
-                 struct err *err);
 /* Runs skein user add, set or remove on behalf of the console. `request` is {"verb", "name",
  * "roles"}, and *ret is the document that the command prints with -o json. */
 int user_add_set_or_remove(const struct cli *cli, const struct sign_args *sign,

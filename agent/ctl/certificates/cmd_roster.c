@@ -2,11 +2,11 @@
 #include <stdio.h>
 
 #include "agent/ctl/certificates/cmd_cert.h"
+#include "agent/ctl/certificates/publication.h"
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/windows.h"
 #include "proto/canon.h"
 #include "tls/authority/authority.h"
@@ -17,13 +17,14 @@
 struct options {
     const char *directory, *threshold, *gates, *remove, *passkey, *remove_passkey, *admin, *key,
         *certificate, *passphrase_file, *one_person;
-    bool resign;
-    const struct cli *publisher; /* NULL: the user runs skein cert publish */
+    bool resign, dry_run;
+    bool publishes; /* false: the user runs skein cert publish */
+    struct identity_dir *dir;
 };
 
 static int check_options(struct cli *cli, struct options *o)
 {
-    o->publisher = o->directory == NULL ? cli : NULL;
+    o->publishes = o->directory == NULL;
     int rc = cli_identity_directory(cli, &o->directory);
     if (rc != 0)
         return rc;
@@ -39,10 +40,9 @@ static int check_options(struct cli *cli, struct options *o)
 
 static int say_done(const struct authority *a, const struct options *o, struct err *err)
 {
-    if (!a->waits && o->publisher != NULL) {
-        if (cert_publish(o->publisher, a->directory, NULL, stdout, err) < 0)
-            return err_wrap(err, "the new roster is saved, but is not in effect on all hosts (run "
-                                 "skein cert publish to try again)");
+    if (!a->waits && o->publishes) {
+        if (publication_run(o->dir, NULL, err) < 0)
+            return -(int)err->code;
         puts("the new roster is in effect");
         return 0;
     }
@@ -54,37 +54,6 @@ static int say_done(const struct authority *a, const struct options *o, struct e
                "publish\n",
                a->directory);
     return 0;
-}
-
-/* Of people who may approve, this rule counts so many. */
-static unsigned count_approvers(const struct gate_rule *rule, const struct roster *roster)
-{
-    unsigned n = 0;
-    for (size_t i = 0; i < roster->n_people; i++)
-        n += (roster->people[i].roles & (ROLE_APPROVER | ROLE_ADMIN)) != 0 &&
-             gate_rule_names_person(rule, roster->people[i].name);
-    return n;
-}
-
-/* A rule that nobody can meet stops what it concerns for good. It may be meant so. */
-static void warn_of_rules(const struct authority *a)
-{
-    _cleanup_(freep) char *text = NULL, *path = xasprintf("%s/roster.%sjson", a->directory,
-                                                          a->waits ? "next." : "");
-    _cleanup_(roster_freep) struct roster *next = NULL;
-    size_t len;
-    if (file_read(path, ROSTER_MAX, &text, &len, NULL) < 0 ||
-        roster_peek(text, len, &next, NULL) < 0)
-        return;
-    for (size_t i = 0; i < next->gates->n; i++) {
-        const struct gate_rule *rule = &next->gates->rules[i];
-        unsigned n = count_approvers(rule, next);
-        if (n < rule->approvers && !rule->orders)
-            fprintf(stderr,
-                    "warning: approval rule %s requires %u approvers, but the roster has only %u "
-                    "eligible; plans that match this rule can never start\n",
-                    rule->name, rule->approvers, n);
-    }
 }
 
 static int read_json(const char *path, json_t **ret, struct err *err)
@@ -136,7 +105,6 @@ static int run_set(struct authority *a, const struct options *o, const struct ad
     change.gates = gates = with_persons(a, o, gates);
     if ((rc = authority_roster_change(a, &change, by, args_now(), err)) < 0)
         return rc;
-    warn_of_rules(a);
     return say_done(a, o, err);
 }
 
@@ -145,6 +113,20 @@ static int run_sign(struct authority *a, const struct options *o, const struct a
 {
     int rc = authority_roster_sign(a, by, args_now(), err);
     return rc < 0 ? rc : say_done(a, o, err);
+}
+
+/* Opening the directory does the work. */
+static int run_reset(struct authority *a, const struct options *o,
+                     const struct admin_request *by _unused_, struct err *err)
+{
+    if (o->dir->link != LINK_DOCUMENTS)
+        return err_set(err, ERR_UNSUPPORTED,
+                       "an agent before 0.7.0 cannot send its roster; copy roster.json and crl.pem "
+                       "from /etc/pki/skein on a host to %s",
+                       a->directory);
+    printf("%s has the cluster's roster version %llu, and no unpublished roster changes\n",
+           a->directory, (unsigned long long)a->roster->version);
+    return 0;
 }
 
 static int run_show(struct authority *a, const struct options *o _unused_,
@@ -165,7 +147,8 @@ static const struct verb {
                struct err *err);
 } verbs[] = {{"show", "roster show", run_show},
              {"set", "roster set", run_set},
-             {"sign", "roster sign", run_sign}};
+             {"sign", "roster sign", run_sign},
+             {"reset", "roster reset", run_reset}};
 
 static CLI_COMMAND(
     run_verb, struct options, o, (.name = FIND_VERB(argv[0])->command),
@@ -174,7 +157,8 @@ static CLI_COMMAND(
     "                        [--passkey FILE] [--remove-passkey ID] [--one-person yes|no] "
     "[SIGNER]\n"
     "       skein roster set [--directory DIR] --resign [SIGNER]\n"
-    "       skein roster sign [--directory DIR] [SIGNER]\n\n"
+    "       skein roster sign [--directory DIR] [SIGNER]\n"
+    "       skein roster reset [--directory DIR]\n\n"
     "Show or change the roster, which lists the users, their roles and the approval rules (gate\n"
     "rules). To add or remove a user, use skein user.\n\n"
     "\"set\" writes the next version of the roster with one admin's signature, and \"sign\" adds\n"
@@ -182,6 +166,11 @@ static CLI_COMMAND(
     "old and the new threshold require. If you give --directory, distribute the new version\n"
     "with skein cert publish. Otherwise the command uses the context's identity directory, and\n"
     "distributes the new version itself.\n\n"
+    "If an agent answers, both commands start from the cluster's roster, and list what the change\n"
+    "would end before they sign it.\n\n"
+    "\"reset\" replaces the directory's roster with the cluster's. It discards roster changes "
+    "that\n"
+    "are unpublished or waiting for signatures, but keeps all revocations.\n\n"
     "SIGNER is --admin, or --key with an optional --cert. The default is the context's user.\n\n",
     OPTION("--threshold N", o.threshold,
            "the number of admin signatures that later versions require"),
@@ -196,6 +185,7 @@ static CLI_COMMAND(
            "allow or forbid users to approve their own plans; approval rules\n"
            "that require several approvers still apply"),
     OPTION("--resign", o.resign, "change nothing, and sign again with a renewed certificate"),
+    OPTION("--dry-run", o.dry_run, "show what the change would end, and sign nothing"),
     OPTION("--admin NAME", o.admin,
            "sign with this admin's key in DIR/people (default: the only key)"),
     OPTION("--key FILE", o.key, "sign with this admin key instead"),
@@ -207,9 +197,11 @@ static CLI_COMMAND(
     EXAMPLES("  skein roster set --directory /root/dc1 --gates gates.json\n"
              "  skein roster set --directory /root/dc1 --threshold 2 --admin alice\n"
              "  skein roster set --directory /root/dc1 --one-person yes\n"
-             "  skein roster sign --directory /root/dc1 --key /media/usb/bob.key\n"))
+             "  skein roster sign --directory /root/dc1 --key /media/usb/bob.key\n"
+             "  skein roster set --dry-run --remove-passkey AfT3\n"
+             "  skein roster reset\n"))
 {
-    _cleanup_(authority_done) struct authority a = {0};
+    _cleanup_(identity_dir_done) struct identity_dir dir = {.cli = cli, .preview.to = stdout};
     const struct verb *verb = FIND_VERB(strchr(cli->command, ' ') + 1);
     int rc = check_options(cli, &o);
     if (rc != 0)
@@ -226,18 +218,32 @@ static CLI_COMMAND(
         o.key != NULL && o.certificate == NULL ? args_certificate(o.key) : NULL;
     struct admin_request by = user_make_admin_signer_args(
         o.admin, o.key, beside != NULL ? beside : o.certificate, o.passphrase_file);
-    if (args_check_passphrase(o.passphrase_file, err) < 0 ||
-        authority_open(o.directory, NULL, args_now(), &a, err) < 0)
+    if (o.dry_run && verb->run != run_set && verb->run != run_sign)
+        return cli_usage(cli, "--dry-run can only be used with set and sign");
+    o.dir = &dir;
+    dir.path = o.directory;
+    dir.preview.mode = o.dry_run ? PREVIEW_ONLY : PREVIEW_ASK;
+    dir.needs_cluster = verb->run == run_reset;
+    dir.mode = verb->run == run_reset ? SYNC_DISCARD_CHANGES : SYNC_KEEP_CHANGES;
+    if (args_check_passphrase(o.passphrase_file, err) < 0)
         return cli_failed(err);
-    user_context_signer(cli, &a, &by);
-    if (o.remove != NULL && finding_warn_if_user_enabled_ha(cli, o.remove, false, err) < 0)
+    if (verb->run == run_show)
+        rc = authority_open(o.directory, NULL, args_now(), &dir.a, err);
+    else
+        rc = identity_dir_open(&dir, err);
+    if (rc < 0)
         return cli_failed(err);
-    return verb->run(&a, &o, &by, err) < 0 ? cli_failed(err) : 0;
+    user_context_signer(cli, &dir.a, &by);
+    if (verb->run(&dir.a, &o, &by, err) < 0 && !roster_preview_has_ended(&dir.preview, err))
+        return cli_failed(err);
+    return 0;
 }
 
 int cmd_roster(int argc, char **argv)
 {
-    static const struct command commands[] = {
-        {"show", NULL, run_verb}, {"set", NULL, run_verb}, {"sign", NULL, run_verb}};
+    static const struct command commands[] = {{"show", NULL, run_verb},
+                                              {"set", NULL, run_verb},
+                                              {"sign", NULL, run_verb},
+                                              {"reset", NULL, run_verb}};
     return commands_run("skein roster", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -2,6 +2,7 @@
 
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/certificates/invitation.h"
+#include "agent/ctl/certificates/publication.h"
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
@@ -26,11 +27,13 @@ struct job {
     int64_t expires_seconds;
     roles roles;
     int days;
-    struct authority a;
+    struct identity_dir dir;
+    char only_admin[NAME_SIZE]; /* what `name` points to if no user was named */
     struct admin_request by;
     json_t *result;  /* for -o json */
     FILE *to;        /* for progress and advice */
     bool unattended; /* never prompt for the passphrase of the root keys */
+    bool dry_run;
 };
 
 /* ---- list, show ---- */
@@ -100,7 +103,7 @@ static int user_list(const struct cli *cli, const char *directory, struct err *e
 
 static const struct roster_person *find_user(const struct job *j, struct err *err)
 {
-    const struct roster_person *p = roster_by_name(j->a.roster, j->name);
+    const struct roster_person *p = roster_by_name(j->dir.a.roster, j->name);
     if (p == NULL)
         err_set(err, ERR_NOT_FOUND, "user %s is not in the roster; try: skein user list", j->name);
     return p;
@@ -109,21 +112,18 @@ static const struct roster_person *find_user(const struct job *j, struct err *er
 /* Publishes the roster that was just written, unless it needs more signatures. */
 static int publish(struct job *j, const char *done, struct err *err)
 {
-    json_object_set_new(j->result, "effective", json_boolean(!j->a.waits));
-    if (j->a.waits) {
+    json_object_set_new(j->result, "effective", json_boolean(!j->dir.a.waits));
+    if (j->dir.a.waits) {
         fprintf(j->to,
                 "the change needs the signature of another admin (%s)\n"
                 "to finish, run: %s\n"
                 "and then: %s\n",
-                j->a.lacks, SHELL("skein roster sign --directory %s --key FILE", j->directory),
+                j->dir.a.lacks, SHELL("skein roster sign --directory %s --key FILE", j->directory),
                 SHELL("skein cert publish --directory %s", j->directory));
         return 0;
     }
-    if (cert_publish(&j->cli, j->directory, NULL, j->to, err) < 0)
-        return err_wrap(err,
-                        "the change is saved in %s, but is not in effect on all hosts (run skein "
-                        "cert publish to try again)",
-                        j->directory);
+    if (publication_run(&j->dir, NULL, err) < 0)
+        return -(int)err->code;
     fprintf(j->to, "%s %s\n", done, j->name);
     return 0;
 }
@@ -143,17 +143,17 @@ static int certify(const struct job *j, roles set, struct user_credentials *ret,
                                            .days = j->days,
                                            .passphrase = passphrase,
                                            .public_key = public_key};
-    return authority_certify_user(&j->a, &request, args_now(), ret, err);
+    return authority_certify_user(&j->dir.a, &request, args_now(), ret, err);
 }
 
 /* The directory that is handed to the user, not yet saved. */
 static struct context *bundle_for(const struct job *j)
 {
-    _cleanup_(freep) char *usual = xasprintf("%s-%s", j->name, j->a.cluster.name);
+    _cleanup_(freep) char *usual = xasprintf("%s-%s", j->name, j->dir.a.cluster.name);
     _cleanup_json_ json_t *hosts = NULL;
-    struct context *c = context_new_in(j->out != NULL ? j->out : usual, &j->a.cluster, j->name);
+    struct context *c = context_new_in(j->out != NULL ? j->out : usual, &j->dir.a.cluster, j->name);
     struct err err;
-    user_context_servers(c, &j->cli, &j->a);
+    user_context_servers(c, &j->cli, &j->dir.a);
     if (cli_call(&j->cli, "/v1/hosts", NULL, &hosts, &err) == 0)
         context_learn(c, json_object_get(hosts, "hosts"));
     json_object_set_new(j->result, "directory", json_string(c->directory));
@@ -184,7 +184,7 @@ static void say_how_to_import(const struct job *j, const struct context *c)
 static int run_add(struct job *j, struct err *err)
 {
     _cleanup_(user_credentials_done) struct user_credentials user = {0};
-    if (roster_by_name(j->a.roster, j->name) != NULL)
+    if (roster_by_name(j->dir.a.roster, j->name) != NULL)
         return err_set(err, ERR_EXISTS,
                        "user %s already exists; use skein user renew for a new certificate, or "
                        "skein user set for other roles",
@@ -196,15 +196,15 @@ static int run_add(struct job *j, struct err *err)
                        c->key);
     int rc;
     if ((rc = check_bundle_is_free(c, err)) < 0 ||
-        (rc = authority_check_admin(&j->a, &j->by, err)) < 0 ||
+        (rc = authority_check_admin(&j->dir.a, &j->by, err)) < 0 ||
         (rc = certify(j, j->roles, &user, err)) < 0 ||
-        (rc = context_save(c, j->a.machines_document, user.certificate, user.key, err)) < 0 ||
-        (rc = authority_roster_change(&j->a, &(struct roster_change){.person = &user.person},
+        (rc = context_save(c, j->dir.a.machines_document, user.certificate, user.key, err)) < 0 ||
+        (rc = authority_roster_change(&j->dir.a, &(struct roster_change){.person = &user.person},
                                       &j->by, args_now(), err)) < 0 ||
         (rc = publish(j, "added user", err)) < 0)
         return rc;
     say_how_to_import(j, c);
-    if (j->a.roster->gates->one_person && (j->roles & (ROLE_APPROVER | ROLE_ADMIN)) != 0)
+    if (j->dir.a.roster->gates->one_person && (j->roles & (ROLE_APPROVER | ROLE_ADMIN)) != 0)
         fprintf(j->to, "users may approve their own plans; to require a second user, run: skein "
                        "roster set --one-person no\n");
     return 0;
@@ -214,7 +214,7 @@ static int run_add(struct job *j, struct err *err)
 static int check_not_own_role(const struct job *j, const struct roster_person *p, struct err *err)
 {
     _cleanup_(identity_freep) struct identity *admin = NULL;
-    int rc = authority_open_admin(&j->a, &j->by, &admin, err);
+    int rc = authority_open_admin(&j->dir.a, &j->by, &admin, err);
     if (rc < 0 || strcmp(identity_key(admin), p->key) != 0)
         return rc;
     return err_set(err, ERR_DENIED,
@@ -230,36 +230,21 @@ static int run_set(struct job *j, struct err *err)
     struct roster_person person = *old;
     int rc;
     person.roles = j->roles;
-    if (((j->roles & ROLE_ADMIN) == 0 &&
-         ((rc = check_not_own_role(j, old, err)) < 0 ||
-          (rc = finding_warn_if_user_enabled_ha(&j->cli, j->name, j->unattended, err)) < 0)) ||
-        (rc = authority_roster_change(&j->a, &(struct roster_change){.person = &person}, &j->by,
-                                      args_now(), err)) < 0 ||
-        (rc = publish(j, "changed the roles of", err)) < 0)
-        return rc;
-    finding_warn(&j->cli, "SKEIN_ORDER_INEFFECTIVE", NULL);
-    finding_warn_signer(&j->cli, j->name, j->roles);
-    return 0;
+    if ((j->roles & ROLE_ADMIN) == 0 && check_not_own_role(j, old, err) < 0)
+        return -(int)err->code;
+    rc = authority_roster_change(&j->dir.a, &(struct roster_change){.person = &person}, &j->by,
+                                 args_now(), err);
+    return rc < 0 ? rc : publish(j, "changed the roles of", err);
 }
 
 static int run_remove(struct job *j, struct err *err)
 {
     const struct roster_person *p = find_user(j, err);
-    int rc;
-    if (p == NULL)
+    if (p == NULL || check_not_own_role(j, p, err) < 0)
         return -(int)err->code;
-    if ((rc = check_not_own_role(j, p, err)) < 0 ||
-        (rc = finding_warn_if_user_enabled_ha(&j->cli, j->name, j->unattended, err)) < 0 ||
-        (rc = authority_roster_change(&j->a, &(struct roster_change){.remove = j->name}, &j->by,
-                                      args_now(), err)) < 0 ||
-        (rc = publish(j, "removed user", err)) < 0)
-        return rc;
-    if ((p->roles & ROLE_ADMIN) != 0 && !j->a.waits)
-        fprintf(j->to,
-                "policies that %s made automatic are now suspended; see: skein policy list\n",
-                j->name);
-    finding_warn_signer(&j->cli, j->name, 0);
-    return 0;
+    int rc = authority_roster_change(&j->dir.a, &(struct roster_change){.remove = j->name}, &j->by,
+                                     args_now(), err);
+    return rc < 0 ? rc : publish(j, "removed user", err);
 }
 
 /* ---- invite ---- */
@@ -267,14 +252,11 @@ static int run_remove(struct job *j, struct err *err)
 /* The roster can change while the command waits, so the identity directory is read again. */
 static int reopen_for_invited(struct job *j, struct err *err)
 {
-    const struct roster_person *user = roster_by_name(j->a.roster, j->name), nobody = {0};
+    const struct roster_person *user = roster_by_name(j->dir.a.roster, j->name), nobody = {0};
     const struct roster_person before = user != NULL ? *user : nobody;
-    authority_done(&j->a);
-    j->a = (struct authority){0};
-    if (authority_open(j->directory, NULL, args_now(), &j->a, err) < 0 ||
-        cert_check_directory(&j->cli, &j->a, true, err) < 0)
+    if (identity_dir_open(&j->dir, err) < 0)
         return -(int)err->code;
-    user = roster_by_name(j->a.roster, j->name);
+    user = roster_by_name(j->dir.a.roster, j->name);
     const struct roster_person after = user != NULL ? *user : nobody;
     if (after.roles != before.roles || strcmp(after.key, before.key) != 0)
         return err_set(err, ERR_CONFLICT,
@@ -288,33 +270,33 @@ static int add_invited(struct job *j, const struct invitation *inv, struct err *
     struct roster_change change = {.passkey = inv->passkey};
     if (reopen_for_invited(j, err) < 0)
         return -(int)err->code;
-    if (roster_by_name(j->a.roster, j->name) == NULL) {
-        /* The roster requires a unique key digest. No certificate can match this one. */
-        hash_domain_hex("skein.no-key/1", j->name, strlen(j->name), person.key);
+    if (roster_by_name(j->dir.a.roster, j->name) == NULL) {
+        roster_make_placeholder_key(j->name, person.key);
         snprintf(person.name, sizeof person.name, "%s", j->name);
         change.person = &person;
     }
-    return authority_roster_change(&j->a, &change, &j->by, args_now(), err);
+    return authority_roster_change(&j->dir.a, &change, &j->by, args_now(), err);
 }
 
 static int run_invite(struct job *j, struct err *err)
 {
     _cleanup_(invitation_done) struct invitation inv = {
         .cli = &j->cli, .user = j->name, .to = j->to};
-    const struct roster_person *old = roster_by_name(j->a.roster, j->name);
+    const struct roster_person *old = roster_by_name(j->dir.a.roster, j->name);
     bool exists = old != NULL;
     if (exists && j->roles_text != NULL && j->roles != old->roles)
         return err_set(err, ERR_EXISTS,
                        "user %s already exists with other roles; omit --roles to add a passkey, or "
                        "use skein user set",
                        j->name);
-    if (authority_check_admin(&j->a, &j->by, err) < 0)
+    if (authority_check_admin(&j->dir.a, &j->by, err) < 0)
         return -(int)err->code;
 
     _cleanup_json_ json_t *role_list = roles_json(exists ? old->roles : j->roles);
     _cleanup_(freep) char *role_names = json_join(role_list, ", ");
     fprintf(j->to, "Inviting the %s user %s (%s).\n", exists ? "existing" : "new", j->name,
             role_names);
+    identity_dir_unlock(&j->dir);
     if (invitation_open(&inv, j->console, j->expires_seconds * 1000, err) < 0)
         return -(int)err->code;
     if (invitation_confirm(&inv, err) < 0 || add_invited(j, &inv, err) < 0) {
@@ -322,7 +304,7 @@ static int run_invite(struct job *j, struct err *err)
         return -(int)err->code;
     }
     int rc = publish(j, exists ? "added a passkey for" : "added user", err);
-    invitation_close(&inv, rc == 0 && !j->a.waits ? "accepted" : "pending");
+    invitation_close(&inv, rc == 0 && !j->dir.a.waits ? "accepted" : "pending");
     return rc;
 }
 
@@ -339,12 +321,12 @@ static int run_renew(struct job *j, struct err *err)
 {
     _cleanup_(user_credentials_done) struct user_credentials user = {0};
     _cleanup_(freep) char *path = xasprintf("%s/people/%s.pem", j->directory, j->name);
-    _cleanup_(context_freep) struct context *own = context_find(j->a.cluster.uuid, j->name);
+    _cleanup_(context_freep) struct context *own = context_find(j->dir.a.cluster.uuid, j->name);
     int rc;
     if (find_user(j, err) == NULL)
         return -(int)err->code;
-    if ((rc = authority_renew_user(&j->a, j->name, j->days, args_now(), &user, err)) < 0 ||
-        (rc = user_context_refresh(&j->a, err)) < 0)
+    if ((rc = authority_renew_user(&j->dir.a, j->name, j->days, args_now(), &user, err)) < 0 ||
+        (rc = user_context_refresh(&j->dir.a, err)) < 0)
         return rc;
     /* The old certificate may have expired, so the rest of this command uses the new one. */
     if (certifies_same_key(j->by.certificate, user.certificate))
@@ -354,7 +336,7 @@ static int run_renew(struct job *j, struct err *err)
     if (own == NULL || j->out != NULL) {
         _cleanup_(context_freep) struct context *c = bundle_for(j);
         if ((rc = check_bundle_is_free(c, err)) < 0 ||
-            (rc = context_save(c, j->a.machines_document, user.certificate, NULL, err)) < 0)
+            (rc = context_save(c, j->dir.a.machines_document, user.certificate, NULL, err)) < 0)
             return rc;
         say_how_to_import(j, c);
     }
@@ -363,8 +345,11 @@ static int run_renew(struct job *j, struct err *err)
         fprintf(j->to, "renewed the certificate of %s\n", j->name);
         return 0;
     }
+    /* With an expired certificate, the command could not read the cluster's roster until now. */
+    if (j->dir.link == LINK_NONE && identity_dir_open(&j->dir, err) < 0)
+        return -(int)err->code;
     /* The cluster watches the certificates that signed the roster. */
-    rc = authority_roster_change(&j->a, &(struct roster_change){0}, &j->by, args_now(), err);
+    rc = authority_roster_change(&j->dir.a, &(struct roster_change){0}, &j->by, args_now(), err);
     return rc < 0 ? rc : publish(j, "renewed the certificate of", err);
 }
 
@@ -372,8 +357,8 @@ static int run_renew(struct job *j, struct err *err)
 
 static int recovered_context(const struct job *j, struct context **ret, struct err *err)
 {
-    struct context *c = context_find(j->a.cluster.uuid, j->name);
-    int rc = c == NULL ? context_new(NULL, &j->a.cluster, j->name, &c, err) : 0;
+    struct context *c = context_find(j->dir.a.cluster.uuid, j->name);
+    int rc = c == NULL ? context_new(NULL, &j->dir.a.cluster, j->name, &c, err) : 0;
     if (rc < 0)
         return rc;
     json_object_del(c->doc, "key");
@@ -383,7 +368,7 @@ static int recovered_context(const struct job *j, struct context **ret, struct e
     if (j->new_passphrase_file != NULL && args_is_regular_file(j->new_passphrase_file))
         context_set_path(c, "passphrase_file", j->new_passphrase_file);
     context_set_path(c, "identity_directory", j->directory);
-    user_context_servers(c, &j->cli, &j->a);
+    user_context_servers(c, &j->cli, &j->dir.a);
     *ret = c;
     return 0;
 }
@@ -418,25 +403,24 @@ static int run_recover(struct job *j, struct err *err)
                        "%s is not an admin; an admin can remove this user, and add the user again "
                        "with a new key",
                        j->name);
-    if ((rc = authority_roster_free(&j->a, err)) < 0 || (rc = recovered_context(j, &c, err)) < 0 ||
-        (rc = certify(j, p->roles, &user, err)) < 0 ||
-        (rc = context_save(c, j->a.machines_document, user.certificate, user.key, err)) < 0 ||
+    if ((rc = authority_roster_free(&j->dir.a, err)) < 0 ||
+        (rc = recovered_context(j, &c, err)) < 0 || (rc = certify(j, p->roles, &user, err)) < 0 ||
+        (rc = context_save(c, j->dir.a.machines_document, user.certificate, user.key, err)) < 0 ||
         (rc = context_use(c->name, err)) < 0)
         return rc;
     fprintf(j->to, "saved the new key of %s in context %s\n", j->name, c->name);
     const struct admin_request by =
         user_make_admin_signer_args(NULL, c->key, c->certificate, j->new_passphrase_file);
-    if ((rc = authority_recover_admin(&j->a, &user.person, &by, args_now(), err)) < 0 ||
-        (rc = user_context_link_key(c, &j->a, err)) < 0 ||
+    if ((rc = authority_recover_admin(&j->dir.a, &user.person, &by, args_now(), err)) < 0 ||
+        (rc = user_context_link_key(c, &j->dir.a, err)) < 0 ||
         (rc = file_write_world_readable(path, user.certificate, err)) < 0)
         return rc;
     connect_as(j, c);
-    if ((rc = publish(j, "replaced the key of", err)) < 0)
+    bool has_previewed = j->dir.link != LINK_NONE;
+    if ((rc = publish(j, "replaced the key of", err)) < 0 || has_previewed)
         return rc;
-    fprintf(j->to, "policies that the old key made automatic are suspended; see skein policy list, "
-                   "and run skein policy auto again for each\n");
     finding_warn(&j->cli, "SKEIN_HA_INEFFECTIVE", NULL);
-    finding_warn_signer(&j->cli, j->name, 0);
+    finding_warn(&j->cli, "SKEIN_ORDER_INEFFECTIVE", NULL);
     return 0;
 }
 
@@ -472,6 +456,8 @@ static int check_options(struct job *j, const struct verb *verb)
         return cli_usage(&j->cli, "--console and --expires can only be used with invite");
     if (invite && (j->out != NULL || j->days_text != NULL))
         return cli_usage(&j->cli, "invite issues no certificate, so --out and --days do not apply");
+    if (j->dry_run && verb->run != run_set && verb->run != run_remove)
+        return cli_usage(&j->cli, "--dry-run can only be used with set and remove");
     j->expires_seconds = INVITATION_SECONDS;
     if (j->expires_text != NULL &&
         duration_parse("--expires", j->expires_text, INVITATION_SECONDS_MAX, &j->expires_seconds,
@@ -493,9 +479,9 @@ static int check_options(struct job *j, const struct verb *verb)
 /* Without a name: the context's user, or else the only admin. */
 static int choose_user(struct job *j, struct err *err)
 {
-    const struct roster *roster = j->a.roster;
+    const struct roster *roster = j->dir.a.roster;
     if (j->name == NULL && j->cli.context != NULL &&
-        strcmp(context_text(j->cli.context, "cluster_uuid"), j->a.cluster.uuid) == 0)
+        strcmp(context_text(j->cli.context, "cluster_uuid"), j->dir.a.cluster.uuid) == 0)
         j->name = context_text(j->cli.context, "user");
     if (j->name != NULL)
         return 0;
@@ -504,7 +490,8 @@ static int choose_user(struct job *j, struct err *err)
             continue;
         if (j->name != NULL)
             return err_set(err, ERR_INVALID, "the cluster has several admins; name the user");
-        j->name = roster->people[i].name;
+        snprintf(j->only_admin, sizeof j->only_admin, "%s", roster->people[i].name);
+        j->name = j->only_admin;
     }
     return 0;
 }
@@ -512,7 +499,6 @@ static int choose_user(struct job *j, struct err *err)
 static int change(struct job *j, const struct verb *verb, struct err *err)
 {
     struct pki_keys keys = args_root_keys();
-    int rc;
     if (j->unattended && keys.user == NULL)
         keys.ask = NULL;
     sign_defaults(&j->cli, &j->sign);
@@ -520,13 +506,29 @@ static int change(struct job *j, const struct verb *verb, struct err *err)
     j->by = user_make_admin_signer_args(NULL, j->sign.key,
                                         j->sign.certificate != NULL ? j->sign.certificate : beside,
                                         j->sign.passphrase_file);
-    if ((rc = authority_open(j->directory, verb->root_keys ? &keys : NULL, args_now(), &j->a,
-                             err)) < 0 ||
-        (rc = choose_user(j, err)) < 0 ||
-        (rc = cert_check_directory(&j->cli, &j->a, verb->connects, err)) < 0)
-        return rc;
-    json_object_set_new(j->result, "user", json_string(j->name));
-    return verb->run(j, err);
+    j->dir = (struct identity_dir){.cli = &j->cli,
+                                   .path = j->directory,
+                                   .keys = verb->root_keys ? &keys : NULL,
+                                   .needs_cluster = verb->connects,
+                                   .preview.to = j->to};
+    if (j->unattended)
+        j->dir.preview.mode = PREVIEW_UNATTENDED;
+    if (j->dry_run)
+        j->dir.preview.mode = PREVIEW_ONLY;
+    int rc = identity_dir_open(&j->dir, err);
+    if (rc == 0)
+        rc = choose_user(j, err);
+    if (rc == 0) {
+        json_object_set_new(j->result, "user", json_string(j->name));
+        rc = verb->run(j, err);
+    }
+    if (rc < 0 && roster_preview_has_ended(&j->dir.preview, err)) {
+        json_object_set_new(j->result, "effective", json_false());
+        rc = 0;
+    }
+    json_object_set(j->result, "preview", j->dir.preview.result);
+    identity_dir_done(&j->dir);
+    return rc;
 }
 
 int user_add_set_or_remove(const struct cli *cli, const struct sign_args *sign,
@@ -548,7 +550,6 @@ int user_add_set_or_remove(const struct cli *cli, const struct sign_args *sign,
         return -(int)err->code;
     _cleanup_json_ json_t *result = j.result = json_object();
     int rc = change(&j, FIND_VERB(verb), err);
-    authority_done(&j.a);
     if (rc == 0)
         *ret = TAKE_PTR(result);
     return rc;
@@ -568,7 +569,8 @@ static CLI_COMMAND(
     "       skein user remove [OPTION]... NAME\n"
     "       skein user recover [OPTION]... [NAME]\n\n"
     "Manage the users of the cluster. A change takes effect on all reachable hosts before the\n"
-    "command returns. A change requires the identity directory.\n\n"
+    "command returns. A change requires the identity directory and a quorum. The command starts\n"
+    "from the cluster's roster, and lists what the change would end before it signs.\n\n"
     "\"invite\" prints a link to the web console, and waits. The user opens the link, creates a\n"
     "passkey and tells you a code, which you enter. An existing user gets another passkey.\n\n"
     "\"add\" writes a directory with the user's key, certificate and client configuration. The\n"
@@ -580,6 +582,7 @@ static CLI_COMMAND(
     OPTION("--roles ROLES", j.roles_text,
            "one or more of viewer, operator, approver and admin, separated\n"
            "by commas (default: viewer)"),
+    OPTION("--dry-run", j.dry_run, "show what set or remove would end, and sign nothing"),
     OPTION("--console URL", j.console,
            "the console's address (default: the setting notices.console)"),
     OPTION("--expires TIME", j.expires_text,
@@ -599,6 +602,7 @@ static CLI_COMMAND(
     EXAMPLES("  skein user invite --roles operator,approver carla\n"
              "  skein user add --roles operator,approver bob\n"
              "  skein user renew\n"
+             "  skein user remove --dry-run bob\n"
              "  skein user remove bob\n"
              "  skein user recover --directory /media/usb/skein-identity admin\n"))
 {
@@ -619,7 +623,6 @@ static CLI_COMMAND(
     if (rc == 0 && j.cli.format == CLI_JSON)
         cli_print_json(j.result);
     json_decref(j.result);
-    authority_done(&j.a);
     return rc < 0 ? cli_failed(err) : 0;
 }
 

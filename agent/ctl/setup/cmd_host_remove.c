@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/certificates/cmd_cert.h"
+#include "agent/ctl/certificates/publication.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/declare.h"
@@ -25,7 +26,7 @@ struct removal {
     struct sign_args sign;
     const char *host, *directory;
     bool dry_run, abandon, force;
-    struct authority a;
+    struct identity_dir dir;
     json_t *hosts;             /* owned: GET /v1/hosts */
     json_t *issuers;           /* owned: the names of the other issuers */
     bool listed, alive;        /* as the cluster reports the host */
@@ -38,7 +39,7 @@ struct removal {
 
 static void removal_done(struct removal *r)
 {
-    authority_done(&r->a);
+    identity_dir_done(&r->dir);
     json_decref(r->hosts);
     json_decref(r->issuers);
     buf_done(&r->active);
@@ -120,7 +121,7 @@ static int look_at_certificates(struct removal *r, struct err *err)
 {
     _cleanup_json_ json_t *issued = NULL;
     bool known = false;
-    int rc = authority_list(&r->a, args_now(), &issued, err);
+    int rc = authority_list(&r->dir.a, args_now(), &issued, err);
     r->issuers = json_object();
     JSON_EACH (crt, issued) {
         bool own = json_path_equals(crt, "name", r->host);
@@ -180,7 +181,7 @@ static int check(const struct removal *r, struct err *err)
 static void show_steps(const struct removal *r)
 {
     printf("removing %s%s from cluster %s takes these steps:\n", r->host,
-           r->listed && !r->alive ? " (unreachable)" : "", r->a.cluster.name);
+           r->listed && !r->alive ? " (unreachable)" : "", r->dir.a.cluster.name);
     if (r->is_in_standby)
         puts(r->wakes ? "  wake it from standby" : "  leave it powered off");
     if (r->active.len > 0)
@@ -364,7 +365,7 @@ static int collect_renewals(const struct removal *r, struct err *err)
                     "issued/%s.*.pem from its state directory, and run skein cert revoke and "
                     "skein cert publish\n",
                     issuer, r->host, r->host);
-        else if (fleet_collect_renewals(&r->a, issuer, r->host, err) < 0 && !r->force)
+        else if (fleet_collect_renewals(&r->dir.a, issuer, r->host, err) < 0 && !r->force)
             return err_wrap(err,
                             "cannot get the renewed certificates of %s from the issuer (--force "
                             "leaves them valid)",
@@ -393,7 +394,7 @@ static int forget_in_contexts(const struct removal *r, struct err *err)
         _cleanup_(context_freep) struct context *c = NULL;
         struct err ignored;
         if (context_open(json_string_value(json_array_get(names, i)), &c, &ignored) < 0 ||
-            strcmp(context_text(c, "cluster_uuid"), r->a.cluster.uuid) != 0)
+            strcmp(context_text(c, "cluster_uuid"), r->dir.a.cluster.uuid) != 0)
             continue;
         context_remove_server(c, r->host);
         rc = context_save(c, NULL, NULL, NULL, err);
@@ -418,10 +419,12 @@ static int carry_out(struct removal *r, struct err *err)
         (rc = fleet_drop(r->directory, r->host, err)) < 0)
         return rc;
     stop_agent(r);
-    if ((rc = authority_revoke_named(&r->a, r->host, false, args_now(), &revoked, err)) < 0)
+    /* The steps above take minutes, in which others may have changed the revocation list. */
+    if ((rc = identity_dir_open(&r->dir, err)) < 0 ||
+        (rc = authority_revoke_named(&r->dir.a, r->host, false, args_now(), &revoked, err)) < 0)
         return rc;
     printf("revoked %u certificate%s\n", revoked, revoked == 1 ? "" : "s");
-    if ((rc = cert_publish(&r->cli, r->directory, r->host, stdout, err)) < 0)
+    if ((rc = publication_run(&r->dir, r->host, err)) < 0)
         return rc;
     fflush(stdout);
     bool gone = (r->votes && !r->replaceable) ||
@@ -443,7 +446,7 @@ static int check_admin(const struct removal *r, struct err *err)
     int rc = sign_open(&r->cli, &r->sign, &signer, err);
     if (rc < 0)
         return rc;
-    const struct roster_person *p = roster_by_name(r->a.roster, sign_name(signer));
+    const struct roster_person *p = roster_by_name(r->dir.a.roster, sign_name(signer));
     return p != NULL && (p->roles & ROLE_ADMIN) != 0
                ? 0
                : err_set(err, ERR_DENIED, "removing a host requires the admin role");
@@ -453,13 +456,16 @@ static int run(struct removal *r, struct err *err)
 {
     const struct pki_keys keys = args_root_keys();
     int rc;
-    if ((rc = name_check("host", r->host, err)) < 0 ||
-        (rc = authority_open(r->directory, r->dry_run ? NULL : &keys, args_now(), &r->a, err)) <
-            0 ||
-        (rc = cert_check_directory(&r->cli, &r->a, true, err)) < 0 ||
+    r->dir = (struct identity_dir){.cli = &r->cli,
+                                   .path = r->directory,
+                                   .keys = r->dry_run ? NULL : &keys,
+                                   .needs_cluster = true,
+                                   .preview.to = stdout};
+    if ((rc = name_check("host", r->host, err)) < 0 || (rc = identity_dir_open(&r->dir, err)) < 0 ||
         (rc = look_at_cluster(r, err)) < 0 || (rc = look_at_certificates(r, err)) < 0 ||
         (rc = check(r, err)) < 0)
         return rc;
+    identity_dir_unlock(&r->dir);
     show_steps(r);
     if (r->dry_run)
         return 0;

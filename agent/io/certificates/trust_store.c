@@ -3,11 +3,13 @@
 #include <stdio.h>
 
 #include "agent/core/fleet/view.h"
+#include "proto/trust_digest.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/file.h"
 #include "tls/signed/envelope.h"
 #include "tls/signed/roster.h"
 #include "tls/signed/seal.h"
+#include "tls/signed/succession.h"
 #include "tls/signed/voucher.h"
 
 #define PEM_MAX (64 << 10)
@@ -27,6 +29,7 @@ struct trust_store {
     char *directory;
     struct cluster cluster;
     struct court *own;  /* of this host's files */
+    json_t *withdrawn;  /* owned; see trust_withdrawn() */
     struct trust trust; /* over own: stays where it is when own is replaced */
     int (*keep)(const struct trust_roots *roots, struct err *err); /* NULL: write files directly */
 };
@@ -120,6 +123,7 @@ static int court_new(const struct cluster *cluster, const struct trust_roots *ro
         .roster = c->text,
         .revocations = anchor_crl_number(c->machines) + anchor_crl_number(c->people),
         .roster_version = c->roster->version,
+        .digest = trust_digest(c->text, c->crl),
         .speaks = c->roster->n_passkeys > 0 ? VIEW_SPEAKS_PASSKEYS : 0,
     };
     if (c->roster->recovered)
@@ -206,6 +210,40 @@ static int follow(void *arg, const struct trust_roots *roots, const struct trust
     return 0;
 }
 
+static int check_crl_successor(const struct court *current, const struct trust_roots *next,
+                               struct err *err)
+{
+    _cleanup_(anchor_freep) struct anchor *machines = NULL;
+    _cleanup_(anchor_freep) struct anchor *people = NULL;
+    if (strcmp(current->crl, next->crl) == 0)
+        return 0;
+    if (anchor_new(next->machines, next->crl, &machines, err) < 0 ||
+        anchor_new(next->people, next->crl, &people, err) < 0)
+        return -(int)err->code;
+    bool is_newer =
+        anchor_crl_number(machines) + anchor_crl_number(people) > current->roots.revocations;
+    if (is_newer && anchor_crl_follows(machines, current->machines) &&
+        anchor_crl_follows(people, current->people))
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "the revocation list was not derived from the cluster's, so it comes from an "
+                   "outdated copy of the identity directory; merge both lists with skein cert "
+                   "renew-crl (0.7.0 or later), or copy crl.pem from /etc/pki/skein on a host and "
+                   "repeat the revocation");
+}
+
+static int check_successor(const struct trust *own, const struct trust *current,
+                           const struct trust_roots *next, const json_t *ancestors, struct err *err)
+{
+    const struct trust_store *store = own->arg;
+    const struct court *c = court_of(current);
+    _cleanup_(roster_freep) struct roster *roster = NULL;
+    if (roster_peek(next->roster, strlen(next->roster), &roster, err) < 0 ||
+        succession_check(c->roster, roster, ancestors, store->withdrawn, err) < 0)
+        return -(int)err->code;
+    return check_crl_successor(c, next, err);
+}
+
 static bool own_signer(const struct trust *trust, struct trust_signer *ret)
 {
     const struct roster *roster = court_of(trust)->roster;
@@ -229,8 +267,33 @@ static int sign_as_host(const struct trust *trust, const char *host,
     return rc < 0 ? rc : voucher_sign(digest, &store->cluster, host, identity, wall, ret, err);
 }
 
-static int check_successor(const struct court *c, const struct court *own, msec wall,
-                           struct err *err)
+/* Saves the root CAs, the CRL and the roster, so that they survive a restart. The root CAs are
+ * written first, because the other files cannot be verified without them. */
+static int keep_all(const struct trust_store *store, const struct court *c, struct err *err)
+{
+    int rc;
+    if (store->keep != NULL)
+        return store->keep(&c->roots, err);
+    if ((rc = file_write_world_readable_in_dir(store->directory, "machines.pem", c->machines_pem,
+                                               err)) < 0 ||
+        (rc = file_write_world_readable_in_dir(store->directory, "people.pem", c->people_pem,
+                                               err)) < 0 ||
+        (rc = file_write_world_readable_in_dir(store->directory, "crl.pem", c->crl, err)) < 0)
+        return rc;
+    return file_write_world_readable_in_dir(store->directory, "roster.json", c->text, err);
+}
+
+/* Takes c. */
+static void replace_own(struct trust_store *store, struct court *c)
+{
+    if (store->own != NULL)
+        succession_record(store->withdrawn, store->own->roster, c->roster);
+    court_free(store->own);
+    store->own = c;
+}
+
+static int verify_new_roster(const struct court *c, const struct court *own, msec wall,
+                             struct err *err)
 {
     _cleanup_(roster_freep) struct roster *checked = NULL;
     if (!names_own_roots(c))
@@ -244,24 +307,28 @@ static int check_successor(const struct court *c, const struct court *own, msec 
 int trust_reload(struct trust_store *store, msec wall, struct err *err)
 {
     _cleanup_(freep) char *machines = NULL, *people = NULL, *crl = NULL, *roster = NULL;
-    struct court *c;
+    _cleanup_(court_freep) struct court *c = NULL;
     int rc;
     if ((rc = file_read_in_dir(store->directory, "machines.pem", PEM_MAX, &machines, err)) < 0 ||
         (rc = file_read_in_dir(store->directory, "people.pem", PEM_MAX, &people, err)) < 0 ||
         (rc = file_read_in_dir(store->directory, "crl.pem", CRL_MAX, &crl, err)) < 0 ||
         (rc = file_read_in_dir(store->directory, "roster.json", ROSTER_MAX, &roster, err)) < 0)
         return rc;
-    struct trust_roots roots = {machines, people, crl, roster, 0, 0, 0};
-    /* Its files are the host's own word: only the roster must follow, and may stay the same. */
-    if ((rc = court_new(&store->cluster, &roots, NULL, wall, &c, err)) < 0)
+    const struct trust_roots roots = {
+        .machines = machines, .people = people, .crl = crl, .roster = roster};
+    if (court_new(&store->cluster, &roots, NULL, wall, &c, err) < 0)
         return err_wrap(err, "%s", store->directory);
-    if (store->own != NULL && strcmp(store->own->text, c->text) != 0 &&
-        (rc = check_successor(c, store->own, wall, err)) < 0) {
-        court_free(c);
-        return err_wrap(err, "%s/roster.json", store->directory);
+    const struct court *own = store->own;
+    if (own != NULL && check_successor(&store->trust, &store->trust, &roots, NULL, err) < 0) {
+        /* The files would otherwise take effect at the next start. */
+        struct err ignored;
+        if (store->keep == NULL)
+            keep_all(store, own, &ignored);
+        return err_wrap(err, "%s", store->directory);
     }
-    court_free(store->own);
-    store->own = c;
+    if (own != NULL && strcmp(own->text, c->text) != 0 && verify_new_roster(c, own, wall, err) < 0)
+        return err_wrap(err, "%s/roster.json", store->directory);
+    replace_own(store, TAKE_PTR(c));
     return 0;
 }
 
@@ -282,20 +349,29 @@ static struct trust_roots newest(const struct court *own, const struct court *th
     return next;
 }
 
-/* Saves the root CAs, the CRL and the roster, so that they survive a restart. The root CAs are
- * written first, because the other files cannot be verified without them. */
-static int keep_all(const struct trust_store *store, const struct court *c, struct err *err)
+static bool holds(const struct court *own, const struct trust_roots *told)
 {
-    int rc;
-    if (store->keep != NULL)
-        return store->keep(&c->roots, err);
-    if ((rc = file_write_world_readable_in_dir(store->directory, "machines.pem", c->machines_pem,
-                                               err)) < 0 ||
-        (rc = file_write_world_readable_in_dir(store->directory, "people.pem", c->people_pem,
-                                               err)) < 0 ||
-        (rc = file_write_world_readable_in_dir(store->directory, "crl.pem", c->crl, err)) < 0)
-        return rc;
-    return file_write_world_readable_in_dir(store->directory, "roster.json", c->text, err);
+    if (strcmp(told->crl, own->crl) != 0 || strcmp(told->roster, own->text) != 0)
+        return false;
+    return strcmp(told->machines, own->machines_pem) == 0 &&
+           strcmp(told->people, own->people_pem) == 0;
+}
+
+int trust_check_adoption(const struct trust_store *store, const struct trust_roots *told, msec wall,
+                         struct err *err)
+{
+    _cleanup_(court_freep) struct court *theirs = NULL;
+    if (holds(store->own, told))
+        return 0;
+    if (court_new(&store->cluster, told, NULL, wall, &theirs, err) < 0)
+        return -(int)err->code;
+    const struct trust_roots next = newest(store->own, theirs);
+    return check_successor(&store->trust, &store->trust, &next, NULL, err);
+}
+
+json_t *trust_withdrawn(const struct trust_store *store)
+{
+    return store->withdrawn;
 }
 
 int trust_adopt(struct trust_store *store, const struct trust_roots *told, msec wall,
@@ -304,9 +380,7 @@ int trust_adopt(struct trust_store *store, const struct trust_roots *told, msec 
     const struct court *own = store->own;
     _cleanup_(court_freep) struct court *theirs = NULL, *c = NULL;
     *ret_changed = false;
-    if (strcmp(told->crl, own->crl) == 0 && strcmp(told->roster, own->text) == 0 &&
-        strcmp(told->machines, own->machines_pem) == 0 &&
-        strcmp(told->people, own->people_pem) == 0)
+    if (holds(own, told))
         return 0;
     int rc = court_new(&store->cluster, told, NULL, wall, &theirs, err); /* for its numbers */
     if (rc < 0)
@@ -317,8 +391,7 @@ int trust_adopt(struct trust_store *store, const struct trust_roots *told, msec 
     if ((rc = court_new(&store->cluster, &next, own, wall, &c, err)) < 0 ||
         (rc = keep_all(store, c, err)) < 0)
         return rc;
-    court_free(store->own);
-    store->own = TAKE_PTR(c);
+    replace_own(store, TAKE_PTR(c));
     *ret_changed = true;
     return 0;
 }
@@ -328,9 +401,11 @@ int trust_open(const char *directory, msec wall, struct trust_store **ret, struc
     struct trust_store *store = xcalloc(1, sizeof *store);
     _cleanup_(freep) char *cluster = xasprintf("%s/cluster.json", directory);
     store->directory = xstrdup(directory);
+    store->withdrawn = json_object();
     store->trust = (struct trust){.arg = store,
                                   .verify = verify,
                                   .follow = follow,
+                                  .check_successor = check_successor,
                                   .drop = drop,
                                   .roots = get_roots,
                                   .gates = get_gates,
@@ -420,6 +495,7 @@ void trust_close(struct trust_store *store)
     if (store == NULL)
         return;
     court_free(store->own);
+    json_decref(store->withdrawn);
     free(store->directory);
     free(store);
 }

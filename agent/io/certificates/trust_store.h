@@ -19,13 +19,21 @@ struct api_client {
 };
 
 int trust_open(const char *directory, msec wall, struct trust_store **ret, struct err *err);
-/* Read the files again; on error what was loaded stays. */
+/* Read the files again; on error what was loaded stays. Files that would undo a removal fail with
+ * ERR_CONFLICT, and are replaced with the loaded documents unless there is a save callback. */
 int trust_reload(struct trust_store *store, msec wall, struct err *err);
 /* What others hold, where it is newer and follows what this host holds: a longer list of
  * revocations signed by the roots, a roster signed by thresholds of the old and the new, and with
  * it the roots that it names. Kept in the files. The numbers in told are not looked at. */
 int trust_adopt(struct trust_store *store, const struct trust_roots *told, msec wall,
                 bool *ret_changed, struct err *err);
+/* Checks that trust_adopt() would drop no change of this host's documents. Call it first, unless
+ * the voters have accepted the documents. */
+int trust_check_adoption(const struct trust_store *store, const struct trust_roots *told, msec wall,
+                         struct err *err);
+/* Returns the access that this host has seen withdrawn (tls/signed/succession.h). The store adds to
+ * the set, and the caller may too. */
+json_t *trust_withdrawn(const struct trust_store *store);
 /* Makes trust_adopt() pass new trust files to this callback instead of writing them. */
 void trust_set_save_callback(struct trust_store *store,
                              int (*keeper)(const struct trust_roots *roots, struct err *err));

@@ -51,7 +51,7 @@
 #define RESIGN_LOOK_MS 10    /* a handing over takes a few milliseconds */
 #define LEAVE_MS 100         /* what was handed to ZeroMQ is in the kernel by then */
 #define TRIM_AFTER_MS 10000  /* by then the first observation, links and an election are over */
-#define TIDY_SOON_MS 3000    /* by then the links of a revoked host are closed */
+#define TIDY_SOON_MS 6000    /* by then a revoked host counts as unreachable */
 #define TRIM_EVERY_MS 60000  /* what bursts (links, plans, callers) left free goes back */
 #define MIGRATE_THREADS 1000 /* started on demand; the core enforces limits.outflow_per_host */
 #define LARGE_BLOCK (128 << 10)
@@ -488,6 +488,7 @@ static void stop(struct agent *a)
     if (a->audit != NULL)
         agent_audit_stop(a->audit);
     revoker_close(TAKE_PTR(a->roots.revoker));
+    free(TAKE_PTR(a->roots.saved_withdrawn));
     renewer_close(TAKE_PTR(a->renewer));
     exporter_close(TAKE_PTR(a->exporter));
     notifier_close(TAKE_PTR(a->notifier));

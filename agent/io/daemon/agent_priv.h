@@ -67,6 +67,8 @@ struct agent {
         char complaint[ERR_MSG_MAX]; /* of the hypervisor, as it was logged last */
         char refusal[ERR_MSG_MAX];   /* of other hosts' roots, likewise */
         struct pace refusals;
+        char *saved_withdrawn; /* owned; the text of withdrawn.json */
+        uint64_t told_agreed;  /* the digest that all peers were last told as agreed */
     } roots;
 
     struct {

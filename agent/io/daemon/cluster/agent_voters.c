@@ -16,10 +16,8 @@
 
 static void follow_agreed(struct agent *a)
 {
-    const struct trust_roots *agreed = state_roots(node_state(a->node));
-    struct err err;
-    if (!a->stopping && a->roots.is_open && agreed != NULL)
-        agent_install_newer_cas_and_roster(a, "the voters", agreed, &err);
+    if (!a->stopping && a->roots.is_open)
+        agent_roots_follow_voters(a);
     agent_write_cluster_membership_file(a);
 }
 

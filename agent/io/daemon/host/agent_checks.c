@@ -24,9 +24,10 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 
-#define REPORT_MS 3000 /* as often as the host is observed */
-#define FILES_MS 60000 /* between two readings of the certificates */
-#define LAG_MS 30000   /* in which a host normally learns of new voters or settings */
+#define REPORT_MS 3000         /* as often as the host is observed */
+#define FILES_MS 60000         /* between two readings of the certificates */
+#define LAG_MS 30000           /* in which a host normally learns of new voters or settings */
+#define REVOKED_LISTED_MS 6000 /* a revoked host takes three seconds to count as unreachable */
 #define STATE_DISK_LOW_MIB 64
 #define USERS_FILE "users.json"
 #define USERS_MAX 256 /* in a report */
@@ -288,8 +289,9 @@ static void on_timer(uv_timer_t *timer)
         return;
     msec wall = clock_wall();
     report(a);
-    /* A host that has just been revoked is forgotten as soon as its links have closed. */
-    if (a->checks->changed_at != 0 && clock_since_power() - a->checks->changed_at < LAG_MS)
+    /* A host that has just been revoked is listed as offline, and then forgotten. */
+    msec since_change = clock_since_power() - a->checks->changed_at;
+    if (a->checks->changed_at != 0 && since_change >= REVOKED_LISTED_MS && since_change < LAG_MS)
         agent_keep_hosts(a);
     if (a->council == NULL || llabs(wall - a->checks->voucher_checked_at) < FILES_MS)
         return;

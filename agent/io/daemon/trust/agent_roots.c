@@ -9,12 +9,17 @@
 #include "agent/io/effects/jobs.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
+#include "proto/canon.h"
 #include "proto/codec.h"
+#include "tls/pki/file.h"
+#include "tls/signed/succession.h"
 
 /* What is written of others' roots: they are kept for ever, and anybody in the mesh can vary them.
  */
 #define REFUSAL_EVERY_MS 60000
 #define REFUSALS_AT_ONCE 20
+#define WITHDRAWN_FILE "withdrawn.json" /* in the state directory */
+#define WITHDRAWN_BYTES_MAX (WITHDRAWN_MAX * 64)
 
 const struct trust_roots *agent_get_root_cas(const struct agent *a)
 {
@@ -74,12 +79,53 @@ static void tell_hypervisor(struct agent *a)
         agent_pass_trust_settings_to_hypervisor(a);
 }
 
+/* ---- withdrawn access ---- */
+
+/* Returns the set as the text of a JSON list, which the caller frees. */
+static char *withdrawn_text(const struct agent *a)
+{
+    _cleanup_json_ json_t *list = succession_list(trust_withdrawn(a->trust));
+    return json_dumps(list, JSON_COMPACT);
+}
+
+/* Returns true if the text has added to the set. */
+static bool merge_withdrawn(struct agent *a, const void *text, size_t len)
+{
+    if (len == 0 || len > WITHDRAWN_BYTES_MAX)
+        return false;
+    _cleanup_json_ json_t *list = json_loadb(text, len, 0, NULL);
+    return succession_merge(trust_withdrawn(a->trust), list);
+}
+
+static void load_withdrawn(struct agent *a)
+{
+    _cleanup_(freep) char *text = NULL;
+    struct err ignored; /* the peers have the same set */
+    if (file_read_in_dir(a->config->state_dir, WITHDRAWN_FILE, WITHDRAWN_BYTES_MAX, &text,
+                         &ignored) == 0)
+        merge_withdrawn(a, text, strlen(text));
+    a->roots.saved_withdrawn = withdrawn_text(a);
+}
+
+static void save_withdrawn(struct agent *a)
+{
+    _cleanup_(freep) char *text = withdrawn_text(a);
+    struct err err;
+    if (strcmp(text, or_empty(a->roots.saved_withdrawn)) == 0)
+        return;
+    if (file_write_world_readable_in_dir(a->config->state_dir, WITHDRAWN_FILE, text, &err) < 0)
+        log_err(&err, "cannot save the record of removed users");
+    else
+        replace_copy(&a->roots.saved_withdrawn, text);
+}
+
 /* ---- life ---- */
 
 void agent_open_roots(struct agent *a)
 {
     a->roster_followed = trust_roster(a->trust)->version;
     a->roots.refusals = (struct pace){.every = REFUSAL_EVERY_MS, .burst = REFUSALS_AT_ONCE};
+    load_withdrawn(a);
     open_revoker(a);
     tell_hypervisor(a);
     a->roots.is_open = true;
@@ -87,12 +133,24 @@ void agent_open_roots(struct agent *a)
 
 /* ---- peers ---- */
 
+static bool holds_agreed(const struct agent *a)
+{
+    const struct trust_roots *agreed = state_roots(node_state(a->node));
+    return agreed != NULL && agreed->digest == agent_get_root_cas(a)->digest;
+}
+
 void agent_roots_tell(struct agent *a, const char *host)
 {
     Skein__Frame frame = SKEIN__FRAME__INIT;
     struct err err;
     frame.kind_case = SKEIN__FRAME__KIND_ROOTS;
     frame.roots = state_roots_message(agent_get_root_cas(a));
+    char *withdrawn = withdrawn_text(a); /* the message frees it */
+    CODEC_SET(frame.roots, withdrawn,
+              ((ProtobufCBinaryData){strlen(withdrawn), (uint8_t *)withdrawn}));
+    CODEC_SET(frame.roots, agreed, holds_agreed(a));
+    if (host == NULL && frame.roots->agreed)
+        a->roots.told_agreed = agent_get_root_cas(a)->digest;
     if (host == NULL)
         agent_audit_tell_all(a->audit, &frame);
     else
@@ -102,6 +160,7 @@ void agent_roots_tell(struct agent *a, const char *host)
 
 static int reload_users(struct agent *a, struct err *err)
 {
+    save_withdrawn(a);
     tell_hypervisor(a);
     int rc = transport_reload(mesh_get_transport(a->mesh), err); /* disconnects revoked hosts */
     return rc < 0 ? rc : notary_reload(agent_audit_notary(a->audit), clock_wall(), err);
@@ -141,6 +200,18 @@ int agent_install_newer_cas_and_roster(struct agent *a, const char *from,
     return 0;
 }
 
+void agent_roots_follow_voters(struct agent *a)
+{
+    const struct trust_roots *agreed = state_roots(node_state(a->node));
+    struct err err;
+    if (agreed == NULL)
+        return;
+    agent_install_newer_cas_and_roster(a, "the voters", agreed, &err);
+    /* A peer may have refused these documents before the voters accepted them. */
+    if (a->mesh != NULL && holds_agreed(a) && a->roots.told_agreed != agreed->digest)
+        agent_roots_tell(a, NULL);
+}
+
 static char *copy_as_text(const ProtobufCBinaryData *bytes)
 {
     return xasprintf("%.*s", (int)bytes->len, bytes->data != NULL ? (char *)bytes->data : "");
@@ -152,8 +223,15 @@ void agent_roots_told(struct agent *a, const char *host, const Skein__Roots *roo
                           *people = copy_as_text(&roots->people);
     _cleanup_(freep) char *crl = copy_as_text(&roots->crl), *roster = copy_as_text(&roots->roster);
     struct err err;
-    agent_install_newer_cas_and_roster(
-        a, host, &(struct trust_roots){machines, people, crl, roster, 0, 0, 0}, &err);
+    const struct trust_roots told = {
+        .machines = machines, .people = people, .crl = crl, .roster = roster};
+    if (!roots->agreed && trust_check_adoption(a->trust, &told, clock_wall(), &err) < 0)
+        refuse(a, host, &err);
+    else
+        agent_install_newer_cas_and_roster(a, host, &told, &err);
+    /* This host may have missed both the addition and the removal of a user. */
+    if (merge_withdrawn(a, roots->withdrawn.data, roots->withdrawn.len))
+        save_withdrawn(a);
 }
 
 int agent_roots_reload(struct agent *a, struct err *err)

@@ -12,7 +12,10 @@ const struct trust_roots *agent_get_root_cas(const struct agent *a);
 void agent_roots_tell(struct agent *a, const char *host); /* NULL: all peers */
 /* What another host holds. */
 void agent_roots_told(struct agent *a, const char *host, const Skein__Roots *roots);
-/* Adopts the root CAs and roster if they are newer and valid. `from` names the sender in errors. */
+/* Adopts the documents that the voters have accepted, if this host is one of them. */
+void agent_roots_follow_voters(struct agent *a);
+/* Adopts the root CAs and roster if they are newer and valid. `from` names the sender in errors.
+ * The caller has checked that they drop no change. */
 int agent_install_newer_cas_and_roster(struct agent *a, const char *from,
                                        const struct trust_roots *told, struct err *err);
 /* This host's files are new. On error what was in use stays. */

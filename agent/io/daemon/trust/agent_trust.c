@@ -14,6 +14,7 @@
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
+#include "proto/trust_digest.h"
 #include "tls/pki/pki.h"
 #include "tls/pki/revoked.h"
 
@@ -101,8 +102,12 @@ static bool is_superseded(void *arg)
 void agent_pass_trust_settings_to_hypervisor(struct agent *a)
 {
     const struct trust_roots *own = agent_get_root_cas(a);
+    bool is_news = a->roots.is_open && a->node_conf->trust_digest != own->digest;
     a->node_conf->trust_number = own->roster_version + own->revocations;
+    a->node_conf->trust_digest = own->digest;
     a->node_conf->renewed = !is_superseded(a);
+    if (is_news && !a->stopping)
+        agent_step(a, &(struct event){.kind = EVENT_CHANGED});
 }
 
 /* ---- renewal ---- */
@@ -162,24 +167,70 @@ int agent_open_renewer(struct agent *a, struct err *err)
 
 /* ---- who brings new ones ---- */
 
-/* They prove themselves: whoever may speak to this agent may bring them. */
-static int take_roots(struct agent *a, const Skein__ApiCall *call, struct err *err)
+/* New root CAs restart the HTTPS server, which must not happen inside one of its requests. */
+static int install(struct agent *a, const struct trust_roots *roots, struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL;
-    struct trust_roots roots = {.revocations = 0};
-    int rc = canon_parse((const char *)call->body.data, call->body.len, "roots", &doc, err);
-    if (rc < 0)
-        return rc;
-    if (json_unpack(doc, "{s:s, s:s, s:s, s:s !}", "machines", &roots.machines, "people",
-                    &roots.people, "crl", &roots.crl, "roster", &roots.roster) < 0)
-        return err_set(
-            err, ERR_INVALID,
-            "the request must contain only the string fields machines, people, crl and roster");
-    /* New root CAs restart the HTTPS server, which must not happen inside one of its requests. */
     a->in_roots_request = true;
-    rc = agent_install_newer_cas_and_roster(a, "an API client", &roots, err);
+    int rc = agent_install_newer_cas_and_roster(a, "an API client", roots, err);
     a->in_roots_request = false;
     return rc;
+}
+
+/* Returns true if the list revokes the leader, or a voter while there is no leader. A stolen host
+ * must not be able to delay its own revocation. */
+static bool is_urgent_revocation(const struct agent *a, const char *crl)
+{
+    const struct trust_roots *own = agent_get_root_cas(a);
+    const char *leader = node_planner(a->node);
+    _cleanup_(revoked_done) struct revoked revoked = {0};
+    struct err ignored;
+    if (strcmp(crl, own->crl) == 0 ||
+        revoked_since(own->machines, crl, own->crl, &revoked, &ignored) < 0)
+        return false;
+    if (leader[0] != '\0')
+        return revoked_names(&revoked, USE_AGENT, leader);
+    for (size_t i = 0; i < a->node_conf->n_voters; i++)
+        if (revoked_names(&revoked, USE_AGENT, a->node_conf->voters[i]))
+            return true;
+    return false;
+}
+
+/* A leader before 0.7.0 takes new documents only from its peers. */
+static bool has_old_leader(const struct agent *a)
+{
+    const struct view_host *leader = view_find(node_view(a->node), node_planner(a->node));
+    if (leader == NULL || leader->capability == NULL)
+        return false;
+    return leader->capability->speaks < VIEW_SPEAKS_PUBLICATIONS;
+}
+
+enum { FOR_LEADER = 1 };
+
+/* Applies a publication that cannot go through the leader. Returns FOR_LEADER for any other. The
+ * documents are signed, so whoever may connect to this agent may send them. */
+static int publish_here(struct agent *a, const Skein__ApiCall *call, struct err *err)
+{
+    _cleanup_(publication_done) struct publication p = {0};
+    const struct trust *own = trust_of(a->trust);
+    if (api_read_publication(call->body.data, call->body.len, &p, err) < 0)
+        return -(int)err->code;
+    if (has_old_leader(a)) {
+        if (own->check_successor(own, own, &p.roots, p.ancestors, err) < 0)
+            return -(int)err->code;
+        return install(a, &p.roots, err);
+    }
+    bool is_urgent = is_urgent_revocation(a, p.roots.crl);
+    if (is_urgent) {
+        struct trust_roots next = *agent_get_root_cas(a);
+        next.crl = p.roots.crl;
+        if (own->check_successor(own, own, &next, NULL, err) < 0 || install(a, &next, err) < 0)
+            return -(int)err->code;
+    }
+    /* A request that changes nothing more needs no leader. */
+    bool is_held = trust_digest(p.roots.roster, p.roots.crl) == agent_get_root_cas(a)->digest;
+    if (is_held && (is_urgent || node_planner(a->node)[0] == '\0'))
+        return 0;
+    return FOR_LEADER;
 }
 
 /* An admin whose key was replaced is not in this agent's roster yet, and has to deliver the roster
@@ -199,35 +250,38 @@ bool agent_admits_roots(void *arg, void *session, const char *method, const char
                          clock_wall(), &subject, &err) == 0;
 }
 
-static json_t *users_json(const struct roster *roster)
+static json_t *documents_json(const struct agent *a)
 {
-    json_t *users = json_array();
-    for (size_t i = 0; i < roster->n_people; i++) {
-        const struct roster_person *p = &roster->people[i];
-        json_array_append_new(users, json_pack("{s:s, s:o, s:s}", "name", p->name, "roles",
-                                               roles_json(p->roles), "key", p->key));
-    }
-    return json_pack("{s:I, s:i, s:b, s:o}", "roster_version", (json_int_t)roster->version,
-                     "threshold", (int)roster->threshold, "one_person", roster->gates->one_person,
-                     "users", users);
+    const struct trust_roots *own = agent_get_root_cas(a);
+    json_t *doc = api_publication_answer(own);
+    json_object_update_new(doc,
+                           json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "cluster_uuid",
+                                     trust_cluster(a->trust)->uuid, "machines", own->machines,
+                                     "people", own->people, "crl", own->crl, "roster", own->roster,
+                                     "digest", json_sprintf(TRUST_DIGEST_FORMAT, own->digest)));
+    return doc;
 }
 
 bool agent_roots_call(struct agent *a, uint64_t token, const Skein__ApiCall *call)
 {
     struct err err = {0};
-    if (strcmp(call->path, "/v1/users") == 0 && strcmp(call->method, "GET") == 0) {
-        http_json_answer(a->http, token, 200, users_json(trust_roster(a->trust)));
+    bool is_get = strcmp(call->method, "GET") == 0;
+    if (strcmp(call->path, "/v1/users") == 0 && is_get) {
+        http_json_answer(a->http, token, 200, roster_users_json(trust_roster(a->trust)));
         return true;
     }
-    if (strcmp(call->path, "/v1/roots") != 0 || strcmp(call->method, "POST") != 0)
+    if (strcmp(call->path, "/v1/roots") != 0)
         return false;
-    if (take_roots(a, call, &err) < 0) {
-        http_json_err(a->http, token, &err, api_status_of(err.code));
+    if (is_get) {
+        http_json_answer(a->http, token, 200, documents_json(a));
         return true;
     }
-    const struct trust_roots *own = agent_get_root_cas(a);
-    http_json_answer(a->http, token, 200,
-                     json_pack("{s:I, s:I}", "roster_version", (json_int_t)own->roster_version,
-                               "revocations", (json_int_t)own->revocations));
-    return true;
+    if (strcmp(call->method, "POST") != 0)
+        return false;
+    int rc = publish_here(a, call, &err);
+    if (rc < 0)
+        http_json_err(a->http, token, &err, api_status_of(err.code));
+    else if (rc == 0)
+        http_json_answer(a->http, token, 200, api_publication_answer(agent_get_root_cas(a)));
+    return rc != FOR_LEADER;
 }

@@ -447,7 +447,7 @@ static void one_person_may_suffice(void **state)
 static void roster_usage_is_told(void **state)
 {
     (void)state;
-    expect(cmd_roster, "roster", 2, "missing command; choose one of show, set, sign");
+    expect(cmd_roster, "roster", 2, "missing command; choose one of show, set, sign, reset");
     expect(cmd_roster, "roster shwo", 2, "did you mean \"show\"?");
     expect(cmd_roster, "roster --help", 0, "Examples:");
     expect(cmd_roster, "roster set --help", 0, "Examples:");

@@ -88,9 +88,10 @@ static void write_roster(struct scene *s)
 static void write_crl(struct scene *s, gnutls_x509_crt_t revoked)
 {
     struct err err = {0};
-    _cleanup_(freep) char *machines = NULL, *people = NULL;
-    assert_ok(pki_crl(&s->world.machines, NULL, revoked, 30, NOW, &machines, &err), &err);
-    assert_ok(pki_crl(&s->world.people, NULL, NULL, 30, NOW, &people, &err), &err);
+    _cleanup_(freep) char *machines = NULL, *people = NULL, *previous = NULL;
+    file_read_in_dir(s->world.directory, "crl.pem", 1 << 20, &previous, &(struct err){0});
+    assert_ok(pki_crl(&s->world.machines, previous, revoked, 30, NOW, &machines, &err), &err);
+    assert_ok(pki_crl(&s->world.people, previous, NULL, 30, NOW, &people, &err), &err);
     _cleanup_(freep) char *both = xasprintf("%s%s", machines, people);
     write_text(&s->world, "crl.pem", both);
 }

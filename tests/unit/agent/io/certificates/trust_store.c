@@ -84,7 +84,7 @@ static int follow(const struct court *t, const char *crl, const char *roster,
                   const struct trust *previous, struct trust **ret, struct err *err)
 {
     const struct trust *own = trust_of(t->store);
-    struct trust_roots roots = {t->machines, t->people, crl, roster, 0, 0, 0};
+    struct trust_roots roots = {t->machines, t->people, crl, roster, 0, 0, 0, 0};
     *err = (struct err){0};
     return own->follow(own->arg, &roots, previous, NOW, ret, err);
 }
@@ -141,12 +141,12 @@ static void test_what_does_not_follow(void **state)
     struct world other;
     world_init(&other, "dc1", UUID_ONE);
     _cleanup_(freep) char *foreign = pki_crt_pem(other.people.crt);
-    struct trust_roots roots = {t->machines, foreign, t->crl, t->roster, 0, 0, 0};
+    struct trust_roots roots = {t->machines, foreign, t->crl, t->roster, 0, 0, 0, 0};
     assert_true(own->follow(own->arg, &roots, first, NOW, &none, &err) < 0);
     world_done(&other);
 
     /* nor does any host adopt it */
-    struct trust_roots told = {t->machines, t->people, t->crl, coup, 0, 0, 0};
+    struct trust_roots told = {t->machines, t->people, t->crl, coup, 0, 0, 0, 0};
     assert_true(trust_adopt(t->store, &told, NOW, &changed, &err) < 0);
     assert_false(changed);
     assert_int_equal(own->roots(own)->roster_version, 1);
@@ -171,7 +171,7 @@ static void test_revocations_only_grow(void **state)
     own->drop(second);
 
     /* A host that hears of it keeps it, also for its next life. */
-    struct trust_roots told = {t->machines, t->people, longer, t->roster, 0, 0, 0};
+    struct trust_roots told = {t->machines, t->people, longer, t->roster, 0, 0, 0, 0};
     assert_ok(trust_adopt(t->store, &told, NOW, &changed, &err), &err);
     assert_true(changed);
     assert_ok(trust_adopt(t->store, &told, NOW, &changed, &err), &err);
@@ -200,6 +200,32 @@ static void test_reload(void **state)
     assert_ok(trust_reload(t->store, NOW, &err), &err);
 }
 
+/* A list with a higher number replaces this host's only if it keeps every revocation. */
+static void a_list_from_an_outdated_copy_is_refused(void **state)
+{
+    struct court *t = *state;
+    struct err err;
+    bool changed;
+    _cleanup_(crt_freep) gnutls_x509_crt_t carl = NULL, dora = NULL;
+    make_pair(&t->world, USE_PERSON, "carl", 365, NOW, NULL, &carl);
+    make_pair(&t->world, USE_PERSON, "dora", 365, NOW, NULL, &dora);
+    _cleanup_(freep) char *held = make_crl(t, t->crl, carl), *other = make_crl(t, t->crl, dora);
+    _cleanup_(freep) char *higher = make_crl(t, other, NULL),
+                          *both = xasprintf("%s%s", held, higher);
+    _cleanup_(freep) char *merged = make_crl(t, both, NULL), *stored = NULL;
+    struct trust_roots told = {t->machines, t->people, held, t->roster, 0, 0, 0, 0};
+    assert_ok(trust_adopt(t->store, &told, NOW, &changed, &err), &err);
+
+    told.crl = higher;
+    assert_err(trust_check_adoption(t->store, &told, NOW, &err), &err, ERR_CONFLICT, "outdated");
+    write_text(&t->world, "crl.pem", higher);
+    assert_err(trust_reload(t->store, NOW, &err), &err, ERR_CONFLICT, "outdated");
+    assert_ok(file_read_in_dir(t->world.directory, "crl.pem", 1 << 20, &stored, &err), &err);
+    assert_string_equal(stored, held);
+    told.crl = merged;
+    assert_ok(trust_check_adoption(t->store, &told, NOW, &err), &err);
+}
+
 /* A roster that names documents of roots. */
 static char *name_roots(struct court *t, uint64_t version, const char *machines, const char *people,
                         const struct identity *by)
@@ -221,7 +247,7 @@ static char *name_roots(struct court *t, uint64_t version, const char *machines,
 static int adopt(struct court *t, const char *machines, const char *people, const char *crl,
                  const char *roster, bool *ret_changed, struct err *err)
 {
-    struct trust_roots told = {machines, people, crl, roster, 0, 0, 0};
+    struct trust_roots told = {machines, people, crl, roster, 0, 0, 0, 0};
     *err = (struct err){0};
     return trust_adopt(t->store, &told, NOW, ret_changed, err);
 }
@@ -282,9 +308,9 @@ static void test_roots_change(void **state)
     _cleanup_(freep) char *crl = xasprintf("%s%s", crl_m, crl_p);
 
     /* The voters alike, step by step; a root is not jumped over. */
-    struct trust_roots steps[] = {{t->machines, t->people, t->crl, t->roster, 0, 0, 0},
-                                  {both_m, both_p, crl, over, 0, 0, 0},
-                                  {machines, people, crl, by_new, 0, 0, 0}};
+    struct trust_roots steps[] = {{t->machines, t->people, t->crl, t->roster, 0, 0, 0, 0},
+                                  {both_m, both_p, crl, over, 0, 0, 0, 0},
+                                  {machines, people, crl, by_new, 0, 0, 0, 0}};
     assert_ok(own->follow(own->arg, &steps[0], NULL, NOW, &first, &err), &err);
     assert_true(own->follow(own->arg, &steps[2], first, NOW, &none, &err) < 0);
     assert_ok(own->follow(own->arg, &steps[1], first, NOW, &second, &err), &err);
@@ -319,6 +345,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_agreed_roots_judge, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_what_does_not_follow, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_revocations_only_grow, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_list_from_an_outdated_copy_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_reload, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_roots_change, set_up, tear_down),
     };

@@ -1,0 +1,58 @@
+#include "agent/core/leader/roots.h"
+
+#include "proto/codec.h"
+
+bool leader_get_newer_roots(const struct step *s, const struct state *state,
+                            struct trust_roots *ret)
+{
+    const struct trust *trust = s->conf->trust;
+    const struct trust_roots *own = trust->roots(trust), *agreed = state_roots(state);
+    if (agreed == NULL) {
+        *ret = *own;
+        return true;
+    }
+    *ret = own->roster_version > agreed->roster_version ? *own : *agreed;
+    ret->crl = own->revocations > agreed->revocations ? own->crl : agreed->crl;
+    return ret->crl != agreed->crl || ret->roster != agreed->roster;
+}
+
+/* Returns true if this host holds newer documents that the voters are going to accept. */
+static bool has_pending_roots(const struct step *s, const struct state *state)
+{
+    struct trust_roots newer;
+    struct err ignored;
+    return leader_get_newer_roots(s, state, &newer) &&
+           state_check_roots(state, &newer, NULL, s->now.wall, &ignored) == 0;
+}
+
+int leader_check_publication(const struct step *s, const struct view *view,
+                             const struct state *state, struct trust_roots *roots,
+                             const json_t *ancestors, struct err *err)
+{
+    const struct trust *own = s->conf->trust;
+    if (own->follow == NULL)
+        return err_set(err, ERR_UNSUPPORTED, "this agent does not replicate root CAs");
+    if (state_roots(state) == NULL)
+        return err_set(err, ERR_UNAVAILABLE, "the voters have not agreed on a roster yet");
+    if (state_check_roots(state, roots, ancestors, s->now.wall, err) < 0)
+        return -(int)err->code;
+    if (own->check_successor != NULL && has_pending_roots(s, state) &&
+        own->check_successor(own, own, roots, ancestors, err) < 0)
+        return -(int)err->code;
+    if (!view_voters_speak(view, s->conf, roots->speaks))
+        return err_set(err, ERR_UNSUPPORTED,
+                       "not all voters are known to support this roster; start or upgrade their "
+                       "agents");
+    return 0;
+}
+
+Skein__Roots *leader_make_roots_entry(const struct step *s, const struct view *view,
+                                      const struct state *state, const struct trust_roots *roots)
+{
+    Skein__Roots *entry = state_roots_message(roots);
+    const struct trust_roots *agreed = state_roots(state);
+    CODEC_SET(entry, judge, 1);
+    if (agreed != NULL && view_voters_speak(view, s->conf, VIEW_SPEAKS_PUBLICATIONS))
+        CODEC_SET(entry, replaces, agreed->digest);
+    return entry;
+}

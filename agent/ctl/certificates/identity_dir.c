@@ -1,0 +1,161 @@
+#include "agent/ctl/certificates/identity_dir.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/cli_context.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "tls/authority/lineage.h"
+
+#define LOCK_WAIT_MS 120000 /* the other command may be waiting at a prompt */
+#define LOCK_NOTICE_MS 2000
+#define LOCK_RETRY_MS 50
+
+/* ---- the lock ---- */
+
+/* Without a lock, as on some network file systems, a write still fails if its file has changed. */
+static int lock(struct identity_dir *d, struct err *err)
+{
+    if (d->is_locked)
+        return 0;
+    int fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return 0; /* authority_open() explains it */
+    for (int waited = 0; flock(fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK;
+         waited += LOCK_RETRY_MS) {
+        if (waited == LOCK_NOTICE_MS)
+            fprintf(stderr, "waiting for another command that is changing %s\n", d->path);
+        if (waited >= LOCK_WAIT_MS) {
+            close(fd);
+            return err_set(err, ERR_TIMEOUT,
+                           "another command is still changing %s; finish or interrupt it, and run "
+                           "this command again",
+                           d->path);
+        }
+        usleep(LOCK_RETRY_MS * 1000);
+    }
+    d->lock = fd;
+    d->is_locked = true;
+    return 0;
+}
+
+void identity_dir_unlock(struct identity_dir *d)
+{
+    if (d->is_locked)
+        close(d->lock);
+    d->is_locked = false;
+}
+
+/* ---- the cluster's copy ---- */
+
+static int refuse_other_cluster(const struct authority *a, struct err *err)
+{
+    return err_set(err, ERR_CONFLICT,
+                   "%s is the identity directory of cluster %s, but this command is connected to "
+                   "another cluster; try: skein context list",
+                   a->directory, a->cluster.name);
+}
+
+/* Sets d->link. *ret is the response of GET /v1/roots, or that of GET /v1/status from an agent
+ * before 0.7.0. */
+static int ask_cluster(struct identity_dir *d, const struct authority *a, json_t **ret,
+                       struct err *err)
+{
+    enum cluster_link link = LINK_DOCUMENTS;
+    int rc = cli_call(d->cli, "/v1/roots", NULL, ret, err);
+    if (rc == -ERR_UNSUPPORTED || rc == -ERR_NOT_FOUND) {
+        link = LINK_NUMBERS;
+        rc = cli_call(d->cli, "/v1/status", NULL, ret, err);
+    }
+    if (rc < 0)
+        return rc;
+    if (!json_path_equals(*ret, "cluster_uuid", a->cluster.uuid))
+        return refuse_other_cluster(a, err);
+    d->link = link;
+    return 0;
+}
+
+static int update_from_documents(struct identity_dir *d, struct authority *a, const json_t *doc,
+                                 struct err *err)
+{
+    const struct authority_documents cluster = {.machines = text_of(doc, "machines"),
+                                                .people = text_of(doc, "people"),
+                                                .crl = text_of(doc, "crl"),
+                                                .roster = text_of(doc, "roster")};
+    _cleanup_(freep) char *crl = xstrdup(a->crl);
+    uint64_t version = a->roster->version;
+    enum lineage_state origin = lineage_get_state(a);
+    if (authority_sync(a, &cluster, d->mode, args_now(), err) < 0)
+        return -(int)err->code;
+    if (a->roster->version > version) {
+        fprintf(d->preview.to,
+                "updated %s from roster version %llu to the cluster's version %llu\n", d->path,
+                (unsigned long long)version, (unsigned long long)a->roster->version);
+        d->was_outdated = origin == LINEAGE_UNKNOWN;
+    }
+    if (strcmp(crl, a->crl) != 0)
+        fprintf(d->preview.to, "added the cluster's revocations to %s\n", d->path);
+    return 0;
+}
+
+/* Hosts report the sum of the roster's version and the numbers of both revocation lists. */
+static int check_numbers(const struct identity_dir *d, const struct authority *a, struct err *err)
+{
+    _cleanup_json_ json_t *users = NULL, *hosts = NULL;
+    int rc = cli_call(d->cli, "/v1/users", NULL, &users, err);
+    if (rc == -ERR_NOT_FOUND) /* an agent before 0.3.0 */
+        return 0;
+    if (rc < 0 || cli_call(d->cli, "/v1/hosts", NULL, &hosts, err) < 0)
+        return -(int)err->code;
+    int64_t version = number_at(users, "roster_version"), sum = version;
+    JSON_EACH (host, json_at(hosts, "hosts"))
+        sum = MAX(sum, json_integer_at_path(host, "trust.number"));
+    return lineage_check_by_numbers(a, users, (uint64_t)(sum - version), err);
+}
+
+int identity_dir_update(struct identity_dir *d, struct authority *a, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    d->link = LINK_NONE;
+    int rc = ask_cluster(d, a, &doc, err);
+    d->preview.cli = rc == 0 ? d->cli : NULL;
+    if (rc < 0 && d->needs_cluster)
+        return rc;
+    *err = (struct err){0};
+    switch (d->link) {
+    case LINK_NONE:
+        return 0;
+    case LINK_NUMBERS:
+        return check_numbers(d, a, err);
+    case LINK_DOCUMENTS:
+        break;
+    }
+    return update_from_documents(d, a, doc, err);
+}
+
+/* ---- opening ---- */
+
+int identity_dir_open(struct identity_dir *d, struct err *err)
+{
+    authority_done(&d->a);
+    if (lock(d, err) < 0 || authority_open(d->path, d->keys, args_now(), &d->a, err) < 0 ||
+        identity_dir_update(d, &d->a, err) < 0)
+        return -(int)err->code;
+    d->a.review = roster_preview_change;
+    d->a.review_arg = &d->preview;
+    free(d->first_roster);
+    d->first_roster = xstrdup(d->a.roster_text);
+    return 0;
+}
+
+void identity_dir_done(struct identity_dir *d)
+{
+    identity_dir_unlock(d);
+    authority_done(&d->a);
+    free(TAKE_PTR(d->first_roster));
+    json_decref(TAKE_PTR(d->preview.result));
+}

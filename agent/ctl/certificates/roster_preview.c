@@ -1,0 +1,311 @@
+#include "agent/ctl/certificates/roster_preview.h"
+
+#include <unistd.h>
+
+#include "agent/ctl/common/sign.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+#include "tls/pki/file.h"
+#include "tls/pki/handles.h"
+#include "tls/signed/succession.h"
+
+#define NAMES_SHOWN 10
+#define ROOTS_MAX (64 << 10)
+#define ANY_SIGNER (ROLE_OPERATOR | ROLE_APPROVER | ROLE_ADMIN)
+#define HIGH_AVAILABILITY "high-availability"
+
+/* ---- what users have signed ---- */
+
+static bool has_no_problem(const json_t *entry)
+{
+    return text_at(entry, "problem") == NULL;
+}
+
+static bool is_scheduled(const json_t *order)
+{
+    return has_no_problem(order) && json_at(order, "start_at") != NULL;
+}
+
+static bool is_standing(const json_t *order)
+{
+    return has_no_problem(order) && json_at(order, "start_at") == NULL;
+}
+
+static bool is_unfinished(const json_t *roll)
+{
+    return !json_path_is_true(roll, "over");
+}
+
+static bool is_open(const json_t *token)
+{
+    return json_path_equals(token, "status", "open");
+}
+
+static bool is_users_freeze(const json_t *freeze)
+{
+    return !json_path_is_true(freeze, "shutdown");
+}
+
+/* One kind of stored command whose effect depends on its signer. */
+static const struct kind {
+    const char *name;
+    const char *route, *member; /* the member of the response is one entry, or a list */
+    bool (*is_in_force)(const json_t *entry); /* NULL: all entries are */
+    const char *label;                        /* the entry's member that names it; NULL: none */
+    const char *signer; /* the entry's member that has "person"; NULL: the entry itself */
+    roles needs;
+    const char *what;        /* follows "this change ends" */
+    const char *consequence; /* with the remedy */
+    bool stays;              /* the entry stays in force on the current hosts */
+} kinds[] = {
+    {HIGH_AVAILABILITY, "/v1/ha", "consent", has_no_problem, .needs = ROLE_ADMIN,
+     .consequence = "all fencing and restarts until an admin runs skein ha enable again (skein ha "
+                    "status shows the options)"},
+    {"standing-order", "/v1/orders", "orders", is_standing, "name", .needs = ROLE_ADMIN,
+     .what = "standing orders",
+     .consequence = "their plans need approval until an admin repeats skein policy auto or skein "
+                    "order add"},
+    {"scheduled-drain", "/v1/orders", "orders", is_scheduled, "name", .needs = ROLE_ADMIN,
+     .what = "scheduled drains", .consequence = "schedule them again with skein drain --at"},
+    {"rolling-update", "/v1/roll", "roll", is_unfinished, "id", .needs = ROLE_ADMIN,
+     .what = "rolling update", .consequence = "cancel it, and run skein roll start again"},
+    {"exception", "/v1/exceptions", "exceptions", NULL, "vm", .needs = ROLE_ADMIN,
+     .what = "exceptions", .consequence = "grant them again with skein vm except"},
+    {"token", "/v1/tokens", "tokens", is_open, "host", "created", ROLE_ADMIN, .what = "join tokens",
+     .consequence = "create new ones with skein token create"},
+    {"hold", "/v1/holds", "holds", NULL, "vm", .needs = ANY_SIGNER, .what = "holds",
+     .consequence = "the VMs can migrate until you run skein vm hold again"},
+    {"freeze", "/v1/freezes", "freezes", is_users_freeze, "id", .needs = ANY_SIGNER,
+     .what = "freezes", .consequence = "plans can start until you run skein freeze again"},
+    {"setting", "/v1/config", "settings", NULL, "key", .needs = ROLE_ADMIN, .what = "settings",
+     .consequence = "set them again with skein config set", .stays = true},
+    {"tag", "/v1/tags", "tags", NULL, "key", .needs = ROLE_OPERATOR | ROLE_ADMIN, .what = "tags",
+     .consequence = "set them again with skein tag", .stays = true},
+};
+
+/* ---- whose signatures end ---- */
+
+struct change {
+    const struct authority *a;
+    const struct roster *next;
+    const struct anchor *next_people; /* the user root CAs after the change; NULL: the same */
+    const char *revoked;              /* the user whose certificates are revoked, or NULL */
+};
+
+enum effect {
+    EFFECT_NONE,
+    EFFECT_POSSIBLE, /* the agent does not say with which key or passkey the user signed */
+    EFFECT_CERTAIN,
+};
+
+static bool loses_passkey(const struct change *c, const char *user)
+{
+    for (size_t i = 0; i < c->a->roster->n_passkeys; i++) {
+        const struct passkey *p = &c->a->roster->passkeys[i];
+        if (strcmp(p->person, user) == 0 && roster_passkey(c->next, p->id) == NULL)
+            return true;
+    }
+    return false;
+}
+
+static bool loses_root_ca(const struct change *c, const char *certificate)
+{
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    struct subject subject;
+    struct err err;
+    if (c->next_people == NULL || chain_read(certificate, &chain, &err) < 0)
+        return false;
+    msec last_valid = (msec)gnutls_x509_crt_get_expiration_time(chain.crts[0]) * 1000 - 1000;
+    return anchor_verify(c->next_people, chain.crts, chain.n, c->a->cluster.name, USE_PERSON,
+                         last_valid, &subject, &err) == -ERR_UNAUTHENTICATED;
+}
+
+static enum effect effect_on(const struct change *c, const json_t *signer, roles needs)
+{
+    const char *user = text_of(signer, "person");
+    const struct roster_person *before = roster_by_name(c->a->roster, user);
+    const struct roster_person *after = roster_by_name(c->next, user);
+    /* The signature has ended already. */
+    if (before == NULL || (before->roles & needs) == 0)
+        return EFFECT_NONE;
+    if (after == NULL || (after->roles & needs) == 0 || text_is(c->revoked, user))
+        return EFFECT_CERTAIN;
+
+    const char *passkey = text_at(signer, "passkey");
+    if (passkey != NULL)
+        return roster_passkey(c->next, passkey) == NULL ? EFFECT_CERTAIN : EFFECT_NONE;
+    if (strcmp(before->key, after->key) != 0)
+        return EFFECT_CERTAIN;
+    if (text_at(signer, "certificate") != NULL)
+        return loses_root_ca(c, text_at(signer, "certificate")) ? EFFECT_CERTAIN : EFFECT_NONE;
+    bool is_known = json_object_get(signer, "passkey") != NULL;
+    return !is_known && loses_passkey(c, user) ? EFFECT_POSSIBLE : EFFECT_NONE;
+}
+
+/* ---- the list of what ends ---- */
+
+static void warn(const struct kind *kind, const char *user, const json_t *entries)
+{
+    _cleanup_(buf_done) struct buf names = {0};
+    bool is_certain = true;
+    JSON_EACH_AT (i, entry, entries) {
+        is_certain = is_certain && json_path_is_true(entry, "certain");
+        if (i < NAMES_SHOWN)
+            buf_addf(&names, "%s%s", i > 0 ? ", " : "", text_of(entry, "name"));
+    }
+    if (json_array_size(entries) > NAMES_SHOWN)
+        buf_addf(&names, " and %zu more", json_array_size(entries) - NAMES_SHOWN);
+    if (kind->what == NULL)
+        fprintf(stderr, "warning: %s enabled high availability, so this change %s %s\n", user,
+                is_certain ? "stops" : "may stop", kind->consequence);
+    else if (kind->stays)
+        fprintf(stderr, "warning: new hosts %s reject the %s that %s signed (%s); %s\n",
+                is_certain ? "will" : "may", kind->what, user, names.data, kind->consequence);
+    else
+        fprintf(stderr, "warning: this change %s the %s that %s signed (%s); %s\n",
+                is_certain ? "ends" : "may end", kind->what, user, names.data, kind->consequence);
+}
+
+/* Warns about the entries of one kind that the change affects, and appends them to `ends`. */
+static void list_kind(const struct change *c, const struct kind *kind, const json_t *response,
+                      json_t *ends)
+{
+    json_t *member = json_at(response, kind->member);
+    _cleanup_json_ json_t *entries =
+        json_is_object(member) ? json_pack("[O]", member) : json_incref(member);
+    _cleanup_json_ json_t *by_user = json_object();
+    JSON_EACH (entry, entries) {
+        const json_t *signer = kind->signer != NULL ? json_at(entry, kind->signer) : entry;
+        if (kind->is_in_force != NULL && !kind->is_in_force(entry))
+            continue;
+        enum effect effect = effect_on(c, signer, kind->needs);
+        if (effect == EFFECT_NONE)
+            continue;
+        json_t *item = json_pack("{s:s, s:s, s:s, s:b}", "kind", kind->name, "name",
+                                 kind->label != NULL ? text_of(entry, kind->label) : "", "user",
+                                 text_of(signer, "person"), "certain", effect == EFFECT_CERTAIN);
+        json_array_append_new(ends, item);
+        json_array_append_new(json_put_array(by_user, text_of(signer, "person")),
+                              text_sanitize_json_copy(item));
+    }
+    JSON_EACH_MEMBER (user, items, by_user)
+        warn(kind, user, items);
+}
+
+/* Returns a new list, or JSON's null if the cluster could not be asked. */
+static json_t *list_what_ends(const struct cli *cli, const struct change *c)
+{
+    _cleanup_json_ json_t *ends = json_array();
+    struct err err;
+    int rc = cli != NULL ? 0 : err_set(&err, ERR_UNAVAILABLE, "no agent of the cluster answers");
+    for (size_t i = 0; rc == 0 && i < ARRAY_SIZE(kinds); i++) {
+        _cleanup_json_ json_t *response = NULL;
+        rc = cli_call(cli, kinds[i].route, NULL, &response, &err);
+        if (rc == -ERR_NOT_FOUND) /* an older agent has no such commands */
+            rc = 0;
+        list_kind(c, &kinds[i], response, ends);
+    }
+    if (rc == 0)
+        return TAKE_PTR(ends);
+    fprintf(stderr,
+            "warning: cannot list what this change ends, such as high availability or standing "
+            "orders (%s); check skein status afterwards\n",
+            err.msg);
+    return json_array_size(ends) > 0 ? TAKE_PTR(ends) : json_null();
+}
+
+static int confirm_ends(const struct roster_preview *preview, const json_t *ends, struct err *err)
+{
+    const json_t *ha = json_find_object_by_string(ends, "kind", HIGH_AVAILABILITY);
+    if (preview->mode == PREVIEW_ONLY) {
+        fputs("nothing was signed, because this is a dry run\n", preview->to);
+        return err_set(err, ERR_CANCELLED, "this is a dry run");
+    }
+    if (ha == NULL)
+        return 0;
+    if (preview->mode == PREVIEW_UNATTENDED)
+        return err_set(err, ERR_CONFLICT,
+                       "%s enabled high availability, so this change would stop all fencing and "
+                       "restarts; first enable high availability with your own key, or use skein "
+                       "user",
+                       text_of(ha, "user"));
+    /* Prompt only on a terminal, so that a script that revokes a stolen key is never blocked. */
+    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+        return 0;
+    if (sign_prompt_for_confirmation(preview->cli, &(struct sign_args){0}, "Continue?") != 0)
+        return err_set(err, ERR_CANCELLED, "first run skein ha enable with a key that stays valid");
+    return 0;
+}
+
+/* ---- the roster itself ---- */
+
+/* A rule that nobody can meet blocks its plans for good, which may be intended. */
+static void warn_of_rules(const struct roster *next)
+{
+    for (size_t i = 0; i < next->gates->n; i++) {
+        const struct gate_rule *rule = &next->gates->rules[i];
+        unsigned n = 0;
+        for (size_t k = 0; k < next->n_people; k++)
+            n += (next->people[k].roles & (ROLE_APPROVER | ROLE_ADMIN)) != 0 &&
+                 gate_rule_names_person(rule, next->people[k].name);
+        if (n < rule->approvers && !rule->orders)
+            fprintf(stderr,
+                    "warning: approval rule %s requires %u approvers, but the roster has only %u "
+                    "eligible; plans that match this rule can never start\n",
+                    rule->name, rule->approvers, n);
+    }
+}
+
+/* Returns the user root CAs that the roster introduces, or NULL if they stay the same. */
+static struct anchor *load_next_people(const struct authority *a, const struct roster *next)
+{
+    _cleanup_(freep) char *document = NULL;
+    struct anchor *anchor = NULL;
+    struct err ignored;
+    if (strcmp(next->people_root, a->roster->people_root) != 0 &&
+        file_read_in_dir(a->directory, "people.next.pem", ROOTS_MAX, &document, &ignored) == 0)
+        anchor_new(document, NULL, &anchor, &ignored);
+    return anchor;
+}
+
+static bool withdraws_access(const struct change *c)
+{
+    _cleanup_json_ json_t *withdrawn = json_object();
+    succession_record(withdrawn, c->a->roster, c->next);
+    return json_object_size(withdrawn) > 0 || c->next_people != NULL;
+}
+
+int roster_preview_change(void *arg, const struct authority *a, const struct roster *next,
+                          struct err *err)
+{
+    struct roster_preview *preview = arg;
+    _cleanup_(anchor_freep) struct anchor *next_people = load_next_people(a, next);
+    const struct change change = {.a = a, .next = next, .next_people = next_people};
+    json_t *changes = succession_describe(a->roster, next);
+    _cleanup_(freep) char *text = json_join(changes, ", ");
+    unsigned signers = authority_count_signers(a, next);
+    fprintf(preview->to, "roster version %llu %s\n", (unsigned long long)next->version,
+            text[0] != '\0' ? text : "changes nothing but the signatures");
+    fprintf(preview->to, "%u admin%s can sign later changes, and %u must\n", signers,
+            signers == 1 ? "" : "s", next->threshold);
+    fflush(preview->to);
+    warn_of_rules(next);
+    json_t *ends = withdraws_access(&change) ? list_what_ends(preview->cli, &change) : json_array();
+    json_decref(preview->result);
+    preview->result = json_pack("{s:I, s:o, s:o, s:i, s:i}", "roster_version",
+                                (json_int_t)next->version, "changes", changes, "ends", ends,
+                                "signers", (int)signers, "threshold", (int)next->threshold);
+    return confirm_ends(preview, ends, err);
+}
+
+int roster_preview_revocation(struct roster_preview *preview, const struct authority *a,
+                              const char *user, struct err *err)
+{
+    const struct change change = {.a = a, .next = a->roster, .revoked = user};
+    if (roster_by_name(a->roster, user) == NULL)
+        return 0;
+    _cleanup_json_ json_t *ends = list_what_ends(preview->cli, &change);
+    return confirm_ends(preview, ends, err);
+}
