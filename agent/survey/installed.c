@@ -38,7 +38,7 @@ static bool knows_bmc_holders(const struct model *m)
 
 static struct voters_host describe_host(const struct model *m, const struct model_host *h)
 {
-    bool is_pinned = sleeping_reserve_host_has_pinned_vm(m, (int)(h - m->hosts));
+    bool is_pinned = sleeping_reserve_host_has_pinned_vm(m, (int)(h - m->hosts), NULL);
     return (struct voters_host){.name = h->name,
                                 .site = h->site,
                                 .domain = h->failure_domain,

@@ -139,16 +139,21 @@ static bool say_local_disk(struct why *w, const struct subject *s, bool is_retur
     const char *tag = json_string_value(json_object_get(json_at(s->vm, "tags"), STORAGE_LOCAL_KEY));
     enum storage_local rule = storage_parse_local_disk_rule(
         tag != NULL ? tag : text_or(snapshot, "storage_local", "stay"));
-    if (rule == STORAGE_LOCAL_ALWAYS || (rule == STORAGE_LOCAL_DRAIN && is_return))
+    bool drains_copy = rule == STORAGE_LOCAL_DRAIN || rule == STORAGE_LOCAL_POWER;
+    if (rule == STORAGE_LOCAL_ALWAYS || (drains_copy && is_return))
         return true;
+    const char *effect = "no drain or policy moves it";
+    if (rule == STORAGE_LOCAL_DRAIN)
+        effect = "only a drain or a critically hot host moves it";
+    if (rule == STORAGE_LOCAL_POWER)
+        effect = "only a drain, a critically hot host or power saving moves it";
     why_add_line(w, "It has a local disk, and %s " STORAGE_LOCAL_KEY " is %s, so %s.",
                  tag != NULL ? "its tag" : "the setting", storage_local_disk_rule_to_string(rule),
-                 rule == STORAGE_LOCAL_DRAIN ? "only a drain or a critically hot host moves it"
-                                             : "no drain or policy moves it");
+                 effect);
     why_add_line(w, "To move it once, run: %s",
                  SHELL("skein migrate --copy-storage %s", s->argument));
     why_suggest_command(w, SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=%s", s->argument,
-                                 rule == STORAGE_LOCAL_DRAIN ? "always" : "drain"));
+                                 drains_copy ? "always" : "drain"));
     return false;
 }
 

@@ -11,6 +11,7 @@
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/power/commands.h"
 #include "agent/ctl/power/forecast.h"
+#include "agent/ctl/power/local_disks.h"
 #include "agent/ctl/power/votes.h"
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/show/text.h"
@@ -27,7 +28,7 @@ struct enable_args {
     struct sign_args sign;
     struct policy_params typed;
     const char *from, *to, *zone, *voters;
-    bool dry_run, verbose;
+    bool copy_disks, dry_run, verbose;
 };
 
 struct enabling {
@@ -37,8 +38,10 @@ struct enabling {
     json_t *params;   /* the policy's resulting parameters, as far as they concern the schedule */
     struct model *model;
     int voters_now, voters;
-    json_t *preferred; /* from power_votes_choose() */
-    bool is_automatic; /* the policy already is */
+    json_t *disks;      /* from power_local_disks_list(), or NULL */
+    bool allows_copies; /* the user has agreed to copy them */
+    json_t *preferred;  /* from power_votes_choose() */
+    bool is_automatic;  /* the policy already is */
     struct power_forecast forecast;
     json_t *night; /* from estimate_night(); NULL if that has failed */
     json_t *week;  /* from estimate_week(); likewise */
@@ -56,6 +59,7 @@ static void enabling_done(struct enabling *e)
     json_decref(e->params);
     json_decref(e->pinned);
     json_decref(e->preferred);
+    json_decref(e->disks);
     json_decref(e->night);
     json_decref(e->week);
     model_free(e->model);
@@ -134,6 +138,17 @@ static int fetch_cluster(struct enabling *e, struct err *err)
     return cli_get(cli, "/v1/status", &e->status, err);
 }
 
+/* Another voter can sleep in its place. */
+static void keep_connected_voter_awake(const struct enabling *e)
+{
+    for (struct model_host *h = e->model->hosts; h < e->model->hosts + e->model->n_hosts; h++) {
+        if (h->voter != TRI_YES || h->can_wake == TRI_YES || h->reserve_obstacle != NULL)
+            continue;
+        if (wake_tests_depend_on_host(e->steps.cli, h->name))
+            h->reserve_obstacle = "this command is connected to it";
+    }
+}
+
 /* Keeps the hosts that cannot be emptied out of the estimate. */
 static void preview_tests(struct enabling *e)
 {
@@ -148,11 +163,22 @@ static void preview_tests(struct enabling *e)
         struct wake_test_preview one = {0};
         struct err why;
         bool keeps_vote = h->voter == TRI_YES && !may_release_voters;
-        if (keeps_vote || h->can_wake == TRI_YES || !installed_host_may_sleep(h))
+        struct fit_refusal pin;
+        if (keeps_vote)
             continue;
-        if (h->voter == TRI_YES && wake_tests_depend_on_host(e->steps.cli, h->name))
-            h->reserve_obstacle = "this command is connected to it";
-        if (wake_tests_preview(e->steps.cli, h->name, &one, &why) == 0) {
+        if (h->stays_awake != NULL && h->can_wake != TRI_YES)
+            json_object_set_new(e->pinned, h->name, json_string(h->stays_awake));
+        if (!installed_host_may_sleep(h))
+            continue;
+        if (sleeping_reserve_host_has_pinned_vm(e->model, i, &pin)) {
+            json_object_set_new(e->pinned, h->name,
+                                json_sprintf("a VM cannot leave it: %s", pin.message));
+            h->standby_allowed = TRI_NO;
+            continue;
+        }
+        if (h->can_wake == TRI_YES)
+            continue;
+        if (wake_tests_preview(&e->steps, h->name, e->allows_copies, &one, &why) == 0) {
             e->previewed.migrations += one.migrations;
             e->previewed.duration = sat_add(e->previewed.duration, one.duration);
             e->n_previewed++;
@@ -181,6 +207,27 @@ static struct power_forecast forecast_with_voters(const struct enabling *e, int 
 {
     const struct installation how = plan_installation(e, voters);
     return power_forecast_compute(e->model, &how, e->model->limits.n_plus);
+}
+
+/* --yes does not answer this question, because copies take disk space and can take hours. */
+static void ask_about_local_disks(struct enabling *e, const struct enable_args *a)
+{
+    e->voters_now = (int)json_array_size(json_at(e->status, "voters"));
+    const struct installation how = plan_installation(e, MIN(e->voters_now, INSTALLED_VOTERS));
+    e->disks = power_local_disks_list(e->model, &how);
+    if (e->disks != NULL) {
+        _cleanup_(freep) char *text = power_local_disks_describe(e->disks);
+        bool may_ask = !a->dry_run && !a->sign.yes && isatty(STDIN_FILENO);
+        steps_print(&e->steps, "%s\n", text);
+        e->allows_copies = a->copy_disks;
+        if (!e->allows_copies && may_ask)
+            e->allows_copies = confirm("Copy these disks?");
+        else if (!e->allows_copies)
+            steps_print(&e->steps, "To allow that, add --copy-disks.\n");
+    }
+    if (e->allows_copies)
+        e->model->storage_local = STORAGE_LOCAL_POWER;
+    e->steps.copies_disks = power_local_disks_are_copied(e->model);
 }
 
 /* More voters survive more failures, so their number falls only if that saves power. */
@@ -315,6 +362,10 @@ static void print_estimate(const struct enabling *e)
                     "  - Use %d voters instead of %d, because voters stay awake. %d of them may "
                     "then fail.\n",
                     e->voters, e->voters_now, e->voters / 2);
+    if (e->allows_copies)
+        steps_print(s, "  - Set " STORAGE_LOCAL_KEY
+                       " to power, which lets drains and this policy copy "
+                       "local disks.\n");
     _cleanup_(freep) char *preferred = json_join(e->preferred, ", ");
     if (preferred[0] != '\0')
         steps_print(s, "  - Give the votes to %s, which cost the least to keep awake.\n",
@@ -472,6 +523,10 @@ static int make_policy_automatic(const struct enabling *e, struct err *err)
 static int apply(const struct enabling *e, json_t *result, struct err *err)
 {
     steps_print(&e->steps, "\n");
+    if (e->allows_copies &&
+        !steps_run(&e->steps, cmd_config,
+                   json_pack("[s, s, s, s]", "config", "set", STORAGE_LOCAL_KEY, "power")))
+        return err_set(err, ERR_UNAVAILABLE, "cannot set " STORAGE_LOCAL_KEY);
     if (set_voters(e, err) < 0 || test_hosts(e, result, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *failed = json_join(json_at(result, "failed"), ", ");
@@ -550,6 +605,8 @@ CLI_COMMAND(
     OPTION("--zone ZONE", a.zone, "the time zone (default: the policy's, or else this machine's)"),
     OPTION("--param NAME=VALUE", a.typed.texts, "set another parameter of the policy (repeatable)"),
     OPTION("--voters N", a.voters, "use 3, 5 or 7 voters (default: 3 if that saves more power)"),
+    OPTION("--copy-disks", a.copy_disks,
+           "copy local disks to empty a host (default: ask, or no with --yes)"),
     OPTION("--dry-run", a.dry_run, "show the saving and the changes, without changing anything"),
     OPTION("--verbose", a.verbose, "show each plan and migration"), SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein power enable --dry-run\n"
@@ -568,6 +625,8 @@ CLI_COMMAND(
     if (fetch_cluster(&e, err) < 0)
         return cli_failed(err);
     e.steps.needs_approver = !json_path_is_true(e.status, "one_person");
+    keep_connected_voter_awake(&e);
+    ask_about_local_disks(&e, &a);
     preview_tests(&e);
     choose_voters(&e, a.voters);
     if (e.voters > e.voters_now)
@@ -577,6 +636,8 @@ CLI_COMMAND(
     estimate_saving(&e, &a);
     _cleanup_json_ json_t *result = describe(&e, a.dry_run);
     json_object_set(result, "preferred_voters", e.preferred);
+    if (e.disks != NULL)
+        json_object_set(result, "local_disks", e.disks);
     json_put_text(result, "sleeping_voter", e.forecast.voter);
     status = confirm_and_apply(&e, a.dry_run, result, err);
     if (cli->format == CLI_JSON)

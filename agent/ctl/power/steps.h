@@ -11,6 +11,7 @@ struct steps {
     const struct cli *cli;
     struct sign_args sign; /* after sign_check() */
     bool verbose;
+    bool copies_disks;   /* storage.local lets the policy copy local disks, or is about to */
     bool needs_approver; /* the user cannot approve their own plans */
 };
 

@@ -7,6 +7,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/storage_rule.h"
 #include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
@@ -19,20 +20,27 @@
 #define POWER_CYCLE_MS 300000   /* assumed for a server that has never been woken */
 #define ATTEMPTS_MAX 3          /* of a test that elections interrupt */
 
-int wake_tests_preview(const struct cli *cli, const char *host, struct wake_test_preview *ret,
-                       struct err *err)
+int wake_tests_preview(const struct steps *s, const char *host, bool assumes_copies,
+                       struct wake_test_preview *ret, struct err *err)
 {
     _cleanup_json_ json_t *preview = NULL;
     const struct drain_hosts hosts = {&host, 1};
     const struct drain_fallbacks none = {0};
-    drain_preview(cli, &hosts, 0, &none, false, &preview, &(struct err){0});
+    drain_preview(s->cli, &hosts, 0, &none, false, &preview, &(struct err){0});
     text_tidy_json(&preview);
-    JSON_EACH (vm, json_at(preview, "blocked"))
-        if (json_path_equals(vm, "host", host))
+    int64_t moves = (int64_t)json_array_size(json_at(preview, "moves"));
+    JSON_EACH (vm, json_at(preview, "blocked")) {
+        if (!json_path_equals(vm, "host", host))
+            continue;
+        /* The leader does not know yet that the user allows the copies. */
+        if (!assumes_copies || strstr(text_of(vm, "relax"), STORAGE_COMMAND_DRAIN) == NULL)
             return err_set(err, ERR_CONFLICT, "VM %s cannot leave it: %s", text_of(vm, "vm"),
                            text_of(vm, "message"));
-    ret->migrations = 2 * (int64_t)json_array_size(json_at(preview, "moves"));
-    ret->duration = sat_add(sat_mul(2, json_integer_at_path(preview, "ms")), POWER_CYCLE_MS);
+        moves++;
+    }
+    int64_t trips = s->copies_disks ? 1 : 2;
+    ret->migrations = trips * moves;
+    ret->duration = sat_add(sat_mul(trips, json_integer_at_path(preview, "ms")), POWER_CYCLE_MS);
     return 0;
 }
 
@@ -123,10 +131,18 @@ static bool is_in_test(const struct steps *s, const char *name)
     return json_list_contains(hosts, name);
 }
 
-static int restore_host(const struct steps *s, const char *name, struct err *err)
+static int restore_host(const struct steps *s, const char *name, bool has_passed_test,
+                        struct err *err)
 {
     if (!is_in_test(s, name))
         return 0;
+    /* The policy would copy the disks away again in the first night. */
+    if (s->copies_disks && has_passed_test) {
+        steps_print(s, "    Restoring, without copying the VMs back\n");
+        if (!steps_run(s, cmd_restore, json_pack("[s, s, s]", "restore", "--no-return", name)))
+            return err_set(err, ERR_UNAVAILABLE, "%s is still drained", name);
+        return 0;
+    }
     if (!run_on_host(s, cmd_restore, "restore", name, "Restoring")) {
         _cleanup_json_ json_t *host = fetch_host(s, name);
         if (!json_path_equals(host, "state", "up"))
@@ -156,7 +172,7 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
     struct wake_test_preview preview;
     struct err obstacle;
     bool needs_drain = !passed && json_path_equals(host, "state", "up");
-    if (needs_drain && wake_tests_preview(s->cli, name, &preview, &obstacle) < 0) {
+    if (needs_drain && wake_tests_preview(s, name, false, &preview, &obstacle) < 0) {
         steps_print(s, "%s is not tested, because %s\n", name, obstacle.msg);
         return 0;
     }
@@ -168,7 +184,7 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
             err, ERR_UNAVAILABLE,
             "%s has not returned, so no further host is tested; to find the cause, run: %s", name,
             SHELL("skein bmc check %s", name));
-    return restore_host(s, name, err) < 0 ? -(int)err->code : passed;
+    return restore_host(s, name, passed, err) < 0 ? -(int)err->code : passed;
 }
 
 /* Waits for a leader, and returns its term, or 0. */

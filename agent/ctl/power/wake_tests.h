@@ -11,14 +11,14 @@
 json_t *wake_tests_list_interrupted(const struct cli *cli);
 
 struct wake_test_preview {
-    int64_t migrations; /* away from the host and back */
+    int64_t migrations; /* away from the host, and back unless they copy disks */
     msec duration;
 };
 
 /* Previews the drain of a host's test. Returns ERR_CONFLICT if a VM cannot leave the host. If the
  * leader gives no preview, *ret covers only the power cycle. */
-int wake_tests_preview(const struct cli *cli, const char *host, struct wake_test_preview *ret,
-                       struct err *err);
+int wake_tests_preview(const struct steps *s, const char *host, bool assumes_copies,
+                       struct wake_test_preview *ret, struct err *err);
 
 /* Returns true if the command would lose its connection while the host is off. */
 bool wake_tests_depend_on_host(const struct cli *cli, const char *host);

@@ -288,7 +288,7 @@ CLI_COMMAND(
            "for a new cluster: evacuate a room that loses its cooling without\n"
            "approval, as after skein policy auto --emergencies thermal_relief"),
     OPTION("--storage-local RULE", a.fleet.storage_local,
-           "which jobs may copy local disks: stay, drain or always"),
+           "which jobs may copy local disks: stay, drain, power or always"),
     OPTION("--storage-unlocked RULE", a.fleet.storage_unlocked,
            "whether VMs on Ceph RBD and on other disks without locks may\n"
            "migrate: refuse or allow"),

@@ -5,6 +5,59 @@
 #include "planner/core/constraints/fit_files.h"
 #include "proto/base/shell.h"
 
+#define DAY_MS ((msec)86400000)
+/* A disk that a relief has copied to a woken host is not copied back within this time. */
+#define DISK_RESTS_MS (7 * DAY_MS)
+
+static bool is_within_last(const struct planner_problem *p, msec at, msec time)
+{
+    return at != QUANTITY_UNKNOWN && sat_sub(p->now, at) < time;
+}
+
+static bool empties_host_for_standby(const struct planner_problem *p, const struct model_vm *vm)
+{
+    const struct model_host *h = &p->model->hosts[vm->host];
+    if (h->can_wake != TRI_YES || host_vote_keeps_it_up(h))
+        return false;
+    if (p->awake != NULL && p->awake[vm->host])
+        return false;
+    return !is_within_last(p, vm->last_move, DISK_RESTS_MS);
+}
+
+static bool follows_wake_up(const struct planner_problem *p)
+{
+    const struct model *m = p->model;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        if (h->is_being_woken)
+            return true;
+        if (h->state == HOST_UP && is_within_last(p, h->woken_at, DAY_MS))
+            return true;
+    }
+    return false;
+}
+
+static bool saves_power(const struct planner_problem *p, const struct model_vm *vm)
+{
+    if (!p->model->saves_power || vm->host == MODEL_NONE)
+        return false;
+    if (p->mode == PLANNER_CONSOLIDATE)
+        return empties_host_for_standby(p, vm);
+    return p->mode == PLANNER_RELIEVE && follows_wake_up(p);
+}
+
+static enum storage_local find_rule(const struct model *m, const struct model_vm *vm)
+{
+    const char *tag = model_tag(&vm->tags, STORAGE_LOCAL_KEY);
+    return tag != NULL ? storage_parse_local_disk_rule(tag) : m->storage_local;
+}
+
+static bool has_local_files(const struct model *m, const struct model_vm *vm)
+{
+    if (vm->host == MODEL_NONE)
+        return false;
+    return fit_has_local_disk(vm, &m->hosts[vm->host]) || fit_vm_has_read_only_file(vm);
+}
+
 /* Describes the problem as a storage_job. Returns false if storage.local does not apply to it. */
 static bool find_job(const struct planner_problem *p, const struct model_vm *vm,
                      struct storage_job *ret)
@@ -13,6 +66,8 @@ static bool find_job(const struct planner_problem *p, const struct model_vm *vm,
                                 .is_urgent = p->urgent != NULL && vm->home != MODEL_NONE &&
                                              p->urgent[vm->home],
                                 .asks_to_copy = p->copy_storage};
+    if (find_rule(p->model, vm) == STORAGE_LOCAL_POWER)
+        ret->saves_power = saves_power(p, vm);
     if (p->mode == PLANNER_RESTART)
         return false;
     if (ret->class != NULL)
@@ -25,14 +80,18 @@ bool copy_rule_allows_disk_copy(const struct planner_problem *p, int v)
 {
     const struct model_vm *vm = &p->model->vms[v];
     struct storage_job job;
-    if (vm->host == MODEL_NONE ||
-        !(fit_has_local_disk(vm, &p->model->hosts[vm->host]) || fit_vm_has_read_only_file(vm)))
+    if (!has_local_files(p->model, vm))
         return false;
     if (!find_job(p, vm, &job))
         return p->copy_storage;
-    const char *tag = model_tag(&vm->tags, STORAGE_LOCAL_KEY);
-    return storage_local_allows_copy(
-        tag != NULL ? storage_parse_local_disk_rule(tag) : p->model->storage_local, &job);
+    return storage_local_allows_copy(find_rule(p->model, vm), &job);
+}
+
+bool copy_rule_allows_copy_to_save_power(const struct model *m, int v)
+{
+    const struct storage_job job = {.class = "optimise", .saves_power = true};
+    return has_local_files(m, &m->vms[v]) &&
+           storage_local_allows_copy(find_rule(m, &m->vms[v]), &job);
 }
 
 static void recommend(const struct planner_problem *p, const struct model_vm *vm,

@@ -50,47 +50,58 @@ const struct model *sleeping_reserve_assume_woken(const struct model *m, struct 
 /* ---- the voter that may sleep ---- */
 
 /* Returns true if another host could run the VM, whatever that host's state and load. */
-static bool has_other_host(const struct model *m, int vm, bool copies)
+static bool has_other_host(const struct model *m, int vm, struct fit_refusal *ret)
 {
+    bool copies = copy_rule_allows_copy_to_save_power(m, vm);
+    int from = m->vms[vm].host;
+    fit_refuse(ret, FIT_NO_HOST, "there is no other host for %s", vm_label(&m->vms[vm]));
     for (int h = 0; h < m->n_hosts; h++) {
-        if (h == m->vms[vm].host)
+        if (h == from)
             continue;
-        enum fit_code code = fit_next(m, vm, m->vms[vm].host, h, copies, &(struct fit_at){0}, NULL);
+        enum fit_code code = fit_next(m, vm, from, h, copies, &(struct fit_at){0}, ret);
         if (code == FIT_OK || code == FIT_NUMA || code == FIT_MEMORY)
             return true;
     }
     return false;
 }
 
-static bool has_vm_with_rule_for_host(const struct model *m, int host)
+static bool has_vm_with_rule_for_host(const struct model *m, int host, struct fit_refusal *ret)
 {
     for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
         if (!r->must || r->type != RULE_RUN_ON || r->n_hosts != 1 || r->hosts[0] != host)
             continue;
-        for (int i = 0; i < r->n_vms; i++)
-            if (vm_takes_resources(&m->vms[r->vms[i]]))
-                return true;
+        for (int i = 0; i < r->n_vms; i++) {
+            const struct model_vm *vm = &m->vms[r->vms[i]];
+            if (!vm_takes_resources(vm))
+                continue;
+            fit_refuse(ret, FIT_RULE, "rule %s keeps %s there", r->name, vm_label(vm));
+            return true;
+        }
     }
     return false;
 }
 
-bool sleeping_reserve_host_has_pinned_vm(const struct model *m, int host)
+static bool is_lasting(enum fit_code code)
+{
+    return code != FIT_OK && refusal_is_final(fit_code_name(code));
+}
+
+bool sleeping_reserve_host_has_pinned_vm(const struct model *m, int host, struct fit_refusal *ret)
 {
     struct model for_policy = *m;
     for_policy.is_automatic = true;
-    const struct planner_problem packing = {.model = m, .mode = PLANNER_CONSOLIDATE, .power = true};
     for (int i = 0; i < m->hosts[host].n_vms; i++) {
         int v = m->hosts[host].vms[i];
         if (!vm_takes_resources(&m->vms[v]))
             continue;
-        if (fit_may_leave(m, v, NULL) != FIT_OK)
+        if (is_lasting(fit_may_leave(m, v, ret)))
             return true;
-        if (side_effects_check(&for_policy, &m->vms[v], NULL) != FIT_OK)
+        if (side_effects_check(&for_policy, &m->vms[v], ret) != FIT_OK)
             return true;
-        if (!has_other_host(m, v, copy_rule_allows_disk_copy(&packing, v)))
+        if (!has_other_host(m, v, ret))
             return true;
     }
-    return has_vm_with_rule_for_host(m, host);
+    return has_vm_with_rule_for_host(m, host, ret);
 }
 
 static int64_t memory_of(const struct model_host *h)
@@ -114,7 +125,7 @@ static bool could_sleep(const struct model *m, const struct model_host *h)
         return false;
     if (text_is(model_tag(&h->tags, "standby"), "never"))
         return false;
-    return !sleeping_reserve_host_has_pinned_vm(m, (int)(h - m->hosts));
+    return !sleeping_reserve_host_has_pinned_vm(m, (int)(h - m->hosts), NULL);
 }
 
 /* Returns the memory that the hosts have to spare which stay up before any voter sleeps. */
@@ -135,7 +146,15 @@ static int64_t count_spare_memory(const struct model *m)
     return capacity - used;
 }
 
-/* An empty voter needs no migration. Otherwise the least efficient one goes, or the emptiest. */
+static bool has_local_disks(const struct model *m, const struct model_host *h)
+{
+    for (int i = 0; i < h->n_vms; i++)
+        if (vm_takes_resources(&m->vms[h->vms[i]]) && fit_has_local_disk(&m->vms[h->vms[i]], h))
+            return true;
+    return false;
+}
+
+/* Avoids migrations and disk copies. Otherwise the least efficient voter goes, or the emptiest. */
 static bool is_better_sleeper(const struct model *m, const struct model_host *a,
                               const struct model_host *b)
 {
@@ -143,6 +162,8 @@ static bool is_better_sleeper(const struct model *m, const struct model_host *a,
     double cost_a = sleeping_reserve_get_idle_cost(a), cost_b = sleeping_reserve_get_idle_cost(b);
     if ((load_a == 0) != (load_b == 0))
         return load_a == 0;
+    if (has_local_disks(m, a) != has_local_disks(m, b))
+        return has_local_disks(m, b);
     if (MIN(cost_a, cost_b) < SIMILAR_COST * MAX(cost_a, cost_b))
         return cost_a > cost_b;
     return load_a <= load_b;

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "planner/core/model/model.h"
+#include "planner/core/constraints/fit.h"
 
 /* This policy's parameter "reserve" is the setting of the whole cluster. */
 #define SLEEPING_RESERVE_POLICY "night_consolidation"
@@ -28,8 +28,9 @@ bool sleeping_reserve_counts_host(const struct model *m, int host);
 /* Returns m, or a copy in the arena in which the hosts in standby that count are up. */
 const struct model *sleeping_reserve_assume_woken(const struct model *m, struct arena *arena);
 
-/* Returns true if the host has a VM that no plan for saving power can move. */
-bool sleeping_reserve_host_has_pinned_vm(const struct model *m, int host);
+/* Returns true if the host has a VM that no plan for saving power can move. An obstacle that
+ * ends by itself, such as a backup, does not count. ret may be NULL. */
+bool sleeping_reserve_host_has_pinned_vm(const struct model *m, int host, struct fit_refusal *ret);
 /* Returns the host's idle power for each GiB that VMs can use, in watts. */
 double sleeping_reserve_get_idle_cost(const struct model_host *h);
 

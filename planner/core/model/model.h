@@ -180,6 +180,7 @@ struct model_host {
     /* Why the host might not return from standby after a failure, as a clause, or NULL. */
     const char *reserve_obstacle;
     enum tri stores_bmcs; /* it can wake every host that has a BMC */
+    bool is_being_woken;  /* derived: the plan that is being searched wakes it first */
     bool spare_voter;     /* derived: it votes, but may enter standby (sleeping_reserve.h) */
 
     struct model_storage *storage;
@@ -365,6 +366,7 @@ struct model {
     int n_rules;
     struct model_limits limits; /* defaults 5, 1, 2, 0 where absent */
     enum storage_local storage_local;
+    bool saves_power; /* derived: the plan is for storage_policy_saves_power() */
     struct model_strings movable_networks; /* the setting network.movable */
     bool is_automatic; /* no user has asked for the migrations that are being planned */
     struct model_values external;

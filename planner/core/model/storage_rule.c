@@ -7,6 +7,7 @@
 
 static const char *const local_names[] = {[STORAGE_LOCAL_STAY] = "stay",
                                           [STORAGE_LOCAL_DRAIN] = "drain",
+                                          [STORAGE_LOCAL_POWER] = "power",
                                           [STORAGE_LOCAL_ALWAYS] = "always"};
 
 static enum storage_local find_local(const char *text)
@@ -44,7 +45,7 @@ int storage_validate_setting_value(const char *key, const char *text, struct err
 {
     if (strcmp(key, STORAGE_LOCAL_KEY) == 0) {
         if (find_local(text) == STORAGE_LOCAL_UNSET)
-            return err_set(err, ERR_INVALID, "%s: expected stay, drain or always", key);
+            return err_set(err, ERR_INVALID, "%s: expected stay, drain, power or always", key);
     } else if (!storage_unlocked_setting_is_allow(text) && strcasecmp(text, "refuse") != 0) {
         return err_set(err, ERR_INVALID, "%s: expected refuse or allow", key);
     }
@@ -58,6 +59,11 @@ static bool empties_or_refills_host(const struct storage_job *job)
            (strcmp(job->class, "thermal") == 0 && job->is_urgent);
 }
 
+bool storage_policy_saves_power(const char *policy)
+{
+    return strcmp(policy, "night_consolidation") == 0 || strcmp(policy, "consolidation") == 0;
+}
+
 bool storage_local_allows_copy(enum storage_local rule, const struct storage_job *job)
 {
     switch (rule) {
@@ -67,6 +73,8 @@ bool storage_local_allows_copy(enum storage_local rule, const struct storage_job
         return false;
     case STORAGE_LOCAL_DRAIN:
         return empties_or_refills_host(job);
+    case STORAGE_LOCAL_POWER:
+        return empties_or_refills_host(job) || job->saves_power;
     case STORAGE_LOCAL_ALWAYS:
         break;
     }

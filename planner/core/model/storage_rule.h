@@ -22,6 +22,7 @@ enum storage_local {
     STORAGE_LOCAL_UNSET,  /* a plan copies disks only if its policy or request asks for that */
     STORAGE_LOCAL_STAY,   /* no plan may copy disks */
     STORAGE_LOCAL_DRAIN,  /* only drains, restores and urgent thermal relief may copy disks */
+    STORAGE_LOCAL_POWER,  /* those, and the plans that empty a host for standby or relieve one */
     STORAGE_LOCAL_ALWAYS, /* every plan may copy disks */
 };
 
@@ -41,7 +42,11 @@ struct storage_job {
     const char *class; /* of the plan */
     bool is_urgent;    /* the policy regards the VM's host as critical */
     bool asks_to_copy;
+    bool saves_power; /* it empties a host for standby, or relieves a host after a wake-up */
 };
+
+/* Returns true if the value "power" applies to the plans of this policy. */
+bool storage_policy_saves_power(const char *policy);
 
 bool storage_local_allows_copy(enum storage_local rule, const struct storage_job *job);
 

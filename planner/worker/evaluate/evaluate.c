@@ -96,13 +96,14 @@ void evaluation_drop_holds_after_moves(struct model *m)
 }
 
 /* The snapshot has the setting of the active version, but this may be another version. */
-static void apply_reserve_setting(struct evaluation *e)
+static void apply_power_settings(struct evaluation *e)
 {
     if (strcmp(e->policy.name, SLEEPING_RESERVE_POLICY) == 0) {
         _cleanup_json_ json_t *manifest = policy_manifest(&e->policy);
         if (sleeping_reserve_is_requested(json_object_get(manifest, "params")))
             e->model->limits.reserve = SLEEPING_RESERVE_VALUE;
     }
+    e->model->saves_power = storage_policy_saves_power(e->policy.name);
     sleeping_reserve_mark_spare_voter(e->model);
 }
 
@@ -129,7 +130,7 @@ int evaluation_load(struct evaluation *e, struct err *err)
     if (rc == 0 && strcmp(e->policy.class, "thermal") == 0)
         evaluation_drop_holds_after_moves(e->model);
     if (rc == 0)
-        apply_reserve_setting(e);
+        apply_power_settings(e);
     if (rc == 0)
         site_open_links(e->model, e->policy.name);
     if (rc == 0)

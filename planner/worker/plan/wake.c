@@ -92,6 +92,7 @@ static int choose_for_saturated_hosts(const struct planning *p, bool *wake, stru
 {
     _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
     m->is_automatic = true;
+    m->saves_power = true; /* such a policy may copy disks to the woken host */
     JSON_EACH (name, p->request->booting) {
         int host = model_find_host(m, json_string_value(name));
         if (host != MODEL_NONE && m->hosts[host].state == HOST_STANDBY)

@@ -3,6 +3,7 @@
 #include "tests/lib/test.h"
 
 #include "planner/check/check.h"
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/planner.h"
@@ -520,12 +521,56 @@ static void no_second_voter_sleeps(void **state _unused_)
     assert_string_equal(finding(&f), "b is a voter, and voter c is not running");
 }
 
+static void power_saving_copies_a_disk_once(void **state _unused_)
+{
+    static const struct {
+        enum storage_local rule;
+        bool saves_power;
+        const char *moved, *standby;
+    } cases[] = {
+        {STORAGE_LOCAL_DRAIN, true, "", ""},
+        {STORAGE_LOCAL_POWER, false, "", ""},
+        {STORAGE_LOCAL_POWER, true, "", "b"},
+        {STORAGE_LOCAL_POWER, true, ",'last_move':'2026-11-21T12:00:00Z'", ""},
+        {STORAGE_LOCAL_POWER, true, ",'last_move':'2026-11-14T12:00:00Z'", "b"},
+    };
+
+    static const char pool[] = ",'storage':[{'name':'p','shared':false,'free_mib':99999}]";
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        FLEET(f);
+        struct err err;
+        _cleanup_(freep) char *voter = xasprintf("%s,'voter':true", pool);
+        _cleanup_(freep) char *disk = xasprintf(
+            ",'cpu_used_cores':0.1,'storage':['p'],'local_disk_mib':4096%s", cases[i].moved);
+        add_host_with(&f, "a", "up", 64, 100, "", "", voter);
+        add_host_with(&f, "b", "up", 64, 100, "", "", pool);
+        add_vms(&f, "a", 1, 8, disk);
+        add_vms(&f, "b", 1, 8, disk);
+        parse(&f);
+        f.m->storage_local = cases[i].rule;
+        f.m->saves_power = cases[i].saves_power;
+        const struct planner_problem p = {
+            .model = f.m, .mode = PLANNER_CONSOLIDATE, .now = f.m->taken_at, .power = true};
+        assert_ok(planner_run(&p, &f.r, &err), &err);
+        assert_string_equal(subjects(&f, PLAN_STANDBY), cases[i].standby);
+
+        const struct planner_problem relief = {
+            .model = f.m, .mode = PLANNER_RELIEVE, .now = f.m->taken_at};
+        assert_false(copy_rule_allows_disk_copy(&relief, 0));
+        f.m->hosts[1].woken_at = f.m->taken_at - 3600000;
+        assert_int_equal(copy_rule_allows_disk_copy(&relief, 0),
+                         cases[i].rule == STORAGE_LOCAL_POWER && cases[i].saves_power);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_host_in_standby_counts_only_with_the_setting_and_a_wake_path),
         cmocka_unit_test(the_reserve_wakes_when_it_no_longer_counts),
         cmocka_unit_test(no_second_voter_sleeps),
+        cmocka_unit_test(power_saving_copies_a_disk_once),
         cmocka_unit_test(a_drain_wakes_the_thriftiest_hosts_that_it_uses),
         cmocka_unit_test(a_trial_that_ran_out_of_effort_is_reported),
         cmocka_unit_test(no_host_wakes_for_a_vm_that_fits_on_none),

@@ -1,0 +1,18 @@
+/* local_disks.h - what it takes to empty the hosts whose VMs have local disks. Pure. */
+#ifndef SKEIN_AGENT_CTL_POWER_LOCAL_DISKS_H
+#define SKEIN_AGENT_CTL_POWER_LOCAL_DISKS_H
+
+#include "agent/survey/installed.h"
+
+/* Lists the hosts that could enter standby only if their disks were copied. Returns a new
+ * {"hosts": [NAME], "gib", "seconds"}, or NULL if there are none, or if the setting storage.local
+ * already decides the question. */
+json_t *power_local_disks_list(const struct model *m, const struct installation *how);
+
+/* Returns the sentences that describe such a list. To be freed. */
+char *power_local_disks_describe(const json_t *disks);
+
+/* Returns true if the policy may copy the local disk of any running VM. */
+bool power_local_disks_are_copied(const struct model *m);
+
+#endif
