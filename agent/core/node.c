@@ -32,6 +32,7 @@ int node_new(const struct node_conf *conf, uint64_t seed,
     exec_reporter(node->exec, node->reporter);
     node->gate = start_gate_new(node->view, node->state, node->reporter);
     node->reserve = reserve_new(node->view, node->state);
+    node->voter_wake = voter_wake_new(node->view, node->state);
     node->handmade = manual_moves_new();
     node->member = conf->manager.name != NULL ? member_new(conf) : NULL;
     node->holder = holder_new(conf, node->state);
@@ -43,6 +44,7 @@ int node_new(const struct node_conf *conf, uint64_t seed,
             stored_plans_complete_record(journal[i], journal, n_journal);
         exec_load(node->exec, &whole);
         reserve_load(node->reserve, journal[i]);
+        voter_wake_load(node->voter_wake, journal[i]);
         manual_moves_load(node->handmade, journal[i]);
         if (node->holder != NULL)
             holder_load(node->holder, journal[i]);
@@ -59,6 +61,7 @@ void node_free(struct node *node)
     fence_free(node->fence);
     api_free(node->api);
     reserve_free(node->reserve);
+    voter_wake_free(node->voter_wake);
     manual_moves_free(node->handmade);
     holder_free(node->holder);
     member_free(node->member);
@@ -161,6 +164,7 @@ struct api_context node_api_context(const struct node *node, struct step *s)
         .term = node->term,
         .leader_changed_mono = node->leader_changed_mono,
         .api = node->api,
+        .voter_wake = node->voter_wake,
     };
 }
 
@@ -210,6 +214,7 @@ msec node_deadline(const struct node *node, msec now)
     msec due = MIN(membership_deadline(node->membership), node->summary_at);
     due = MIN(due, node_manager_deadline(node));
     due = MIN(due, reporter_deadline(node->reporter));
+    due = MIN(due, voter_wake_deadline(node->voter_wake));
     if (node->changed)
         due = MIN(due, node->look_at);
     if (node->observing == 0)
@@ -233,6 +238,10 @@ static void tick(struct node *node, struct step *s)
     }
     membership_tick(node->membership, s);
     voter_discovery_tick(node->electorate, s, node->leader[0] != '\0');
+    if (voter_wake_tick(node->voter_wake, s, node->leader)) {
+        node->observe_at = s->now.mono; /* renews this host's own summary in the view */
+        node_tell_at_once(node, s);
+    }
     node_observe_and_tell(node, s);
     node_manager_tick(node, s);
     fence_tick(node->fence, node_fence_context(node, s));
@@ -293,6 +302,8 @@ static void hypervisor_answered(struct node *node, struct step *s, const struct 
         reporter_hv(node->reporter, s, result);
     else if (token_owner(result->job) == OWNER_GATE)
         start_gate_hv(node->gate, s, result);
+    else if (token_owner(result->job) == OWNER_VOTER_WAKE)
+        voter_wake_hv(node->voter_wake, s, result);
     else if (result->job == node->observing)
         node_own_observed(node, s, result);
 }

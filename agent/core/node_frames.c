@@ -302,6 +302,7 @@ static void reply_received(struct node *node, struct step *s, const char *from,
         start_gate_tick(node->gate, s);
         exec_tick(node->exec, s); /* a restart may wait for this reply */
         break;
+    case OWNER_VOTER_WAKE:
     case OWNER_FENCE:
     case OWNER_GATE:
     case OWNER_VIEW:

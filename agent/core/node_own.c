@@ -39,6 +39,7 @@ static void complete_summary(struct node *node, struct step *s, Skein__HostSumma
     reports_put_hypervisor_state(summary, node->hypervisor_responds);
     if (!node->hypervisor_responds && (!node->poll_failed || node->hypervisor_busy))
         CODEC_SET(summary, hypervisor_busy, 1);
+    replace_copy(&summary->wakes_voter, voter_wake_get_sleeper(node->voter_wake));
     replace_copy(&summary->hung_mount, null_if_empty(node->hung_mount));
     if (!summary->has_observed_at_ms)
         CODEC_SET(summary, observed_at_ms, (uint64_t)s->now.wall);

@@ -7,6 +7,7 @@
 #include "agent/core/base/tally.h"
 #include "agent/core/execution/manual_moves.h"
 #include "agent/core/execution/start_gate.h"
+#include "agent/core/execution/voter_wake.h"
 #include "agent/core/fence/fence.h"
 #include "agent/core/fleet/detail_parts.h"
 #include "agent/core/gossip/membership.h"
@@ -39,6 +40,7 @@ struct node {
     struct start_gate *gate;
     struct exec *exec;
     struct reserve *reserve;
+    struct voter_wake *voter_wake;
     struct manual_moves *handmade;
     struct member *member; /* NULL: no manager is configured */
     struct holder *holder; /* NULL: this host does not hold its credentials */

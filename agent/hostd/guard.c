@@ -5,6 +5,7 @@
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/leftover_release.h"
 #include "agent/core/orders/roll_turn.h"
+#include "agent/core/permits/standby_approval.h"
 #include "agent/hostd/guard_priv.h"
 #include "agent/io/hostd/job_codec.h"
 #include "agent/io/hypervisor/start_gate.h"
@@ -211,6 +212,12 @@ static int check_power_off(struct check *c, struct err *err)
     return 0;
 }
 
+static int check_standby(const struct check *c, struct err *err)
+{
+    const struct step step = {.now = {.wall = c->wall}, .conf = &c->guard->conf};
+    return standby_approval_verify(&step, c->job->action, c->job->move.to, err);
+}
+
 static int check_evidence(struct check *c, struct err *err)
 {
     switch (c->operation->evidence) {
@@ -224,6 +231,8 @@ static int check_evidence(struct check *c, struct err *err)
         return check_gate_removal(c, err);
     case EVIDENCE_FENCING:
         return check_power_off(c, err);
+    case EVIDENCE_STANDBY:
+        return check_standby(c, err);
     case EVIDENCE_DEFERRED_START:
         return check_deferred_start(c, err);
     case EVIDENCE_UNLISTED:

@@ -206,8 +206,11 @@ int guard_build_disk_tidy(struct check *c, struct err *err)
 /* The MAC address is passed to a command. */
 int guard_build_wake(struct check *c, struct err *err _unused_)
 {
+    /* For a voter, the job is the request itself. */
     if (consists_of(c->asked->mac, DIGITS "abcdefABCDEF:", HV_MAC_SIZE))
-        memcpy(c->job->mac, c->asked->mac, HV_MAC_SIZE);
+        memmove(c->job->mac, c->asked->mac, HV_MAC_SIZE);
+    else
+        c->job->mac[0] = '\0';
     return 0;
 }
 

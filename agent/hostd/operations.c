@@ -69,6 +69,7 @@ static const struct operation operations[] = {
                            .completes = true},
     [HOSTD_OP(WAKE)] = {EVIDENCE_ACTION, .kind = HV_WAKE, .actions = ACTION(WAKE),
                         .build = guard_build_wake},
+    [HOSTD_OP(WAKE_VOTER)] = {EVIDENCE_STANDBY, .kind = HV_WAKE, .build = guard_build_wake},
 
     /* Signed commands. */
     [HOSTD_OP(CLUSTER_START)] = {EVIDENCE_CLUSTER_COMMAND, .kind = HV_START},

@@ -18,6 +18,7 @@ enum evidence {
     EVIDENCE_HA_ENABLED,      /* the newest "ha-enable" */
     EVIDENCE_HA_DISABLED,     /* an "ha-disable" that is not older than the newest "ha-enable" */
     EVIDENCE_FENCING,         /* a signed drill, or "ha-enable" within its hourly limit */
+    EVIDENCE_STANDBY,         /* a standby of the host, with approvals that were valid then */
     EVIDENCE_DEFERRED_START,  /* root's record that the start gate refused the VM during the boot */
 
     /* These two depend on the request's content, so the function `serve` checks them. */

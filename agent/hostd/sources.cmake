@@ -82,6 +82,7 @@ take_sources(skein_hostd_shared skein_agent_core
     agent/core/permits/budget_order.c
     agent/core/permits/power_policy.c
     agent/core/permits/signed.c
+    agent/core/permits/standby_approval.c
     agent/core/plan/body.c
     agent/core/plan/work.c
     agent/core/plan/cache.c

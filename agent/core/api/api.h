@@ -17,6 +17,7 @@ struct api; /* opaque: calls that wait for an answer */
 /* What answers are made from; borrowed for one call. */
 struct membership;
 struct fence;
+struct voter_wake;
 
 struct api_context {
     struct step *step;
@@ -30,8 +31,9 @@ struct api_context {
     const struct fence *fence;       /* NULL in tests */
     const char *leader;              /* "" when nobody is known to plan */
     uint64_t term;
-    msec leader_changed_mono; /* 0: never */
-    const struct api *api;    /* may be NULL */
+    msec leader_changed_mono;            /* 0: never */
+    const struct api *api;               /* may be NULL */
+    const struct voter_wake *voter_wake; /* may be NULL */
 };
 
 #define API_TIMEOUT_MS 10000 /* a relayed or proposed call is answered with 504 after this */

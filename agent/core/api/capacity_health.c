@@ -2,12 +2,15 @@
 
 #include "agent/core/arbiter/saturation.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/model/fleet.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/needs/wake_duty.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_log.h"
+#include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/planning/voter_safety.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/shell.h"
 
 /* A failure of a host that is running again is reported for this long, unless a test passes. */
@@ -54,13 +57,15 @@ static bool is_recent(const struct api_context *c, uint64_t wall)
     return sat_sub(c->step->now.wall, (msec)wall) < FAILURE_REPORTED_MS;
 }
 
-/* A host that stays awake from now on needs no wake test, and a voter cannot even take one. */
+/* A host that stays awake from now on needs no wake test, and a voter usually cannot take one. */
 static bool needs_wake_test(const struct api_context *c, const char *host, uint64_t failed_at)
 {
     const struct view_host *h = view_find(c->view, host);
     bool stays_awake =
         h != NULL && h->capability != NULL && departure_host_stays_awake(c->state, h);
-    return is_recent(c, failed_at) && !stays_awake && !step_votes(c->step->conf, host);
+    if (step_votes(c->step->conf, host) && !fleet_reserve_may_sleep(c->state, c->step->conf))
+        return false;
+    return is_recent(c, failed_at) && !stays_awake;
 }
 
 static void check_wake(const struct api_context *c, const Skein__HostPower *power,
@@ -135,6 +140,23 @@ static void check_voter_spread(const struct api_context *c, json_t *health)
     json_array_append_new(health, finding);
 }
 
+/* With five voters, the four that are awake still tolerate a failure. */
+static void check_fault_tolerance(const struct departures *d, json_t *health)
+{
+    const char *sleeper = sleeping_voter_find(d->step, d->view, d->state);
+    struct err why;
+    if (sleeper == NULL || d->step->conf->n_voters > SLEEPING_RESERVE_VOTERS)
+        return;
+    int rc = sleeping_voter_check_wake_path(d, sleeper, &why);
+    if (rc == 0 || rc == -ERR_STALE)
+        return;
+    _cleanup_(freep) char *text =
+        xasprintf("the failure of a running voter would cost the quorum, because voter %s is in "
+                  "standby and might not wake: %s",
+                  sleeper, why.msg);
+    api_add_finding(health, CHECK_NO_FAULT_TOLERANCE, sleeper, api_text(text));
+}
+
 void api_add_capacity_findings(const struct api_context *c, json_t *health)
 {
     const struct saturation *saturation = leader_get_saturation(c->duty);
@@ -148,6 +170,7 @@ void api_add_capacity_findings(const struct api_context *c, json_t *health)
         check_standby(c, &log.entries[i], health);
     _cleanup_(departures_done) struct departures departures =
         departures_open(c->step, c->view, c->state);
+    check_fault_tolerance(&departures, health);
     Skein__HostPower *const *powers = NULL;
     size_t n_powers = state_powers(c->state, &powers);
     for (size_t k = 0; k < n_powers; k++) {

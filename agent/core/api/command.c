@@ -11,6 +11,7 @@
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/planning/power_pause.h"
+#include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/state/alarms.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/capacity.h"
@@ -18,6 +19,7 @@
 #include "agent/core/state/exclusion.h"
 #include "planner/core/energy.h"
 #include "planner/core/model/policy_text.h"
+#include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -53,6 +55,21 @@ static int check_fallbacks(const struct api_context *c, const struct admin_comma
     return 0;
 }
 
+/* A host in maintenance may be switched off at once. */
+static int check_sleeping_voter(const struct api_context *c, const struct admin_command *order,
+                                struct err *err)
+{
+    const char *sleeper = sleeping_voter_find_expected(c->step, c->view, c->state);
+    if (sleeper == NULL || order->verb != ADMIN_MAINTENANCE)
+        return 0;
+    for (size_t i = 0; i < order->n_hosts; i++)
+        if (step_votes(c->step->conf, order->hosts[i]) && !text_is(order->hosts[i], sleeper))
+            return err_set(err, ERR_CONFLICT,
+                           "voter %s is in standby, so the quorum needs %s; first run: %s", sleeper,
+                           order->hosts[i], SHELL("skein drain --wait %s", order->hosts[i]));
+    return 0;
+}
+
 /* The voters do not know which hosts and VMs there are: a typing error is caught here. */
 static int check_order(const struct api_context *c, const struct admin_command *order,
                        struct err *err)
@@ -66,7 +83,7 @@ static int check_order(const struct api_context *c, const struct admin_command *
     if (order->keeps_ha && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_CLUSTER))
         return err_set(err, ERR_UNAVAILABLE,
                        "not all voters support --keep-ha yet; upgrade their agents");
-    if (check_fallbacks(c, order, err) < 0)
+    if (check_fallbacks(c, order, err) < 0 || check_sleeping_voter(c, order, err) < 0)
         return -(int)err->code;
     if ((order->verb == ADMIN_HOLD || order->verb == ADMIN_RELEASE_ALL ||
          order->verb == ADMIN_EXCEPT) &&

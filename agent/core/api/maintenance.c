@@ -5,6 +5,7 @@
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/planning/sleeping_voter.h"
 #include "planner/core/constraints/fit.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -156,9 +157,20 @@ static void drop_planned_vms(const struct api_context *c, json_t *blocked)
     }
 }
 
+/* Returns the voter in standby that must wake before this drained host may go down, or NULL. */
+static const char *find_awaited_voter(const struct api_context *c, const char *host)
+{
+    if (!step_votes(c->step->conf, host) || !admin_drains(state_admin(c->state), host))
+        return NULL;
+    const char *sleeper = sleeping_voter_find_expected(c->step, c->view, c->state);
+    return text_is(sleeper, host) ? NULL : sleeper;
+}
+
+/* The wake-up of a voter counts too, so that no client reports the drain as finished before. */
+
 static size_t count_moving(const struct api_context *c, const char *host)
 {
-    size_t n = 0;
+    size_t n = find_awaited_voter(c, host) != NULL;
     for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);) {
         const struct plan_move *m = at.item->move;
         n += plan_item_live(at.item) && (text_is(m->from, host) || text_is(m->to, host));
@@ -207,6 +219,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "offline", json_boolean(is_offline(c, host)));
     json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
+    json_put_text(o, "awaited_voter", find_awaited_voter(c, r->host));
     json_object_set_new(o, "away", away_json(r));
     json_object_set_new(o, "deadline", canon_time(r->has_deadline_ms ? r->deadline_ms : 0));
     json_object_set_new(o, "concurrency",

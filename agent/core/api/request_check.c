@@ -2,6 +2,7 @@
 
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/model/fleet.h"
 #include "agent/core/model/judge.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
@@ -40,10 +41,10 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
         return -(int)err->code;
     if (verb == GATE_WAKE)
         return 0;
-    if (step_votes(c->step->conf, host))
+    if (step_votes(c->step->conf, host) && !fleet_reserve_may_sleep(c->state, c->step->conf))
         return err_set(err, ERR_CONFLICT,
-                       "%s is a voter, and voters cannot enter standby; to set the number of "
-                       "voters, run: skein config set raft.wanted 3",
+                       "%s is a voter, and voters cannot enter standby without reserve=standby; "
+                       "see: skein power enable --help",
                        host);
     if (h != NULL && h->summary != NULL && h->summary->vms > 0)
         return err_set(err, ERR_CONFLICT,

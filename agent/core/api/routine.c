@@ -157,6 +157,7 @@ static const struct {
     {CHECK_PLANNER_SILENT, explain_missing_leader},
     {CHECK_VOTERS_CROWDED, explain_by_new_leader},
     {CHECK_WAKER_MISSING, explain_by_new_leader},
+    {CHECK_NO_FAULT_TOLERANCE, explain_by_new_leader},
 };
 
 const char *routine_explain(const struct api_context *c, const json_t *finding)

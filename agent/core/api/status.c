@@ -15,6 +15,7 @@
 #include "agent/core/api/thermal_health.h"
 #include "agent/core/api/vm_count.h"
 #include "agent/core/arbiter/approval_rules.h"
+#include "agent/core/execution/voter_wake.h"
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/quorum.h"
 #include "agent/core/fleet/reports.h"
@@ -22,6 +23,7 @@
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/cluster.h"
 #include "planner/core/model/blocker.h"
@@ -91,6 +93,12 @@ void api_no_planner(const struct api_context *c, struct err *err)
                 lost, n);
         return;
     }
+    _cleanup_(freep) char *wake = voter_wake_describe(c->voter_wake, c->step);
+    if (wake != NULL && !enough) {
+        err_set(err, ERR_UNAVAILABLE, "no leader is elected: %s reaches %zu of %zu voters; %s",
+                c->step->conf->host, up, n, wake);
+        return;
+    }
     if (enough && up < n && c->step->conf->begins) {
         err_set(err, ERR_UNAVAILABLE,
                 "no leader is elected: %s has no state and reaches %zu of %zu voters; an empty "
@@ -125,13 +133,18 @@ static bool is_rolled(const struct api_context *c, const char *host)
 static json_t *voters_json(const struct api_context *c, json_t *health)
 {
     const struct node_conf *conf = c->step->conf;
+    const char *sleeper = sleeping_voter_find(c->step, c->view, c->state);
     json_t *list = json_array();
+    if (sleeper == NULL && c->voter_wake != NULL) /* the state may not have been applied yet */
+        sleeper = voter_wake_get_sleeper(c->voter_wake);
     for (size_t i = 0; i < conf->n_voters; i++) {
         const char *name = conf->voters[i];
         bool up = quorum_reaches(c->view, conf, name, c->step->now);
-        json_array_append_new(list, json_pack("{s:s, s:b}", "host", name, "up", up));
+        bool sleeps = !up && text_is(sleeper, name);
+        json_array_append_new(list, json_pack("{s:s, s:b, s:o*}", "host", name, "up", up, "standby",
+                                              sleeps ? json_true() : NULL));
         const struct group_voter *v = group_find(&conf->group, name);
-        if (is_rolled(c, name))
+        if (sleeps || is_rolled(c, name))
             continue;
         if (!up)
             add_health(health, CHECK_VOTER_DOWN, name, "%s cannot reach voter %s", conf->host,

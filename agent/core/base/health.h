@@ -13,6 +13,8 @@
       "--help")                                                                                    \
     X(PLANNER_SILENT, "warning", "the leader is not responding", "run skein status again")         \
     X(VOTER_DOWN, "warning", "a voter is down", "on @, run: systemctl status skein-agent")         \
+    X(NO_FAULT_TOLERANCE, "warning", "a voter in standby might not wake if another voter fails",   \
+      "remove the cause, or run: skein host wake @")                                               \
     X(VOTERS_CROWDED, "warning", "one room holds a quorum of the voters",                          \
       "wake a host in another room with skein host wake, and check that raft.replace_after_s is "  \
       "not 0")                                                                                     \

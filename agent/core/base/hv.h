@@ -266,6 +266,7 @@ struct hv_job {
     msec begin_by_mono;    /* later it is not begun: ERR_UNAVAILABLE; 0: at any time */
     struct hv_move move;   /* all kinds but OBSERVE; of STANDBY and WAKE only to */
     bool power_off;        /* STANDBY: power off instead of suspending, even if VMs are active */
+    bool ends_standby;     /* WAKE: `action` is the standby of move.to, and not a wake action */
     char mac[HV_MAC_SIZE]; /* WAKE; "": not known */
     Skein__VmDetail *vm;   /* ADMIT: what will arrive; owned by the job */
     char *definition;      /* DESCRIBE, START: domain XML or NULL; owned by the job */

@@ -134,6 +134,7 @@ enum owner {
     OWNER_INVENTORY = 8,
     OWNER_FENCE,
     OWNER_GATE,
+    OWNER_VOTER_WAKE,
 };
 
 #define OWNER_BITS 4

@@ -276,6 +276,8 @@ bool driver_validate(const struct drive *v)
     /* The plan must not wait for the load to fall, because it would block the relief. */
     if (m->type == PLAN_STANDBY && check_departure(v, &why) < 0)
         return hold_back(v, why.code == ERR_STALE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
+    if (m->type == PLAN_STANDBY && text_is(m->to, v->s->conf->host))
+        return hold_back(v, RECHECK_WAIT, "the host is the leader, and hands over first");
     if (!policy_and_rules_allow(v))
         return false;
     v->run->invalid.code = ERR_OK;

@@ -8,7 +8,9 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "agent/core/execution/voter_wake.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/model/fleet.h"
 #include "agent/core/permits/stopped_vms.h"
 #include "proto/base/tidy.h"
 
@@ -65,9 +67,11 @@ static const Skein__HostCapability *own_capability(const struct exec *e, const s
 static int check_standby(const struct exec *e, const struct step *s, struct err *err)
 {
     const Skein__HostCapability *own = own_capability(e, s);
-    if (step_votes(s->conf, s->conf->host))
-        return err_set(err, ERR_DENIED, "%s is a voter, and voters never enter standby",
+    if (step_votes(s->conf, s->conf->host) && !fleet_reserve_may_sleep(e->state, s->conf))
+        return err_set(err, ERR_DENIED, "%s is a voter, and the reserve may not sleep",
                        s->conf->host);
+    if (strcmp(e->leader, s->conf->host) == 0)
+        return err_set(err, ERR_DENIED, "%s is the leader", s->conf->host);
     if (!has_driver(own))
         return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
                              "it has no BMC record, or its power.driver is off");
@@ -208,13 +212,16 @@ static void tell_planner(struct exec *e, struct action *a, struct step *s)
 
 static void tick_announce(struct exec *e, struct action *a, struct step *s)
 {
-    struct err err = a->outcome;
+    struct err err = a->outcome, unsafe;
+    bool is_safe = !step_votes(s->conf, s->conf->host) ||
+                   voter_wake_check_approval_is_stored(s, e->view, s->conf->host, &unsafe) == 0;
     if (a->cancelled) {
         action_undone(a, s, &err);
     } else if (s->now.mono >= a->start_by_mono) {
-        err_set(&err, ERR_UNAVAILABLE, "the leader did not confirm the standby in time");
+        err_set(&err, ERR_UNAVAILABLE, "%s",
+                is_safe ? "the leader did not confirm the standby in time" : unsafe.msg);
         action_undone(a, s, &err);
-    } else if (s->now.mono >= a->retry_mono) {
+    } else if (is_safe && s->now.mono >= a->retry_mono) {
         tell_planner(e, a, s);
     }
 }

@@ -56,7 +56,8 @@ static bool state_is_news(const Skein__HostSummary *a, const Skein__HostSummary 
            a->hypervisor_busy != b->hypervisor_busy || a->in_flight != b->in_flight ||
            a->closed != b->closed || a->incarnation != b->incarnation ||
            a->has_used_millicores != b->has_used_millicores ||
-           !texts_equal(a->planner, b->planner) || !texts_equal(a->hung_mount, b->hung_mount);
+           !texts_equal(a->planner, b->planner) || !texts_equal(a->hung_mount, b->hung_mount) ||
+           !texts_equal(a->wakes_voter, b->wakes_voter);
 }
 
 static bool load_is_news(const Skein__HostSummary *a, const Skein__HostSummary *b)

@@ -55,7 +55,8 @@ struct leader {
     msec voters_at;     /* mono: when it is looked again who should vote */
     msec yield_at;      /* mono: not before it is another one asked to plan */
     msec yield_vote_at; /* mono: the same for leader_yield_vote() */
-    msec shutdowns_at;  /* mono: when hosts' word of them is looked at again */
+    char sleeping_voter[HV_NAME_MAX]; /* as of the last look at the voters; "": none */
+    msec shutdowns_at;                /* mono: when hosts' word of them is looked at again */
     struct leader_roll roll;
 
     struct {

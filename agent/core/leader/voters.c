@@ -4,6 +4,7 @@
 #include "agent/core/ha/failures.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/planning/departure.h"
+#include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/planning/voter_safety.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
@@ -32,7 +33,7 @@ static msec away_since(struct leader *d, const struct step *s, const struct view
                        const char *host)
 {
     struct leader_absence *a = FIND_BY_TEXT(d->term->absences, d->term->n_absences, host, host);
-    if (is_there(d->conf, h)) {
+    if (is_there(d->conf, h) || text_is(d->sleeping_voter, host)) {
         if (a != NULL)
             *a = d->term->absences[--d->term->n_absences];
         return 0;
@@ -46,7 +47,7 @@ static msec away_since(struct leader *d, const struct step *s, const struct view
     return a->since;
 }
 
-static struct voters_host describe(struct leader *d, const struct step *s,
+static struct voters_host describe(struct leader *d, const struct step *s, const struct view *view,
                                    const struct state *state, const struct view_host *h,
                                    const char *name)
 {
@@ -60,18 +61,22 @@ static struct voters_host describe(struct leader *d, const struct step *s,
                             .awake_cost = 1,
                             .away = since != 0 ? s->now.mono - since : 0};
     v.leaves = admin_host_state(state_admin(state), name) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
+    bool sleeps = text_is(d->sleeping_voter, name);
+    v.there = v.there || sleeps; /* it is woken before any change */
     if (h == NULL)
         return v;
     v.domain = voter_safety_get_domain(h);
     v.loses_cooling = voter_safety_loses_cooling(h);
     v.leaves = v.leaves || v.loses_cooling;
     v.witness = h->summary != NULL && h->summary->witness;
-    v.may_sleep = !departure_host_stays_awake(state, h);
-    v.awake_cost =
-        departure_host_has_tag(state, name, h->capability, TAG_VOTER, TAG_VOTER_PREFERRED) ? 0 : 1;
+    v.may_sleep = sleeps || !departure_host_stays_awake(state, h);
+    v.awake_cost = departure_host_has_tag(state, name, departure_find_capability(view, state, name),
+                                          TAG_VOTER, TAG_VOTER_PREFERRED)
+                       ? 0
+                       : 1;
     const Skein__HostPower *power = state_power(state, name);
     v.is_wake_tested = power != NULL && power->proof_ms != 0;
-    v.fit = v.there && view_is_undisputed_member(h) && view_store(h) != 0 &&
+    v.fit = v.there && !sleeps && view_is_undisputed_member(h) && view_store(h) != 0 &&
             h->summary->state == SKEIN__HOST_STATE__HOST_UP && !voter_safety_is_in_hot_air(h);
     if (v.fit && !votes &&
         ha_is_in_use(state_ha(state))) /* an old voter would lose the inventory */
@@ -221,16 +226,18 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
     if (g->number == 0 || s->now.mono < d->voters_at || term_is_busy(d->term, "voters"))
         return;
     d->voters_at = s->now.mono + LOOK_MS;
+    const char *sleeper = sleeping_voter_find_expected(s, view, state);
+    snprintf(d->sleeping_voter, sizeof d->sleeping_voter, "%s", or_empty(sleeper));
     if (fill_seats(d, s, view) || take_back(d, s, view))
         return;
     struct voters_host *hosts = xcalloc(view_count(view) + g->n, sizeof *hosts);
     size_t n = 0;
     FOR_EACH_VIEW_HOST (h, view)
         if (view_is_member(h) || group_find(g, h->name) != NULL)
-            hosts[n++] = describe(d, s, state, h, h->name);
+            hosts[n++] = describe(d, s, view, state, h, h->name);
     for (size_t i = 0; i < g->n; i++)
         if (view_find(view, g->voters[i].host) == NULL)
-            hosts[n++] = describe(d, s, state, NULL, g->voters[i].host);
+            hosts[n++] = describe(d, s, view, state, NULL, g->voters[i].host);
     mark_missing_bmcs(view, state, hosts, n);
     _cleanup_json_ json_t *sites = sites_read(state_settings(state));
     for (size_t i = 0; i < n; i++)
@@ -239,14 +246,17 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
     for (size_t i = 0; i < n; i++) /* the voters follow the last VM of a drained site */
         hosts[i].leaves = hosts[i].leaves ||
                           needs_site_is_vacated(d->needs, s, view, state, drains, hosts[i].name);
-    if (voters_choose(&conf, hosts, n, &change) &&
-        is_supported(d, view, &change, voters_wanted(&conf, hosts, n))) {
+    bool is_changing = voters_choose(&conf, hosts, n, &change) &&
+                       is_supported(d, view, &change, voters_wanted(&conf, hosts, n));
+    const char *next_leader = is_changing ? NULL : voters_find_next_leader(&conf, hosts, n);
+    d->term->voter_change_waits = sleeper != NULL && (is_changing || next_leader != NULL);
+    if (sleeper == NULL && is_changing) {
         propose(d, s, change.add, change.add != NULL ? view_store(view_find(view, change.add)) : 0,
                 change.remove, change.why);
         if (protects_quorum(hosts, n, &change) && has_live_action(state))
             hold_permits(d, s);
-    } else if (!has_live_action(state)) {
-        leader_yield_vote(d, s, voters_find_next_leader(&conf, hosts, n));
+    } else if (sleeper == NULL && !has_live_action(state)) {
+        leader_yield_vote(d, s, next_leader);
     }
     free(hosts);
 }

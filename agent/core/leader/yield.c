@@ -101,6 +101,21 @@ static const char *find_cool_voter(const struct leader *d, const struct view *vi
     return NULL;
 }
 
+static bool is_standby_due(const struct leader *d, const struct state *state)
+{
+    FOR_EACH_PLAN (p, state) {
+        if (!p->body->has_standby || p->state != SKEIN__PLAN_STATE__PLAN_ONGOING)
+            continue;
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+            if (i->move->type != PLAN_STANDBY || strcmp(i->move->to, d->conf->host) != 0)
+                continue;
+            if (i->move->step == plan_step(p) && !plan_action_ended(plan_item_state(i)))
+                return true;
+        }
+    }
+    return false;
+}
+
 void leader_yield(struct leader *d, struct step *s, const struct view *view,
                   const struct state *state)
 {
@@ -111,6 +126,12 @@ void leader_yield(struct leader *d, struct step *s, const struct view *view,
     if (cool != NULL) {
         d->yield_at = s->now.mono + LEADER_YIELD_MS;
         yield_to(s, cool, "the cooling of this host is failing");
+        return;
+    }
+    const char *successor = is_standby_due(d, state) ? find_successor(d, view, admin, false) : NULL;
+    if (successor != NULL) {
+        d->yield_at = s->now.mono + LEADER_YIELD_MS;
+        yield_to(s, successor, "this host is about to enter standby");
         return;
     }
     bool drains = admin_drains(admin, d->conf->host);

@@ -3,10 +3,10 @@
 #include <stdio.h>
 
 #include "agent/core/needs/needs.h"
-#include "agent/core/orders/tags.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_log.h"
 #include "agent/core/planning/power_pause.h"
+#include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/planning/voter_safety.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/capacity.h"
@@ -84,20 +84,10 @@ static const Skein__HostCapability *get_capability(const Skein__HostPower *power
 
 static bool is_kept_in_standby(const struct round *r, const struct candidate *c)
 {
-    const char *host = c->power->host;
-    if (state_check_power_on(r->state, host, NULL, &(struct err){0}) < 0)
+    if (state_check_unasked_wake(r->state, c->power->host, &(struct err){0}) < 0)
         return true;
-    /* A cordoned or drained host would take no VMs. */
-    if (admin_host_state(state_admin(r->state), host) != SKEIN__HOST_STATE__HOST_UP)
-        return true;
-    if (c->log->wake_cancelled_at != 0 &&
-        term_is_recent(r->s, c->log->wake_cancelled_at, CANCELLED_MS))
-        return true;
-    const Skein__HostCapability *capability = get_capability(c->power);
-    return capability != NULL &&
-           text_is(tags_get_effective(state_settings(r->state), TAG_HOST, host, capability->tags,
-                                      capability->n_tags, "standby"),
-                   "keep");
+    return c->log->wake_cancelled_at != 0 &&
+           term_is_recent(r->s, c->log->wake_cancelled_at, CANCELLED_MS);
 }
 
 static void list_hosts(struct round *r)
@@ -295,6 +285,26 @@ static json_t *request_for_voter(const struct round *r)
     return request_named_host(best, json_sprintf("voter %s needs a replacement", leaving));
 }
 
+static json_t *request_for_sleeping_voter(const struct round *r)
+{
+    for (size_t i = 0; i < r->n_candidates; i++) {
+        const struct candidate *c = &r->candidates[i];
+        const char *host = c->power->host;
+        if (!step_votes(r->s->conf, host) || power_log_avoids_wake(c->log, r->s))
+            continue;
+        if (r->needs->term->voter_change_waits)
+            return request_named_host(c, json_sprintf("a change of the voters needs %s", host));
+        _cleanup_(departures_done) struct departures d = departures_open(r->s, r->view, r->state);
+        struct err why;
+        int rc = sleeping_voter_check_may_stay(&d, host, &why);
+        if (rc == 0 || rc == -ERR_STALE)
+            continue;
+        _cleanup_(freep) char *text = term_clean_text(why.msg);
+        return request_named_host(c, json_sprintf("voter %s must be up: %s", host, text));
+    }
+    return NULL;
+}
+
 /* A placement is not signed, so it does not undo a standby that a user has asked for. */
 static json_t *request_for_placement(const struct round *r)
 {
@@ -346,7 +356,9 @@ static json_t *choose_request(const struct round *r)
         request = request_for_load(r);
     if (request != NULL || r->s->now.mono < duty->next_named)
         return request;
-    request = request_for_voter(r);
+    request = request_for_sleeping_voter(r);
+    if (request == NULL)
+        request = request_for_voter(r);
     if (request == NULL)
         request = request_for_placement(r);
     if (request == NULL)

@@ -1,8 +1,9 @@
 /* wake_duty.h - the wake-ups that the leader makes itself, without a policy. Pure.
  *
- * A host wakes for saturated hosts, to replace a voter, for a placement, after a failed wake-up,
- * and at regular intervals. These plans have the class "wake". They move no VM and need no approval
- * of their own, because they only end a standby that was approved. */
+ * A host wakes for saturated hosts, because it is a voter that must be up, to replace a voter, for
+ * a placement, after a failed wake-up, and at regular intervals. These plans have the class "wake".
+ * They move no VM and need no approval of their own, because they only end a standby that was
+ * approved. */
 #ifndef SKEIN_AGENT_CORE_NEEDS_WAKE_DUTY_H
 #define SKEIN_AGENT_CORE_NEEDS_WAKE_DUTY_H
 

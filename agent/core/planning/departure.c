@@ -1,11 +1,13 @@
 #include "agent/core/planning/departure.h"
 
 #include "agent/core/fleet/bmc_state.h"
+#include "agent/core/model/fleet.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/permits/stopped_vms.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_pause.h"
 #include "agent/core/planning/sleeping_reserve.h"
+#include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/state/cluster.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
@@ -292,11 +294,23 @@ static int check_no_vm_awaits_start(const struct departures *d, const struct vie
     return 0;
 }
 
+static int check_vote(const struct departures *d, const char *host, enum departure_kind kind,
+                      struct err *err)
+{
+    if (kind == DEPARTURE_UPDATE || !step_votes(d->step->conf, host))
+        return 0;
+    if (!fleet_reserve_may_sleep(d->state, d->step->conf))
+        return err_set(err, ERR_CONFLICT, "it is a voter");
+    if (sleeping_voter_check_conditions(d, host, kind, err) < 0)
+        return err_wrap(err, "it is a voter");
+    return 0;
+}
+
 static int find_obstacle(const struct departures *d, const struct view_host *h,
                          enum departure_kind kind, struct err *err)
 {
-    if (kind != DEPARTURE_UPDATE && step_votes(d->step->conf, h->name))
-        return err_set(err, ERR_CONFLICT, "it is a voter");
+    if (check_vote(d, h->name, kind, err) < 0)
+        return -(int)err->code;
     if (kind == DEPARTURE_STANDBY && check_no_duty(d->state, h, err) < 0)
         return -(int)err->code;
     if (check_no_vm_awaits_start(d, h, err) < 0 || check_duties_are_covered(d, h, err) < 0 ||

@@ -1,7 +1,7 @@
 /* departure.h - the check before a host goes away, for standby and rolling updates. Pure.
  *
  *   Condition                       Standby            Wake test or update
- *   the host is a voter             refused            an update needs a quorum without it
+ *   the host is a voter             sleeping_voter.h   an update needs a quorum without it
  *   it issues certificates          refused            allowed
  *   it is a named fencer            refused            another named fencer must be up, if any
  *   it serves Ceph or Gluster       refused            all other such servers must be up

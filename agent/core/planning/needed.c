@@ -182,8 +182,10 @@ void planning_allow_wake_retests(const struct state *state, struct fleet_model *
         if (records[i]->retest != SKEIN__WAKE_RETEST__RETEST_DUE)
             continue;
         struct model_host *h = fleet_find_host(fleet, records[i]->host);
-        if (h != NULL && h->state == HOST_UP && h->standby_allowed == TRI_YES)
-            h->can_wake = TRI_YES;
+        if (h == NULL || h->state != HOST_UP || h->standby_allowed != TRI_YES)
+            continue;
+        h->can_wake = TRI_YES;
+        h->reserve_obstacle = "its last wake-up has failed";
     }
 }
 

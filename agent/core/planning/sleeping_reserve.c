@@ -1,6 +1,7 @@
 #include "agent/core/planning/sleeping_reserve.h"
 
 #include "agent/core/fleet/bmc_state.h"
+#include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/state/hosts.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/texts.h"
@@ -9,9 +10,8 @@
 
 /* ---- wake paths ---- */
 
-/* Returns ERR_STALE while the waker's first check of the BMC is running. */
-static int check_waker(const struct departures *d, const char *waker, const char *host,
-                       struct err *err)
+int sleeping_reserve_check_waker(const struct departures *d, const char *waker, const char *host,
+                                 struct err *err)
 {
     const struct view_host *h = view_find(d->view, waker);
     const Skein__HostCapability *sleeper = departure_find_capability(d->view, d->state, host);
@@ -39,7 +39,7 @@ static bool is_waker(const struct departures *d, const char *waker, const char *
     if (text_is(waker, host) ||
         admin_host_state(state_admin(d->state), waker) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
         return false;
-    int rc = check_waker(d, waker, host, &(struct err){0});
+    int rc = sleeping_reserve_check_waker(d, waker, host, &(struct err){0});
     return rc == 0 || rc == -ERR_STALE;
 }
 
@@ -67,8 +67,10 @@ static int check_host(const struct departures *d, const char *host, const char *
 {
     if (d->step->conf->n_voters < SLEEPING_RESERVE_VOTERS)
         return err_set(err, ERR_CONFLICT, SLEEPING_RESERVE_FEW_VOTERS);
-    if (step_votes(d->step->conf, host))
-        return err_set(err, ERR_CONFLICT, "it is a voter");
+    if (step_votes(d->step->conf, host)) {
+        int rc = sleeping_voter_check_conditions(d, host, DEPARTURE_STANDBY, err);
+        return rc == -ERR_STALE ? 0 : rc;
+    }
     if (admin_host_state(state_admin(d->state), host) != SKEIN__HOST_STATE__HOST_UP)
         return err_set(err, ERR_CONFLICT, "it is cordoned, drained or in maintenance");
     size_t n = 0;

@@ -1,5 +1,6 @@
 #include "agent/core/state/hosts.h"
 
+#include "agent/core/orders/tags.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/cause.h"
 
@@ -128,6 +129,23 @@ int state_check_power_on(const struct state *st, const char *host, const struct 
         (msec)ha_host(st->ha, host)->proof->at_ms > requested_at)
         return err_set(err, ERR_CANCELLED, "%s stays off, because it has been confirmed as off",
                        host);
+    return 0;
+}
+
+int state_check_unasked_wake(const struct state *st, const char *host, struct err *err)
+{
+    if (state_check_power_on(st, host, NULL, err) < 0)
+        return -(int)err->code;
+    if (admin_host_state(st->admin, host) != SKEIN__HOST_STATE__HOST_UP)
+        return err_set(err, ERR_CONFLICT, "%s is cordoned or drained", host);
+    const Skein__HostPower *record = state_power(st, host);
+    const Skein__HostCapability none = SKEIN__HOST_CAPABILITY__INIT, *c = &none;
+    if (record != NULL && record->detail != NULL && record->detail->capability != NULL)
+        c = record->detail->capability;
+    const char *tag =
+        tags_get_effective(state_settings(st), TAG_HOST, host, c->tags, c->n_tags, "standby");
+    if (text_is(tag, "keep"))
+        return err_set(err, ERR_CONFLICT, "%s has the tag standby=keep", host);
     return 0;
 }
 

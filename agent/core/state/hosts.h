@@ -52,5 +52,7 @@ bool state_host_is_confirmed_off(const struct state *st, const char *host);
  * Skein may choose to wake the host by itself. */
 int state_check_power_on(const struct state *st, const char *host, const struct plan *p,
                          struct err *err);
+/* Decides whether Skein may end the host's standby although no user has asked for that. */
+int state_check_unasked_wake(const struct state *st, const char *host, struct err *err);
 
 #endif

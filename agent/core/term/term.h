@@ -51,7 +51,8 @@ struct term {
     size_t n_proposals, cap_proposals;
     struct leader_absence absences[GROUP_VOTERS_MAX];
     size_t n_absences;
-    msec explain_at; /* mono: when the idle reason is renewed */
+    bool voter_change_waits; /* for the voter in standby to wake */
+    msec explain_at;         /* mono: when the idle reason is renewed */
 };
 
 /* Builds a temporary log entry of this kind, valid until the end of the enclosing block. */

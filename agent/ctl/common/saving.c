@@ -62,10 +62,10 @@ char *standby_explain_why_no_host_qualifies(const struct model *m)
         if (counts[i] > 3 && i == STANDBY_VOTER)
             buf_adds(&text, "; to use three voters, run: skein power enable --voters 3");
     }
-    if (counts[STANDBY_VOTER] == 3 && m->n_hosts == 3)
-        buf_adds(
-            &text,
-            "\nThe cluster needs three voters. A witness, which is a small machine without VMs, "
-            "can take over\none vote; to add one, run: skein setup --witness NAME");
+    if (counts[STANDBY_VOTER] == 3 && m->n_hosts == 3 && m->limits.reserve == NULL)
+        buf_adds(&text,
+                 "\nThe cluster needs three voters. To let one of them sleep, run: skein power "
+                 "enable --param reserve=standby\nOr add a witness, which is a small machine "
+                 "without VMs: skein setup --witness NAME");
     return buf_take(&text);
 }

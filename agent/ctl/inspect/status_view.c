@@ -32,7 +32,9 @@ static void print_voters(FILE *to, const json_t *status)
     JSON_EACH (voter, voters) {
         bool is_up = json_path_is_true(voter, "up");
         up += is_up;
-        buf_addf(&names, " %s%s", text_or(voter, "host", "?"), is_up ? "" : "(down)");
+        buf_addf(&names, " %s", text_or(voter, "host", "?"));
+        if (!is_up)
+            buf_adds(&names, json_path_is_true(voter, "standby") ? "(standby)" : "(down)");
     }
     const char *planner = text_at(status, "planner.host");
     fprintf(to, "leader   %s", planner != NULL ? planner : "none");

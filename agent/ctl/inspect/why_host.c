@@ -52,7 +52,7 @@ static bool say_obstacle(struct why *w, const struct model_host *host)
 {
     switch (standby_find_obstacle(host)) {
     case STANDBY_VOTER:
-        why_add_line(w, "The host is awake because it is a voter, and voters always stay awake.");
+        why_add_line(w, "The host is awake because it is a voter, and the quorum needs it.");
         return true;
     case STANDBY_NOT_ALLOWED:
         why_add_line(w, "The host is awake because %s.", standby_explain_why_not_allowed(host));

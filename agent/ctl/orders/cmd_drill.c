@@ -40,8 +40,8 @@ CLI_COMMAND(
     cmd_drill, struct drill_args, a, (.name = "drill", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein drill [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n\n"
     "Test that a host wakes from standby. Policies only put a host into standby after it has\n"
-    "passed this test. If the host is already in standby, it is only woken. A voter or a host\n"
-    "with running VMs cannot be put into standby. During a freeze, the test does not start.\n\n"
+    "passed this test. If the host is already in standby, it is only woken. The host must run\n"
+    "no VMs, and a voter needs reserve=standby. During a freeze, the test does not start.\n\n"
     "Requires the operator or admin role. skein power enable drains and tests all hosts. To test\n"
     "a host's fence devices instead, use skein fence drill.\n\n" SELF_APPROVAL_HELP,
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
@@ -85,10 +85,10 @@ CLI_COMMAND(
     cmd_host_standby, struct drill_args, a,
     (.name = "host standby", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein host standby [--reason TEXT] [--yes] [--wait[=SECONDS]] HOST\n\n"
-    "Put a host into standby. The host must run no VMs, must not be a voter, and must have\n"
-    "passed a wake test (skein drill). Skein wakes the host when its capacity is needed, unless\n"
-    "the host has the tag standby=keep. Requires the operator or admin "
-    "role.\n\n" SELF_APPROVAL_HELP,
+    "Put a host into standby. The host must run no VMs, and must have passed a wake test\n"
+    "(skein drill). A voter also needs reserve=standby; see skein power enable. Skein wakes the\n"
+    "host when it is needed, unless the host has the tag standby=keep. Requires the operator or\n"
+    "admin role.\n\n" SELF_APPROVAL_HELP,
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein host standby --yes --wait hv4\n"))

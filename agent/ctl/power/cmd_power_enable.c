@@ -418,6 +418,8 @@ static int explain_no_saving(const struct enabling *e)
               stderr);
         return 1;
     }
+    if (sleeping_reserve_is_requested(e->params))
+        e->model->limits.reserve = SLEEPING_RESERVE_VALUE;
     _cleanup_(freep) char *why = standby_explain_why_no_host_qualifies(e->model);
     offer_sleeping_reserve(e);
     fflush(stdout);
@@ -446,7 +448,7 @@ static bool are_voters_ready(const struct enabling *e)
 {
     _cleanup_json_ json_t *status = fetch_optional(e->steps.cli, "/v1/status");
     JSON_EACH (voter, json_at(status, "voters"))
-        if (!json_path_is_true(voter, "up"))
+        if (!json_path_is_true(voter, "up") && !json_path_is_true(voter, "standby"))
             return false;
     return json_array_size(json_at(status, "voters")) == (size_t)e->voters &&
            text_at(status, "planner.host") != NULL && power_votes_have_moved(status, e->preferred);

@@ -148,7 +148,7 @@ static unsigned choose_operation(const struct hv_job *job)
     case HV_DISK_ABORT:
         return HOSTD_OP(DISK_ABORT);
     case HV_WAKE:
-        return HOSTD_OP(WAKE);
+        return job->ends_standby ? HOSTD_OP(WAKE_VOTER) : HOSTD_OP(WAKE);
     case HV_ADMIT:
         return job->move.starts ? HOSTD_OP(ADMIT_START) : HOSTD_OP(ADMIT);
     case HV_MIGRATE:

@@ -547,6 +547,25 @@ static void only_a_wake_up_needs_no_approval(void **state _unused_)
     assert_string_equal(host.mac, "52:54:00:12:34:56");
 }
 
+static void a_voter_is_woken_with_the_approval_of_its_standby(void **state _unused_)
+{
+#define WAKE_VOTER(name, standby)                                                                  \
+    RUN(.kind = HV_WAKE, .ends_standby = true, .move.to = name, .action = standby)
+    refused(WAKE_VOTER("hv2", NULL), ERR_DENIED, "");
+    refused(WAKE_VOTER("hv2", plan("balance", POWER("standby", "hv2"), NULL)), ERR_DENIED,
+            "0 of 1");
+    refused(WAKE_VOTER("hv3", approved(POWER("standby", "hv2"))), ERR_DENIED, "hv3");
+    refused(WAKE_VOTER("hv2", approved(LEAVES)), ERR_DENIED, "hv2");
+
+    /* The approval has expired by then, and the command may have to be repeated. */
+    Skein__StartAction *standby = approved(POWER("standby", "hv2"));
+    wall = NOW + 48 * HOUR;
+    assert_ok(WAKE_VOTER("hv2", CODEC_COPY(standby)), &err);
+    assert_ok(WAKE_VOTER("hv2", standby), &err);
+    assert_int_equal(host.kind, HV_WAKE);
+    assert_string_equal(host.move.to, "hv2");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -575,6 +594,7 @@ int main(void)
         TEST(the_firewall_opens_only_for_an_arriving_vm),
         TEST(only_an_admin_removes_the_start_gate),
         TEST(only_a_wake_up_needs_no_approval),
+        TEST(a_voter_is_woken_with_the_approval_of_its_standby),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
