@@ -11,24 +11,26 @@
 /* Each setting that `skein config show` lists needs a row here or in the next table. */
 static const struct {
     const char *key;
-    const char *values[VALUES_MAX]; /* none: the current time */
+    const char *values[VALUES_MAX];
+    msec ahead; /* without values, the setting is a time, this far in the future */
 } settings[] = {
-    {"limits.total", {"1", "2", "10"}},
-    {"limits.inflow_per_host", {"1", "2"}},
-    {"limits.outflow_per_host", {"1", "3"}},
-    {"limits.moves_per_hour", {"4", "100"}},
-    {"limits.min_gain", {"0.1", "2"}},
-    {"limits.min_up_s", {"60", "600"}},
-    {"plans.lifetime_s", {"120", "4h"}},
-    {"policies.evaluate_interval_s", {"20", "60"}},
-    {"policies.agreement", {"1", "2"}},
-    {"policies.hold_s", {"0", "30"}},
-    {"policies.drain", {ADMIN_DRAIN_POLICY}},
-    {"raft.wanted", {"3", "5"}},
-    {"breaker.reset_at", {NULL}},
-    {"storage.local", {"stay", "drain", "always"}},
-    {"ha.crash_restarts", {"1", "3"}},
-    {"ha.on_panic", {"restart"}},
+    {"limits.total", .values = {"1", "2", "10"}},
+    {"limits.inflow_per_host", .values = {"1", "2"}},
+    {"limits.outflow_per_host", .values = {"1", "3"}},
+    {"limits.moves_per_hour", .values = {"4", "100"}},
+    {"limits.min_gain", .values = {"0.1", "2"}},
+    {"limits.min_up_s", .values = {"60", "600"}},
+    {"plans.lifetime_s", .values = {"120", "4h"}},
+    {"policies.evaluate_interval_s", .values = {"20", "60"}},
+    {"policies.agreement", .values = {"1", "2"}},
+    {"policies.hold_s", .values = {"0", "30"}},
+    {"policies.drain", .values = {ADMIN_DRAIN_POLICY}},
+    {"raft.wanted", .values = {"3", "5"}},
+    {"breaker.reset_at", .ahead = 0},
+    {"power.paused_until", .ahead = 4 * ALL_MINUTE_MS},
+    {"storage.local", .values = {"stay", "drain", "always"}},
+    {"ha.crash_restarts", .values = {"1", "3"}},
+    {"ha.on_panic", .values = {"restart"}},
 };
 
 static const struct {
@@ -107,7 +109,9 @@ static json_t *draw_value(struct sim *s, size_t row)
     int n = 0;
     while (n < VALUES_MAX && settings[row].values[n] != NULL)
         n++;
-    return json_string(n > 0 ? settings[row].values[all_draw(s, n)] : TIME_TEXT(all_wall(s)));
+    if (n == 0)
+        return json_string(TIME_TEXT(all_wall(s) + settings[row].ahead));
+    return json_string(settings[row].values[all_draw(s, n)]);
 }
 
 json_t *all_draw_settings(struct sim *s, unsigned percent)
