@@ -24,9 +24,26 @@ char *qemu_process_read_arguments(pid_t pid)
     return buf_take(&all);
 }
 
+char *qemu_process_get_pid_file(const char *name)
+{
+    static const char special[] = "<>&\"'";
+    static const char *const entities[] = {"&lt;", "&gt;", "&amp;", "&quot;", "&apos;"};
+    struct buf path = {0};
+    buf_adds(&path, QEMU_RUN_DIRECTORY "/");
+    for (const char *c = name; *c != '\0'; c++) {
+        const char *found = strchr(special, *c);
+        if (found != NULL)
+            buf_adds(&path, entities[found - special]);
+        else
+            buf_add(&path, c, 1);
+    }
+    buf_adds(&path, ".pid");
+    return buf_take(&path);
+}
+
 int qemu_process_find(const char *name, const char *uuid, pid_t *ret, struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf(QEMU_RUN_DIRECTORY "/%s.pid", name);
+    _cleanup_(freep) char *path = qemu_process_get_pid_file(name);
     _cleanup_(freep) char *text = probe_read_text(path);
     if (text == NULL)
         return err_set(err, ERR_NOT_FOUND, "QEMU has no PID file in " QEMU_RUN_DIRECTORY);

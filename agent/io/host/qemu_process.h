@@ -12,6 +12,9 @@
 #define QEMU_RUN_DIRECTORY "/run/libvirt/qemu" /* libvirt's PID and status files */
 #define QEMU_DRIVER_PID_FILE QEMU_RUN_DIRECTORY "/driver.pid"
 
+/* libvirt escapes the name as in XML (virPidFileBuildPath). The caller frees the path. */
+char *qemu_process_get_pid_file(const char *name);
+
 /* Finds the process by libvirt's PID file, and verifies that it runs the VM with this UUID. */
 int qemu_process_find(const char *name, const char *uuid, pid_t *ret, struct err *err);
 

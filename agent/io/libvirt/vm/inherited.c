@@ -75,12 +75,12 @@ guarantee_set inherited_read_guarantees(const Skein__HostCapability *host)
 /* ---- a VM ---- */
 
 /* A running VM may have started under stricter settings than its host has now. */
-static guarantee_set judge_process(const Skein__VmDetail *vm)
+static guarantee_set judge_process(const char *name, const char *uuid)
 {
     pid_t pid;
     struct account account = {0};
     struct err ignored; /* the host's settings remain as evidence */
-    if (qemu_process_find(vm->name, vm->uuid, &pid, &ignored) < 0)
+    if (qemu_process_find(name, uuid, &pid, &ignored) < 0)
         return 0;
     _cleanup_(freep) char *arguments = qemu_process_read_arguments(pid);
     qemu_process_read_account(pid, &account.user, &account.group);
@@ -114,7 +114,7 @@ void inherited_describe(virDomainPtr dom, const char *text, const Skein__HostCap
         !text_is(virConnectGetType(virDomainGetConnect(dom)), "QEMU"))
         return;
     if (d->active)
-        has |= judge_process(d->vm);
+        has |= judge_process(virDomainGetName(dom), d->vm->uuid);
     _cleanup_(freep) char *migratable = NULL;
     if (xml_settings_need_migratable_xml(text))
         migratable = virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_MIGRATABLE | VIR_DOMAIN_XML_SECURE);

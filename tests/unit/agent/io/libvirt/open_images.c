@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/io/host/qemu_process.h"
 #include "agent/io/libvirt/storage/open_images.h"
 
 struct fixture {
@@ -127,6 +128,12 @@ static void an_unknown_identity_is_no_match(void **state)
     expect(f, "QEMU's descriptors are unreadable");
 }
 
+static void the_pid_file_has_an_escaped_name(void **state _unused_)
+{
+    _cleanup_(freep) char *path = qemu_process_get_pid_file("R&D's <vm>");
+    assert_string_equal(path, "/run/libvirt/qemu/R&amp;D&apos;s &lt;vm&gt;.pid");
+}
+
 #define WITH_FILES(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -134,6 +141,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_FILES(a_replaced_disk_blocks_until_it_returns),
         WITH_FILES(a_backing_file_may_be_deleted_but_not_replaced),
+        cmocka_unit_test(the_pid_file_has_an_escaped_name),
         WITH_FILES(an_open_file_needs_no_lock),
         WITH_FILES(each_layer_needs_its_own_descriptor),
         WITH_FILES(an_unknown_identity_is_no_match),
