@@ -123,8 +123,11 @@ static bool reports_outage(const struct sim *s, const json_t *finding, int vm)
 static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
 {
     struct all_vm *v = &s->all->vms[vm];
+    int host = ha_running_on(s, vm);
+    if (host >= 0 && all_is_well(s, host))
+        v->is_given_up = false;
     bool is_wanted = !s->ha->vms[vm].shut_down && !v->is_given_up && !v->is_deleted;
-    bool is_hidden = is_wanted && ha_running_on(s, vm) < 0;
+    bool is_hidden = is_wanted && host < 0;
     JSON_EACH (finding, health)
         is_hidden = is_hidden && !reports_outage(s, finding, vm);
     if (!all_watch(&v->finding_ms, is_hidden, elapsed, ALL_MINUTE_MS))

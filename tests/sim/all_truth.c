@@ -192,8 +192,10 @@ static void note_acknowledgement(struct sim *s, const char *about)
         bool is_on_host = record != NULL && text_is(record->host, about);
         if (host >= 0 && s->doms[host][vm].present)
             is_on_host = true; /* the acknowledgement may have deleted the record */
+        /* The user also gives up a VM that still runs on a host that is away. */
+        int runs_on = ha_running_on(s, vm);
         if (text_is(about, s->uuids[vm]) || is_on_host)
-            s->all->vms[vm].is_given_up = ha_running_on(s, vm) < 0;
+            s->all->vms[vm].is_given_up = runs_on < 0 || !all_is_well(s, runs_on);
     }
 }
 

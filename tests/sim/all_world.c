@@ -242,8 +242,6 @@ void all_note_domain(struct sim *s, int host, int vm, const struct dom *next)
     bool runs = next->present && next->state == SKEIN__VM_STATE__VM_RUNNING;
     if (ran != runs || (next->present && next->persistent && !last->present))
         v->ran_at[host] = s->now;
-    if (runs && !ran)
-        v->is_given_up = false;
     if (next->present && v->is_unborn)
         v->is_unborn = v->is_deleted = false;
 }

@@ -9,7 +9,12 @@
 /* The first agreed roster of a log says whether an earlier state was lost. It never changes. */
 static const struct trust_roots *list_roots(const struct trust *trust _unused_)
 {
-    static const struct trust_roots roots = {"machines", "users", "crl", "roster", 1, 1, 0};
+    static const struct trust_roots roots = {.machines = "machines",
+                                             .people = "users",
+                                             .crl = "crl",
+                                             .roster = "roster",
+                                             .revocations = 1,
+                                             .roster_version = 1};
     return &roots;
 }
 
