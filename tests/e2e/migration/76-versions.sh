@@ -9,6 +9,7 @@
 # runs: nightly
 # shellcheck disable=SC2046 # "as" prints several options
 set -eu
+export SKEIN_LAB_QEMU_ROOT=1 # post-copy needs the machine's sysctl vm.unprivileged_userfaultfd otherwise
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/mesh.sh"
