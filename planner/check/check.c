@@ -282,6 +282,8 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
     }
     const char *state = c->w.hosts[from].state, *own = text_of(c->w.vms[v].json, "drain_fallback");
     const char *ordered = own[0] != '\0' ? own : text_of(c->w.hosts[from].json, "drain_fallback");
+    if (strcmp(ordered, "restart") == 0) /* the start is not part of this plan */
+        ordered = "shutdown";
     if (!json_path_equals(c->w.vms[v].json, "state", "running") || in_flight(c, v))
         find(c, id, FIT_MOVABLE, "%s is not running, or is being migrated", name);
     if (text_of(c->w.vms[v].json, "manager")[0] != '\0' ||

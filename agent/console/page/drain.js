@@ -35,7 +35,7 @@ import { planParts } from './plan.js'
  */
 
 /** @type {[string, string][]} */
-const FALLBACKS = [['wait', 'Wait for it'], ['skip', 'Leave it on the host'], ['shutdown', 'Shut it down'], ['suspend', 'Suspend it']]
+const FALLBACKS = [['wait', 'Wait for it'], ['skip', 'Leave it on the host'], ['restart', 'Shut it down, and start it when the host is restored'], ['shutdown', 'Shut it down'], ['suspend', 'Suspend it']]
 
 /** The choice applies to one host, so that the next drain stops no VM by accident. */
 let chosen = { host: '', fallback: 'wait' }

@@ -209,6 +209,9 @@ void api_answer_reserved(struct api *api, struct api_context *c, const struct ca
 /* ---- api/roll.c ---- */
 
 json_t *api_roll(const struct api_context *c); /* JSON's null: there never was one */
+/* Refuses a fallback that a voter or a reachable host does not support. */
+int api_check_fallback_versions(const struct api_context *c, const struct fallbacks *fallbacks,
+                                struct err *err);
 int api_check_roll(const struct api_context *c, const struct roll_command *roll, struct err *err);
 
 /* ---- api/show.c, api/status.c ---- */

@@ -17,6 +17,7 @@
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/exclusion.h"
+#include "agent/core/state/stopped_vms.h"
 #include "planner/core/energy.h"
 #include "planner/core/model/policy_text.h"
 #include "proto/base/shell.h"
@@ -36,6 +37,15 @@ static void audit_refusal(struct api_context *c, const struct caller *caller,
 }
 
 /* ---- checks that need a view of the whole fleet, which only the leader has ---- */
+
+int api_check_fallback_versions(const struct api_context *c, const struct fallbacks *fallbacks,
+                                struct err *err)
+{
+    if (!drain_fallbacks_contain(fallbacks, STOPPED_VMS_FALLBACK))
+        return 0;
+    return view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_STOPPED_VMS,
+                                           "--fallback restart", "use --fallback shutdown", err);
+}
 
 /* What a drain says of single VMs: they are where it drains. */
 static int check_fallbacks(const struct api_context *c, const struct admin_command *order,
@@ -83,7 +93,8 @@ static int check_order(const struct api_context *c, const struct admin_command *
     if (order->keeps_ha && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_CLUSTER))
         return err_set(err, ERR_UNAVAILABLE,
                        "not all voters support --keep-ha yet; upgrade their agents");
-    if (check_fallbacks(c, order, err) < 0 || check_sleeping_voter(c, order, err) < 0)
+    if (check_fallbacks(c, order, err) < 0 || check_sleeping_voter(c, order, err) < 0 ||
+        api_check_fallback_versions(c, &order->fallbacks, err) < 0)
         return -(int)err->code;
     if ((order->verb == ADMIN_HOLD || order->verb == ADMIN_RELEASE_ALL ||
          order->verb == ADMIN_EXCEPT) &&

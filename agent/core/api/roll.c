@@ -66,6 +66,8 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
         return err_set(err, ERR_UNAVAILABLE,
                        "not all voters support --fallback for rolling updates yet: upgrade their "
                        "agents");
+    if (api_check_fallback_versions(c, &roll->terms.fallbacks, err) < 0)
+        return -(int)err->code;
     /* Any host may be a destination, which verifies the roll as the approval of the move. */
     unsigned version = roll->terms.has_fallbacks ? VIEW_SPEAKS_ROLL_FALLBACKS : VIEW_SPEAKS_ROLLS;
     FOR_EACH_VIEW_HOST (h, c->view)

@@ -97,7 +97,7 @@ static const struct command_member no_members[] = {{0}};
           .max = (limit), .format = &time_window)
 #define FALLBACK(checks) \
     TEXT("fallback", "What happens to a VM that cannot migrate (default: wait).", \
-         .choices = "wait skip shutdown suspend", .reader_checks = (checks))
+         .choices = "wait skip restart shutdown suspend", .reader_checks = (checks))
 
 MEMBERS(fallback_members,
     TEXT("vm", "The VM's name.", REQUIRED, .max = NAME_BYTES),

@@ -8,16 +8,16 @@
 /* In a command, or in what it says of one VM. */
 static int read_fallback(const json_t *o, char *ret, size_t size, struct err *err)
 {
-    static const char *const known[] = {"wait", "skip", "shutdown", "suspend"};
+    static const char *const known[] = {"wait", "skip", "restart", "shutdown", "suspend"};
     if (command_text(o, "fallback", false, ret, size, err) < 0)
         return -(int)err->code;
     if (ret[0] == '\0')
         snprintf(ret, size, "wait");
     if (texts_contain_n(known, ARRAY_SIZE(known), ret))
         return 0;
-    return err_set(err, ERR_UNSUPPORTED,
-                   "command: \"fallback\" is \"%s\": expected wait, skip, shutdown or suspend",
-                   ret);
+    return err_set(
+        err, ERR_UNSUPPORTED,
+        "command: \"fallback\" is \"%s\": expected wait, skip, restart, shutdown or suspend", ret);
 }
 
 int drain_fallbacks_parse(const json_t *command, struct fallbacks *ret, struct err *err)
@@ -49,6 +49,11 @@ int drain_fallbacks_parse(const json_t *command, struct fallbacks *ret, struct e
 bool drain_fallbacks_contain(const struct fallbacks *f, const char *what)
 {
     return FIND_BY_TEXT(f->vms, f->n, what, what) != NULL || strcmp(f->all, what) == 0;
+}
+
+bool drain_fallbacks_shut_down(const struct fallbacks *f)
+{
+    return drain_fallbacks_contain(f, "shutdown") || drain_fallbacks_contain(f, "restart");
 }
 
 void drain_fallbacks_store_in_host_record(const struct fallbacks *f, Skein__HostAdmin *r)

@@ -53,7 +53,7 @@ static int read_roll(const json_t *command, struct order *ret, struct err *err)
         return -(int)err->code;
     *ret = (struct order){
         .name = ROLL_TYPE, .policy = ADMIN_DRAIN_POLICY, .moves_per_hour = ROLL_MOVES_PER_HOUR};
-    ret->shuts_down = drain_fallbacks_contain(&terms.fallbacks, "shutdown");
+    ret->shuts_down = drain_fallbacks_shut_down(&terms.fallbacks);
     ret->suspends = drain_fallbacks_contain(&terms.fallbacks, "suspend");
     memcpy(ret->rolled, terms.hosts, sizeof ret->rolled);
     return 0;

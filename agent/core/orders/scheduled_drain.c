@@ -42,7 +42,7 @@ int scheduled_drain_read_order(const json_t *command, struct order *ret, struct 
                           .moves_per_hour = ORDER_MOVES_MAX};
     if (read_times(command, ret, err) < 0 || scheduled_drain_read(&terms, 0, drain, err) < 0)
         return -(int)err->code;
-    ret->shuts_down = drain_fallbacks_contain(&drain->fallbacks, "shutdown");
+    ret->shuts_down = drain_fallbacks_shut_down(&drain->fallbacks);
     ret->suspends = drain_fallbacks_contain(&drain->fallbacks, "suspend");
     for (size_t i = 0; i < drain->n_hosts; i++) {
         used +=

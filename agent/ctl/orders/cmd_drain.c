@@ -285,8 +285,9 @@ CLI_COMMAND(
            "raise a health warning if the drain takes longer than TIME"),
     OPTION("--fallback WHAT", a.fallbacks.texts,
            "what to do with VMs that cannot migrate: wait until they can (the\n"
-           "default), skip them, or shutdown or suspend (to disk) after all\n"
-           "migrations"),
+           "default), skip them, or stop them after all migrations. restart\n"
+           "starts them again when you restore the host; after shutdown or\n"
+           "suspend (to disk), they stay off"),
     HELP_ENTRY("--fallback VM=WHAT", "override the fallback for one VM (repeatable)"),
     OPTION("--include-shut-off", a.include_shut_off,
            "also migrate the VMs that are shut off, for example to retire the\n"
@@ -322,7 +323,7 @@ CLI_COMMAND(
              "  skein drain --at \"sat 06:00\" hv3\n"
              "  skein drain --follow hv3\n"
              "  skein drain --domain dc1/r7 --concurrency 5 --wait=7200\n"
-             "  skein drain --fallback skip --fallback gpu1=shutdown hv3\n"
+             "  skein drain --fallback skip --fallback gpu1=restart hv3\n"
              "  skein drain --include-shut-off --wait hv3\n"
              "  skein drain --site ams --to-site fra --dry-run --page forecast.html\n"
              "  skein drain --site ams --to-site fra --together app --wait\n"))

@@ -110,7 +110,7 @@ static int check_fallbacks(const struct cli *cli, struct drain_fallbacks *f)
         const char *equals = strrchr(*text, '=');
         if (strcmp(equals != NULL ? equals + 1 : *text, "skip") == 0)
             return cli_usage(cli, "--fallback skip is not possible, because the program runs only "
-                                  "on an empty host; use shutdown or suspend, or omit the host");
+                                  "on an empty host; use --fallback restart, or omit the host");
     }
     return drain_fallbacks_check(cli, f);
 }
@@ -148,7 +148,7 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "some hosts cannot be drained; list only the other hosts, or start with --force "
-                   "or --fallback");
+                   "or --fallback restart");
 }
 
 static int sign_roll(const struct cli *cli, const struct start_args *a, json_t *command,
@@ -213,8 +213,9 @@ static CLI_COMMAND(
     OPTION("--away TIME", a.away, "how long a host may be unreachable (default: 15m)"),
     OPTION("--settle TIME", a.settle, "how long a host must stay healthy (default: 10s)"),
     OPTION("--fallback WHAT", a.fallbacks.texts,
-           "what to do with VMs that cannot migrate: wait (the default), or\n"
-           "shutdown or suspend (to disk); they are not started again.\n"
+           "what to do with VMs that cannot migrate: wait (the default),\n"
+           "restart (shut down, and start after the host's update), or\n"
+           "shutdown or suspend (to disk), after which they stay off.\n"
            "VM=WHAT sets the fallback of one VM (repeatable)"),
     OPTION("--dry-run", a.dry_run, "print the forecast without starting the update"),
     OPTION("--force", a.force, "start even if some hosts cannot be drained now; they go last"),

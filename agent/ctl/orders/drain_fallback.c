@@ -3,17 +3,18 @@
 #include "agent/ctl/orders/drain.h"
 #include "proto/canon.h"
 
-static const char *const known[] = {"wait", "skip", "shutdown", "suspend"};
+static const char *const known[] = {"wait", "skip", "restart", "shutdown", "suspend"};
 
 int drain_fallbacks_check(const struct cli *cli, struct drain_fallbacks *f)
 {
     for (const char **text = f->texts; *text != NULL; text++) {
         const char *equals = strrchr(*text, '='), *what = equals != NULL ? equals + 1 : *text;
         if (!texts_contain_n(known, ARRAY_SIZE(known), what) || equals == *text)
-            return cli_usage(cli,
-                             "--fallback %.64s: must be wait, skip, shutdown or suspend; for one "
-                             "VM, use the form web1=shutdown",
-                             *text);
+            return cli_usage(
+                cli,
+                "--fallback %.64s: must be wait, skip, restart, shutdown or suspend; for one "
+                "VM, use the form web1=restart",
+                *text);
         if (equals == NULL && f->all != NULL)
             return cli_usage(cli,
                              "--fallback %s conflicts with %s; to set the fallback of one VM, use "

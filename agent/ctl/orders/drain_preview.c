@@ -8,6 +8,7 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
+#include "proto/refusals.h"
 
 bool drain_names(const struct drain_hosts *hosts, const char *name)
 {
@@ -97,6 +98,22 @@ static void print_sum(FILE *to, const json_t *preview)
         fputs("no VMs are running on these hosts\n", to);
 }
 
+static void recommend_restart(FILE *to, const json_t *blocked)
+{
+    JSON_EACH (one, blocked) {
+        if (json_path_equals(one, "fallback", "restart") ||
+            json_path_equals(one, "fallback", "skip"))
+            continue;
+        /* No fallback stops a VM for a reason that can pass. */
+        if (!refusal_is_final(text_of(one, "code")))
+            continue;
+        fputs("with --fallback restart, Skein shuts down the VMs that cannot move, and starts them "
+              "when you restore the host\n",
+              to);
+        return;
+    }
+}
+
 void drain_print_preview(FILE *to, const json_t *raw, bool full)
 {
     _cleanup_json_ json_t *preview = text_sanitize_json_copy(raw);
@@ -115,6 +132,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
                 text_or(one, "host", "?"), text_or(one, "code", "?"), text_or(one, "message", "?"),
                 text_at(one, "relax") != NULL ? "; it could move if: " : "", text_of(one, "relax"),
                 text_or(one, "fallback", "wait"));
+    recommend_restart(to, blocked);
     shut_off_print(to, json_object_get(preview, "shut_off"));
     ha_risk_print_warnings(to, raw, "after this drain");
     fflush(to);

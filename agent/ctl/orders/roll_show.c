@@ -37,9 +37,12 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
     plan_print_cautions(to, forecast, "");
     JSON_EACH (one, json_object_get(forecast, "stopped")) {
         bool is_saved = json_path_equals(one, "fallback", "suspend");
-        fprintf(to, "VM %s will be %s on %s, and is not started again: %s\n",
-                text_or(one, "vm", "?"), is_saved ? "saved" : "shut down",
-                text_or(one, "host", "?"), text_or(one, "message", "?"));
+        bool restarts = json_path_equals(one, "fallback", "restart");
+        fprintf(to, "VM %s will be %s on %s, and %s: %s\n", text_or(one, "vm", "?"),
+                is_saved ? "saved" : "shut down", text_or(one, "host", "?"),
+                restarts ? "started again after the host's update"
+                         : "is not started again (unlike with --fallback restart)",
+                text_or(one, "message", "?"));
     }
     JSON_EACH (one, json_object_get(forecast, "blocked")) {
         const char *vm = text_at(one, "vm");

@@ -4,7 +4,7 @@
 
 const char *drain_fallback_get_action(const char *fallback)
 {
-    if (text_is(fallback, "shutdown"))
+    if (text_is(fallback, "shutdown") || text_is(fallback, "restart"))
         return "shutdown";
     if (text_is(fallback, "suspend"))
         return "suspend";

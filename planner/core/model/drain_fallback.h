@@ -2,6 +2,7 @@
  *
  *   wait, skip   nothing
  *   shutdown     shuts the VM down
+ *   restart      does the same, and the leader starts the VM when the host is in service again
  *   suspend      saves the VM to disk */
 #ifndef SKEIN_PLANNER_CORE_MODEL_DRAIN_FALLBACK_H
 #define SKEIN_PLANNER_CORE_MODEL_DRAIN_FALLBACK_H

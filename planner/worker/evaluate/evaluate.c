@@ -338,6 +338,9 @@ static enum plan_action_type fallback_of(const struct evaluation *e,
     const char *ordered = vm->drain_fallback != NULL ? vm->drain_fallback : host->drain_fallback;
     if (!drain_fallback_stops(ordered))
         return PLAN_MIGRATE;
+    /* A shutdown deletes a transient VM, so it could not start again. */
+    if (text_is(ordered, "restart") && vm->persistent == TRI_NO)
+        return PLAN_MIGRATE;
     return text_is(drain_fallback_get_action(ordered), "suspend") ? PLAN_SUSPEND : PLAN_SHUTDOWN;
 }
 

@@ -3,7 +3,7 @@
 # down, or saved; without such an order they stay and run. It may say otherwise of single VMs.
 #
 # needs: simulated
-# duration: 28
+# duration: 55
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
@@ -55,6 +55,8 @@ check "the VM starts, as after a reboot" sim ctl vm hv1 start 00000000-0000-4000
 check "which the leader sees" wait_until 20 vm_is gpu1 running hv1
 sleep 8
 check "the drain does not stop it again" eval 'skein plan list -o json | jq -e "all(.plans[]; .state != \"PENDING_APPROVAL\")"'
+check "a repeated drain with the fallback restart" ordered --fallback restart hv1
+check "stops it after an approval" eval 'approve && wait_until 60 vm_is gpu1 stopped hv1'
 
 check "a drain without such an order" ordered --fallback skip hv2
 sleep 4
@@ -78,10 +80,15 @@ check "the VM is saved" wait_until 20 vm_is gpu2 stopped hv2
 
 # ---- a rolling update
 check "the drained hosts are restored" skein restore --no-return hv1 hv2 $(as operator)
+check "which starts the VM with the fallback restart" wait_until 60 vm_is gpu1 running hv1
+check "but not the one with the fallback shutdown" vm_is gpu3 stopped hv2
 roll() { skein roll start --program patch --settle 1 "$@" $(as admin) hv3; }
 check "a rolling update refuses a host with such a VM" prints "VM gpu4: DEVICE" exits 1 roll
 check "and cannot leave the VM running" exits 2 roll --fallback skip
 check "its forecast names the VM that a fallback stops" wait_until 10 prints "VM gpu4 will be shut down" roll --dry-run --fallback shutdown
+check "with the fallback restart, it completes" roll --fallback gpu4=restart --wait=120
+check "and starts the VM again" wait_until 60 vm_is gpu4 running hv3
+check "after it had shut the VM down" audited hv3 shutdown.succeeded
 check "with a fallback, it completes without an approval" roll --fallback gpu4=suspend --wait=120
 check "and has saved the VM" vm_is gpu4 stopped hv3
 check "the other VM has migrated" eval '[[ $(vm_state web1) == "running hv"[12] ]]'
