@@ -38,7 +38,7 @@ static json_t *draw_windows(struct sim *s, const json_t *command _unused_)
 
 static json_t *draw_fallbacks(struct sim *s, const json_t *command)
 {
-    static const char *const choices[] = {"wait", "shutdown", "suspend", "skip"};
+    static const char *const choices[] = {"wait", "restart", "shutdown", "suspend", "skip"};
     int n_choices = ARRAY_SIZE(choices) - json_path_equals(command, "type", "roll");
     json_t *list = json_array();
     for (int vm = 0; vm < s->n_vms; vm++) {

@@ -117,13 +117,32 @@ static bool is_drain_due(const struct sim *s, int vm, int host)
     return all_may_migrate(s, &work) && all_has_destination(s, &work, host);
 }
 
+/* A drain stops a VM only once, and not after the host's update has begun. */
+static bool has_fallback_ended(const struct sim *s, int vm, int host)
+{
+    const char *name = s->hosts[host].name;
+    const Skein__HostAdmin *drain = admin_host(state_admin(s->witness), name);
+    const Skein__RollHost *update = roll_host(state_roll(s->witness), name);
+    if (update != NULL && update->stage == ROLL_STAGE(WORKS))
+        return true;
+    FOR_EACH_PLAN (p, s->witness)
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+            if (!plan_move_stops(i->move) || !text_is(i->move->uuid, s->uuids[vm]))
+                continue;
+            if (p->made_at >= (msec)drain->since_ms &&
+                plan_item_state(i) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+                return true;
+        }
+    return false;
+}
+
 /* The fallback applies after all migrations have finished. */
 static bool is_fallback_due(const struct sim *s, int vm, int host)
 {
     const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
     if (!is_draining(s, host) || s->all->vms[vm].kind != KIND_IMMOVABLE)
         return false;
-    if (!all_fallback_stops(s, host, vm))
+    if (!all_fallback_stops(s, host, vm) || has_fallback_ended(s, vm, host))
         return false;
     for (int other = 0; other < s->n_vms; other++)
         if (ha_running_on(s, other) == host && s->all->vms[other].kind != KIND_IMMOVABLE)

@@ -114,7 +114,8 @@ static void note_permit(struct sim *s, const struct plan *p, const struct plan_m
     struct ha_sim_vm *vm = &s->ha->vms[sim_vm_index(s, m->uuid)];
     if (plan_move_stops(m) && text_is(p->body->class, "drain"))
         vm->shut_down = true;
-    if (m->type == PLAN_START && text_is(p->body->class, "user"))
+    /* The class "start" ends the shutdown of the fallback "restart". */
+    if (m->type == PLAN_START && list_has_word("user start", ' ', p->body->class))
         vm->start_requested = true;
 }
 
