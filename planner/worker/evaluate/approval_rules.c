@@ -155,7 +155,8 @@ static struct model_rule make_avoidance(const struct approval_rules *rules, int 
 bool approval_rules_avoid_delays(const struct approval_rules *rules, struct model *m)
 {
     int n_before = m->n_rules;
-    struct model_rule *all = arena_array(&m->arena, (size_t)(m->n_rules + rules->n), sizeof *all);
+    struct model_rule *all =
+        arena_array(&m->arena, (size_t)m->n_rules + (size_t)rules->n, sizeof *all);
     for (int i = 0; i < m->n_rules; i++)
         all[i] = m->rules[i];
     m->rules = all;
