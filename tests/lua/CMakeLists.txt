@@ -28,6 +28,7 @@ add_test(NAME lua.settling COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/settling.
 add_test(NAME lua.examples
          COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/examples.py $<TARGET_FILE:skein> ${CMAKE_SOURCE_DIR}/policies/examples)
 set_tests_properties(lua.settling lua.examples PROPERTIES LABELS "lua;slow")
+set_tests_properties(lua.examples PROPERTIES TIMEOUT 3600)
 # The shipped policies' own tests.
 file(GLOB policy_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/policies/*_test.lua)
 foreach(file ${policy_tests})

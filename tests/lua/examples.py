@@ -69,7 +69,7 @@ def find_faults(skein: str, example: pathlib.Path) -> list[str]:
     if not manifests or "settling" not in manifests[0]:
         return [done.stderr + done.stdout]
     report = manifests[0]["settling"]
-    faults = report["errors"] + report["conflicts"] + find_harm(fleet, report["moves"])
+    faults: list[str] = report["errors"] + report["conflicts"] + find_harm(fleet, report["moves"])
     return faults + [text for text in report["warnings"] if "overloaded" in text]
 
 

@@ -20,7 +20,7 @@ void api_add_stopped_vm_findings(const struct api_context *c, json_t *health)
         api_add_finding(health, CHECK_VM_NOT_STARTED, r->vm, api_text(text));
         n_findings++;
     }
-    const char *obstacle = leader_get_needs(c->duty)->start_obstacle;
+    const char *obstacle = c->duty != NULL ? leader_get_needs(c->duty)->start_obstacle : NULL;
     if (obstacle != NULL)
         api_add_finding(health, CHECK_VM_NOT_STARTED, "", api_text(obstacle));
 }
