@@ -9,6 +9,7 @@
 #include "proto/json_write.h"
 
 #define BALANCER "balance"
+#define OFFICE_HOURS "office_hours"
 
 /* ---- the fleet ---- */
 
@@ -101,9 +102,9 @@ json_t *estimator_describe_night(const struct estimator *e)
 /* ---- the policies ---- */
 
 /* Steals the value. */
-static void set_default(json_t *params, const char *name, json_t *value)
+static void set_default(json_t *params, const char *policy, const char *name, json_t *value)
 {
-    _cleanup_(freep) char *qualified = xasprintf(ESTIMATE_POLICY ".%s", name);
+    _cleanup_(freep) char *qualified = xasprintf("%s.%s", policy, name);
     if (json_object_get(params, name) == NULL && json_object_get(params, qualified) == NULL)
         json_object_set(params, qualified, value);
     json_decref(value);
@@ -122,10 +123,13 @@ int estimator_load(struct estimator *e, int max_moves, struct err *err)
         o->typed_params[i] = e->request->typed_params[i];
     for (const char *const *path = paths; *path != NULL; path++)
         ARRAY_PUSH(o->paths, o->n_paths, xstrdup(*path));
+    if (texts_contain(paths, OFFICE_HOURS))
+        set_default(o->params, OFFICE_HOURS, "zone", json_string(e->zone));
     if (texts_contain(paths, ESTIMATE_POLICY)) {
-        set_default(o->params, "zone", json_string(e->zone));
+        set_default(o->params, ESTIMATE_POLICY, "zone", json_string(e->zone));
         if (max_moves > 0)
-            set_default(o->params, "max_moves", json_integer(MIN(max_moves, ESTIMATE_MOVES_MAX)));
+            set_default(o->params, ESTIMATE_POLICY, "max_moves",
+                        json_integer(MIN(max_moves, ESTIMATE_MOVES_MAX)));
     }
     b->o = o;
     if (backtest_load(b, err) < 0)
