@@ -14,6 +14,7 @@
  *   all_members.c    draws their optional members from the product's schema
  *   all_bursts.c     scripts that fill a queue
  *   all_progress.c   invariant P: approved, feasible work starts within a minute
+ *   all_quorum.c     the sleeping voter, and invariant P for the quorum
  *   all_excuses.c    what is feasible, and what may delay it
  *   all_effects.c    invariant T for the replicated state: a successful command has had its effect
  *   all_truth.c      invariant T for the machines
@@ -48,6 +49,7 @@
     X(P_WAKE, "P10", "a host wakes if the running hosts are saturated") \
     X(P_FALLBACK, "P11", "a drain stops a VM that cannot move, if its fallback says so") \
     X(P_RELIEF, "P12", "the optimising policy relieves a saturated host") \
+    X(P_QUORUM, "P13", "the sleeping voter restores a lost quorum") \
     X(T_STATE, "T1", "an accepted command has changed the replicated state") \
     X(T_RESTRICTION, "T2", "no migration begins against a freeze or a cordon") \
     X(T_ACTION, "T3", "a successful action has taken place") \
@@ -94,7 +96,8 @@
     X(WITH_HOST_FAULTS, "host-faults", 65) \
     X(WITH_AGENT_FAULTS, "agent-faults", 50) \
     X(WITH_PARTITIONS, "partitions", 40) \
-    X(WITH_JOB_FAULTS, "job-faults", 40)
+    X(WITH_JOB_FAULTS, "job-faults", 40) \
+    X(WITH_SLEEPING_VOTER, "sleeping-voter", 20)
 
 #define ALL_CONSTANT(constant, ...) constant,
 enum all_check { ALL_CHECKS(ALL_CONSTANT) ALL_CHECK_COUNT };
@@ -111,6 +114,7 @@ enum all_feature { ALL_FEATURES(ALL_CONSTANT) ALL_FEATURE_COUNT };
 #define ALL_STEP_MS 2000     /* between two runs of the checks */
 #define ALL_NOTICED_MS 20000 /* by then the leader knows of a change */
 #define ALL_RULED_VMS 3      /* placement rules name the first VMs, which users never delete */
+#define ALL_SPARE_VOTER 1    /* the voter that is prepared for standby */
 #define ALL_ADMIN "dora"
 #define ALL_TICKET "CHG1"
 #define ALL_VM_TAG "tier" /* see ha_sim_vm.is_gold */
@@ -220,6 +224,8 @@ struct all_sim {
     int n_burst_commands;
     msec burst_sent_at;
     uint64_t term;
+    int sleeping_voter; /* it has been in standby since the last quorum; -1: none */
+    msec quorum_ms;
     msec leaderless_at, listed_at, frozen_since, ha_frozen_since, cancel_ms, wake_ms;
 
     uint64_t awaited; /* the token of the open request */
@@ -299,6 +305,7 @@ bool all_room_is_cool(const struct all_room *room);
 bool all_is_powered(const struct sim *s, int host);
 /* The host has been running and connected to the leader for ALL_NOTICED_MS. */
 bool all_is_well(const struct sim *s, int host);
+bool all_has_quorum(const struct sim *s);
 bool all_has_stable_leader(const struct sim *s);
 bool all_is_frozen(const struct sim *s);
 bool all_is_ha_frozen(const struct sim *s);                     /* by a freeze without --keep-ha */
@@ -313,6 +320,12 @@ void all_note_domain(struct sim *s, int host, int vm, const struct dom *next);
 /* Decides the migration's fate and duration. */
 void all_begin_migration(struct sim *s, struct migration *m);
 void all_run_roll_task(struct sim *s, struct sim_host *h, const struct effect *e);
+
+/* ---- all_quorum.c ---- */
+
+bool all_is_spare_voter(const struct sim *s, int host);
+void all_let_reserve_sleep(struct sim *s); /* before the agents start */
+void all_check_quorum(struct sim *s);
 
 /* ---- all_faults.c ---- */
 

@@ -73,7 +73,8 @@ static bool is_cordoned(const struct sim *s, int host)
 
 static bool is_spare(const struct sim *s, int host)
 {
-    return all_is_powered(s, host) && all_count_vms(s, host) == 0 && !all_is_voter(s, host);
+    bool must_vote = all_is_voter(s, host) && !s->all->has[WITH_SLEEPING_VOTER];
+    return all_is_powered(s, host) && all_count_vms(s, host) == 0 && !must_vote;
 }
 
 static bool is_away(const struct sim *s, int host)
@@ -308,7 +309,8 @@ static bool fill_ha_enable(struct sim *s, json_t *command)
     json_t *fencers = json_array();
     int n_fencers = s->all->has[WITH_STANDBY] ? s->n_voters : s->n_hosts; /* they stay awake */
     for (int i = 0; i < n_fencers; i++)
-        json_array_append_new(fencers, json_string(s->hosts[i].name));
+        if (!all_is_spare_voter(s, i))
+            json_array_append_new(fencers, json_string(s->hosts[i].name));
     put(command, "fencers", fencers);
     return ha_consent(state_ha(s->witness)) == NULL;
 }

@@ -21,10 +21,15 @@ static void draw_size(struct sim *s)
         s->n_hosts = (int)all_between(s, 7, ALL_HOSTS_MAX);
         all->has[WITH_LOAD] = true; /* or else nothing would need the sleeping hosts */
     }
+    if (all->has[WITH_SLEEPING_VOTER]) {
+        s->n_hosts = all_percent(s, 70) ? 3 : 4;
+        all->is_mostly_asleep = false;
+    }
     if (s->conf.hosts != 0)
         s->n_hosts = MIN(s->conf.hosts, ALL_HOSTS_MAX);
     s->n_voters = s->n_hosts >= 3 ? 3 : 1;
     all->has[WITH_WITNESS] &= s->n_hosts >= 3;
+    all->has[WITH_SLEEPING_VOTER] &= s->n_hosts >= 3;
     all->has[WITH_VOTERS] &= s->n_hosts >= 3;
     all->has[WITH_SITES] &= s->n_hosts >= 3 + REMOTE_HOSTS;
 }
@@ -49,7 +54,7 @@ static void draw_retired_hosts(struct sim *s)
     bool is_mixed = all_percent(s, 25);
     for (int i = s->n_hosts - n_retired; i < s->n_hosts; i++)
         s->all->hosts[i].service = is_mixed ? draw_retirement(s) : kind;
-    if (all_count_serving_hosts(s) >= 3 && all_percent(s, 20))
+    if (all_count_serving_hosts(s) >= 3 && all_percent(s, 20) && !all_is_spare_voter(s, 1))
         s->all->hosts[1].service = draw_retirement(s);
 }
 
@@ -111,7 +116,8 @@ static void draw_vms(struct sim *s)
 {
     unsigned percent_local = all_percent(s, 25) ? 100 : 25;
     unsigned percent_gold = all_percent(s, 50) ? 10 : 35;
-    s->n_vms = MIN(VMS_MAX, VMS_PER_HOST * all_count_serving_hosts(s));
+    int n_awake = all_count_serving_hosts(s) - s->all->has[WITH_SLEEPING_VOTER];
+    s->n_vms = MIN(VMS_MAX, VMS_PER_HOST * n_awake);
     for (int vm = 0; vm < s->n_vms; vm++) {
         struct all_vm *v = &s->all->vms[vm];
         /* The first VM always exists, so that every rule with the tag matches a VM. */
@@ -155,6 +161,8 @@ void all_draw_layout(struct sim *s)
     /* A full queue matters only if urgent work arrives. */
     if (s->all->has[WITH_BURSTS])
         s->all->has[WITH_HA] = s->all->has[WITH_HOST_FAULTS] = true;
+    if (s->all->has[WITH_SLEEPING_VOTER])
+        s->all->has[WITH_STANDBY] = s->all->has[WITH_POLICIES] = true;
     draw_size(s);
     if (s->all->has[WITH_RETIRED])
         draw_retired_hosts(s);

@@ -212,7 +212,7 @@ static void check_voter(struct sim *s, int host)
         if (!all_is_voter(s, i) && is_suitable && (all_is_well(s, i) || can_wake))
             has_successor = true;
     }
-    bool is_dead = all_is_voter(s, host) && !all_is_powered(s, host) && all_is_open(s, host);
+    bool is_dead = all_is_voter(s, host) && s->ha->hosts[host].off && all_is_open(s, host);
     bool is_due = is_dead && has_successor && all_has_stable_leader(s) && !all_is_frozen(s);
     msec limit = s->hosts[0].conf.voters_patience + s->days->wake_ms + ALL_MINUTE_MS;
     s->all->judged[P_VOTER] |= is_due;

@@ -71,6 +71,7 @@ static void check_step(struct sim *s, struct later *l)
     all_copy_rules(s);
     all_spread_revocations(s);
     all_check_progress(s);
+    all_check_quorum(s);
     all_check_cancellations(s);
     all_note_overlaps(s);
     l->again = ALL_STEP_MS;
@@ -111,6 +112,12 @@ void all_finish_drills(struct sim *s)
     }
 }
 
+static void send_to_spare_voter(struct sim *s, const char *type)
+{
+    all_send(s, json_pack("{s:s, s:s}", "type", type, "host", s->hosts[ALL_SPARE_VOTER].name));
+    all_finish_drills(s);
+}
+
 static void run_drills(struct sim *s)
 {
     msec wake_ms = s->days->wake_ms;
@@ -119,6 +126,8 @@ static void run_drills(struct sim *s)
         if (all_serves(s, i))
             all_send(s, json_pack("{s:s, s:s}", "type", "drill", "host", s->hosts[i].name));
     all_finish_drills(s);
+    if (s->all->has[WITH_SLEEPING_VOTER])
+        send_to_spare_voter(s, "drill");
     s->days->wake_ms = wake_ms;
     for (int i = 0; i < s->n_hosts; i++) {
         if (s->ha->hosts[i].bmc == BMC_NONE || all_is_retired(s, i))
@@ -152,7 +161,7 @@ static int draw_homes(struct sim *s, int ret[ALL_HOSTS_MAX])
     /* A policy can put a host into standby during the drills. */
     for (int i = 0; i < s->n_hosts && n < n_used; i++) {
         int host = (first + i) % s->n_hosts;
-        if (all_serves(s, host) && !s->hosts[host].asleep)
+        if (all_serves(s, host) && !s->hosts[host].asleep && !all_is_spare_voter(s, host))
             ret[n++] = host;
     }
     return n;
@@ -205,6 +214,8 @@ static void set_up(struct sim *s)
             all_send(s, json_pack("{s:s, s:s}", "type", "standby", "host", s->hosts[i].name));
     if (s->all->is_mostly_asleep)
         all_finish_drills(s);
+    if (s->all->has[WITH_SLEEPING_VOTER])
+        send_to_spare_voter(s, "standby");
     days_skip_to_hour(s, EVENING_HOUR);
     sim_wait(s, 10000);
     all_reseed(s, CHOICE_SET_UP + 1);

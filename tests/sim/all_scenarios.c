@@ -365,7 +365,81 @@ static void commands_while_voter_is_down(struct sim *s)
                                     "SKEIN_HOST_SILENT", "about", "hv1", "seconds", 60)));
 }
 
+/* ---- a sleeping voter ---- */
+
+static int find_leader_beside_sleeper(struct sim *s)
+{
+    EXPECT_WITHIN(s, 2 * MINUTE, s->hosts[ALL_SPARE_VOTER].asleep && all_has_stable_leader(s));
+    run_for(s, MINUTE);
+    EXPECT(s, !has_finding(s, "SKEIN_NO_FAULT_TOLERANCE") && !has_finding(s, "SKEIN_VOTER_DOWN"));
+    return s->agreement.leader == HV1 ? HV1 : HV3;
+}
+
+static void expect_quorum_to_return(struct sim *s)
+{
+    EXPECT_WITHIN(s, ALL_NOTICED_MS, !all_has_quorum(s));
+    EXPECT_WITHIN(s, s->days->wake_ms + 2 * MINUTE, all_has_stable_leader(s));
+}
+
+static void leader_fails_beside_sleeper(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[find_leader_beside_sleeper(s)], 10 * MINUTE);
+    expect_quorum_to_return(s);
+}
+
+static void follower_fails_beside_sleeper(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[find_leader_beside_sleeper(s) == HV1 ? HV3 : HV1], 10 * MINUTE);
+    expect_quorum_to_return(s);
+}
+
+static void link_breaks_beside_sleeper(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    network_cut(s->net, HV1, HV3, s->now + 10 * MINUTE);
+    network_cut(s->net, HV3, HV1, s->now + 10 * MINUTE);
+    expect_quorum_to_return(s);
+}
+
+/* The restarted agent cannot apply its log, so it has only its journal. */
+static void survivor_restarts_beside_sleeper(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    ha_power_off(s, &s->hosts[HV1], 10 * MINUTE);
+    agent_crash(s, &s->hosts[HV3], AGENT_RESTART_MS);
+    expect_quorum_to_return(s);
+}
+
+static void freeze_keeps_voter_asleep(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 600)));
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_NO_FAULT_TOLERANCE"));
+    run_for(s, ALL_STEP_MS); /* the follower learns that the freeze is committed */
+    ha_power_off(s, &s->hosts[HV1], 10 * MINUTE);
+    run_for(s, 5 * MINUTE);
+    EXPECT(s, s->hosts[ALL_SPARE_VOTER].asleep);
+    EXPECT_WITHIN(s, 5 * MINUTE + s->days->wake_ms, !s->hosts[ALL_SPARE_VOTER].asleep);
+}
+
+static void drain_wakes_sleeper(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    send_for_hosts(s, "drain", HV3);
+    EXPECT_WITHIN(s, s->days->wake_ms + MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep);
+}
+
+#define SLEEPER "standby api-1 sleeping-voter"
+
 static const struct all_scenario scenarios[] = {
+    {"leader-fails-beside-sleeper", 3, SLEEPER " ha", "1133", .play = leader_fails_beside_sleeper},
+    {"follower-fails-beside-sleeper", 3, SLEEPER " ha", "1133",
+     .play = follower_fails_beside_sleeper},
+    {"link-breaks-beside-sleeper", 3, SLEEPER " ha", "1133", .play = link_breaks_beside_sleeper},
+    {"witness-restarts-beside-sleeper", 3, SLEEPER " ha witness", "11",
+     .play = survivor_restarts_beside_sleeper},
+    {"freeze-keeps-voter-asleep", 3, SLEEPER, "1133", .play = freeze_keeps_voter_asleep},
+    {"drain-wakes-sleeper", 3, SLEEPER, "11", .play = drain_wakes_sleeper},
     {"evacuation-beside-retired-hosts", 6, "cooling", "111123",
      .play = evacuation_beside_retired_hosts, .arrange = retire_last_three},
     {"wake-beside-retired-hosts", 9, "standby api-1", "111122223333",

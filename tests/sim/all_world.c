@@ -22,7 +22,8 @@ static void make_policies(struct sim *s)
     static const char *const optimisers[] = {"night_consolidation", "night_consolidation",
                                              "consolidation", "balance"};
     struct days_sim *days = s->days;
-    int optimiser = s->conf.all_scenario != NULL ? 0 : all_draw(s, ARRAY_SIZE(optimisers));
+    bool needs_night = s->conf.all_scenario != NULL || s->all->has[WITH_SLEEPING_VOTER];
+    int optimiser = needs_night ? 0 : all_draw(s, ARRAY_SIZE(optimisers));
     if (s->all->has[WITH_POLICIES])
         days_add_policy(days, optimisers[optimiser], NULL, DAYS_MANUAL);
     if (s->all->has[WITH_ROOMS])
@@ -68,6 +69,9 @@ void all_make_world(struct sim *s)
             s->ha->hosts[i].bmc = all_is_witness(s, i) ? BMC_NONE : BMC_WORKS;
     }
     all_apply_defaults(s);
+    s->all->sleeping_voter = -1;
+    if (s->all->has[WITH_SLEEPING_VOTER])
+        all_let_reserve_sleep(s);
     if (s->conf.all_scenario != NULL && s->conf.all_scenario->arrange != NULL)
         s->conf.all_scenario->arrange(s);
 }
@@ -156,7 +160,7 @@ static bool reaches_leader(const struct sim *s, int host)
     return s->agreement.leader >= 0 && agent_reachable(s, s->agreement.leader, host);
 }
 
-static bool has_quorum(const struct sim *s)
+bool all_has_quorum(const struct sim *s)
 {
     int voters[SIM_HOSTS_MAX];
     size_t n = electors_list(s, voters), n_reached = 0;
@@ -181,7 +185,7 @@ void all_advance_world(struct sim *s)
         room->celsius = MIN(room->celsius, (milli)HOTTEST_MILLICELSIUS);
         room->celsius = MAX(room->celsius, (milli)COOL_MILLICELSIUS);
     }
-    if (!has_quorum(s) || all->term != s->agreement.term)
+    if (!all_has_quorum(s) || all->term != s->agreement.term)
         all->leaderless_at = s->now;
     all->term = s->agreement.term;
     for (int i = 0; i < s->n_hosts; i++) {

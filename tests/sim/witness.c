@@ -521,7 +521,17 @@ static const struct plan_move *find_permitted(const struct sim *s, const struct 
     return i != NULL && i->permit != NULL ? i->move : NULL;
 }
 
-/* No voter, and nobody else, sleeps. */
+/* Only a voter wakes a voter without a permit, and only one that has been in standby. */
+static void see_wake_without_quorum(struct sim *s, const struct sim_host *h,
+                                    const struct hv_job *job)
+{
+    const Skein__Permit *permit = job->action->permit;
+    if (!h->voter || !text_is(permit->destination, job->move.to))
+        sim_fail(s, "invariant 5 is broken: %s wakes %s without the approval of its standby",
+                 h->name, job->move.to);
+}
+
+/* A host puts only itself into standby, and a voter does that only with reserve=standby. */
 static void see_power(struct sim *s, const struct sim_host *h, const struct hv_job *job)
 {
     const struct plan_move *m = find_permitted(s, h, job);
@@ -529,7 +539,7 @@ static void see_power(struct sim *s, const struct sim_host *h, const struct hv_j
     bool sound = m != NULL && strcmp(m->to, job->move.to) == 0 &&
                  m->type == (wake ? PLAN_WAKE : PLAN_STANDBY) &&
                  (wake || strcmp(m->to, h->name) == 0);
-    if (!sound || (!wake && h->voter))
+    if (!sound || (!wake && h->voter && h->conf.policy_params == NULL))
         sim_fail(s, "invariant 5 is broken: %s %s %s, and that was not permitted", h->name,
                  wake ? "wakes" : "puts to sleep", job->move.to);
 }
@@ -546,7 +556,9 @@ void witness_job(struct sim *s, struct sim_host *h, const struct hv_job *job)
 {
     if (job->kind == HV_DISK_COPY && !h->captured)
         see_copy(s, h, job);
-    if ((job->kind == HV_STANDBY || job->kind == HV_WAKE) && !h->captured)
+    if (job->ends_standby)
+        see_wake_without_quorum(s, h, job);
+    else if ((job->kind == HV_STANDBY || job->kind == HV_WAKE) && !h->captured)
         see_power(s, h, job);
     else if (job->kind == HV_MIGRATE)
         see_started(s, h, job);
@@ -566,7 +578,8 @@ static bool journal_is_quiet(const struct sim_host *h)
         if (codec_journal(h->journal[i].data, h->journal[i].len, &r, &err) < 0)
             return false;
         bool is_plan = r->action == NULL && r->has_body;
-        bool quiet = is_plan || (!r->acts_as_destination && r->reported);
+        bool quiet =
+            is_plan || r->sleeping_voter != NULL || (!r->acts_as_destination && r->reported);
         n_plans += is_plan;
         n_unresolved += r->state == SKEIN__JOURNAL_STATE__JOURNAL_NEEDS_OPERATOR;
         skein__journal_record__free_unpacked(r, NULL);

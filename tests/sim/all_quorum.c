@@ -1,0 +1,66 @@
+/* all_quorum.c - a voter in standby, which the survivors of a failure wake without a quorum. */
+#include "agent/core/execution/voter_wake.h"
+#include "tests/sim/all.h"
+
+#define MARGIN_MS (2 * ALL_MINUTE_MS) /* beyond the time that the voter takes to wake */
+
+bool all_is_spare_voter(const struct sim *s, int host)
+{
+    return s->all->has[WITH_SLEEPING_VOTER] && host == ALL_SPARE_VOTER;
+}
+
+void all_let_reserve_sleep(struct sim *s)
+{
+    static json_t *params;
+    if (params == NULL)
+        params = json_pack("[{s:s, s:{s:s}}]", "name", "night_consolidation", "params", "reserve",
+                           "standby");
+    for (int i = 0; i < s->n_hosts; i++)
+        s->hosts[i].conf.policy_params = params;
+}
+
+static bool has_fault(const struct sim *s, int host)
+{
+    const struct sim_host *h = &s->hosts[host];
+    return s->ha->hosts[host].off || h->hung_until > s->now || (!h->asleep && h->node == NULL);
+}
+
+static bool has_survivor(const struct sim *s, int sleeper)
+{
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (i == sleeper || !all_is_voter(s, i) || s->hosts[i].asleep || has_fault(s, i))
+            continue;
+        if (!network_is_cut(s->net, s->now, i, sleeper) &&
+            !network_is_cut(s->net, s->now, sleeper, i))
+            return true;
+    }
+    return false;
+}
+
+static bool is_wake_forbidden(const struct sim *s, int sleeper)
+{
+    const struct step step = {.now = {.wall = all_wall(s)}, .conf = &s->hosts[sleeper].conf};
+    return voter_wake_check_allowed(&step, s->witness, s->hosts[sleeper].name, &(struct err){0}) <
+           0;
+}
+
+void all_check_quorum(struct sim *s)
+{
+    struct all_sim *all = s->all;
+    bool has_quorum = all_has_quorum(s);
+    if (has_quorum)
+        all->sleeping_voter = -1;
+    for (int i = 0; i < s->n_hosts; i++)
+        if (s->hosts[i].asleep && all_is_voter(s, i))
+            all->sleeping_voter = i;
+
+    int sleeper = all->sleeping_voter;
+    bool is_due = !has_quorum && sleeper >= 0 && !has_fault(s, sleeper) &&
+                  s->days->hosts[sleeper].bmc == DAYS_BMC_WORKS && has_survivor(s, sleeper) &&
+                  !is_wake_forbidden(s, sleeper);
+    msec limit = s->days->wake_ms + MARGIN_MS;
+    all->judged[P_QUORUM] |= is_due;
+    if (all_watch(&all->quorum_ms, is_due, ALL_STEP_MS, limit))
+        all_require(s, P_QUORUM, false, "there has been no quorum for %lld s, and hv%d could vote",
+                    (long long)limit / 1000, sleeper + 1);
+}
