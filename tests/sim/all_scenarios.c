@@ -247,6 +247,19 @@ static void destination_dies_during_drain(struct sim *s)
     EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
 }
 
+/* The source cannot learn how the first migration has ended, but it sends no more data for it. */
+static void unsettled_migration_frees_its_slot(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                    "limits.outflow_per_host", "1")));
+    request_migration(s, 0, HV5);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
+    ha_isolate(s, HV5, 20 * MINUTE);
+    run_for(s, 3 * MINUTE);
+    request_migration(s, 1, HV1);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 1) == HV1);
+}
+
 static void return_to_failed_host(struct sim *s)
 {
     send_for_hosts(s, "drain", HV4);
@@ -456,6 +469,8 @@ static const struct all_scenario scenarios[] = {
     {"drain-with-silent-hypervisor", 4, "", "111444", .play = drain_with_silent_hypervisor,
      .arrange = slow_migrations},
     {"destination-dies-during-drain", 5, "ha", "4444", .play = destination_dies_during_drain,
+     .arrange = slow_migrations},
+    {"unsettled-migration-frees-its-slot", 5, "", "44", .play = unsettled_migration_frees_its_slot,
      .arrange = slow_migrations},
     {"return-to-failed-host", 4, "", "4444", .play = return_to_failed_host},
     {"source-is-reinstalled", 4, "", "4", .play = source_is_reinstalled,

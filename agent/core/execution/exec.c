@@ -314,7 +314,8 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
             return err_set(err, ERR_CONFLICT, "%s is already part of action %s/%s, which %s",
                            move->vm, a->record->plan, a->record->action,
                            busy ? "has not ended" : "needs an operator");
-        outflow += busy && a->type == PLAN_MIGRATE;
+        /* A migration whose job has ended sends no data while it waits for the destination. */
+        outflow += busy && a->type == PLAN_MIGRATE && !a->record->job_over;
     }
     unsigned by_hand = exec_moved_by_hand(e, s);
     unsigned limit = concurrency_effective_limit(s->conf, s->conf->limit_outflow, &move->how);
