@@ -120,6 +120,25 @@ static bool has_competitor(const struct sim *s, const struct plan *own, enum all
     return false;
 }
 
+/* A migration with an unknown outcome may still be running, so it keeps its slots for a while. */
+static bool awaits_unknown_migration(const struct sim *s, const struct plan *own)
+{
+    unsigned n_unknown = 0;
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
+        const struct plan_move *unknown = at.item->move;
+        if (unknown->type != PLAN_MIGRATE || plan_item_state(at.item) != ALL_ACTION(UNKNOWN))
+            continue;
+        n_unknown++;
+        for (const struct plan_item *i = own->items; i < own->items + own->body->n_moves; i++) {
+            bool shares_host =
+                text_is(i->move->from, unknown->from) || text_is(i->move->to, unknown->to);
+            if (shares_host && plan_item_state(i) == ALL_ACTION(PENDING))
+                return true;
+        }
+    }
+    return n_unknown >= s->hosts[0].conf.limit_total;
+}
+
 static bool are_all_slots_taken(const struct sim *s, enum all_priority priority)
 {
     unsigned n = 0;
@@ -149,6 +168,8 @@ bool all_is_held_up(const struct sim *s, const struct all_work *work)
         if (all_gates_delay(s, p, work->vm) || has_action_at_work(s, p))
             return true;
         if (has_competitor(s, p, work->priority) || are_all_slots_taken(s, work->priority))
+            return true;
+        if (awaits_unknown_migration(s, p))
             return true;
     }
     return false;

@@ -4,6 +4,7 @@
 
 #include "tests/sim/all.h"
 
+#define FIRST_REPORT_MS 5000
 #define REPORTED_MS (2 * ALL_MINUTE_MS)
 
 static bool has_finding_with(const json_t *health, const char *key, const char *text)
@@ -124,9 +125,12 @@ static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
 {
     struct all_vm *v = &s->all->vms[vm];
     int host = ha_running_on(s, vm);
-    if (host >= 0 && all_is_well(s, host))
+    /* After a shutdown, a VM is missed only once its host has had time to report its start. */
+    if (s->ha->vms[vm].shut_down)
+        v->is_given_up = true;
+    else if (host >= 0 && all_is_well(s, host) && s->now - v->ran_at[host] >= FIRST_REPORT_MS)
         v->is_given_up = false;
-    bool is_wanted = !s->ha->vms[vm].shut_down && !v->is_given_up && !v->is_deleted;
+    bool is_wanted = !v->is_given_up && !v->is_deleted;
     bool is_hidden = is_wanted && host < 0;
     JSON_EACH (finding, health)
         is_hidden = is_hidden && !reports_outage(s, finding, vm);
