@@ -61,13 +61,11 @@ static int compare_crls(const struct authority *a, const char *crl, enum outcome
         return 0;
     if (lists_read(a, a->crl, &own, err) < 0 || lists_read(a, crl, &held, err) < 0)
         return err_wrap(err, "cannot verify the cluster's revocation list");
-    if (lists_follow(&held, &own))
-        *ret = TAKE;
-    else if (!lists_follow(&own, &held))
-        *ret = MERGE;
-    else if (authority_crl_number(a) ==
-             anchor_crl_number(held.machines) + anchor_crl_number(held.people))
-        *ret = MERGE; /* the directory has more entries, but needs a higher number */
+    /* Hosts take a list only if its number is higher than that of their own. */
+    uint64_t held_number = anchor_crl_number(held.machines) + anchor_crl_number(held.people);
+    bool is_ahead = lists_follow(&own, &held) && authority_crl_number(a) > held_number;
+    if (!is_ahead)
+        *ret = lists_follow(&held, &own) ? TAKE : MERGE;
     if (*ret != KEEP && !has_only_verified_lists(crl, &held))
         return err_set(err, ERR_UNAUTHENTICATED,
                        "the cluster's revocation list is not signed by the root CAs in %s",

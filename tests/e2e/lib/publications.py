@@ -41,7 +41,8 @@ class Copy:
 
     def user(self) -> str:
         """Return a user of this test whom the copy knows, and whom the cluster may have removed."""
-        return rng.choice([p["name"] for p in self.roster()["people"] if re.fullmatch(r"u\d+", p["name"])] or ["u0"])
+        users: list[str] = [p["name"] for p in self.roster()["people"] if re.fullmatch(r"u\d+", p["name"])]
+        return rng.choice(users or ["u0"])
 
 
 rng = random.Random(SEED)
