@@ -136,14 +136,14 @@ static size_t assert_same_moves(const struct trial *t, const json_t *previewed, 
     return json_array_size(planned);
 }
 
-/* Changes the snapshot as a signed drain does. */
+/* Changes the snapshot as a signed drain does. A host whose VMs are unknown stays unknown. */
 static void start_drain(struct trial *t, const json_t *hosts, const char *fallback)
 {
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         json_t *host = cluster_find(json_object_get(t->snapshot, "hosts"),
                                     json_string_value(json_array_get(hosts, i)));
         const char *state = json_string_value(json_object_get(host, "state"));
-        if (state == NULL || strstr("offline standby quarantine", state) == NULL)
+        if (state != NULL && strstr("offline standby quarantine unknown", state) == NULL)
             json_object_set_new(host, "state", json_string("draining"));
         json_object_set_new(host, "drain_fallback", json_string(fallback));
     }
