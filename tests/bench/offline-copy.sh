@@ -4,7 +4,7 @@
 #
 # usage: offline-copy.sh [DATA_MIB [DISK_GIB]]    (default: 1024 MiB of random data, spread over 20 GiB)
 #
-# Skein's time lasts from the request until the plan has ended. Its CPU time is that of both agents, skein-hostd and libvirtd.
+# Skein's time lasts from the request until the plan has ended. Its CPU time is that of its programs and libvirtd on both hosts.
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; the hosts' shells expand their scripts
 set -eu
 . "$(dirname "$0")/../e2e/lib/lib.sh"
@@ -38,8 +38,10 @@ cpu_ms() {
     for host in hv1 hv2; do on $host "for pid in \$(pgrep -x '$1'); do cat /proc/\$pid/stat; done"; done |
         awk -v tick="$(getconf CLK_TCK)" '{ sum += $14 + $15 + $16 + $17 } END { print int(sum * 1000 / tick) }'
 }
-peak_mib() { on "$1" "awk '/^VmHWM/ { print int(\$2 / 1024) }' /proc/\$(pgrep -ox $2)/status"; } # HOST PROGRAM
-peaks() { echo "skein-hostd $(peak_mib hv1 skein-hostd), the destination's libvirtd $(peak_mib hv2 libvirtd)"; }
+peak_mib() { # HOST NAMES: the sum of these programs' peaks
+    on "$1" "for pid in \$(pgrep -x '$2'); do cat /proc/\$pid/status; done" | awk '/^VmHWM/ { sum += $2 } END { print int(sum / 1024) }'
+}
+peaks() { echo "Skein on the source $(peak_mib hv1 'skein-.*'), the destination's libvirtd $(peak_mib hv2 libvirtd)"; }
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
 
 start_sshd
@@ -59,7 +61,7 @@ rsync_cpu_ms=$(($(cpu_ms sshd) - cpu + $(awk '{ print int(($1 + $2) * 1000) }' <
 on hv2 "rm $DISK"
 wait_until 60 eval 'skein_on hv1 drain --dry-run --include-shut-off hv1 2>&1 | has "cold moves"'
 
-DAEMONS='skein-agent|skein-hostd|libvirtd'
+DAEMONS='skein-.*|libvirtd'
 before=$(peaks) cpu=$(cpu_ms "$DAEMONS") began=$(now_ms)
 plan=$(skein_on hv1 migrate -o json --copy-storage cold hv2 $(as operator) 2>/dev/null | jq -r .plan)
 skein_on hv1 plan approve "$plan" --yes --wait=3600 $(as approver) >/dev/null

@@ -101,6 +101,11 @@ check "the VM starts again without its base image" on hv2 "rm base; virsh -q 'de
 check "and returns" migrates web hv1
 check "with the same data" holds_data hv1 ../fast
 
+virsh_on hv1 destroy web
+check "it also moves while it is shut off" migrates web hv2
+check "with its logical volume" holds_data hv2 ../other
+check "which the source deletes" wait_until 40 on hv1 "test ! -e /dev/$GROUP/web"
+
 check "a VM on shared storage moves with its cloud-init image" migrates db hv2
 check "which arrives unchanged" on hv2 "yes db | dd iflag=fullblock bs=368K count=1 status=none | cmp - db-seed"
 check "and the guest keeps running" beats_on db

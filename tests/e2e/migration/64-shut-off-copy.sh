@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A shut-off VM moves with its local files, which are copied as they are, and a broken copy harms nothing.
 #
-# needs: lab
+# needs: lab setfacl
 # duration: 120
 # covers: agent/io/libvirt/host/file_ agent/io/libvirt/storage/disks_send agent/io/libvirt/storage/snapshot_files agent/core/storage/verbatim
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; the hosts' shells expand their scripts
@@ -22,7 +22,7 @@ plan() { jq -r .plan "$WORK/asked"; }
 approve() { skein_on hv1 plan approve "$(plan)" --yes "$@" $(as approver); }
 migrates() { wait_until 30 ask "$@" && approve --wait=120; }
 shows() { skein_on hv1 plan show -o json "$(plan)" | jq -e "$1"; }
-sums() { on "$1" "md5sum $2"; } # HOST FILES
+sums() { on "$1" "md5sum $2; getfacl $2"; } # HOST FILES
 has_sums() { sums "$1" "$2" | cmp - "$WORK/sums"; }
 is_off() { [ "$(virsh_on "$1" domstate "$2")" = "shut off" ]; }
 
@@ -38,6 +38,7 @@ virsh_on hv1 "destroy old; attach-disk old $IMAGES/old.qcow2 vda --subdriver qco
 check "the refusal of a running VM with snapshots offers to move it shut off" wait_until 30 \
     prints "shut the VM down" exits 1 ask old hv2
 virsh_on hv1 "destroy old; attach-disk old $IMAGES/old-data vdb --config; attach-disk old $IMAGES/old-full vdc --config"
+on hv1 "chown nobody:backup old.qcow2 old-data; chmod 640 old-data; setfacl -m g:games:r old.qcow2 old-full"
 sums hv1 "$FILES" >"$WORK/sums"
 
 on hv2 "echo foreign >old-data"
@@ -65,7 +66,7 @@ lab agent stop hv1
 lab agent start hv1
 check "and is repeated after the source's agent restarts" wait_until 90 shows '.state == "SUCCEEDED"'
 check "the VM is still shut off" is_off hv2 old
-check "its files are identical" has_sums hv2 "$FILES"
+check "its files are identical, also in owner, mode and ACL" has_sums hv2 "$FILES"
 check "sparse or allocated as before" on hv2 'test "$(du -m old-data | cut -f1)" -lt 40; test "$(du -k old-full | cut -f1)" -ge 4096'
 check "it has its snapshots" prints "inside outside" eval 'virsh_on hv2 snapshot-list old --name | xargs'
 check "the source keeps only the base image" wait_until 20 on hv1 'test "$(ls)" = base'
