@@ -12,14 +12,14 @@ static const char *const cells[MIGRATION_FEATURE_COUNT] = {
     [MIGRATION_PRECOPY] = "-xxxx.......",
     [MIGRATION_POSTCOPY] = "x-xxx..xxxxx",
     [MIGRATION_POSTCOPY_AFTER_PRECOPY] = "xx-xxxxxxxxx",
-    [MIGRATION_OFFLINE] = "xxx-xxxxxxxx",
+    [MIGRATION_OFFLINE] = "xxx-xxxxxx.x",
     [MIGRATION_STORAGE] = "xxxx-xxxxxxx",
     [MIGRATION_AUTO_CONVERGE] = "..xxx-......",
     [MIGRATION_XBZRLE] = "..xxx.-xxx..",
     [MIGRATION_PARALLEL] = ".xxxx.x-.x..",
     [MIGRATION_ZSTD] = ".xxxx.x.-x..",
     [MIGRATION_RDMA] = ".xxxx.xxx-xx",
-    [MIGRATION_STORAGE_ALL] = ".xxxx....x-x",
+    [MIGRATION_STORAGE_ALL] = ".xx.x....x-x",
     [MIGRATION_STORAGE_INCREMENTAL] = ".xxxx....xx-",
 };
 

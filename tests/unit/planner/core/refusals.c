@@ -510,14 +510,14 @@ static void a_hold_after_a_manual_migration_only_expires(void **state _unused_)
                         "wait until 2026-11-23T00:00:00Z, because v was migrated manually");
 }
 
-static void a_shut_off_vm_must_be_started_for_a_disk_copy(void **state _unused_)
+static void a_shut_off_vm_with_a_local_disk_needs_a_copy(void **state _unused_)
 {
     struct fit_refusal why = {0};
     _cleanup_(model_freep) struct model *m =
         model_with("{'v':{'state':'stopped','local_disk_mib':5}}");
     assert_int_equal(fit_offline(m, model_find_vm(m, "v"), model_find_host(m, "b"), false, &why),
                      FIT_LOCAL_DISK);
-    assert_non_null(strstr(why.relax, "start the VM"));
+    assert_non_null(strstr(why.relax, "skein migrate --copy-storage v"));
 }
 
 static void an_accepted_loss_lifts_only_its_own_refusal(void **state _unused_)
@@ -578,7 +578,7 @@ int main(void)
         cmocka_unit_test(a_file_of_another_size_is_not_called_missing),
         cmocka_unit_test(red_hat_machine_types_need_red_hat_qemu),
         cmocka_unit_test(a_hold_after_a_manual_migration_only_expires),
-        cmocka_unit_test(a_shut_off_vm_must_be_started_for_a_disk_copy),
+        cmocka_unit_test(a_shut_off_vm_with_a_local_disk_needs_a_copy),
         cmocka_unit_test(an_accepted_loss_lifts_only_its_own_refusal),
         cmocka_unit_test(accepted_losses_are_part_of_the_signed_parameters),
         cmocka_unit_test(two_cannot_change_places),
