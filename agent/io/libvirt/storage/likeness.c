@@ -145,8 +145,9 @@ static void describe_disk(const struct original *o, Skein__DiskImage *disk)
         disk->attributes = describe_file(o, disk->target, disk->path);
         describe_preallocation(o, disk);
     }
+    bool keeps_layers = !disk->flattens || o->vm->state == SKEIN__VM_STATE__VM_STOPPED;
     for (size_t i = 0; i < disk->n_reads; i++)
-        if (!disk->reads[i]->shared && !disk->flattens)
+        if (!disk->reads[i]->shared && keeps_layers)
             disk->reads[i]->attributes = describe_file(o, disk->target, disk->reads[i]->path);
 }
 
