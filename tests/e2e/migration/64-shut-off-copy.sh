@@ -30,7 +30,7 @@ is_off() { [ "$(virsh_on "$1" domstate "$2")" = "shut off" ]; }
 FILES="base old.qcow2 old.top old-data old-full"
 on hv1 "truncate -s 16M base; qemu-io -f raw -c 'write -P 2 0 1M' base
     qemu-img create -q -f qcow2 -b $IMAGES/base -F raw old.qcow2; qemu-io -c 'write -P 3 1M 1M' old.qcow2
-    truncate -s 2G old-data; qemu-io -f raw -c 'write -P 4 1M 33M' -c 'write -P 5 1G 4k' old-data
+    truncate -s 200M old-data; qemu-io -f raw -c 'write -P 4 1M 33M' -c 'write -P 5 100M 4k' old-data
     fallocate -l 4M old-full" >/dev/null
 lab guest add old --host hv1 --memory 64 --disk none
 virsh_on hv1 "destroy old; attach-disk old $IMAGES/old.qcow2 vda --subdriver qcow2 --config; snapshot-create-as old inside
