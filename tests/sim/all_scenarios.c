@@ -137,9 +137,10 @@ static void retire_last_four(struct sim *s)
 static void wake_beside_retired_hosts(struct sim *s)
 {
     EXPECT_WITHIN(s, 20 * MINUTE, s->hosts[HV4].asleep && s->hosts[HV5].asleep);
-    for (int vm = 0; vm < s->n_vms; vm++) /* one more host suffices */
-        s->days->demand[vm] = 2000;
-    EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) + all_count_vms(s, HV5) > 0);
+    send_for_hosts(s, "cordon", HV5); /* so that only half of the hosts will run */
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->days->demand[vm] = ha_running_on(s, vm) == HV1 ? 2100 : 1500;
+    EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) > 0);
 }
 
 static void restart_beside_waiting_requests(struct sim *s)
@@ -148,7 +149,7 @@ static void restart_beside_waiting_requests(struct sim *s)
     run_for(s, MINUTE);
     EXPECT(s, has_finding(s, "SKEIN_TABLE_FILLING"));
     ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
-    run_for(s, ALL_NOTICED_MS);
+    run_for(s, 2 * MINUTE); /* the script replaces the requests that involved the host */
     ha_confirm(s, HV4);
     EXPECT_WITHIN(s, MINUTE, ha_first_down(s) < 0);
 }
@@ -288,6 +289,7 @@ static void source_is_reinstalled(struct sim *s)
 static void wake_is_requested_twice(struct sim *s)
 {
     put_into_standby(s, HV4);
+    run_for(s, MINUTE);
     send_for_host(s, "wake", HV4);
     all_send(s, json_pack("{s:s, s:s}", "type", "wake", "host", "hv4"));
     all_approve_plans(s, 100);
