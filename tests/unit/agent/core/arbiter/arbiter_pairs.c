@@ -41,6 +41,7 @@ static void set_kind(struct plan_body *body, enum work_kind kind)
     replace_copy(&body->class, work_get(kind)->class);
     body->emergency = kind == WORK_EMERGENCY;
     body->urgent = kind == WORK_RELIEF;
+    body->vm_power = kind == WORK_VM_POWER;
     assert_int_equal(work_kind_of(body), kind);
 }
 
@@ -97,6 +98,8 @@ static void urgent_work_overtakes_and_the_rest_completes(void **state _unused_)
         for (enum work_kind y = 0; y < WORK_KINDS; y++) {
             if (work_get(x)->approval != APPROVAL_USER || work_get(y)->approval != APPROVAL_USER)
                 continue;
+            if (x == WORK_VM_POWER || y == WORK_VM_POWER)
+                continue; /* these plans migrate no VM */
             for (enum obstacle obstacle = 0; obstacle < OBSTACLES; obstacle++)
                 run_pair(x, y, obstacle);
         }
