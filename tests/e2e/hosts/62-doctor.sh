@@ -287,10 +287,12 @@ check "which is in the list" prints "test lab" skein_on hv3 except --list
 check "the doctor knows" eval 'wait_until 10 fails finds NO_DISK_LOCK unlocked hv2'
 check "the guest moves without a lock" moves_to hv2
 check "not without TLS" fails ask_for unlocked hv1 hv3 --no-tls
+# shellcheck disable=SC2046
 check "nor over RDMA" is_refused_with "must migrate over TLS" skein_on hv3 migrate unlocked hv1 --rdma $(as operator)
 lab exec hv2 mv /etc/pki/qemu/client-cert.pem /etc/pki/qemu/away.pem
 check "which its host cannot do any more" eval '{ skein_on hv2 doctor unlocked hv1 -o json || :; } | jq -e "any(.findings[]; .code == \"NO_TLS\")"'
 check "an admin excepts it from that, too" excepted disk-lock,tls admin
+# shellcheck disable=SC2046
 check "a host that cannot use RDMA is refused before the approval" is_refused_with "NO_RDMA: RDMA requires" skein_on hv3 migrate unlocked hv1 --rdma $(as operator)
 check "the guest moves in the clear" moves_to hv1 --no-tls
 check "which the report says" eval 'skein_on hv3 report "$(cat "$WORK/plan")" -o json | jq -e ".moves[0].virsh | contains(\"--tls\") | not"'

@@ -117,6 +117,7 @@ test_postcopy() {
     check "hot runs on hv1, in one copy" eval 'guest_is hot hv1 && beats_on hot'
 }
 if [ "${SKEIN_LAB_DEBIAN13-}" = all ]; then
+    # shellcheck disable=SC2046
     check "post-copy to libvirt 11.3 is refused" is_refused_with VERSION_DEFECT skein_on hv3 migrate hot hv2 --mode postcopy $(as operator)
 else
     test_postcopy

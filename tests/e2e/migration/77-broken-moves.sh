@@ -58,7 +58,7 @@ start_full_vm() { # NAME DIRECTORY
     lab exec hv1 sh -ec 'qemu-img create -q -f qcow2 "$0.base" 16M && qemu-io -c "write -q -P 1 1M 1M" "$0.base"
         qemu-img create -q -f qcow2 -b "$0.base" -F qcow2 "$0.qcow2" && qemu-io -c "write -q -P 2 2M 6M" "$0.qcow2"
         chmod 640 "$0.qcow2" && setfacl -m u:nobody:r "$0.qcow2"
-        yes | head -c 1M >"$0.iso"
+        head -c 1M /dev/urandom >"$0.iso"
         cp "$2" "$1"' "$2/$1" "$SHARED/$1-vault.qcow2" $SHARED/vault.qcow2
     start_vm "$1" "$(disk_xml "$2/$1.qcow2" vda) $(cdrom_xml "$2/$1.iso")
         $(disk_xml "$SHARED/$1-vault.qcow2" vdb "<encryption format='luks'><secret type='passphrase' uuid='$SECRET'/></encryption>")
