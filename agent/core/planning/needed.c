@@ -185,7 +185,6 @@ void planning_allow_wake_retests(const struct state *state, struct fleet_model *
         if (h == NULL || h->state != HOST_UP || h->standby_allowed != TRI_YES)
             continue;
         h->can_wake = TRI_YES;
-        h->reserve_obstacle = "its last wake-up has failed";
     }
 }
 
