@@ -284,6 +284,21 @@ static void source_is_reinstalled(struct sim *s)
     EXPECT(s, !has_finding(s, "SKEIN_NEEDS_OPERATOR"));
 }
 
+/* The source never begins the migration, so it has no outcome to report when it returns. */
+static void source_fails_before_offline_migration(struct sim *s)
+{
+    ha_user_shuts_down(s, 0);
+    run_for(s, MINUTE);
+    EXPECT(s,
+           all_send_as(s, "cora",
+                       json_pack("{s:s, s:s, s:s, s:{s:s}}", "type", "migrate", "uuid", s->uuids[0],
+                                 "to", s->hosts[HV1].name, "parameters", "mode", "offline")));
+    EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
+    agent_crash(s, &s->hosts[HV4], 12 * MINUTE);
+    EXPECT_WITHIN(s, 12 * MINUTE, has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+    EXPECT_WITHIN(s, 15 * MINUTE, !has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+}
+
 /* ---- standby ---- */
 
 static void wake_is_requested_twice(struct sim *s)
@@ -477,6 +492,8 @@ static const struct all_scenario scenarios[] = {
     {"return-to-failed-host", 4, "", "4444", .play = return_to_failed_host},
     {"source-is-reinstalled", 4, "", "4", .play = source_is_reinstalled,
      .arrange = slow_migrations},
+    {"source-fails-before-offline-migration", 4, "", "4",
+     .play = source_fails_before_offline_migration},
     {"wake-is-requested-twice", 4, "standby", "123", .play = wake_is_requested_twice},
     {"waker-fails", 4, "standby", "123", .play = waker_fails},
     {"host-fails-before-standby", 4, "standby", "123", .play = host_fails_before_standby},

@@ -38,6 +38,15 @@ static bool was_reported_by_source(const struct plan_item *item)
     return text_is(item->report->reporter, item->move->from) && is_nonempty(item->report->evidence);
 }
 
+/* Returns true if the host has been connected for a while, and has no action in progress. */
+static bool is_idle(const struct step *s, const struct view *view, const char *name)
+{
+    const struct view_host *host = view_find(view, name);
+    if (host == NULL || host->summary == NULL || host->summary->in_flight > 0)
+        return false;
+    return view_time_since(host, VIEW_LINK_CHANGED, s->now) >= LEADER_HELD_UP_MS;
+}
+
 /* A source has no record of the migration if it was reinstalled or its journal was lost. It is
  * then idle, and has not reported an intact VM on the destination although it has had time to. */
 static bool source_may_report_arrival(const struct step *s, const struct view *view,
@@ -49,8 +58,7 @@ static bool source_may_report_arrival(const struct step *s, const struct view *v
     if (was_reported_by_source(item))
         return true;
     bool is_intact = vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent;
-    return !is_intact || source->summary == NULL || source->summary->in_flight > 0 ||
-           view_time_since(source, VIEW_LINK_CHANGED, s->now) < LEADER_HELD_UP_MS;
+    return !is_intact || !is_idle(s, view, item->move->from);
 }
 
 /* The one host where the VM of a move that needed an operator runs now; NULL: not known, or its
@@ -118,12 +126,14 @@ static bool end_if_deletion_is_confirmed(const struct drive *v)
     return true;
 }
 
-/* A source that never began the migration reports nothing. The VM of an offline migration is shut
- * off on the source in any case, so that proves nothing. */
+/* A source that never began the migration reports nothing. */
 static bool fail_if_shut_off_on_source(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
-    if (m->type != PLAN_MIGRATE || m->how.mode == MIGRATE_OFFLINE || was_reported_by_source(v->i))
+    if (m->type != PLAN_MIGRATE || was_reported_by_source(v->i))
+        return false;
+    /* The VM of an offline migration is also shut off while its source is still copying it. */
+    if (m->how.mode == MIGRATE_OFFLINE && !is_idle(v->s, v->view, m->from))
         return false;
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     bool is_shut_off = vm != NULL && vm->state == SKEIN__VM_STATE__VM_STOPPED &&
