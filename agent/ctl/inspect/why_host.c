@@ -156,16 +156,16 @@ static void say_power_policies(struct why *w, const struct model *m, const struc
         const char *start = text_at(policy, "run.health.params.from");
         const json_t *refusal =
             json_find_object_by_string(json_at(policy, "run.refused"), "host", host->name);
-        if (strstr(outcome, "outside its window") != NULL && start != NULL &&
-            json_path_equals(policy, "run.health.params.windows", ""))
-            why_add_line(w, "The host stays awake until the next night of %s starts, at %s %s.",
-                         text_of(policy, "name"), start, text_of(policy, "run.health.params.zone"));
         const json_t *wish = json_object_get(json_at(policy, "run.health.kept_awake"), host->name);
         if (wish != NULL) {
             why_add_line(w, "Policy %s keeps the host awake%s%s", text_of(wish, "policy"),
                          text_of(wish, "reason")[0] != '\0' ? ": " : ".", text_of(wish, "reason"));
             return;
         }
+        if (strstr(outcome, "outside its window") != NULL && start != NULL &&
+            json_path_equals(policy, "run.health.params.windows", ""))
+            why_add_line(w, "The host stays awake until the next night of %s starts, at %s %s.",
+                         text_of(policy, "name"), start, text_of(policy, "run.health.params.zone"));
         if (n++ == 0)
             say_delay(w, m, host);
         why_add_line(w, "Policy %s (%s): %s", text_of(policy, "name"), text_of(policy, "mode"),

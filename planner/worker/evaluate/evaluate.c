@@ -430,14 +430,19 @@ static int describe_search(struct evaluation *e, struct err *err)
     return evaluation_numbers(e, e->candidate, err);
 }
 
-static int evaluate(struct evaluation *e, struct err *err)
+static int evaluate(struct evaluation *e, struct kept_awake *kept, struct err *err)
 {
     char why[FIT_TEXT_MAX];
+    kept_awake_begin(e, kept);
     int rc = ask_trigger(e, err);
     if (rc < 0)
         return rc;
-    if (!e->triggered)
-        return evaluation_propose_nothing(e, e->reason, err);
+    if (!e->triggered) {
+        rc = evaluation_propose_nothing(e, e->reason, err);
+        if (rc == 0)
+            kept_awake_explain_no_trigger(e, kept);
+        return rc;
+    }
     if (data_is_implausible(e, why, sizeof why)) {
         e->triggered = false;
         sandbox_text(e->reason, sizeof e->reason, "%s", why);
@@ -453,8 +458,10 @@ static int evaluate(struct evaluation *e, struct err *err)
         if (!wishes_turn_to_moves(e->wishes))
             return 0;
     }
-    rc = kept_awake_plan(e, e->wishes != NULL ? wishes_plan : evaluation_plan, err);
-    if (rc < 0)
+    rc = e->wishes != NULL ? wishes_plan(e, err) : evaluation_plan(e, err);
+    if (rc == 0)
+        rc = kept_awake_check_result(e, kept, err);
+    if (rc < 0 || kept->must_repeat)
         return rc;
     if (e->objective.is_emergency && (rc = evaluation_finish_emergency(e, err)) < 0)
         return rc;
@@ -475,13 +482,30 @@ static int evaluate(struct evaluation *e, struct err *err)
     return evaluation_fail_if_spent(e, err);
 }
 
+/* Returns to the state that the caller gave, but keeps the hosts that must stay awake. */
+static void discard_attempt(struct evaluation *e, const struct evaluation *given)
+{
+    json_t *kept_awake = TAKE_PTR(e->kept_awake);
+    evaluation_done(e);
+    *e = *given;
+    e->kept_awake = kept_awake;
+}
+
 int evaluation_run(struct evaluation *e, struct err *err)
 {
-    e->approvals = json_array();
     e->search_until = clock_mono() + e->req->limits.run_ms * SEARCH_SHARE_PCT / 100;
-    int rc = evaluation_load(e, err);
-    if (rc < 0 || (rc = evaluate(e, err)) < 0 ||
-        (rc = api_save_memory(e->api, &e->memory, err)) < 0)
+    const struct evaluation given = *e;
+    struct kept_awake kept = {0};
+    int rc;
+    do {
+        if (kept.must_repeat)
+            discard_attempt(e, &given);
+        e->approvals = json_array();
+        rc = evaluation_load(e, err);
+        if (rc == 0)
+            rc = evaluate(e, &kept, err);
+    } while (rc >= 0 && kept.must_repeat);
+    if (rc < 0 || (rc = api_save_memory(e->api, &e->memory, err)) < 0)
         return rc;
     return evaluation_plan_wakeups(e, err);
 }

@@ -3,6 +3,7 @@
 #include "planner/core/standby_bound.h"
 #include "planner/core/wake.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
+#include "proto/json_read.h"
 
 /* ---- collecting ---- */
 
@@ -53,6 +54,13 @@ static bool add_host(struct wishes *w, int host, const struct api_power *request
     const char *verb = request->wakes ? "wake" : "enter standby";
     if (h->state == (request->wakes ? HOST_UP : HOST_STANDBY))
         return false;
+    const json_t *kept = json_object_get(e->kept_awake, h->name);
+    if (kept != NULL && !request->wakes) {
+        sandbox_text(w->remark, sizeof w->remark,
+                     "%s cannot enter standby, because policy %s keeps it awake", h->name,
+                     text_of(kept, "policy"));
+        return false;
+    }
     const char *obstacle =
         request->wakes ? explain_no_wake(e->model, host) : explain_no_standby(e, host);
     if (obstacle != NULL) {
