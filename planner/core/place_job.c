@@ -60,6 +60,7 @@ static void describe_like(const struct model_vm *like, json_t *vm)
         json_object_set_new(tags, like->tags.items[i].key, json_string(like->tags.items[i].value));
     if (like->owner != NULL)
         json_object_set_new(vm, "owner", json_string(like->owner));
+    json_object_set_new(vm, "priority", json_integer(like->priority));
     if (like->vcpus > 0)
         json_object_set_new(vm, "vcpus", json_integer(like->vcpus));
     if (like->memory_mib > 0)

@@ -173,8 +173,9 @@ static char *terms_key(const struct place_job *job)
     if (job->kind != PLACE_NEW || job->base->n_hosts <= EXACT_HOSTS)
         return NULL;
     _cleanup_json_ json_t *key =
-        json_pack("[O, O?, O?, O?]", json_object_get(vm, "tags"), json_object_get(vm, "owner"),
-                  json_object_get(vm, "vcpus"), json_object_get(vm, "memory_mib"));
+        json_pack("[O, O?, O?, O?, O?]", json_object_get(vm, "tags"), json_object_get(vm, "owner"),
+                  json_object_get(vm, "priority"), json_object_get(vm, "vcpus"),
+                  json_object_get(vm, "memory_mib"));
     return json_dumps(key, JSON_COMPACT | JSON_SORT_KEYS);
 }
 

@@ -282,7 +282,7 @@ CLI_COMMAND(
            "a tag that rules and policies see; may be repeated, or a list\n"
            "such as role=db,env=prod"),
     OPTION("--owner NAME", a.owner, "the VM's owner, which rules and policies see"),
-    OPTION("--like VM", a.like, "copy the size, tags and requirements of this VM"),
+    OPTION("--like VM", a.like, "copy the size, priority, tags and requirements of this VM"),
     OPTION("--xml FILE", a.xml, "read the VM from libvirt domain XML (-: standard input)"),
     OPTION("--name NAME", a.name,
            "the new VM's name. If that VM exists, its host is returned. If it is\n"
