@@ -153,7 +153,7 @@ function print(...) end
 ---@field window { open: boolean, ends_in?: seconds, starts_in?: seconds, ended_ago?: seconds } `ended_ago` is set for one day after a window
 ---@field utc skein.Date
 ---@field external table<string, number> the cluster's values from PromQL queries; a stale value is nil
----@field recent_moves skein.RecentMoves the running moves and those of the last hour, from all policies and users
+---@field recent_moves skein.RecentMoves the running moves and those of the last hour, from all policies and users, but not those of the plan that is being built
 ---@field recent_failures skein.RecentMoves the migrations and starts that failed in the last hour; for a start, `from` equals `to`
 ---@field limits { total: integer, inflow_per_host: integer, outflow_per_host: integer, n_plus: integer, reserve: string }
 local Context = {}

@@ -169,6 +169,7 @@ void replay_free(struct replay *r)
     free(r->acts);
     free(r->log);
     free(r->standbys);
+    free(r->power_changes);
     json_decref(r->movers);
     free(r);
 }
@@ -191,6 +192,12 @@ void replay_set_standby_watts(struct replay *r, double watts)
 bool replay_is_in_gap(const struct replay *r)
 {
     return r->t->is_gap != NULL && r->t->is_gap[r->sample];
+}
+
+const struct replay_power_change *replay_power_changes(const struct replay *r, int *ret_n)
+{
+    *ret_n = (int)r->n_power_changes;
+    return r->power_changes;
 }
 
 const struct replay_standby *replay_standbys(const struct replay *r, int *ret_n)

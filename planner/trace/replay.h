@@ -101,6 +101,16 @@ struct replay_standby {
 
 const struct replay_standby *replay_standbys(const struct replay *r, int *ret_n);
 
+/* Every standby, wake-up, shutdown and start, in order. Omits the VMs that the trace switches. */
+struct replay_power_change {
+    msec at;
+    enum plan_action_type type;
+    int host;
+    const char *vm_name, *policy; /* the replay's; each may be NULL */
+};
+
+const struct replay_power_change *replay_power_changes(const struct replay *r, int *ret_n);
+
 /* Begin these moves (vm, to) all at once, without a plan; in a trace of trace_cloudsim(). */
 void replay_begin_moves(struct replay *r, const struct replay_move *moves, size_t n);
 

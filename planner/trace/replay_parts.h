@@ -115,6 +115,8 @@ struct replay {
     size_t n_log, cap_log;
     struct replay_standby *standbys;
     size_t n_standbys, cap_standbys;
+    struct replay_power_change *power_changes;
+    size_t n_power_changes, cap_power_changes;
     double standby_watts;
 };
 
@@ -132,9 +134,10 @@ const char *fleet_vm_id(const struct replay *r, int vm); /* its UUID, or else it
 void fleet_follow_vms(struct replay *r);
 /* Carry out a plan's shutdown and start. */
 void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy);
-void fleet_start_vm(struct replay *r, struct fleet_vm *vm);
+void fleet_start_vm(struct replay *r, struct fleet_vm *vm, const char *policy);
 void fleet_set_vm_memory(struct replay *r, struct fleet_vm *vm, double used_mib);
-void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power power);
+void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power power,
+                        const char *policy);
 
 /* End the actions that are due, and begin the steps that follow them. */
 void fleet_end_due(struct replay *r);

@@ -104,7 +104,8 @@ static void log_standby(struct replay *r, int host, bool begins)
     }
 }
 
-void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power power)
+void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power power,
+                        const char *policy)
 {
     if (h->power == power || (power == FLEET_WAKING && h->power == FLEET_ON))
         return; /* another plan has already made this change */
@@ -114,6 +115,11 @@ void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power
     h->power_changes++;
     h->power = power;
     log_standby(r, (int)(h - r->hosts), power == FLEET_STANDBY);
+    struct replay_power_change change = {.at = r->now,
+                                         .type = power == FLEET_STANDBY ? PLAN_STANDBY : PLAN_WAKE,
+                                         .host = (int)(h - r->hosts),
+                                         .policy = policy};
+    ARRAY_APPEND(r->power_changes, r->n_power_changes, r->cap_power_changes, change);
     if (power == FLEET_WAKING) {
         h->woken_before = h->woken_at;
         h->woken_at = r->now;
@@ -148,16 +154,17 @@ static void act_begin(struct replay *r, struct fleet_act *a)
     if (r->t->cloudsim && a->type == PLAN_MIGRATE) /* however many share the link */
         a->takes = (msec)planetlab_vm(a->vm, r->t->n_vms)->mb * PLANETLAB_MS_PER_MB;
     a->ends = r->now + a->takes;
+    const char *policy = mover_text(r, a->mover, "policy");
     if (a->vm < 0)
         note_power_policy(r, a);
     if (a->type == PLAN_STANDBY)
-        fleet_change_power(r, &r->hosts[a->to], FLEET_STANDBY);
+        fleet_change_power(r, &r->hosts[a->to], FLEET_STANDBY, policy);
     else if (a->type == PLAN_WAKE)
-        fleet_change_power(r, &r->hosts[a->to], FLEET_WAKING);
+        fleet_change_power(r, &r->hosts[a->to], FLEET_WAKING, policy);
     else if (a->type == PLAN_SHUTDOWN)
-        fleet_stop_vm(r, &r->vms[a->vm], mover_text(r, a->mover, "policy"));
+        fleet_stop_vm(r, &r->vms[a->vm], policy);
     else if (a->type == PLAN_START)
-        fleet_start_vm(r, &r->vms[a->vm]);
+        fleet_start_vm(r, &r->vms[a->vm], policy);
     else if (!a->is_offline)
         r->vms[a->vm].moving = true;
 }

@@ -78,6 +78,15 @@ static void set_active(struct replay *r, struct fleet_vm *vm, bool is_active)
     r->overlapped = true;
 }
 
+static void log_power_change(struct replay *r, const struct fleet_vm *vm,
+                             enum plan_action_type type, const char *policy)
+{
+    const char *name = text_or(vm->doc, "name", fleet_vm_id(r, (int)(vm - r->vms)));
+    struct replay_power_change change = {
+        .at = r->now, .type = type, .host = vm->host, .vm_name = name, .policy = policy};
+    ARRAY_APPEND(r->power_changes, r->n_power_changes, r->cap_power_changes, change);
+}
+
 void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy)
 {
     if (!vm->is_active)
@@ -88,15 +97,17 @@ void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy)
     vm->n_stops++;
     json_put_string(vm->doc, "stopped_by", policy);
     r->totals.shutdowns++;
+    log_power_change(r, vm, PLAN_SHUTDOWN, policy);
 }
 
-void fleet_start_vm(struct replay *r, struct fleet_vm *vm)
+void fleet_start_vm(struct replay *r, struct fleet_vm *vm, const char *policy)
 {
     if (vm->is_active)
         return;
     set_active(r, vm, true);
     vm->switched = FLEET_STARTED;
     r->totals.starts++;
+    log_power_change(r, vm, PLAN_START, policy);
 }
 
 static void start_vm(struct replay *r, struct fleet_vm *vm, struct capacity *left)
@@ -105,7 +116,7 @@ static void start_vm(struct replay *r, struct fleet_vm *vm, struct capacity *lef
     if (vm->host < 0)
         return;
     /* The trace fixes the time of the start, so the host has booted just before. */
-    fleet_change_power(r, &r->hosts[vm->host], FLEET_WAKING);
+    fleet_change_power(r, &r->hosts[vm->host], FLEET_WAKING, NULL);
     r->hosts[vm->host].power = FLEET_ON;
     subtract_vm(&left[vm->host], vm);
     set_active(r, vm, true);

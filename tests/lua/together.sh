@@ -117,6 +117,9 @@ fleet '.vms[] += {vcpus: 8, cpu_used_cores: 8} | .hosts[].cpu += {overcommit: 4,
 says "h1 ends up overloaded, with a CPU demand of 150 %" "${check[@]}"
 write p 'function P.plan(c) c:wake(c.hosts) end'
 fleet '.decision_state.active = [{name: "night_consolidation"}, {name: "theirs"}]'
+says "The policies settle" "${check[@]}"
+write p 'function P.trigger() return true end function P.sources() return {} end
+    function P.objective(c) return { wake = c.hosts:where{ state = "standby" } } end'
 says "after night_consolidation has put it into standby" "${check[@]}"
 says "lacks the source of the active policy theirs" "${check[@]}"
 write p 'function P.allow(c, vm, host) return vm.name ~= "vm1" or host.name == "h4", "no licence" end'

@@ -30,6 +30,28 @@ is kept "$(of_type standby) | test(\"h1|h2\")" false
 is kept "$(of_type standby) | contains(\"h3\")" true
 is kept 'any(.body.refused[]; .code == "KEPT_AWAKE" and .message == "policy own keeps h1 awake: they are spares")' true
 
+# A kept host is not emptied, whether the wish shows before the standby or only after it.
+for hosts in '"h2"' 'c.hosts:where{ name = "h2", state = "standby" }'; do
+    own "function P.plan(c) c:wake($hosts) end"
+    fleet 5,5,1
+    plan filled "${night[@]}"
+    is filled "$(of_type standby) | test(\"^h[01]$\")" true
+    is filled 'any(.body.steps[].actions[]; .from == "h2")' false
+    fleet 2,2,1 '.hosts[].voter = true'
+    plan voter "$policies/night_consolidation.lua" --param reserve=standby
+    is voter "$(of_type standby) | test(\"^h[01]$\")" true
+done
+echo 'local P = policy { name = "off", api = 2 } function P.plan(c) c:standby("h2") end' >"$tmp/off.lua"
+fleet 2,2,1
+plan off "$tmp/off.lua"
+is off '.body.steps | length' 0
+is off .body.reason "h2 cannot enter standby, because policy own keeps it awake"
+
+own 'function P.plan(c) c:wake(c.hosts) end'
+fleet 1,1
+plan all "${night[@]}"
+is all '[.body.refused[] | select(.code == "KEPT_AWAKE").host] | join(" ")' "h0 h1"
+
 own 'function P.plan(c) for _, rack in pairs(c.hosts:group_by("failure_domain")) do
     if not rack:any{ state = "up" } then c:wake(rack[1]) end end end'
 fleet 2,0,0,0
@@ -57,6 +79,26 @@ fleet 9,1 ".vms[0] += $tied"
 plan regained "$tmp/own.lua"
 is regained '[.body.steps[].actions[] | select(.type == "migrate") | .to] | join(" ")' h1
 
+# ---- a backtest lists the power changes
+own 'function P.plan(c) if c.utc.hour == 23 then c:stop(c.vms) c:standby("h1") else c:start(c.stopped_vms) c:wake("h1") end end'
+fleet 1,0,0 '.vms[].tags.power_policy = "own"'
+mkdir "$tmp/trace"
+for i in 0 1 2 3 4 5; do jq --argjson i $i '.taken_at |= (fromdate + 1200 * $i | todate)' "$tmp/fleet.snapshot" >"$tmp/trace/$i.json"; done
+"$skein" policy backtest "$tmp/own.lua" --trace "$tmp/trace" --moves -o json >"$tmp/changes.json"
+is changes '[.power_changes[] | "\(.type) \(.vm // .host)"] | join(", ")' "shutdown v0, standby h1, start v0, wake h1"
+says "2026-11-24T23:00:00Z  v0  shutdown on h0  (own)" policy backtest "$tmp/own.lua" --trace "$tmp/trace" --moves
+
+# ---- a VM like another has its priority
+own 'function P.allow(c, vm, host) return vm.priority ~= 10 or host.name == "h0" end'
+fleet 3,0 '.vms[0].priority = 10'
+[ "$("$skein" vm place --snapshot "$tmp/fleet.snapshot" --policy "$tmp/own.lua" --like v0 -o name)" = h0 ] || fail "--like drops the priority"
+
+# ---- the guide's cap on departures
+own "$(sed -n '/^To cap the departures/,/^end$/p' "$src/docs/how-to/write-policies.md" | sed -n '/^function/,$p')"
+fleet 0,8,0 '.vms[].cpu_used_cores = 2'
+plan capped "$policies/balance.lua"
+is capped "$(of_type migrate) | split(\" \") | length" 2
+
 # ---- preferences
 own 'function P.prefer(c, vm, host) return vm.tags.home == host.name and 100 end'
 fleet 7,1,1 '.vms[:7][].cpu_used_cores = 2 | .vms[:4][].tags.home = "h0"'
@@ -81,4 +123,10 @@ own 'function P.plan(c) if c:during("sat 00-24") then c:standby("h1") end end'
 fleet 1,1,1
 says "because own acts then" policy check --snapshot "$tmp/fleet.snapshot" --duration 8h "$tmp/own.lua"
 says "plan never called c:standby" policy check --snapshot "$tmp/fleet.snapshot" --duration 8h --at 2026-11-25T00:00:00Z "$tmp/own.lua"
+own 'function P.plan(c) c.memory.since = c.memory.since or c.now if c.now - c.memory.since > 9 * 3600 then c:standby("h1") end end'
+fleet 1,1,1
+says "but own did nothing new" policy check --snapshot "$tmp/fleet.snapshot" --duration 8h "$tmp/own.lua"
+
+skein=$(realpath "$skein")
+cd "$tmp" && says "warning: balance is the name of a shipped policy" policy new balance
 exit $failed

@@ -55,6 +55,19 @@ static json_t *moves_json(const struct replay *r)
     return list;
 }
 
+static json_t *power_changes_json(const struct replay *r)
+{
+    int n;
+    const struct replay_power_change *changes = replay_power_changes(r, &n);
+    json_t *list = json_array();
+    for (const struct replay_power_change *c = changes; c < changes + n; c++)
+        json_array_append_new(list,
+                              json_pack("{s:s, s:s, s:s?, s:s?, s:s?}", "at", TIME_TEXT(c->at),
+                                        "type", plan_action_type_name(c->type), "vm", c->vm_name,
+                                        "host", host_name(r, c->host), "policy", c->policy));
+    return list;
+}
+
 static json_t *policies_json(const struct backtest *b, const struct replay *r)
 {
     int n;
@@ -209,8 +222,10 @@ static void print_saving(const json_t *results)
     /* The bound leaves headroom and a reserve, which a policy can give up. */
     if (bound > 0 && hours >= bound + 0.1)
         printf("Hosts were in standby for %.1f host-hours, and the moves saved %.2f kWh.\n"
-               "Only %.1f host-hours leave the usual headroom, so check the overload above.\n",
-               hours, kwh, bound);
+               "Only %.1f host-hours leave the usual headroom%s, %s.\n",
+               hours, kwh, bound, value_at(results, "shutdowns") > 0 ? " without shutdowns" : "",
+               value_at(results, "overloaded_minutes") > 0 ? "so check the overload above"
+                                                           : "but no host was overloaded");
     else if (bound > 0)
         printf("Hosts were in standby for %.1f of at most %.1f host-hours (%.0f %%), and the moves "
                "saved %.2f kWh.\n",
@@ -224,7 +239,7 @@ static void print_saving(const json_t *results)
                value_at(results, "power.assumed"), ENERGY_ASSUMED_IDLE_WATTS);
 }
 
-static void print_lists(const json_t *results)
+static void print_policies(const json_t *results)
 {
     const json_t *policies = json_at(results, "policies");
     if (json_array_size(policies) > 1) {
@@ -233,10 +248,39 @@ static void print_lists(const json_t *results)
             printf("%-24s %8.0f %10.0f %9.0f\n", text_at(one, "name"), value_at(one, "migrations"),
                    value_at(one, "gib_moved"), value_at(one, "pingpongs"));
     }
-    JSON_EACH_AT (i, one, json_at(results, "moves"))
-        printf("%s%s  %s  %s -> %s  (%g GiB, %s)\n", i == 0 ? "\n" : "", text_at(one, "at"),
-               text_at(one, "vm"), text_or(one, "from", "-"), text_at(one, "to"),
-               value_at(one, "gib"), text_or(one, "policy", "-"));
+}
+
+static void print_move(const json_t *move)
+{
+    printf("%s  %s  %s -> %s  (%g GiB, %s)\n", text_at(move, "at"), text_at(move, "vm"),
+           text_or(move, "from", "-"), text_at(move, "to"), value_at(move, "gib"),
+           text_or(move, "policy", "-"));
+}
+
+static void print_power_change(const json_t *change)
+{
+    const char *vm = text_at(change, "vm"), *host = text_or(change, "host", "-");
+    printf("%s  %s  %s", text_at(change, "at"), vm != NULL ? vm : host, text_at(change, "type"));
+    if (vm != NULL)
+        printf(" on %s", host);
+    printf("  (%s)\n", text_or(change, "policy", "for a VM of the trace"));
+}
+
+/* Merges the two lists by time. Their entries are in the same order as the replay's. */
+static void print_actions(const struct replay *r, const json_t *results)
+{
+    int n_moves, n_changes;
+    const struct replay_move *moves = replay_moves(r, &n_moves);
+    const struct replay_power_change *changes = replay_power_changes(r, &n_changes);
+    if (json_at(results, "moves") == NULL || n_moves + n_changes == 0)
+        return;
+    putchar('\n');
+    for (int m = 0, c = 0; m < n_moves || c < n_changes;) {
+        if (c == n_changes || (m < n_moves && moves[m].at <= changes[c].at))
+            print_move(json_array_get(json_at(results, "moves"), (size_t)m++));
+        else
+            print_power_change(json_array_get(json_at(results, "power_changes"), (size_t)c++));
+    }
 }
 
 static void print_ratios(const json_t *with, const json_t *other)
@@ -269,7 +313,7 @@ static void print_text(const struct trace *t, const json_t *results)
                "day.\n",
                value_at(results, "vms_ended"), t->n_vms);
     }
-    print_lists(results);
+    print_policies(results);
 }
 
 static int write_picture(const char *path, const char *title, const struct replay *r,
@@ -333,8 +377,10 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
         rc = add_lr_mmt(t, r, results, err);
     if (rc < 0)
         return rc;
-    if (o->list_moves)
+    if (o->list_moves) {
         json_object_set_new(results, "moves", moves_json(r));
+        json_object_set_new(results, "power_changes", power_changes_json(r));
+    }
     json_object_update_new(results,
                            json_pack("{s:s, s:i, s:i, s:f, s:i, s:o, s:o}", "day", day, "hosts",
                                      t->n_hosts, "vms", t->n_vms, "cpu_seconds", cpu_seconds(),
@@ -351,5 +397,6 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
     }
     text_tidy_json(&results);
     print_text(t, results);
+    print_actions(r, results);
     return 0;
 }

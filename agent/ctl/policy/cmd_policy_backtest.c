@@ -187,7 +187,8 @@ CLI_COMMAND(
     OPTION("--param NAME=VALUE", a.options.typed_params,
            "Set a parameter in every policy that has it. Write POLICY.NAME=VALUE\n"
            "to set it in one policy"),
-    OPTION("--moves", a.options.list_moves, "List every move"),
+    OPTION("--moves", a.options.list_moves,
+           "List every move, shutdown, start, standby and wake-up"),
     OPTION("--svg FILE", a.options.svg,
            "Write a chart of hosts in use, load, power and moves over time"),
     HELP_ENTRY("-o json", "Print the results as JSON"),

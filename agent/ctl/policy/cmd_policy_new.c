@@ -5,6 +5,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "planner/core/model/shipped.h"
 #include "proto/base/installed.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -136,6 +137,11 @@ CLI_PLAIN_COMMAND(
         unlink(policy_path);
         return cli_failed(err);
     }
+    if (shipped_policy(name, &(size_t){0}) != NULL)
+        fprintf(stderr,
+                "warning: %s is the name of a shipped policy, which this one would replace in a "
+                "cluster; to run both, choose another name\n",
+                name);
     printf("wrote %s and %s\n", policy_path, tests_path);
     if (create_editor_configuration())
         puts("wrote " EDITOR_FILE

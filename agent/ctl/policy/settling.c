@@ -275,12 +275,13 @@ static int simulate(struct settling *s, msec from, bool searches, json_t **ret, 
 }
 
 static void add_period(json_t *report, const json_t *period, msec from, msec offset,
-                       const char *policy)
+                       const char *policy, bool acts)
 {
     static const char *const lists[] = {"errors", "warnings"};
     static const char *const counts[] = {"standbys", "shutdowns", "starts"};
-    json_array_append_new(json_at(report, "further_periods"),
-                          json_pack("{s:s, s:s}", "from", TIME_TEXT(from), "policy", policy));
+    json_array_append_new(
+        json_at(report, "further_periods"),
+        json_pack("{s:s, s:s, s:b}", "from", TIME_TEXT(from), "policy", policy, "acts", acts));
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         JSON_EACH (text, json_at(period, lists[i]))
             if (!json_list_contains(json_at(report, lists[i]), json_string_value(text)))
@@ -337,9 +338,13 @@ int settling_run(const struct cli *cli, const struct settling_request *request, 
         _cleanup_(freep) char *policy = xstrdup(s.policy);
         msec from = s.next - request->hours * HOUR_MS / 2; /* the hours before set the scene */
         size_t n_idle = json_array_size(s.idle);
+        size_t n_effects = json_object_size(json_object_get(s.effects, policy));
         if (simulate(&s, from, n < FURTHER_PERIODS_MAX, &period, err) < 0)
             return -(int)err->code;
-        add_period(report, period, from, from - first, policy);
+        /* The search continues from a period's end, but a period begins with the snapshot. */
+        bool acts = json_object_size(json_object_get(s.effects, policy)) > n_effects ||
+                    json_array_size(json_at(period, "errors")) > 0;
+        add_period(report, period, from, from - first, policy, acts);
         if (json_array_size(s.idle) == n_idle) /* the next search would find the same again */
             break;
     }
@@ -348,6 +353,18 @@ int settling_run(const struct cli *cli, const struct settling_request *request, 
                         json_boolean(json_array_size(json_at(report, "conflicts")) == 0));
     *ret = TAKE_PTR(report);
     return 0;
+}
+
+static void print_period(const json_t *period)
+{
+    const char *from = text_of(period, "from"), *policy = text_of(period, "policy");
+    if (json_path_is_true(period, "acts"))
+        printf("Also simulated from %s on, because %s acts then.\n", from, policy);
+    else
+        printf("Also simulated from %s on, but %s did nothing new.\n"
+               "It seems to depend on earlier events, such as those in c.memory, so try a longer "
+               "--duration.\n",
+               from, policy);
 }
 
 void settling_print(const json_t *report)
@@ -364,8 +381,7 @@ void settling_print(const json_t *report)
     printf("\nSimulated for %d hours at a constant load: %s\n",
            (int)json_integer_at_path(clean, "hours"), names);
     JSON_EACH (period, json_at(clean, "further_periods"))
-        printf("Also simulated from %s on, because %s acts then.\n", text_of(period, "from"),
-               text_of(period, "policy"));
+        print_period(period);
     puts("Not simulated: other days (see --at), drains, failures, and changes of the load or of "
          "external values.");
     JSON_EACH (note, json_at(clean, "notes"))
