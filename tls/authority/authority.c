@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "tls/authority/authority_priv.h"
 #include "tls/authority/lineage.h"
@@ -201,8 +202,39 @@ static int load_roots(struct authority *a, const struct pki_keys *keys, struct e
     return 0;
 }
 
+/* Verifies the directory's roster against a revocation list, which may be NULL. */
+static int verify_roster(const struct authority *a, const char *crl, msec now, struct roster **ret,
+                         struct err *err)
+{
+    _cleanup_(anchor_freep) struct anchor *people = NULL;
+    if (anchor_new(a->people_document, crl, &people, err) < 0)
+        return -(int)err->code;
+    return roster_verify(a->roster_text, strlen(a->roster_text), people, &a->cluster, NULL, now,
+                         ret, err);
+}
+
+static int load_roster(struct authority *a, enum revoked_signers signers, msec now, struct err *err)
+{
+    if (verify_roster(a, a->crl, now, &a->roster, err) == 0)
+        return 0;
+    if (verify_roster(a, NULL, now, &a->roster, err) < 0)
+        return err_wrap(err, "%s/roster.json", a->directory);
+    if (signers == REVOKED_SIGNERS_COUNT)
+        return 0;
+    return err_set(err, ERR_UNAUTHENTICATED,
+                   "%s/roster.json is invalid, because crl.pem revokes an admin who signed it; to "
+                   "take the cluster's roster, run: %s",
+                   a->directory, SHELL("skein roster reset --directory %s", a->directory));
+}
+
 int authority_open(const char *directory, const struct pki_keys *keys, msec now,
                    struct authority *ret, struct err *err)
+{
+    return authority_load(directory, keys, REVOKED_SIGNERS_FAIL, now, ret, err);
+}
+
+int authority_load(const char *directory, const struct pki_keys *keys, enum revoked_signers signers,
+                   msec now, struct authority *ret, struct err *err)
 {
     _cleanup_(authority_done) struct authority a = {.directory = xstrdup(directory)};
     _cleanup_(freep) char *cluster = xasprintf("%s/cluster.json", directory);
@@ -218,10 +250,8 @@ int authority_open(const char *directory, const struct pki_keys *keys, msec now,
         (rc = file_read_in_dir(directory, "roster.json", ROSTER_MAX, &a.roster_text, err)) < 0 ||
         (rc = anchor_new(a.people_document, a.crl, &a.anchor, err)) < 0)
         return rc;
-    rc = roster_verify(a.roster_text, strlen(a.roster_text), a.anchor, &a.cluster, NULL, now,
-                       &a.roster, err);
-    if (rc < 0)
-        return err_wrap(err, "%s/roster.json", directory);
+    if (load_roster(&a, signers, now, err) < 0)
+        return -(int)err->code;
     *ret = a;
     a = (struct authority){0};
     return 0;
@@ -579,6 +609,33 @@ int authority_renew_crl(struct authority *a, msec now, struct err *err)
     return authority_write_crl(a, a->crl, NULL, now, err);
 }
 
+int authority_check_revocations(const struct authority *a, const json_t *which, msec now,
+                                struct err *err)
+{
+    _cleanup_(freep) char *crl = xstrdup(a->crl);
+    JSON_EACH (one, which) {
+        _cleanup_(crt_freep) gnutls_x509_crt_t crt = NULL;
+        _cleanup_(roster_freep) struct roster *checked = NULL;
+        _cleanup_(freep) char *longer = NULL;
+        struct subject s;
+        if (find_revoked(a, json_string_value(one), &crt, err) < 0 ||
+            read_issued(a, crt, &s, err) < 0)
+            return -(int)err->code;
+        if (s.use != USE_PERSON)
+            continue;
+        if (sign_crl(&a->machines, &a->people, crl, crt, true, now, &longer, err) < 0)
+            return -(int)err->code;
+        replace_copy(&crl, longer);
+        if (verify_roster(a, crl, now, &checked, err) < 0)
+            return err_set(err, ERR_CONFLICT,
+                           "%s signed the current roster, which would become invalid; another "
+                           "admin must first run: %s; to keep the user, sign the roster without "
+                           "this certificate instead: skein roster set --resign",
+                           s.name, SHELL("skein user remove %s", s.name));
+    }
+    return 0;
+}
+
 int authority_revoke(struct authority *a, const char *which, msec now, struct err *err)
 {
     _cleanup_(crt_freep) gnutls_x509_crt_t crt = NULL;
@@ -586,5 +643,8 @@ int authority_revoke(struct authority *a, const char *which, msec now, struct er
         return -(int)err->code;
     if (authority_has_revoked(a, crt))
         return err_set(err, ERR_EXISTS, "%s is already revoked", which);
+    _cleanup_json_ json_t *list = json_pack("[o]", json_string_nocheck(which));
+    if (authority_check_revocations(a, list, now, err) < 0)
+        return -(int)err->code;
     return authority_write_crl(a, a->crl, crt, now, err);
 }

@@ -4,6 +4,18 @@
 
 #include "tls/authority/authority.h"
 
+enum revoked_signers {
+    REVOKED_SIGNERS_FAIL,  /* the roster needs enough signers that are not revoked */
+    REVOKED_SIGNERS_COUNT, /* the caller is about to replace the roster */
+};
+
+int authority_load(const char *directory, const struct pki_keys *keys, enum revoked_signers signers,
+                   msec now, struct authority *ret, struct err *err);
+/* Fails with ERR_CONFLICT if the roster would be invalid without these certificates. `which` is a
+ * list of strings, as authority_revoke() takes them. */
+int authority_check_revocations(const struct authority *a, const json_t *which, msec now,
+                                struct err *err);
+
 int authority_load_admin(const char *directory, const char *name, identity_passphrase ask,
                          void *user, struct identity **ret, struct err *err);
 /* A certificate, and a new key unless the request has a public key. */

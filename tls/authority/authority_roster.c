@@ -95,18 +95,28 @@ static int change_roster(struct roster *next, const struct roster_change *change
     return rc;
 }
 
+static int check_enough_signers(const struct authority *a, const struct roster *next,
+                                enum err_code code, struct err *err)
+{
+    unsigned signers = authority_count_signers(a, next);
+    if (signers >= next->threshold)
+        return 0;
+    _cleanup_(freep) char *lower =
+        signers > 0
+            ? xasprintf(", or lower the threshold with skein roster set --threshold %u", signers)
+            : xstrdup("");
+    return err_set(err, code,
+                   "nobody could change this roster again: its signature threshold is %u, but only "
+                   "%u of its admins would have a valid certificate to sign with; first add an "
+                   "admin with skein user add --roles admin NAME%s",
+                   next->threshold, signers, lower);
+}
+
 /* Every signature on a roster is preceded by this check. */
 static int review(const struct authority *a, const struct roster *next, struct err *err)
 {
-    unsigned signers = authority_count_signers(a, next);
-    if (signers < next->threshold)
-        return err_set(
-            err, ERR_CONFLICT,
-            "nobody could change this roster again: it requires %u admin signatures, but "
-            "only %u of its admins can sign, because that needs a valid certificate; "
-            "first add an admin with skein user add, or lower the threshold with skein "
-            "roster set --threshold",
-            next->threshold, signers);
+    if (check_enough_signers(a, next, ERR_CONFLICT, err) < 0)
+        return -(int)err->code;
     return a->review != NULL ? a->review(a->review_arg, a, next, err) : 0;
 }
 
@@ -120,8 +130,14 @@ int authority_next_roster(const struct authority *a, const struct roster_change 
     next->version++;
     next->issued_at = now;
     _cleanup_(roster_freep) struct roster *complete = NULL;
-    if (change_roster(next, change, err) < 0 || roster_complete(next, &complete, err) < 0 ||
-        review(a, complete, err) < 0)
+    if (change_roster(next, change, err) < 0)
+        return -(int)err->code;
+    if (roster_complete(next, &complete, err) < 0) {
+        /* If too few admins are the cause, this replaces the message with one that has advice. */
+        check_enough_signers(a, next, err->code, err);
+        return -(int)err->code;
+    }
+    if (review(a, complete, err) < 0)
         return -(int)err->code;
     if (roster_sign(next, admin, ret, err) < 0 ||
         authority_check_unchanged(a, "roster.json", a->roster_text, err) < 0)

@@ -70,12 +70,15 @@ static int compare_crls(const struct authority *a, const char *crl, enum outcome
         return err_set(err, ERR_UNAUTHENTICATED,
                        "the cluster's revocation list is not signed by the root CAs in %s",
                        a->directory);
-    if (*ret == MERGE && a->machines.key == NULL)
-        return err_set(err, ERR_CONFLICT,
-                       "another copy of the identity directory has changed the revocation list "
-                       "too; to merge both lists, run: %s; then repeat this command",
-                       SHELL("skein cert renew-crl --directory %s", a->directory));
     return 0;
+}
+
+static int refuse_merge(const struct authority *a, struct err *err)
+{
+    return err_set(err, ERR_CONFLICT,
+                   "another copy of the identity directory has changed the revocation list too; to "
+                   "merge both lists, run: %s; then repeat this command",
+                   SHELL("skein cert renew-crl --directory %s", a->directory));
 }
 
 /* ---- rosters ---- */
@@ -194,6 +197,15 @@ static int take_roster(const struct authority *a, const struct authority_documen
 
 /* ---- both ---- */
 
+int authority_open_for_sync(const char *directory, const struct pki_keys *keys,
+                            enum authority_sync_mode mode, msec now, struct authority *ret,
+                            struct err *err)
+{
+    enum revoked_signers signers =
+        mode == SYNC_DISCARD_CHANGES ? REVOKED_SIGNERS_COUNT : REVOKED_SIGNERS_FAIL;
+    return authority_load(directory, keys, signers, now, ret, err);
+}
+
 int authority_sync(struct authority *a, const struct authority_documents *cluster,
                    enum authority_sync_mode mode, msec now, struct err *err)
 {
@@ -210,21 +222,29 @@ int authority_sync(struct authority *a, const struct authority_documents *cluste
         return -(int)err->code;
     if (compare_crls(a, cluster->crl, &crl, err) < 0)
         return -(int)err->code;
+    /* A merge needs a roster without conflicts, so a reset must not wait for the merge. */
+    bool can_merge = a->machines.key != NULL;
+    if (crl == MERGE && !can_merge && mode == SYNC_KEEP_CHANGES)
+        return refuse_merge(a, err);
 
     bool is_same_roster = strcmp(held->digest, a->roster->digest) == 0;
     /* The same content can have other signatures, and the hosts compare whole documents. */
     if (is_same_roster && strcmp(cluster->roster, a->roster_text) != 0)
         roster = TAKE;
-    _cleanup_(freep) char *both = xasprintf("%s%s", a->crl, crl == KEEP ? "" : cluster->crl);
     if (roster == TAKE) {
-        if (verify_roster(a, cluster, held, both, now, err) < 0 ||
-            take_roster(a, cluster, held, err) < 0)
+        /* Only the newest of several lists counts, so each is applied on its own. */
+        if (verify_roster(a, cluster, held, a->crl, now, err) < 0)
+            return -(int)err->code;
+        if (crl != KEEP && verify_roster(a, cluster, held, cluster->crl, now, err) < 0)
+            return -(int)err->code;
+        if (take_roster(a, cluster, held, err) < 0)
             return -(int)err->code;
     } else if (is_same_roster) {
         lineage_mark_roster_published(a, held, &ignored);
     }
 
-    if (crl == MERGE && authority_write_crl(a, both, NULL, now, err) < 0)
+    _cleanup_(freep) char *both = xasprintf("%s%s", a->crl, cluster->crl);
+    if (crl == MERGE && can_merge && authority_write_crl(a, both, NULL, now, err) < 0)
         return -(int)err->code;
     if (crl == TAKE &&
         file_write_world_readable_in_dir(a->directory, "crl.pem", cluster->crl, err) < 0)

@@ -157,16 +157,24 @@ int authority_revoke_named(struct authority *a, const char *name, bool user, mse
                            unsigned *ret_n, struct err *err)
 {
     _cleanup_json_ json_t *list = NULL;
-    int rc = authority_list(a, now, &list, err);
+    _cleanup_json_ json_t *serials = json_array();
     *ret_n = 0;
-    for (size_t i = 0; rc == 0 && i < json_array_size(list); i++) {
-        const json_t *entry = json_array_get(list, i);
+    if (authority_list(a, now, &list, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (entry, list) {
         if (!json_path_equals(entry, "name", name) || !json_path_equals(entry, "status", "valid") ||
             json_path_equals(entry, "use", "root") ||
             json_path_equals(entry, "use", "person") != user)
             continue;
-        rc = authority_revoke(a, json_string_value(json_object_get(entry, "serial")), now, err);
-        *ret_n += rc == 0;
+        json_array_append(serials, json_object_get(entry, "serial"));
     }
-    return rc;
+    /* A refusal must not leave some of the certificates revoked. */
+    if (authority_check_revocations(a, serials, now, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (serial, serials) {
+        if (authority_revoke(a, json_string_value(serial), now, err) < 0)
+            return -(int)err->code;
+        (*ret_n)++;
+    }
+    return 0;
 }

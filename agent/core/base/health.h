@@ -117,8 +117,14 @@
     X(CRL_EXPIRES, "warning", "the certificate revocation list expires soon or has expired",       \
       "as the owner of the CA, run skein cert renew-crl, then: skein cert publish")                \
     X(ROSTER_DIFFERS, "error", "a host uses another roster or revocation list than the cluster",   \
-      "copy roster.json and crl.pem from /etc/pki/skein on another host to this host, and "        \
-      "restart its agent")                                                                         \
+      "if the files on @ were installed to remove a user or revoke a certificate, repeat that "    \
+      "change in the cluster; otherwise copy roster.json and crl.pem from /etc/pki/skein on "      \
+      "another host to @, and restart its agent")                                                  \
+    X(REMOVAL_NOT_ACCEPTED, "error", "a user's access was removed on a host, not in the cluster",  \
+      "repeat the removal in the cluster: for a role use skein user set, for a passkey skein "     \
+      "roster set, and for a user run: skein user remove @")                                       \
+    X(REVOCATION_NOT_ACCEPTED, "error", "a certificate was revoked on a host, not in the cluster", \
+      "repeat the revocation in the cluster: run skein cert revoke @, then: skein cert publish")   \
     X(ISSUER_UNAVAILABLE, "warning", "hosts cannot renew their certificates",                      \
       "start the agent on the certificate issuer and read its log, or name another issuer: skein " \
       "config set issuer.from HOST:PORT")                                                          \

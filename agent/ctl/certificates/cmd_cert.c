@@ -232,11 +232,6 @@ static int revoke_named(struct authority *a, const struct options *o, struct err
 {
     const char *name = o->host != NULL ? o->host : o->person;
     unsigned n;
-    if (o->person != NULL && strcmp(o->person, a->roster->signer.name) == 0)
-        return err_set(err, ERR_CONFLICT,
-                       "%s signed the current roster, which would become invalid; another admin "
-                       "must first run: %s",
-                       name, SHELL("skein user remove %s", name));
     if (o->person != NULL && roster_preview_revocation(o->preview, a, name, err) < 0)
         return -(int)err->code;
     int rc = authority_revoke_named(a, name, o->person != NULL, args_now(), &n, err);

@@ -8,6 +8,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/windows.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/authority/authority.h"
 #include "tls/pki/file.h"
@@ -126,6 +127,12 @@ static int run_reset(struct authority *a, const struct options *o,
                        a->directory);
     printf("%s has the cluster's roster version %llu, and no unpublished roster changes\n",
            a->directory, (unsigned long long)a->roster->version);
+    /* With the roster settled, only the revocation lists can still conflict. */
+    struct err conflict;
+    o->dir->mode = SYNC_KEEP_CHANGES;
+    if (identity_dir_update(o->dir, a, &conflict) == -ERR_CONFLICT)
+        printf("its revocations are not published yet; to merge them with the cluster's, run: %s\n",
+               SHELL("skein cert renew-crl --directory %s", o->directory));
     return 0;
 }
 

@@ -96,6 +96,8 @@ static int user_list(const struct cli *cli, const char *directory, struct err *e
     if (a.roster != NULL && (int64_t)a.roster->version > number_at(doc, "roster_version"))
         fprintf(stderr, "warning: %s contains a newer roster; run: skein cert publish\n",
                 directory);
+    if (a.roster != NULL)
+        identity_dir_warn_of_waiting_roster(&a);
     return 0;
 }
 

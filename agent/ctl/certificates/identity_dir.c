@@ -7,9 +7,12 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "tls/authority/lineage.h"
+#include "tls/pki/file.h"
+#include "tls/signed/succession.h"
 
 #define LOCK_WAIT_MS 120000 /* the other command may be waiting at a prompt */
 #define LOCK_NOTICE_MS 2000
@@ -137,12 +140,31 @@ int identity_dir_update(struct identity_dir *d, struct authority *a, struct err 
     return update_from_documents(d, a, doc, err);
 }
 
+void identity_dir_warn_of_waiting_roster(const struct authority *a)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_(roster_freep) struct roster *waiting = NULL;
+    struct err ignored;
+    if (file_read_in_dir(a->directory, AUTHORITY_NEXT_ROSTER, ROSTER_MAX, &text, &ignored) < 0 ||
+        roster_peek(text, strlen(text), &waiting, &ignored) < 0)
+        return;
+    _cleanup_json_ json_t *list = succession_describe(a->roster, waiting);
+    _cleanup_(freep) char *changes = json_join(list, ", ");
+    fprintf(stderr,
+            "warning: roster version %llu (%s) is not in effect, because it needs the signature of "
+            "another admin; run: %s; and then: %s\n",
+            (unsigned long long)waiting->version, changes[0] != '\0' ? changes : "new signatures",
+            SHELL("skein roster sign --directory %s --key FILE", a->directory),
+            SHELL("skein cert publish --directory %s", a->directory));
+}
+
 /* ---- opening ---- */
 
 int identity_dir_open(struct identity_dir *d, struct err *err)
 {
     authority_done(&d->a);
-    if (lock(d, err) < 0 || authority_open(d->path, d->keys, args_now(), &d->a, err) < 0 ||
+    if (lock(d, err) < 0 ||
+        authority_open_for_sync(d->path, d->keys, d->mode, args_now(), &d->a, err) < 0 ||
         identity_dir_update(d, &d->a, err) < 0)
         return -(int)err->code;
     d->a.review = roster_preview_change;

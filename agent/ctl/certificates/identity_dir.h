@@ -35,6 +35,8 @@ int identity_dir_open(struct identity_dir *d, struct err *err);
 /* Updates `a`, which has this directory open, from the cluster. Pointers into its roster become
  * invalid. */
 int identity_dir_update(struct identity_dir *d, struct authority *a, struct err *err);
+/* Warns if the directory has a roster change that is waiting for signatures. */
+void identity_dir_warn_of_waiting_roster(const struct authority *a);
 /* Lets other commands change the directory. Call it before a long wait. */
 void identity_dir_unlock(struct identity_dir *d);
 void identity_dir_done(struct identity_dir *d);

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/clock.h"
+#include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/trust_digest.h"
@@ -171,12 +172,14 @@ struct seen {
     size_t hosts, hold, renewed;
     bool has_sleepers;       /* that lack the update */
     struct buf lacking, old; /* names, with why */
+    struct buf skipped;      /* likewise; they lack the update, and are not waited for */
 };
 
 static void seen_done(struct seen *s)
 {
     buf_done(&s->lacking);
     buf_done(&s->old);
+    buf_done(&s->skipped);
 }
 
 static void add(struct buf *to, const char *name, const char *why)
@@ -231,9 +234,14 @@ static int look(const struct publication *p, struct seen *s, struct err *err)
         const char *serial = text_at(host, "trust.certificate_serial");
         if (serial != NULL && revoked_has_serial(p->crl, serial))
             continue;
-        if (!alive && (p->reachable_only || is_revoked(p, name)))
+        if (!alive && is_revoked(p, name))
             continue;
         bool has_update = holds(p, host);
+        if (!alive && p->reachable_only) {
+            if (!has_update)
+                add(&s->skipped, name, why);
+            continue;
+        }
         bool renewed = has_update && json_path_is_true(host, "trust.renewed");
         s->hosts++;
         s->has_sleepers |= is_in_standby && !has_update;
@@ -281,6 +289,11 @@ int publication_wait(const struct publication *p, enum publication_goal goal, st
                   "skein host wake --all\n",
                   to);
         fflush(to);
+        if (missing->len == 0 && s.skipped.len > 0)
+            fprintf(stderr,
+                    "warning: the change is not in effect on %s; a host receives it when it "
+                    "returns; to wait for that, run: %s\n",
+                    s.skipped.data, SHELL("skein cert publish --directory %s", p->dir->path));
         if (missing->len == 0)
             break;
         if (second >= p->seconds)
@@ -292,6 +305,7 @@ int publication_wait(const struct publication *p, enum publication_goal goal, st
         said = quiet ? NULL : TAKE_PTR(line);
         sleep(1);
     }
+    identity_dir_warn_of_waiting_roster(&p->dir->a);
     finding_warn(p->dir->cli, "SKEIN_APPROVAL_RULE_UNMATCHED", NULL);
     return 0;
 }

@@ -489,6 +489,7 @@ static void stop(struct agent *a)
         agent_audit_stop(a->audit);
     revoker_close(TAKE_PTR(a->roots.revoker));
     free(TAKE_PTR(a->roots.saved_withdrawn));
+    json_decref(TAKE_PTR(a->roots.removals));
     renewer_close(TAKE_PTR(a->renewer));
     exporter_close(TAKE_PTR(a->exporter));
     notifier_close(TAKE_PTR(a->notifier));

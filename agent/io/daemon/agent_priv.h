@@ -68,6 +68,7 @@ struct agent {
         char refusal[ERR_MSG_MAX];   /* of other hosts' roots, likewise */
         struct pace refusals;
         char *saved_withdrawn; /* owned; the text of withdrawn.json */
+        json_t *removals;      /* owned; see agent/io/certificates/local_removals.h */
         uint64_t told_agreed;  /* the digest that all peers were last told as agreed */
     } roots;
 

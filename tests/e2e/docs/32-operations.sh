@@ -162,7 +162,8 @@ check "libvirt: the state of its VMs is unknown" wait_until 45 prints " unknown 
 check "libvirt: the hypervisor continues" sim ctl hang "$busy" off
 check "users: another admin is added" terminal "skein user add --directory '$cluster/pki' --roles admin --out ada ada"
 check "users: revoking the certificate file of the admin who enabled HA warns" prints "admin enabled high availability" \
-    terminal "cp -r '$cluster/pki' pki-copy; skein cert revoke --directory pki-copy '$PEOPLE/admin.pem' 2>&1"
+    terminal "cp -r '$cluster/pki' pki-copy; skein roster set --directory pki-copy --resign --key ada/ada.key &&
+        skein cert revoke --directory pki-copy '$PEOPLE/admin.pem' 2>&1"
 check "users: removing the admin who enabled HA warns" prints "admin enabled high availability" \
     terminal "skein user remove --directory '$cluster/pki' --key ada/ada.key admin 2>&1"
 

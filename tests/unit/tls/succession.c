@@ -3,6 +3,7 @@
 
 #include "proto/canon.h"
 #include "tls/authority/authority_sync.h"
+#include "tls/authority/authority_users.h"
 #include "tls/authority/lineage.h"
 #include "tls/signed/succession.h"
 
@@ -188,6 +189,103 @@ static void invited_admins_cannot_meet_the_threshold(void **state)
     assert_ok(authority_roster_free(&c->a, &err), &err);
 }
 
+static void revoke_user(struct authority *a, const char *name)
+{
+    struct err err = {0};
+    unsigned n;
+    assert_ok(authority_revoke_named(a, name, true, NOW, &n, &err), &err);
+    assert_int_equal(n, 1);
+}
+
+static void a_reset_does_not_wait_for_the_merge_of_the_lists(void **state)
+{
+    struct copies *c = *state;
+    _cleanup_(authority_done) struct authority keyless = {0};
+    struct err err = {0};
+    add_user(c, &c->a, "fay", ROLE_VIEWER);
+    revoke_user(&c->a, "fay");
+    change(&c->b, (struct roster_change){0});
+    revoke_user(&c->b, "eve");
+    assert_ok(authority_open(c->b.directory, NULL, NOW, &keyless, &err), &err);
+    assert_ok(sync_with(&keyless, &c->a, SYNC_DISCARD_CHANGES, &err), &err);
+    assert_string_equal(keyless.roster_text, c->a.roster_text);
+    assert_string_equal(keyless.crl, c->b.crl);
+
+    reload(&c->b);
+    assert_ok(sync_with(&c->b, &c->a, SYNC_KEEP_CHANGES, &err), &err);
+    assert_true(anchor_person_revoked_at(c->b.anchor, "eve") > 0);
+    assert_true(anchor_person_revoked_at(c->b.anchor, "fay") > 0);
+}
+
+/* Makes eve a second admin, and requires both signatures. */
+static void require_two_admins(struct copies *c)
+{
+    struct err err = {0};
+    _cleanup_(freep) char *key = xasprintf("%s/eve.key", c->home);
+    _cleanup_(freep) char *certificate = xasprintf("%s/eve.pem", c->home);
+    const struct admin_request eve = {.key = key, .certificate = certificate};
+    set_roles(&c->a, "eve", ROLE_ADMIN);
+    change(&c->a, (struct roster_change){.threshold = 2});
+    assert_ok(authority_roster_sign(&c->a, &eve, NOW, &err), &err);
+    reload(&c->a);
+    assert_int_equal(c->a.roster->threshold, 2);
+}
+
+static void no_needed_signer_can_be_revoked(void **state)
+{
+    struct copies *c = *state;
+    struct err err = {0};
+    unsigned n;
+    _cleanup_(freep) char *certificate = xasprintf("%s/eve.pem", c->home);
+    require_two_admins(c);
+    assert_err(authority_revoke_named(&c->a, "admin", true, NOW, &n, &err), &err, ERR_CONFLICT,
+               "skein user remove admin");
+    assert_err(authority_revoke_named(&c->a, "eve", true, NOW, &n, &err), &err, ERR_CONFLICT,
+               "skein user remove eve");
+    assert_err(authority_revoke(&c->a, certificate, NOW, &err), &err, ERR_CONFLICT,
+               "skein user remove eve");
+    reload(&c->a);
+    assert_string_equal(c->a.crl, c->b.crl);
+}
+
+static void a_reset_repairs_a_directory_that_has_revoked_its_signer(void **state)
+{
+    struct copies *c = *state;
+    _cleanup_(authority_done) struct authority stuck = {0};
+    struct err err = {0};
+    _cleanup_(freep) char *key = xasprintf("%s/eve.key", c->home);
+    _cleanup_(freep) char *certificate = xasprintf("%s/eve.pem", c->home);
+    const struct admin_request eve = {.key = key, .certificate = certificate};
+    const char *directory = c->b.directory;
+    set_roles(&c->a, "eve", ROLE_ADMIN);
+    assert_ok(authority_roster_change(&c->a, &(struct roster_change){0}, &eve, NOW, &err), &err);
+    reload(&c->a);
+    revoke_user(&c->b, "eve");
+    assert_ok(file_write_world_readable_in_dir(directory, "roster.json", c->a.roster_text, &err),
+              &err);
+    assert_err(authority_open(directory, NULL, NOW, &stuck, &err), &err, ERR_UNAUTHENTICATED,
+               "skein roster reset");
+    assert_ok(authority_open_for_sync(directory, NULL, SYNC_DISCARD_CHANGES, NOW, &stuck, &err),
+              &err);
+    assert_err(sync_with(&stuck, &c->a, SYNC_DISCARD_CHANGES, &err), &err, ERR_UNAUTHENTICATED,
+               "copy roster.json and crl.pem");
+
+    change(&c->a, (struct roster_change){.remove = "eve"});
+    assert_ok(sync_with(&stuck, &c->a, SYNC_DISCARD_CHANGES, &err), &err);
+    assert_string_equal(stuck.roster_text, c->a.roster_text);
+    assert_true(anchor_person_revoked_at(stuck.anchor, "eve") > 0);
+}
+
+static void too_few_admins_for_the_threshold_get_advice(void **state)
+{
+    struct copies *c = *state;
+    struct err err = {0};
+    require_two_admins(c);
+    assert_err(
+        authority_roster_change(&c->a, &(struct roster_change){.remove = "eve"}, &admin, NOW, &err),
+        &err, ERR_INVALID, "skein roster set --threshold 1");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -199,6 +297,10 @@ int main(void)
         TEST(an_old_agent_is_checked_by_numbers),
         TEST(a_change_in_the_same_directory_is_not_overwritten),
         TEST(invited_admins_cannot_meet_the_threshold),
+        TEST(a_reset_does_not_wait_for_the_merge_of_the_lists),
+        TEST(no_needed_signer_can_be_revoked),
+        TEST(a_reset_repairs_a_directory_that_has_revoked_its_signer),
+        TEST(too_few_admins_for_the_threshold_get_advice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* agent_callers.c - the API: its doors, who may come in, and who answers a call. */
 #include "agent/core/api/api.h"
 #include "agent/core/api/invitations.h"
+#include "agent/io/certificates/local_removals.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/daemon/agent_priv.h"
 #include "agent/io/daemon/api/agent_console.h"
@@ -93,6 +94,8 @@ static int admit(void *arg, void *session, char ret_name[NAME_SIZE], struct err 
     const struct agent *a = arg;
     struct api_client guest;
     int rc = trust_guest(a->trust, session, clock_wall(), &guest, err);
+    if (rc == 0)
+        rc = local_removals_admit(a->roots.removals, trust_roster(a->trust), guest.name, err);
     if (rc < 0)
         return rc;
     memcpy(ret_name, guest.name, sizeof guest.name);
@@ -103,7 +106,10 @@ static int admit(void *arg, void *session, char ret_name[NAME_SIZE], struct err 
 static int admit_cookie(void *arg, const char *cookie, char ret_name[NAME_SIZE], struct err *err)
 {
     const struct agent *a = arg;
-    return console_admit(a->console, cookie, clock_wall(), ret_name, err);
+    int rc = console_admit(a->console, cookie, clock_wall(), ret_name, err);
+    if (rc != 0)
+        return rc;
+    return local_removals_admit(a->roots.removals, trust_roster(a->trust), ret_name, err);
 }
 
 static bool needs_no_sign_in(const char *path)

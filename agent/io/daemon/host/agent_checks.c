@@ -10,6 +10,7 @@
 #include "agent/core/state/state.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/certificates/ending.h"
+#include "agent/io/certificates/local_removals.h"
 #include "agent/io/certificates/renewer.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/consensus/voter_groups.h"
@@ -248,6 +249,7 @@ static void report(struct agent *a)
     poll_prometheus(a, checks);
     renewer_report(a->renewer, checks);
     report_crl(a->checks, wall, checks);
+    local_removals_report(a->roots.removals, wall, checks);
     report_console(a, wall, checks);
     report_users(a, checks);
     if (a->store != NULL && store_snapshot_problem(a->store) != NULL)

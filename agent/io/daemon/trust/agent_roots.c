@@ -2,7 +2,9 @@
 
 #include <stdio.h>
 
+#include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
+#include "agent/io/certificates/local_removals.h"
 #include "agent/io/certificates/revoker.h"
 #include "agent/io/daemon/cluster/mesh.h"
 #include "agent/io/daemon/trust/agent_audit.h"
@@ -20,11 +22,21 @@
 #define REFUSALS_AT_ONCE 20
 #define WITHDRAWN_FILE "withdrawn.json" /* in the state directory */
 #define WITHDRAWN_BYTES_MAX (WITHDRAWN_MAX * 64)
+#define REMOVALS_FILE "local-removals.json" /* in the state directory */
+#define REMOVALS_BYTES_MAX (8 << 20)
 
 const struct trust_roots *agent_get_root_cas(const struct agent *a)
 {
     const struct trust *trust = trust_of(a->trust);
     return trust->roots(trust);
+}
+
+bool agent_has_old_leader(const struct agent *a)
+{
+    const struct view_host *leader = view_find(node_view(a->node), node_planner(a->node));
+    if (leader == NULL || leader->capability == NULL)
+        return false;
+    return leader->capability->speaks < VIEW_SPEAKS_PUBLICATIONS;
 }
 
 /* ---- the hypervisor ---- */
@@ -119,6 +131,50 @@ static void save_withdrawn(struct agent *a)
         replace_copy(&a->roots.saved_withdrawn, text);
 }
 
+/* ---- removals that the voters have not accepted ---- */
+
+static void save_removals(const struct agent *a)
+{
+    _cleanup_(freep) char *text = json_dumps(a->roots.removals, JSON_COMPACT);
+    struct err err;
+    if (file_write_world_readable_in_dir(a->config->state_dir, REMOVALS_FILE, text, &err) < 0)
+        log_err(&err, "cannot save the record of this host's removals");
+}
+
+static void compare_removals(struct agent *a, const struct trust_roots *agreed)
+{
+    if (local_removals_compare(a->roots.removals, agreed))
+        save_removals(a);
+}
+
+/* Call this whenever the host's documents may have changed. */
+static void note_removals(struct agent *a)
+{
+    const struct trust_roots *own = agent_get_root_cas(a);
+    const struct trust_roots *agreed = state_roots(node_state(a->node));
+    if (!local_removals_note(a->roots.removals, own, clock_wall()))
+        return;
+    /* Voters before 0.7.0 accept any newer documents, and do not announce that. */
+    if (agreed == NULL && agent_has_old_leader(a))
+        agreed = own;
+    if (agreed != NULL)
+        local_removals_compare(a->roots.removals, agreed);
+    save_removals(a);
+}
+
+static void load_removals(struct agent *a)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_json_ json_t *record = NULL;
+    struct err ignored; /* there is none at the first start */
+    if (file_read_in_dir(a->config->state_dir, REMOVALS_FILE, REMOVALS_BYTES_MAX, &text,
+                         &ignored) == 0)
+        record = json_loads(text, 0, NULL);
+    a->roots.removals = json_is_object(record) ? TAKE_PTR(record) : json_object();
+    /* Files may have been installed while the agent was stopped. */
+    note_removals(a);
+}
+
 /* ---- life ---- */
 
 void agent_open_roots(struct agent *a)
@@ -126,6 +182,7 @@ void agent_open_roots(struct agent *a)
     a->roster_followed = trust_roster(a->trust)->version;
     a->roots.refusals = (struct pace){.every = REFUSAL_EVERY_MS, .burst = REFUSALS_AT_ONCE};
     load_withdrawn(a);
+    load_removals(a);
     open_revoker(a);
     tell_hypervisor(a);
     a->roots.is_open = true;
@@ -161,6 +218,7 @@ void agent_roots_tell(struct agent *a, const char *host)
 static int reload_users(struct agent *a, struct err *err)
 {
     save_withdrawn(a);
+    note_removals(a);
     tell_hypervisor(a);
     int rc = transport_reload(mesh_get_transport(a->mesh), err); /* disconnects revoked hosts */
     return rc < 0 ? rc : notary_reload(agent_audit_notary(a->audit), clock_wall(), err);
@@ -207,6 +265,7 @@ void agent_roots_follow_voters(struct agent *a)
     if (agreed == NULL)
         return;
     agent_install_newer_cas_and_roster(a, "the voters", agreed, &err);
+    compare_removals(a, agreed);
     /* A peer may have refused these documents before the voters accepted them. */
     if (a->mesh != NULL && holds_agreed(a) && a->roots.told_agreed != agreed->digest)
         agent_roots_tell(a, NULL);
@@ -229,6 +288,8 @@ void agent_roots_told(struct agent *a, const char *host, const Skein__Roots *roo
         refuse(a, host, &err);
     else
         agent_install_newer_cas_and_roster(a, host, &told, &err);
+    if (roots->agreed)
+        compare_removals(a, &told);
     /* This host may have missed both the addition and the removal of a user. */
     if (merge_withdrawn(a, roots->withdrawn.data, roots->withdrawn.len))
         save_withdrawn(a);

@@ -1,6 +1,7 @@
 /* agent_trust.c - what changes while the agent runs of whom it believes and as whom it speaks:
  * roots, revocations and roster, certificates that are renewed; and who has to know. */
 #include "agent/core/api/api.h"
+#include "agent/core/state/state.h"
 #include "agent/io/certificates/ending.h"
 #include "agent/io/certificates/issuer.h"
 #include "agent/io/certificates/renewer.h"
@@ -195,15 +196,6 @@ static bool is_urgent_revocation(const struct agent *a, const char *crl)
     return false;
 }
 
-/* A leader before 0.7.0 takes new documents only from its peers. */
-static bool has_old_leader(const struct agent *a)
-{
-    const struct view_host *leader = view_find(node_view(a->node), node_planner(a->node));
-    if (leader == NULL || leader->capability == NULL)
-        return false;
-    return leader->capability->speaks < VIEW_SPEAKS_PUBLICATIONS;
-}
-
 enum { FOR_LEADER = 1 };
 
 /* Applies a publication that cannot go through the leader. Returns FOR_LEADER for any other. The
@@ -214,7 +206,7 @@ static int publish_here(struct agent *a, const Skein__ApiCall *call, struct err 
     const struct trust *own = trust_of(a->trust);
     if (api_read_publication(call->body.data, call->body.len, &p, err) < 0)
         return -(int)err->code;
-    if (has_old_leader(a)) {
+    if (agent_has_old_leader(a)) {
         if (own->check_successor(own, own, &p.roots, p.ancestors, err) < 0)
             return -(int)err->code;
         return install(a, &p.roots, err);
@@ -250,9 +242,20 @@ bool agent_admits_roots(void *arg, void *session, const char *method, const char
                          clock_wall(), &subject, &err) == 0;
 }
 
-static json_t *documents_json(const struct agent *a)
+/* A roster that was installed as a file can have the version of another that the voters hold. Only
+ * a change that is derived from theirs can succeed. */
+static const struct trust_roots *documents_to_derive_from(const struct agent *a)
 {
     const struct trust_roots *own = agent_get_root_cas(a);
+    const struct trust_roots *agreed = state_roots(node_state(a->node));
+    if (agreed == NULL || agreed->roster_version != own->roster_version)
+        return own;
+    return strcmp(agreed->roster, own->roster) != 0 ? agreed : own;
+}
+
+static json_t *documents_json(const struct agent *a)
+{
+    const struct trust_roots *own = documents_to_derive_from(a);
     json_t *doc = api_publication_answer(own);
     json_object_update_new(doc,
                            json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "cluster_uuid",

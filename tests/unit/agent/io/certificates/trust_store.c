@@ -1,8 +1,10 @@
 /* Roots, revocations and roster: what the voters agree on, and what each host follows of it. */
 #include "tests/unit/tls/tls_fixture.h"
 
+#include "agent/io/certificates/local_removals.h"
 #include "agent/io/certificates/trust_store.h"
 #include "proto/canon.h"
+#include "proto/codec.h"
 #include "tls/pki/roots.h"
 #include "tls/signed/envelope.h"
 
@@ -226,6 +228,67 @@ static void a_list_from_an_outdated_copy_is_refused(void **state)
     assert_ok(trust_check_adoption(t->store, &told, NOW, &err), &err);
 }
 
+/* Checks the findings a minute after the changes. `message` is NULL if there must be none. */
+static void expect_finding(const json_t *record, const char *message)
+{
+    Skein__HostChecks *checks = codec_new_message(&skein__host_checks__descriptor);
+    local_removals_report(record, NOW + 60000, checks);
+    assert_int_equal(checks->n_findings, message != NULL);
+    if (message != NULL)
+        assert_non_null(strstr(checks->findings[0]->message, message));
+    skein__host_checks__free_unpacked(checks, NULL);
+}
+
+static struct trust_roots documents(const struct court *t, const char *crl, const char *roster)
+{
+    return (struct trust_roots){t->machines, t->people, crl, roster, 0, 0, 0, 0};
+}
+
+static void a_role_that_only_this_host_has_removed_is_reported(void **state)
+{
+    struct court *t = *state;
+    _cleanup_json_ json_t *record = json_object();
+    _cleanup_(freep) char *second = make_roster(t, 2, ROLE_VIEWER | ROLE_OPERATOR, t->ada);
+    _cleanup_(freep) char *third = make_roster(t, 3, ROLE_VIEWER, t->ada);
+    _cleanup_(freep) char *fourth = make_roster(t, 4, ROLE_VIEWER | ROLE_OPERATOR, t->ada);
+    _cleanup_(freep) char *fifth = make_roster(t, 5, ROLE_VIEWER, t->ada);
+    const struct trust_roots first = documents(t, t->crl, t->roster),
+                             before = documents(t, t->crl, second),
+                             local = documents(t, t->crl, third),
+                             other = documents(t, t->crl, fourth),
+                             repeated = documents(t, t->crl, fifth);
+    local_removals_note(record, &before, NOW);
+    local_removals_note(record, &local, NOW);
+    /* The first version lacks the role too, but predates it. */
+    assert_false(local_removals_compare(record, &first));
+    local_removals_note(record, &other, NOW);
+    assert_true(local_removals_compare(record, &other));
+    expect_finding(record, "the role operator of user bert was removed on this host");
+    assert_true(local_removals_compare(record, &repeated));
+    expect_finding(record, NULL);
+    /* The voters have accepted the removal, so they may give the role back. */
+    assert_false(local_removals_compare(record, &other));
+}
+
+static void a_revocation_that_only_this_host_has_is_reported(void **state)
+{
+    struct court *t = *state;
+    _cleanup_json_ json_t *record = json_object();
+    _cleanup_(crt_freep) gnutls_x509_crt_t carl = NULL;
+    char serial[SERIAL_SIZE];
+    make_pair(&t->world, USE_PERSON, "carl", 365, NOW, NULL, &carl);
+    pki_serial(carl, serial);
+    _cleanup_(freep) char *longer = make_crl(t, t->crl, carl);
+    const struct trust_roots agreed = documents(t, t->crl, t->roster),
+                             local = documents(t, longer, t->roster);
+    local_removals_note(record, &agreed, NOW);
+    local_removals_note(record, &local, NOW);
+    local_removals_compare(record, &agreed);
+    expect_finding(record, serial);
+    local_removals_compare(record, &local);
+    expect_finding(record, NULL);
+}
+
 /* A roster that names documents of roots. */
 static char *name_roots(struct court *t, uint64_t version, const char *machines, const char *people,
                         const struct identity *by)
@@ -346,6 +409,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_what_does_not_follow, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_revocations_only_grow, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_list_from_an_outdated_copy_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_role_that_only_this_host_has_removed_is_reported, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_revocation_that_only_this_host_has_is_reported, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_reload, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_roots_change, set_up, tear_down),
     };
