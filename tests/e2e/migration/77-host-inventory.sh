@@ -73,7 +73,7 @@ for dynamic in 0 1; do
     done
     vm=db$dynamic
     files=("$LOCAL/$vm.qcow2" "$LOCAL/$vm.raw" "$LOCAL/$vm.iso" "/var/lib/libvirt/qemu/nvram/${vm}_VARS.fd")
-    lab exec hv1 sh -ec 'qemu-img create -q -f qcow2 -o preallocation=falloc "$0" 32M && head -c 16M /dev/urandom >"$1" && yes | head -c 1M >"$2"
+    lab exec hv1 sh -ec 'qemu-img create -q -f qcow2 -o preallocation=falloc "$0" 32M && head -c 16M /dev/urandom >"$1" && head -c 1M /dev/urandom >"$2"
         chown libvirt-qemu:backup "$0" "$1" && chmod 640 "$0" && chmod 600 "$1" && setfacl -m u:nobody:r,g:backup:rw "$1" "$2"' "${files[@]}"
     start_vm $vm "$(disk_xml "${files[0]}" vda) $(disk_xml "${files[1]}" vdb) $(cdrom_xml "${files[2]}")" "$FLASH"
     lab exec hv1 setfacl -m g:games:r "${files[0]}"

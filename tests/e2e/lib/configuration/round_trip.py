@@ -75,7 +75,8 @@ class Cluster:
         tags = sorted((one["name"], one["key"], one["value"]) for one in self.run("tag")["tags"])
         settings = {one["key"]: one["value"] for one in self.get("/v1/config")["settings"]
                     if one["source"] == "cluster"}
-        return [policies, orders, rules, tags, settings, (self.get("/v1/ha")["consent"] or {}) | {"at": None}]
+        consent = (self.get("/v1/ha")["consent"] or {}) | {"at": None, "certificate": None}
+        return [policies, orders, rules, tags, settings, consent]
 
     def count_commands(self) -> int:
         return json.dumps(self.get("/v1/timeline?limit=10000")).count('"person": "admin"')
