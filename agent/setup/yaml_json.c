@@ -298,6 +298,9 @@ int yaml_json_read(const char *text, const char *what, json_t **ret, struct err 
 int yaml_json_read_strict(const char *text, const char *what, json_t **ret, json_t *lines,
                           struct err *err)
 {
+    struct err ignored;
+    if (err == NULL) /* the reader takes its result from the error */
+        err = &ignored;
     _cleanup_(reader_done) struct reader r = {
         .text = text, .what = what, .lines = lines, .anchors = json_object(), .err = err};
     _cleanup_json_ json_t *doc = NULL;
