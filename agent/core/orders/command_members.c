@@ -319,7 +319,7 @@ MEMBERS(token_revoke_members,
 
 #define ROLL TEXT("roll", "The rolling update's ID.", REQUIRED, .max = ROLL_ID_SIZE - 1)
 
-#define NO_SKIP "'enum': ['wait', 'shutdown', 'suspend']"
+#define NO_SKIP "'enum': ['wait', 'restart', 'shutdown', 'suspend']"
 
 MEMBERS(roll_start_members,
     TEXTS("hosts", "The hosts' names.", REQUIRED, HOST_NAMES, .min = 1, .max = ROLL_HOSTS_MAX,
