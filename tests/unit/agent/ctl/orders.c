@@ -201,7 +201,8 @@ static void test_drain_says_first_what_stays(void **unused _unused_)
     expect_error("drain --dry-run", 2, "either hosts or --domain");
     expect_error("drain --dry-run --follow hv1", 2, "only one of");
     expect_error("drain --list hv1", 2, "--list cannot be used with hosts");
-    expect_error("drain --dry-run --fallback kill hv1", 2, "wait, skip, shutdown or suspend");
+    expect_error("drain --dry-run --fallback kill hv1", 2,
+                 "wait, skip, restart, shutdown or suspend");
     expect_error("drain --dry-run --concurrency 0 hv1", 2, "--concurrency \"0\"");
     expect_error("drain hv1", 2, "--key (or SKEIN_KEY) is missing");
 }
@@ -254,7 +255,7 @@ static void test_drain_says_what_becomes_of_single_vms(void **unused _unused_)
                  "the VM is on hv2, which is not being drained");
     expect_error("drain --dry-run --fallback big1=skip --fallback big1=wait hv1", 1,
                  "already has a fallback");
-    expect_error("drain --dry-run --fallback big1=kill hv1", 2, "web1=shutdown");
+    expect_error("drain --dry-run --fallback big1=kill hv1", 2, "web1=restart");
     expect_error("drain --dry-run --fallback skip --fallback wait hv1", 2,
                  "skip conflicts with wait");
 }

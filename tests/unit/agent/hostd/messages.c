@@ -65,6 +65,7 @@ static void select_operation(struct hv_job *job, unsigned number)
     job->move.starts = number == HOSTD_OP(ADMIT_START);
     job->move.recover = number == HOSTD_OP(RECOVER_POSTCOPY);
     job->power_off = number == HOSTD_OP(POWER_OFF);
+    job->ends_standby = number == HOSTD_OP(WAKE_VOTER);
     if (job->fence != NULL)
         job->fence->op = operation_find(number)->fence;
     if (number == HOSTD_OP(DEFINE_AND_START))
@@ -105,10 +106,11 @@ static struct hv_job full_job(unsigned number)
                          .facts = codec_new_message(&skein__manager_facts__descriptor),
                          .sought = codec_new_message(&skein__sought__descriptor),
                          .sensors = codec_new_message(&skein__sensor_settings__descriptor),
+                         .bmc_turns = codec_new_message(&skein__bmc_turns__descriptor),
                          .address_seal = xstrdup("seal")};
     if (number == HOSTD_OP(DESCRIBE) || number == HOSTD_OP(STORE_GATE))
         job.definition = xstrdup("two\nlines");
-    if (operation->actions != 0)
+    if (operation->actions != 0 || operation->evidence == EVIDENCE_STANDBY)
         job.action = codec_new_message(&skein__start_action__descriptor);
     if (number != HOSTD_OP(DEFERRED_START))
         job.command = codec_new_message(&skein__vote__descriptor);

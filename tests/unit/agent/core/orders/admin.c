@@ -76,7 +76,7 @@ static void orders_are_checked(void **state)
     json_t *c = order("drain", "hv1");
     json_object_set_new(c, "fallback", json_string("kill"));
     assert_err(said(&f, "olga", TRUST_OPERATOR, c), &f.err, ERR_UNSUPPORTED,
-               "wait, skip, shutdown or suspend");
+               "wait, skip, restart, shutdown or suspend");
     c = order("drain", "hv1");
     json_object_set_new(c, "concurrency", json_integer(-1));
     assert_err(said(&f, "olga", TRUST_OPERATOR, c), &f.err, ERR_INVALID, "concurrency");
