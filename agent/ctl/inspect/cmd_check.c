@@ -6,7 +6,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/inspect/check_line.h"
-#include "proto/base/fd.h"
 #include "proto/canon.h"
 
 #define TIMEOUT_MAX_S 3600
@@ -16,7 +15,7 @@ static bool has_printed_result;
 static void time_out(int signal_number _unused_)
 {
     static const char line[] = "SKEIN CRITICAL - no agent has answered within the timeout\n";
-    write_all(STDOUT_FILENO, line, sizeof line - 1);
+    ssize_t written _unused_ = write(STDOUT_FILENO, line, sizeof line - 1);
     _exit(CHECK_STATE_CRITICAL);
 }
 

@@ -132,11 +132,12 @@ static int choose_vm_to_move(const struct wishes *w, const struct model_host *h,
         int v = h->vms[i];
         if (!may_make_room(w, v))
             continue;
-        if (best == MODEL_NONE)
-            best = v;
-        else if (vms[best].memory_mib < mib)
-            best = vms[v].memory_mib > vms[best].memory_mib ? v : best;
-        else if (vms[v].memory_mib >= mib && vms[v].memory_mib < vms[best].memory_mib)
+        bool is_better = best == MODEL_NONE;
+        if (!is_better && vms[best].memory_mib < mib)
+            is_better = vms[v].memory_mib > vms[best].memory_mib;
+        else if (!is_better)
+            is_better = vms[v].memory_mib >= mib && vms[v].memory_mib < vms[best].memory_mib;
+        if (is_better)
             best = v;
     }
     return best;
