@@ -124,7 +124,7 @@ bool state_file_is_gone(const char *mounts, const char *path)
     return mounts_call(mounts, path, check_gone, &q, sizeof q) && q.is_gone;
 }
 
-/* libvirt silently creates both anew at the next start. */
+/* libvirt silently creates both again at the next start. */
 static void describe_lost_items(const char *text, const struct host_pools *pools,
                                 struct domain_xml *d)
 {
