@@ -91,7 +91,7 @@ static enum check_state judge(const json_t *status, const struct alarms *alarms,
         return CHECK_STATE_UNKNOWN;
     }
     buf_addf(text, "cluster %s: %lld of %lld hosts are up", text_of(status, "cluster"),
-             (long long)number_at(status, "hosts.up"), count_hosts(status));
+             (long long)json_integer_at_path(status, "hosts.up"), count_hosts(status));
     if (alarms->acknowledged > 0)
         buf_addf(text, "; acknowledged alarms: %d", alarms->acknowledged);
     return CHECK_STATE_OK;
@@ -108,6 +108,7 @@ char *check_line_from_status(const json_t *status, enum check_state *ret_state)
     return xasprintf("%s | critical=%d;;0;0 warning=%d;0;;0 acknowledged=%d;;;0 hosts=%lld;;;0 "
                      "hosts_up=%lld;;;0 hosts_standby=%lld;;;0 voters_up=%zu;;;0",
                      line, alarms.critical, alarms.warning, alarms.acknowledged,
-                     count_hosts(status), (long long)number_at(status, "hosts.up"),
-                     (long long)number_at(status, "hosts.standby"), count_voters_up(status));
+                     count_hosts(status), (long long)json_integer_at_path(status, "hosts.up"),
+                     (long long)json_integer_at_path(status, "hosts.standby"),
+                     count_voters_up(status));
 }

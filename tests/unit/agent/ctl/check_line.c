@@ -34,6 +34,9 @@ static void a_healthy_cluster_is_ok(void **state _unused_)
     expect("{}", CHECK_STATE_OK,
            "SKEIN OK - cluster dc1: 2 of 3 hosts are up | critical=0;;0;0 warning=0;0;;0 "
            "acknowledged=0;;;0 hosts=3;;;0 hosts_up=2;;;0 hosts_standby=1;;;0 voters_up=2;;;0");
+    expect("{'hosts': {'up': 3}}", CHECK_STATE_OK,
+           "SKEIN OK - cluster dc1: 3 of 3 hosts are up | critical=0;;0;0 warning=0;0;;0 "
+           "acknowledged=0;;;0 hosts=3;;;0 hosts_up=3;;;0 hosts_standby=0;;;0 ");
     expect("{'health': [{'severity': 'info', 'code': 'A'}, "
            "{'severity': 'error', 'code': 'B', 'acknowledged': {'person': 'x'}}]}",
            CHECK_STATE_OK, "SKEIN OK - cluster dc1: 2 of 3 hosts are up; acknowledged alarms: 1 |");
