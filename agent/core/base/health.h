@@ -221,7 +221,7 @@
     X(RULE_BLOCKS_DRAINS, "info", "a must rule leaves no spare host",                              \
       "add a host, or before a drain, run: skein rule set @ --should --for 2h")                    \
     X(POLICY_OUTDATED, "info", "the shipped version of a policy behaves differently",              \
-      "as an admin, run skein policy auto --upgrade @ (for a manual policy: skein policy promote " \
+      "as an admin, run skein policy auto --upgrade @ (for a manual policy: skein policy manual "  \
       "@.lua)")                                                                                    \
     X(POLICIES_PAUSED, "warning", "all policies are paused",                                       \
       "as the user who paused the policies or as an admin, run: skein policy resume")              \

@@ -31,7 +31,7 @@
         "not all voters are known to support cluster settings; start or upgrade their agents"
 #define SINCE_POWER                                                                                \
     VIEW_SPEAKS_POWER_REQUESTS, "not all voters are known to support this command; start or "      \
-                                "upgrade their agents (until then, skein drill wakes a host)"
+                                "upgrade their agents (until then, skein host drill wakes a host)"
 #define SINCE_SITES                                                                                \
     VIEW_SPEAKS_SITES,                                                                             \
         "not all voters are known to support site drains; start or upgrade their agents"
