@@ -149,7 +149,7 @@
       "cool the room, or run: skein drain @; to set another limit: skein host tag @ "              \
       "inlet_limit_celsius=N; if the sensor is wrong: skein host tag @ sensors.inlet=none")        \
     X(HOT_CPU, "warning", "a host's CPU temperature is too high",                                  \
-      "approve a plan that moves VMs off the host (skein plan list), or run: skein drain @; to "   \
+      "to see what Skein does about it, run skein why @; to empty the host: skein drain @; to "    \
       "set another limit: skein host tag @ cpu_limit_celsius=N")                                   \
     X(NO_TEMPERATURE, "info", "some hosts have no temperature sensor",                             \
       "on each of these hosts, run: skein sensors")                                                \
