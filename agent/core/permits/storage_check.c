@@ -22,7 +22,7 @@ int storage_check_settings_allow_migration(const struct step *s, const struct ad
     const struct storage_job job = {.class = body->class,
                                     .is_urgent = body->urgent,
                                     .asks_to_copy = true,
-                                    .saves_power = storage_policy_saves_power(body->policy)};
+                                    .saves_power = body->saves_power};
     enum storage_local rule = storage_get_local_disk_rule(s->conf->settings, vm);
     if (move->how.storage != MIGRATE_STORAGE_NONE && !is_requested(body, move) &&
         !storage_local_allows_copy(rule, &job))

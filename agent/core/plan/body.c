@@ -354,6 +354,7 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     b->urgent = json_is_true(json_object_get(json, "urgent"));
     b->emergency = json_path_is_true(json, "emergency") && text_is(b->class, "thermal");
     b->leaves_groups = json_path_is_true(json, "operation.by_approval_rules");
+    b->saves_power = json_is_true(json_object_get(json, "saves_power"));
     b->vm_power = json_is_true(json_object_get(json, "vm_power"));
     for (size_t i = 0; i < b->n_moves; i++) {
         b->has_wake |= b->moves[i].type == PLAN_WAKE;

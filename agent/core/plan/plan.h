@@ -78,6 +78,7 @@ struct plan_body {
     bool emergency;       /* it responds to a cooling failure; only in the class "thermal" */
     bool leaves_groups;   /* a drain has further VMs, to which other approval rules apply */
     bool vm_power;        /* its policy shuts VMs down or starts them */
+    bool saves_power;     /* it copies disks for a policy that consolidates (storage_rule.h) */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */
     bool has_wake, has_standby;
 

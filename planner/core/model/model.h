@@ -366,7 +366,7 @@ struct model {
     int n_rules;
     struct model_limits limits; /* defaults 5, 1, 2, 0 where absent */
     enum storage_local storage_local;
-    bool saves_power; /* derived: the plan is for storage_policy_saves_power() */
+    bool saves_power; /* derived: the plan is for a policy with the goal consolidate */
     struct model_strings movable_networks; /* the setting network.movable */
     bool is_automatic; /* no user has asked for the migrations that are being planned */
     struct model_values external;

@@ -59,11 +59,6 @@ static bool empties_or_refills_host(const struct storage_job *job)
            (strcmp(job->class, "thermal") == 0 && job->is_urgent);
 }
 
-bool storage_policy_saves_power(const char *policy)
-{
-    return strcmp(policy, "night_consolidation") == 0 || strcmp(policy, "consolidation") == 0;
-}
-
 bool storage_local_allows_copy(enum storage_local rule, const struct storage_job *job)
 {
     switch (rule) {

@@ -45,9 +45,6 @@ struct storage_job {
     bool saves_power; /* it empties a host for standby, or relieves a host after a wake-up */
 };
 
-/* Returns true if the value "power" applies to the plans of this policy. */
-bool storage_policy_saves_power(const char *policy);
-
 bool storage_local_allows_copy(enum storage_local rule, const struct storage_job *job);
 
 /* A full pool pauses every VM that writes to a thin disk in it, so a copy leaves this share of the

@@ -156,6 +156,14 @@ static bool is_urgent(const struct evaluation *e)
     return false;
 }
 
+static bool copies_disks(const struct planner_result *r)
+{
+    for (int i = 0; i < r->n_actions; i++)
+        if (is_move(&r->actions[i]) && r->actions[i].how.storage != MIGRATE_STORAGE_NONE)
+            return true;
+    return false;
+}
+
 void evaluation_add_refusals_and_explanations(struct evaluation *e)
 {
     struct fit_refusal why;
@@ -225,6 +233,9 @@ int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
         name_repaired_rules(*ret);
     if (rc == 0 && is_urgent(e)) /* the leader does not hold it back for the hourly bound */
         json_object_set_new(*ret, "urgent", json_true());
+    /* The hosts apply storage.local themselves, and do not know the policy's goal. */
+    if (rc == 0 && e->model->saves_power && copies_disks(e->result))
+        json_object_set_new(*ret, "saves_power", json_true());
     if (rc == 0 && e->operation != NULL)
         json_object_set(*ret, "operation", e->operation);
     if (rc == 0 && e->objective.is_emergency)

@@ -103,7 +103,7 @@ static void apply_power_settings(struct evaluation *e)
         if (sleeping_reserve_is_requested(json_object_get(manifest, "params")))
             e->model->limits.reserve = SLEEPING_RESERVE_VALUE;
     }
-    e->model->saves_power = storage_policy_saves_power(e->policy.name);
+    e->model->saves_power = e->policy.goal == PLANNER_CONSOLIDATE;
     sleeping_reserve_mark_spare_voter(e->model);
 }
 
