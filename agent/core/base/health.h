@@ -58,6 +58,9 @@
     X(SNAPSHOT_NOT_STORED, "warning", "the snapshot of a plan was not stored",                     \
       "the plan still runs, but cannot be replayed; if the snapshot was not too large, check the " \
       "disk of the agent's state directory")                                                       \
+    X(SETTINGS_NOT_STORED, "warning", "a host cannot store the cluster settings",                  \
+      "on that host, free space in the agent's state directory, or repair its disk; the agent "    \
+      "then stores the settings by itself")                                                        \
     X(NO_WITNESS, "info", "a two-host cluster has no witness",                                     \
       "add a third machine with skein setup --witness")                                            \
     X(FENCE_BLOCKED, "warning", "an unreachable host cannot be fenced",                            \

@@ -40,6 +40,9 @@ static const struct shared_limit_row rows[SHARED_LIMITS] = {
                         .routine = ROUTINE_NOTICES_MAX,
                         .reserve = RESERVED_NOTICES,
                         .reserved_for = "errors"},
+    [SHARED_ALERTS] = {.content = "firing alerts",
+                       .routine = ROUTINE_ALERTS_MAX,
+                       .reserved_for = "nothing, because a flood displaces its own alerts"},
 };
 
 const struct shared_limit_row *shared_limit_get(enum shared_limit limit)

@@ -4,8 +4,9 @@
  * higher than that of a user's request. A new table or queue that urgent work depends on needs a
  * row here, and the compiler then asks for its case in the unit test.
  *
- * The voters enforce the rows for orders, hosts and commands, so a change to those needs a new
- * protocol version. They apply the reserves only to log entries that are marked `with_reserves`. */
+ * The voters enforce the rows for orders, hosts, commands and alerts, so a change to those needs a
+ * new protocol version. They apply the reserves only to log entries that are marked
+ * `with_reserves`. */
 #ifndef SKEIN_AGENT_CORE_PLAN_SHARED_LIMITS_H
 #define SKEIN_AGENT_CORE_PLAN_SHARED_LIMITS_H
 
@@ -32,6 +33,7 @@
 #define RESERVED_PROPOSALS 768 /* the rest of Raft's queue */
 #define ROUTINE_NOTICES_MAX 1800
 #define RESERVED_NOTICES 200
+#define ROUTINE_ALERTS_MAX 1000
 
 enum shared_limit {
     SHARED_PLANS,
@@ -43,9 +45,10 @@ enum shared_limit {
     SHARED_PREVIEWS,
     SHARED_PROPOSALS,
     SHARED_NOTICES,
+    SHARED_ALERTS,
 };
 
-#define SHARED_LIMITS (SHARED_NOTICES + 1)
+#define SHARED_LIMITS (SHARED_ALERTS + 1)
 
 struct shared_limit_row {
     const char *content; /* a plural noun for messages */

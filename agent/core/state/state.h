@@ -27,7 +27,7 @@
 #define STATE_ENDED_MAX 500           /* ended plans that are kept, ... */
 #define STATE_ENDED_BYTES (16u << 20) /* ... within so many bytes of bodies */
 #define STATE_USED_MAX 4096           /* envelopes that are remembered until they expire */
-#define STATE_ALERTS_MAX 1000         /* that fire at a time */
+#define STATE_ALERTS_MAX ROUTINE_ALERTS_MAX
 #define STATE_ALERT_LABELS_MAX 32
 #define STATE_PERMIT_MAX_MS (5 * 60000) /* no permit lives longer */
 

@@ -1,5 +1,6 @@
 /* Each row of plan/shared_limits.c is filled with routine work. More routine work must then be
- * refused, and urgent work must pass. The rows of the API are tested in api/api_reserves.c. */
+ * refused, and urgent work must pass. The rows of the API are tested in api/api_reserves.c
+ * and api/alerts.c. */
 #include "tests/unit/agent/core/arbiter/arbiter_fixture.h"
 
 #include "agent/core/plan/shared_limits.h"
@@ -233,6 +234,7 @@ static void routine_work_never_blocks_urgent_work(void **state _unused_)
         case SHARED_CALLS:
         case SHARED_PREVIEWS:
         case SHARED_NOTICES:
+        case SHARED_ALERTS:
             break; /* these need the fixture of the API */
         }
     }
