@@ -13,6 +13,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -23,7 +24,7 @@
 #include "tls/pki/revoked.h"
 
 #define PUBLIC_KEY_MAX 8192
-#define ROTATE_RETRIES 2
+#define ROTATE_RETRY_MS 2000
 
 struct options {
     const char *directory, *host, *person, *roles, *out, *days, *qemu_group;
@@ -293,18 +294,22 @@ static int check_rotate(const struct cli *cli, const struct options *o)
     return o->from == NULL ? cli_usage(cli, "--from is missing") : 0;
 }
 
+static int try_renewal(struct wait_loop *loop, struct err *err)
+{
+    return renew(loop->arg, err);
+}
+
 static int run_rotate(struct authority *a _unused_, const struct options *o, struct err *err)
 {
     struct renewal renewal = {.out = o->directory != NULL ? o->directory : "/etc/pki",
                               .from = o->from,
                               .new_keys = o->new_keys,
                               .now = args_now()};
-    int rc = renew(&renewal, err);
     /* An issuer drops its connections when it loads its own renewed certificate. */
-    for (int i = 0; i < ROTATE_RETRIES && (rc == -ERR_TLS || rc == -ERR_UNAVAILABLE); i++) {
-        sleep(1);
-        rc = renew(&renewal, err);
-    }
+    struct wait_loop loop = {.arg = &renewal,
+                             .outage = ROTATE_RETRY_MS,
+                             .retried = WAIT_CODE(ERR_TLS) | WAIT_CODE(ERR_UNAVAILABLE)};
+    int rc = wait_run(&loop, try_renewal, err);
     if (rc == 0)
         printf("certificates in %s are renewed; send SIGHUP to the agent to load them\n",
                renewal.out);

@@ -7,6 +7,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -18,6 +19,24 @@
 #define LOCK_NOTICE_MS 2000
 #define LOCK_RETRY_MS 50
 
+struct lock_attempt {
+    int fd;
+    const char *path;
+    bool is_announced;
+};
+
+static int try_lock(struct wait_loop *loop, struct err *err _unused_)
+{
+    struct lock_attempt *attempt = loop->arg;
+    if (flock(attempt->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK)
+        return WAIT_DONE;
+    if (!attempt->is_announced && loop->elapsed >= LOCK_NOTICE_MS) {
+        fprintf(stderr, "waiting for another command that is changing %s\n", attempt->path);
+        attempt->is_announced = true;
+    }
+    return WAIT_PENDING;
+}
+
 /* ---- the lock ---- */
 
 /* Without a lock, as on some network file systems, a write still fails if its file has changed. */
@@ -28,18 +47,14 @@ static int lock(struct identity_dir *d, struct err *err)
     int fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return 0; /* authority_open() explains it */
-    for (int waited = 0; flock(fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK;
-         waited += LOCK_RETRY_MS) {
-        if (waited == LOCK_NOTICE_MS)
-            fprintf(stderr, "waiting for another command that is changing %s\n", d->path);
-        if (waited >= LOCK_WAIT_MS) {
-            close(fd);
-            return err_set(err, ERR_TIMEOUT,
-                           "another command is still changing %s; finish or interrupt it, and run "
-                           "this command again",
-                           d->path);
-        }
-        usleep(LOCK_RETRY_MS * 1000);
+    struct lock_attempt attempt = {.fd = fd, .path = d->path};
+    struct wait_loop loop = {.arg = &attempt, .limit = LOCK_WAIT_MS, .interval = LOCK_RETRY_MS};
+    if (wait_run(&loop, try_lock, err) < 0) {
+        close(fd);
+        return err_set(err, ERR_TIMEOUT,
+                       "another command is still changing %s; finish or interrupt it, and run "
+                       "this command again",
+                       d->path);
     }
     d->lock = fd;
     d->is_locked = true;

@@ -5,6 +5,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/wait_loop.h"
 #include "proto/base/clock.h"
 #include "proto/canon.h"
 #include "tls/signed/passkey.h"
@@ -118,22 +119,30 @@ static int check_deadline(const struct invitation *inv, struct err *err)
         "the invitation has expired, and nothing was changed; --expires allows more time");
 }
 
+struct passkey_watch {
+    struct invitation *invitation;
+    bool was_connected;
+};
+
+static int look_for_passkey(struct wait_loop *loop, struct err *err)
+{
+    struct passkey_watch *w = loop->arg;
+    struct err failure;
+    if (check_deadline(w->invitation, err) < 0)
+        return WAIT_FAILED;
+    /* An election or an agent's restart must not end the invitation. */
+    bool is_connected = exchange(w->invitation, "open", &failure) == 0;
+    if (w->was_connected && !is_connected)
+        fprintf(stderr, "warning: cannot reach the leader (%s); retrying\n",
+                err_name(failure.code));
+    w->was_connected = is_connected;
+    return w->invitation->passkey != NULL ? WAIT_DONE : WAIT_PENDING;
+}
+
 static int wait_for_passkey(struct invitation *inv, struct err *err)
 {
-    bool was_connected = true;
-    while (inv->passkey == NULL) {
-        struct err failure;
-        poll(NULL, 0, POLL_MS);
-        if (check_deadline(inv, err) < 0)
-            return -(int)err->code;
-        /* An election or an agent's restart must not end the invitation. */
-        bool is_connected = exchange(inv, "open", &failure) == 0;
-        if (was_connected && !is_connected)
-            fprintf(stderr, "warning: cannot reach the leader (%s); retrying\n",
-                    err_name(failure.code));
-        was_connected = is_connected;
-    }
-    return 0;
+    struct passkey_watch w = {.invitation = inv, .was_connected = true};
+    return wait_run(&(struct wait_loop){.arg = &w}, look_for_passkey, err);
 }
 
 static int check_passkey(const struct invitation *inv, struct err *err)

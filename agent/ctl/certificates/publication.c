@@ -1,12 +1,10 @@
 #include "agent/ctl/certificates/publication.h"
 
-#include <unistd.h>
-
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/finding.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/show/text.h"
-#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -17,6 +15,7 @@
 
 #define WAIT_REACHABLE_S 60
 #define RETRY_MS 6000
+#define QUIET_MS 5000 /* a change that spreads faster than this prints no progress */
 
 void publication_done(struct publication *p)
 {
@@ -29,16 +28,10 @@ void publication_done(struct publication *p)
 static int call_with_retries(const struct identity_dir *dir, const char *path, const char *body,
                              json_t **ret, struct err *err)
 {
-    bool has_agent = dir->cli->url != NULL || dir->link != LINK_NONE;
-    msec deadline = clock_mono() + RETRY_MS;
-    int rc = cli_call(dir->cli, path, body, ret, err);
-    while (has_agent && clock_mono() < deadline) {
-        if (rc != -ERR_UNAVAILABLE && rc != -ERR_IO && rc != -ERR_NOT_LEADER)
-            break;
-        sleep(1);
-        rc = cli_call(dir->cli, path, body, ret, err);
-    }
-    return rc;
+    const struct wait_loop loop = {.outage = RETRY_MS};
+    if (dir->cli->url == NULL && dir->link == LINK_NONE)
+        return cli_call(dir->cli, path, body, ret, err);
+    return wait_call(loop, dir->cli, path, body, ret, err);
 }
 
 /* ---- sending ---- */
@@ -264,47 +257,59 @@ int publication_list_unrenewed(const struct publication *p, struct buf *names, s
     return rc;
 }
 
+struct watch {
+    const struct publication *publication;
+    enum publication_goal goal;
+    char *printed; /* the last line; owned */
+};
+
+static int watch_hosts(struct wait_loop *loop, struct err *err)
+{
+    struct watch *w = loop->arg;
+    const struct publication *p = w->publication;
+    FILE *to = p->dir->preview.to;
+    _cleanup_(seen_done) struct seen s = {.hosts = 0};
+    if (look(p, &s, err) < 0)
+        return WAIT_FAILED;
+    const struct buf *missing = w->goal == HOSTS_HAVE_RENEWED ? &s.old : &s.lacking;
+    _cleanup_(freep) char *line =
+        w->goal == HOSTS_HAVE_RENEWED
+            ? xasprintf("%zu of %zu hosts have the update, %zu have renewed their certificates",
+                        s.hold, s.hosts, s.renewed)
+            : xasprintf("%zu of %zu hosts have the update", s.hold, s.hosts);
+    bool quiet =
+        p->reachable_only && w->printed == NULL && (loop->elapsed < QUIET_MS || missing->len == 0);
+    if (!quiet && !text_is(w->printed, line)) {
+        fprintf(to, "%s%s%s\n", line, missing->len > 0 ? "; waiting for: " : "",
+                missing->len > 0 ? missing->data : "");
+        replace_copy(&w->printed, line);
+    }
+    if (loop->looks == 0 && s.has_sleepers)
+        fputs("hosts in standby receive the update when they wake; to wake them now, run: "
+              "skein host wake --all\n",
+              to);
+    fflush(to);
+    if (missing->len > 0)
+        return wait_pending(err, "still waiting for %s", missing->data);
+    if (s.skipped.len > 0)
+        fprintf(stderr,
+                "warning: the change is not in effect on %s; a host receives it when it "
+                "returns; to wait for that, run: %s\n",
+                s.skipped.data, SHELL("skein cert publish --directory %s", p->dir->path));
+    return WAIT_DONE;
+}
+
 int publication_wait(const struct publication *p, enum publication_goal goal, struct err *err)
 {
-    _cleanup_(freep) char *said = NULL;
-    FILE *to = p->dir->preview.to;
+    struct watch w = {.publication = p, .goal = goal};
+    struct wait_loop loop = {.arg = &w,
+                             .limit = MAX((msec)p->seconds * 1000, (msec)1),
+                             .continuation = "run the same command again to continue"};
     identity_dir_unlock(p->dir);
-    for (int second = 0;; second++) {
-        _cleanup_(seen_done) struct seen s = {.hosts = 0};
-        int rc = look(p, &s, err);
-        if (rc < 0)
-            return rc;
-        const struct buf *missing = goal == HOSTS_HAVE_RENEWED ? &s.old : &s.lacking;
-        _cleanup_(freep) char *line =
-            goal == HOSTS_HAVE_RENEWED
-                ? xasprintf("%zu of %zu hosts have the update, %zu have renewed their certificates",
-                            s.hold, s.hosts, s.renewed)
-                : xasprintf("%zu of %zu hosts have the update", s.hold, s.hosts);
-        bool quiet = p->reachable_only && said == NULL && (second < 5 || missing->len == 0);
-        if (!quiet && !text_is(said, line))
-            fprintf(to, "%s%s%s\n", line, missing->len > 0 ? "; waiting for: " : "",
-                    missing->len > 0 ? missing->data : "");
-        if (second == 0 && s.has_sleepers)
-            fputs("hosts in standby receive the update when they wake; to wake them now, run: "
-                  "skein host wake --all\n",
-                  to);
-        fflush(to);
-        if (missing->len == 0 && s.skipped.len > 0)
-            fprintf(stderr,
-                    "warning: the change is not in effect on %s; a host receives it when it "
-                    "returns; to wait for that, run: %s\n",
-                    s.skipped.data, SHELL("skein cert publish --directory %s", p->dir->path));
-        if (missing->len == 0)
-            break;
-        if (second >= p->seconds)
-            return err_set(
-                err, ERR_TIMEOUT,
-                "timed out after %d s while waiting for %s; run the same command again to continue",
-                p->seconds, missing->data);
-        free(said);
-        said = quiet ? NULL : TAKE_PTR(line);
-        sleep(1);
-    }
+    int rc = wait_run(&loop, watch_hosts, err);
+    free(w.printed);
+    if (rc < 0)
+        return rc;
     identity_dir_warn_of_waiting_roster(&p->dir->a);
     finding_warn(p->dir->cli, "SKEIN_APPROVAL_RULE_UNMATCHED", NULL);
     return 0;

@@ -8,6 +8,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
+#include "agent/ctl/common/unlocked_key.h"
 #include "agent/ctl/show/text.h"
 #include "proto/backup_limit.h"
 #include "proto/base/fd.h"
@@ -19,8 +20,6 @@
 #define ANSWER_MAX ((size_t)CLUSTER_BACKUP_BYTES_MAX) /* a backup is the largest response */
 #define TIMEOUT_S 30L                                 /* the agent itself gives up after 10 */
 #define CONNECT_TIMEOUT_S 4L /* until the next server is tried; includes the TLS handshake */
-/* libcurl decrypts the key during the handshake, which takes seconds on a slow or busy CPU. */
-#define ENCRYPTED_KEY_CONNECT_TIMEOUT_S 15L
 
 /* curl says "could not connect"; why, and what to do, the socket itself tells. */
 static int why_not_connected(const char *path, struct err *err)
@@ -81,16 +80,6 @@ static int transport_error(CURLcode rc, const struct cli *cli, const char *detai
                    detail[0] != '\0' ? detail : curl_easy_strerror(rc));
 }
 
-static bool is_encrypted(const char *path)
-{
-    char line[256];
-    bool found = false;
-    _cleanup_(fclosep) FILE *f = fopen(path, "re");
-    while (f != NULL && !found && fgets(line, sizeof line, f) != NULL)
-        found = strstr(line, "ENCRYPTED") != NULL;
-    return found;
-}
-
 static int check_readable(const char *what, const char *path, struct err *err)
 {
     struct stat st;
@@ -135,7 +124,7 @@ static int set_tls(const struct cli *cli, CURL *curl, struct err *err)
     curl_easy_setopt(curl, CURLOPT_CAINFO, cli->tls_ca);
     curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* by default, libcurl adds the system's CAs */
     curl_easy_setopt(curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_3);
-    if (!is_encrypted(cli->tls_key))
+    if (!key_file_is_encrypted(cli->tls_key))
         return 0;
     _cleanup_(args_wipep) char *passphrase =
         args_ask_passphrase((void *)(uintptr_t)passphrase_file(cli), cli->tls_key);
@@ -144,7 +133,11 @@ static int set_tls(const struct cli *cli, CURL *curl, struct err *err)
             err, ERR_UNAUTHENTICATED,
             "%s is encrypted; set SKEIN_PASSPHRASE_FILE to a file that contains the passphrase",
             cli->tls_key);
-    curl_easy_setopt(curl, CURLOPT_KEYPASSWD, passphrase); /* copied */
+    const char *unlocked = unlocked_key_path(cli->tls_key, passphrase);
+    if (unlocked != NULL)
+        curl_easy_setopt(curl, CURLOPT_SSLKEY, unlocked);
+    else
+        curl_easy_setopt(curl, CURLOPT_KEYPASSWD, passphrase); /* copied */
     return 0;
 }
 
@@ -207,9 +200,7 @@ static int send_to(const struct cli *cli, struct request *r, bool others, bool *
         r->connect_to != NULL ? curl_slist_append(NULL, r->connect_to) : NULL;
     curl_easy_setopt(curl, CURLOPT_CONNECT_TO, route);
     if (others)
-        curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT,
-                         is_encrypted(cli->tls_key) ? ENCRYPTED_KEY_CONNECT_TIMEOUT_S
-                                                    : CONNECT_TIMEOUT_S);
+        curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, CONNECT_TIMEOUT_S);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, r->take);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, r->arg);
     if (r->body != NULL) {

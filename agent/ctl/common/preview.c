@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "agent/ctl/common/wait_loop.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/plan_request.h"
@@ -75,6 +76,27 @@ static int plan_locally(const struct cli *cli, const json_t *known, json_t *doc,
     return 0;
 }
 
+struct preview_call {
+    const struct cli *cli;
+    const char *body;
+    json_t **ret;
+};
+
+static int request_preview(struct wait_loop *loop, struct err *err)
+{
+    const struct preview_call *call = loop->arg;
+    _cleanup_json_ json_t *answer = NULL;
+    if (cli_call(call->cli, "/v1/previews", call->body, &answer, err) < 0)
+        return WAIT_FAILED;
+    if (!json_is_true(json_object_get(answer, "pending"))) {
+        *call->ret = TAKE_PTR(answer);
+        return WAIT_DONE;
+    }
+    if (loop->looks == 0 && isatty(STDERR_FILENO))
+        fputs("the leader is still planning; press Ctrl-C to stop waiting\n", stderr);
+    return WAIT_PENDING;
+}
+
 int preview_fetch_plan(const struct cli *cli, json_t *request, json_t **ret, struct err *err)
 {
     return preview_plan_from_snapshot(cli, NULL, request, ret, err);
@@ -89,18 +111,10 @@ int preview_plan_from_snapshot(const struct cli *cli, const json_t *snapshot, js
     _cleanup_(freep) char *body = json_dumps(doc, JSON_COMPACT);
     if (cli == NULL || strlen(body) > REQUEST_BYTES_MAX)
         return plan_locally(cli, snapshot, doc, ret, err);
-    for (bool is_first = true;; is_first = false) {
-        _cleanup_json_ json_t *answer = NULL;
-        int rc = cli_call(cli, "/v1/previews", body, &answer, err);
-        if (rc == -ERR_NOT_FOUND && strstr(err->msg, "/v1/previews") != NULL)
-            return plan_locally(cli, snapshot, doc, ret, err);
-        if (rc < 0)
-            return rc;
-        if (!json_is_true(json_object_get(answer, "pending"))) {
-            *ret = TAKE_PTR(answer);
-            return 0;
-        }
-        if (is_first && isatty(STDERR_FILENO))
-            fputs("the leader is still planning; press Ctrl-C to stop waiting\n", stderr);
-    }
+    struct preview_call call = {.cli = cli, .body = body, .ret = ret};
+    struct wait_loop loop = {.arg = &call, .interval = WAIT_SHORT_INTERVAL_MS};
+    int rc = wait_run(&loop, request_preview, err);
+    if (rc == -ERR_NOT_FOUND && strstr(err->msg, "/v1/previews") != NULL)
+        return plan_locally(cli, snapshot, doc, ret, err);
+    return rc;
 }

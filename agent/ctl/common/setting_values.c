@@ -1,13 +1,12 @@
 #include "agent/ctl/common/setting_values.h"
 
-#include <unistd.h>
-
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/common/windows.h"
 #include "proto/canon.h"
 
 #define CHANGES_MAX 100    /* in one signed command */
 #define CHANGES_BYTES 8192 /* of their JSON; leaves room for the certificate and a reason */
-#define CATCH_UP_TRIES 50  /* 100 ms apart, until the agent has the leader's settings */
+#define CATCH_UP_MS 5000   /* until the agent has the leader's settings */
 
 static bool is_link_setting(const char *key, const char *field)
 {
@@ -54,10 +53,9 @@ int setting_compare(const struct cli *cli, const json_t *settings, json_t *value
     _cleanup_json_ json_t *request =
         json_pack("{s:s, s:O}", "version", text_or(settings, "version", "0"), "values", values);
     _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
-    int rc, tries = 0;
-    while ((rc = cli_call(cli, "/v1/config/compare", body, ret, err)) == -ERR_STALE &&
-           ++tries < CATCH_UP_TRIES)
-        usleep(100000);
+    const struct wait_loop loop = {
+        .interval = WAIT_SHORT_INTERVAL_MS, .outage = CATCH_UP_MS, .retried = WAIT_CODE(ERR_STALE)};
+    int rc = wait_call(loop, cli, "/v1/config/compare", body, ret, err);
     if (rc == -ERR_NOT_FOUND)
         return err_set(err, ERR_UNSUPPORTED,
                        "this command requires version 0.5.0 or later on the agent");

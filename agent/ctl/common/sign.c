@@ -7,7 +7,8 @@
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/lifetime.h"
-#include "proto/base/clock.h"
+#include "agent/ctl/common/unlocked_key.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -125,6 +126,22 @@ static void inspect_certificate(struct signer *s)
             TIME_TEXT(subject.not_after), SHELL("skein user renew %s", s->name));
 }
 
+/* Over HTTPS, the same key usually opens the connections too, and is decrypted only once. */
+static int load_identity(const struct cli *cli, const struct sign_args *args,
+                         const char *certificate, struct identity **ret, struct err *err)
+{
+    void *source = (void *)(uintptr_t)args->passphrase_file;
+    bool is_remote = cli != NULL && cli->url != NULL;
+    if (is_remote && args_is_regular_file(args->key) && key_file_is_encrypted(args->key)) {
+        _cleanup_(args_wipep) char *passphrase = args_ask_passphrase(source, args->key);
+        const char *unlocked = passphrase != NULL ? unlocked_key_path(args->key, passphrase) : NULL;
+        if (unlocked != NULL &&
+            identity_load(certificate, unlocked, NULL, NULL, ret, &(struct err){0}) == 0)
+            return 0;
+    }
+    return identity_load(certificate, args->key, args_ask_passphrase, source, ret, err);
+}
+
 /* Loads the user's key and certificate. If `known` is NULL, asks the agent for the cluster's ID. */
 static int open_signer(const struct cli *cli, const struct cluster *known,
                        const struct sign_args *args, struct signer **ret, struct err *err)
@@ -137,8 +154,7 @@ static int open_signer(const struct cli *cli, const struct cluster *known,
     int64_t seconds = args->lifetime_default > 0 ? args->lifetime_default : LIFETIME_S;
     int rc;
     if ((rc = check_files(args, certificate, err)) < 0 ||
-        (rc = identity_load(certificate, args->key, args_ask_passphrase,
-                            (void *)(uintptr_t)args->passphrase_file, &s->identity, err)) < 0 ||
+        (rc = load_identity(cli, args, certificate, &s->identity, err)) < 0 ||
         (args->lifetime != NULL &&
          (rc = duration_parse("--lifetime", args->lifetime, longest(args), &seconds, err)) < 0) ||
         (known == NULL && (rc = ask_cluster(cli, &s->cluster, err)) < 0) ||
@@ -243,11 +259,9 @@ int sign_seal_for(const struct signer *signer, msec needed, json_t *command, cha
 int sign_post_signed_command(const struct cli *cli, const char *path, const char *envelope,
                              json_t **ret, struct err *err)
 {
-    msec give_up_at = clock_mono() + LEADER_CHANGE_MS;
-    int rc;
-    while ((rc = cli_call(cli, path, envelope, ret, err)) == -ERR_NOT_LEADER &&
-           clock_mono() < give_up_at)
-        sleep(1);
+    const struct wait_loop loop = {.outage = LEADER_CHANGE_MS,
+                                   .retried = WAIT_CODE(ERR_NOT_LEADER)};
+    int rc = wait_call(loop, cli, path, envelope, ret, err);
     if (rc == 0 &&
         text_at(*ret, "person") != NULL) /* a receipt, and not a document such as a backup */
         json_object_set_new(*ret, "changed", json_true());

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/setting_values.h"
 #include "agent/ctl/common/storage_needs.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
@@ -16,7 +17,7 @@
 
 #define OPERANDS_MAX 64
 #define VALUE_MAX 4096 /* bytes on standard input */
-#define CATCH_UP_S 5
+#define CATCH_UP_MS 5000
 #define RECEIVER_KEY "notices.to"
 
 /* ---- show and get ---- */
@@ -154,13 +155,8 @@ static int test_all(const struct cli *cli, const struct sign_args *sign, json_t 
         signer,
         json_pack("{s:s, s:s}", "type", "config-test", "version", text_or(doc, "version", "0")),
         &envelope, err);
-    for (int second = 0; envelope != NULL; second++) {
-        rc = cli_call(cli, "/v1/config/test", envelope, ret, err);
-        if (rc != -ERR_STALE || second == CATCH_UP_S)
-            break;
-        sleep(1);
-    }
-    return rc;
+    const struct wait_loop loop = {.outage = CATCH_UP_MS, .retried = WAIT_CODE(ERR_STALE)};
+    return rc < 0 ? rc : wait_call(loop, cli, "/v1/config/test", envelope, ret, err);
 }
 
 static CLI_COMMAND(

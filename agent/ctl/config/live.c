@@ -1,7 +1,6 @@
 /* live.c - reads the configuration of the running cluster. Any role can make these requests. */
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/config/configuration.h"
-#include "agent/ctl/plan/plan_view.h"
-#include "proto/base/clock.h"
 #include "proto/json_write.h"
 
 #define LOADING_WAIT_MS 10000
@@ -50,17 +49,20 @@ static int fetch_rules(const struct cli *cli, struct live_cluster *live, struct 
     return 0;
 }
 
+static bool has_loaded_policies(const json_t *response, const void *unused _unused_)
+{
+    return !json_path_is_true(response, "loading");
+}
+
 /* Waits for a new cluster's first policies, which would otherwise appear as drift later. */
 static int fetch_policy_list(const struct cli *cli, json_t **ret, struct err *err)
 {
-    for (msec give_up_at = clock_mono() + LOADING_WAIT_MS;; follow_pause()) {
-        _cleanup_json_ json_t *response = NULL;
-        int rc = cli_http_get_json(cli, &response, err, "/v1/policies");
-        if (rc < 0 || !json_path_is_true(response, "loading") || clock_mono() >= give_up_at) {
-            *ret = json_incref(json_at(response, "policies"));
-            return rc;
-        }
-    }
+    _cleanup_json_ json_t *response = NULL;
+    const struct wait_loop loop = {.limit = LOADING_WAIT_MS};
+    int rc =
+        wait_for_response(loop, cli, "/v1/policies", has_loaded_policies, NULL, &response, err);
+    *ret = json_incref(json_at(response, "policies"));
+    return response != NULL ? 0 : rc;
 }
 
 static int fetch_policies(const struct cli *cli, struct live_cluster *live, struct err *err)

@@ -5,10 +5,11 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/wait_loop.h"
 #include "proto/base/process.h"
 #include "proto/base/util.h"
 
-#define LOOK_EVERY_US 20000
+#define CONNECT_INTERVAL_MS 20
 #define PAUSE_MAX_S 30u /* between two tries */
 
 /* These are static because signal handlers use them. Only the owner may enter the directory. */
@@ -63,6 +64,15 @@ static void *keep_open(void *unused _unused_)
     return NULL;
 }
 
+static int look_for_socket(struct wait_loop *loop _unused_, struct err *err)
+{
+    if (access(here, F_OK) == 0)
+        return WAIT_DONE;
+    if (process_ended(running, NULL))
+        return wait_failed(err, ERR_UNAVAILABLE, "cannot connect to %.100s with ssh", destination);
+    return WAIT_PENDING;
+}
+
 int tunnel_open(const char *host, const char **socket, struct err *err)
 {
     pthread_t keeper;
@@ -78,11 +88,8 @@ int tunnel_open(const char *host, const char **socket, struct err *err)
     running = start_ssh(false);
     if (running < 0)
         return err_set(err, ERR_IO, "cannot start ssh: %m");
-    while (access(here, F_OK) < 0) {
-        if (process_ended(running, NULL))
-            return err_set(err, ERR_UNAVAILABLE, "cannot connect to %.100s with ssh", host);
-        usleep(LOOK_EVERY_US);
-    }
+    if (wait_run(&(struct wait_loop){.interval = CONNECT_INTERVAL_MS}, look_for_socket, err) < 0)
+        return -(int)err->code;
     if (pthread_create(&keeper, NULL, keep_open, NULL) != 0)
         return err_set(err, ERR_IO, "cannot create a thread to monitor ssh");
     *socket = here;

@@ -7,12 +7,12 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/show/table.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
-#define POLL_US 250000
-#define AGENT_RETRIES 240 /* the drill may power off the leader, or this command's agent */
+#define DRILL_INTERVAL_MS 250
 
 /* ---- list ---- */
 
@@ -171,34 +171,38 @@ static int confirm_drill(const char *host, struct err *err)
     return 0;
 }
 
-/* Prints each step, and returns the finished drill. before: the number of the previous drill. */
-static int follow(const struct cli *cli, const char *host, int64_t before, json_t **ret,
-                  struct err *err)
+struct drill_watch {
+    const struct cli *cli;
+    const char *host;
+    int64_t before; /* the number of the previous drill */
+    char *printed;  /* the last message; owned */
+    json_t **ret;   /* receives the finished drill */
+};
+
+/* Prints each step of the drill. */
+static int watch_drill(struct wait_loop *loop, struct err *err)
 {
-    _cleanup_(freep) char *said = xstrdup("");
-    for (unsigned failures = 0;; usleep(POLL_US)) {
-        _cleanup_json_ json_t *answer = NULL;
-        if (cli_get(cli, "/v1/fence", &answer, err) < 0) {
-            if (++failures == AGENT_RETRIES)
-                return err_wrap(err, "the drill continues (see skein fence list)");
-            continue;
-        }
-        failures = 0;
-        json_t *drill = json_object_get(answer, "drill");
-        const char *message = text_of(drill, "message");
-        if (number_at(drill, "number") == before)
-            continue;
-        if (!json_path_equals(drill, "host", host))
-            return err_set(err, ERR_CONFLICT, "another drill has replaced the drill of %s", host);
-        if (!json_path_equals(drill, "state", "running")) {
-            *ret = json_incref(drill);
-            return 0;
-        }
-        if (strcmp(message, said) == 0 || text_at(drill, "fencer") == NULL)
-            continue;
-        fprintf(stderr, "%s: %s (fencer %s)\n", host, message, text_at(drill, "fencer"));
-        replace_copy(&said, message);
+    struct drill_watch *w = loop->arg;
+    _cleanup_json_ json_t *answer = NULL;
+    int rc = cli_get(w->cli, "/v1/fence", &answer, err);
+    if (rc < 0)
+        return rc;
+    json_t *drill = json_object_get(answer, "drill");
+    const char *message = text_of(drill, "message"), *fencer = text_at(drill, "fencer");
+    if (number_at(drill, "number") == w->before)
+        return WAIT_PENDING;
+    if (!json_path_equals(drill, "host", w->host))
+        return wait_failed(err, ERR_CONFLICT, "another drill has replaced the drill of %s",
+                           w->host);
+    if (!json_path_equals(drill, "state", "running")) {
+        *w->ret = json_incref(drill);
+        return WAIT_DONE;
     }
+    if (fencer != NULL && strcmp(message, or_empty(w->printed)) != 0) {
+        fprintf(stderr, "%s: %s (fencer %s)\n", w->host, message, fencer);
+        replace_copy(&w->printed, message);
+    }
+    return WAIT_PENDING;
 }
 
 static int drill(const struct cli *cli, const struct sign_args *sign, json_t **ret, struct err *err)
@@ -211,7 +215,14 @@ static int drill(const struct cli *cli, const struct sign_args *sign, json_t **r
         sign_command(cli, sign, json_pack("{s:s, s:s}", "type", "ha-drill", "host", host), "/v1/ha",
                      &answer, err) < 0)
         return -(int)err->code;
-    return follow(cli, host, number_at(before, "drill.number"), ret, err);
+    struct drill_watch w = {
+        .cli = cli, .host = host, .before = number_at(before, "drill.number"), .ret = ret};
+    struct wait_loop loop = {.arg = &w,
+                             .interval = DRILL_INTERVAL_MS,
+                             .continuation = "the drill continues (see skein fence list)"};
+    int rc = wait_run(&loop, watch_drill, err);
+    free(w.printed);
+    return rc;
 }
 
 static CLI_COMMAND(

@@ -5,6 +5,7 @@
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -16,8 +17,8 @@
 
 #define SHORTFALL_LINES 10
 #define NAMED_HOSTS 10
-#define PENDING_POLLS 25 /* how often to poll for the leader's check of newly protected VMs */
-#define PENDING_POLL_US 200000
+#define PENDING_MS 5000 /* for the leader's check of newly protected VMs */
+#define PENDING_INTERVAL_MS 200
 
 int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *err)
 {
@@ -250,15 +251,27 @@ static void print_vms(const json_t *list, const char *host)
         printf("%s: %s\n", key, json_string_value(note));
 }
 
+struct status_request {
+    const struct cli *cli;
+    const char *host;
+    json_t **ret;
+};
+
+static int request_status(struct wait_loop *loop, struct err *err)
+{
+    const struct status_request *r = loop->arg;
+    json_decref(TAKE_PTR(*r->ret));
+    if (ha_fetch(r->cli, r->host, r->ret, err) < 0)
+        return WAIT_FAILED;
+    bool is_pending = json_path_is_true(*r->ret, "capacity.pending");
+    return is_pending && loop->elapsed < PENDING_MS ? WAIT_PENDING : WAIT_DONE;
+}
+
 static int fetch_checked(const struct cli *cli, const char *host, json_t **ret, struct err *err)
 {
-    for (int polls = 0;; polls++) {
-        int rc = ha_fetch(cli, host, ret, err);
-        if (rc < 0 || !json_path_is_true(*ret, "capacity.pending") || polls == PENDING_POLLS)
-            return rc;
-        json_decref(TAKE_PTR(*ret));
-        usleep(PENDING_POLL_US);
-    }
+    struct status_request r = {.cli = cli, .host = host, .ret = ret};
+    return wait_run(&(struct wait_loop){.arg = &r, .interval = PENDING_INTERVAL_MS}, request_status,
+                    err);
 }
 
 /* A version 0.3.0 leader does not report restart capacity, so compute it with a preview. */

@@ -3,12 +3,11 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/subject.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/restore_follow.h"
-#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
-#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -148,6 +147,11 @@ static bool holds_needed_vote(const struct cli *cli, const json_t *status)
     return false;
 }
 
+static bool has_handed_over(const json_t *status, const void *cli)
+{
+    return text_at(status, "planner.host") != NULL && !holds_needed_vote(cli, status);
+}
+
 /* Users power a host off as soon as skein maintenance returns. */
 static void wait_for_vote_handover(const struct cli *cli)
 {
@@ -160,12 +164,11 @@ static void wait_for_vote_handover(const struct cli *cli)
         if (json_path_equals(host, "state", "up") &&
             !texts_contain_n(cli->operands, cli->n_operands, text_of(host, "name")))
             has_successor = true;
-    if (has_successor)
+    if (has_successor) {
+        const struct wait_loop loop = {.limit = HANDOVER_MS};
+        struct err ignored;
         fputs("Waiting for another host to take over as the voter...\n", stderr);
-    for (msec end = clock_mono() + HANDOVER_MS; has_successor && clock_mono() < end;
-         follow_pause()) {
-        _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
-        if (text_at(status, "planner.host") != NULL && !holds_needed_vote(cli, status))
+        if (wait_for_response(loop, cli, "/v1/status", has_handed_over, cli, NULL, &ignored) == 0)
             return;
     }
     fputs("warning: no other host has taken over as the voter, so the cluster has no leader while "

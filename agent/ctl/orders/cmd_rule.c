@@ -1,5 +1,4 @@
 /* skein rule: the rules that hold for every plan: which VMs go together, apart, where. */
-#include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/command_check.h"
@@ -13,8 +12,10 @@
 #include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
+#include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/base/names.h"
 #include "proto/base/shell.h"
@@ -22,7 +23,7 @@
 
 #define SUSPEND_MAX_S (365 * 86400)
 #define REPAIR_POLICY "enforce_rules"
-#define STATE_TRIES 30 /* polls, 100 ms apart, until the leader has checked a changed rule */
+#define CHECK_MS 3000 /* until the leader has checked a changed rule */
 
 /* ---- list ---- */
 
@@ -100,6 +101,28 @@ static CLI_PLAIN_COMMAND(cmd_rule_show,
     return listing_print_one(cli, &rule_listing, "rule");
 }
 
+static const struct wait_loop check_loop = {.limit = CHECK_MS, .interval = WAIT_SHORT_INTERVAL_MS};
+
+static const json_t *find_repair_plan(const json_t *status)
+{
+    return json_find_object_by_string(json_at(status, "waiting"), "policy", REPAIR_POLICY);
+}
+
+static bool has_repair_plan(const json_t *status, const void *name)
+{
+    return strstr(text_of(find_repair_plan(status), "reason"), name) != NULL;
+}
+
+static const json_t *find_rule(const json_t *doc, const char *name)
+{
+    return json_find_object_by_string(json_at(doc, "rules"), "name", name);
+}
+
+static bool is_rule_checked(const json_t *doc, const void *name)
+{
+    return !json_path_equals(find_rule(doc, name), "state", "unknown");
+}
+
 /* Returns the command that leads to the repair of a violated rule. The caller frees it. */
 static char *repair_command(const struct cli *cli, const char *name)
 {
@@ -109,34 +132,28 @@ static char *repair_command(const struct cli *cli, const char *name)
     bool is_manual = json_path_equals(policy, "mode", "manual");
     if (!is_manual && !json_path_equals(policy, "mode", "auto"))
         return xstrdup("skein policy manual " REPAIR_POLICY);
-    for (int i = 0; i < STATE_TRIES && is_manual; i++) {
-        _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
-        const json_t *plan =
-            json_find_object_by_string(json_at(status, "waiting"), "policy", REPAIR_POLICY);
-        if (strstr(text_of(plan, "reason"), name) != NULL)
-            return xstrdup(SHELL("skein plan approve %s", text_of(plan, "id")));
-        usleep(100000);
-    }
+    _cleanup_json_ json_t *status = NULL;
+    struct err ignored;
+    if (is_manual && wait_for_response(check_loop, cli, "/v1/status", has_repair_plan, name,
+                                       &status, &ignored) == 0)
+        return xstrdup(SHELL("skein plan approve %s", text_of(find_repair_plan(status), "id")));
     return xstrdup(SHELL("skein why rule/%s", name));
 }
 
 /* Warns if a rule that was just changed is violated, selects nothing or blocks drains. */
 static void warn_of_state(const struct cli *cli, const char *name)
 {
-    for (int i = 0; i < STATE_TRIES; i++) {
-        _cleanup_json_ json_t *doc = NULL;
-        struct err ignored;
-        if (cli_get(cli, "/v1/rules", &doc, &ignored) < 0)
-            return;
-        const json_t *one = json_find_object_by_string(json_at(doc, "rules"), "name", name);
-        if (strcmp(text_of(one, "state"), "violated") == 0) {
-            _cleanup_(freep) char *repair = repair_command(cli, name);
-            fprintf(stderr, "warning: rule %s is violated now: %s; to repair it, try: %s\n", name,
-                    text_of(one, "message"), repair);
-        }
-        if (strcmp(text_of(one, "state"), "unknown") != 0)
-            break;
-        usleep(100000);
+    _cleanup_json_ json_t *doc = NULL;
+    struct err ignored;
+    wait_for_response(check_loop, cli, "/v1/rules", is_rule_checked, name, &doc, &ignored);
+    if (doc == NULL)
+        return;
+    text_tidy_json(&doc);
+    const json_t *rule = find_rule(doc, name);
+    if (json_path_equals(rule, "state", "violated")) {
+        _cleanup_(freep) char *repair = repair_command(cli, name);
+        fprintf(stderr, "warning: rule %s is violated now: %s; to repair it, try: %s\n", name,
+                text_of(rule, "message"), repair);
     }
     finding_warn(cli, "SKEIN_PLACEMENT_RULE_UNMATCHED", name);
     finding_warn(cli, "SKEIN_RULE_BLOCKS_DRAINS", name);

@@ -1,13 +1,11 @@
 #include "agent/ctl/orders/drain_shut_off.h"
 
-#include <unistd.h>
-
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/storage_needs.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/migration.h"
-#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -83,29 +81,41 @@ void shut_off_print(FILE *to, const json_t *list)
 
 #define NEW_LEADER_MS 20000
 
+struct offline_request {
+    const struct self_approval *approval;
+    const json_t *vm;
+    msec lifetime;
+    json_t **ret;
+};
+
+static int post_request(struct wait_loop *loop, struct err *err)
+{
+    const struct offline_request *r = loop->arg;
+    const struct migration_choice how = {.mode = MIGRATE_OFFLINE,
+                                         .storage = is_copied(r->vm) ? MIGRATE_STORAGE_ALL
+                                                                     : MIGRATE_STORAGE_NONE};
+    json_t *command = json_pack("{s:s, s:s, s:s, s:s, s:o}", "type", "migrate", "vm",
+                                text_at(r->vm, "vm"), "uuid", text_at(r->vm, "uuid"), "to",
+                                text_at(r->vm, "to"), "parameters", migration_request(&how));
+    return sign_post_for(r->approval->cli, r->approval->signer, r->lifetime, command,
+                         "/v1/migrations", r->ret, err);
+}
+
 /* A drained leader hands over, and its successor learns the hosts' VMs a moment later. */
 static int request_one(const struct self_approval *approval, const json_t *vm, msec lifetime,
                        msec give_up_at, json_t **ret, struct err *err)
 {
-    const struct migration_choice how = {.mode = MIGRATE_OFFLINE,
-                                         .storage = is_copied(vm) ? MIGRATE_STORAGE_ALL
-                                                                  : MIGRATE_STORAGE_NONE};
-    for (;;) {
-        json_t *command = json_pack("{s:s, s:s, s:s, s:s, s:o}", "type", "migrate", "vm",
-                                    text_at(vm, "vm"), "uuid", text_at(vm, "uuid"), "to",
-                                    text_at(vm, "to"), "parameters", migration_request(&how));
-        int rc = sign_post_for(approval->cli, approval->signer, lifetime, command, "/v1/migrations",
-                               ret, err);
-        if ((rc != -ERR_NOT_FOUND && rc != -ERR_UNAVAILABLE) || clock_mono() >= give_up_at)
-            return rc;
-        sleep(1);
-    }
+    struct offline_request r = {.approval = approval, .vm = vm, .lifetime = lifetime, .ret = ret};
+    struct wait_loop loop = {.arg = &r,
+                             .outage = wait_time_left(give_up_at),
+                             .retried = WAIT_CODE(ERR_NOT_FOUND) | WAIT_CODE(ERR_UNAVAILABLE)};
+    return wait_run(&loop, post_request, err);
 }
 
 void shut_off_request(struct self_approval *approval, const struct drain_hosts *hosts, json_t *list,
                       FILE *to)
 {
-    msec give_up_at = clock_mono() + NEW_LEADER_MS;
+    msec give_up_at = wait_deadline(NEW_LEADER_MS);
     int64_t mib = 0; /* a copy may have to wait for all others */
     JSON_EACH (o, list)
         mib = sat_add(mib, MAX(number_at(o, "copy_mib"), 0));
@@ -137,8 +147,7 @@ static int wait_for_one(const struct cli *cli, const char *plan, msec until, FIL
                         struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    msec limit = until != 0 ? MAX(until - clock_mono(), (msec)1) : 0;
-    int rc = plan_follow(cli, plan, to, limit, &doc, err);
+    int rc = plan_follow(cli, plan, to, wait_time_left(until), &doc, err);
     if (rc == -ERR_TIMEOUT)
         return err_set(err, ERR_TIMEOUT,
                        "plan %s, which moves a shut-off VM, has not ended yet; see: %s", plan,
@@ -149,7 +158,7 @@ static int wait_for_one(const struct cli *cli, const char *plan, msec until, FIL
 int shut_off_wait(const struct cli *cli, const json_t *list, msec limit, FILE *to, struct err *err)
 {
     _cleanup_(buf_done) struct buf left = {0};
-    msec until = limit > 0 ? clock_mono() + limit : 0;
+    msec until = wait_deadline(limit);
     JSON_EACH (o, list) {
         const char *plan = text_at(o, "plan");
         _cleanup_(freep) char *vm = text_escape(text_or(o, "vm", "?"));

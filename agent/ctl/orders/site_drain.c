@@ -6,6 +6,7 @@
 
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/common/site_command.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -181,6 +182,8 @@ static char *progress_line(const json_t *status, const json_t *drain, const json
 }
 
 struct follower {
+    const struct cli *cli;
+    const char *site;
     json_t *status, *rest; /* owned */
     char *line;            /* owned; printed last */
     msec forecast_at;
@@ -194,14 +197,17 @@ static void follower_done(struct follower *f)
     free(f->line);
 }
 
-/* Returns 1 if the drain can make no further progress, and 0 if it continues. */
-static int look(const struct cli *cli, const char *site, struct follower *f, struct err *err)
+/* The wait is done when the drain can make no further progress. */
+static int look(struct wait_loop *loop, struct err *err)
 {
+    struct follower *f = loop->arg;
+    const struct cli *cli = f->cli;
+    const char *site = f->site;
     json_decref(TAKE_PTR(f->status));
     if (cli_call(cli, "/v1/status", NULL, &f->status, err) < 0)
         return -(int)err->code;
     if (json_path_is_true(f->status, "stale"))
-        return 0; /* an election, or an outage of the link */
+        return wait_pending(err, "the drain has not ended"); /* an election, or a link outage */
     const json_t *drain =
         json_find_object_by_string(json_at(f->status, "site_drains"), "site", site);
     if (drain == NULL)
@@ -220,34 +226,31 @@ static int look(const struct cli *cli, const char *site, struct follower *f, str
         if (forecast_rest(cli, drain, &f->rest, err) < 0)
             return -(int)err->code;
         if (!is_running || !can_progress(f->rest))
-            return 1;
+            return WAIT_DONE;
     }
     int64_t mib = number_at(json_array_get(json_at(f->status, "in_flight"), 0), "remaining_mib");
     if (number_at(drain, "vms_left") <= 1 && mib >= 0 && mib < ENDING_MIB)
-        f->ending_until = clock_mono() + FOLLOW_EVERY_MS;
+        f->ending_until = clock_mono() + WAIT_INTERVAL_MS;
+    loop->interval = clock_mono() < f->ending_until ? ENDING_POLL_MS : WAIT_INTERVAL_MS;
     char *line = progress_line(f->status, drain, f->rest);
     if (f->line == NULL || strcmp(f->line, line) != 0)
         fprintf(progress_stream(cli), "%s\n", line);
     fflush(progress_stream(cli));
     free(f->line);
     f->line = line;
-    return 0;
+    return wait_pending(err, "the drain has not ended");
 }
 
 static int follow(const struct cli *cli, const struct site_drain_args *a, msec limit,
                   struct err *err)
 {
-    _cleanup_(follower_done) struct follower f = {0};
-    msec began = clock_mono(), answered = began;
-    for (int rc; (rc = look(cli, a->site, &f, err)) != 1;
-         usleep(1000 * (clock_mono() < f.ending_until ? ENDING_POLL_MS : FOLLOW_EVERY_MS))) {
-        if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
-            return rc;
-        answered = rc == 0 ? clock_mono() : answered;
-        if (limit > 0 && clock_mono() - began >= limit)
-            return err_set(err, ERR_TIMEOUT, "the drain has not ended yet, and continues; try: %s",
-                           SHELL("skein drain --site %s --follow", a->site));
-    }
+    _cleanup_(follower_done) struct follower f = {.cli = cli, .site = a->site};
+    _cleanup_(freep) char *continuation =
+        xasprintf("the drain continues; try: %s", SHELL("skein drain --site %s --follow", a->site));
+    struct wait_loop loop = {
+        .arg = &f, .limit = limit, .notices = progress_stream(cli), .continuation = continuation};
+    if (wait_run(&loop, look, err) < 0)
+        return -(int)err->code;
     const json_t *drain =
         json_find_object_by_string(json_at(f.status, "site_drains"), "site", a->site);
     if (show_report(cli, a, drain, f.rest, err) < 0)

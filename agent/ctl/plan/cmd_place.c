@@ -8,6 +8,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/libvirt_uri.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/show/text.h"
@@ -232,35 +233,50 @@ static int manage_reservations(const struct cli *cli, const struct place_args *a
     return a->list ? reservations_command_list(cli) : reservations_command_release(cli, a->release);
 }
 
-/* Repeats the placement request while a policy automatically wakes the hosts that the VMs need. The
- * wait includes the time until the policy's next evaluation. */
+#define WAKE_INTERVAL_MS 2000
+#define WAKE_PROPOSAL_MS 75000 /* until the policy's next evaluation */
+#define WAKE_REPORT_MS 30000   /* a woken host may be about to send its first report */
+
+struct placement_wait {
+    const struct cli *cli;
+    const json_t *request;
+    json_t **ret;
+    msec until; /* since the wait began; the last answer then stands */
+};
+
+static int ask_again(struct wait_loop *loop, struct err *err)
+{
+    struct placement_wait *w = loop->arg;
+    if (placement_ask(w->cli, w->request, w->ret, err) < 0)
+        return WAIT_FAILED;
+    bool wakes = json_is_true(json_at(*w->ret, "wake.automatic"));
+    if (text_at(*w->ret, "host") != NULL || (loop->looks == 0 && !wakes))
+        return WAIT_DONE;
+    const char *state = text_at(*w->ret, "wake.plan_state");
+    if (text_is(state, "ONGOING"))
+        w->until = loop->elapsed + WAKE_REPORT_MS;
+    else if (state != NULL || !wakes)
+        w->until = MIN(w->until, loop->elapsed + WAKE_REPORT_MS);
+    if (loop->elapsed >= w->until)
+        return WAIT_DONE;
+    _cleanup_json_ json_t *answer = TAKE_PTR(*w->ret);
+    text_tidy_json(&answer);
+    _cleanup_(freep) char *hosts = json_join(json_at(answer, "wake.hosts"), ", ");
+    const char *why = json_path_equals(answer, "kind", "exists")
+                          ? "The VM's host is off"
+                          : "No awake host has enough capacity";
+    if (loop->looks == 0)
+        fprintf(stderr, "%s. Waiting for %s to wake from standby.\n", why, hosts);
+    return WAIT_PENDING;
+}
+
+/* Repeats the placement request while a policy automatically wakes the hosts that the VMs need. */
 static int ask_until_awake(const struct cli *cli, const json_t *request, json_t **ret,
                            struct err *err)
 {
-    enum { POLL_S = 2, PROPOSAL_S = 75, GRACE_S = 30 };
-
-    for (int patience = PROPOSAL_S, round = 0;; patience -= POLL_S, round++) {
-        int rc = placement_ask(cli, request, ret, err);
-        bool waits = json_is_true(json_at(*ret, "wake.automatic"));
-        if (rc < 0 || text_at(*ret, "host") != NULL || (round == 0 && !waits))
-            return rc;
-        const char *state = text_at(*ret, "wake.plan_state");
-        if (text_is(state, "ONGOING"))
-            patience = GRACE_S;
-        else if (state != NULL || !waits) /* a woken host may be about to send its first report */
-            patience = MIN(patience, (int)GRACE_S);
-        if (patience <= 0)
-            return 0;
-        _cleanup_json_ json_t *answer = TAKE_PTR(*ret);
-        text_tidy_json(&answer);
-        _cleanup_(freep) char *hosts = json_join(json_at(answer, "wake.hosts"), ", ");
-        const char *why = json_path_equals(answer, "kind", "exists")
-                              ? "The VM's host is off"
-                              : "No awake host has enough capacity";
-        if (round == 0)
-            fprintf(stderr, "%s. Waiting for %s to wake from standby.\n", why, hosts);
-        sleep(POLL_S);
-    }
+    struct placement_wait w = {
+        .cli = cli, .request = request, .ret = ret, .until = WAKE_PROPOSAL_MS};
+    return wait_run(&(struct wait_loop){.arg = &w, .interval = WAKE_INTERVAL_MS}, ask_again, err);
 }
 
 CLI_COMMAND(

@@ -3,9 +3,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
-#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -152,41 +152,39 @@ void plan_follower_free(struct plan_follower *f)
     free(f);
 }
 
-static void say_trouble(struct plan_follower *f, const struct err *err)
+struct plan_watch {
+    const struct cli *cli;
+    const char *id;
+    struct plan_follower *follower;
+    json_t **ret;
+};
+
+static int watch_plan(struct wait_loop *loop, struct err *err)
 {
-    if (!is_news(f, "trouble", err->msg))
-        return;
-    fprintf(f->to, "waiting: %s\n", err->msg);
-    f->drawn = 0; /* what was drawn stays */
-    fflush(f->to);
+    const struct plan_watch *w = loop->arg;
+    _cleanup_json_ json_t *doc = NULL;
+    int rc = cli_http_get_json(w->cli, &doc, err, "/v1/plans/%s", w->id);
+    if (rc < 0) {
+        w->follower->drawn = 0; /* the loop prints the outage below these lines */
+        return rc;
+    }
+    _cleanup_json_ json_t *tidy = text_sanitize_json_copy(doc);
+    plan_follower_show(w->follower, tidy);
+    if (!plan_has_ended(text_of(doc, "state")))
+        return wait_pending(err, "plan %s is %s", w->id, text_or(doc, "state", "not known"));
+    *w->ret = w->cli->format == CLI_JSON ? TAKE_PTR(doc) : TAKE_PTR(tidy);
+    return WAIT_DONE;
 }
 
 int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, json_t **ret,
                 struct err *err)
 {
-    struct plan_follower f = {.to = to, .terminal = isatty(fileno(to)) != 0, .said = json_object()};
-    _cleanup_json_ json_t *said _unused_ = f.said;
-    msec begin = clock_mono(), answered = begin;
-    for (;;) {
-        _cleanup_json_ json_t *doc = NULL;
-        int rc = cli_http_get_json(cli, &doc, err, "/v1/plans/%s", id);
-        if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
-            return rc;
-        if (rc < 0) {
-            say_trouble(&f, err);
-        } else {
-            answered = clock_mono();
-            _cleanup_json_ json_t *tidy = text_sanitize_json_copy(doc);
-            plan_follower_show(&f, tidy);
-            if (plan_has_ended(text_or(doc, "state", ""))) {
-                *ret = cli->format == CLI_JSON ? TAKE_PTR(doc) : TAKE_PTR(tidy);
-                return 0;
-            }
-        }
-        if (limit > 0 && clock_mono() - begin >= limit)
-            return err_set(err, ERR_TIMEOUT, "plan %s is %s after %lld s; try: %s", id,
-                           text_or(doc, "state", "not known"), (long long)limit / 1000,
-                           SHELL("skein plan show -f %s", id));
-        follow_pause();
-    }
+    struct plan_watch w = {.cli = cli, .id = id, .follower = plan_follower_new(to), .ret = ret};
+    _cleanup_(freep) char *continuation =
+        xasprintf("the plan continues; try: %s", SHELL("skein plan show -f %s", id));
+    struct wait_loop loop = {
+        .arg = &w, .limit = limit, .notices = to, .continuation = continuation};
+    int rc = wait_run(&loop, watch_plan, err);
+    plan_follower_free(w.follower);
+    return rc;
 }

@@ -6,6 +6,7 @@
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/lifetime.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/later_plans.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
@@ -185,7 +186,7 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
         else
             rc = post_vote(a, doc, digest, true, needed, &err);
     }
-    if (rc < 0 && follow_may_pass(&err))
+    if (rc < 0 && wait_is_outage(&err))
         return false;
     if (rc < 0 && err.code != ERR_STALE) { /* stale: the plan was replaced and has a successor */
         report_refusal(id, &err);

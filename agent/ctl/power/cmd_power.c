@@ -3,6 +3,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/saving.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/policy/cmd_policy.h"
@@ -161,6 +162,22 @@ static int wait_for_policy_plans(const struct steps *s, const json_t *policies, 
     return 0;
 }
 
+struct wake_plan {
+    struct self_approval *approval;
+    const char *id, *host;
+};
+
+static int approve_wake_plan(struct wait_loop *loop, struct err *err)
+{
+    const struct wake_plan *plan = loop->arg;
+    if (self_approve_for_hosts(plan->approval, plan->id, "to", &plan->host, 1))
+        return WAIT_DONE;
+    return err_set(
+        err, ERR_UNAVAILABLE,
+        "cannot approve the plan that wakes %s, because no leader answers; try: skein status",
+        plan->host);
+}
+
 /* All plans are approved first, so that the hosts boot at the same time. */
 static int wake_hosts(const struct steps *s, const json_t *names, struct err *err)
 {
@@ -180,8 +197,10 @@ static int wake_hosts(const struct steps *s, const json_t *names, struct err *er
             continue;
         }
         json_put_string(plans, host, text_of(answer, "plan"));
-        while (!self_approve_for_hosts(&approval, text_of(answer, "plan"), "to", &host, 1))
-            follow_pause();
+        struct wake_plan plan = {
+            .approval = &approval, .id = text_of(answer, "plan"), .host = host};
+        if (wait_run(&(struct wait_loop){.arg = &plan}, approve_wake_plan, err) < 0)
+            return -(int)err->code;
         if (!approval.enabled)
             steps_print(s, "Another user must approve plan %.12s, which wakes %s.\n",
                         text_of(answer, "plan"), host);

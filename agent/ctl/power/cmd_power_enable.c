@@ -6,6 +6,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/saving.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/policy/estimate.h"
 #include "agent/ctl/policy/order_limits.h"
@@ -117,16 +118,19 @@ static bool has_host_without_driver(const struct model *m)
     return false;
 }
 
+/* Directly after skein bmc add, the hosts have not reported their BMCs yet. */
+static int fetch_model(struct wait_loop *loop, struct err *err _unused_)
+{
+    struct enabling *e = loop->arg;
+    model_free(e->model);
+    e->model = standby_fetch_cluster_snapshot(e->steps.cli);
+    return e->model != NULL && !has_host_without_driver(e->model) ? WAIT_DONE : WAIT_PENDING;
+}
+
 static int fetch_cluster(struct enabling *e, struct err *err)
 {
     const struct cli *cli = e->steps.cli;
-    /* Directly after skein bmc add, the hosts have not reported their BMCs yet. */
-    for (msec end = clock_mono() + REPORTS_MS; clock_mono() < end; sleep(1)) {
-        model_free(e->model);
-        e->model = standby_fetch_cluster_snapshot(cli);
-        if (e->model != NULL && !has_host_without_driver(e->model))
-            break;
-    }
+    wait_run(&(struct wait_loop){.arg = e, .limit = REPORTS_MS}, fetch_model, &(struct err){0});
     if (e->model == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the leader has sent no snapshot; try: skein status");
     const json_t *n_plus = json_at(e->params, "n_plus");
@@ -454,6 +458,24 @@ static bool are_voters_ready(const struct enabling *e)
            text_at(status, "planner.host") != NULL && power_votes_have_moved(status, e->preferred);
 }
 
+struct voters_watch {
+    const struct enabling *enabling;
+    msec unready_at; /* the last time, since the wait began */
+};
+
+/* The new voters elect a leader, which then needs the reports of all hosts. */
+static int watch_voters(struct wait_loop *loop, struct err *err)
+{
+    struct voters_watch *w = loop->arg;
+    if (!are_voters_ready(w->enabling))
+        w->unready_at = loop->elapsed;
+    if (w->unready_at > VOTERS_TIMEOUT_MS)
+        return wait_failed(err, ERR_TIMEOUT,
+                           "the cluster does not have %d working voters yet; try: skein status",
+                           w->enabling->voters);
+    return loop->elapsed - w->unready_at >= REPORTS_MS ? WAIT_DONE : WAIT_PENDING;
+}
+
 static int set_voters(const struct enabling *e, struct err *err)
 {
     if (e->voters == e->voters_now && json_array_size(e->preferred) == 0)
@@ -469,17 +491,8 @@ static int set_voters(const struct enabling *e, struct err *err)
                    json_pack("[s, s, s, o]", "config", "set", "raft.wanted",
                              json_sprintf("%d", e->voters))))
         return err_set(err, ERR_UNAVAILABLE, "cannot set the number of voters");
-    /* The new voters elect a leader, which then needs the reports of all hosts. */
-    msec began = clock_mono(), last_change = began;
-    for (; clock_mono() - last_change < REPORTS_MS; follow_pause()) {
-        if (!are_voters_ready(e))
-            last_change = clock_mono();
-        if (last_change - began > VOTERS_TIMEOUT_MS)
-            return err_set(err, ERR_TIMEOUT,
-                           "the cluster does not have %d working voters yet; try: skein status",
-                           e->voters);
-    }
-    return 0;
+    struct voters_watch watch = {.enabling = e};
+    return wait_run(&(struct wait_loop){.arg = &watch}, watch_voters, err);
 }
 
 /* mode is "auto" or "manual". */

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/context.h"
-#include "agent/ctl/plan/plan_view.h"
-#include "proto/base/clock.h"
+#include "agent/ctl/common/wait_loop.h"
+#include "agent/ctl/show/text.h"
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
@@ -92,10 +92,8 @@ void steps_print(const struct steps *s, const char *format, ...)
 
 int steps_fetch(const struct steps *s, const char *path, json_t **ret, struct err *err)
 {
-    msec give_up_at = clock_mono() + FOLLOW_PATIENCE_MS;
-    int rc;
-    while ((rc = cli_get(s->cli, path, ret, err)) < 0 && follow_may_pass(err) &&
-           clock_mono() < give_up_at)
-        follow_pause();
+    int rc = wait_call((struct wait_loop){0}, s->cli, path, NULL, ret, err);
+    if (rc == 0 && s->cli->format != CLI_JSON)
+        text_tidy_json(ret);
     return rc;
 }

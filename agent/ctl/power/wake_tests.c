@@ -2,13 +2,13 @@
 
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/storage_rule.h"
-#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -85,14 +85,19 @@ static json_t *fetch_host(const struct steps *s, const char *name)
     return json_incref(json_find_object_by_string(json_at(snapshot, "hosts"), "name", name));
 }
 
+static bool is_on_in_snapshot(const json_t *snapshot, const void *name)
+{
+    return !is_off(json_find_object_by_string(json_at(snapshot, "hosts"), "name", name));
+}
+
 static bool wait_until_on(const struct steps *s, const char *name)
 {
-    for (msec end = clock_mono() + REPORT_TIMEOUT_MS; clock_mono() < end; follow_pause()) {
-        _cleanup_json_ json_t *host = fetch_host(s, name);
-        if (!is_off(host))
-            return true;
-    }
-    return false;
+    const struct wait_loop loop = {.limit = REPORT_TIMEOUT_MS};
+    struct err ignored;
+    /* The time for the report begins when there is a leader. */
+    json_decref(fetch_host(s, name));
+    return wait_for_response(loop, s->cli, HOSTS_PATH, is_on_in_snapshot, name, NULL, &ignored) ==
+           0;
 }
 
 static int follow_running_tests(const struct steps *s, struct err *err)
@@ -187,16 +192,24 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
     return restore_host(s, name, passed, err) < 0 ? -(int)err->code : passed;
 }
 
+static bool has_working_leader(const json_t *status, const void *cli)
+{
+    _cleanup_json_ json_t *plans = fetch_optional(cli, "/v1/plans"); /* needs the leader */
+    return plans != NULL && json_at(status, "planner.term") != NULL;
+}
+
 /* Waits for a leader, and returns its term, or 0. */
 static int64_t fetch_term(const struct steps *s)
 {
-    for (msec end = clock_mono() + REPORT_TIMEOUT_MS; clock_mono() < end; follow_pause()) {
-        _cleanup_json_ json_t *plans = fetch_optional(s->cli, "/v1/plans"); /* needs the leader */
-        _cleanup_json_ json_t *status = fetch_optional(s->cli, "/v1/status");
-        if (plans != NULL && json_at(status, "planner.term") != NULL)
-            return json_integer_at_path(status, "planner.term");
-    }
-    return 0;
+    _cleanup_json_ json_t *status = NULL;
+    const struct wait_loop loop = {.limit = REPORT_TIMEOUT_MS};
+    struct err ignored;
+    if (wait_for_response(loop, s->cli, "/v1/status", has_working_leader, s->cli, NULL, &ignored) <
+        0)
+        return 0;
+    /* The request for the plans may have waited for the election. */
+    status = fetch_optional(s->cli, "/v1/status");
+    return json_integer_at_path(status, "planner.term");
 }
 
 /* A failure during an election says nothing about the host, so the test is resumed. */

@@ -1,11 +1,12 @@
 /* fleet_report.c - what people are told of many hosts: who failed, and how the cluster is. */
 #include <stdio.h>
-#include <unistd.h>
 
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/canon.h"
 
-#define SETTLES_AFTER 60 /* seconds in which agents find each other and elect a planner */
+#define SETTLE_MS 90000  /* in which agents find each other and elect a leader */
+#define HEALTHY_MS 20000 /* in which the findings of a new cluster clear */
 
 int fleet_failures(struct ssh_task *tasks, size_t n, struct err *err)
 {
@@ -56,22 +57,33 @@ static json_t *answer_of(const struct ssh_task *t)
     return t->out != NULL ? json_loads(t->out, 0, NULL) : NULL;
 }
 
+struct settling {
+    const struct ssh *ssh;
+    size_t hosts;
+    struct ssh_task *task;
+};
+
+static int look_at_cluster(struct wait_loop *loop, struct err *err _unused_)
+{
+    const struct settling *s = loop->arg;
+    ssh_all(s->ssh, "skein status -o json " HOST_SOCKET, s->task, 1);
+    _cleanup_json_ json_t *status = answer_of(s->task);
+    json_int_t there = 0;
+    JSON_EACH_MEMBER (state, count, json_object_get(status, "hosts"))
+        there += strcmp(state, "offline") != 0 ? json_integer_value(count) : 0;
+    if (there < (json_int_t)s->hosts || !json_is_object(json_object_get(status, "planner")))
+        return WAIT_PENDING;
+    bool well = json_array_size(json_object_get(status, "health")) == 0 &&
+                json_array_size(json_object_get(status, "expected")) == 0;
+    return well || loop->elapsed >= HEALTHY_MS ? WAIT_DONE : WAIT_PENDING;
+}
+
 /* A planner that knows all of them; health, where it comes in time. */
 static bool settles(const struct ssh *ssh, const struct fleet *f, struct ssh_task *one)
 {
-    for (int i = 0;; i++) {
-        ssh_all(ssh, "skein status -o json " HOST_SOCKET, one, 1);
-        _cleanup_json_ json_t *status = answer_of(one);
-        json_int_t there = 0;
-        JSON_EACH_MEMBER (state, count, json_object_get(status, "hosts"))
-            there += strcmp(state, "offline") != 0 ? json_integer_value(count) : 0;
-        bool all = there >= (json_int_t)f->n && json_is_object(json_object_get(status, "planner"));
-        bool well = json_array_size(json_object_get(status, "health")) == 0 &&
-                    json_array_size(json_object_get(status, "expected")) == 0;
-        if ((all && (well || i >= SETTLES_AFTER / 4)) || i == SETTLES_AFTER)
-            return all;
-        sleep(1);
-    }
+    struct settling s = {.ssh = ssh, .hosts = f->n, .task = one};
+    struct wait_loop loop = {.arg = &s, .limit = SETTLE_MS};
+    return wait_run(&loop, look_at_cluster, &(struct err){0}) == 0;
 }
 
 /* Each finding once, with the hosts that have it. */
@@ -112,5 +124,5 @@ int fleet_report(const struct ssh *ssh, const struct fleet *f, struct ssh_task *
                : err_set(err, ERR_UNAVAILABLE,
                          "the hosts are set up, but did not connect to each other within %d s; "
                          "check that port 7440 is open between them",
-                         SETTLES_AFTER);
+                         SETTLE_MS / 1000);
 }

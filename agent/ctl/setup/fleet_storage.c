@@ -2,16 +2,16 @@
  * The agents report which storage the VMs use. The workstation signs the settings with the admin's
  * key, and a host passes them to its agent, because ssh may be the only way to the hosts. */
 #include <stdio.h>
-#include <unistd.h>
 
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/context.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/storage_needs.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/canon.h"
 
-#define ATTEMPTS 15 /* retries, one second apart, while the new cluster starts up */
+#define START_MS 30000 /* requests are repeated while the new cluster starts up */
 
 json_t *fleet_query_first_host(const struct ssh *ssh, const struct fleet *f, const char *command)
 {
@@ -20,20 +20,33 @@ json_t *fleet_query_first_host(const struct ssh *ssh, const struct fleet *f, con
     return task.status == 0 ? json_loads(task.out, 0, NULL) : NULL;
 }
 
+struct vm_listing {
+    const struct ssh *ssh;
+    const struct fleet *fleet;
+    size_t expected;
+    json_t *vms; /* owned */
+};
+
+static int request_vms(struct wait_loop *loop, struct err *err _unused_)
+{
+    struct vm_listing *l = loop->arg;
+    _cleanup_json_ json_t *answer =
+        fleet_query_first_host(l->ssh, l->fleet, "skein vms -o json " HOST_SOCKET);
+    json_decref(l->vms);
+    l->vms = json_incref(json_object_get(answer, "vms"));
+    return json_array_size(l->vms) >= l->expected ? WAIT_DONE : WAIT_PENDING;
+}
+
 /* Lists the cluster's VMs, retrying until a new leader has received the details of all of them. */
 static json_t *list_vms(const struct ssh *ssh, const struct fleet *f)
 {
     _cleanup_json_ json_t *status =
         fleet_query_first_host(ssh, f, "skein status -o json " HOST_SOCKET);
-    size_t expected = (size_t)json_integer_value(json_object_get(status, "vms"));
-    for (int attempt = 1;; attempt++) {
-        _cleanup_json_ json_t *answer =
-            fleet_query_first_host(ssh, f, "skein vms -o json " HOST_SOCKET);
-        json_t *vms = json_object_get(answer, "vms");
-        if (json_array_size(vms) >= expected || attempt == ATTEMPTS)
-            return json_incref(vms);
-        sleep(1);
-    }
+    struct vm_listing l = {.ssh = ssh,
+                           .fleet = f,
+                           .expected = (size_t)json_integer_value(json_object_get(status, "vms"))};
+    wait_run(&(struct wait_loop){.arg = &l, .limit = START_MS}, request_vms, &(struct err){0});
+    return l.vms;
 }
 
 static struct storage_needs detect(const struct ssh *ssh, const struct fleet *f)
@@ -85,6 +98,19 @@ static int sign_as_admin(const struct fleet *f, json_t *command, char **ret, str
     return sign_seal(signer, json_incref(command), ret, err);
 }
 
+struct submission {
+    const struct ssh *ssh;
+    const char *receiver;
+    struct ssh_task *task;
+};
+
+static int submit(struct wait_loop *loop, struct err *err _unused_)
+{
+    const struct submission *s = loop->arg;
+    ssh_all(s->ssh, s->receiver, s->task, 1);
+    return s->task->status == 0 ? WAIT_DONE : WAIT_PENDING;
+}
+
 int fleet_submit_signed(const struct ssh *ssh, const struct fleet *f, const char *receiver,
                         json_t *command, struct err *err)
 {
@@ -93,12 +119,9 @@ int fleet_submit_signed(const struct ssh *ssh, const struct fleet *f, const char
         return -(int)err->code;
     _cleanup_(ssh_task_done) struct ssh_task task = {
         .host = f->hosts[0].to, .input = envelope, .len = strlen(envelope)};
-    for (int attempt = 1;; attempt++) {
-        ssh_all(ssh, receiver, &task, 1);
-        if (task.status == 0 || attempt == ATTEMPTS)
-            return fleet_failures(&task, 1, err);
-        sleep(1);
-    }
+    struct submission s = {.ssh = ssh, .receiver = receiver, .task = &task};
+    wait_run(&(struct wait_loop){.arg = &s, .limit = START_MS}, submit, &(struct err){0});
+    return fleet_failures(&task, 1, err);
 }
 
 static json_t *values_of_options(const struct fleet_options *o)

@@ -6,6 +6,7 @@
 
 #include "agent/ctl/common/agent_program.h"
 #include "agent/ctl/common/run.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/setup/changes.h"
 #include "agent/ctl/setup/identity.h"
 #include "agent/ctl/setup/open_ports.h"
@@ -22,7 +23,7 @@
 #include "tls/pki/pki.h"
 
 #define STATE "/var/lib/skein"
-#define ANSWERS_AFTER 30 /* seconds that a new agent gets to answer */
+#define AGENT_START_MS 30000 /* until a new agent answers */
 #define PEM_MAX (1u << 20)
 
 int host_agree(enum host_consent consent, const char *question, struct err *err)
@@ -73,15 +74,15 @@ static void show_identity(const json_t *order, bool believes)
         printf(HOST_PKI "/CA/cacert.pem: add the CAs that libvirt uses on the other hosts\n");
 }
 
-static bool answers(void)
+static int ask_agent(struct wait_loop *loop _unused_, struct err *err _unused_)
 {
     const char *const status[] = {"/proc/self/exe", "status", HOST_SOCKET, NULL};
-    for (int i = 0; i < ANSWERS_AFTER; i++) {
-        if (run_succeeds(status))
-            return true;
-        sleep(1);
-    }
-    return false;
+    return run_succeeds(status) ? WAIT_DONE : WAIT_PENDING;
+}
+
+static bool answers(void)
+{
+    return wait_run(&(struct wait_loop){.limit = AGENT_START_MS}, ask_agent, &(struct err){0}) == 0;
 }
 
 /* What is still wrong is the doctor's to say. */

@@ -1,9 +1,8 @@
 #include "agent/ctl/tune/trial.h"
 
-#include <poll.h>
-
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
@@ -26,7 +25,8 @@ struct trip {
     const struct migration_choice *how; /* NULL: the planner's choice */
     bool outward;
     char id[PLAN_ID_SIZE];
-    json_t *doc; /* as last seen; owned */
+    json_t *doc;  /* as last seen; owned */
+    msec seen_at; /* when that was, since the wait began */
     bool signed_for, told, cancelled;
     struct err refusal; /* of our approval */
     bool throttle_unknown;
@@ -114,7 +114,7 @@ static void get_approval(struct trip *trip)
     if (who != NULL && !trip->signed_for) {
         struct err err = {0};
         int rc = approve(trip, who, &err);
-        trip->signed_for = rc == 0 || !follow_may_pass(&err);
+        trip->signed_for = rc == 0 || !wait_is_outage(&err);
         /* An operator of a fleet of one person may well be no approver: then others are. */
         if (rc < 0 && trip->signed_for && (t->approver != NULL || err.code != ERR_DENIED))
             trip->refusal = err;
@@ -134,7 +134,7 @@ static void cancel(struct trip *trip)
     struct err err = {0};
     json_t *command = about("cancel", trip->id, text_or(trip->doc, "digest", ""));
     trip->cancelled =
-        post_vote(trip, trip->t->asker, command, "cancel", &err) == 0 || !follow_may_pass(&err);
+        post_vote(trip, trip->t->asker, command, "cancel", &err) == 0 || !wait_is_outage(&err);
 }
 
 /* ---- a plan's life ---- */
@@ -197,26 +197,28 @@ static void steer(struct trip *trip)
     }
 }
 
+static int look_at_plan(struct wait_loop *loop, struct err *err)
+{
+    struct trip *trip = loop->arg;
+    json_t *doc = NULL;
+    int rc = cli_http_get_json(trip->t->cli, &doc, err, "/v1/plans/%s", trip->id);
+    if (rc < 0)
+        return rc;
+    json_decref(trip->doc);
+    trip->doc = doc;
+    if (plan_has_ended(text_or(doc, "state", "")))
+        return WAIT_DONE;
+    note_throttle(trip, loop->elapsed - trip->seen_at);
+    trip->seen_at = loop->elapsed;
+    steer(trip);
+    return WAIT_PENDING;
+}
+
 /* Until it has ended. */
 static int follow(struct trip *trip, struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", trip->id);
-    for (msec answered = clock_mono();; poll(NULL, 0, LOOK_MS)) {
-        json_t *doc = NULL;
-        int rc = cli_call(trip->t->cli, path, NULL, &doc, err);
-        msec since = clock_mono() - answered;
-        if (rc < 0 && (!follow_may_pass(err) || since > AGENT_AWAY_MS))
-            return err_wrap(err, "plan %s", trip->id);
-        if (rc < 0)
-            continue;
-        answered += since;
-        json_decref(trip->doc);
-        trip->doc = doc;
-        if (plan_has_ended(text_or(doc, "state", "")))
-            return 0;
-        note_throttle(trip, since);
-        steer(trip);
-    }
+    struct wait_loop loop = {.arg = trip, .interval = LOOK_MS, .outage = AGENT_AWAY_MS};
+    return wait_run(&loop, look_at_plan, err) < 0 ? err_wrap(err, "plan %s", trip->id) : 0;
 }
 
 /* ---- out ---- */
@@ -240,16 +242,26 @@ static void note_result(const struct trip *trip, json_t *trial)
     json_object_set_new(trial, "throttle_max_pct", json_integer(trip->throttle_max));
 }
 
+static int try_to_ask(struct wait_loop *loop, struct err *err)
+{
+    struct trip *trip = loop->arg;
+    int rc = ask_move(trip, err);
+    if (rc < 0 && tuning_over(trip->t) != NULL)
+        return WAIT_FAILED;
+    loop->interval *= 2; /* every attempt is a signed request in the audit log */
+    return rc < 0 ? rc : WAIT_DONE;
+}
+
 /* For a moment after a move, the planner has the VM on both hosts, or on neither. */
 static int ask_out(struct trip *trip, struct err *err)
 {
-    for (int pause = 2 * LOOK_MS;; poll(NULL, 0, pause), pause *= 2) {
-        int rc = ask_move(trip, err);
-        bool may_pass = rc == -ERR_CONFLICT || rc == -ERR_NOT_FOUND || rc == -ERR_STALE ||
-                        rc == -ERR_UNAVAILABLE || rc == -ERR_NOT_LEADER;
-        if (!may_pass || tuning_over(trip->t) != NULL || 2 * pause > SEEN_WITHIN_MS)
-            return rc;
-    }
+    struct wait_loop loop = {.arg = trip,
+                             .limit = SEEN_WITHIN_MS,
+                             .interval = LOOK_MS,
+                             .retried = WAIT_CODE(ERR_CONFLICT) | WAIT_CODE(ERR_NOT_FOUND) |
+                                        WAIT_CODE(ERR_STALE) | WAIT_CODE(ERR_UNAVAILABLE) |
+                                        WAIT_CODE(ERR_NOT_LEADER)};
+    return wait_run(&loop, try_to_ask, err);
 }
 
 int trial_run(const struct tuning *t, const char *to, const struct migration_choice *how,
@@ -261,7 +273,7 @@ int trial_run(const struct tuning *t, const char *to, const struct migration_cho
         json_object_set_new(trial, "state", json_string("REFUSED"));
         json_object_set_new(trial, "message", json_string(err->msg));
         bool hopeless = rc == -ERR_UNAUTHENTICATED || rc == -ERR_EXPIRED || rc == -ERR_INTERNAL;
-        return hopeless || follow_may_pass(err) ? rc : 0;
+        return hopeless || wait_is_outage(err) ? rc : 0;
     }
     json_object_set_new(trial, "plan", json_string(trip.id));
     json_object_set_new(trial, "state", json_string("UNKNOWN"));
@@ -281,28 +293,43 @@ int trial_run(const struct tuning *t, const char *to, const struct migration_cho
 
 /* ---- and home ---- */
 
+struct vm_search {
+    const struct tuning *t;
+    const char *expected; /* host; NULL: any */
+    char *host;           /* the result; owned */
+};
+
+static int look_for_vm(struct wait_loop *loop, struct err *err)
+{
+    struct vm_search *search = loop->arg;
+    _cleanup_json_ json_t *list = NULL;
+    const json_t *vm = NULL;
+    bool is_late = loop->elapsed > SEEN_WITHIN_MS;
+    int rc = cli_call(search->t->cli, "/v1/vms", NULL, &list, err);
+    if (rc == 0 && json_is_true(json_object_get(list, "partial")))
+        rc = err_set(err, ERR_UNAVAILABLE, "no leader is available");
+    if (rc < 0)
+        return rc;
+    rc = vm_find(json_object_get(list, "vms"), search->t->uuid, &vm, err);
+    if (rc == 0 && !json_path_equals(vm, "state", "running"))
+        rc = err_set(err, ERR_CONFLICT, "the VM is %s on %s", text_or(vm, "state", "?"),
+                     text_or(vm, "host", "?"));
+    if (rc < 0)
+        return is_late ? WAIT_FAILED : WAIT_PENDING;
+    if (!is_late && search->expected != NULL && !json_path_equals(vm, "host", search->expected))
+        return WAIT_PENDING;
+    search->host = xstrdup(text_or(vm, "host", "?"));
+    return WAIT_DONE;
+}
+
 /* The host on which it runs, to be freed; waits a while for that to be the one expected. NULL with
  * err set: it runs nowhere, or that is not known. */
 static char *find_vm(const struct tuning *t, const char *expected, struct err *err)
 {
-    for (msec begin = clock_mono();; poll(NULL, 0, LOOK_MS)) {
-        _cleanup_json_ json_t *list = NULL;
-        const json_t *vm = NULL;
-        msec waited = clock_mono() - begin;
-        int rc = cli_call(t->cli, "/v1/vms", NULL, &list, err);
-        if (rc == 0 && json_is_true(json_object_get(list, "partial")))
-            rc = err_set(err, ERR_UNAVAILABLE, "no leader is available");
-        if (rc == 0)
-            rc = vm_find(json_object_get(list, "vms"), t->uuid, &vm, err);
-        if (rc == 0 && !json_path_equals(vm, "state", "running"))
-            rc = err_set(err, ERR_CONFLICT, "the VM is %s on %s", text_or(vm, "state", "?"),
-                         text_or(vm, "host", "?"));
-        if (rc == 0 &&
-            (expected == NULL || json_path_equals(vm, "host", expected) || waited > SEEN_WITHIN_MS))
-            return xstrdup(text_or(vm, "host", "?"));
-        if (rc < 0 && waited > (follow_may_pass(err) ? AGENT_AWAY_MS : SEEN_WITHIN_MS))
-            return NULL;
-    }
+    struct vm_search search = {.t = t, .expected = expected};
+    struct wait_loop loop = {.arg = &search, .interval = LOOK_MS, .outage = AGENT_AWAY_MS};
+    wait_run(&loop, look_for_vm, err);
+    return search.host;
 }
 
 /* 1: it went home; 0: a plan was made, and failed; or why none was made or seen to its end. */
@@ -322,34 +349,55 @@ static int try_home(const struct tuning *t, const json_t *rolled_back,
     return by_people ? -ERR_CANCELLED : 0;
 }
 
+struct way_home {
+    const struct tuning *t;
+    const json_t *trial;
+    struct migration_choice again; /* which has worked, if the planner's choice does not */
+    const char *expected;          /* the VM's host; NULL: any */
+    int plans;                     /* made so far */
+    int rc;                        /* of the last try_home() */
+    struct err failure;            /* likewise */
+};
+
+static int step_home(struct wait_loop *loop, struct err *err)
+{
+    struct way_home *w = loop->arg;
+    const struct tuning *t = w->t;
+    struct err lost;
+    _cleanup_(freep) char *host = find_vm(t, w->expected, &lost);
+    if (host == NULL)
+        return wait_failed(err, lost.code, "cannot confirm that %s is running (%s); try: %s", t->vm,
+                           lost.msg, SHELL("skein report %s", text_or(w->trial, "plan", "")));
+    if (strcmp(host, t->home) == 0)
+        return WAIT_DONE;
+    bool stays_refused = w->rc < 0 && loop->elapsed > HOME_REFUSED_MS;
+    if (w->rc == -ERR_CANCELLED || w->plans >= HOME_PLANS || stays_refused) {
+        *err = w->failure;
+        if (err->code == ERR_OK)
+            err_set(err, ERR_CONFLICT, "it has left %s again", t->home);
+        err_wrap(err, "%s is still on %s (to migrate it back, run: %s)", t->vm, host,
+                 SHELL("skein migrate %s %s", t->uuid, t->home));
+        return WAIT_FAILED;
+    }
+    bool moved = json_path_equals(w->trial, "state", "SUCCEEDED");
+    bool back = moved && w->plans == 0 && strcmp(host, text_at(w->trial, "to")) == 0;
+    enum err_code before = w->rc < 0 ? w->failure.code : ERR_OK;
+    w->rc =
+        try_home(t, back ? w->trial : NULL, moved && w->plans == 1 ? &w->again : NULL, &w->failure);
+    w->plans += w->rc >= 0;
+    w->expected = w->rc == 1 ? t->home : NULL;
+    if (w->rc < 1 && w->failure.code != before)
+        say("not migrated back yet: ", w->failure.msg);
+    loop->interval = w->rc < 1 && w->rc != -ERR_CANCELLED ? HOME_AGAIN_MS : WAIT_SHORT_INTERVAL_MS;
+    return WAIT_PENDING;
+}
+
 int trial_go_home(const struct tuning *t, const json_t *trial, const struct migration_choice *how,
                   struct err *err)
 {
     bool moved = json_path_equals(trial, "state", "SUCCEEDED");
-    struct migration_choice again = *how; /* which has worked, if the planner's choice does not */
-    const char *expected = moved ? text_at(trial, "to") : t->home;
-    again.deadline_s = 0;
-    msec begin = clock_mono();
-    for (int failed = 0, rc = 0;;) {
-        struct err lost;
-        _cleanup_(freep) char *host = find_vm(t, expected, &lost);
-        if (host == NULL)
-            return err_set(err, lost.code, "cannot confirm that %s is running (%s); try: %s", t->vm,
-                           lost.msg, SHELL("skein report %s", text_or(trial, "plan", "")));
-        if (strcmp(host, t->home) == 0)
-            return 0;
-        if (rc == -ERR_CANCELLED || failed >= HOME_PLANS ||
-            (rc < 0 && clock_mono() - begin > HOME_REFUSED_MS))
-            return err_wrap(err, "%s is still on %s (to migrate it back, run: %s)", t->vm, host,
-                            SHELL("skein migrate %s %s", t->uuid, t->home));
-        bool back = moved && failed == 0 && strcmp(host, text_at(trial, "to")) == 0;
-        enum err_code before = rc < 0 ? err->code : ERR_OK;
-        rc = try_home(t, back ? trial : NULL, moved && failed == 1 ? &again : NULL, err);
-        failed += rc >= 0;
-        expected = rc == 1 ? t->home : NULL;
-        if (rc < 1 && err->code != before)
-            say("not migrated back yet: ", err->msg);
-        if (rc < 1 && rc != -ERR_CANCELLED)
-            poll(NULL, 0, HOME_AGAIN_MS);
-    }
+    struct way_home w = {
+        .t = t, .trial = trial, .again = *how, .expected = moved ? text_at(trial, "to") : t->home};
+    w.again.deadline_s = 0;
+    return wait_run(&(struct wait_loop){.arg = &w}, step_home, err);
 }
