@@ -12,6 +12,7 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/api/invitations.h"
 #include "agent/core/api/listing.h"
+#include "agent/core/api/progress.h"
 #include "agent/core/api/timeline.h"
 #include "agent/core/plan/plan.h"
 #include "proto/base/texts.h"
@@ -268,6 +269,7 @@ static const struct route {
     {"GET", "/v1/fence", PLANNER, .show = api_show_fence},
     {"GET", "/v1/bmcs", PLANNER, .get = api_show_bmcs},
     {"GET", "/v1/maintenance", PLANNER, .get = api_show_maintenance},
+    {"GET", "/v1/progress", PLANNER, .show = api_show_progress},
     {"GET", "/v1/roll", PLANNER, .get = api_show_roll},
     {"GET", "/v1/cluster", PLANNER, .get = api_show_cluster_state},
     {"GET", "/v1/freezes", PLANNER, .get = api_show_freezes},

@@ -1,6 +1,7 @@
 /* api/cluster.c - API for state backups, state loss, and cluster shutdown and start. */
 #include "agent/core/state/cluster.h"
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/progress.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/leader/shutdown_proof.h"
@@ -46,11 +47,19 @@ static json_t *list_unconfirmed_hosts(const struct api_context *c)
     return shutdown_proof_list_unconfirmed_hosts(c->duty, c->step, c->view, c->state);
 }
 
+static json_t *get_progress(const struct api_context *c)
+{
+    if (state_get_cluster_shutdown_or_start(c->state) == NULL)
+        return json_null();
+    return api_get_progress(c, state_cluster_is_shut_down(c->state) ? "shutdown" : "start", NULL);
+}
+
 json_t *api_show_cluster_state(const struct api_context *c)
 {
-    return json_pack("{s:s, s:o, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
+    return json_pack("{s:s, s:o, s:o, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
                      canon_time((uint64_t)state_get_state_loss_time(c->state)), "vms",
-                     parked_vms(c), "unconfirmed_hosts", list_unconfirmed_hosts(c));
+                     parked_vms(c), "unconfirmed_hosts", list_unconfirmed_hosts(c), "progress",
+                     get_progress(c));
 }
 
 static void check_shut_down(const struct api_context *c, json_t *health)

@@ -1,28 +1,23 @@
 /* maintenance.c - shows the hosts in maintenance, and the progress of their drains. */
 #include "agent/core/api/api_priv.h"
-#include "agent/core/api/arrivals.h"
+#include "agent/core/api/progress.h"
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet.h"
+#include "agent/core/needs/drains.h"
 #include "agent/core/plan/plan.h"
-#include "agent/core/planning/sleeping_voter.h"
+#include "agent/core/progress/arrivals.h"
+#include "agent/core/progress/drains.h"
 #include "planner/core/constraints/fit.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
-/* Does this VM run here as far as is known, so that the host is not empty? */
-static bool runs(const Skein__VmDetail *vm)
-{
-    return view_counts(vm) && vm->has_state && vm->state != SKEIN__VM_STATE__VM_STOPPED &&
-           vm->state != SKEIN__VM_STATE__VM_CRASHED;
-}
-
 static json_t *vms_json(const struct view_host *host)
 {
     json_t *list = json_array();
     for (size_t i = 0; host != NULL && i < host->n_vms; i++)
-        if (runs(host->vms[i]) && host->vms[i]->name != NULL && host->vms[i]->uuid != NULL)
+        if (needs_drain_must_move(host->vms[i]))
             json_array_append_new(list, json_pack("{s:s, s:s}", "vm", host->vms[i]->name, "uuid",
                                                   host->vms[i]->uuid));
     return list;
@@ -45,10 +40,11 @@ static json_t *shut_off_json(const struct view *view, const struct view_host *ho
     json_t *list = json_array();
     for (size_t i = 0; host != NULL && i < host->n_vms; i++) {
         const Skein__VmDetail *vm = host->vms[i];
-        if (!vm->has_state || !view_counts(vm) || runs(vm) || vm->name == NULL || vm->uuid == NULL)
+        if (!vm->has_state || !view_counts(vm) || needs_drain_must_move(vm) || vm->name == NULL ||
+            vm->uuid == NULL)
             continue;
         const Skein__VmDetail *counted = view_vm(view, vm->uuid, NULL);
-        if (counted == NULL || !runs(counted))
+        if (counted == NULL || !needs_drain_must_move(counted))
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "vm", vm->name, "uuid",
                                                   vm->uuid, "host", host->name, "autostart",
                                                   vm->autostart));
@@ -157,17 +153,15 @@ static void drop_planned_vms(const struct api_context *c, json_t *blocked)
     }
 }
 
-/* Returns the voter in standby that must wake before this drained host may go down, or NULL. */
 static const char *find_awaited_voter(const struct api_context *c, const char *host)
 {
-    if (!step_votes(c->step->conf, host) || !admin_drains(state_admin(c->state), host))
+    const struct progress_context context = api_get_progress_context(c);
+    if (!admin_drains(state_admin(c->state), host))
         return NULL;
-    const char *sleeper = sleeping_voter_find_expected(c->step, c->view, c->state);
-    return text_is(sleeper, host) ? NULL : sleeper;
+    return progress_find_awaited_voter(&context, host);
 }
 
-/* The wake-up of a voter counts too, so that no client reports the drain as finished before. */
-
+/* The wake-up of a voter counts too, because the clients of 0.6.0 decide from this number. */
 static size_t count_moving(const struct api_context *c, const char *host)
 {
     size_t n = find_awaited_voter(c, host) != NULL;
@@ -181,7 +175,7 @@ static size_t count_moving(const struct api_context *c, const char *host)
 /* A drain has to move these VMs too, and every client takes a host without VMs to be empty. */
 static void add_arrivals(const struct api_context *c, const char *host, json_t *vms)
 {
-    _cleanup_json_ json_t *arrivals = api_list_arrivals(c, host);
+    _cleanup_json_ json_t *arrivals = arrivals_list(c->step, c->view, c->state, host);
     JSON_EACH (vm, arrivals)
         json_array_append_new(vms, json_pack("{s:s, s:s, s:b}", "vm", text_of(vm, "vm"), "uuid",
                                              text_of(vm, "uuid"), "arrives", true));
@@ -201,6 +195,20 @@ static json_t *fallbacks_json(const Skein__HostAdmin *r)
 static bool is_offline(const struct api_context *c, const struct view_host *host)
 {
     return host == NULL || fleet_host_state(host, c->state, c->step) == HOST_OFFLINE;
+}
+
+static void add_progress(const struct api_context *c, const Skein__HostAdmin *r, json_t *o)
+{
+    const struct progress_context context = api_get_progress_context(c);
+    json_t *progress = json_null(), *warnings = json_array();
+    if (admin_drains(state_admin(c->state), r->host)) {
+        progress = api_get_progress(c, "drain", r->host);
+        progress_add_drain_warnings(&context, r->host, warnings);
+    } else if (r->state == SKEIN__HOST_STATE__HOST_UP) {
+        progress = api_get_progress(c, "restore", r->host);
+    }
+    json_object_set_new(o, "progress", progress);
+    json_object_set_new(o, "warnings", warnings);
 }
 
 static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
@@ -238,6 +246,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
         add_arrivals(c, r->host, vms);
     size_t n_arriving = json_array_size(vms) - n_listed;
     json_put_integer(o, "unlisted", unlisted_vms(c, r->host, n_listed, n_arriving));
+    add_progress(c, r, o);
     return o;
 }
 

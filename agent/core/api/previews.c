@@ -8,9 +8,11 @@
  * Lua, such as the console, can validate a policy version before a user signs it. With
  * "plan", the result is the plan that this version would propose now. */
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/progress.h"
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/leader/protection.h"
 #include "agent/core/planning/placement.h"
+#include "agent/core/progress/drains.h"
 #include "agent/core/sites/site_refusals.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
@@ -205,6 +207,15 @@ static void add_unlisted_hosts(const struct api_context *c, struct preview *p)
     json_object_set_new(p->outcome, "unlisted_hosts", names);
 }
 
+static void add_drain_warnings(const struct api_context *c, struct preview *p)
+{
+    const struct progress_context context = api_get_progress_context(c);
+    json_t *warnings = json_array();
+    JSON_EACH (host, json_at(p->outcome, "hosts"))
+        progress_add_preview_warnings(&context, text_of(host, "host"), warnings);
+    json_object_set_new(p->outcome, "warnings", warnings);
+}
+
 bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t token,
                            const struct err *failure, const struct evaluated *evaluated)
 {
@@ -226,8 +237,10 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
         leader_filter_preexisting_ha_risks(c->duty, p->request, p->outcome);
-        if (p->outcome != NULL && json_path_equals(p->request, "kind", "drain"))
+        if (p->outcome != NULL && json_path_equals(p->request, "kind", "drain")) {
             add_unlisted_hosts(c, p);
+            add_drain_warnings(c, p);
+        }
         api_previews_tick(api, c);
         return true;
     }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/progress.h"
 #include "agent/core/state/hosts.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -44,7 +45,10 @@ json_t *api_roll(const struct api_context *c)
 
 json_t *api_show_roll(const struct api_context *c)
 {
-    return json_pack("{s:o}", "roll", api_roll(c));
+    json_t *roll = api_roll(c);
+    if (json_is_object(roll))
+        json_object_set_new(roll, "progress", api_get_progress(c, "roll", NULL));
+    return json_pack("{s:o}", "roll", roll);
 }
 
 int api_check_roll(const struct api_context *c, const struct roll_command *roll, struct err *err)

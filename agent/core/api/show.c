@@ -1,8 +1,8 @@
 /* api/show.c - hosts, VMs, plans and reports as JSON. */
 
 #include "agent/core/api/api_priv.h"
-#include "agent/core/api/arrivals.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/progress.h"
 #include "agent/core/base/memory.h"
 #include "agent/core/findings/plan_drift.h"
 #include "agent/core/fleet/occupancy.h"
@@ -15,6 +15,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/planning/departure.h"
+#include "agent/core/progress/arrivals.h"
 #include "agent/core/sites/site_refusals.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/hosts.h"
@@ -197,9 +198,9 @@ int api_show_vms(const struct api_context *c, const struct api_request *r, json_
     api_mark_vms(c, vms);
     if (api_keep_having(r->query, &vms, err) < 0 || api_keep_fields(r->query, &vms, err) < 0)
         return -(int)err->code;
-    *ret = json_pack("{s:O, s:o, s:o, s:b}", "vms", vms, "arrivals", api_list_arrivals(c, host),
-                     "unlisted_hosts", list_hosts_with_unlisted_vms(c, host), "partial",
-                     !api_leads(c));
+    *ret = json_pack("{s:O, s:o, s:o, s:b}", "vms", vms, "arrivals",
+                     arrivals_list(c->step, c->view, c->state, host), "unlisted_hosts",
+                     list_hosts_with_unlisted_vms(c, host), "partial", !api_leads(c));
     return 0;
 }
 
@@ -275,8 +276,11 @@ int api_show_plans(const struct api_context *c, const struct api_request *r, jso
     struct plan *const *plans;
     size_t n = state_plans(c->state, &plans);
     json_t *list = json_array();
-    for (size_t i = 0; i < MIN(n, limit); i++) /* the newest first */
-        json_array_append_new(list, plan_summary(plans[n - 1 - i]));
+    for (size_t i = 0; i < MIN(n, limit); i++) { /* the newest first */
+        json_t *summary = plan_summary(plans[n - 1 - i]);
+        json_object_set_new(summary, "progress", api_get_plan_progress(c, plans[n - 1 - i]));
+        json_array_append_new(list, summary);
+    }
     *ret = json_pack("{s:o, s:I}", "plans", list, "total", (json_int_t)n);
     return 0;
 }
@@ -289,9 +293,7 @@ static size_t count_matching(const struct state *state, const char *prefix)
     return found;
 }
 
-/* The plan with this id or unique beginning of one. */
-static int find_plan(const struct api_context *c, const char *id, struct plan **ret,
-                     struct err *err)
+int api_find_plan(const struct api_context *c, const char *id, struct plan **ret, struct err *err)
 {
     *ret = state_plan(c->state, id);
     if (*ret != NULL)
@@ -384,7 +386,7 @@ static json_t *gate_json(const struct api_context *c, const struct plan *plan)
                      "blocked_by", blocker);
 }
 
-static json_t *plan_progress(const struct api_context *c, const struct plan *plan)
+static json_t *list_transfers(const struct api_context *c, const struct plan *plan)
 {
     json_t *o = json_object();
     for (size_t i = 0; i < plan->body->n_moves; i++) {
@@ -412,10 +414,11 @@ int api_show_plan(const struct api_context *c, const struct api_request *r, json
                   struct err *err)
 {
     struct plan *plan;
-    if (find_plan(c, r->id, &plan, err) < 0)
+    if (api_find_plan(c, r->id, &plan, err) < 0)
         return -(int)err->code;
     json_t *o = plan_doc(plan);
-    json_object_set_new(o, "progress", plan_progress(c, plan));
+    json_object_set_new(o, "progress", list_transfers(c, plan));
+    json_object_set_new(o, "plan_progress", api_get_plan_progress(c, plan));
     if (!plan_state_ended(plan->state))
         json_object_set_new(o, "gate", gate_json(c, plan));
     if (!plan_state_ended(plan->state) && !plan_state_running(plan->state))
@@ -428,7 +431,7 @@ int api_show_plan_report(const struct api_context *c, const struct api_request *
                          struct err *err)
 {
     struct plan *plan;
-    if (find_plan(c, r->id, &plan, err) < 0)
+    if (api_find_plan(c, r->id, &plan, err) < 0)
         return -(int)err->code;
     *ret = plan_report(plan, &c->step->now.clock);
     return 0;

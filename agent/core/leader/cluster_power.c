@@ -2,6 +2,7 @@
 #include "agent/core/fleet/reports.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/leader_progress.h"
 #include "agent/core/leader/shutdown_proof.h"
 #include "agent/core/leader/start_hosts.h"
 #include "agent/core/planning/start_order.h"
@@ -83,6 +84,8 @@ static void plan_shutdown(struct round *r)
     _cleanup_json_ json_t *unconfirmed =
         shutdown_proof_list_unconfirmed_hosts(r->d, r->s, r->view, r->state);
     r->step.ends = json_object_size(unconfirmed) == 0 || (r->power->force && elapsed >= timeout);
+    const struct progress_context c = leader_get_progress_context(r->d, r->s, r->view, r->state);
+    leader_note_shutdown_progress(r->d, &c, unconfirmed);
 }
 
 /* ---- start ---- */
@@ -162,6 +165,8 @@ static void plan_start(struct round *r)
             add_uuid(r->step.done, &r->step.n_done, vm);
         }
     }
+    const struct progress_context c = leader_get_progress_context(r->d, r->s, r->view, r->state);
+    leader_note_start_progress(r->d, &c);
 }
 
 void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,

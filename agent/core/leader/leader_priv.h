@@ -3,6 +3,7 @@
 #define SKEIN_AGENT_CORE_LEADER_LEADER_PRIV_H
 
 #include "agent/core/leader/leader.h"
+#include "agent/core/progress/progress.h"
 
 /* Between two looks at newer files; one that finds none costs nothing. */
 #define LEADER_ROOTS_MS 500
@@ -65,6 +66,7 @@ struct leader {
         msec started_at;           /* mono: when a VM last started, or an awaited host returned */
         size_t n_awaited;          /* the VMs whose hosts are awaited */
         msec down_since; /* mono: when this leader first saw the shutdown; 0: there is none */
+        struct progress progress; /* as of the last look */
     } cluster_power;
 
     json_t *vm_hosts;     /* owned; the host of each running VM, by UUID (leader/origins.c) */

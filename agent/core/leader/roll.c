@@ -3,13 +3,14 @@
  * are made by the drains' policy, and approved by the roll as a standing order. */
 #include <stdio.h>
 
-#include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/leader_progress.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/voter_safety.h"
+#include "agent/core/progress/drains.h"
 #include "planner/core/round.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
@@ -149,49 +150,40 @@ static bool is_there(const struct rolling *v, const struct view_host *host)
 /* Says why the host is not there. */
 static void describe_absence(const struct rolling *v, const char *name, char *ret, size_t size)
 {
-    enum host_condition condition = reports_judge_by_name(v->view, v->state, v->s, name);
-    if (condition == CONDITION_CURRENT) /* the mesh suspects it */
-        condition = CONDITION_UNREACHABLE;
-    snprintf(ret, size, "the host %s", reports_describe(condition));
+    const struct progress_context c = leader_get_progress_context(v->d, v->s, v->view, v->state);
+    enum host_condition condition = progress_judge_host(&c, name);
+    if (condition == CONDITION_CURRENT) /* the mesh suspects it, which it may yet refute */
+        snprintf(ret, size, "the connection to the host is being checked");
+    else
+        snprintf(ret, size, "the host %s", reports_describe(condition));
 }
 
-/* Returns a running plan that takes a VM from this host or to it, or a waiting plan that drains it.
- * Returns NULL if there is none. */
-static const struct plan *find_plan(const struct rolling *v, const char *host, bool running)
+/* Returns a running plan that has yet to take a VM from this host or to it, or NULL. */
+static const struct plan *find_running_plan(const struct rolling *v, const char *host)
 {
-    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state) {
-        bool awaits_drain =
-            plan_state_waits(p->state) && planning_is_drain_policy(v->d->planning, p->body->policy);
-        bool counts = running ? plan_state_running(p->state) : awaits_drain;
-        for (size_t k = 0; counts && k < p->body->n_moves; k++)
-            if (!plan_action_ended(plan_item_state(&p->items[k])) &&
-                (strcmp(p->body->moves[k].from, host) == 0 ||
-                 (running && strcmp(p->body->moves[k].to, host) == 0)))
-                return p;
+    for (struct running_cursor at = {0}; state_next_running_item(v->state, &at);) {
+        const struct plan_move *m = at.item->move;
+        if (!plan_action_ended(plan_item_state(at.item)) &&
+            (text_is(m->from, host) || text_is(m->to, host)))
+            return at.plan;
     }
     return NULL;
 }
 
-/* Why its program cannot begin yet; false: it is empty. */
+/* Returns true and says why, if the host's program cannot begin yet. */
 static bool is_occupied(const struct rolling *v, const char *name, char *ret, size_t size)
 {
-    const struct view_host *host = view_find(v->view, name);
-    const struct plan *runs = find_plan(v, name, true), *waits = find_plan(v, name, false);
-    const Skein__VmDetail *vm = host != NULL ? view_active_vm(host) : NULL;
+    const struct progress_context c = leader_get_progress_context(v->d, v->s, v->view, v->state);
     _cleanup_(departures_done) struct departures departures =
         departures_open(v->s, v->view, v->state);
+    struct progress drain;
     struct err duty;
+    progress_of_drain(&c, name, &drain);
     ret[0] = '\0';
-    if (!is_there(v, host))
+    if (!is_there(v, view_find(v->view, name)))
         describe_absence(v, name, ret, size);
-    else if (runs != NULL)
-        snprintf(ret, size, "plan %s is running", runs->body->id);
-    else if (vm != NULL && waits != NULL)
-        snprintf(ret, size, "plan %s waits for an approval", waits->body->id);
-    else if (vm != NULL)
-        snprintf(ret, size, "VM %s is still on the host", vm->name != NULL ? vm->name : "?");
-    else if (occupancy_count_vms(v->view, v->state, v->s, name) > 0)
-        snprintf(ret, size, "the host has not confirmed yet that it is empty");
+    else if (drain.code != PROGRESS_DONE) /* the program may reboot the host, so no VM may stay */
+        snprintf(ret, size, "%.*s", (int)size - 1, drain.message);
     else if (departure_check(&departures, name, DEPARTURE_UPDATE, &duty) < 0)
         snprintf(ret, size, "%.*s", (int)size - 1, duty.msg);
     return ret[0] != '\0';
@@ -201,7 +193,7 @@ static bool is_occupied(const struct rolling *v, const char *name, char *ret, si
  * within the timeout. Plans that only fail do not keep the update waiting. */
 static bool drain_advances(const struct rolling *v, const char *host)
 {
-    const struct plan *running = find_plan(v, host, true);
+    const struct plan *running = find_running_plan(v, host);
     FOR_EACH_PLAN_NEWEST_FIRST (p, v->state) {
         for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
             bool is_recent =

@@ -2,6 +2,7 @@
 #include "agent/core/base/arena_message.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/model/fleet.h"
+#include "agent/core/model/held_vms.h"
 #include "agent/core/model/reported.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/storage.h"
@@ -442,4 +443,26 @@ void fleet_add_vms(struct fleet_model *fleet, const struct view *view, const str
     free(obstacles.stale);
     free(obstacles.nvram);
     free(h.items);
+}
+
+json_t *fleet_list_held_departures(const struct view *view, const struct state *state,
+                                   const struct moment *now, const Skein__HostAdmin *order)
+{
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
+    struct history h = {0};
+    json_t *held = json_object();
+    history_make(&h, state, now);
+    for (size_t i = 0; i < order->n_departures; i++) {
+        const char *uuid = order->departures[i]->uuid;
+        const struct view_host *host = NULL;
+        const Skein__VmDetail *reported = view_vm(view, uuid, &host);
+        if (reported == NULL)
+            continue;
+        const struct model_vm *vm =
+            add_vm(fleet, host, reported, history_find(&h, uuid), state, now);
+        if (vm->hold_until != QUANTITY_UNKNOWN && vm->hold_until > moment_world(now))
+            json_object_set_new(held, uuid, json_true());
+    }
+    free(h.items);
+    return held;
 }

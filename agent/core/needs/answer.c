@@ -4,6 +4,7 @@
 
 #include "agent/core/arbiter/scopes.h"
 #include "agent/core/base/task.h"
+#include "agent/core/needs/drains.h"
 #include "agent/core/needs/needs.h"
 #include "planner/core/plan/empty_plan.h"
 #include "proto/json_read.h"
@@ -401,6 +402,11 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
                         const char *nothing, const struct evaluated *answer, const json_t *body)
 {
     const struct plan *own = scopes_find_approved_plan(state, e->policy);
+    _cleanup_(freep) char *unseen_drain = NULL;
+    if (e == planning_get_drain_policy_evaluator(needs->planning)) {
+        needs_drain_note_answer(needs, &e->q, nothing);
+        unseen_drain = needs_drain_explain_unseen(needs, s, view, state);
+    }
     remember_answer(e, failure != NULL ? NULL : answer, body);
     e->is_stuck = failure != NULL && text_is(failure->cause, CAUSE_DEADLINE);
     track_guard_errors(needs, s, e);
@@ -414,7 +420,7 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
         hear_shadow(s, e, answer, nothing);
     } else if (nothing != NULL) {
         e->q.failures = 0;
-        hear_nothing(needs, s, state, e, nothing);
+        hear_nothing(needs, s, state, e, unseen_drain != NULL ? unseen_drain : nothing);
     } else {
         hear_body(needs, s, view, state, e, answer);
     }

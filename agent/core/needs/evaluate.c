@@ -4,6 +4,7 @@
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/arbiter/scopes.h"
 #include "agent/core/base/future_snapshot.h"
+#include "agent/core/needs/drains.h"
 #include "agent/core/needs/needs.h"
 #include "agent/core/planning/needed.h"
 
@@ -75,6 +76,8 @@ static void ask(struct needs *needs, struct evaluator *e, struct step *s, const 
             : question_make(needs->planning, &e->q, s, view, state, e->policy, false);
     if (shares)
         *shared = &e->q;
+    if (e == planning_get_drain_policy_evaluator(needs->planning))
+        needs_drain_note_question(needs, s, view, state);
     planning_put_policy(needs->planning, e, state, question);
     question_ask(&e->q, needs->term, s, question, (struct job_recipient){needs_take_answer, needs});
 }

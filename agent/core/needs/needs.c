@@ -1,6 +1,7 @@
 /* needs.c - runs the producers and the queue. */
 #include "agent/core/needs/needs.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/needs/drains.h"
 #include "agent/core/needs/recover_priv.h"
 #include "agent/core/needs/stopped_vms.h"
 #include "agent/core/needs/wake_duty.h"
@@ -18,6 +19,8 @@ void needs_end_term(struct needs *needs)
     needs_forget_restart_advice(needs);
     wake_duty_free(needs);
     free(TAKE_PTR(needs->start_obstacle));
+    json_decref(TAKE_PTR(needs->returns));
+    needs_drain_forget(needs);
     need_queue_clear(&needs->queue);
 }
 

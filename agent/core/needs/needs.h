@@ -44,13 +44,21 @@ struct planning_stop {
     msec since, seen; /* mono: the first and the last tick with such a reason */
 };
 
+/* See drains.h. Both are owned objects by the VMs' UUIDs, or NULL. */
+struct drain_answers {
+    json_t *asked;   /* the VMs that the drain policy's open question is about */
+    json_t *refused; /* those of its last answer, if that had no plan */
+};
+
 struct needs {
     struct term *term;         /* borrowed */
     struct planning *planning; /* borrowed */
     struct need_queue queue;
     struct requests requests;
-    json_t *wave_obstacles;      /* owned; {digest of a site drain: why it got no wave} */
-    char *start_obstacle;        /* owned; why the stopped VMs that are due do not start, or NULL */
+    json_t *wave_obstacles; /* owned; {digest of a site drain: why it got no wave} */
+    char *start_obstacle;   /* owned; why the stopped VMs that are due do not start, or NULL */
+    json_t *returns;        /* owned, or NULL; {host: its last attempt}, see returns.h */
+    struct drain_answers drains;
     struct wake_duty *wake_duty; /* NULL until a host has been in standby */
     struct leader_recovery recovery;
     struct planning_stop stop;

@@ -4,6 +4,7 @@
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/needs/needs.h"
+#include "agent/core/needs/returns.h"
 #include "agent/core/needs/start_plan.h"
 #include "agent/core/needs/stopped_vms.h"
 #include "agent/core/orders/start_request.h"
@@ -185,6 +186,7 @@ void needs_state_requests(struct needs_pass *pass)
 static void end(struct needs *needs, struct step *s, const char *why)
 {
     needs_note_start_obstacle(needs, why);
+    needs_note_return_obstacle(needs, why, false);
     if (needs->requests.nonce[0] != '\0')
         needs_close_request(needs, s, needs->requests.nonce, why);
 }
@@ -254,6 +256,7 @@ void needs_requests_heard(struct needs *needs, struct step *s, const struct view
         q->failures = 0;
         question_set_outcome(q, s, nothing);
         end(needs, s, nothing);
+        needs_note_return_obstacle(needs, nothing, true);
     } else if (needs_body_read(s, q, "", "", NULL, answer, &body, &err) < 0) {
         needs_body_refused(needs, s, q, NULL, &err);
         end(needs, s, err.msg);
@@ -267,6 +270,7 @@ void needs_requests_heard(struct needs *needs, struct step *s, const struct view
     } else {
         q->failures = 0;
         needs_note_start_obstacle(needs, NULL);
+        needs_note_return_obstacle(needs, NULL, false);
         put(needs, s, view, state, answer, body);
     }
 }

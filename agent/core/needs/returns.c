@@ -1,5 +1,12 @@
 /* returns.c - states the need to migrate drained VMs back to each restored host. */
-#include "agent/core/needs/needs.h"
+#include "agent/core/needs/returns.h"
+
+#include "agent/core/fleet/reports.h"
+#include "agent/core/model/held_vms.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+#define PRODUCER "return"
 
 static bool touches(const struct plan *p, const char *host)
 {
@@ -39,11 +46,55 @@ static json_t *return_request(struct step *s, const Skein__HostAdmin *home)
                                   home->host, home->vote->person));
 }
 
+/* The result of the previous attempt stays until this one has its own. */
+static void note_attempt(struct needs_pass *pass, const Skein__HostAdmin *order)
+{
+    struct needs *needs = pass->needs;
+    if (needs->returns == NULL)
+        needs->returns = json_object();
+    if (needs_find_failed_return(needs, order) == NULL)
+        json_object_del(needs->returns, order->host);
+    /* The planner refuses a host that does not report, which says nothing about the VMs. */
+    if (!reports_are_current(view_find(pass->view, order->host), pass->s)) {
+        json_object_del(needs->returns, order->host);
+        return;
+    }
+    json_t *attempt = json_put_object(needs->returns, order->host);
+    json_put_integer(attempt, "order", order->since_ms);
+    json_object_set_new(attempt, "held",
+                        fleet_list_held_departures(pass->view, pass->state, &pass->s->now, order));
+}
+
+void needs_note_return_obstacle(struct needs *needs, const char *obstacle, bool is_refusal)
+{
+    if (!starts_with(needs->requests.scope, PRODUCER " "))
+        return;
+    const char *host = needs->requests.scope + strlen(PRODUCER " ");
+    json_t *attempt = json_object_get(needs->returns, host);
+    if (attempt == NULL)
+        return;
+    if (obstacle == NULL) {
+        json_object_del(needs->returns, host);
+        return;
+    }
+    json_put_string(attempt, "reason", obstacle);
+    json_put_flag(attempt, "is_refusal", is_refusal);
+}
+
+const json_t *needs_find_failed_return(const struct needs *needs, const Skein__HostAdmin *order)
+{
+    const json_t *attempt = json_object_get(needs->returns, order->host);
+    if (json_integer_value(json_object_get(attempt, "order")) != (json_int_t)order->since_ms)
+        return NULL;
+    return text_at(attempt, "reason") != NULL ? attempt : NULL;
+}
+
 static msec plan_return(struct needs_pass *pass, const struct need *need)
 {
     const Skein__HostAdmin *host = need->subject;
     if (!needs_can_plan_request(pass) || returning(pass->s, pass->state, host->host))
         return NEED_KEEPS_TURN;
+    note_attempt(pass, host);
     needs_plan_request(pass, need, host->vote->person, return_request(pass->s, host));
     /* Each attempt reads the whole fleet, so the pause grows with the number of hosts. */
     return LEADER_HOME_MS * (msec)pass->n_returns;
@@ -51,7 +102,7 @@ static msec plan_return(struct needs_pass *pass, const struct need *need)
 
 void needs_state_returns(struct needs_pass *pass)
 {
-    static const struct producer producer = {"return", plan_return};
+    static const struct producer producer = {PRODUCER, plan_return};
     Skein__HostAdmin *const *hosts = NULL;
     size_t n_hosts = admin_hosts(state_admin(pass->state), &hosts);
     for (size_t i = 0; i < n_hosts; i++) {

@@ -132,6 +132,13 @@ int state_check_power_on(const struct state *st, const char *host, const struct 
     return 0;
 }
 
+bool state_drain_keeps_maintenance(const struct state *st, const char *host)
+{
+    const Skein__HostStatus *status = state_host_status(st, host);
+    return admin_host_state(st->admin, host) == SKEIN__HOST_STATE__HOST_MAINTENANCE &&
+           status != NULL && status->phase != HOST_PHASE(ON);
+}
+
 int state_check_unasked_wake(const struct state *st, const char *host, struct err *err)
 {
     if (state_check_power_on(st, host, NULL, err) < 0)

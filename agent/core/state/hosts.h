@@ -48,6 +48,9 @@ bool host_power_action_has_failed(const struct plan_item *item);
 
 /* Returns true if the host has failed, and an operator or a fence device has confirmed it. */
 bool state_host_is_confirmed_off(const struct state *st, const char *host);
+/* Returns true if a drain leaves this host in maintenance, because the host does not report.
+ * Nothing could migrate from it, and its silence would raise an alarm. */
+bool state_drain_keeps_maintenance(const struct state *st, const char *host);
 /* Decides whether a power-on command may be sent for the plan. With p == NULL, decides whether
  * Skein may choose to wake the host by itself. */
 int state_check_power_on(const struct state *st, const char *host, const struct plan *p,

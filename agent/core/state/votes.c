@@ -501,6 +501,15 @@ static void note_leaving(struct state *st, const struct admin_command *c)
         }
 }
 
+static void omit_hosts_that_stay_in_maintenance(const struct state *st, struct admin_command *drain)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < drain->n_hosts; i++)
+        if (!state_drain_keeps_maintenance(st, drain->hosts[i]))
+            memmove(drain->hosts[kept++], drain->hosts[i], sizeof drain->hosts[i]);
+    drain->n_hosts = kept;
+}
+
 static int apply_admin(struct state *st, const struct trust_command *t,
                        const Skein__EnvelopePut *put, struct err *err)
 {
@@ -510,7 +519,11 @@ static int apply_admin(struct state *st, const struct trust_command *t,
     if (c->verb == ADMIN_RESTORE && put->leaving) /* else not all voters would */
         note_leaving(st, c);
     _cleanup_json_ json_t *scheduled = state_list_started_drains(st);
-    if (admin_apply(st->admin, c, &put->envelope, st->last.at, st->last.with_reserves, err) < 0)
+    _cleanup_(freep) struct admin_command *applied = xmemdup(c, sizeof *c);
+    if (c->verb == ADMIN_DRAIN && st->last.with_reserves) /* all voters have protocol version 17 */
+        omit_hosts_that_stay_in_maintenance(st, applied);
+    if (admin_apply(st->admin, applied, &put->envelope, st->last.at, st->last.with_reserves, err) <
+        0)
         return -(int)err->code;
     state_drop_ended_drains(st, scheduled);
     for (size_t i = 0; c->verb == ADMIN_HOLD && i < st->n_plans; i++)

@@ -50,6 +50,8 @@ def pages(skein: str) -> dict[str, tuple[str, str, list[str]]]:
         "lua": ("Lua API", "`policies/api.lua`", lua.page(read("policies/api.lua"))),
         "policy-parameters": ("Policy parameters", "the output of `skein policy check` for the shipped policies",
                               policies.page(skein, ROOT / "policies")),
+        "progress": ("Progress", "`agent/core/progress/codes.h`",
+                     tables.progress(read("agent/core/progress/codes.h"))),
         "health-codes": ("Health codes", "`agent/core/base/health.h` and the manual page skein-agent(8)",
                          tables.health(read("agent/core/base/health.h"), read("deploy/man/skein-agent.8"))),
     }

@@ -1,4 +1,4 @@
-"""The pages that come from tables in the C source: metrics and health codes."""
+"""The pages that come from tables in the C source: metrics, progress codes and health codes."""
 import re
 
 import mdoc
@@ -24,7 +24,7 @@ def labels_of(name: str, functions: list[str]) -> list[str]:
 
 
 def table_rows(header: str, name: str) -> list[list[str]]:
-    """Return the columns of each row of a table in metrics.h, without quotes."""
+    """Return the columns of each row of a table in a header, without quotes."""
     body = header.split(f"#define {name}(X)")[1].split("\n\n")[0].replace("\\\n", "")
     return [[(strings(column) or [column])[0] for column in re.findall(rf'KEPT\({STRING}\)|{STRING}|[\w.]+', row)]
             for row in re.split(r"\bX\(", body)[1:]]
@@ -65,6 +65,35 @@ def metrics(source: str, header: str) -> list[str]:
             "## Measurements for policies",
             "A measurement that is unknown is absent from the snapshot, and is `nil` in Lua.",
             table(["Lua field", "Snapshot key", "Unit", "Host history", "Description"], measurements)]
+
+
+def progress(header: str) -> list[str]:
+    return ["The leader reports whether work has finished, and why it waits, in one object.\n"
+            "Commands and the web console display that object, and scripts can poll it:",
+            "```console\n"
+            "$ skein api GET '/v1/progress?kind=drain&name=hv3' | jq .progress\n"
+            '{\n  "code": "approval",\n  "message": "plan 3f2a9c1b7d10 waits for an approval",\n'
+            '  "plan": "3f2a9c1b7d10",\n  "remedy": "run: skein plan approve 3f2a9c1b7d10",\n'
+            '  "state": "blocked"\n}\n```',
+            "The kinds are `plan`, `drain`, `restore`, `wake`, `maintenance`, `removal`, `roll`, `shutdown` and "
+            "`start`.\n"
+            "For the parameters, and for the other responses that contain the object, see the [REST API](api.md).",
+            "## States",
+            "Only `succeeded` and `failed` are final.",
+            table(["State", "Meaning"], [[f"`{name}`", escape(meaning)]
+                                         for _, name, meaning in table_rows(header, "PROGRESS_STATES")]),
+            "## Codes",
+            "Scripts can rely on the states and the codes, but not on the messages.\n"
+            "Later releases may add codes.\n"
+            "The remedy in a response names the plan or the host, and can be more specific than this table.",
+            table(["Code", "State", "Meaning", "Remedy"],
+                  [[f"`{name}`", state.lower(), escape(meaning), escape(remedy)]
+                   for _, name, state, meaning, remedy in table_rows(header, "PROGRESS_CODES")]),
+            "## Warnings",
+            "A drain's preview and its progress can have warnings, which do not stop the work.",
+            table(["Code", "Meaning", "Remedy"],
+                  [[f"`{name}`", escape(meaning), escape(remedy)]
+                   for _, name, meaning, remedy in table_rows(header, "PROGRESS_WARNINGS")])]
 
 
 def health(header: str, manual: str) -> list[str]:

@@ -10,6 +10,7 @@
 #include "agent/core/api/api.h"
 #include "agent/core/arbiter/saturation.h"
 #include "agent/core/leader/protection.h"
+#include "agent/core/needs/returns.h"
 #include "agent/core/needs/wake_duty.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/placement.h"
@@ -154,6 +155,28 @@ const char *planning_get_drain_policy(const struct planning *d _unused_)
     return ADMIN_DRAIN_POLICY;
 }
 
+bool planning_is_drain_policy(const struct planning *d _unused_, const char *policy)
+{
+    return text_is(policy, ADMIN_DRAIN_POLICY);
+}
+
+const struct evaluator *planning_get_drain_policy_evaluator(const struct planning *d _unused_)
+{
+    static const struct evaluator evaluator = {.policy = (char *)ADMIN_DRAIN_POLICY};
+    return &evaluator;
+}
+
+const char *needs_get_stop_reason(const struct needs *d _unused_)
+{
+    return NULL;
+}
+
+const json_t *needs_find_failed_return(const struct needs *d _unused_,
+                                       const Skein__HostAdmin *order _unused_)
+{
+    return NULL;
+}
+
 bool planning_has_chosen_drain_policy(const struct planning *d _unused_)
 {
     return true;
@@ -200,7 +223,8 @@ planning_build_policy_preview(const struct planning *d _unused_, struct step *s 
 
 struct term *leader_get_term(const struct leader *d _unused_)
 {
-    return NULL;
+    static struct term term;
+    return &term;
 }
 
 struct planning *leader_get_planning(const struct leader *d _unused_)
@@ -210,7 +234,8 @@ struct planning *leader_get_planning(const struct leader *d _unused_)
 
 struct needs *leader_get_needs(const struct leader *d _unused_)
 {
-    return NULL;
+    static struct needs needs;
+    return &needs;
 }
 
 struct driver *leader_get_driver(const struct leader *d _unused_)

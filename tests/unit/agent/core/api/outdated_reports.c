@@ -1,6 +1,6 @@
 /* Answers must not rest on a report or a copy of the state that events have overtaken. */
-#include "agent/core/api/arrivals.h"
 #include "agent/core/fleet/occupancy.h"
+#include "agent/core/progress/arrivals.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
 #include "tests/unit/agent/core/api/metrics_fixture.h"
@@ -62,7 +62,7 @@ static void run_plan(struct world *w, char *digest, char *source, Skein__ActionS
 
 static size_t count_arrivals(struct world *w)
 {
-    _cleanup_json_ json_t *arrivals = api_list_arrivals(&w->c, "hv2");
+    _cleanup_json_ json_t *arrivals = arrivals_list(&w->step, w->view, w->state, "hv2");
     return json_array_size(arrivals);
 }
 
@@ -157,7 +157,7 @@ static void the_leaders_own_host_has_arrivals_too(void **state _unused_)
     detail.n_vms = 1;
     view_detail(w->view, &detail, w->step.now, true);
 
-    _cleanup_json_ json_t *arrivals = api_list_arrivals(&w->c, "hv1");
+    _cleanup_json_ json_t *arrivals = arrivals_list(&w->step, w->view, w->state, "hv1");
     assert_int_equal(json_array_size(arrivals), 1);
     world_free(w);
 }

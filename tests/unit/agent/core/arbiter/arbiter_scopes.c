@@ -163,7 +163,7 @@ static void a_rolling_update_does_not_wait_for_the_plan_of_another_policy(void *
     world_run(&w, 1500);
     assert_int_equal(newest(&w)->state, S(PENDING_APPROVAL));
     const char *news = leader_roll_news(w.voters[w.leader].d, NULL, leaders_state(&w), "hv1");
-    assert_non_null(strstr(news, "is still on the host"));
+    CHECK(strstr(news, "vm0, vm2, vm4") != NULL && strstr(news, "approval") == NULL, "%s", news);
 }
 
 static void a_vm_that_is_taken_from_a_drain_is_skipped_and_returns(void **state _unused_)

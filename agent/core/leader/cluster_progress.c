@@ -1,0 +1,146 @@
+/* cluster_progress.c - the progress of a cluster shutdown or start (cluster_power.c). */
+#include "agent/core/ha/whole.h"
+#include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/leader_progress.h"
+#include "agent/core/leader/shutdown_proof.h"
+#include "agent/core/state/cluster.h"
+#include "proto/json_read.h"
+
+static void get_noted_progress(const struct leader *d, const Skein__ClusterPower *power,
+                               struct progress *ret)
+{
+    if (d->cluster_power.index != power->index || d->cluster_power.look_at <= d->term->began)
+        progress_set(ret, PROGRESS_UNCONFIRMED, NULL, "the leader waits for the hosts' reports");
+    else
+        *ret = d->cluster_power.progress;
+}
+
+/* ---- shutdown ---- */
+
+void leader_note_shutdown_progress(struct leader *d, const struct progress_context *c,
+                                   const json_t *unconfirmed)
+{
+    struct progress *ret = &d->cluster_power.progress;
+    struct progress_names vms = {0}, hosts = {0};
+    Skein__VmRecord *const *records;
+    for (size_t i = 0, n = ha_vms(state_ha(c->state), &records); i < n; i++)
+        if (records[i]->n_holders > 0 && json_object_get(unconfirmed, records[i]->host) != NULL &&
+            progress_judge_host(c, records[i]->host) == CONDITION_CURRENT)
+            progress_add_name(&vms, records[i]->name);
+    if (vms.n > 0) {
+        progress_set(ret, PROGRESS_GUESTS, NULL, "VMs that have not stopped (%zu): %s", vms.n,
+                     vms.text);
+        return;
+    }
+    JSON_EACH_MEMBER (host, reason, unconfirmed) {
+        progress_add_name(&hosts, host);
+        if (!progress_check_host(c, host, ret) || ret->code != PROGRESS_HOST_SILENT)
+            continue;
+        progress_set(ret, PROGRESS_HOST_SILENT, host,
+                     "%s has not confirmed that its VMs have stopped (%s)", host,
+                     json_string_value(reason));
+        ret->remedy = "leave the storage on, and start the agent on HOST; if the host is off, run: "
+                      "skein ha confirm HOST";
+        return;
+    }
+    if (hosts.n > 0)
+        progress_set(ret, PROGRESS_UNCONFIRMED, NULL,
+                     "hosts that have not confirmed that their VMs have stopped (%zu): %s", hosts.n,
+                     hosts.text);
+    else
+        progress_set(ret, PROGRESS_STARTING, NULL, "all VMs have stopped");
+}
+
+static void describe_shutdown_end(const struct leader *d, const struct progress_context *c,
+                                  const Skein__ClusterPower *power, struct progress *ret)
+{
+    struct progress_names hosts = {0};
+    /* Only a forced shutdown ends without the confirmations of all hosts. */
+    _cleanup_json_ json_t *unconfirmed =
+        power->force ? shutdown_proof_list_unconfirmed_hosts(d, c->s, c->view, c->state) : NULL;
+    JSON_EACH_MEMBER (host, reason, unconfirmed)
+        progress_add_name(&hosts, host);
+    if (hosts.n == 0) {
+        progress_set(ret, PROGRESS_DONE, NULL, "the cluster is down");
+        return;
+    }
+    progress_set(ret, PROGRESS_INCOMPLETE, NULL,
+                 "the shutdown has ended, but VMs may still be running on: %s", hosts.text);
+    ret->remedy = "before you shut down the storage, check that these hosts are off";
+}
+
+void leader_get_shutdown_progress(const struct leader *d, const struct progress_context *c,
+                                  struct progress *ret)
+{
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);
+    if (!state_cluster_is_shut_down(c->state))
+        progress_set(ret, PROGRESS_NOT_ORDERED, NULL,
+                     "a user has cancelled the shutdown with skein cluster start, or none was "
+                     "ordered");
+    else if (power->stage == POWER_STAGE(DOWN))
+        describe_shutdown_end(d, c, power, ret);
+    else
+        get_noted_progress(d, power, ret);
+}
+
+/* ---- start ---- */
+
+static bool is_down(const Skein__VmRecord *vm)
+{
+    return vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED);
+}
+
+/* A protected VM that is down is restarted, whether or not the shutdown has stopped it. */
+static void describe_start(const struct progress_context *c, struct progress *ret)
+{
+    struct progress_names starting = {0}, down = {0};
+    const char *absent_host = NULL;
+    bool can_start_any = false;
+    Skein__VmRecord *const *records;
+    for (size_t i = 0, n = ha_vms(state_ha(c->state), &records); i < n; i++) {
+        const Skein__VmRecord *vm = records[i];
+        if (vm->parking == HA_PARKING(NONE) && !(is_down(vm) && vm->protect)) {
+            if (is_down(vm))
+                progress_add_name(&down, vm->name);
+            continue;
+        }
+        progress_add_name(&starting, vm->name);
+        if (vm->protect || progress_judge_host(c, vm->host) == CONDITION_CURRENT)
+            can_start_any = true;
+        else
+            absent_host = vm->host;
+    }
+
+    if (starting.n > 0) {
+        bool waits_for_host = !can_start_any && progress_check_host(c, absent_host, ret);
+        if (!waits_for_host)
+            progress_set(ret, PROGRESS_GUESTS, NULL, "VMs that have not started yet (%zu): %s",
+                         starting.n, starting.text);
+    } else if (state_get_cluster_shutdown_or_start(c->state) != NULL) {
+        progress_set(ret, PROGRESS_STARTING, NULL, "the cluster start is about to end");
+    } else if (down.n > 0) {
+        progress_set(ret, PROGRESS_INCOMPLETE, NULL,
+                     "the cluster has started, but unprotected VMs are still down (%zu): %s",
+                     down.n, down.text);
+        ret->remedy = "start them with skein vm start, or run: skein ha acknowledge";
+    } else {
+        progress_set(ret, PROGRESS_DONE, NULL, "the cluster has started");
+    }
+}
+
+void leader_note_start_progress(struct leader *d, const struct progress_context *c)
+{
+    describe_start(c, &d->cluster_power.progress);
+}
+
+void leader_get_start_progress(const struct leader *d, const struct progress_context *c,
+                               struct progress *ret)
+{
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);
+    if (state_cluster_is_shut_down(c->state))
+        progress_set(ret, PROGRESS_NOT_ORDERED, NULL, "a user has shut the cluster down");
+    else if (power != NULL)
+        get_noted_progress(d, power, ret);
+    else
+        describe_start(c, ret);
+}

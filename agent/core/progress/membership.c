@@ -1,0 +1,85 @@
+/* membership.c - the progress of maintenance and of a removal, which add the host's vote and its
+ * membership to its drain. */
+#include "agent/core/model/fleet.h"
+#include "agent/core/progress/drains.h"
+#include "agent/core/state/hosts.h"
+
+/* Without one of at most two voters, the others have no quorum. */
+static bool has_needed_vote(const struct progress_context *c, const char *host)
+{
+    return c->s->conf->n_voters <= 2 && step_votes(c->s->conf, host);
+}
+
+/* In a handover, the successor votes beside the host for a moment. */
+static bool has_successor(const struct progress_context *c, const char *host)
+{
+    const struct node_conf *conf = c->s->conf;
+    if (conf->group.number == 0)
+        return false; /* the voters are fixed */
+    FOR_EACH_VIEW_HOST (other, c->view) {
+        bool is_eligible = conf->n_voters <= 2 || !step_votes(conf, other->name);
+        if (is_eligible && !text_is(other->name, host) &&
+            fleet_host_state(other, c->state, c->s) == HOST_UP)
+            return true;
+    }
+    return false;
+}
+
+static bool is_in_maintenance(const struct progress_context *c, const char *host)
+{
+    return admin_host_state(state_admin(c->state), host) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
+}
+
+static void describe_handover(const char *host, struct progress *ret)
+{
+    progress_set(ret, PROGRESS_HANDOVER, host, "another host is taking over the vote of %s", host);
+}
+
+void progress_of_maintenance(const struct progress_context *c, const char *host,
+                             struct progress *ret)
+{
+    if (!is_in_maintenance(c, host))
+        progress_set(ret, PROGRESS_NOT_ORDERED, host, "%s is not in maintenance", host);
+    else if (has_needed_vote(c, host) && has_successor(c, host))
+        describe_handover(host, ret);
+    else
+        progress_of_drain(c, host, ret);
+}
+
+void progress_add_maintenance_warnings(const struct progress_context *c, const char *host,
+                                       json_t *list)
+{
+    progress_add_drain_warnings(c, host, list);
+    if (has_needed_vote(c, host) && !has_successor(c, host))
+        progress_add_warning(list, PROGRESS_WARNING_NO_SUCCESSOR, host,
+                             "no other host can take over as the voter, so the cluster has no "
+                             "leader while %s is off; VMs keep running",
+                             host);
+}
+
+void progress_of_removal(const struct progress_context *c, const char *host, struct progress *ret)
+{
+    const struct view_host *known = view_find(c->view, host);
+    bool has_record = state_power(c->state, host) != NULL && !state_host_is_removed(c->state, host);
+    bool votes = step_votes(c->s->conf, host);
+    if (known == NULL && !has_record && !votes) {
+        progress_set(ret, PROGRESS_DONE, host, "%s is not a member of the cluster", host);
+        return;
+    }
+    if (!admin_drains(state_admin(c->state), host) && !state_host_is_removed(c->state, host)) {
+        progress_set(ret, PROGRESS_NOT_ORDERED, host, "%s is not being removed", host);
+        return;
+    }
+    /* The user has decided about the VMs of a dead host before its removal began. */
+    if (reports_are_recent(known, c->s) && admin_drains(state_admin(c->state), host)) {
+        progress_of_drain(c, host, ret);
+        if (ret->code == PROGRESS_SKIPPED)
+            ret->code = PROGRESS_UNMOVABLE;
+        if (progress_get_state(ret) != PROGRESS_STATE_SUCCEEDED)
+            return;
+    }
+    if (votes && is_in_maintenance(c, host) && has_successor(c, host))
+        describe_handover(host, ret);
+    else
+        progress_set(ret, PROGRESS_MEMBER, host, "%s is still a member of the cluster", host);
+}

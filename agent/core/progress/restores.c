@@ -1,0 +1,138 @@
+/* restores.c - a restore is complete when the drained VMs are back, and the VMs that the drain has
+ * shut down run again. */
+#include "agent/core/needs/returns.h"
+#include "agent/core/progress/progress.h"
+#include "agent/core/state/stopped_vms.h"
+#include "proto/json_read.h"
+
+/* Returns an open plan of this kind that brings VMs to the host, or NULL. */
+static const struct plan *find_plan(const struct state *state, enum work_kind kind,
+                                    const char *host)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (!plan_state_ended(p->state) && work_kind_of(p->body) == kind &&
+            FIND_BY_TEXT(p->body->moves, p->body->n_moves, to, host) != NULL)
+            return p;
+    return NULL;
+}
+
+/* A VM that was still leaving when the host was restored returns after that migration. */
+static const struct plan *find_plan_moving_departure(const struct state *state,
+                                                     const Skein__HostAdmin *order)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(state, &at);) {
+        const char *uuid = at.item->move->uuid;
+        if (plan_item_live(at.item) &&
+            FIND_POINTER_BY_TEXT(order->departures, order->n_departures, uuid, uuid) != NULL)
+            return at.plan;
+    }
+    return NULL;
+}
+
+static void describe_returns(const struct progress_context *c, const char *host,
+                             struct progress *ret)
+{
+    const struct plan *p = find_plan(c->state, WORK_RESTORE, host);
+    if (p != NULL) {
+        progress_of_plan(c, p, ret);
+        return;
+    }
+    const Skein__HostAdmin *order = admin_host(state_admin(c->state), host);
+    if (order == NULL || order->n_departures == 0) {
+        progress_set(ret, PROGRESS_DONE, host, "%s is in service", host);
+        return;
+    }
+
+    p = find_plan_moving_departure(c->state, order);
+    if (p != NULL) {
+        progress_of_plan(c, p, ret);
+        return;
+    }
+
+    const json_t *attempt = needs_find_failed_return(c->needs, order);
+    struct progress_names away = {0}, held = {0};
+    for (size_t i = 0; i < order->n_departures; i++) {
+        const Skein__Departure *vm = order->departures[i];
+        bool is_held = json_object_get(json_at(attempt, "held"), vm->uuid) != NULL;
+        progress_add_name(is_held ? &held : &away, vm->vm);
+    }
+    if (away.n == 0) {
+        progress_set(ret, PROGRESS_HELD, host, "%s %s to %s now, because of a hold", held.text,
+                     held.n == 1 ? "does not return" : "do not return", host);
+        return;
+    }
+    if (progress_check_host(c, host, ret))
+        return;
+    if (!json_path_is_true(attempt, "is_refusal")) {
+        progress_set(ret, PROGRESS_PLANNING, host, "the return of %s to %s is being planned%s%s",
+                     away.text, host, attempt != NULL ? ": " : "", text_of(attempt, "reason"));
+        return;
+    }
+    progress_set(ret, PROGRESS_UNMOVABLE, host, "%s is in service, but %s cannot return now: %s",
+                 host, away.text, text_of(attempt, "reason"));
+    ret->remedy = "fix the cause, or leave the VMs where they are: skein restore --no-return HOST";
+}
+
+static bool awaits_start(const struct progress_context *c, const Skein__StoppedVm *record,
+                         const char *host)
+{
+    if (!text_is(record->by, host) || stopped_vm_get_policy(record) != NULL ||
+        !stopped_vm_is_due(c->state, record))
+        return false;
+    /* The record outlasts a start by a user or by autostart. An older list may still show the VM as
+     * it was before its shutdown. */
+    const struct view_host *on = NULL;
+    const Skein__VmDetail *vm = view_vm(c->view, record->uuid, &on);
+    msec since = record->confirmed ? reports_since_wall(c->s, (msec)record->changed_ms) : 0;
+    return vm == NULL || reports_has_active_vm(on, c->s, record->uuid, since) != TRI_YES;
+}
+
+/* Returns false if no VM waits for its start. */
+static bool describe_starts(const struct progress_context *c, const char *host,
+                            struct progress *ret)
+{
+    Skein__StoppedVm *const *records;
+    const Skein__StoppedVm *first = NULL, *failed = NULL;
+    struct progress_names vms = {0};
+    for (size_t i = 0, n = stopped_vms_list(c->state, &records); i < n; i++) {
+        if (!awaits_start(c, records[i], host))
+            continue;
+        progress_add_name(&vms, records[i]->vm);
+        if (first == NULL)
+            first = records[i];
+        if (records[i]->failed_starts > 0)
+            failed = records[i];
+    }
+    if (first == NULL)
+        return false;
+
+    const struct plan *p = find_plan(c->state, WORK_START, first->host);
+    if (p != NULL)
+        progress_of_plan(c, p, ret);
+    else if (progress_check_host(c, first->host, ret))
+        return true;
+    else if (failed != NULL)
+        progress_set(ret, PROGRESS_START_FAILED, host, "the start of %s has failed: %s", failed->vm,
+                     or_empty(failed->failure));
+    else if (c->needs->start_obstacle != NULL)
+        progress_set(ret, PROGRESS_START_FAILED, host, "%s cannot start: %s", vms.text,
+                     c->needs->start_obstacle);
+    else
+        progress_set(ret, PROGRESS_PLANNING, host, "the start of %s is being planned", vms.text);
+    return true;
+}
+
+void progress_of_restore(const struct progress_context *c, const char *host, struct progress *ret)
+{
+    Skein__HostState state = admin_host_state(state_admin(c->state), host);
+    if (state != SKEIN__HOST_STATE__HOST_UP) {
+        progress_set(ret, PROGRESS_NOT_ORDERED, host, "%s is not in service; its state is %s", host,
+                     admin_state_name(state));
+        ret->remedy = "run: skein restore HOST";
+        return;
+    }
+    struct progress starts;
+    describe_returns(c, host, ret);
+    if (describe_starts(c, host, &starts) && progress_precedes(&starts, ret))
+        *ret = starts;
+}

@@ -1,0 +1,454 @@
+/* The progress that the API reports, with the real leader, arbiter and driver. */
+#include "tests/unit/agent/core/arbiter/arbiter_fixture.h"
+
+#include "agent/core/api/progress.h"
+#include "agent/core/progress/drains.h"
+#include "agent/core/state/hosts.h"
+#include "proto/json_read.h"
+#include "tests/lib/rules.h"
+
+/* hv1 runs vm0, vm2 and vm4, and hv2 the other VMs. hv4 does not vote. */
+static const struct test_move departures[] = {
+    {0, 0, "hv1", "hv3"}, {1, 2, "hv1", "hv3"}, {2, 4, "hv1", "hv3"}};
+
+static struct {
+    const char *code; /* the drain policy refuses every VM with it; NULL: it has nothing to do */
+    bool fails;
+} policy;
+
+static char *refuse(struct world *w _unused_, const struct evaluation *e, size_t *ret_len,
+                    const char **ret_nothing)
+{
+    bool is_drain = text_is(e->policy, ADMIN_DRAIN_POLICY);
+    if (is_drain && policy.fails)
+        return NULL;
+    if (!is_drain || policy.code == NULL) {
+        *ret_nothing = "no host is being drained";
+        return NULL;
+    }
+    json_t *refused = json_array();
+    for (int vm = 0; vm < VMS; vm++)
+        json_array_append_new(refused, json_pack("{s:s, s:o, s:s}", "code", policy.code, "vm",
+                                                 json_sprintf("vm%d", vm), "message", "it is so"));
+    _cleanup_json_ json_t *body = json_pack("{s:s, s:s, s:o, s:[]}", "class", "drain", "reason",
+                                            "no moves", "refused", refused, "steps");
+    char *text = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
+    *ret_len = strlen(text);
+    return text;
+}
+
+#define WITH_PROGRESS(seed)                                                                        \
+    WITH_CLUSTER(seed);                                                                            \
+    policy.code = NULL;                                                                            \
+    policy.fails = false;                                                                          \
+    w.worker = refuse
+
+static int ask(struct world *w, const char *query, json_t **ret, struct err *err)
+{
+    struct voter *leader = &w->voters[w->leader];
+    struct step step = {.now = {.mono = w->now, .wall = wall(w)}, .conf = &leader->conf};
+    const struct api_context c = {.step = &step,
+                                  .view = leader->view,
+                                  .state = leader->st,
+                                  .duty = leader->d,
+                                  .leader = leader->conf.host};
+    return api_show_progress(&c, &(struct api_request){.query = query}, ret, err);
+}
+
+static json_t *get(struct world *w, const char *query)
+{
+    json_t *answer = NULL;
+    struct err err = {0};
+    assert_ok(ask(w, query, &answer, &err), &err);
+    return answer;
+}
+
+static bool has_code(struct world *w, const char *query, const char *code)
+{
+    _cleanup_json_ json_t *answer = get(w, query);
+    return json_path_equals(answer, "progress.code", code);
+}
+
+/* `message` and `remedy` are parts of the texts. If `remedy` is NULL, there must be none. */
+static void expect(struct world *w, const char *query, const char *state, const char *code,
+                   const char *message, const char *remedy)
+{
+    _cleanup_json_ json_t *answer = get(w, query);
+    _cleanup_(freep) char *text = json_dumps(answer, JSON_COMPACT);
+    const json_t *progress = json_at(answer, "progress");
+    bool has_remedy = remedy != NULL ? strstr(text_of(progress, "remedy"), remedy) != NULL
+                                     : json_is_null(json_at(progress, "remedy"));
+    CHECK(json_path_equals(progress, "state", state) && json_path_equals(progress, "code", code),
+          "expected %s: %s", code, text);
+    CHECK(strstr(text_of(progress, "message"), message) != NULL && has_remedy, "%s", text);
+}
+
+#define DRAIN "kind=drain&name=hv1"
+#define RESTORE "kind=restore&name=hv1"
+
+static struct plan *drain_with_plan(struct world *w)
+{
+    order(w, "drain", "hv1");
+    return add_approved_plan(w, ADMIN_DRAIN_POLICY, WORK_DRAIN, departures, ARRAY_SIZE(departures));
+}
+
+/* The drain, its plan and the arbiter must agree. PLAN in `remedy` stands for the plan's ID. */
+static void expect_obstacle(struct world *w, const struct plan *p, const char *state,
+                            const char *code, const char *message, const char *remedy)
+{
+    _cleanup_(freep) char *of_plan = xasprintf("kind=plan&name=%s", p->body->id);
+    _cleanup_(freep) char *filled = xasprintf("%.*s%s", (int)strcspn(remedy, "P"), remedy,
+                                              ends_with(remedy, "PLAN") ? p->body->id : "");
+    RUN_UNTIL(w, 30000, has_code(w, DRAIN, code));
+    expect(w, DRAIN, state, code, message, filled);
+    expect(w, of_plan, state, code, message, filled);
+    _cleanup_json_ json_t *answer = get(w, DRAIN);
+    assert_string_equal(text_of(answer, "progress.plan"), p->body->id);
+}
+
+/* ---- the arbiter's reasons ---- */
+
+static void a_drain_is_blocked_until_its_plan_is_approved(void **state _unused_)
+{
+    size_t len;
+    WITH_PROGRESS(1);
+    order(&w, "drain", "hv1");
+    expect(&w, DRAIN, "waiting", "planning", "vm0, vm2, vm4 must still leave hv1", NULL);
+    _cleanup_(freep) char *body =
+        body_of_kind(ADMIN_DRAIN_POLICY, WORK_DRAIN, NULL, departures, 3, &len);
+    assert_int_equal(apply_entry(&w, test_put(wall(&w), body, len, NULL, NULL)), ERR_OK);
+    expect_obstacle(&w, newest(&w), "blocked", "approval", "waits for an approval",
+                    "run: skein plan approve PLAN");
+
+    approve(&w);
+    RUN_UNTIL(&w, 10000, has_code(&w, DRAIN, "running"));
+    expect(&w, DRAIN, "running", "running", "vm0 is migrating from hv1 to hv3", NULL);
+    RUN_UNTIL(&w, 2 * MINUTE, has_code(&w, DRAIN, "done"));
+    expect(&w, DRAIN, "succeeded", "done", "hv1 is drained", NULL);
+    assert_int_equal(newest(&w)->state, S(SUCCEEDED));
+    for (int vm = 0; vm < VMS; vm++)
+        assert_int_not_equal(w.vm_at[vm], 0);
+}
+
+static void a_drain_names_a_pause(void **state _unused_)
+{
+    WITH_PROGRESS(2);
+    const struct plan *p = drain_with_plan(&w);
+    start_plan(&w, p);
+    command_plan(&w, "pause", p);
+    expect_obstacle(&w, p, "blocked", "paused", "has paused", "run: skein plan resume PLAN");
+}
+
+static void a_drain_names_a_freeze(void **state _unused_)
+{
+    WITH_PROGRESS(3);
+    const struct plan *p = drain_with_plan(&w);
+    say(&w, "olga", TRUST_OPERATOR, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 600));
+    expect_obstacle(&w, p, "waiting", "frozen", "frozen by olga", "skein cluster unfreeze");
+}
+
+static void a_drain_names_its_approval_rule(void **state _unused_)
+{
+    static const struct {
+        const char *rule, *code, *message, *remedy;
+    } cases[] = {
+        {"\"windows\": [\"03:00-04:00\"]", "window", "outside the time windows",
+         "skein plan show PLAN"},
+        {"\"notice_seconds\": 600", "window", "notice period", "skein plan show PLAN"},
+        {"\"canary\": 1, \"soak_seconds\": 600", "canary", "careful", "skein plan show PLAN"},
+        {"\"hook\": \"ask\"", "hook", "does not say yes", "the service behind the hook"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *text = xasprintf("[{\"name\": \"careful\", %s}]", cases[i].rule);
+        WITH_RULES(text);
+        WITH_PROGRESS(4);
+        w.hook_says = text_is(cases[i].code, "hook") ? ERR_UNAVAILABLE : ERR_OK;
+        expect_obstacle(&w, drain_with_plan(&w), "waiting", cases[i].code, cases[i].message,
+                        cases[i].remedy);
+    }
+}
+
+static void a_drain_names_the_circuit_breaker(void **state _unused_)
+{
+    WITH_PROGRESS(5);
+    w.faults.failure = 100;
+    for (int vm = 0; vm < VMS; vm++) {
+        const struct test_move move = {0, vm, host_names[vm % 2], host_names[2 + vm / 2 % 2]};
+        const struct plan *p = add_approved_plan(&w, "beta", WORK_EMERGENCY, &move, 1);
+        RUN_UNTIL(&w, 2 * MINUTE, plan_state_ended(p->state));
+    }
+    expect_obstacle(&w, drain_with_plan(&w), "waiting", "breaker", "circuit breaker is open",
+                    "fix the cause of the failures");
+}
+
+/* The arbiter exempts drains from this limit. */
+static void a_plan_names_the_hourly_limit(void **state _unused_)
+{
+    WITH_PROGRESS(6);
+    w.voters[w.leader].conf.limit_per_hour = 2;
+    add_approved_plan(&w, "beta", WORK_THERMAL, &(struct test_move){0, 1, "hv2", "hv4"}, 1);
+    run_until(&w, S(SUCCEEDED), MINUTE);
+    const struct plan *p = add_approved_plan(&w, "beta", WORK_THERMAL, departures, 3);
+    _cleanup_(freep) char *query = xasprintf("kind=plan&name=%s", p->body->id);
+    expect(&w, query, "waiting", "hourly-limit", "2 VMs an hour", "limits.moves_per_hour");
+}
+
+/* The other plan's slow migration is between hv2 and hv4. */
+static void start_urgent_plan(struct world *w, const struct test_move *moves, size_t n)
+{
+    w->slowness[1] = MINUTE;
+    add_approved_plan(w, "beta", WORK_EMERGENCY, moves, n);
+    RUN_UNTIL(w, 10000, w->starts > 0);
+}
+
+static void a_drain_names_a_claim(void **state _unused_)
+{
+    WITH_PROGRESS(7);
+    const struct test_move moves[] = {{0, 1, "hv2", "hv4"}, {1, 0, "hv1", "hv4"}};
+    start_urgent_plan(&w, moves, ARRAY_SIZE(moves));
+    const char *holder = newest(&w)->body->id;
+    expect_obstacle(&w, drain_with_plan(&w), "waiting", "claimed", holder, "skein plan list");
+}
+
+static void a_drain_names_a_limit_on_concurrency(void **state _unused_)
+{
+    WITH_PROGRESS(8);
+    start_urgent_plan(&w, &(struct test_move){0, 1, "hv2", "hv3"}, 1);
+    expect_obstacle(&w, drain_with_plan(&w), "waiting", "concurrency", "vm0 is held back",
+                    "raise that limit");
+}
+
+static void a_drain_names_a_source_that_does_not_start(void **state _unused_)
+{
+    WITH_PROGRESS(9);
+    w.held_up = "the permit is from the future";
+    expect_obstacle(&w, drain_with_plan(&w), "waiting", "source", w.held_up,
+                    "skein plan show PLAN");
+}
+
+static void a_drain_names_a_failed_validation(void **state _unused_)
+{
+    WITH_PROGRESS(10);
+    char first[UUID_SIZE], second[UUID_SIZE];
+    w.vm_at[1] = 2;
+    world_run(&w, 2000);
+    const struct plan *p = drain_with_plan(&w);
+    say(&w, "olga", TRUST_OPERATOR,
+        json_pack("{s:s, s:{s:s, s:s, s:[s, s]}}", "type", "rule-add", "rule", "name", "apart",
+                  "type", "anti-affinity", "vms", test_uuid(0, first), test_uuid(1, second)));
+    expect_obstacle(&w, p, "waiting", "validation", "apart", "skein plan show PLAN");
+}
+
+static void a_drain_names_an_absent_destination(void **state _unused_)
+{
+    WITH_PROGRESS(11);
+    world_run(&w, LEADER_UNSEEN_MS);
+    w.host_up[2] = false;
+    world_run(&w, 11000);
+    expect_obstacle(&w, drain_with_plan(&w), "waiting", "host-away",
+                    "vm0 waits for hv3, which is unreachable", "the hypervisor on hv3");
+}
+
+/* ---- drains without a plan ---- */
+
+static void a_drain_names_the_planners_refusal_at_once(void **state _unused_)
+{
+    WITH_PROGRESS(20);
+    policy.code = "NO_HOST";
+    order(&w, "drain", "hv1");
+    world_run(&w, 6000);
+    expect(&w, DRAIN, "blocked", "unmovable", "3 VMs cannot move for now: vm0, vm2, vm4 (vm0: it",
+           "skein drain --dry-run hv1");
+    policy.code = "BACKUP";
+    world_run(&w, 3000);
+    expect(&w, DRAIN, "waiting", "backup", "it is so", "the backup");
+    policy.code = "BACK_OFF";
+    world_run(&w, 3000);
+    expect(&w, DRAIN, "waiting", "back-off", "it is so", "skein report");
+    policy.code = "MOVES_PER_HOUR";
+    world_run(&w, 3000);
+    expect(&w, DRAIN, "waiting", "hourly-limit", "it is so", "raise the limit");
+    policy.fails = true;
+    world_run(&w, 6000);
+    expect(&w, DRAIN, "blocked", "planning-failed", "attempt to index", "skein policy list");
+}
+
+static void an_answer_counts_only_for_the_order_and_the_vms_that_it_saw(void **state _unused_)
+{
+    WITH_PROGRESS(21);
+    policy.code = "NO_HOST";
+    order(&w, "drain", "hv1");
+    world_run(&w, 6000);
+    say(&w, "olga", TRUST_OPERATOR,
+        json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1", "fallback", "skip"));
+    expect(&w, DRAIN, "waiting", "planning", "must still leave", NULL);
+    world_run(&w, 3000);
+    expect(&w, DRAIN, "succeeded", "skipped", "vm0, vm2, vm4", NULL);
+
+    w.vm_at[1] = 0;
+    show_host(&w, 0);
+    expect(&w, DRAIN, "waiting", "planning", "vm1 must still leave", NULL);
+}
+
+static void a_host_that_has_just_failed_is_not_drained(void **state _unused_)
+{
+    for (int hypervisor = 0; hypervisor <= 1; hypervisor++) {
+        WITH_PROGRESS(22);
+        world_run(&w, LEADER_UNSEEN_MS);
+        w.hypervisor_down[3] = hypervisor;
+        w.host_up[3] = hypervisor;
+        order(&w, "drain", "hv4");
+        expect(&w, "kind=drain&name=hv4", "waiting", "unconfirmed", "hv4 has not confirmed", NULL);
+        for (msec end = w.now + 30000; w.now < end; world_tick(&w))
+            assert_false(has_code(&w, "kind=drain&name=hv4", "done"));
+        expect(&w, "kind=drain&name=hv4", "blocked", "host-silent", "may still be running on hv4",
+               "the hypervisor on hv4");
+        _cleanup_json_ json_t *answer = get(&w, "kind=drain&name=hv4");
+        assert_non_null(
+            json_find_object_by_string(json_at(answer, "warnings"), "code", "host-silent"));
+        const char *status = leader_idle_reason(w.voters[w.leader].d);
+        assert_non_null(strstr(status, "maintenance_drain: the drain of hv4 waits"));
+    }
+}
+
+static void a_drain_leaves_a_silent_host_in_maintenance(void **state _unused_)
+{
+    for (int is_upgraded = 0; is_upgraded <= 1; is_upgraded++) {
+        WITH_PROGRESS(23);
+        order(&w, "maintenance", "hv4");
+        world_run(&w, LEADER_UNSEEN_MS);
+        w.host_up[3] = false;
+        world_run(&w, MINUTE);
+        json_t *drain = json_pack("{s:s, s:[s, s]}", "type", "drain", "hosts", "hv4", "hv3");
+        Skein__Entry *entry = test_said(
+            wall(&w), test_envelope("olga", TRUST_OPERATOR, ++w.nonce, wall(&w) + MINUTE, drain));
+        CODEC_SET(entry, with_reserves, is_upgraded);
+        assert_int_equal(apply_entry(&w, entry), ERR_OK);
+
+        const struct admin *admin = state_admin(leaders_state(&w));
+        assert_string_equal(admin_state_name(admin_host_state(admin, "hv3")), "draining");
+        assert_string_equal(admin_state_name(admin_host_state(admin, "hv4")),
+                            is_upgraded ? "maintenance" : "draining");
+        assert_int_equal(has_code(&w, "kind=drain&name=hv4", "done"), is_upgraded);
+    }
+}
+
+static void several_hosts_show_the_least_advanced_one(void **state _unused_)
+{
+    WITH_PROGRESS(24);
+    policy.code = "NO_HOST";
+    order(&w, "drain", "hv3");
+    order(&w, "drain", "hv4");
+    order(&w, "drain", "hv1");
+    world_run(&w, 6000);
+    expect(&w, "kind=drain&name=hv3%2Chv4", "succeeded", "done", "hv3, hv4", NULL);
+    expect(&w, "kind=drain&name=hv3,hv1,hv4", "blocked", "unmovable", "vm0", "hv1");
+    expect(&w, "kind=drain&name=hv1,hv2", "failed", "not-ordered", "hv2", "skein drain --list");
+}
+
+static void a_wrong_query_is_refused(void **state _unused_)
+{
+    WITH_PROGRESS(25);
+    json_t *answer = NULL;
+    struct err err;
+    assert_int_equal(ask(&w, "", &answer, &err), -ERR_INVALID);
+    assert_int_equal(ask(&w, "kind=drain", &answer, &err), -ERR_INVALID);
+    assert_int_equal(ask(&w, "kind=drain&name=hv1,", &answer, &err), -ERR_INVALID);
+    assert_int_equal(ask(&w, "kind=restore&name=hv9", &answer, &err), -ERR_NOT_FOUND);
+    assert_int_equal(ask(&w, "kind=plan&name=abc", &answer, &err), -ERR_NOT_FOUND);
+}
+
+/* ---- other work ---- */
+
+static void a_restore_succeeds_when_the_vms_are_back_or_held(void **state _unused_)
+{
+    char uuid[UUID_SIZE];
+    WITH_PROGRESS(30);
+    drain_with_plan(&w);
+    run_until(&w, S(SUCCEEDED), 2 * MINUTE);
+    expect(&w, RESTORE, "failed", "not-ordered", "draining", "skein restore hv1");
+    order(&w, "restore", "hv1");
+    expect(&w, RESTORE, "waiting", "planning", "vm0, vm2, vm4", NULL);
+    world_run(&w, 15000);
+    expect(&w, RESTORE, "blocked", "unmovable", "cannot return now", "--no-return hv1");
+
+    add_approved_plan(&w, "beta", WORK_SAFETY,
+                      (struct test_move[]){{0, 0, "hv3", "hv1"}, {1, 2, "hv3", "hv1"}}, 2);
+    run_until(&w, S(SUCCEEDED), 2 * MINUTE);
+    expect(&w, RESTORE, "blocked", "unmovable", "but vm4 cannot return", "--no-return hv1");
+    say(&w, "olga", TRUST_OPERATOR,
+        json_pack("{s:s, s:s, s:s, s:i}", "type", "hold", "vm", "vm4", "uuid", test_uuid(4, uuid),
+                  "seconds", 600));
+    world_run(&w, 15000);
+    expect(&w, RESTORE, "succeeded", "held", "vm4", "skein vm release");
+}
+
+static void a_wake_up_succeeds_only_when_the_hypervisor_works(void **state _unused_)
+{
+    WITH_PROGRESS(31);
+    w.hypervisor_down[3] = true;
+    world_run(&w, 2000);
+    assert_false(has_code(&w, "kind=wake&name=hv4", "done"));
+    w.hypervisor_down[3] = false;
+    world_run(&w, 2000);
+    expect(&w, "kind=wake&name=hv4", "succeeded", "done", "hv4 is awake", NULL);
+}
+
+static void a_rolling_update_calls_no_healthy_host_unreachable(void **state _unused_)
+{
+    WITH_PROGRESS(32);
+    expect(&w, "kind=roll", "failed", "not-ordered", "no rolling update", NULL);
+    say(&w, "ada", TRUST_ADMIN,
+        json_pack("{s:s, s:s, s:[s]}", "type", "roll", "program", "patch", "hosts", "hv4"));
+    Skein__RollStep step = SKEIN__ROLL_STEP__INIT;
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    step.roll = state_roll(leaders_state(&w))->id;
+    step.hosts = (char *[]){"hv4"};
+    step.n_hosts = 1;
+    CODEC_SET(&step, stage, ROLL_STAGE(WAITS));
+    CODEC_SET(&entry, at_ms, (uint64_t)wall(&w));
+    entry.kind_case = SKEIN__ENTRY__KIND_ROLL;
+    entry.roll = &step;
+    assert_int_equal(apply_entry(&w, CODEC_COPY(&entry)), ERR_OK);
+
+    /* The new leader has just started, and no host has reported to it. */
+    catch_up(&w, 1);
+    view_free(w.voters[1].view);
+    w.voters[1].view = view_new();
+    w.views_frozen = true;
+    elect(&w, 1);
+    world_run(&w, 3000);
+    expect(&w, "kind=roll", "waiting", "unconfirmed", "hv4 has not reported", NULL);
+    assert_non_null(strstr(leader_roll_news(w.voters[1].d, NULL, leaders_state(&w), "hv4"),
+                           "has not reported"));
+    world_run(&w, LEADER_UNSEEN_MS);
+    expect(&w, "kind=roll", "waiting", "host-away", "hv4 is unreachable", "hv4");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_drain_is_blocked_until_its_plan_is_approved),
+        cmocka_unit_test(a_drain_names_a_pause),
+        cmocka_unit_test(a_drain_names_a_freeze),
+        cmocka_unit_test(a_drain_names_its_approval_rule),
+        cmocka_unit_test(a_drain_names_the_circuit_breaker),
+        cmocka_unit_test(a_plan_names_the_hourly_limit),
+        cmocka_unit_test(a_drain_names_a_claim),
+        cmocka_unit_test(a_drain_names_a_limit_on_concurrency),
+        cmocka_unit_test(a_drain_names_a_source_that_does_not_start),
+        cmocka_unit_test(a_drain_names_a_failed_validation),
+        cmocka_unit_test(a_drain_names_an_absent_destination),
+        cmocka_unit_test(a_drain_names_the_planners_refusal_at_once),
+        cmocka_unit_test(an_answer_counts_only_for_the_order_and_the_vms_that_it_saw),
+        cmocka_unit_test(a_host_that_has_just_failed_is_not_drained),
+        cmocka_unit_test(a_drain_leaves_a_silent_host_in_maintenance),
+        cmocka_unit_test(several_hosts_show_the_least_advanced_one),
+        cmocka_unit_test(a_wrong_query_is_refused),
+        cmocka_unit_test(a_restore_succeeds_when_the_vms_are_back_or_held),
+        cmocka_unit_test(a_wake_up_succeeds_only_when_the_hypervisor_works),
+        cmocka_unit_test(a_rolling_update_calls_no_healthy_host_unreachable),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
