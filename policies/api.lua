@@ -53,7 +53,7 @@
 ---@field prefer? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any rates the host in points, or as "unknown", in every decision
 ---@field limits? fun(c: skein.Context): skein.Sum|skein.Sum[]|nil returns the sums that every decision keeps
 ---@field plan? fun(c: skein.Context) requests actions with `c:move`, `c:standby`, `c:wake`, `c:stop` and `c:start`
----@field trigger? fun(c: skein.Context): boolean, string? returns whether to make a plan, and the reason
+---@field trigger? fun(c: skein.Context): boolean, string?, string? returns whether to make a plan, the reason, and optionally a decision code such as "POSTPONED"
 ---@field sources? fun(c: skein.Context): skein.Host|skein.Host[]|skein.Hosts the hosts that VMs may leave (default: all)
 ---@field select? fun(c: skein.Context, host: skein.Host): skein.Vm|skein.Vm[]|skein.Vms the VMs that may leave this host (default: all)
 ---@field filter? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): skein.Verdict|boolean|nil decides whether the VM may go to the host; nil accepts

@@ -79,7 +79,7 @@ function P.trigger(c)
         return true, ("the N+%d reserve is lost while hosts are in standby"):format(c.params.n_plus)
     end
     goal, sources = "consolidate", packing.surplus(c.params, fleet)
-    if fleet.growth > RISES then return false, "the load usually rises soon" end
+    if fleet.growth > RISES then return false, "the load usually rises soon", "POSTPONED" end
     local empty = c.hosts:where(function(host) return host.power.can_wake and packing.is_empty(host) and not stays_awake(host) end)
     if #sources + #empty == 0 then return false, "no host can be spared" end
     return true, ("%d of %d hosts in use are candidates for standby, and %d are empty"):format(#sources, #fleet.loads, #empty)

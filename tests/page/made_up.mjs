@@ -247,7 +247,7 @@ await run({
       await page.close()
     }
   },
-  /** The verdict, and the one thing to do in each stage of an incident. first_screen.mjs tests both with real agents. */
+  /** The verdict, and the leader's next step in each stage of an incident. first_screen.mjs tests both with real agents. */
   async incidents() {
     answers = await answersOf(4)
     const { '/v1/status': status, '/v1/hosts': { hosts }, '/v1/vms': { vms }, '/v1/ha': ha } = answers
@@ -258,16 +258,17 @@ await run({
     const cooling = { zone: 'dc1', vms: 10, minutes_left: 9.5, evacuation_minutes: 3.2 }
     hosts[1].thermal = { state: 'failing', air: 'hot' }
     Object.assign(answers['/v1/timeline'].records[0], { host: 'hv2', uuid: vms[10].uuid })
-    status.health = [{ code: 'SKEIN_COOLING_FAILURE', severity: 'error', message: 'cooling failure', cooling }]
+    status.health = [{ code: 'SKEIN_COOLING_FAILURE', severity: 'error', message: 'cooling failure', remedy: 'restore the cooling', cooling,
+      next_step: { code: 'PLAN_APPROVED', message: 'Restore the cooling.', detail: 'Skein is moving VMs to cool hosts.', plan: 'p1' } }]
     await shows(page, '.incident', /Skein is moving.*limit9 min.*evacuate4 min9 VMs in hot air, 1 safe/)
     say(await page.locator('.night, .host, #state p').count() === 0, 'the panel replaces the rest')
     await namesStayText(page)
-    cooling.minutes_left = 2
-    await shows(page, '.next', /shut down the VMs that you can spare.*will not finish/)
-    answers['/v1/plans'].plans.shift()
-    await shows(page, '.next', 'No evacuation is planned')
+    status.health[0].next_step = { code: 'FROM_A_LATER_RELEASE', message: 'Check <b>this</b>.', detail: 'Policy mine: <img src=x>', policy: 'mine' }
+    await shows(page, '.next', 'Check <b>this</b>.Policy mine: <img src=x>Show the policies')
+    delete status.health[0].next_step // as from a leader of 0.6.0
+    await shows(page, '.next', 'restore the cooling')
     Object.assign(cooling, { vms: 0, unreachable_hosts: 2 })
-    await shows(page, '.incident', /2 hosts became unreachable in hot air.*evacuateunknown/)
+    await shows(page, '.incident', /evacuateunknown/)
     status.health[0].acknowledged = { person: 'anna' }
     await shows(page, '.verdict', /No new alarms.*1 acknowledged/)
     await shows(page, '#host-hv2 .name', 'inlet 23 °C')
@@ -275,7 +276,8 @@ await run({
     Object.assign(hosts[2], { state: 'offline', alive: false })
     Object.assign(ha, { hosts: [{ host: 'hv3', loss: 1, reachable: false, proven: true, lost_at: ago(0.1) }],
       vms: [{ ...vms[20], availability: 'down', protected: true, waiting: 'no host has capacity' }, { ...vms[21], host: 'hv1', holders: ['hv3'], availability: 'running' }] })
-    status.health = [{ code: 'SKEIN_VMS_DOWN', about: 'hv3', severity: 'error', message: 'a VM is down' }]
+    status.health = [{ code: 'SKEIN_VMS_DOWN', about: 'hv3', severity: 'error', message: 'a VM is down',
+      next_step: { code: 'RESTART_WAITS', message: 'Check why web20 is not restarting.', detail: 'no host has capacity' } }]
     await shows(page, '.incident', /hv3 is down.*web20 is not restarting.no host has capacity.*1 VM down, 1 safe/)
     quiet(page)
     status.health = []

@@ -37,7 +37,7 @@ const REMEDIES = [
   ['RECEIVER_FAILS', () => pageButton('Change the receivers …', 'settings')],
 ]
 
-/** @param {Finding} finding @param {View} view */
+/** @param {Pick<Finding, 'code' | 'about'>} finding @param {View} view */
 export const remedyButton = ({ code, about }, view) =>
   about !== undefined && REMEDIES.find(([codes]) => codes.split(' ').includes(code.replace(/^SKEIN_/, '')))?.[1](about, view)
 

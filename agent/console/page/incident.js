@@ -5,23 +5,37 @@ import { recentChart } from './charts.js'
 import { h } from './dom.js'
 import { byName, count, duration, quantity, sentence, time } from './format.js'
 import { isLost } from './ha.js'
-import { actionsOf, isDown, keeps } from './measures.js'
+import { isDown, keeps } from './measures.js'
 import { figures, hostLink, listed, pageButton, vmLink } from './parts.js'
 
 /**
  * @typedef {import('./types.js').View} View @typedef {import('./types.js').Fleet} Fleet @typedef {import('./dom.js').Child} Child
- * @typedef {import('./types.js').Cooling} Cooling @typedef {import('./ha.js').Ha} Ha @typedef {import('./ha.js').HaVm} HaVm
+ * @typedef {import('./types.js').Cooling} Cooling @typedef {import('./ha.js').Ha} Ha
  * @typedef {import('./types.js').Finding} Finding @typedef {{name: string, uuid: string}} NamedVm
- * @typedef {{text: string, detail?: Child, button?: Child}} Step what the operator must do now
- * @typedef {{title: string, what: Child[], step: Step, times: [string, Child][], tally: Child[], vms: Child[], curve: Child, alarms: Finding[]}} Panel
+ * @typedef {import('./types.js').NextStep} NextStep
+ * @typedef {{title: string, what: Child[], times: [string, Child][], tally: Child[], vms: Child[], curve: Child, alarms: Finding[]}} Panel
  */
 
 const HOST_FAILURES = ['SKEIN_HOST_LOST', 'SKEIN_FENCE_BLOCKED', 'SKEIN_VMS_DOWN']
-const PLANNING_OBSTACLES = ['SKEIN_POLICIES_PAUSED', 'SKEIN_FROZEN', 'SKEIN_BREAKER_OPEN']
 const HOSTS_NAMED = 3 // in a title
 const DEPARTURES = '/v1/timeline?seconds=3600&limit=1000'
-/** @type {Step} */
-const NO_LEADER = { text: 'Bring a majority of the voters back.', detail: 'Without a leader, Skein cannot move or restart any VM.' }
+
+/**
+ * The codes of the leader's next steps, and the buttons that lead to them.
+ * @type {[string, (step: NextStep, view: View) => Child][]}
+ */
+const STEP_BUTTONS = [
+  ['AWAITING_APPROVAL', ({ plan }) => pageButton('Review the plan', 'plan', plan)],
+  ['PLAN_APPROVED TOO_SLOW', ({ plan }) => pageButton('Show progress', 'plan', plan)],
+  ['PLAN_WAITS', ({ plan }) => pageButton('Show the plan', 'plan', plan)],
+  ['FROZEN', ({ freeze }, view) => remedyButton({ code: 'SKEIN_FROZEN', about: freeze }, view)],
+  ['PAUSED', (_step, view) => remedyButton({ code: 'SKEIN_POLICIES_PAUSED', about: '' }, view)],
+  ['BREAKER_OPEN', () => pageButton('Show the plans', 'plans')],
+  ['NO_POLICY', () => pageButton('Show the policies', 'policies')],
+  ['CONFIRM_OFF FENCING', ({ host }) => pageButton(`Confirm that ${host} is off …`, 'host', host)],
+  ['START_AGENT', ({ host }) => pageButton(`Open ${host}`, 'host', host)],
+  ['RESTART_WAITS RESTARTING UNPROTECTED', () => pageButton('Show the VMs', 'ha')],
+]
 
 /** The panel appears at once, and fills in as the responses arrive. @param {View} view @param {string} path */
 function readBehind(view, path) {
@@ -37,11 +51,20 @@ const vmList = (label, vms) => vms.length > 0 &&
 const progress = (safe, remaining, plight) => [h('h2', {}, `${count(remaining, 'VM')} ${plight}, ${safe} safe`),
   h('progress', { value: safe, max: Math.max(1, safe + remaining), 'aria-label': 'Safe VMs' })]
 
+/** Shows the step of the most urgent alarm. A leader older than 0.7.0 gives only a remedy. @param {Finding[]} alarms @param {View} view */
+function nextStep(alarms, view) {
+  const step = alarms.find((one) => one.next_step)?.next_step
+  if (!step) return alarms[0] && h('div', { class: 'next' }, h('div', {}, h('h2', {}, sentence(alarms[0].remedy))), remedyButton(alarms[0], view))
+  const button = STEP_BUTTONS.find(([codes]) => codes.split(' ').includes(step.code))?.[1](step, view)
+  return h('div', { class: 'next', 'data-code': step.code }, h('div', {}, h('h2', {}, step.message), h('p', {}, sentence(step.detail))),
+    button ?? (step.policy && pageButton('Show the policies', 'policies')))
+}
+
 /** @param {Panel} content @param {string} id @param {View} view */
-function panel({ title, what, step, times, tally, vms, curve, alarms }, id, view) {
+function panel({ title, what, times, tally, vms, curve, alarms }, id, view) {
   return h('section', { class: 'incident', id },
     h('div', { class: 'headline' }, h('h1', {}, title), h('p', {}, what)),
-    h('div', { class: 'next' }, h('div', {}, h('h2', {}, step.text), h('p', {}, step.detail)), step.button),
+    nextStep(alarms, view),
     h('div', { class: 'halves' }, h('div', {}, figures(times), tally), h('div', { class: 'charts' }, curve), h('div', {}, vms, acknowledgeForm(alarms, id, view))))
 }
 
@@ -52,35 +75,6 @@ const coolingOf = (fleet) => openAlarms(fleet.status).find((one) => one.cooling)
 
 /** @param {Cooling} cooling */
 const isTooSlow = ({ vms, minutes_left: left = Infinity, evacuation_minutes: needed = 0 }) => vms > 0 && needed > left
-
-/** @param {View} view @param {Cooling} cooling @param {Set<string>} hot @returns {Step} */
-function coolingStep(view, cooling, hot) {
-  const { status, open } = view.fleet
-  const plans = open.filter((plan) => actionsOf(plan).some((one) => one.uuid && hot.has(one.from ?? one.host) && !hot.has(one.to)))
-  const waiting = plans.find((plan) => plan.state === 'PENDING_APPROVAL')
-  const running = plans.find((plan) => plan.state === 'ONGOING')
-  const obstacle = status.health.find((one) => PLANNING_OBSTACLES.includes(one.code))
-  const shedLoad = 'Restore the cooling, or shut down the VMs that you can spare.'
-  if (cooling.vms === 0) {
-    const detail = cooling.unreachable_hosts ? `${count(cooling.unreachable_hosts, 'host')} became unreachable in hot air.` : 'No VM runs on these hosts any more.'
-    return { text: 'Restore the cooling.', detail }
-  }
-  if (status.stale) return NO_LEADER
-  if (waiting) {
-    const covered = actionsOf(waiting).filter((one) => one.uuid && hot.has(one.from ?? one.host)).length
-    const detail = covered < cooling.vms ? `This plan covers only ${covered} of ${cooling.vms} VMs, so return here afterwards.` : 'Then restore the cooling.'
-    return { text: 'Approve the evacuation.', detail, button: pageButton('Review the plan', 'plan', waiting.id) }
-  }
-  if (running) {
-    const button = pageButton('Show progress', 'plan', running.id)
-    if (isTooSlow(cooling)) return { text: shedLoad, detail: 'Skein is evacuating, but will not finish before the air reaches its limit.', button }
-    return { text: 'Restore the cooling.', detail: 'Skein is moving the VMs to cool hosts.', button }
-  }
-  if (plans[0]) return { text: 'Check why the evacuation is waiting.', detail: sentence(plans[0].state_reason), button: pageButton('Show the plan', 'plan', plans[0].id) }
-  if (cooling.evacuation_minutes === undefined) return { text: shedLoad, detail: 'There is no cool host for them.' }
-  if (obstacle) return { text: 'Let Skein evacuate the hosts.', detail: sentence(obstacle.message), button: remedyButton(obstacle, view) }
-  return { text: 'Restore the cooling.', detail: 'No evacuation is planned. Check that thermal_relief is on, and what it reports.', button: pageButton('Show the policies', 'policies') }
-}
 
 /** Rounds as the alarm's message does. @param {Cooling} cooling @returns {Panel['times']} */
 function coolingTimes(cooling) {
@@ -123,7 +117,6 @@ function coolingPanel(view, cooling) {
   return {
     title: `Cooling failure${zone && ` in ${zone}`}`,
     what: [air.replaceAll(' °C', '\u00a0°C')],
-    step: coolingStep(view, cooling, hot),
     times: coolingTimes(cooling),
     tally: progress(safe.size, all && !view.fleet.lacks ? remaining.length : cooling.vms, 'in hot air'),
     vms: [vmList('Cannot move', view.fleet.vms.filter((vm) => remains(vm) && keeps(vm))), vmList('Remaining', remaining), vmList('Moved out in the last hour', [...safe.values()]),
@@ -141,30 +134,6 @@ function failedHosts({ status, hosts }) {
   /** @param {import('./types.js').Host} host */
   const hasFailed = (host) => alarms.some(({ code, about }) => about === host.name && (HOST_FAILURES.includes(code) || (code === 'SKEIN_HOST_SILENT' && host.vms)))
   return hosts.filter((host) => isDown(host) && hasFailed(host))
-}
-
-/** @param {View} view @param {Ha | undefined} ha @param {HaVm[]} remaining @param {string} subject @returns {Step} */
-function failureStep(view, ha, remaining, subject) {
-  const inspect = `Check the power, the network and the agent of ${subject}.`
-  if (view.fleet.status.stale) return NO_LEADER
-  if (!ha) return { text: inspect }
-  const restartable = remaining.filter((vm) => vm.protected)
-  const unproven = ha.hosts.find((one) => isLost(one) && !one.proven && restartable.some((vm) => vm.host === one.host))
-  const blocked = restartable.find((vm) => vm.availability === 'down' && vm.waiting)
-  const button = pageButton('Show the VMs', 'ha')
-  if (unproven) {
-    const { host } = unproven
-    const isFenceBlocked = view.fleet.status.health.some((one) => one.code === 'SKEIN_FENCE_BLOCKED' && one.about === host)
-    const hasFencer = ha.fencing.some((one) => one.host === host && one.fencers.length > 0)
-    const confirm = pageButton(`Confirm that ${host} is off …`, 'host', host)
-    if (unproven.agent_stopped) return { text: `Start the agent on ${host}.`, detail: 'It was stopped, so the host and its VMs may still be running.', button: pageButton(`Open ${host}`, 'host', host) }
-    if (hasFencer && !isFenceBlocked) return { text: `Wait while Skein fences ${host}.`, detail: 'Its VMs then restart. If you know that the host is off, you need not wait.', button: confirm }
-    return { text: `Check that ${host} is powered off, and confirm it.`, detail: 'Skein then restarts its protected VMs on other hosts.', button: confirm }
-  }
-  if (blocked) return { text: `Check why ${blocked.name} is not restarting.`, detail: sentence(blocked.waiting), button }
-  if (restartable.some((vm) => vm.availability === 'down')) return { text: 'Wait while Skein restarts the VMs.', button }
-  if (restartable.length > 0 || remaining.length === 0) return { text: inspect }
-  return { text: inspect, detail: 'High availability does not protect the remaining VMs, so Skein does not restart them.', button }
 }
 
 /** @param {View} view @param {import('./types.js').Host[]} hosts @returns {Panel} */
@@ -185,7 +154,6 @@ function failurePanel(view, hosts) {
   return {
     title: `${subject} ${names.length === 1 ? 'is' : 'are'} ${isOff ? 'down' : 'unreachable'}`,
     what: [since && `The last contact was at ${time(since)}. `, isOff ? 'The power is proven to be off.' : 'The VMs there may be down.'],
-    step: failureStep(view, ha, remaining, subject),
     times: [['No contact for', duration(silence > 0 ? silence * 1000 : null)],
       ['To restart', ha ? count(remaining.filter((vm) => vm.protected).length, 'VM') : 'unknown']],
     tally: progress(safe.length, ha ? remaining.length : lastKnown, isOff ? 'down' : 'unreachable'),

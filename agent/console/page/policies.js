@@ -21,7 +21,7 @@ import { setMode } from './policy.js'
  * @property {number} [differed] ... and how often not
  *
  * @typedef {{level: string, emergencies_only?: boolean, person?: string, moves_per_hour?: number, expires_at?: string | null, problem?: string | null}} Level
- * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, retired?: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, mode?: string, switched?: object | null, shipped_differs?: boolean, configured_params?: Record<string, unknown>}} Policy
+ * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, retired?: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, mode?: string, switched?: object | null, built_in?: boolean, shipped_differs?: boolean, configured_params?: Record<string, unknown>}} Policy
  */
 
 /** The values of the last evaluation; without one, the values that differ from the defaults. @param {Version} version @param {Run | null} run @param {Policy} policy */
@@ -77,9 +77,9 @@ function automation({ active, automation: level }) {
     : 'Not automatic: the plans need approval.')
 }
 
-/** An older leader reports no mode, and knows only manual and auto. @param {Pick<Policy, 'name' | 'mode' | 'automation'>} policy @param {import('./types.js').View} view */
-function controls({ name, mode, automation: level }, view) {
-  const modes = mode && name !== 'maintenance_drain' ? ['off', 'shadow', 'manual', 'auto'] : ['manual', 'auto']
+/** An older leader reports no mode, and knows only manual and auto. @param {Pick<Policy, 'name' | 'mode' | 'automation' | 'built_in'>} policy @param {import('./types.js').View} view */
+function controls({ name, mode, automation: level, built_in: isBuiltIn }, view) {
+  const modes = mode && !isBuiltIn ? ['off', 'shadow', 'manual', 'auto'] : ['manual', 'auto']
   return h('p', { class: 'toolbar' }, modeSwitch(`State of ${name}`, modes, mode ?? level?.level ?? '', (to) => setMode(view, name, to)), pageButton('Parameters …', 'policy', name))
 }
 

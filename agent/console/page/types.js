@@ -112,7 +112,8 @@
  * @property {string} changed_at
  * @property {string} made_at
  *
- * @typedef {{code: string, severity: string, message: string, about?: string, remedy?: string, extent?: number, hosts?: string[], cause?: {code: string, about: string}, acknowledged?: Acknowledgement, returned?: Acknowledgement, cooling?: Cooling}} Finding
+ * @typedef {{code: string, severity: string, message: string, about?: string, remedy?: string, extent?: number, hosts?: string[], cause?: {code: string, about: string}, acknowledged?: Acknowledgement, returned?: Acknowledgement, cooling?: Cooling, next_step?: NextStep}} Finding
+ * @typedef {{code: string, message: string, detail: string | null, plan?: string, host?: string, policy?: string, freeze?: string}} NextStep
  * @typedef {{person: string, until: string, comment: string, because?: string}} Acknowledgement
  *
  * @typedef {{zone: string, vms: number, unreachable_hosts?: number, minutes_left?: number, evacuation_minutes?: number, inlet_celsius?: number, limit_celsius?: number, celsius_per_minute?: number}} Cooling

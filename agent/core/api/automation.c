@@ -169,6 +169,7 @@ void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, 
         shipped_differs(r->name, (const char *)r->active->source.data, r->active->source.len);
     json_object_set_new(policy, "automation", level_json(automation_of(list, n, r->name)));
     json_object_set_new(policy, "mode", json_string(mode_of(r, automation_of(list, n, r->name))));
+    json_object_set_new(policy, "built_in", json_boolean(text_is(r->name, ADMIN_DRAIN_POLICY)));
     json_object_set_new(policy, "shipped_differs", json_boolean(differs));
     const json_t *configured = c->step->conf->policy_params;
     JSON_EACH (one, configured)

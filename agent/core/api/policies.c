@@ -2,6 +2,7 @@
  * fares, and what the versions in shadow would have done. Answered by the planner, which runs them.
  */
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/decisions.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
 #include "proto/canon.h"
@@ -75,6 +76,7 @@ static bool is_loading(const struct api_context *c)
 json_t *api_show_policies(const struct api_context *c)
 {
     _cleanup_json_ json_t *duty = leader_status(c->duty);
+    decisions_add(c, duty);
     json_t *list = json_array();
     Skein__PolicyRecord *const *records = NULL;
     size_t n_records = library_records(state_library(c->state), &records);
@@ -97,6 +99,7 @@ int api_show_policy(const struct api_context *c, const struct api_request *r, js
         return err_set(err, ERR_NOT_FOUND, "there is no policy \"%.64s\"; try: skein policy list",
                        r->id);
     _cleanup_json_ json_t *duty = leader_status(c->duty);
+    decisions_add(c, duty);
     *ret = record_json(c, record, duty, true);
     return 0;
 }

@@ -1,5 +1,7 @@
 /* rules.c - lists the placement rules and their states. */
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/decisions.h"
+#include "agent/core/api/next_steps.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -31,6 +33,19 @@ static void put_rule_state(const struct api_context *c, const Skein__Rule *r, js
                                         text_or(state, "message", text_at(state, "no_spare"))));
 }
 
+/* One plan repairs all violated rules, so they share one step. */
+static void add_next_step(const struct api_context *c, json_t *rules)
+{
+    if (json_find_object_by_string(rules, "state", "violated") == NULL)
+        return;
+    _cleanup_json_ json_t *duty = leader_status(c->duty);
+    decisions_add(c, duty);
+    _cleanup_json_ json_t *step = next_step_for_rules(c, json_at(duty, "policies"));
+    JSON_EACH (rule, rules)
+        if (json_path_equals(rule, "state", "violated"))
+            json_object_set(rule, "next_step", step);
+}
+
 json_t *api_show_rules(const struct api_context *c)
 {
     json_t *list = json_array();
@@ -46,5 +61,6 @@ json_t *api_show_rules(const struct api_context *c)
         put_rule_state(c, record, o);
         json_array_append_new(list, o);
     }
+    add_next_step(c, list);
     return json_pack("{s:o}", "rules", list);
 }

@@ -6,8 +6,10 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/bmcs.h"
 #include "agent/core/api/capacity_health.h"
+#include "agent/core/api/decisions.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/api/network_health.h"
+#include "agent/core/api/next_steps.h"
 #include "agent/core/api/policy_conflicts.h"
 #include "agent/core/api/reception_health.h"
 #include "agent/core/api/status_definitions.h"
@@ -364,6 +366,7 @@ static void put_plans(const struct api_context *c, json_t *o, json_t *health)
 static void put_duty(const struct api_context *c, json_t *o, json_t *health)
 {
     json_t *duty = leader_status(c->duty);
+    decisions_add(c, duty);
     JSON_EACH (policy, json_object_get(duty, "policies")) {
         const char *about = text_of(policy, "name"), *name = text_or(policy, "name", "?");
         const char *outcome = text_or(policy, "outcome", "see the log");
@@ -587,6 +590,9 @@ json_t *api_status(const struct api_context *c)
         api_add_bmc_findings(c, health);
         api_add_policy_conflict_findings(c, health);
         put_duty(c, o, health);
+        next_steps_add(c, json_at(o, "policies"), health);
+    } else if (has_no_leader) {
+        next_steps_add_without_leader(c, health);
     }
     json_object_set_new(o, "health", health);
     alarms_triage(c, o);
@@ -603,6 +609,7 @@ json_t *api_merge_status(const struct api_context *c, const json_t *planner, con
     if (planner == NULL) {
         json_object_set_new(own, "idle_reason", json_string(why));
         add_health(json_at(own, "health"), CHECK_PLANNER_SILENT, "", "%s", why);
+        next_steps_add_without_leader(c, json_at(own, "health"));
         alarms_triage(c, own);
         return own;
     }

@@ -8,7 +8,6 @@
 #include "proto/json_read.h"
 
 #define METADATA_FINDINGS_MAX 20
-#define REPAIR_POLICY "enforce_rules"
 
 /* Only the leader receives the VMs of all hosts. A host in standby runs none. */
 static bool knows_all_vms(const struct api_context *c)
@@ -49,21 +48,6 @@ static bool names_unreported_vm(const struct api_context *c, const json_t *rule)
     return false;
 }
 
-static void add_violation(const struct api_context *c, const char *name, const json_t *rule,
-                          const json_t *state, json_t *health)
-{
-    json_t *finding =
-        health_finding(CHECK_RULE_VIOLATED, name,
-                       json_sprintf("must rule %s (%s) is violated: %s", name,
-                                    text_of(rule, "type"), text_of(state, "message")));
-    _cleanup_json_ json_t *leader = leader_status(c->duty);
-    if (json_find_object_by_string(json_at(leader, "policies"), "name", REPAIR_POLICY) == NULL)
-        json_object_set_new(finding, "remedy",
-                            json_string("switch on the policy that repairs rules: skein policy "
-                                        "manual " REPAIR_POLICY));
-    json_array_append_new(health, finding);
-}
-
 static void check_rule(const struct api_context *c, const Skein__Rule *r, bool complete,
                        json_t *health)
 {
@@ -77,7 +61,9 @@ static void check_rule(const struct api_context *c, const Skein__Rule *r, bool c
         api_add_finding(health, CHECK_PLACEMENT_RULE_UNMATCHED, r->name, api_text(err.msg));
     if (json_path_is_true(state, "violated") &&
         strcmp(text_or(rule, "enforcement", "must"), "must") == 0)
-        add_violation(c, r->name, rule, state, health);
+        api_add_finding(health, CHECK_RULE_VIOLATED, r->name,
+                        json_sprintf("must rule %s (%s) is violated: %s", r->name,
+                                     text_of(rule, "type"), text_of(state, "message")));
     if (text_at(state, "no_spare") != NULL)
         api_add_finding(health, CHECK_RULE_BLOCKS_DRAINS, r->name,
                         json_sprintf("must rule %s: %s", r->name, text_of(state, "no_spare")));

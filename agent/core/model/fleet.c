@@ -170,20 +170,27 @@ static json_t *active_list(const struct state *state)
     return list;
 }
 
-bool fleet_reserve_may_sleep(const struct state *state, const struct node_conf *conf)
+static bool policy_lets_reserve_sleep(const Skein__PolicyRecord *r, const struct node_conf *conf)
 {
-    const Skein__PolicyRecord *r =
-        state != NULL ? library_find(state_library(state), SLEEPING_RESERVE_POLICY) : NULL;
-    if (r == NULL || r->active == NULL || r->switched_to != NULL)
+    if (r->active == NULL || r->switched_to != NULL)
         return false;
     _cleanup_json_ json_t *stored = NULL;
     settings_read((const char *)r->active->source.data, r->active->source.len, &stored, NULL,
                   &(struct err){0});
     if (json_object_get(stored, "reserve") != NULL)
         return sleeping_reserve_is_requested(stored);
-    const json_t *configured =
-        json_find_object_by_string(conf->policy_params, "name", SLEEPING_RESERVE_POLICY);
+    const json_t *configured = json_find_object_by_string(conf->policy_params, "name", r->name);
     return sleeping_reserve_is_requested(json_object_get(configured, "params"));
+}
+
+bool fleet_reserve_may_sleep(const struct state *state, const struct node_conf *conf)
+{
+    Skein__PolicyRecord *const *records = NULL;
+    size_t n = state != NULL ? library_records(state_library(state), &records) : 0;
+    for (size_t i = 0; i < n; i++)
+        if (policy_lets_reserve_sleep(records[i], conf))
+            return true;
+    return false;
 }
 
 static json_t *limits_part(const struct view *view, const struct node_conf *conf)

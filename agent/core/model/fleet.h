@@ -57,7 +57,7 @@ void fleet_add_alerts(struct fleet_model *fleet, const struct state *state, cons
 void fleet_list_manager_rules(json_t *rules, const struct view *view,
                               const struct text_index *carried);
 
-/* Returns true if the active night_consolidation has reserve=standby. state may be NULL. */
+/* Returns true if an active policy has reserve=standby. state may be NULL. */
 bool fleet_reserve_may_sleep(const struct state *state, const struct node_conf *conf);
 
 #endif

@@ -124,8 +124,7 @@ int sleeping_voter_check_wake_path(const struct departures *d, const char *host,
 int sleeping_voter_check_may_stay(const struct departures *d, const char *host, struct err *err)
 {
     if (!fleet_reserve_may_sleep(d->state, d->step->conf))
-        return err_set(err, ERR_CONFLICT,
-                       SLEEPING_RESERVE_POLICY " is off, or lacks reserve=standby");
+        return err_set(err, ERR_CONFLICT, "no active policy has reserve=standby");
     if (check_no_planned_work(d, host, err) < 0)
         return -(int)err->code;
     return sleeping_voter_check_wake_path(d, host, err);

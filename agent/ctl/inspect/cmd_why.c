@@ -5,6 +5,8 @@
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/policy/policy_values.h"
+#include "planner/core/plan/decision.h"
 #include "proto/base/format.h"
 
 #define REASONS_MAX 9   /* the output has ten lines, including the suggested command */
@@ -56,10 +58,93 @@ static void suggest_from(struct why *w, const char *remedy)
     why_suggest_command(w, line);
 }
 
+void why_note_code(struct why *w, const char *code, const char *policy)
+{
+    _cleanup_json_ json_t *entry = json_pack("{s:s, s:s?}", "code", code, "policy", policy);
+    JSON_EACH (known, w->codes)
+        if (json_equal(known, entry))
+            return;
+    if (entry != NULL)
+        json_array_append(w->codes, entry);
+}
+
+void why_add_step(struct why *w, const json_t *step)
+{
+    const char *detail = text_at(step, "detail");
+    why_add_line(w, "%s%s%s", text_of(step, "message"), detail != NULL ? " " : "",
+                 or_empty(detail));
+    why_note_code(w, text_at(step, "code"), text_at(step, "policy"));
+    if (text_at(step, "command") != NULL)
+        why_suggest_command(w, text_at(step, "command"));
+}
+
+/* A leader older than 0.7.0 reports only the outcome, and the plan in its status. */
+static const char *describe_decision(struct why *w, const json_t *run)
+{
+    const char *name = text_at(run, "name");
+    const json_t *plan = json_find_object_by_string(json_at(w->status, "waiting"), "policy", name);
+    why_note_code(w, text_at(run, "decision.code"), name);
+    if (text_at(run, "decision.command") != NULL)
+        why_suggest_command(w, text_at(run, "decision.command"));
+    else if (json_at(run, "decision") == NULL && plan != NULL)
+        why_suggest_command(w, SHELL("skein plan approve %s", text_of(plan, "id")));
+    return text_or(run, "decision.message", text_or(run, "outcome", "not evaluated yet"));
+}
+
+static bool policy_is_on(const json_t *policy)
+{
+    return json_is_object(json_at(policy, "run"));
+}
+
+void why_add_decision(struct why *w, const json_t *policy)
+{
+    why_add_line(w, "Policy %s (%s): %s", text_of(policy, "name"), text_or(policy, "mode", "on"),
+                 describe_decision(w, json_at(policy, "run")));
+}
+
+bool why_policy_serves(const struct why *w, json_t *policy, const char *purpose)
+{
+    if (!policy_is_on(policy))
+        return false;
+    if (json_at(policy, "run.health.decision") != NULL)
+        return json_path_equals(policy, "run.decision.purpose", purpose);
+    /* The policy has not answered, or the leader is older than 0.7.0. */
+    if (text_at(policy, "goal") == NULL) {
+        _cleanup_json_ json_t *list = json_pack("[O]", policy);
+        policy_values_add(w->cli, list);
+    }
+    return json_path_equals(policy, "purpose", purpose);
+}
+
+bool why_add_decisions(struct why *w, const char *purpose)
+{
+    bool is_any_on = false;
+    JSON_EACH (policy, json_at(w->policies, "policies")) {
+        if (!why_policy_serves(w, policy, purpose))
+            continue;
+        why_add_decision(w, policy);
+        is_any_on = true;
+    }
+    return is_any_on;
+}
+
+const json_t *why_find_step(const struct why *w, const char *host)
+{
+    JSON_EACH (finding, json_at(w->status, "health")) {
+        if (json_at(finding, "next_step") == NULL ||
+            json_path_equals(finding, "code", "SKEIN_RULE_VIOLATED"))
+            continue;
+        if (json_path_equals(finding, "about", host) ||
+            json_list_contains(json_at(finding, "hosts"), host))
+            return json_at(finding, "next_step");
+    }
+    return NULL;
+}
+
 void why_add_findings(struct why *w, const char *about)
 {
     size_t n = 0;
-    /* Prefer the remedy of SKEIN_HOST_LOST, which is the only one that restarts the VMs. */
+    /* A leader older than 0.7.0 names no next step. Only this remedy restarts the VMs. */
     JSON_EACH (finding, json_at(w->status, "health"))
         if (json_path_equals(finding, "about", about) &&
             json_path_equals(finding, "code", "SKEIN_HOST_LOST"))
@@ -107,11 +192,6 @@ bool why_add_line_if_frozen_or_paused(struct why *w)
         why_suggest_command(w, "skein policy resume");
     }
     return freeze != NULL || paused != NULL;
-}
-
-bool why_policy_is_on(const json_t *policy)
-{
-    return json_is_object(json_at(policy, "run"));
 }
 
 json_t *why_find_last_event(const struct why *w, const char *key, const char *id, const char *event)
@@ -180,22 +260,10 @@ static int why_plan(struct why *w, const char *word, struct err *err)
     return 0;
 }
 
-/* Prints the policy's plan that awaits approval, and returns false if there is none. */
-static bool say_waiting_plan(struct why *w, const char *policy)
-{
-    const json_t *plan =
-        json_find_object_by_string(json_at(w->status, "waiting"), "policy", policy);
-    if (plan == NULL)
-        return false;
-    why_add_line(w, "Plan %s waits for approval: %s", text_of(plan, "id"), text_of(plan, "reason"));
-    why_suggest_command(w, SHELL("skein plan approve %s", text_of(plan, "id")));
-    return true;
-}
-
 static void why_policy(struct why *w, const json_t *policy)
 {
     const char *name = text_of(policy, "name"), *mode = text_or(policy, "mode", "on");
-    const json_t *run = json_at(policy, why_policy_is_on(policy) ? "run" : "shadow_run");
+    const json_t *run = json_at(policy, policy_is_on(policy) ? "run" : "shadow_run");
     const char *reason = text_of(policy, "switched.reason");
     if (text_at(policy, "switched.person") != NULL)
         why_add_line(w, "Policy %s is %s, set by %s at %s%s%s", name, mode,
@@ -207,19 +275,37 @@ static void why_policy(struct why *w, const json_t *policy)
         why_suggest_command(w, SHELL("skein policy manual %s", name));
     why_add_line_if_frozen_or_paused(w);
     why_add_findings(w, name);
-    if (!say_waiting_plan(w, name) && (strcmp(mode, "off") != 0 || text_at(run, "outcome") != NULL))
-        why_add_line(w, "Last evaluation: %s", text_or(run, "outcome", "none yet"));
+    if (strcmp(mode, "off") != 0 || text_at(run, "outcome") != NULL)
+        why_add_line(w, "Last evaluation: %s", describe_decision(w, run));
+    if (json_path_equals(run, "decision.code",
+                         decision_code_to_string(DECISION_OUTSIDE_SCHEDULE)) &&
+        text_at(run, "decision.window_opens_at") != NULL)
+        why_add_line(w, "Its next window opens at %.19sZ.",
+                     text_at(run, "decision.window_opens_at"));
     if (json_path_equals(policy, "state", "resting"))
         why_add_line(w, "It is evaluated only while it is needed, for example by a drain.");
     say_refusals(w, json_at(run, "refused"));
     why_suggest_command(w, SHELL("skein policy show %s", name));
 }
 
+/* step is NULL if the leader is older than 0.7.0. */
+static void say_repair(struct why *w, const json_t *step)
+{
+    json_t *policies = json_at(w->policies, "policies");
+    if (step != NULL) {
+        const json_t *policy =
+            json_find_object_by_string(policies, "name", text_at(step, "policy"));
+        why_add_step(w, step);
+        say_refusals(w, json_at(policy, "run.refused"));
+    } else if (!why_add_line_if_frozen_or_paused(w) && !why_add_decisions(w, PURPOSE_RULES)) {
+        why_add_line(w, "Nothing repairs the rule, because no such policy is on.");
+        why_suggest_command(w, "skein policy manual enforce_rules");
+    }
+}
+
 static void why_rule(struct why *w, const json_t *rule)
 {
     const char *name = text_of(rule, "name"), *state = text_or(rule, "state", "unknown");
-    const json_t *repair =
-        json_find_object_by_string(json_at(w->policies, "policies"), "name", "enforce_rules");
     if (strcmp(state, "off") == 0) {
         why_add_line(w, "Rule %s was switched off by %s until %s.", name, text_of(rule, "person"),
                      text_or(rule, "until", "further notice"));
@@ -229,17 +315,8 @@ static void why_rule(struct why *w, const json_t *rule)
     why_add_line(w, "Rule %s (%s, %s): %s%s%s", name, text_of(rule, "mode"),
                  text_of(rule, "rule.type"), state, text_at(rule, "message") != NULL ? ": " : "",
                  text_of(rule, "message"));
-    if (strcmp(state, "violated") == 0 && !why_add_line_if_frozen_or_paused(w) &&
-        !say_waiting_plan(w, "enforce_rules")) {
-        if (why_policy_is_on(repair)) {
-            why_add_line(w, "Policy enforce_rules: %s",
-                         text_or(repair, "run.outcome", "not evaluated yet"));
-            say_refusals(w, json_at(repair, "run.refused"));
-        } else {
-            why_add_line(w, "Nothing repairs the rule, because policy enforce_rules is not on.");
-            why_suggest_command(w, "skein policy manual enforce_rules");
-        }
-    }
+    if (strcmp(state, "violated") == 0)
+        say_repair(w, json_at(rule, "next_step"));
     why_suggest_command(w, SHELL("skein rule show %s", name));
 }
 
@@ -284,6 +361,8 @@ static void why_health_code(struct why *w, const char *code)
         if (json_path_equals(finding, "code", code) && n++ < FINDINGS_SHOWN)
             why_add_line(w, "%s", text_of(finding, "message"));
     why_add_line(w, "Remedy: %s", text_of(first, "remedy"));
+    if (json_at(first, "next_step") != NULL)
+        why_add_step(w, json_at(first, "next_step"));
 }
 
 /* Explains a policy, rule or plan. On entry, `err` holds the error of the host and VM lookup. */
@@ -356,6 +435,7 @@ static void why_done(struct why *w)
     json_decref(w->status);
     json_decref(w->policies);
     json_decref(w->lines);
+    json_decref(w->codes);
     free(w->command);
 }
 
@@ -375,7 +455,7 @@ CLI_PLAIN_COMMAND(
              "  skein why hv3\n"
              "  skein why night_consolidation\n"))
 {
-    _cleanup_(why_done) struct why w = {.cli = cli, .lines = json_array()};
+    _cleanup_(why_done) struct why w = {.cli = cli, .lines = json_array(), .codes = json_array()};
     int rc = explain(&w, err);
     /* "why vm db1" means "why vm/db1", unless a VM has the name "vm". */
     _cleanup_(freep) char *joined =
@@ -386,13 +466,14 @@ CLI_PLAIN_COMMAND(
         qualified.operands = &joined;
         qualified.n_operands = 1;
         why_done(&w);
-        w = (struct why){.cli = &qualified, .lines = json_array()};
+        w = (struct why){.cli = &qualified, .lines = json_array(), .codes = json_array()};
         rc = explain(&w, err);
         w.cli = cli;
     }
     if (rc < 0)
         return cli_failed(err);
-    _cleanup_json_ json_t *doc = json_pack("{s:O, s:s?}", "reasons", w.lines, "command", w.command);
+    _cleanup_json_ json_t *doc =
+        json_pack("{s:O, s:O, s:s?}", "reasons", w.lines, "codes", w.codes, "command", w.command);
     if (cli->format == CLI_JSON) {
         cli_print_json(doc);
         return 0;

@@ -1,11 +1,10 @@
 /* why_host.c - explains a host's state, and why a running host is not in standby. */
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/inspect/why.h"
-#include "agent/ctl/policy/policy_values.h"
+#include "planner/core/plan/decision.h"
 #include "planner/core/wake.h"
 
 #define BLOCKED_NAMED 3 /* maximum number of VMs named as blocking a drain */
-#define RELIEF_POLICY "thermal_relief"
 #define DAY_MS 86400000
 
 static void say_order(struct why *w, const char *name, const json_t *order)
@@ -135,12 +134,9 @@ static void say_delay(struct why *w, const struct model *m, const struct model_h
         say_held_vm(w, "The host cannot be emptied, because", held);
 }
 
-static bool saves_power(const json_t *policy)
+static enum decision_code decision_of(const json_t *policy)
 {
-    if (!why_policy_is_on(policy))
-        return false;
-    return json_path_equals(policy, "goal", "consolidate") ||
-           json_at(policy, "run.health.kept_awake") != NULL;
+    return decision_parse_code(text_at(policy, "run.decision.code"));
 }
 
 /* Prints why no policy puts the host into standby. */
@@ -148,12 +144,10 @@ static void say_power_policies(struct why *w, const struct model *m, const struc
 {
     json_t *policies = json_at(w->policies, "policies");
     int n = 0;
-    policy_values_add(w->cli, policies);
     JSON_EACH (policy, policies) {
-        if (!saves_power(policy))
+        if (!why_policy_serves(w, policy, PURPOSE_POWER))
             continue;
-        const char *outcome = text_or(policy, "run.outcome", "not evaluated yet");
-        const char *start = text_at(policy, "run.health.params.from");
+        const char *opens_at = text_at(policy, "run.decision.window_opens_at");
         const json_t *refusal =
             json_find_object_by_string(json_at(policy, "run.refused"), "host", host->name);
         const json_t *wish = json_object_get(json_at(policy, "run.health.kept_awake"), host->name);
@@ -162,14 +156,12 @@ static void say_power_policies(struct why *w, const struct model *m, const struc
                          text_of(wish, "reason")[0] != '\0' ? ": " : ".", text_of(wish, "reason"));
             return;
         }
-        if (strstr(outcome, "outside its window") != NULL && start != NULL &&
-            json_path_equals(policy, "run.health.params.windows", ""))
-            why_add_line(w, "The host stays awake until the next night of %s starts, at %s %s.",
-                         text_of(policy, "name"), start, text_of(policy, "run.health.params.zone"));
+        if (decision_of(policy) == DECISION_OUTSIDE_SCHEDULE && opens_at != NULL)
+            why_add_line(w, "The host stays awake until the next window of %s opens, at %.19sZ.",
+                         text_of(policy, "name"), opens_at);
         if (n++ == 0)
             say_delay(w, m, host);
-        why_add_line(w, "Policy %s (%s): %s", text_of(policy, "name"), text_of(policy, "mode"),
-                     outcome);
+        why_add_decision(w, policy);
         if (refusal != NULL && text_at(refusal, "vm") == NULL)
             why_add_refusal(w, host->name, refusal);
     }
@@ -194,46 +186,61 @@ static bool say_heat(struct why *w, const char *name, const json_t *host)
     return text_is(state, "overheating") || text_is(state, "failing");
 }
 
-/* Prints what the relief of a hot host is waiting for. */
-static void say_relief(struct why *w, const char *name)
+/* Prints the VM of a hot host that is the first to become free to move. */
+static void say_first_released_vm(struct why *w, const char *name)
 {
-    const json_t *policy =
-        json_find_object_by_string(json_at(w->policies, "policies"), "name", RELIEF_POLICY);
-    if (why_add_line_if_frozen_or_paused(w))
-        return;
-    if (!why_policy_is_on(policy)) {
-        why_add_line(w, "Policy " RELIEF_POLICY " is not on.");
-        why_suggest_command(w, "skein policy auto " RELIEF_POLICY);
-        return;
-    }
     _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(w->cli);
     int host = m != NULL ? model_find_host(m, name) : MODEL_NONE;
-    struct held_vm held = {0};
-    if (host != MODEL_NONE)
-        held = find_held_vm(w, m, &m->hosts[host], FIRST_RELEASED);
-    const json_t *plan =
-        json_find_object_by_string(json_at(w->status, "waiting"), "policy", RELIEF_POLICY);
-    if (plan != NULL)
-        why_suggest_command(w, SHELL("skein plan approve %s", text_of(plan, "id")));
-    else if (held.vm != NULL)
+    if (host == MODEL_NONE)
+        return;
+    struct held_vm held = find_held_vm(w, m, &m->hosts[host], FIRST_RELEASED);
+    if (held.vm != NULL)
         say_held_vm(w, "Its VM", held);
-    why_add_line(w, "Policy " RELIEF_POLICY ": %s",
-                 text_or(policy, "run.outcome", "not evaluated yet"));
 }
 
-/* Returns true if the CPU is above the limit that a user has set for the relief policy. */
-static bool say_above_policy_limit(struct why *w, const char *name, const json_t *host)
+static bool is_held_back(const char *text)
 {
-    const json_t *policy =
-        json_find_object_by_string(json_at(w->policies, "policies"), "name", RELIEF_POLICY);
-    milli limit = milli_at(policy, "run.health.params.limit");
-    milli celsius = milli_at(host, "temperature.cpu_celsius");
-    if (limit <= 0 || celsius < limit)
-        return false;
-    why_add_line(w,
-                 "%s is too hot: its CPU is at %s C, and the limit of " RELIEF_POLICY " is %s C.",
-                 name, MILLI_TEXT(celsius), MILLI_TEXT(limit));
-    return true;
+    enum decision_code code = decision_parse_code(text);
+    return code == DECISION_BLOCKED || code == DECISION_COOLDOWN;
+}
+
+/* Prints each policy that finds the host too hot by its own limit. Returns false if none does. */
+static bool say_policy_limits(struct why *w, const char *name)
+{
+    bool is_named = false;
+    JSON_EACH (policy, json_at(w->policies, "policies")) {
+        if (!json_list_contains(json_at(policy, "run.decision.hosts"), name))
+            continue;
+        why_add_line(w, "Policy %s wants VMs to leave %s: %s", text_of(policy, "name"), name,
+                     text_of(policy, "run.decision.trigger"));
+        if (!is_named)
+            why_add_line_if_frozen_or_paused(w);
+        if (is_held_back(text_at(policy, "run.decision.code")))
+            say_first_released_vm(w, name);
+        why_add_decision(w, policy);
+        is_named = true;
+    }
+    return is_named;
+}
+
+/* Prints what is being done about a hot or failed host. */
+static void say_next_step(struct why *w, const char *name, bool needs_relief)
+{
+    const json_t *step = why_find_step(w, name);
+    if (step != NULL) {
+        if (is_held_back(text_at(step, "code")))
+            say_first_released_vm(w, name);
+        why_add_step(w, step);
+        return;
+    }
+    if (say_policy_limits(w, name) || !needs_relief)
+        return;
+
+    /* The leader is older than 0.7.0, or regards the heat as routine. */
+    if (!why_add_line_if_frozen_or_paused(w) && !why_add_decisions(w, PURPOSE_HEAT)) {
+        why_add_line(w, "No policy that relieves hot hosts is on.");
+        why_suggest_command(w, "skein policy auto thermal_relief");
+    }
 }
 
 static void say_awake(struct why *w, const char *name)
@@ -277,13 +284,11 @@ static void say_standby(struct why *w, const char *name)
         return;
     }
     why_add_line(w, "%s is in standby until the cluster needs it.", name);
-    policy_values_add(w->cli, policies);
     JSON_EACH (policy, policies) {
-        const json_t *params = json_at(policy, "run.health.params");
-        if (saves_power(policy) && json_path_is_true(params, "wake_all") &&
-            json_path_equals(params, "windows", ""))
-            why_add_line(w, "Policy %s wakes all hosts before its night ends, at %s %s.",
-                         text_of(policy, "name"), text_of(params, "to"), text_of(params, "zone"));
+        const char *ends_at = text_at(policy, "run.decision.window_ends_at");
+        if (json_path_is_true(policy, "run.decision.wakes_all") && ends_at != NULL)
+            why_add_line(w, "Policy %s wakes all hosts before its window ends, at %.19sZ.",
+                         text_of(policy, "name"), ends_at);
     }
 }
 
@@ -318,8 +323,7 @@ int why_explain_host(struct why *w, const char *name, struct err *err)
     why_format_host_load(host, load);
     if (is_offline)
         why_add_line(w, "%s is offline.", name);
-    else if ((is_hot || say_above_policy_limit(w, name, host)) && vms > 0)
-        say_relief(w, name);
+    say_next_step(w, name, is_hot && vms > 0);
     why_add_findings(w, name);
     if (json_path_equals(order, "state", "up"))
         say_away(w, order);

@@ -3,6 +3,7 @@
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/core/model/storage_rule.h"
+#include "planner/core/plan/decision.h"
 
 #define HOSTS_NAMED 2 /* maximum number of hosts whose refusal is shown */
 
@@ -51,6 +52,9 @@ static void say_outage(struct why *w, const struct subject *s)
     else if (text_at(vm, "obstacle.reason") != NULL)
         why_add_line(w, "High availability does not restart it, because %s.",
                      text_at(vm, "obstacle.reason"));
+    const json_t *step = why_find_step(w, text_of(s->vm, "host"));
+    if (text_at(step, "command") != NULL)
+        why_suggest_command(w, text_at(step, "command"));
     why_add_findings(w, text_of(s->vm, "host"));
     why_suggest_command(w, "skein ha status");
 }
@@ -94,10 +98,10 @@ static bool say_plan(struct why *w, const struct subject *s)
             const json_t *action = action_in(doc, s->uuid);
             if (action == NULL)
                 continue;
-            const char *reason = text_or(action, "reason", text_of(plan, "reason"));
-            /* This reason of an action explains nothing, so show the plan's reason instead. */
-            if (strstr(reason, "is the requested destination") != NULL)
-                reason = text_or(plan, "reason", reason);
+            /* Only a policy gives each action its own reason. */
+            const char *reason = text_of(plan, "reason");
+            if (text_of(doc, "body.policy.name")[0] != '\0')
+                reason = text_or(action, "reason", reason);
             why_add_line(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
                          text_to(action, "?"), reason);
             if (json_path_is_true(doc, "gate.open") && text_at(doc, "gate.message") != NULL)
@@ -218,11 +222,9 @@ static int say_return(struct why *w, struct subject s, const json_t *home, struc
     return MIN(possible, 0);
 }
 
-/* Returns true if a policy's outcome means that the policy has nothing to do. */
-static bool is_idle(const char *outcome)
+static bool is_idle(enum decision_code code)
 {
-    return starts_with(outcome, "not triggered") || strstr(outcome, "every rule holds") != NULL ||
-           strstr(outcome, "there are no rules") != NULL;
+    return code == DECISION_NOT_NEEDED || code == DECISION_OUTSIDE_SCHEDULE;
 }
 
 /* Shows this VM's cooldown, because a policy's outcome may refer to the cooldowns of other VMs. */
@@ -256,8 +258,13 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
     for (int idle = 0, said = 0; idle < 2; idle++) {
         JSON_EACH (item, json_at(doc, "policies")) {
             const char *outcome = text_of(item, "outcome"), *name = text_of(item, "name");
-            if (is_idle(outcome) != idle || strstr(outcome, "other VMs cannot move") == outcome)
+            enum decision_code code = decision_parse_code(text_at(item, "code"));
+            if (is_idle(code) != idle)
                 continue;
+            /* What holds back other VMs does not explain this one. */
+            if (json_path_is_true(item, "about_other_vms") && code != DECISION_PROPOSED)
+                continue;
+            why_note_code(w, text_of(item, "code"), name);
             if (said++ == 0 && idle)
                 why_add_line(w, "It stays there because no policy has a reason to act:");
             if (text_at(item, "to") != NULL)
@@ -265,7 +272,7 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
                              outcome);
             else
                 why_add_line(w, "Policy %s: %s", name, outcome);
-            if (text_at(item, "to") == NULL && strcasestr(outcome, "cooldown") != NULL)
+            if (code == DECISION_COOLDOWN)
                 names_cooldown = true;
         }
     }

@@ -22,7 +22,6 @@
 #include "proto/canon.h"
 
 #define SUSPEND_MAX_S (365 * 86400)
-#define REPAIR_POLICY "enforce_rules"
 #define CHECK_MS 3000 /* until the leader has checked a changed rule */
 
 /* ---- list ---- */
@@ -103,16 +102,6 @@ static CLI_PLAIN_COMMAND(cmd_rule_show,
 
 static const struct wait_loop check_loop = {.limit = CHECK_MS, .interval = WAIT_SHORT_INTERVAL_MS};
 
-static const json_t *find_repair_plan(const json_t *status)
-{
-    return json_find_object_by_string(json_at(status, "waiting"), "policy", REPAIR_POLICY);
-}
-
-static bool has_repair_plan(const json_t *status, const void *name)
-{
-    return strstr(text_of(find_repair_plan(status), "reason"), name) != NULL;
-}
-
 static const json_t *find_rule(const json_t *doc, const char *name)
 {
     return json_find_object_by_string(json_at(doc, "rules"), "name", name);
@@ -123,20 +112,46 @@ static bool is_rule_checked(const json_t *doc, const void *name)
     return !json_path_equals(find_rule(doc, name), "state", "unknown");
 }
 
+struct violation {
+    const struct cli *cli;
+    const char *rule;
+};
+
+/* Returns true if the user can act on the rule's next step at once. */
+static bool has_repair_command(const json_t *step, const struct violation *v)
+{
+    if (json_path_equals(step, "code", "NO_POLICY"))
+        return true;
+    if (!json_path_equals(step, "code", "AWAITING_APPROVAL"))
+        return false;
+    /* A plan that was already waiting may be for other rules. */
+    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", text_of(step, "plan"));
+    _cleanup_json_ json_t *plan = fetch_optional(v->cli, path);
+    const json_t *change =
+        json_find_object_by_string(json_at(plan, "body.predicted.rules"), "rule", v->rule);
+    return list_has_word("repairs improves", ' ', text_or(change, "effect", "none"));
+}
+
+static bool is_repair_decided(const json_t *doc, const void *violation)
+{
+    const struct violation *v = violation;
+    const json_t *step = json_at(find_rule(doc, v->rule), "next_step");
+    /* No policy can plan now, its plan needs no user, or the leader is older than 0.7.0. */
+    if (text_at(step, "policy") == NULL || json_path_equals(step, "code", "PLAN_APPROVED"))
+        return true;
+    return has_repair_command(step, v);
+}
+
 /* Returns the command that leads to the repair of a violated rule. The caller frees it. */
 static char *repair_command(const struct cli *cli, const char *name)
 {
-    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/policies");
-    const json_t *policy =
-        json_find_object_by_string(json_at(doc, "policies"), "name", REPAIR_POLICY);
-    bool is_manual = json_path_equals(policy, "mode", "manual");
-    if (!is_manual && !json_path_equals(policy, "mode", "auto"))
-        return xstrdup("skein policy manual " REPAIR_POLICY);
-    _cleanup_json_ json_t *status = NULL;
+    const struct violation violation = {cli, name};
+    _cleanup_json_ json_t *doc = NULL;
     struct err ignored;
-    if (is_manual && wait_for_response(check_loop, cli, "/v1/status", has_repair_plan, name,
-                                       &status, &ignored) == 0)
-        return xstrdup(SHELL("skein plan approve %s", text_of(find_repair_plan(status), "id")));
+    wait_for_response(check_loop, cli, "/v1/rules", is_repair_decided, &violation, &doc, &ignored);
+    const json_t *step = json_at(find_rule(doc, name), "next_step");
+    if (has_repair_command(step, &violation))
+        return xstrdup(text_of(step, "command"));
     return xstrdup(SHELL("skein why rule/%s", name));
 }
 

@@ -65,6 +65,7 @@ struct policy_version {
     char digest[HASH_HEX_SIZE];
     char class[16]; /* of its plans */
     bool empties_draining_hosts;
+    bool consolidates; /* that is its goal */
 };
 
 void policy_version_done(struct policy_version *v);

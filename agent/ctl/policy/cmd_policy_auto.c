@@ -5,6 +5,7 @@
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
+#include "agent/ctl/policy/policy_values.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -193,7 +194,9 @@ static void print_level(const json_t *command, const json_t *orders)
 
 static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
 {
-    if (strcmp(policy, "night_consolidation") != 0 && strcmp(policy, "consolidation") != 0)
+    _cleanup_json_ json_t *list = json_pack("[{s:s}]", "name", policy);
+    policy_values_add(cli, list);
+    if (!policy_consolidates(json_array_get(list, 0)))
         return;
     _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(cli);
     _cleanup_(freep) char *why = m != NULL ? standby_explain_why_no_host_qualifies(m) : NULL;

@@ -235,6 +235,7 @@ static int check_version(const char *what, struct policy_version *v, struct err 
         return rc;
     v->name = xstrdup(text_of(r.manifest, "name"));
     snprintf(v->class, sizeof v->class, "%s", text_of(r.manifest, "class"));
+    v->consolidates = json_path_equals(r.manifest, "goal", "consolidate");
     v->empties_draining_hosts = json_path_is_true(r.manifest, "empties_draining_hosts");
     settings_digest(v->source, v->len, v->digest);
     return 0;
@@ -271,8 +272,7 @@ static void warn_of_unused_params(const struct policy_version *v)
 {
     static const char *const replaced[] = {"from", "to", "days"};
     _cleanup_json_ json_t *params = NULL;
-    if (strcmp(v->name, "night_consolidation") != 0 ||
-        settings_read(v->source, v->len, &params, NULL, &(struct err){0}) < 0)
+    if (!v->consolidates || settings_read(v->source, v->len, &params, NULL, &(struct err){0}) < 0)
         return;
     for (size_t i = 0; i < ARRAY_SIZE(replaced); i++)
         if (text_of(params, "windows")[0] != '\0' && json_at(params, replaced[i]) != NULL)

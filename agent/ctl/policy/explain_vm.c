@@ -3,6 +3,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/model.h"
 #include "planner/core/model/settings.h"
+#include "planner/core/plan/decision.h"
 #include "proto/base/suggest.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -111,23 +112,40 @@ static bool refuses_only_others(const json_t *body, const json_t *vm)
     return others;
 }
 
-static void set_outcome(json_t *policy, const json_t *body, const json_t *vm)
+/* Returns the code of the policy's decision about this VM. */
+static const char *find_code(const struct worker_result *r, const json_t *vm)
 {
-    const json_t *action = action_of(body, vm), *refusal = refusal_of(body, vm);
+    const json_t *refusal = refusal_of(r->body, vm);
+    if (action_of(r->body, vm) != NULL || refusal == NULL)
+        return text_of(r->health, "decision.code");
+    enum decision_code code = decision_parse_code(text_at(refusal, "code"));
+    bool is_specific = code == DECISION_COOLDOWN || code == DECISION_NO_GAIN;
+    return decision_code_to_string(is_specific ? code : DECISION_BLOCKED);
+}
+
+static void set_outcome(json_t *policy, const struct worker_result *r, const json_t *vm)
+{
+    const json_t *body = r->body, *action = action_of(body, vm), *refusal = refusal_of(body, vm);
     const char *reason = text_or(body, "reason", "");
+    bool is_about_others = false;
     json_t *outcome;
-    if (action != NULL)
+    if (action != NULL) {
         outcome = json_string(text_or(action, "reason", ""));
-    else if (refusal != NULL)
+    } else if (refusal != NULL) {
         outcome =
             json_sprintf("%s: %s", text_or(refusal, "code", "?"), text_or(refusal, "message", ""));
-    else if (json_array_size(json_object_get(body, "steps")) > 0)
+    } else if (json_array_size(json_object_get(body, "steps")) > 0) {
         outcome = json_sprintf("other VMs move: %s", reason);
-    else if (refuses_only_others(body, vm))
+        is_about_others = true;
+    } else if (refuses_only_others(body, vm)) {
         outcome = json_sprintf("other VMs cannot move: %s", reason);
-    else
+        is_about_others = true;
+    } else {
         outcome = json_string(reason);
+    }
     json_object_set_new(policy, "outcome", outcome);
+    json_put_string(policy, "code", find_code(r, vm));
+    json_put_flag(policy, "about_other_vms", is_about_others);
     json_object_set_new(policy, "to",
                         action != NULL ? json_string(text_to(action, "?")) : json_null());
 }
@@ -149,10 +167,12 @@ static int ask(const struct explain_vm *x, const struct explained_policy *p, con
         return rc;
     *ret_policy =
         json_pack("{s:s, s:s}", "name", text_or(r.manifest, "name", p->name), "digest", digest);
-    if (rc < 0)
+    if (rc < 0) {
         json_object_set_new(*ret_policy, "outcome", json_sprintf("fails: %s", err->msg));
-    else
-        set_outcome(*ret_policy, r.body, doc);
+        json_put_string(*ret_policy, "code", decision_code_to_string(DECISION_FAILED));
+    } else {
+        set_outcome(*ret_policy, &r, doc);
+    }
     *ret_pairs = json_incref(r.pairs);
     return 0;
 }

@@ -2,6 +2,7 @@
 
 #include "agent/ctl/policy/order_limits.h"
 #include "planner/core/model/shipped.h"
+#include "planner/core/plan/decision.h"
 #include "planner/worker/worker.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -21,6 +22,7 @@ static void add_values(json_t *policy, const char *name, const json_t *record)
     if (req.policy == NULL || worker_run(&req, &r, &err) < 0)
         return;
     json_object_set(policy, "goal", json_object_get(r.manifest, "goal"));
+    json_object_set_new(policy, "purpose", json_pack("s?", decision_find_purpose(r.manifest)));
     json_t *values = json_object();
     JSON_EACH_MEMBER (key, declared, json_object_get(r.manifest, "parameters"))
         json_object_set(values, key, json_object_get(declared, "default"));
@@ -38,6 +40,13 @@ void policy_values_add(const struct cli *cli, json_t *policies)
         if (order_limits_record(cli, name, &record, &err) == 0)
             add_values(policy, name, record);
     }
+}
+
+bool policy_consolidates(const json_t *policy)
+{
+    if (text_at(policy, "goal") == NULL) /* its source could not be loaded here */
+        return json_path_equals(policy, "run.decision.purpose", PURPOSE_POWER);
+    return json_path_equals(policy, "goal", "consolidate");
 }
 
 void policy_values_print(const json_t *policy)

@@ -8,8 +8,12 @@
 
 /* Adds "values" to each policy of GET /v1/policies: the declared defaults, overridden by the
  * leader's policies.params, overridden by the parameters stored with the version. A policy whose
- * source cannot be fetched or loaded gets no "values". */
+ * source cannot be fetched or loaded gets no "values". Also adds the declared "goal" and "purpose".
+ */
 void policy_values_add(const struct cli *cli, json_t *policies);
+
+/* Returns true if the policy has the goal consolidate. Call policy_values_add() first. */
+bool policy_consolidates(const json_t *policy);
 
 /* Prints one line with these values. */
 void policy_values_print(const json_t *policy);

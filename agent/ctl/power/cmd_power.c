@@ -7,6 +7,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/policy/policy_values.h"
 #include "agent/ctl/power/commands.h"
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/show/table.h"
@@ -24,12 +25,13 @@ static int fetch_policies(const struct cli *cli, json_t **ret, struct err *err)
     if (cli_get(cli, "/v1/policies", &doc, err) < 0)
         return -(int)err->code;
     *ret = json_object();
+    policy_values_add(cli, json_at(doc, "policies"));
     JSON_EACH (policy, json_at(doc, "policies")) {
-        const char *name = text_of(policy, "name"), *mode = text_of(policy, "mode");
-        if ((strcmp(name, POWER_POLICY) == 0 || strcmp(name, "consolidation") == 0) &&
-            text_at(policy, "active.digest") != NULL && strcmp(mode, "off") != 0 &&
-            strcmp(mode, "shadow") != 0)
-            json_put_string(*ret, name, mode);
+        const char *mode = text_of(policy, "mode");
+        if (text_at(policy, "active.digest") == NULL || list_has_word("off shadow", ' ', mode))
+            continue;
+        if (policy_consolidates(policy))
+            json_put_string(*ret, text_of(policy, "name"), mode);
     }
     return 0;
 }

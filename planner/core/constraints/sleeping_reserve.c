@@ -14,9 +14,11 @@
 
 bool sleeping_reserve_is_requested(const json_t *params)
 {
-    const json_t *value = json_object_get(params, SLEEPING_RESERVE_POLICY ".reserve");
-    if (value == NULL)
-        value = json_object_get(params, "reserve");
+    const json_t *value = json_object_get(params, "reserve");
+    /* On the command line, POLICY.NAME overrides NAME. */
+    JSON_EACH_MEMBER (key, qualified, params)
+        if (ends_with(key, ".reserve"))
+            value = qualified;
     return text_is(json_string_value(value), SLEEPING_RESERVE_VALUE);
 }
 

@@ -10,8 +10,7 @@
 
 #include "planner/core/constraints/fit.h"
 
-/* This policy's parameter "reserve" is the setting of the whole cluster. */
-#define SLEEPING_RESERVE_POLICY "night_consolidation"
+/* If any active policy's parameter "reserve" has this value, it applies to the whole cluster. */
 #define SLEEPING_RESERVE_VALUE "standby"
 #define SLEEPING_RESERVE_VOTERS 3 /* the fewest with which a failure leaves a quorum */
 #define SLEEPING_RESERVE_FEW_VOTERS                                                                \

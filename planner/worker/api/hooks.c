@@ -52,6 +52,15 @@ void l_hook_text(lua_State *L, int idx, char *to, size_t size)
 
 /* ---- trigger */
 
+/* Other values are no error, because a policy for an earlier release may return anything there. */
+static enum decision_code read_trigger_code(lua_State *L)
+{
+    if (lua_type(L, -1) != LUA_TSTRING)
+        return DECISION_UNKNOWN;
+    enum decision_code code = decision_parse_code(lua_tostring(L, -1));
+    return decision_may_come_from_trigger(code) ? code : DECISION_UNKNOWN;
+}
+
 static int l_trigger(lua_State *L)
 {
     struct call *c = lua_touserdata(L, 1);
@@ -60,10 +69,13 @@ static int l_trigger(lua_State *L)
     lua_call(L, 1, 1);
     if (!lua_isnil(L, -1)) {
         l_hook_text(L, -1, c->reason, FIT_TEXT_MAX);
+        c->k->trigger_code = DECISION_NO_DATA;
         return 0;
     }
     l_hook_begin(L, c);
-    lua_call(L, 1, 2);
+    lua_call(L, 1, 3);
+    c->k->trigger_code = read_trigger_code(L);
+    lua_pop(L, 1);
     if (lua_istable(L, -2) && sandbox_identity(L, -2) == 0) /* true also when nothing is in it */
         return luaL_error(L,
                           "'trigger' returned a %s; return true or false, for example #hosts > 0",

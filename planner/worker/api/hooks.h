@@ -3,6 +3,7 @@
 #ifndef SKEIN_PLANNER_WORKER_API_HOOKS_H
 #define SKEIN_PLANNER_WORKER_API_HOOKS_H
 
+#include "planner/core/plan/decision.h"
 #include "planner/worker/api/api.h"
 
 struct hooks {
@@ -12,6 +13,7 @@ struct hooks {
     lua_State *L;
     int judge_view, judge_base; /* for hook_judge() alone: the view its stack is of, and where */
     double beyond;              /* the first score that is not from 0 to 100; 0: none */
+    enum decision_code trigger_code; /* why the last trigger returned false, if that is known */
 };
 
 /* Once a policy, with nothing on Lua's stack that leaves it later. a NULL: no hook will be called.

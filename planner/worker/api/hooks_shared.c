@@ -9,21 +9,29 @@
 
 #define PREFERENCE_MAX 1e12
 
-static int l_is_scheduled(lua_State *L)
+static int l_read_window(lua_State *L)
 {
     struct call *c = lua_touserdata(L, 1);
     l_push_context(c->k->api, API_SNAPSHOT);
     lua_getfield(L, -1, "window");
     c->yes = l_hook_flag(L, "open");
+    lua_getfield(L, -1, c->yes ? "ends_in" : "starts_in");
+    *c->numbers = (int64_t)lua_tonumber(L, -1);
     return 0;
+}
+
+struct schedule_window hooks_read_window(struct hooks *k)
+{
+    int64_t changes_in_s = 0;
+    struct call c = {.k = k, .hook = HOOK_PLAN, .yes = true, .numbers = &changes_in_s};
+    if (k->policy->has_schedule)
+        hooks_run(&c, l_read_window, NULL);
+    return (struct schedule_window){c.yes, changes_in_s};
 }
 
 bool hooks_are_scheduled(struct hooks *k)
 {
-    struct call c = {.k = k, .hook = HOOK_PLAN, .yes = true};
-    if (k->policy->has_schedule)
-        hooks_run(&c, l_is_scheduled, NULL);
-    return c.yes;
+    return hooks_read_window(k).is_open;
 }
 
 /* Copies the values from idx to the top of the stack: a text, or a format and its arguments. */

@@ -10,6 +10,13 @@
 /* Returns false outside the policy's schedule, where none of the four hooks applies. */
 bool hooks_are_scheduled(struct hooks *k);
 
+struct schedule_window {
+    bool is_open;         /* also without a schedule */
+    int64_t changes_in_s; /* until it ends or opens; 0: not within a week */
+};
+
+struct schedule_window hooks_read_window(struct hooks *k);
+
 /* Sets ret->reject, and for a refusal also the code and the message. */
 int hook_allow(struct hooks *k, int vm, int host, struct planner_verdict *ret, struct err *err);
 

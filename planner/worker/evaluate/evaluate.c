@@ -98,7 +98,7 @@ void evaluation_drop_holds_after_moves(struct model *m)
 /* The snapshot has the setting of the active version, but this may be another version. */
 static void apply_power_settings(struct evaluation *e)
 {
-    if (strcmp(e->policy.name, SLEEPING_RESERVE_POLICY) == 0) {
+    if (e->policy.goal == PLANNER_CONSOLIDATE) {
         _cleanup_json_ json_t *manifest = policy_manifest(&e->policy);
         if (sleeping_reserve_is_requested(json_object_get(manifest, "params")))
             e->model->limits.reserve = SLEEPING_RESERVE_VALUE;
@@ -285,6 +285,7 @@ static int ask_accept(struct evaluation *e, struct err *err)
         sandbox_text(text, sizeof text, "not accepted: %.200s",
                      why[0] != '\0' ? why : "not worth it");
     }
+    e->decision = DECISION_DECLINED;
     return evaluation_propose_nothing(e, text, err);
 }
 
@@ -305,6 +306,7 @@ static void name_cooldowns(struct evaluation *e)
         if (why.amount < first.amount)
             first = why;
     }
+    e->n_in_cooldown = n;
     if (n == 0 || strstr(e->result->reason, "cooldown") != NULL)
         return;
     sandbox_text(e->result->reason, sizeof e->result->reason,
@@ -409,6 +411,8 @@ static int ask_trigger(struct evaluation *e, struct err *err)
     int rc = hook_trigger(&e->hooks, &e->triggered, why, err);
     if (rc < 0)
         return rc;
+    if (!e->triggered)
+        e->decision = e->hooks.trigger_code;
     if (e->triggered)
         sandbox_text(e->reason, sizeof e->reason, "%s", why[0] != '\0' ? why : e->policy.name);
     else
@@ -445,6 +449,7 @@ static int evaluate(struct evaluation *e, struct kept_awake *kept, struct err *e
     }
     if (data_is_implausible(e, why, sizeof why)) {
         e->triggered = false;
+        e->decision = DECISION_NO_DATA;
         sandbox_text(e->reason, sizeof e->reason, "%s", why);
         return evaluation_propose_nothing(e, why, err);
     }

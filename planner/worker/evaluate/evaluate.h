@@ -46,6 +46,8 @@ struct evaluation {
     unsigned trigger_reads; /* api_cluster_reads() after trigger and sources */
     bool triggered;
     char reason[FIT_TEXT_MAX];
+    enum decision_code decision; /* why nothing is proposed, if the result does not show that */
+    int n_in_cooldown;           /* VMs of the sources, if nothing is proposed */
     char not_started[FIT_TEXT_MAX], not_stopped[FIT_TEXT_MAX]; /* one obstacle of each, or "" */
 
     struct objective objective;

@@ -274,6 +274,7 @@ static void add_preference(struct wishes *w, struct known_ratings *known, int vm
         if (to != MODEL_NONE)
             known->changed_at[ratings.home] = known->changed_at[to] = w->n_moves;
     } else if (best > here && w->remark[0] == '\0') {
+        w->has_too_small_gain = true;
         sandbox_text(w->remark, sizeof w->remark,
                      "%s would gain only %.3f points on another host, and a move needs 1 point",
                      vm_label(&m->vms[vm]), (double)(best - here) / 1000);

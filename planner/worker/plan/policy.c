@@ -1,4 +1,5 @@
 /* policy.c - handles a planning request that asks for a policy's plan. */
+#include "planner/worker/evaluate/decision.h"
 #include "planner/worker/plan/parts.h"
 #include "planner/worker/plan/planning_priv.h"
 
@@ -41,6 +42,8 @@ int planning_handle_policy_request(const struct planning *p, json_t **ret, struc
     /* The leader keeps the health, so the console can show the values in effect. */
     json_object_set(json_object_get(answer, "health"), "params",
                     json_object_get(json_object_get(answer, "manifest"), "params"));
+    json_object_set_new(json_object_get(answer, "health"), "decision",
+                        evaluation_describe_decision(&e, json_at(answer, "manifest")));
     if (has_unmet_need(&e))
         json_object_set_new(json_object_get(answer, "health"), "unmet_need", json_true());
     json_object_set(answer, "log", e.policy.log);

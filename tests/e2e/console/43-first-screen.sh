@@ -6,7 +6,7 @@
 #
 # needs: simulated browser
 # duration: 100
-# covers: agent/console/page/incident.js agent/core/api/thermal_health.c
+# covers: agent/console/page/incident.js agent/core/api/thermal_health.c agent/core/api/next_steps.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"
