@@ -1,5 +1,6 @@
 /* api/ha_health.c - the health findings and metrics of the VM inventory and of high availability.
  */
+#include "agent/core/api/dead_host.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/api/metrics.h"
 #include "agent/core/fleet/remembered.h"
@@ -254,24 +255,52 @@ static void check_by_host(const struct api_context *c, list_vms *list, check_vms
 
 /* ---- protection ---- */
 
-/* Returns the number of protected VMs, and lists the selected VMs that HA cannot protect. */
-static size_t count_coverage(const struct ha *ha, struct names *unprotected)
+struct coverage {
+    size_t protected_vms;
+    size_t unprotected_vms;  /* running and selected, but with an obstacle */
+    struct names unexpected; /* those of them that raise a warning */
+};
+
+static void coverage_done(struct coverage *coverage)
 {
-    size_t n = 0;
-    if (ha_consent(ha) == NULL)
-        return 0;
+    names_done(&coverage->unexpected);
+}
+
+static bool is_selected_but_unprotected(const Skein__VmRecord *vm)
+{
+    if (vm->protect || vm->state != HA_RECORD(RUNNING) || vm->obstacle == NULL)
+        return false;
+    return !text_is(vm->obstacle, HA_OBSTACLE_NOT_SELECTED) &&
+           !text_is(vm->obstacle, HA_OBSTACLE_MANAGED);
+}
+
+/* Nobody expects protection for a VM that has been on a local disk from the start. */
+static bool is_local_by_design(const struct api_context *c, const Skein__VmRecord *vm)
+{
+    if (!text_is(vm->obstacle, HA_OBSTACLE_LOCAL_DISK) || vm->lost_protection)
+        return false;
+    /* A user has selected this VM by a tag. */
+    if (ha_consent(state_ha(c->state))->n_tags > 0)
+        return false;
+    /* Older voters do not record that a VM has lost its protection. */
+    return view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LOST_PROTECTION);
+}
+
+static struct coverage count_coverage(const struct api_context *c)
+{
+    const struct ha *ha = state_ha(c->state);
+    struct coverage coverage = {0};
     Skein__VmRecord *const *vms = NULL;
-    size_t n_vms = ha_vms(ha, &vms);
+    size_t n_vms = ha_consent(ha) != NULL ? ha_vms(ha, &vms) : 0;
     for (size_t i = 0; i < n_vms; i++) {
-        Skein__VmRecord *vm = vms[i];
-        if (vm->protect)
-            n++;
-        else if (vm->state == HA_RECORD(RUNNING) && vm->obstacle != NULL &&
-                 strcmp(vm->obstacle, HA_OBSTACLE_NOT_SELECTED) != 0 &&
-                 strcmp(vm->obstacle, HA_OBSTACLE_MANAGED) != 0)
-            names_add(unprotected, vm);
+        coverage.protected_vms += vms[i]->protect != 0;
+        if (!is_selected_but_unprotected(vms[i]))
+            continue;
+        coverage.unprotected_vms++;
+        if (!is_local_by_design(c, vms[i]))
+            names_add(&coverage.unexpected, vms[i]);
     }
-    return n;
+    return coverage;
 }
 
 /* Returns true if the cluster has VMs, but its tags select none of them. */
@@ -327,7 +356,6 @@ static void add_options_to_remedies(const struct api_context *c, json_t *health)
 void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
 {
     const struct ha *ha = state_ha(c->state);
-    _cleanup_(names_done) struct names unprotected = {0};
     Skein__VmRecord *const *vms;
     size_t unproven = 0;
     Skein__HostRecord *const *hosts = NULL;
@@ -336,17 +364,19 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
         Skein__HostRecord *host = hosts[i];
         if (ha_is_lost(host) && !ha_is_proven_lost(host))
             unproven += check_loss(c, host, health);
-        check_returned_host(c, host, health);
     }
-    name_vms_of_silent_hosts(ha, health);
     check_by_host(c, ha_down_vms, check_down_on_host, health);
+    dead_host_add_remedies(ha, health);
+    for (size_t i = 0; i < n_hosts; i++)
+        check_returned_host(c, hosts[i], health);
+    name_vms_of_silent_hosts(ha, health);
     check_by_host(c, ha_list_faulty_vms, check_faults_on_host, health);
     const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);
     if (power != NULL && power->stage == POWER_STAGE(STARTING))
         check_by_host(c, ha_vms, check_start_on_host, health);
-    size_t protected_vms = count_coverage(ha, &unprotected);
+    _cleanup_(coverage_done) struct coverage coverage = count_coverage(c);
     if (ha_consent(ha) != NULL) {
-        check_protection(c, &unprotected, health);
+        check_protection(c, &coverage.unexpected, health);
         add_options_to_remedies(c, health);
     }
     if (ha_is_full(ha))
@@ -354,23 +384,23 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
                         json_sprintf("the VM inventory is full with %zu VMs; "
                                      "further VMs are not recorded or protected",
                                      ha_vms(ha, &vms)));
-    json_object_set_new(
-        status, "ha",
-        json_pack("{s:b, s:I, s:I, s:I, s:I}", "enabled", ha_consent(ha) != NULL, "on_lost_hosts",
-                  (json_int_t)unproven, "protected", (json_int_t)protected_vms, "unprotected",
-                  (json_int_t)unprotected.n, "down", (json_int_t)ha_down_vms(ha, &vms)));
+    json_object_set_new(status, "ha",
+                        json_pack("{s:b, s:I, s:I, s:I, s:I}", "enabled", ha_consent(ha) != NULL,
+                                  "on_lost_hosts", (json_int_t)unproven, "protected",
+                                  (json_int_t)coverage.protected_vms, "unprotected",
+                                  (json_int_t)coverage.unprotected_vms, "down",
+                                  (json_int_t)ha_down_vms(ha, &vms)));
     api_add_ha_risk_findings(c, json_object_get(status, "ha"), health);
 }
 
 void api_ha_metrics(const struct api_context *c, struct buf *b)
 {
     const struct ha *ha = state_ha(c->state);
-    _cleanup_(names_done) struct names unprotected = {0};
     Skein__VmRecord *const *vms;
     size_t unproven = 0;
     if (!step_votes(c->step->conf, c->step->conf->host))
         return;
-    size_t protected_vms = count_coverage(ha, &unprotected);
+    _cleanup_(coverage_done) struct coverage coverage = count_coverage(c);
     Skein__HostRecord *const *hosts = NULL;
     size_t n_hosts = ha_hosts(ha, &hosts);
     for (size_t i = 0; i < n_hosts; i++)
@@ -392,11 +422,11 @@ void api_ha_metrics(const struct api_context *c, struct buf *b)
         {"skein_ha_enabled", "1 if high availability is enabled. Only voters report this metric.",
          ha_consent(ha) != NULL},
         {"skein_ha_protected_vms", "Number of protected VMs. Only voters report this metric.",
-         protected_vms},
+         coverage.protected_vms},
         {"skein_ha_unprotected_vms",
          "Number of running VMs that are selected for high availability but cannot be protected. "
          "Only voters report this metric.",
-         unprotected.n},
+         coverage.unprotected_vms},
         {"skein_ha_unproven_losses",
          "Number of lost hosts that are not proven to be off. Only voters report this metric.",
          unproven},

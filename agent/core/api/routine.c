@@ -13,6 +13,7 @@
 #define RESTART_MS 15000      /* of an agent, as in an upgrade */
 #define FIRST_REPORT_MS 30000 /* it can follow a poll of the hypervisor that times out */
 #define VOTER_CHANGE_MS 60000 /* between two steps of a change of voters */
+#define START_GATE_MS 15000   /* for the hosts to install the start gate and to report that */
 #define SETUP_MS 120000       /* from the first agent of a new cluster to its last voter */
 #define REBOOT_MS 1200000     /* a shutdown, and the 15 minutes that a large server takes to boot */
 
@@ -144,6 +145,14 @@ static const char *explain_by_new_leader(const struct api_context *c, const char
     return has_new_leader(c, CONTACT_MS) ? "an election" : NULL;
 }
 
+static const char *explain_by_new_consent(const struct api_context *c, const char *about _unused_)
+{
+    const Skein__Vote *vote = c->state != NULL ? ha_consent_vote(state_ha(c->state)) : NULL;
+    if (vote != NULL && is_within(c->step->now.wall, sat_signed(vote->at_ms), START_GATE_MS))
+        return "the start of high availability";
+    return NULL;
+}
+
 static const struct {
     enum check check;
     const char *(*explain)(const struct api_context *c, const char *about);
@@ -158,6 +167,7 @@ static const struct {
     {CHECK_VOTERS_CROWDED, explain_by_new_leader},
     {CHECK_WAKER_MISSING, explain_by_new_leader},
     {CHECK_NO_FAULT_TOLERANCE, explain_by_new_leader},
+    {CHECK_HA_UNPROTECTED, explain_by_new_consent},
 };
 
 const char *routine_explain(const struct api_context *c, const json_t *finding)

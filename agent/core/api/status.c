@@ -132,6 +132,18 @@ static bool is_rolled(const struct api_context *c, const char *host)
            !quorum_is_lost(c->view, c->step->conf, c->leader, c->step->now);
 }
 
+/* A host that was restored while it was off still has maintenance in its last report, so that
+ * report counts only where the commands are not known. */
+static bool is_worked_on(const struct api_context *c, const char *name)
+{
+    const struct view_host *host = view_find(c->view, name);
+    if (admin_host_state(state_admin(c->state), name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        return true;
+    if (step_votes(c->step->conf, c->step->conf->host) || host == NULL || host->summary == NULL)
+        return false;
+    return host->summary->state == SKEIN__HOST_STATE__HOST_MAINTENANCE;
+}
+
 static json_t *voters_json(const struct api_context *c, json_t *health)
 {
     const struct node_conf *conf = c->step->conf;
@@ -143,10 +155,15 @@ static json_t *voters_json(const struct api_context *c, json_t *health)
         const char *name = conf->voters[i];
         bool up = quorum_reaches(c->view, conf, name, c->step->now);
         bool sleeps = !up && text_is(sleeper, name);
-        json_array_append_new(list, json_pack("{s:s, s:b, s:o*}", "host", name, "up", up, "standby",
-                                              sleeps ? json_true() : NULL));
+        bool is_off_for_work = !up && is_worked_on(c, name);
+        json_array_append_new(list, json_pack("{s:s, s:b, s:o*, s:o*}", "host", name, "up", up,
+                                              "standby", sleeps ? json_true() : NULL, "maintenance",
+                                              is_off_for_work ? json_true() : NULL));
         const struct group_voter *v = group_find(&conf->group, name);
         if (sleeps || is_rolled(c, name))
+            continue;
+        /* Without a quorum, switching this voter on is one of the remedies. */
+        if (is_off_for_work && !quorum_is_lost(c->view, conf, c->leader, c->step->now))
             continue;
         if (!up)
             add_health(health, CHECK_VOTER_DOWN, name, "%s cannot reach voter %s", conf->host,
@@ -158,16 +175,6 @@ static json_t *voters_json(const struct api_context *c, json_t *health)
                        name);
     }
     return list;
-}
-
-/* A host that was restored while it was off still has maintenance in its last report, so that
- * report counts only where the commands are not known. */
-static bool is_worked_on(const struct api_context *c, const struct view_host *host)
-{
-    if (admin_host_state(state_admin(c->state), host->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
-        return true;
-    return !step_votes(c->step->conf, c->step->conf->host) && host->summary != NULL &&
-           host->summary->state == SKEIN__HOST_STATE__HOST_MAINTENANCE;
 }
 
 static const char *describe_likely_cause(const struct view_host *host)
@@ -182,7 +189,7 @@ static const char *describe_likely_cause(const struct view_host *host)
 static void check_silence(const struct api_context *c, const struct view_host *host, json_t *health)
 {
     msec silence = view_silence(host, c->step->now);
-    if (is_worked_on(c, host) || reports_judge(host, c->state, c->step) == CONDITION_ASLEEP)
+    if (is_worked_on(c, host->name) || reports_judge(host, c->state, c->step) == CONDITION_ASLEEP)
         return;
     if (silence < 0)
         add_health(health, CHECK_HOST_SILENT, host->name,
@@ -287,7 +294,10 @@ static void put_hosts(const struct api_context *c, json_t *o, json_t *health)
 {
     json_t *hosts = json_object();
     FOR_EACH_VIEW_HOST (host, c->view) {
-        json_count_up(hosts, host_state_name(fleet_host_state(host, c->state, c->step)));
+        enum host_state state = fleet_host_state(host, c->state, c->step);
+        if (state == HOST_OFFLINE && is_worked_on(c, host->name))
+            state = HOST_MAINTENANCE;
+        json_count_up(hosts, host_state_name(state));
         check_host(c, host, health);
     }
     check_sensors(c, health);

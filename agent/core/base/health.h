@@ -12,7 +12,8 @@
       "start skein-agent on the voters; if the quorum is permanently lost, see skein recover "     \
       "--help")                                                                                    \
     X(PLANNER_SILENT, "warning", "the leader is not responding", "run skein status again")         \
-    X(VOTER_DOWN, "warning", "a voter is down", "on @, run: systemctl status skein-agent")         \
+    X(VOTER_DOWN, "warning", "a voter is down",                                                    \
+      "check that @ is running; if it is, then on @, run: systemctl status skein-agent")           \
     X(NO_FAULT_TOLERANCE, "warning", "a voter in standby might not wake if another voter fails",   \
       "remove the cause, or run: skein host wake @")                                               \
     X(VOTERS_CROWDED, "warning", "one room holds a quorum of the voters",                          \
@@ -22,8 +23,8 @@
       "on @, set raft.voters in agent.conf to the voters that skein status lists, and restart "    \
       "the agent")                                                                                 \
     X(HOST_SILENT, "warning", "a host is unreachable",                                             \
-      "on @, run: systemctl status skein-agent; if the host is intentionally off, run: skein "     \
-      "host maintenance @")                                                                        \
+      "check that @ is running; if it is, then on @, run: systemctl status skein-agent; if the "   \
+      "host is intentionally off, run: skein host maintenance @")                                  \
     X(HOST_LOST, "error", "a host with protected VMs is lost",                                     \
       "check that @ is powered off, then run: skein ha confirm @")                                 \
     X(VMS_DOWN, "error", "VMs stopped without a shutdown and are not running",                     \

@@ -108,6 +108,7 @@ struct ha_time {
     const struct ha_rules *rules;    /* see failures.h; NULL: behave as version 0.3.0 did */
     bool has_large_tables;           /* see state/capacity.h */
     bool with_disks;                 /* see writers.h and deleted.h */
+    bool records_lost_protection;    /* see protection.h */
     const struct settings *settings; /* for the signed tags; may be NULL */
 };
 

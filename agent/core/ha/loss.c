@@ -216,10 +216,11 @@ static int disable(struct ha *ha, const struct ha_command *c, const ProtobufCBin
     ha->consent_revision = now.index;
     ha_use_vms(ha);
     for (size_t i = 0; i < ha->vms.n; i++) {
-        if (!ha->vms.items[i]->protect)
+        if (!ha->vms.items[i]->protect && !ha->vms.items[i]->lost_protection)
             continue;
         Skein__VmRecord *vm = ha_edit(ha, ha->vms.items[i]->uuid, NULL, now);
         HA_SET(vm, protect, 0);
+        HA_SET(vm, lost_protection, 0);
         forget_interruptions(vm, INT64_MAX);
         ha_commit(ha, vm, now);
     }

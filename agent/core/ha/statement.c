@@ -183,7 +183,10 @@ static void take_description(const struct ha *ha, Skein__VmRecord *vm, const Ske
         return;
     take_definition(ha, vm, r, now);
     bool wanted = r->protect && ha->consent_vote != NULL && !ha_failed_unprotected(vm);
+    bool has_had_protection = vm->protect || vm->lost_protection;
     HA_SET(vm, protect, wanted && vm->definition != NULL);
+    if (now.records_lost_protection)
+        HA_SET(vm, lost_protection, has_had_protection && !vm->protect);
     replace_copy(&vm->obstacle, wanted && !vm->protect ? HA_OBSTACLE_NO_SPACE : r->obstacle);
 }
 

@@ -15,8 +15,10 @@ void state_tidy(struct state *st)
 
 struct ha_time state_ha_time(const struct state *st)
 {
-    return (struct ha_time){
-        .index = st->index, .at = st->last.at, .has_large_tables = st->has_large_tables};
+    return (struct ha_time){.index = st->index,
+                            .at = st->last.at,
+                            .has_large_tables = st->has_large_tables,
+                            .records_lost_protection = st->last.with_reserves};
 }
 
 /* Returns the entry's time and HA rules. The result points to *rules, which must outlive it. */

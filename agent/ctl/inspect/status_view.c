@@ -24,6 +24,27 @@ static char *counts_text(const json_t *counts)
     return buf_take(&b);
 }
 
+static const char *describe_absence(const json_t *voter)
+{
+    if (json_path_is_true(voter, "standby"))
+        return "(standby)";
+    return json_path_is_true(voter, "maintenance") ? "(maintenance)" : "(down)";
+}
+
+/* A voter in maintenance raises no alarm, so this line is the only sign of the risk. */
+static void print_missing_margin(FILE *to, const json_t *voters, size_t n_up)
+{
+    _cleanup_(buf_done) struct buf needed = {0};
+    bool has_maintenance = false;
+    JSON_EACH (voter, voters) {
+        has_maintenance |= json_path_is_true(voter, "maintenance");
+        if (json_path_is_true(voter, "up"))
+            buf_addf(&needed, "%s%s", needed.len > 0 ? ", " : "", text_of(voter, "host"));
+    }
+    if (has_maintenance && n_up == json_array_size(voters) / 2 + 1)
+        fprintf(to, "         no further host may fail: the quorum needs all of %s\n", needed.data);
+}
+
 static void print_voters(FILE *to, const json_t *status)
 {
     size_t up = 0;
@@ -34,13 +55,14 @@ static void print_voters(FILE *to, const json_t *status)
         up += is_up;
         buf_addf(&names, " %s", text_or(voter, "host", "?"));
         if (!is_up)
-            buf_adds(&names, json_path_is_true(voter, "standby") ? "(standby)" : "(down)");
+            buf_adds(&names, describe_absence(voter));
     }
     const char *planner = text_at(status, "planner.host");
     fprintf(to, "leader   %s", planner != NULL ? planner : "none");
     if (planner != NULL)
         fprintf(to, " (term %lld)", (long long)number_at(status, "planner.term"));
     fprintf(to, ";  voters %zu of %zu up:%s\n", up, json_array_size(voters), or_empty(names.data));
+    print_missing_margin(to, voters, up);
 }
 
 /* Of simulated hosts alone: what time it is there. */

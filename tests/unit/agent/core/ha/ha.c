@@ -196,6 +196,26 @@ static int tear_down(void **arg)
     return 0;
 }
 
+static void a_lost_protection_is_recorded_until_it_returns(void **arg)
+{
+    struct fixture *f = *arg;
+    f->now.records_lost_protection = true;
+    f->obstacle = HA_OBSTACLE_LOCAL_DISK;
+    report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
+    assert_false(ha_vm(f->ha, DB2)->lost_protection);
+
+    for (int i = 0; i < 2; i++) {
+        report_vm(f, "hv1", DB1, HA_PRESENCE(RUNS), false);
+        assert_true(db1(f)->lost_protection);
+    }
+    report(f, "hv1", HA_PRESENCE(RUNS));
+    assert_false(db1(f)->lost_protection);
+
+    report_vm(f, "hv1", DB1, HA_PRESENCE(RUNS), false);
+    assert_ok(sign(f, "{\"type\": \"ha-disable\"}"), &f->err);
+    assert_false(db1(f)->lost_protection);
+}
+
 static int check_single_copy(struct fixture *f, const char *host, Skein__ClaimKind kind)
 {
     Skein__VmClaim c = {.uuid = (char *)DB1, .kind = kind}, *claims[] = {&c};
@@ -1018,6 +1038,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(time_alone_removes_no_holder),
+        TEST(a_lost_protection_is_recorded_until_it_returns),
         TEST(a_confirmation_does_not_fit_a_loss_of_the_next_log),
         TEST(a_restored_vm_waits_for_every_host),
         TEST(a_restarted_vm_does_not_count_on_its_booting_host),

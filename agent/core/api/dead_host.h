@@ -1,0 +1,13 @@
+/* dead_host.h - tells the operator how to get the VMs of an unreachable host back. Pure. */
+#ifndef SKEIN_AGENT_CORE_API_DEAD_HOST_H
+#define SKEIN_AGENT_CORE_API_DEAD_HOST_H
+
+#include <jansson.h>
+
+#include "agent/core/ha/ha.h"
+
+/* Extends the remedies of the findings about each unreachable host by the steps for its VMs. Each
+ * of these findings can be the only one in a notification, so each gets the steps that it lacks. */
+void dead_host_add_remedies(const struct ha *ha, json_t *health);
+
+#endif
