@@ -28,7 +28,7 @@ struct setup_args {
     struct fleet_options fleet; /* the options as typed; fleet() adds the defaults */
     const char *hosts, *inventory, *limit, *certificates, *peers, *voters, *address, *order,
         *witness;
-    bool yes, dry_run, undo, facts, signed_settings, signed_order;
+    bool yes, dry_run, undo, facts, signed_settings, signed_order, signed_ha;
 };
 
 static enum host_consent consent_of(const struct setup_args *a)
@@ -287,6 +287,12 @@ CLI_COMMAND(
     OPTION("--approve-emergencies", a.fleet.approves_emergencies,
            "for a new cluster: evacuate a room that loses its cooling without\n"
            "approval, as after skein policy auto --emergencies thermal_relief"),
+    OPTION("--ha", a.fleet.enables_ha,
+           "enable high availability, as skein ha enable does: the VMs of a\n"
+           "dead host restart elsewhere after you confirm that it is off"),
+    OPTION("--no-ha", a.fleet.declines_ha,
+           "do not offer high availability to a new cluster; --yes without\n"
+           "--ha also leaves it disabled"),
     OPTION("--storage-local RULE", a.fleet.storage_local,
            "which jobs may copy local disks: stay, drain, power or always"),
     OPTION("--storage-unlocked RULE", a.fleet.storage_unlocked,
@@ -314,9 +320,10 @@ CLI_COMMAND(
               "needs passwordless sudo.\n"),
     OPTION("--facts", a.facts, NULL), OPTION("--order FILE", a.order, NULL),
     OPTION("--signed-settings", a.signed_settings, NULL),
-    OPTION("--signed-order", a.signed_order, NULL),
+    OPTION("--signed-order", a.signed_order, NULL), OPTION("--signed-ha", a.signed_ha, NULL),
     EXAMPLES(
         "  skein setup hv1 hv2 hv3\n"
+        "  skein setup --yes --ha hv1 hv2 hv3\n"
         "  skein setup --yes --storage-local drain --storage-unlocked allow hv1 hv2 hv3\n"
         "  skein setup --witness w1 hv1 hv2\n"
         "  skein setup --repository https://apt.example.org/skein --repository-key skein.asc hv1\n"
@@ -339,6 +346,13 @@ CLI_COMMAND(
         return cli_usage(cli, "--limit requires --inventory");
     if (check_storage_options(&a.fleet, many && !a.undo, err) < 0)
         return cli_usage(cli, "%s", err->msg);
+    if (a.fleet.enables_ha && a.fleet.declines_ha)
+        return cli_usage(cli, "--ha and --no-ha exclude each other");
+    if (a.fleet.enables_ha && (!many || a.undo))
+        return cli_usage(cli, "--ha applies only when you set up hosts from a workstation; use "
+                              "skein ha enable instead");
+    if (a.signed_ha)
+        return post_signed(cli, "/v1/ha", err) < 0 ? cli_failed(err) : 0;
     if (a.signed_settings)
         return post_signed(cli, "/v1/config", err) < 0 ? cli_failed(err) : 0;
     if (a.signed_order)

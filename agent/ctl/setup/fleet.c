@@ -229,9 +229,15 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
         (rc = tell_all(ssh, f, tasks, false, &changes, err)) < 0)
         return MIN(rc, 0);
     fleet_remember(f);
+    if (f->is_new && o->enables_ha && json_object_size(json_object_get(f->notes, "hosts")) < 3)
+        return err_set(err, ERR_CONFLICT,
+                       "--ha needs three hosts, or two hosts and a witness (--witness HOST)");
     warn_without_witness(f);
     fleet_print_storage_settings(f);
-    if (changes == 0 && o->storage_local == NULL && o->storage_unlocked == NULL) {
+    if (o->enables_ha)
+        puts("== high availability\nskein ha enable, unless it is enabled already\n");
+    bool changes_cluster = o->storage_local != NULL || o->storage_unlocked != NULL || o->enables_ha;
+    if (changes == 0 && !changes_cluster) {
         fputs(HOST_NOTHING, stdout);
         if (f->is_new || o->consent == HOST_DRY_RUN)
             return 0;

@@ -20,6 +20,7 @@ struct fleet_options {
     /* The values for storage.local and storage.unlocked. If NULL, a new cluster's user is asked. */
     const char *storage_local, *storage_unlocked;
     bool approves_emergencies;
+    bool enables_ha, declines_ha; /* with neither, a new cluster's user is asked */
     enum host_consent consent;
     const char *leaving;   /* an issuer that is being removed, and that another host replaces */
     const json_t *staying; /* with leaving: the list of GET /v1/hosts, which ssh must all reach */

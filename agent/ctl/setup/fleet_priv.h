@@ -46,6 +46,11 @@ const char *fleet_find_admin_with_private_key(const struct fleet *f);
 
 int fleet_offer_emergency_approval(const struct ssh *ssh, const struct fleet *f, struct err *err);
 
+/* ---- fleet_ha.c ---- */
+
+/* Returns 1 if it has enabled high availability. */
+int fleet_offer_ha(const struct ssh *ssh, const struct fleet *f, struct err *err);
+
 /* ---- fleet_storage.c ---- */
 
 /* Runs a command on the first host, and returns its JSON output or NULL. */
@@ -55,8 +60,10 @@ int fleet_submit_signed(const struct ssh *ssh, const struct fleet *f, const char
                         json_t *command, struct err *err);
 /* Prints the storage settings that the options ask for. */
 void fleet_print_storage_settings(const struct fleet *f);
-/* Applies the storage options. For a new cluster, also proposes the settings that its VMs need. */
-int fleet_apply_storage_settings(const struct ssh *ssh, const struct fleet *f, struct err *err);
+/* Applies the storage options. For a new cluster, also proposes the settings that its VMs need.
+ * Adds the settings that it has applied to the object `applied`. */
+int fleet_apply_storage_settings(const struct ssh *ssh, const struct fleet *f, json_t *applied,
+                                 struct err *err);
 
 /* ---- fleet_known.c ---- */
 

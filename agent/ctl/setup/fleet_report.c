@@ -86,8 +86,20 @@ static bool settles(const struct ssh *ssh, const struct fleet *f, struct ssh_tas
     return wait_run(&loop, look_at_cluster, &(struct err){0}) == 0;
 }
 
+/* A setting takes a moment to reach every host, so a host may still advise to make it. */
+static bool advises_applied_setting(const json_t *finding, const json_t *applied)
+{
+    JSON_EACH_MEMBER (key, value, applied) {
+        _cleanup_(freep) char *command = xasprintf("config set %s ", key);
+        if (strstr(text_of(finding, "remedy"), command) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* Each finding once, with the hosts that have it. */
-static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
+static void show_findings(const struct fleet *f, const struct ssh_task *tasks,
+                          const json_t *applied)
 {
     _cleanup_json_ json_t *found = json_object();
     for (size_t i = 0; i < f->n; i++) {
@@ -95,6 +107,8 @@ static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
         if (answer == NULL)
             printf("doctor on %s: no response\n", f->hosts[i].name);
         JSON_EACH (finding, json_object_get(answer, "findings")) {
+            if (advises_applied_setting(finding, applied))
+                continue;
             _cleanup_(freep) char *line =
                 xasprintf("%s\n  %s\n  to do: %s", text_of(finding, "code"),
                           text_of(finding, "evidence"), text_of(finding, "remedy"));
@@ -107,18 +121,43 @@ static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
         printf("doctor on%s: %s\n", json_string_value(hosts), text);
 }
 
+/* Makes the settings and approvals that need a running cluster. */
+static int configure(const struct ssh *ssh, const struct fleet *f, struct ssh_task *one,
+                     json_t *applied, struct err *err)
+{
+    if (fleet_apply_storage_settings(ssh, f, applied, err) < 0 ||
+        fleet_offer_emergency_approval(ssh, f, err) < 0)
+        return -(int)err->code;
+    int rc = fleet_offer_ha(ssh, f, err);
+    if (rc > 0) /* the hosts now install their start gates */
+        settles(ssh, f, one);
+    return MIN(rc, 0);
+}
+
+static bool has_added_hypervisor(const struct fleet *f)
+{
+    for (size_t i = 0; i < f->n && !f->is_new; i++) {
+        const struct fleet_host *h = &f->hosts[i];
+        bool is_witness = text_is(f->options->witness, h->to->name);
+        if (!is_witness && !json_is_object(json_object_get(h->facts, "member")))
+            return true;
+    }
+    return false;
+}
+
 int fleet_report(const struct ssh *ssh, const struct fleet *f, struct ssh_task *tasks,
                  struct err *err)
 {
     bool all = settles(ssh, f, &tasks[0]);
-    int rc = all ? fleet_apply_storage_settings(ssh, f, err) : 0;
-    if (all && rc == 0)
-        rc = fleet_offer_emergency_approval(ssh, f, err);
+    _cleanup_json_ json_t *applied = json_object();
+    int rc = all ? configure(ssh, f, &tasks[0], applied, err) : 0;
     if (f->options->leaving == NULL) {
         ssh_all(ssh, "skein doctor -o json " HOST_SOCKET, tasks, f->n);
-        show_findings(f, tasks);
+        show_findings(f, tasks, applied);
         ssh_all(ssh, "skein status " HOST_SOCKET, tasks, 1);
         fputs(tasks[0].out != NULL ? tasks[0].out : "", stdout);
+        if (all && has_added_hypervisor(f))
+            puts("\nTo give each new host its share of the VMs, run: skein vm spread");
     }
     return all ? rc
                : err_set(err, ERR_UNAVAILABLE,

@@ -139,7 +139,8 @@ void fleet_print_storage_settings(const struct fleet *f)
     storage_warn_if_copies_are_allowed(values);
 }
 
-int fleet_apply_storage_settings(const struct ssh *ssh, const struct fleet *f, struct err *err)
+int fleet_apply_storage_settings(const struct ssh *ssh, const struct fleet *f, json_t *applied,
+                                 struct err *err)
 {
     _cleanup_json_ json_t *values = values_of_options(f->options);
     const struct storage_needs needs = f->is_new ? detect(ssh, f) : (struct storage_needs){0};
@@ -156,6 +157,7 @@ int fleet_apply_storage_settings(const struct ssh *ssh, const struct fleet *f, s
     if (fleet_submit_signed(ssh, f, "skein setup --signed-settings " HOST_SOCKET, change, err) < 0)
         return err_wrap(err, "the hosts are set up, but the storage settings are not (try: %s)",
                         command);
+    json_object_update(applied, values);
     printf("applied: %s\n\n", command);
     return 0;
 }

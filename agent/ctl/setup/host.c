@@ -215,6 +215,7 @@ int host_undo(enum host_consent consent, struct err *err)
     if ((rc = services_stop(&undo, err)) < 0)
         return rc;
     unlink(START_GATE_HOOK); /* without an agent, the hook would refuse every protected VM */
+    rmdir("/etc/libvirt/hooks/qemu.d"); /* fails if it has other hooks */
     open_ports_revert(&undo);
     if ((rc = undo_files(&undo, aside, &kept, err)) < 0 ||
         (rc = services_restore(&undo, err)) < 0 || (new && (rc = keep_state(aside, err)) < 0) ||
