@@ -26,6 +26,7 @@ int cmd_alarm_acknowledge(int argc, char **argv);
 int cmd_alarm_unacknowledge(int argc, char **argv);
 int cmd_api(int argc, char **argv);
 int cmd_vm_show(int argc, char **argv);
+int cmd_vm_spread(int argc, char **argv);
 int cmd_vm_tag(int argc, char **argv);
 int cmd_vm_holds(int argc, char **argv);
 int cmd_vm_release(int argc, char **argv);
@@ -105,6 +106,7 @@ static const struct command vm_commands[] = {
     {"why", "Explain why a VM moved or does not move", vm_why},
     {"history", "Show who moved or changed a VM", vm_history},
     {"migrate", "Migrate a VM to another host", vm_migrate},
+    {"spread", "Spread the VMs evenly over the hosts, once", cmd_vm_spread},
     {"doctor", "List everything that prevents a migration to a host", vm_doctor},
     {"place", "Choose the best host for a new VM", vm_place},
     {"start", "Start a VM, or a new VM with its tags, on the best host", vm_start},
@@ -135,7 +137,8 @@ static int host_add(int argc, char **argv)
           "Add libvirt hosts to the cluster of the current context, over SSH. This command is\n"
           "skein setup for a cluster that exists, and takes the same options.\n\n"
           "Examples:\n"
-          "  skein host add hv4\n",
+          "  skein host add hv4\n"
+          "  skein host add hv4 && skein vm spread\n",
           argc > 1 ? stdout : stderr);
     return argc > 1 ? 0 : 2;
 }

@@ -18,6 +18,8 @@
 
 #define PLAN_REQUEST_LONG_MS 600000 /* the time limit if plan_request_is_slow_to_preview() */
 
+#define PLAN_SPREAD_MOVES_MAX 150 /* what fits into one signed command */
+
 /* The kinds of request: X(enum suffix, JSON name, allowed members, required member). */
 #define PLAN_KINDS(X)                                                                              \
     /* The plan that a policy proposes. */                                                         \
@@ -39,6 +41,8 @@
     X(WAVE, "wave", "order shut_off class reason", "order")                                        \
     /* The next hosts of a rolling update. A preview covers all remaining hosts. */                \
     X(ROLL, "roll", "waiting parallel n_plus fallback fallbacks", "waiting")                       \
+    /* The migrations that spread the VMs evenly, or those of `moves` that are still possible. */  \
+    X(SPREAD, "spread", "moves copy_storage class reason", NULL)                                   \
     /* The VMs that could not restart if their host failed. */                                     \
     X(RESTART, "restart", "hosts vms host_cpu obstacles definitions every_host rule placed", NULL)
 

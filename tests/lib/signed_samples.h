@@ -32,6 +32,7 @@ static const struct {
     {"drill", "'host':'$HOST'"},
     {"wake", "'host':'$HOST'"},
     {"standby", "'host':'$HOST'"},
+    {"spread", "'moves':[{'uuid':'$UUID', 'to':'$HOST'}]"},
     {"site-drain", "'site':'a', 'to_site':'b', 'hosts':['far1'], 'to_hosts':['far2']"},
     {"drain-schedule", "'hosts':['$HOST'], 'start_at':'2020-01-01T00:00:00Z'"},
     {"cordon", "'hosts':['$HOST']"},

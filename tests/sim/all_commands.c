@@ -197,6 +197,17 @@ static bool fill_rollback(struct sim *s, json_t *command)
     return put(command, "moves", moves);
 }
 
+/* Any list will do: a preview is outdated by the time that its migrations are planned. */
+static bool fill_spread(struct sim *s, json_t *command)
+{
+    json_t *moves = json_at(command, "moves");
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (all_percent(s, 30))
+            json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", s->uuids[vm], "to",
+                                                   s->hosts[all_draw(s, s->n_hosts)].name));
+    return true;
+}
+
 json_t *all_make_order(const struct sim *s, const char *policy)
 {
     const Skein__PolicyRecord *record = library_find(state_library(s->witness), policy);
@@ -412,6 +423,7 @@ static const struct recipe recipes[] = {
     {"rollback", WITH_REQUESTS, .weight = 6, .plan = has_moved_vms, .fill = fill_rollback},
     {"migrate", WITH_REQUESTS, .weight = 30, .host = is_destination, .fill = fill_migration,
      .user = "cora"},
+    {"spread", WITH_REQUESTS, .weight = 6, .fill = fill_spread, .user = "cora"},
     {"order", ANY_FEATURE, .weight = 3, .fill = fill_order},
     {"order-remove", ANY_FEATURE, .weight = 2, .fill = fill_order_id},
     {"drill", WITH_STANDBY, .weight = 4, .host = is_spare},

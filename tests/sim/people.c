@@ -493,8 +493,8 @@ static void except(struct sim *s)
  * host or plan that does not exist, so they test the way to the refusal. */
 static bool is_modelled(const char *type)
 {
-    static const char *const others[] = {"roll",     "drill",     "wake",          "standby",
-                                         "rollback", "ha-enable", "drain-schedule"};
+    static const char *const others[] = {"roll",     "drill",     "wake",           "standby",
+                                         "rollback", "ha-enable", "drain-schedule", "spread"};
     for (size_t i = 0; i < ARRAY_SIZE(others); i++)
         if (strcmp(type, others[i]) == 0)
             return false;

@@ -222,6 +222,9 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
     if (vote->verb == GATE_APPROVE)
         return planning_reject_drain_self_approval(leader_get_planning(c->duty), c->state, vote,
                                                    err);
+    if (vote->verb == GATE_SPREAD) /* the hosts of each migration verify the request */
+        return view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_SPREAD,
+                                               "skein vm spread", "use skein migrate", err);
     if (vote->verb != GATE_MIGRATE)
         return 0;
     if (vote->n_with > 0 &&

@@ -27,7 +27,7 @@ static void audit_vote(struct step *s, const struct plan *p, const struct state_
         [GATE_ORDER] = "plan.approved_by_order", [GATE_PAUSE] = "plan.paused",
         [GATE_RESUME] = "plan.resumed",          [GATE_ROLLBACK] = "rollback.requested",
         [GATE_DRILL] = "drill.requested",        [GATE_WAKE] = "wake.requested",
-        [GATE_STANDBY] = "standby.requested"};
+        [GATE_STANDBY] = "standby.requested",    [GATE_SPREAD] = "spread.requested"};
     effect_audit(s, events[c->verb], "{s:s, s:s, s:s, s:s, s:s?, s:o*}", "plan", p->body->id,
                  "digest", p->body->digest, "who", c->who, "state", plan_state_name(p->state),
                  "reason", c->reason, "one_person", c->one_person ? json_true() : NULL);

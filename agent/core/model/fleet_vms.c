@@ -5,6 +5,7 @@
 #include "agent/core/model/held_vms.h"
 #include "agent/core/model/reported.h"
 #include "agent/core/model/snapshot.h"
+#include "agent/core/orders/spread_request.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
@@ -71,7 +72,7 @@ DEFINE_TEXT_ORDER(by_uuid, struct moved, .uuid)
 
 static void history_add(struct history *h, const struct plan *plan, const struct moment *now)
 {
-    bool human = strcmp(plan->body->class, "user") == 0;
+    bool human = strcmp(plan->body->class, "user") == 0 && !spread_request_caused(plan);
     for (size_t i = 0; i < plan->body->n_moves; i++) {
         const Skein__ActionReport *report = plan->items[i].report;
         if (report == NULL || report->state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED ||

@@ -7,6 +7,7 @@
 #include "agent/core/needs/returns.h"
 #include "agent/core/needs/start_plan.h"
 #include "agent/core/needs/stopped_vms.h"
+#include "agent/core/orders/spread_request.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/planning/placement.h"
 #include "proto/base/shell.h"
@@ -74,10 +75,19 @@ static json_t *rollback_request(const struct state *state, const Skein__RequestR
     return moves_request("rollback", moves, reason_of(prefix, request->vote));
 }
 
+static json_t *spread_request(const Skein__Vote *vote)
+{
+    json_t *doc = spread_request_to_planning_request(vote);
+    json_object_set_new(doc, "reason", reason_of("even spread, ", vote));
+    return doc;
+}
+
 static json_t *users_request(const struct state *state, const Skein__RequestRecord *request)
 {
     if (request->rolls_back != NULL)
         return rollback_request(state, request);
+    if (spread_request_is(request->vote))
+        return spread_request(request->vote);
     if (request->drill)
         return json_pack("{s:s, s:s, s:[s], s:o*}", "kind", "drill", "class",
                          request->vote->verdict, "hosts", request->to, "reason",
@@ -207,6 +217,8 @@ static int check_group(const struct state *state, const Skein__RequestRecord *re
                        const struct plan_body *body, msec wall, struct err *err)
 {
     if (request == NULL || request->rolls_back != NULL || request->drill)
+        return 0;
+    if (spread_request_is(request->vote)) /* the worker has kept to the signed migrations */
         return 0;
     for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
         if (m->type == PLAN_MIGRATE && strcmp(m->uuid, request->uuid) != 0 &&

@@ -21,7 +21,8 @@ static const struct health_check acted = {"SKEIN_PLAN_AUTOMATIC", "info",
                                           "for details, run: skein report @"};
 static const struct health_check rolled = {"SKEIN_ROLL_FINISHED", "info",
                                            "a rolling update has finished",
-                                           "for details, run: skein roll show"};
+                                           "for details, run: skein roll show; to spread the VMs "
+                                           "evenly again, run: skein vm spread"};
 static const struct health_check night = {"SKEIN_NIGHT_SUMMARY", "info", "summary of last night",
                                           "for details, run: skein summary"};
 

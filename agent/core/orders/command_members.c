@@ -10,6 +10,7 @@
 #include "planner/core/model/rule_types.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/model/tag_key.h"
+#include "planner/core/plan_request.h"
 #include "planner/core/site_waves.h"
 #include "proto/backup_limit.h"
 #include "proto/base/endpoint.h"
@@ -133,6 +134,15 @@ MEMBERS(approve_members,
 MEMBERS(rollback_members,
     PLAN,
     OBJECTS("moves", "The VMs to return, each with its uuid, and its original host in to."));
+
+MEMBERS(spread_move_members,
+    VM_UUID,
+    TEXT("to", "The destination host.", REQUIRED, .max = NAME_BYTES));
+
+MEMBERS(spread_members,
+    OBJECTS("moves", "The migrations from a preview of the kind spread. The plan omits those that are no longer possible.",
+            REQUIRED, .min = 1, .max = PLAN_SPREAD_MOVES_MAX, .members = spread_move_members),
+    FLAG("copy_storage", "Copy local disks, unless storage.local is stay."));
 
 MEMBERS(parameters_members,
     TEXT("mode", "The migration mode. storage requires pool and one disk.", .choices = &(MIGRATE_MODES(AS_WORD))[1]),

@@ -50,6 +50,10 @@
 #define SINCE_CLUSTER                                                                              \
     VIEW_SPEAKS_CLUSTER,                                                                           \
         "not all voters are known to support skein cluster; start or upgrade their agents"
+#define VIEW_SPEAKS_SPREAD 17
+#define SINCE_SPREAD                                                                               \
+    VIEW_SPEAKS_SPREAD,                                                                            \
+        "not all voters are known to support skein vm spread; start or upgrade their agents"
 
 // clang-format off
 
@@ -68,7 +72,8 @@
       rollback_members) \
     X(GATE_DRILL, "drill", "/v1/drills", BY_OPERATOR, SINCE_ALWAYS, host_members) \
     X(GATE_WAKE, "wake", "/v1/power", BY_OPERATOR, SINCE_POWER, host_members) \
-    X(GATE_STANDBY, "standby", "/v1/power", BY_OPERATOR, SINCE_POWER, host_members)
+    X(GATE_STANDBY, "standby", "/v1/power", BY_OPERATOR, SINCE_POWER, host_members) \
+    X(GATE_SPREAD, "spread", "/v1/migrations", BY_OPERATOR, SINCE_SPREAD, spread_members)
 
 /* The commands of GATE_VERBS, plus those that have no verb of their own, because they are signed
  * as standing orders. */

@@ -110,6 +110,8 @@ static int read_command(const json_t *command, struct gate_vote *v, struct err *
         return order_read(command, &v->order, err);
     if (v->verb == GATE_MIGRATE)
         return read_request(command, v, err);
+    if (v->verb == GATE_SPREAD) /* see spread_request.h */
+        return 0;
     if (gate_verb_is_wake_standby_or_wake_test(v->verb))
         return command_text(command, "host", true, v->to, sizeof v->to, err);
     if (v->verb == GATE_ORDER_REMOVE)
@@ -230,6 +232,8 @@ static bool counts(const struct gate_vote *v, const struct plan_body *body, msec
         return gate_plan_matches_power_command(gate_verb_name(v->verb), body, v->to);
     if (v->verb == GATE_ROLLBACK) /* that it names the moves is seen to elsewhere */
         return strcmp(body->class, "rollback") == 0;
+    if (v->verb == GATE_SPREAD) /* likewise */
+        return strcmp(body->class, "user") == 0;
     if (v->verb == GATE_APPROVE && later_plans_cover(&v->later_plans, body))
         return true;
     return strcmp(v->digest, body->digest) == 0 && strcmp(v->plan, body->id) == 0;
@@ -242,7 +246,7 @@ bool gate_verb_is_wake_standby_or_wake_test(enum gate_verb verb)
 
 bool gate_asks_for_plan(enum gate_verb verb)
 {
-    return verb == GATE_MIGRATE || verb == GATE_ROLLBACK ||
+    return verb == GATE_MIGRATE || verb == GATE_ROLLBACK || verb == GATE_SPREAD ||
            gate_verb_is_wake_standby_or_wake_test(verb);
 }
 

@@ -11,7 +11,8 @@
  * request (operator or admin) that names every one of its moves; it is open by a fresh approval, or
  * by one of the plan rolled back that said that this is included. A plan of class "drill" does
  * nothing but put one host on standby and wake it, and needs the signed request (operator or admin)
- * that names it. */
+ * that names it. A signed spread requests a plan of class "user" with any of the moves that it
+ * names. */
 #ifndef SKEIN_AGENT_CORE_ORDERS_GATE_H
 #define SKEIN_AGENT_CORE_ORDERS_GATE_H
 
@@ -143,10 +144,12 @@ int gate_when(const struct gate_rules *rules, const struct gate_facts *facts,
 /* Returns the first time after `from` at which all rules' windows are open, or else `from`. */
 msec gate_find_next_window(const struct gate_rule *const *rules, size_t n, msec from);
 
-/* Is there a signed rollback among these envelopes that names every move of the body? */
-int gate_rollback_names(const struct trust *trust, const char *cluster_uuid,
-                        const struct plan_body *body, const ProtobufCBinaryData *approvals,
-                        size_t n, msec wall, struct err *err);
+/* Checks that one of the envelopes is a signed rollback or spread, as `verb` says, that names every
+ * move of the body. */
+int gate_request_names_moves(const struct trust *trust, const char *cluster_uuid,
+                             enum gate_verb verb, const struct plan_body *body,
+                             const ProtobufCBinaryData *approvals, size_t n, msec wall,
+                             struct err *err);
 
 /* Everything from bytes: recomputes the digest from the body, verifies each envelope, judges by
  * trust's rules. What does not verify does not count; err then says why the first such one did not.

@@ -3,35 +3,48 @@
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 
-/* {"moves": [{"uuid", "to"}]} of a signed rollback: is this one among them? */
-static bool names_move(const json_t *command, const struct plan_move *m)
+/* Returns true if a signed spread allows this kind of action, whatever its VM and host. */
+static bool spread_allows(const json_t *command, const struct plan_move *move)
 {
+    if (move->type != PLAN_MIGRATE || move->how.mode == MIGRATE_OFFLINE)
+        return false;
+    if (move->how.accepted != 0)
+        return false;
+    return move->how.storage == MIGRATE_STORAGE_NONE || json_path_is_true(command, "copy_storage");
+}
+
+/* {"moves": [{"uuid", "to"}]} of a signed rollback or spread: is this one among them? */
+static bool names_move(enum gate_verb verb, const json_t *command, const struct plan_move *m)
+{
+    if (verb == GATE_SPREAD && !spread_allows(command, m))
+        return false;
     JSON_EACH (move, json_object_get(command, "moves"))
         if (text_is(text_at(move, "uuid"), m->uuid) && text_is(text_at(move, "to"), m->to))
             return true;
     return false;
 }
 
-int gate_rollback_names(const struct trust *trust, const char *cluster_uuid,
-                        const struct plan_body *body, const ProtobufCBinaryData *approvals,
-                        size_t n, msec wall, struct err *err)
+int gate_request_names_moves(const struct trust *trust, const char *cluster_uuid,
+                             enum gate_verb verb, const struct plan_body *body,
+                             const ProtobufCBinaryData *approvals, size_t n, msec wall,
+                             struct err *err)
 {
     for (size_t i = 0; i < n; i++) {
         _cleanup_(trust_command_done) struct trust_command c = {0};
         struct gate_vote v;
         if (command_open(trust, cluster_uuid, approvals[i].data, approvals[i].len, wall, &c, err) <
                 0 ||
-            gate_command(&c, &v, err) < 0 || v.verb != GATE_ROLLBACK)
+            gate_command(&c, &v, err) < 0 || v.verb != verb)
             continue;
         size_t named = 0;
-        while (named < body->n_moves && names_move(c.command, &body->moves[named]))
+        while (named < body->n_moves && names_move(verb, c.command, &body->moves[named]))
             named++;
         if (named == body->n_moves)
             return 0;
     }
     return err_set(err, ERR_DENIED,
-                   "plan %s: no signed rollback request covers all of the plan's migrations",
-                   body->id);
+                   "plan %s: no signed %s request covers all of the plan's migrations", body->id,
+                   gate_verb_name(verb));
 }
 
 int gate_check(const struct trust *trust, const char *cluster_uuid, const uint8_t *body,
@@ -63,6 +76,9 @@ int gate_check_parsed(const struct trust *trust, const char *cluster_uuid,
     for (size_t i = 0; i < n; i++) {
         int rc = gate_read(trust, cluster_uuid, approvals[i].data, approvals[i].len, wall,
                            &votes[n_votes], &why);
+        if (rc == 0 && votes[n_votes].verb == GATE_SPREAD)
+            rc = gate_request_names_moves(trust, cluster_uuid, GATE_SPREAD, b, &approvals[i], 1,
+                                          wall, &why);
         if (rc == 0)
             n_votes++;
         else if (first.code == ERR_OK)
@@ -71,7 +87,8 @@ int gate_check_parsed(const struct trust *trust, const char *cluster_uuid,
     if (gate_judge(trust_gates(trust), facts, b, votes, n_votes, wall, ret, &why) == 0) {
         if (strcmp(b->class, "rollback") != 0)
             return 0;
-        ret->open = gate_rollback_names(trust, cluster_uuid, b, approvals, n, wall, &why) == 0;
+        ret->open = gate_request_names_moves(trust, cluster_uuid, GATE_ROLLBACK, b, approvals, n,
+                                             wall, &why) == 0;
         if (ret->open)
             return 0;
     }

@@ -176,6 +176,11 @@ static int freeze_in_task(void *input, struct buf *result, struct err *err)
     return rc;
 }
 
+static bool has_fixed_seed(const struct plan_request *request)
+{
+    return request->kind == PLAN_KIND_WAVE || request->kind == PLAN_KIND_SPREAD;
+}
+
 /* Creates an evaluation with a new snapshot. If that fails, so does the evaluation. */
 static struct evaluation *new_evaluation(const struct planning *planning, struct step *s,
                                          const struct view *view, const struct state *state,
@@ -184,7 +189,7 @@ static struct evaluation *new_evaluation(const struct planning *planning, struct
     const struct plan_request *request = purpose->request;
     struct evaluation *e = xcalloc(1, sizeof *e);
     e->seed = step_random(s) % SEED_RANGE;
-    if (purpose->drains || (request != NULL && request->kind == PLAN_KIND_WAVE))
+    if (purpose->drains || (request != NULL && has_fixed_seed(request)))
         e->seed = PLAN_REQUEST_SEED;
     e->at = moment_world(&s->now);
     e->class = "user";
@@ -228,7 +233,7 @@ static bool is_asked_by_name(const struct plan_request *request)
 static unsigned get_request_priority(const struct plan_request *request)
 {
     bool moves_vms = request->kind == PLAN_KIND_MOVES || request->kind == PLAN_KIND_WAVE ||
-                     request->kind == PLAN_KIND_START;
+                     request->kind == PLAN_KIND_START || request->kind == PLAN_KIND_SPREAD;
     if (request->preview || request->class == NULL || !moves_vms)
         return 0;
     return work_get(work_kind_of_class(request->class))->priority;

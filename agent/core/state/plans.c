@@ -1,4 +1,5 @@
 /* state/plans.c - plans enter the state and change; what a planner may make of one by its word. */
+#include "agent/core/orders/spread_request.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/state/exclusion.h"
 #include "agent/core/state/state_priv.h"
@@ -68,8 +69,8 @@ static int attach_rollback(struct state *st, struct plan *p, const Skein__Reques
                            "plan %s is not a rollback of plan %s: the original plan did not "
                            "migrate VM %s away from %s",
                            p->body->id, of->body->id, p->body->moves[i].vm, p->body->moves[i].to);
-    if (gate_rollback_names(st->conf->trust, st->conf->cluster_uuid, p->body, &r->vote->envelope, 1,
-                            st->last.at, err) < 0)
+    if (gate_request_names_moves(st->conf->trust, st->conf->cluster_uuid, GATE_ROLLBACK, p->body,
+                                 &r->vote->envelope, 1, st->last.at, err) < 0)
         return -(int)err->code;
     for (size_t i = 0; i < of->n_votes && p->n_votes < GATE_VOTES_MAX / 2; i++) {
         if (strcmp(of->votes[i]->verdict, gate_verb_name(GATE_APPROVE)) != 0 ||
@@ -103,6 +104,9 @@ static int check_asked(const struct state *st, const struct plan *p, const Skein
         return err_set(err, ERR_EXPIRED, "the request of %s has expired", r->vote->person);
     if (r->rolls_back != NULL)
         return 0;
+    if (spread_request_is(r->vote))
+        return gate_request_names_moves(st->conf->trust, st->conf->cluster_uuid, GATE_SPREAD,
+                                        p->body, &r->vote->envelope, 1, st->last.at, err);
     if (r->drill && gate_plan_matches_power_command(r->vote->verdict, p->body, r->to))
         return 0;
     if (start_request_matches(r->parameters, r->uuid, r->to, p->body))

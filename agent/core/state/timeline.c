@@ -284,7 +284,7 @@ void timeline_add_command(struct state *st, const struct trust_command *c, const
 {
     /* A request is recorded by the actions of its plan, because the leader can still refuse it. */
     static const char *const in_plans[] = {"approve", "migrate", "rollback", "drill",
-                                           "wake",    "standby", NULL};
+                                           "wake",    "standby", "spread",   NULL};
     if (st->last.kind == STATE_ADMIN || st->last.kind == STATE_ROLL ||
         texts_contain(in_plans, command_type(c)))
         return;

@@ -1,5 +1,6 @@
 /* state/votes.c - people's commands: verified, counted, never taken twice. */
 #include "agent/core/ha/failures.h"
+#include "agent/core/orders/spread_request.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/changes.h"
@@ -51,7 +52,7 @@ static size_t read_votes(const struct plan *p, struct gate_vote *votes)
     for (size_t i = 0; i < p->n_votes; i++) {
         const Skein__Vote *r = p->votes[i];
         struct gate_vote v = {.roles = r->roles, .expires_at = 0};
-        for (int verb = GATE_APPROVE; verb <= GATE_STANDBY; verb++)
+        for (int verb = GATE_APPROVE; verb <= GATE_SPREAD; verb++)
             if (strcmp(r->verdict, gate_verb_name((enum gate_verb)verb)) == 0) {
                 v.verb = (enum gate_verb)verb;
                 v.expires_at =
@@ -239,7 +240,14 @@ static int check_rollback(const struct state *st, const struct gate_vote *v, str
     return 0;
 }
 
-static int apply_request(struct state *st, const struct gate_vote *v,
+/* The leader plans a spread from the signed command, which is too large for the parameters. */
+static void keep_command(Skein__Vote *vote, const json_t *command)
+{
+    char *text = json_dumps(command, JSON_COMPACT | JSON_SORT_KEYS);
+    CODEC_SET(vote, command, (ProtobufCBinaryData){strlen(text), (uint8_t *)text});
+}
+
+static int apply_request(struct state *st, const struct gate_vote *v, const json_t *command,
                          const ProtobufCBinaryData *envelope, struct err *err)
 {
     if (v->verb == GATE_ROLLBACK && check_rollback(st, v, err) < 0)
@@ -251,6 +259,8 @@ static int apply_request(struct state *st, const struct gate_vote *v,
     Skein__RequestRecord r = SKEIN__REQUEST_RECORD__INIT;
     r.nonce = (char *)v->nonce;
     r.vote = state_vote_record(v, envelope, st->last.at);
+    if (v->verb == GATE_SPREAD)
+        keep_command(r.vote, command);
     r.vm = (char *)v->vm;
     r.uuid = (char *)v->uuid;
     r.to = (char *)v->to;
@@ -286,6 +296,7 @@ static bool vote_in_time(const struct plan *p, enum gate_verb verb)
     case GATE_DRILL:
     case GATE_WAKE:
     case GATE_STANDBY:
+    case GATE_SPREAD:
         break;
     }
     return false;
@@ -372,7 +383,7 @@ static int check_vote(const struct state *st, const struct plan *p, const struct
                      strcmp(o->verdict, gate_verb_name(GATE_ROLLBACK)) == 0 ||
                      strcmp(o->verdict, gate_verb_name(GATE_DRILL)) == 0 ||
                      strcmp(o->verdict, gate_verb_name(GATE_WAKE)) == 0 ||
-                     strcmp(o->verdict, gate_verb_name(GATE_STANDBY)) == 0;
+                     strcmp(o->verdict, gate_verb_name(GATE_STANDBY)) == 0 || spread_request_is(o);
         if ((same && asked && alone) || corrects_ticket(st, v, o))
             continue;
         if (same && asked)
@@ -462,7 +473,7 @@ static int apply_plan_command(struct state *st, const struct trust_command *c,
     if (v.verb == GATE_ORDER_REMOVE)
         return state_apply_order_remove(st, &v, err);
     if (gate_asks_for_plan(v.verb))
-        return apply_request(st, &v, &put->envelope, err);
+        return apply_request(st, &v, c->command, &put->envelope, err);
     return apply_vote(st, &v, &put->envelope, err);
 }
 

@@ -150,6 +150,9 @@ static int outcome(const struct cli *cli, const json_t *doc, struct err *err)
                        text_or(roll, "state", "?"), text_of(roll, "message"));
     if (cli->format != CLI_JSON)
         printf("%lld moves\n", (long long)number_at(roll, "moves"));
+    if (number_at(roll, "moves") > 0)
+        fputs("hint: to spread the VMs evenly over the hosts again, run: skein vm spread\n",
+              stderr);
     return 0;
 }
 

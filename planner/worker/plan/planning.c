@@ -14,6 +14,7 @@ int planning_handle_request(const struct planning *p, json_t **ret, struct err *
         [PLAN_KIND_START] = planning_handle_start_request,
         [PLAN_KIND_WAVE] = planning_handle_site_drain_wave_request,
         [PLAN_KIND_ROLL] = planning_handle_rolling_update_request,
+        [PLAN_KIND_SPREAD] = planning_handle_spread_request,
         [PLAN_KIND_GOAL] = planning_handle_goal_request,
         [PLAN_KIND_COOLING] = planning_handle_cooling_request,
         [PLAN_KIND_RESTART] = planning_handle_ha_simulation_request,

@@ -28,6 +28,10 @@ planning_kind planning_handle_drain_request;
  * "message"}]}, where "blocked" explains the hosts that were skipped. The outcome of a preview is
  * {"waves": [{"hosts", "moves", "ms"}], "vms", "moves", "ms", "blocked"}. */
 planning_kind planning_handle_rolling_update_request;
+/* The outcome of a preview is {"moves": see planning_list_moves(), with "disk_mib" for a copy,
+ *   "hosts": [{"host", "vms_before", "vms_after", "memory_mib_before", "memory_mib_after"}],
+ *   "staying": [{"vm", "host", "code", "message"}], "limited": more migrations would help}. */
+planning_kind planning_handle_spread_request;
 /* The outcome of a preview is the forecast of agent/ctl/orders/site_drain.h, without totals. */
 planning_kind planning_handle_site_drain_wave_request;
 /* The outcome is {"sufficient", "hosts", "hosts_checked", "shortfalls": [{"host", "vm", "uuid",

@@ -20,7 +20,7 @@ COMMANDS: dict[str, list[str]] = {
     "roll": ["roll start"], "ha-drill": ["fence drill"], "ha-acknowledge": ["ha acknowledge", "ha forget"],
     "config-set": ["vm tag", "host tag"], "leftover-release": ["leftovers --release"],
     "drain-schedule": ["drain --at"],
-    "standby": ["host standby"], "wake": ["host wake"],
+    "standby": ["host standby"], "wake": ["host wake"], "spread": ["vm spread"],
 }
 
 

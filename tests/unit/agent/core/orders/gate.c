@@ -209,6 +209,26 @@ static void a_persons_move_needs_the_person_and_another(void **state)
     assert_string_equal(v.author, "olga");
 }
 
+static json_t *spread_of(int vm, const char *to)
+{
+    char uuid[UUID_SIZE], other[UUID_SIZE];
+    return json_pack("{s:s, s:[{s:s, s:s}, {s:s, s:s}]}", "type", "spread", "moves", "uuid",
+                     test_uuid(9, other), "to", "hv3", "uuid", test_uuid(vm, uuid), "to", to);
+}
+
+static void a_spread_covers_only_its_moves(void **state)
+{
+    (void)state;
+    WITH_FIXTURE("", "user");
+    say(&f, "anna", TRUST_APPROVER, test_vote("approve", f.digest));
+    say(&f, "olga", TRUST_OPERATOR, spread_of(2, "hv2"));
+    say(&f, "olga", TRUST_OPERATOR, spread_of(1, "hv3"));
+    assert_err(check(&f, NOW, &v, &err), &err, ERR_DENIED, "no signed spread request covers");
+    say(&f, "olga", TRUST_OPERATOR, spread_of(1, "hv2"));
+    assert_ok(check(&f, NOW, &v, &err), &err);
+    assert_string_equal(v.author, "olga");
+}
+
 static void an_author_does_not_approve(void **state)
 {
     (void)state;
@@ -293,6 +313,7 @@ int main(void)
         cmocka_unit_test(a_cancel_closes),
         cmocka_unit_test(one_person_counts_once),
         cmocka_unit_test(a_persons_move_needs_the_person_and_another),
+        cmocka_unit_test(a_spread_covers_only_its_moves),
         cmocka_unit_test(an_author_does_not_approve),
         cmocka_unit_test(too_much_is_refused),
         cmocka_unit_test(malformed_commands_are_refused),

@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# Three idle hosts with local disks: one command spreads the VMs, neither those VMs nor a voter in maintenance raise an alarm,
+# and the alarm for a dead host says how each of its VMs returns.
+#
+# needs: simulated
+# duration: 25
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$E2E/lib/sim.sh"
+. "$E2E/lib/guide.sh"
+
+# hv3 is empty. The VMs are tiny, so they hardly change a host's load.
+jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-22T12:00:00Z",
+    hosts: [range(1; 4) | {name: "hv\(.)", state: "up", cpu: {cores: 16}, memory: {total_mib: 262144}, migration_mbps: 10000,
+        storage: [{name: "nfs", shared: true, free_mib: 900000, total_mib: 1000000},
+            {name: "own", shared: false, free_mib: 90000, total_mib: 100000}]}],
+    vms: [["db1", "hv1"], ["dongle", "hv1"], ["mail", "hv1"], ["wiki", "hv1"], ["web1", "hv2"], ["files", "hv2"]]
+        | to_entries | map({name: .value[0], host: .value[1], uuid: "00000000-0000-4000-8000-00000000000\(.key)", state: "running",
+            persistent: true, vcpus: 1, memory_mib: 256, cpu_used_cores: 0, dirty_mib_s: 1, wset_mib: 16}
+            + if .value[0] == "web1" then {storage: ["nfs"]} else {storage: ["own"], local_disk_mib: 512} end)}' >"$SIM_FOLDER/fleet.json"
+chmod 644 "$SIM_FOLDER/fleet.json"
+cluster=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}
+terminal() {
+    as_user env PATH="${SKEIN_BUILD:-$REPO/build}/bin:$PATH" SKEIN_KEY="$PEOPLE/admin.key" SKEIN_SOCKET="$cluster/hosts/hv1/agent.sock" bash -c "$1"
+}
+status_has() { skein status -o json | jq -e "$1" || { skein status && return 1; }; }
+is_healthy() { status_has '(.stale | not) and .expected == [] and all(.health[]; .severity == "info")'; }
+preview_has() { skein vm spread --dry-run -o json "${@:2}" | jq -e "., ($1)"; }
+remedy() { skein status -o json | jq -re '.health[] | select(.code == "SKEIN_HOST_SILENT").remedy'; }
+
+check "three hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20 --evaluate 1
+echo hv1 >"$WORK/eye"
+check "know their VMs" wait_until 30 guests_known 6
+check "self-approval is allowed" terminal "skein roster set --directory '$cluster/pki' --one-person yes && skein cert publish --directory '$cluster/pki'"
+check "high availability is enabled" terminal 'skein ha enable --yes'
+
+# ---- spread ----
+
+check "one VM is kept and one is held" terminal 'skein rule add --type keep --vms dongle dongle-stays && skein vm hold --for 9h db1'
+check "the preview moves the other two, and counts their disks" wait_until 10 preview_has \
+    '([.moves[] | [.vm, .to, .disk_mib]] | sort) == [["mail", "hv3", 512], ["wiki", "hv3", 512]]'
+check "and explains the rest" preview_has '[.staying[].code] == ["HOLD", "RULE_KEEP"]'
+check "--no-copy moves only the VM on shared storage" preview_has 'all(.moves[]; .vm == "web1")' --no-copy
+check "a viewer cannot spread" prints DENIED fails terminal "skein vm spread --yes --key '$PEOPLE/viewer.key' 2>&1"
+open_pages maintenance/37-three-hosts.sh how-to/add-remove-hosts.md
+check "the guide shows what would be copied" prints "local disks of 2 VMs (1 GiB)" step "--dry-run"
+check "and spreads the VMs" step "skein vm spread"
+check "the guide has no further steps" all_steps_run
+check "each host has two VMs" eval 'world | jq -e "[.guests | group_by(.host)[] | length] == [2, 2, 2]"'
+check "a second spread has nothing to do" prints "No migration" terminal 'skein vm spread --yes --wait'
+check "the moved VMs are not held" eval 'skein vm holds -o json | jq -e "all(.. | objects; .source != \"migration\")"'
+check "no VM was restarted" all_guests_well
+
+# ---- alarms ----
+
+check "VMs on local disks are listed" status_has '.ha.protected == 1 and .ha.unprotected == 5'
+check "but raise no alarm" wait_until 20 is_healthy
+sim power hv2 off
+check "a dead host's alarm names the confirmation" wait_until 30 prints "restart web1 on other hosts with: skein ha confirm hv2" remedy
+check "and the VM that needs the host" prints "local disks (files) need hv2" remedy
+check "without high availability" terminal 'skein ha disable'
+check "it says to wait, or to define the VM elsewhere" wait_until 10 prints "does not restart web1: wait for hv2 to return, or" remedy
+check "the host enters maintenance" terminal 'skein host maintenance --force --yes hv2'
+check "and raises no alarm as a voter" wait_until 10 status_has 'all(.health[]; .code | IN("SKEIN_VOTER_DOWN", "SKEIN_HOST_SILENT") | not)'
+check "nor counts as offline" status_has '.hosts == {up: 2, maintenance: 1}'
+check "the status states the risk" prints "no further host may fail: the quorum needs all of hv1, hv3" skein status
