@@ -459,6 +459,29 @@ static void drain_wakes_sleeper(struct sim *s)
     EXPECT_WITHIN(s, s->days->wake_ms + MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep);
 }
 
+/* The quorum returns while the voter boots, so the leader sends a command of its own. */
+static void sleeper_is_woken_twice(struct sim *s)
+{
+    struct days_host *sleeper = &s->days->hosts[ALL_SPARE_VOTER];
+    find_leader_beside_sleeper(s);
+    s->days->wake_ms = 3 * MINUTE;
+    send_for_host(s, "wake", ALL_SPARE_VOTER); /* measures the wake time */
+    EXPECT_WITHIN(s, 4 * MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep && !has_open_plan(s));
+    send_for_host(s, "standby", ALL_SPARE_VOTER);
+    find_leader_beside_sleeper(s);
+
+    sleeper->refuses_second_wake = true;
+    network_cut(s->net, HV1, HV3, s->now + MINUTE);
+    network_cut(s->net, HV3, HV1, s->now + MINUTE);
+    run_for(s, MINUTE);
+    EXPECT_WITHIN(s, MINUTE, all_has_stable_leader(s));
+    EXPECT(s, sleeper->is_booting);
+    send_for_host(s, "wake", ALL_SPARE_VOTER);
+    for (msec until = s->now + 4 * MINUTE; s->now < until && !s->failed; step(s))
+        EXPECT(s, state_power(s->witness, s->hosts[ALL_SPARE_VOTER].name)->wake_failed_ms == 0);
+    EXPECT(s, !s->hosts[ALL_SPARE_VOTER].asleep && !has_finding(s, "SKEIN_WAKE_FAILED"));
+}
+
 #define SLEEPER "standby api-1 sleeping-voter"
 
 static const struct all_scenario scenarios[] = {
@@ -469,6 +492,7 @@ static const struct all_scenario scenarios[] = {
     {"witness-restarts-beside-sleeper", 3, SLEEPER " ha witness", "11",
      .play = survivor_restarts_beside_sleeper},
     {"freeze-keeps-voter-asleep", 3, SLEEPER, "1133", .play = freeze_keeps_voter_asleep},
+    {"sleeper-is-woken-twice", 3, SLEEPER, "11", .play = sleeper_is_woken_twice},
     {"drain-wakes-sleeper", 3, SLEEPER, "11", .play = drain_wakes_sleeper},
     {"evacuation-beside-retired-hosts", 6, "cooling", "111123",
      .play = evacuation_beside_retired_hosts, .arrange = retire_last_three},

@@ -34,11 +34,12 @@ struct days_host {
     enum days_bmc bmc;
     bool has_failed_today; /* its BMC has, so Skein may avoid the host */
     bool is_booting;
-    bool is_small;           /* no VM fits */
-    int extra_celsius;       /* because a fan has failed */
-    msec neglected_ms;       /* invariant D1 */
-    const char *due_finding; /* invariant D3: its code, or NULL ... */
-    msec finding_due_at;     /* ... and its deadline */
+    bool refuses_second_wake; /* its power program fails for a host that is already on */
+    bool is_small;            /* no VM fits */
+    int extra_celsius;        /* because a fan has failed */
+    msec neglected_ms;        /* invariant D1 */
+    const char *due_finding;  /* invariant D3: its code, or NULL ... */
+    msec finding_due_at;      /* ... and its deadline */
     unsigned n_boots;
 };
 

@@ -132,6 +132,9 @@ bool days_run_power_job(struct sim *s, struct sim_host *h, const struct hv_job *
         all_check_wake(s, h->index, target);
     if (host->bmc == DAYS_BMC_REFUSES)
         err_set(&result.err, ERR_HYPERVISOR, "the BMC refuses the command");
+    bool is_on = host->is_booting || !s->hosts[target].asleep;
+    if (job->kind == HV_WAKE && is_on && host->refuses_second_wake)
+        err_set(&result.err, ERR_HYPERVISOR, "the host is already on");
     ha_answer(s, h->index, h->life, &result, 200);
     if (host->bmc != DAYS_BMC_WORKS) {
         if (!host->has_failed_today && !host->is_booting &&

@@ -132,10 +132,10 @@ static struct proposal *propose_corrected(struct driver *driver, struct step *s,
     know_better(s, view, item, &report, text);
     if (report.state == FAILED && text_is(report.cause, CAUSE_VM_ENDED))
         report.state = driver_get_state_for_ended_vm(p);
-    wake_proof_excuse_running_host(state, item, &report);
     if (report.state == FAILED && may_recover(&report) && report.permit != NULL &&
         driver_may_return(p, item))
         report.state = PENDING;
+    wake_proof_excuse_running_host(state, item, &report, text);
     wake_proof_judge_report(view, driver->term->conf, p, item, &report);
     use_own_clock(s, p, item, &report);
     return driver_propose_report(driver, s, &report);

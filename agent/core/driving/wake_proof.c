@@ -1,5 +1,7 @@
 #include "agent/core/driving/wake_proof.h"
 
+#include <stdio.h>
+
 #include "agent/core/state/hosts.h"
 #include "proto/base/cause.h"
 #include "proto/base/texts.h"
@@ -8,16 +10,19 @@
 #define OUTCOME(name) SKEIN__WAKE_OUTCOME__WAKE_##name
 #define STATE(name) SKEIN__ACTION_STATE__ACTION_##name
 
-static Skein__WakeOutcome outcome_of(const Skein__ActionReport *report)
+static Skein__WakeOutcome outcome_of(const Skein__ActionReport *report, bool is_test)
 {
     /* Without a start time, no command ran, or the leader has only observed the result. */
     if (report->started_at_ms == 0 || text_is(report->cause, CAUSE_WAKE_UNPROVEN) ||
         text_is(report->cause, CAUSE_HOST_AWAY) || text_is(report->code, err_name(ERR_CANCELLED)))
         return OUTCOME(UNPROVEN);
     /* PENDING reports a failed attempt that will be repeated. */
-    if (report->state == STATE(FAILED) || report->state == STATE(PENDING) ||
-        text_is(report->cause, CAUSE_WAKE_COMMAND_FAILED))
+    if (report->state == STATE(FAILED) || report->state == STATE(PENDING))
         return OUTCOME(FAILED);
+    /* The host is up too soon to have been off when the command failed, so the program may only
+     * have refused a running host. A wake test has powered the host off itself. */
+    if (text_is(report->cause, CAUSE_WAKE_COMMAND_FAILED))
+        return is_test ? OUTCOME(FAILED) : OUTCOME(UNPROVEN);
     return report->state == STATE(SUCCEEDED) ? OUTCOME(PROVEN) : OUTCOME(UNPROVEN);
 }
 
@@ -34,18 +39,37 @@ static void fail_wake_test(const struct plan_item *item, Skein__ActionReport *re
         report->message = (char *)"the host is up, but no wake command is known to have worked";
 }
 
-void wake_proof_excuse_running_host(const struct state *state, const struct plan_item *item,
-                                    Skein__ActionReport *report)
+/* Returns true if a host that runs without its agent would cause this failure. */
+static bool may_be_running(Skein__HostPhase phase, const Skein__ActionReport *report)
 {
-    if (item->move->type != PLAN_WAKE || report->state != STATE(FAILED))
+    if (host_phase_explains_silence(phase))
+        return false;
+    if (text_is(report->code, err_name(ERR_TIMEOUT)))
+        return true;
+    bool has_command_run = report->started_at_ms != 0 && !text_is(report->cause, CAUSE_HOST_AWAY);
+    return has_command_run && phase != HOST_PHASE(OFF);
+}
+
+void wake_proof_excuse_running_host(const struct state *state, const struct plan_item *item,
+                                    Skein__ActionReport *report, char text[ERR_MSG_MAX])
+{
+    bool has_failed = report->state == STATE(FAILED) || report->state == STATE(PENDING);
+    if (item->move->type != PLAN_WAKE || !has_failed)
         return;
-    if (!text_is(report->code, err_name(ERR_TIMEOUT)))
+    if (text_is(report->code, err_name(ERR_CANCELLED)))
         return;
-    if (host_phase_explains_silence(host_record_phase(state_power(state, item->move->to))))
+    if (!may_be_running(host_record_phase(state_power(state, item->move->to)), report))
         return;
+    report->cause = (char *)CAUSE_WAKE_UNPROVEN;
+    if (report->state == STATE(PENDING))
+        return;
+    snprintf(text, ERR_MSG_MAX,
+             "the host does not respond, but it was not in standby; check whether it is running, "
+             "and start its agent (%.200s)",
+             or_empty(report->message));
     report->state = STATE(CANCELLED);
-    report->message = (char *)"the host does not respond, but it was not in standby; check "
-                              "whether it is running, and start its agent";
+    report->code = (char *)err_name(ERR_TIMEOUT);
+    report->message = text;
 }
 
 void wake_proof_judge_report(const struct view *view, const struct node_conf *conf,
@@ -55,14 +79,15 @@ void wake_proof_judge_report(const struct view *view, const struct node_conf *co
     report->has_wake = report->has_allows_retest = report->allows_retest = 0;
     if (item->move->type != PLAN_WAKE)
         return;
-    Skein__WakeOutcome outcome = outcome_of(report);
+    bool is_test = work_kind_of(p->body) == WORK_DRILL;
+    Skein__WakeOutcome outcome = outcome_of(report, is_test);
     if (view_voters_speak(view, conf, VIEW_SPEAKS_WAKE_OUTCOME))
         CODEC_SET(report, wake, outcome);
     if (outcome == OUTCOME(FAILED) && view_voters_speak(view, conf, VIEW_SPEAKS_WAKE_RETEST))
         CODEC_SET(report, allows_retest, 1);
     /* Any other plan only needs the host to be up, however it was powered on. */
     bool is_up = report->state == STATE(SUCCEEDED) || report->state == STATE(SKIPPED);
-    if (is_up && outcome != OUTCOME(PROVEN) && work_kind_of(p->body) == WORK_DRILL &&
+    if (is_up && outcome != OUTCOME(PROVEN) && is_test &&
         plan_report_allowed(plan_item_state(item), STATE(FAILED)))
         fail_wake_test(item, report);
 }

@@ -10,10 +10,11 @@
 
 struct state;
 
-/* A host that was not in standby may be running without its agent. Its silence after a wake command
- * says nothing about the wake path, so the action is cancelled, and does not count as a failure. */
+/* A host that was not in standby may be running without its agent. Neither its silence nor a
+ * refused wake command then says anything about the wake path. No attempt counts as a failure, and
+ * the last one is cancelled. The report may then borrow its message from `text`. */
 void wake_proof_excuse_running_host(const struct state *state, const struct plan_item *item,
-                                    Skein__ActionReport *report);
+                                    Skein__ActionReport *report, char text[ERR_MSG_MAX]);
 
 /* Sets report->wake before the report is proposed, and fails a wake test that proved nothing.
  * The report must borrow its strings. Reports of other actions are not changed. */

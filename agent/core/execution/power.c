@@ -12,6 +12,7 @@
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/permits/stopped_vms.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 
 #define SLEEP_GAP 5000            /* ms between two ticks: no agent that runs is that slow */
@@ -299,11 +300,32 @@ static void finish_wake(struct action *a, struct step *s)
     action_done(a, s, message.data);
 }
 
+/* Any voter may have powered a sleeping voter on without a quorum, so the leader cannot know that
+ * it boots. A site's own program may then refuse the command, with an error like any other. Only
+ * the outcome tells them apart: a host that was already booting is up within its wake time. */
+static bool may_be_booting(const struct exec *e, const struct action *a, const struct step *s)
+{
+    const Skein__HostCapability *own = own_capability(e, s);
+    if (!step_votes(s->conf, a->record->to) || a->record->permit->attempt > 1)
+        return false;
+    if (own == NULL || !text_is(own->power, "command"))
+        return false; /* a BMC reports that the host is on, and wake-on-LAN gets no reply */
+    return s->now.mono - a->ordered_mono < sat_add(a->estimate_ms, EXEC_AGREE_ODD);
+}
+
+static bool has_wake_command_failed(const struct exec *e, const struct action *a,
+                                    const struct step *s)
+{
+    if (a->outcome.code == ERR_OK || a->outcome.code == ERR_EXISTS)
+        return false;
+    return s->now.mono >= a->deadline_mono && !may_be_booting(e, a, s);
+}
+
 static void settle_wake(struct exec *e, struct action *a, struct step *s)
 {
     struct err err = a->outcome;
     bool is_still_on = err.code == ERR_EXISTS;
-    bool failed = err.code != ERR_OK && !is_still_on && s->now.mono >= a->deadline_mono;
+    bool failed = has_wake_command_failed(e, a, s);
     /* A host can be up before the command that woke it has returned. */
     if (a->job != 0 && !a->wake_sent && !a->cancelled &&
         s->now.mono - a->job_mono < SLEEP_JOB_PATIENCE)

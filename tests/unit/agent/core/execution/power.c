@@ -470,27 +470,43 @@ static void a_site_is_not_empty_until_its_hosts_say_so(void **state _unused_)
     state_free(f.st);
 }
 
-static void only_a_host_in_standby_fails_a_wake_up_by_its_silence(void **state _unused_)
+static void only_a_host_in_standby_can_fail_a_wake_up(void **state _unused_)
 {
-    for (int is_in_standby = 0; is_in_standby < 2; is_in_standby++) {
+    static const struct {
+        enum err_code code;
+        Skein__ActionState reported, excused;
+    } cases[] = {
+        {ERR_TIMEOUT, A(FAILED), A(CANCELLED)},
+        {ERR_HYPERVISOR, A(PENDING), A(PENDING)}, /* the program says "already on" */
+        {ERR_HYPERVISOR, A(FAILED), A(CANCELLED)},
+    };
+    struct view *view = view_new();
+    view_protocol_version(view, "hv1", VIEW_SPEAKS);
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(cases); i++) {
+        bool is_in_standby = i % 2 == 1;
+        char text[ERR_MSG_MAX];
         struct fixture f;
         begin(&f);
         assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
         if (is_in_standby)
             assert_ok(apply(&f, report(&f, "s1-1", A(SUCCEEDED), NULL)), &f.err);
-        Skein__ActionReport timeout = SKEIN__ACTION_REPORT__INIT;
-        CODEC_SET(&timeout, state, A(FAILED));
-        timeout.code = (char *)err_name(ERR_TIMEOUT);
-        wake_proof_excuse_running_host(f.st, plan_item(f.p, "s2-1"), &timeout);
-        assert_int_equal(timeout.state, is_in_standby ? A(FAILED) : A(CANCELLED));
+        Skein__ActionReport end = SKEIN__ACTION_REPORT__INIT;
+        CODEC_SET(&end, state, cases[i / 2].reported);
+        CODEC_SET(&end, started_at_ms, NOW);
+        end.code = (char *)err_name(cases[i / 2].code);
+        wake_proof_excuse_running_host(f.st, plan_item(f.p, "s2-1"), &end, text);
+        wake_proof_judge_report(view, &state_conf, f.p, plan_item(f.p, "s2-1"), &end);
+        assert_int_equal(end.state, is_in_standby ? cases[i / 2].reported : cases[i / 2].excused);
+        assert_int_equal(end.wake == SKEIN__WAKE_OUTCOME__WAKE_FAILED, is_in_standby);
         state_free(f.st);
     }
+    view_free(view);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_a_host_in_standby_fails_a_wake_up_by_its_silence),
+        cmocka_unit_test(only_a_host_in_standby_can_fail_a_wake_up),
         cmocka_unit_test(only_an_announcement_leads_to_standby),
         cmocka_unit_test(a_standby_of_an_older_version_ends_with_a_manual_power_on),
         cmocka_unit_test(a_late_report_does_not_bring_a_removed_host_back),
