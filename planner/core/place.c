@@ -600,9 +600,9 @@ static void search_done(struct search *q)
 {
     struct placing *x = &q->x;
     void *const owned[] = {
-        x->added_cores,       x->added_mib,  x->other_cores, x->term_index, x->first_objection,
-        x->next_objection,    q->new_vms,    q->banned,      q->path,       q->best_path,
-        q->violations_before, x->preferences};
+        x->added_cores,     x->added_mib,         x->other_cores, x->term_index, x->is_spare,
+        x->first_objection, x->next_objection,    q->new_vms,     q->banned,     q->path,
+        q->best_path,       q->violations_before, x->preferences};
     ranking_done(&q->first);
     survive_free(q->survive);
     search_state_freep(&x->s);

@@ -68,7 +68,10 @@ bool place_same_vm(const json_t *a, const json_t *b);
  *   {"n_plus", "warnings": [text], "rules": [{"tag", "value", "type", "scope", "weight"}],
  *    "objections": [{"host": index, "policy", "message"}],
  *    "limits": [{"policy", "of": "cpu"|"memory", "room": [thousandths]}],
- *    "waking_policies": [name]}
+ *    "waking_policies": [name], "packing_policies": [name]}
+ *
+ * Each policy that is packing now objects to the hosts that the cluster can spare. Their low load
+ * would otherwise attract every new VM, and they would never become empty.
  *
  * A host with an objection or an exceeded limit is used only as a last resort. If the terms cover
  * only some hosts, they also have "hosts": [name], to which the indexes refer, and "vetoes":

@@ -27,6 +27,7 @@ struct placing {
     milli *other_cores; /* [host] use that does not come from the host's present VMs */
 
     int *term_index;                       /* [host] its index in the terms, or -1 */
+    bool *is_spare;                        /* [host]: a policy is emptying it */
     int *first_objection, *next_objection; /* [host], [objection]: lists that end with -1 */
 
     milli *preferences; /* [host] from the terms, or NULL */

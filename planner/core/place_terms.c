@@ -5,6 +5,7 @@
 #include "planner/core/model/prefetch.h"
 #include "planner/core/model/traits.h"
 #include "planner/core/place_priv.h"
+#include "planner/core/standby_bound.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -95,6 +96,9 @@ void place_terms_index(struct placing *x)
             x->term_index[host] = (int)i;
     }
     index_preferences(x);
+    x->is_spare = xcalloc((size_t)x->n_hosts + 1, sizeof *x->is_spare);
+    if (json_array_size(json_object_get(x->policies->terms, "packing_policies")) > 0)
+        standby_mark_spare_hosts(x->job->base, x->is_spare);
     for (size_t i = json_array_size(list); i-- > 0;) {
         json_int_t index = json_integer_at_path(json_array_get(list, i), "host");
         if (index < 0 || index >= x->n_hosts)
@@ -150,13 +154,28 @@ static bool exceeds_limit(const struct placing *x, const json_t *term, int vm, i
     return true;
 }
 
+/* The whole model decides this, so it also applies to the hosts that the policies have not seen. */
+static int object_to_spare_host(const struct placing *x, int host, struct planner_verdict *ret)
+{
+    if (!x->is_spare[host])
+        return 0;
+    const json_t *policies = json_object_get(x->policies->terms, "packing_policies");
+    if (ret != NULL) {
+        _cleanup_json_ json_t *term = json_pack("{s:O}", "policy", json_array_get(policies, 0));
+        _cleanup_(freep) char *message =
+            xasprintf("%s is being emptied to save power", x->m->hosts[host].name);
+        object(term, message, ret);
+    }
+    return (int)json_array_size(policies);
+}
+
 int place_terms_object(const struct placing *x, int vm, int host, struct planner_verdict *ret)
 {
+    int n = object_to_spare_host(x, host, ret);
     if (x->term_index[host] < 0)
-        return 0;
+        return n;
     const json_t *objections = json_object_get(x->policies->terms, "objections");
     const json_t *limits = json_object_get(x->policies->terms, "limits");
-    int n = 0;
     for (int i = x->first_objection[x->term_index[host]]; i >= 0; i = x->next_objection[i]) {
         const json_t *term = json_array_get(objections, (size_t)i);
         if (n++ == 0 && ret != NULL)

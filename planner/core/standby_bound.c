@@ -4,21 +4,44 @@
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 #define MEMORY_PCT 90
 #define CPU_PCT 85
 
-enum standby_obstacle standby_find_obstacle(const struct model_host *h)
+static enum standby_obstacle find_obstacle_besides_vote(const struct model_host *h)
 {
-    const char *tag = model_tag(&h->tags, "standby");
-    if (h->state != HOST_UP && h->state != HOST_STANDBY)
-        return STANDBY_OUT_OF_SERVICE;
-    if (host_vote_keeps_it_up(h))
-        return STANDBY_VOTER;
-    if (h->standby_allowed != TRI_YES || (tag != NULL && strcmp(tag, "never") == 0))
+    if (h->standby_allowed != TRI_YES || text_is(model_tag(&h->tags, "standby"), "never"))
         return STANDBY_NOT_ALLOWED;
     return h->can_wake == TRI_YES ? STANDBY_POSSIBLE : STANDBY_UNTESTED;
+}
+
+enum standby_obstacle standby_find_obstacle(const struct model_host *h)
+{
+    if (h->state != HOST_UP && h->state != HOST_STANDBY)
+        return STANDBY_OUT_OF_SERVICE;
+    return host_vote_keeps_it_up(h) ? STANDBY_VOTER : find_obstacle_besides_vote(h);
+}
+
+enum standby_obstacle standby_find_cause(const struct model *m, const struct model_host *h)
+{
+    enum standby_obstacle obstacle = standby_find_obstacle(h);
+    if (obstacle != STANDBY_VOTER || !sleeping_reserve_is_on(m))
+        return obstacle;
+    bool is_any_tested = false;
+    for (const struct model_host *other = m->hosts; other < m->hosts + m->n_hosts; other++) {
+        if (other->voter != TRI_YES)
+            continue;
+        if (!host_vote_keeps_it_up(other))
+            return STANDBY_VOTER; /* only one voter may sleep */
+        is_any_tested = is_any_tested || other->can_wake == TRI_YES;
+    }
+    /* Only the voter that should sleep takes a wake test. */
+    if (is_any_tested && h->can_wake != TRI_YES)
+        return STANDBY_VOTER;
+    obstacle = find_obstacle_besides_vote(h);
+    return obstacle == STANDBY_POSSIBLE ? STANDBY_VOTER : obstacle;
 }
 
 enum resource { PACKED_MEMORY, PACKED_CPU, MEMORY, VCPUS };
@@ -106,4 +129,35 @@ int standby_compute_bound(const struct model *m, milli used_cores, int64_t losse
     int reserved =
         MIN(most_asleep(m, MEMORY, memory, losses), most_asleep(m, VCPUS, vcpus, losses));
     return MIN(packed, reserved);
+}
+
+struct candidate {
+    int host;
+    int64_t allocated_mib;
+};
+
+static int emptiest_first(const void *left, const void *right)
+{
+    const struct candidate *a = left, *b = right;
+    if (a->allocated_mib != b->allocated_mib)
+        return a->allocated_mib < b->allocated_mib ? -1 : 1;
+    return a->host - b->host;
+}
+
+void standby_mark_spare_hosts(const struct model *m, bool *ret)
+{
+    _cleanup_(freep) struct candidate *list = xcalloc((size_t)m->n_hosts + 1, sizeof *list);
+    int n = 0, spare_voter = sleeping_reserve_find_spare_voter(m);
+    int n_spare = standby_compute_max_standby_hosts(m, QUANTITY_UNKNOWN);
+    for (int host = 0; host < m->n_hosts; host++) {
+        const struct model_host *h = &m->hosts[host];
+        bool may_sleep = host == spare_voter || standby_find_obstacle(h) == STANDBY_POSSIBLE;
+        if (h->state == HOST_STANDBY)
+            n_spare--;
+        else if (may_sleep)
+            list[n++] = (struct candidate){host, host_sum_vm_memory_mib(m, h)};
+    }
+    qsort(list, (size_t)n, sizeof *list, emptiest_first);
+    for (int i = 0; i < MIN(n, n_spare); i++)
+        ret[list[i].host] = true;
 }

@@ -22,10 +22,16 @@ enum standby_obstacle {
 };
 
 enum standby_obstacle standby_find_obstacle(const struct model_host *h);
+/* Returns the obstacle to show to a user. While one voter may sleep and none does, a voter's own
+ * obstacle, such as a pause of power saving, is the cause instead of its vote. */
+enum standby_obstacle standby_find_cause(const struct model *m, const struct model_host *h);
 
 /* Returns the bound for a total CPU demand of used_cores (QUANTITY_UNKNOWN: as in the model). */
 int standby_compute_max_standby_hosts(const struct model *m, milli used_cores);
 /* The same with a reserve for exactly this many failures, which may be 0. */
 int standby_compute_bound(const struct model *m, milli used_cores, int64_t losses);
+
+/* Sets ret[host] for the emptiest running hosts that the bound leaves to spare. */
+void standby_mark_spare_hosts(const struct model *m, bool *ret);
 
 #endif

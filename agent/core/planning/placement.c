@@ -3,6 +3,7 @@
 #include "agent/core/model/fleet.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/planning.h"
+#include "agent/core/planning/power_pause.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/place.h"
 #include "proto/json_read.h"
@@ -89,6 +90,7 @@ struct fleet_model *planning_placement_fleet(const struct planning *planning, co
     fleet_add_alerts(fleet, state, NULL, &s->now);
     planning_mark_unknown_hosts(s, view, NULL, fleet);
     planning_add_host_power_info(planning, s, state, fleet);
+    power_pause_mark_fleet(state, s->now.wall, fleet);
     return fleet;
 }
 

@@ -45,7 +45,7 @@ char *standby_explain_why_no_host_qualifies(const struct model *m)
         0) /* the argument 0 assumes no CPU load, as at night */
         return NULL;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
-        enum standby_obstacle obstacle = standby_find_obstacle(h);
+        enum standby_obstacle obstacle = standby_find_cause(m, h);
         if (counts[obstacle]++ == 0)
             first[obstacle] = h->name;
     }

@@ -12,6 +12,7 @@
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/energy.h"
 #include "proto/base/clock.h"
 #include "proto/base/quantity.h"
@@ -46,20 +47,25 @@ static const struct table_column columns[] = {
     {"STAYS AWAKE BECAUSE", .path = "stays_awake", .wrap = true},
 };
 
-/* Returns NULL if a policy may put the host into standby. */
-static const char *describe_obstacle(const struct model_host *h, const json_t *in_test)
+/* Returns a new string, or NULL if a policy may put the host into standby. */
+static json_t *describe_obstacle(const struct model *m, const struct model_host *h,
+                                 const json_t *in_test)
 {
     if (json_list_contains(in_test, h->name))
-        return "its wake test has not finished; to resume it, run: skein power enable";
-    switch (standby_find_obstacle(h)) {
+        return json_string("its wake test has not finished; to resume it, run: skein power enable");
+    switch (standby_find_cause(m, h)) {
     case STANDBY_OUT_OF_SERVICE:
-        return "it is not in service";
+        return json_string("it is not in service");
     case STANDBY_VOTER:
-        return "it is a voter";
+        if (sleeping_reserve_is_on(m) && h->can_wake == TRI_YES && h->reserve_obstacle != NULL)
+            return json_sprintf("it is a voter, and %s", h->reserve_obstacle);
+        return json_string("it is a voter");
     case STANDBY_NOT_ALLOWED:
-        return standby_explain_why_not_allowed(h);
+        return json_string(standby_explain_why_not_allowed(h));
     case STANDBY_UNTESTED:
-        return h->state == HOST_UP ? "it needs a wake test; run: skein power enable" : NULL;
+        if (h->state == HOST_UP)
+            return json_string("it needs a wake test; run: skein power enable");
+        break;
     case STANDBY_POSSIBLE:
     case STANDBY_OBSTACLES:
         break;
@@ -103,10 +109,10 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
         json_array_append_new(
             json_at(doc, "hosts"),
-            json_pack("{s:s, s:s, s:i, s:o?, s:s?}", "host", h->name, "state",
+            json_pack("{s:s, s:s, s:i, s:o?, s:o?}", "host", h->name, "state",
                       host_state_name(h->state), "vms", h->n_vms, "last_wake_proof",
                       h->last_wake_proof > 0 ? canon_time((uint64_t)h->last_wake_proof) : NULL,
-                      "stays_awake", describe_obstacle(h, in_test)));
+                      "stays_awake", describe_obstacle(m, h, in_test)));
     _cleanup_(freep) char *veto = standby_fetch_policy_veto(cli);
     if (veto != NULL)
         json_put_string(doc, "policy_veto", veto);

@@ -11,7 +11,6 @@
 #include "planner/core/model/policy_text.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/place.h"
-#include "planner/core/standby_bound.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/shared/partial.h"
 #include "planner/worker/shared/points.h"
@@ -146,49 +145,6 @@ static void take_objections(struct consultation *c, struct consulted *p)
     }
 }
 
-/* Returns the running host that may enter standby and has the least memory allocated, or
- * MODEL_NONE. */
-static int find_emptiest_spare(const struct model *m, const bool *taken)
-{
-    int best = MODEL_NONE;
-    int64_t least = INT64_MAX;
-    for (int h = 0; h < m->n_hosts; h++) {
-        const struct model_host *host = &m->hosts[h];
-        if (taken[h] || host->state != HOST_UP || standby_find_obstacle(host) != STANDBY_POSSIBLE)
-            continue;
-        int64_t allocated = host_sum_vm_memory_mib(m, host);
-        if (allocated < least) {
-            least = allocated;
-            best = h;
-        }
-    }
-    return best;
-}
-
-/* While a policy consolidates, it objects to the hosts that the cluster can spare. Their low load
- * would otherwise attract every new VM, and they would never become empty. */
-static void take_spare_hosts(struct consultation *c, const struct consulted *p)
-{
-    const struct model *m = c->job.base;
-    if (!p->e.triggered || p->e.objective.goal != PLANNER_CONSOLIDATE || c->is_partial)
-        return;
-    _cleanup_(freep) bool *taken = xcalloc((size_t)m->n_hosts + 1, sizeof *taken);
-    int n_spare = standby_compute_max_standby_hosts(m, QUANTITY_UNKNOWN);
-    for (int h = 0; h < m->n_hosts; h++)
-        n_spare -= m->hosts[h].state == HOST_STANDBY;
-    for (; n_spare > 0; n_spare--) {
-        int h = find_emptiest_spare(m, taken);
-        if (h == MODEL_NONE)
-            return;
-        taken[h] = true;
-        _cleanup_(freep) char *message =
-            xasprintf("%s is being emptied to save power", m->hosts[h].name);
-        add_term(c, "objections",
-                 json_pack("{s:i, s:o, s:o}", "host", h, "policy", clean_json(p->name), "message",
-                           clean_json(message)));
-    }
-}
-
 static int consult(struct consultation *c, struct consulted *p, struct err *err)
 {
     struct evaluation *e = &p->e;
@@ -211,7 +167,8 @@ static int consult(struct consultation *c, struct consulted *p, struct err *err)
     if (!in_scope)
         return 0;
     take_limits(c, p);
-    take_spare_hosts(c, p);
+    if (e->triggered && e->objective.goal == PLANNER_CONSOLIDATE)
+        add_term(c, "packing_policies", clean_json(p->name));
     for (int i = 0; !p->binding && i < c->job.n_reserved; i++)
         api_place(e->api, c->job.base->n_vms + i, c->job.reserved_host[i]);
     for (int i = 0; !p->binding && i < c->job.n_arrivals; i++)
@@ -416,8 +373,8 @@ static int run_task(const struct worker_request *req, struct sandbox_clock *cloc
     if (rc < 0)
         return rc;
     const json_t *list = c.job.kind != PLACE_EXISTS ? json_object_get(task, "policies") : NULL;
-    c.terms = json_pack("{s:i, s:[], s:[], s:[], s:[], s:[]}", "n_plus", 0, "warnings", "rules",
-                        "objections", "limits", "waking_policies");
+    c.terms = json_pack("{s:i, s:[], s:[], s:[], s:[], s:[], s:[]}", "n_plus", 0, "warnings",
+                        "rules", "objections", "limits", "waking_policies", "packing_policies");
     c.policies = xcalloc(json_array_size(list) + 1, sizeof *c.policies);
     if (list != NULL)
         c.model = *c.job.model;

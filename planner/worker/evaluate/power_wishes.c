@@ -15,7 +15,7 @@ static const char *explain_no_standby(const struct evaluation *e, int host)
         [STANDBY_NOT_ALLOWED] = "its settings or duties forbid that; see skein power status",
         [STANDBY_UNTESTED] = "it has not passed a wake test",
     };
-    const char *cause = causes[standby_find_obstacle(&e->model->hosts[host])];
+    const char *cause = causes[standby_find_cause(e->model, &e->model->hosts[host])];
     if (cause == NULL && wake_host_must_stay_up(e->model, host, e->now))
         return "it has woken recently or twice within a day, or other work needs it";
     return cause;
