@@ -2,6 +2,7 @@
  * up the walls, answers, ends. */
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -18,6 +19,10 @@
 #include "planner/worker/fork_server.h"
 #include "planner/worker/request.h"
 #include "proto/base/fd.h"
+
+/* Compiling all shipped policies pays only if many runs follow, as in a replay, or for a placement,
+ * which loads several of them. */
+#define RUNS_BEFORE_COMPILING 8
 
 static _Noreturn void fail(const char *what)
 {
@@ -182,13 +187,25 @@ static bool asks_for_placement(void)
     return pread(WORKER_FD_REQUEST, &h, sizeof h, 0) == (ssize_t)sizeof h && h.task == WORKER_PLACE;
 }
 
+/* The compiler leaves thousands of small free blocks. Unless they are merged here, each copy merges
+ * them again, and takes a page fault for every page that it writes to. */
+static void merge_free_memory(void)
+{
+    malloc_trim(0);
+}
+
 static _Noreturn void stem_main(void)
 {
     warm_up();
     policy_compile_prelude();
-    for (bool has_placed = false; receive_files();) {
-        if (!has_placed && (has_placed = asks_for_placement()))
-            policy_compile_shipped(); /* only a placement is short enough for this to matter */
+    merge_free_memory();
+    bool has_shipped = false;
+    for (uint64_t n_runs = 0; receive_files(); n_runs++) {
+        if (!has_shipped && (n_runs >= RUNS_BEFORE_COMPILING || asks_for_placement())) {
+            policy_compile_shipped();
+            merge_free_memory();
+            has_shipped = true;
+        }
         tzdata_refresh();
         pid_t pid = fork_sibling();
         if (pid == 0)

@@ -20,6 +20,7 @@ struct backtest_options {
     uint64_t seed;
     json_t *params; /* {NAME or POLICY.NAME: value}; owned */
     const char *typed_params[CLI_MANY_MAX + 1];
+    struct fork_server *stem; /* borrowed; NULL: the backtest starts its own */
 };
 
 struct backtest_policy {

@@ -31,7 +31,8 @@ void backtest_done(struct backtest *b)
     for (int i = 0; i < b->n_policies; i++)
         release_policy(&b->policies[i]);
     free(b->policies);
-    fork_server_free(b->stem);
+    if (b->stem != NULL && b->stem != b->o->stem)
+        fork_server_free(b->stem);
 }
 
 /* ---- loading ---- */
@@ -135,7 +136,7 @@ static int add_active_policy(struct backtest *b, const json_t *item, struct err 
 int backtest_load(struct backtest *b, struct err *err)
 {
     int rc = 0;
-    b->stem = fork_server_new();
+    b->stem = b->o->stem != NULL ? b->o->stem : fork_server_new();
     b->policies =
         xcalloc((size_t)b->o->n_paths + json_array_size(b->o->active), sizeof *b->policies);
     for (int i = 0; i < b->o->n_paths && rc == 0; i++)

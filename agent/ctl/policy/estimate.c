@@ -117,6 +117,7 @@ int estimator_load(struct estimator *e, int max_moves, struct err *err)
     struct backtest_options *o = &e->options;
     struct backtest *b = &e->backtest;
     e->zone = e->request->zone != NULL ? e->request->zone : "UTC";
+    o->stem = e->request->stem;
     o->params = json_object();
     json_object_update(o->params, json_unconst(e->request->params));
     for (size_t i = 0; e->request->typed_params != NULL && e->request->typed_params[i] != NULL; i++)

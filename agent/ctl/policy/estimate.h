@@ -18,7 +18,8 @@ struct estimate_request {
     const char *const *typed_params; /* likewise */
     const char *zone;                /* unless params has one; NULL: UTC */
     double standby_watts;
-    const char *stage; /* shown with the progress on a terminal, or NULL */
+    const char *stage;        /* shown with the progress on a terminal, or NULL */
+    struct fork_server *stem; /* borrowed, so that many estimates start it only once; or NULL */
 };
 
 /* Returns the name of this machine's time zone, or NULL. To be freed. */

@@ -5,6 +5,7 @@
 #include "agent/ctl/common/duration.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/profile.h"
+#include "planner/worker/fork_server.h"
 #include "proto/base/clock.h"
 #include "proto/json_write.h"
 
@@ -26,6 +27,7 @@ void history_options_done(struct history_options *o)
 {
     json_decref(o->params);
     free(o->local_zone);
+    fork_server_free(o->request.stem);
 }
 
 static const char *find_misuse(const struct history_args *a)
@@ -112,7 +114,8 @@ int history_read_options(const struct cli *cli, struct history_args *a, struct h
                                            .typed_params = a->params,
                                            .zone = a->zone != NULL ? a->zone : o->local_zone,
                                            .standby_watts = standby_watts,
-                                           .stage = "Replaying the history"};
+                                           .stage = "Replaying the history",
+                                           .stem = fork_server_new()};
     /* Grafana and spreadsheets write local times, so the table and the night share one zone. */
     if (a->csv.time_zone == NULL &&
         estimate_is_known_zone(text_or(o->params, "zone", o->request.zone)))

@@ -20,7 +20,7 @@ struct history_args {
 struct history_options {
     const struct history_args *args;
     struct installation installation;
-    struct estimate_request request;
+    struct estimate_request request; /* its stem is owned */
     struct energy_price price;
     json_t *params; /* owned, as is the next */
     char *local_zone;

@@ -128,14 +128,16 @@ void policy_compile_shipped(void)
     for (size_t i = 0, len = 0; L != NULL && shipped_name(i) != NULL; i++) {
         const char *source = shipped_policy(shipped_name(i), &len);
         _cleanup_(freep) char *chunk = xasprintf("@%s.lua", shipped_name(i));
+        _cleanup_(freep) char *bare_chunk = xasprintf("@%s", shipped_name(i)); /* in a replay */
         struct bundle files;
         bundle_split(source, len, &files);
-        compiled_load(L, files.policy.text, files.policy.len, chunk);
+        compiled_load_and_keep(L, files.policy.text, files.policy.len, bare_chunk);
+        compiled_load_and_keep(L, files.policy.text, files.policy.len, chunk);
         for (size_t k = 0; k < files.n_modules; k++) {
             char module_chunk[1 + BUNDLE_PATH_SIZE] = "@";
             bundle_module_path(files.modules[k].name, module_chunk + 1);
             lua_settop(L, 0);
-            compiled_load(L, files.modules[k].text, files.modules[k].len, module_chunk);
+            compiled_load_and_keep(L, files.modules[k].text, files.modules[k].len, module_chunk);
         }
     }
     if (L != NULL)

@@ -269,7 +269,8 @@ static int l_load_part(lua_State *L)
     const struct prelude_part *part =
         FIND_BY_TEXT(prelude_parts, ARRAY_SIZE(prelude_parts), name, luaL_checkstring(L, 1));
     REQUIRE(part != NULL);
-    if (compiled_load(L, (const char *)part->source, part->len, "@" SANDBOX_PRELUDE) != LUA_OK)
+    if (compiled_load_and_keep(L, (const char *)part->source, part->len, "@" SANDBOX_PRELUDE) !=
+        LUA_OK)
         return lua_error(L);
     return 1;
 }
@@ -365,11 +366,13 @@ void policy_compile_prelude(void)
     lua_State *L = luaL_newstate();
     if (L == NULL)
         return;
-    compiled_load(L, (const char *)prelude_lua, prelude_lua_len, "@" SANDBOX_PRELUDE);
-    compiled_load(L, (const char *)prelude_lists_lua, prelude_lists_lua_len, "@" SANDBOX_PRELUDE);
-    compiled_load(L, (const char *)prelude_api2_lua, prelude_api2_lua_len, "@" SANDBOX_PRELUDE);
-    compiled_load(L, (const char *)prelude_inspect_lua, prelude_inspect_lua_len,
-                  "@" SANDBOX_PRELUDE);
+    compiled_load_and_keep(L, (const char *)prelude_lua, prelude_lua_len, "@" SANDBOX_PRELUDE);
+    compiled_load_and_keep(L, (const char *)prelude_lists_lua, prelude_lists_lua_len,
+                           "@" SANDBOX_PRELUDE);
+    compiled_load_and_keep(L, (const char *)prelude_api2_lua, prelude_api2_lua_len,
+                           "@" SANDBOX_PRELUDE);
+    compiled_load_and_keep(L, (const char *)prelude_inspect_lua, prelude_inspect_lua_len,
+                           "@" SANDBOX_PRELUDE);
     lua_close(L);
 }
 

@@ -1,6 +1,7 @@
 #include "planner/worker/sandbox/compiled.h"
 
 #include <lauxlib.h>
+#include <string.h>
 
 #include "proto/base/util.h"
 
@@ -8,8 +9,12 @@
 
 static struct compiled {
     const char *text;
+    size_t len;
+    char *chunk; /* the code contains it, for error messages */
     struct buf code;
 } sources[SOURCES_MAX];
+
+static size_t n_sources;
 
 static int append(lua_State *L _unused_, const void *data, size_t len, void *code)
 {
@@ -17,30 +22,32 @@ static int append(lua_State *L _unused_, const void *data, size_t len, void *cod
     return 0;
 }
 
-/* The text's slot, or the first free one, or SOURCES_MAX. */
-static size_t slot_of(const char *text)
+static const struct compiled *find(const char *text, size_t len, const char *chunk)
 {
-    size_t i = 0;
-    while (i < SOURCES_MAX && sources[i].text != NULL && sources[i].text != text)
-        i++;
-    return i;
-}
-
-bool compiled_has(const char *text)
-{
-    size_t i = slot_of(text);
-    return i < SOURCES_MAX && sources[i].text != NULL;
+    for (const struct compiled *c = sources; c < sources + n_sources; c++) {
+        if (c->len != len || strcmp(c->chunk, chunk) != 0)
+            continue;
+        if (c->text == text || memcmp(c->text, text, len) == 0)
+            return c;
+    }
+    return NULL;
 }
 
 int compiled_load(lua_State *L, const char *text, size_t len, const char *chunk)
 {
-    size_t i = slot_of(text);
-    if (compiled_has(text))
-        return luaL_loadbufferx(L, sources[i].code.data, sources[i].code.len, chunk, "b");
-    int status = luaL_loadbufferx(L, text, len, chunk, "t");
-    if (status == LUA_OK && i < SOURCES_MAX) {
-        lua_dump(L, append, &sources[i].code, 0);
-        sources[i].text = text;
-    }
+    const struct compiled *c = find(text, len, chunk);
+    if (c != NULL)
+        return luaL_loadbufferx(L, c->code.data, c->code.len, chunk, "b");
+    return luaL_loadbufferx(L, text, len, chunk, "t");
+}
+
+int compiled_load_and_keep(lua_State *L, const char *text, size_t len, const char *chunk)
+{
+    int status = compiled_load(L, text, len, chunk);
+    if (status != LUA_OK || n_sources == SOURCES_MAX || find(text, len, chunk) != NULL)
+        return status;
+    struct compiled *c = &sources[n_sources++];
+    *c = (struct compiled){.text = text, .len = len, .chunk = xstrdup(chunk)};
+    lua_dump(L, append, &c->code, 0);
     return status;
 }

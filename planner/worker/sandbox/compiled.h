@@ -1,15 +1,13 @@
-/* compiled.h - compile each built-in Lua source only once in a process. A placement creates one
- * sandbox for each policy, and compiling the prelude would take most of each sandbox's time. */
+/* compiled.h - compile each built-in Lua source only once in a process. In a small cluster,
+ * compiling the prelude and a shipped policy would take a large part of each evaluation. */
 #ifndef SKEIN_PLANNER_WORKER_SANDBOX_COMPILED_H
 #define SKEIN_PLANNER_WORKER_SANDBOX_COMPILED_H
 
 #include <lua.h>
-#include <stdbool.h>
 
-/* Like luaL_loadbufferx() for source code. text must be constant, and is identified by its address.
- */
+/* Like luaL_loadbufferx() for source code, and keeps the result. text must be constant. */
+int compiled_load_and_keep(lua_State *L, const char *text, size_t len, const char *chunk);
+/* The same for any text. Uses a kept result if the text and the chunk's name are equal. */
 int compiled_load(lua_State *L, const char *text, size_t len, const char *chunk);
-/* Has compiled_load() compiled the text at this address? */
-bool compiled_has(const char *text);
 
 #endif

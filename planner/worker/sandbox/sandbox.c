@@ -371,8 +371,8 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
     snprintf(chunk, sizeof chunk, "@%s", name);
     struct sandbox *outer = enter(sb);
     sb->being_read = name;
-    int status = trusted || compiled_has(text) ? compiled_load(sb->L, text, len, chunk)
-                                               : luaL_loadbufferx(sb->L, text, len, chunk, "t");
+    int status = trusted ? compiled_load_and_keep(sb->L, text, len, chunk)
+                         : compiled_load(sb->L, text, len, chunk);
     sb->being_read = NULL;
     leave(outer);
     if (status != LUA_OK) {
@@ -397,9 +397,7 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
 void l_sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *name)
 {
     const char *chunk = lua_pushfstring(sb->L, "@%s", name);
-    int status = compiled_has(text) ? compiled_load(sb->L, text, len, chunk)
-                                    : luaL_loadbufferx(sb->L, text, len, chunk, "t");
-    if (status != LUA_OK)
+    if (compiled_load(sb->L, text, len, chunk) != LUA_OK)
         lua_error(sb->L);
     lua_remove(sb->L, -2);
     lua_rawgeti(sb->L, LUA_REGISTRYINDEX, sb->ref_globals);

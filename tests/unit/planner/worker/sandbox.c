@@ -3,6 +3,7 @@
 #include <lauxlib.h>
 #include <stdio.h>
 
+#include "planner/worker/sandbox/compiled.h"
 #include "planner/worker/sandbox/sandbox.h"
 
 static struct sandbox *new_sandbox_for(uint64_t seed, msec lua_ms)
@@ -239,6 +240,22 @@ static void texts_are_cleaned(void **state)
     assert_int_equal(strlen(cut), SANDBOX_TEXT_MAX);
 }
 
+static void kept_code_stands_only_for_the_same_text_and_file(void **state _unused_)
+{
+    static const char kept[] = "return 'a'", failing[] = "error('x')";
+    lua_State *L = luaL_newstate();
+    assert_int_equal(compiled_load_and_keep(L, kept, strlen(kept), "@t.lua"), LUA_OK);
+    assert_int_equal(compiled_load_and_keep(L, failing, strlen(failing), "@other.lua"), LUA_OK);
+    lua_close(L);
+    _cleanup_(freep) char *copy = xstrdup(kept);
+    check(copy, "a");
+    check("return 'b'", "b");
+    _cleanup_(sandbox_freep) struct sandbox *sb = new_sandbox(1);
+    struct err err = {0};
+    char got[16];
+    assert_err(run(sb, failing, got, sizeof got, &err), &err, ERR_POLICY, "t.lua:1: x");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,6 +270,7 @@ int main(void)
         cmocka_unit_test(memory_is_limited),
         cmocka_unit_test(every_allocation_may_fail),
         cmocka_unit_test(texts_are_cleaned),
+        cmocka_unit_test(kept_code_stands_only_for_the_same_text_and_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
