@@ -141,6 +141,8 @@ int estimator_load(struct estimator *e, int max_moves, struct err *err)
         FIND_BY_TEXT(b->policies, b->n_policies, name, ESTIMATE_POLICY);
     const json_t *params = p != NULL ? json_at(p->manifest, "params") : NULL;
     e->night = energy_find_night(params);
+    e->packs_only_at_night = paths == usual && !is_nonempty(text_at(params, "windows")) &&
+                             !texts_equal(text_at(params, "from"), text_at(params, "to"));
     e->zone = text_or(params, "zone", e->zone);
     tzdata_refresh();
     if (!zone_offset(e->zone, 0, &(int64_t){0}))

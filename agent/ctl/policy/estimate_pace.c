@@ -64,6 +64,17 @@ static bool is_worth_budget(const struct pace *pace, struct strains strains, mse
            (pace->has_planned || strains.worst_new == BUSY || stays_busy);
 }
 
+/* By day, the night's policy only corrects what packing has caused. A fleet that cannot spare a
+ * host would otherwise spend two thirds of its replay on evaluations that propose nothing. */
+static bool is_policy_idle(const struct estimator *e, bool is_night)
+{
+    int n_standbys;
+    if (is_night || !e->packs_only_at_night)
+        return false;
+    replay_standbys(e->replay, &n_standbys);
+    return n_standbys == 0 && replay_totals(e->replay)->migrations == 0;
+}
+
 static int ask_if_due(struct estimator *e, struct pace *pace, int n_hosts, struct err *err)
 {
     msec now = replay_now(e->replay);
@@ -77,7 +88,7 @@ static int ask_if_due(struct estimator *e, struct pace *pace, int n_hosts, struc
     pace->asked_at = now;
     for (int h = 0; h < n_hosts; h++)
         pace->seen[h] = find_strain(e->replay, h);
-    int rc = estimator_ask_all(e, err);
+    int rc = is_policy_idle(e, is_night) ? 0 : estimator_ask_all(e, err);
     bool is_unrelieved = rc == 0 && strains.worst == SHORT_OF_CPU;
     if (is_unrelieved && e->balancer != NULL && pace->budget >= 0) {
         pace->budget--;

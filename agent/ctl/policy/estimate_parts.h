@@ -16,7 +16,8 @@ struct estimator {
     struct backtest backtest;
     /* With the default policies: balance, which saves nothing and is asked only about shortages. */
     struct backtest_policy *balancer;
-    struct window night; /* in local time */
+    struct window night;      /* in local time */
+    bool packs_only_at_night; /* the usual policies run, and `night` is their only window */
     const char *zone;
     struct replay *replay;
 };
