@@ -115,6 +115,9 @@ void installed_assume(struct model *m, const struct installation *how)
     bool adds_witness = how->adds_witness && how->reserve_sleeps && m->n_hosts == 2;
     m->limits.reserve = how->reserve_sleeps ? SLEEPING_RESERVE_VALUE : NULL;
     for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        /* Whether a voter may sleep is decided again below, as for a running one. */
+        if (h->voter == TRI_YES && h->state == HOST_STANDBY)
+            h->state = HOST_UP;
         if (how->adds_bmcs && h->standby_allowed == TRI_UNKNOWN)
             h->standby_allowed = TRI_YES;
         bool is_tested = h->can_wake == TRI_UNKNOWN || how->repeats_tests;

@@ -405,11 +405,15 @@ static void print_estimate(const struct enabling *e)
 
 /* Returns a tested host that the leader keeps up at the moment, as for a backup, or NULL. Power
  * saving is then worth switching on although no host can enter standby yet. */
-static const struct model_host *find_busy_host(const struct model *m)
+static const struct model_host *find_busy_host(const struct enabling *e)
 {
-    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
-        if (h->voter != TRI_YES && h->can_wake == TRI_YES && h->stays_awake != NULL)
+    const struct model *m = e->model;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        if (h->voter == TRI_YES && !sleeping_reserve_is_requested(e->params))
+            continue;
+        if (h->can_wake == TRI_YES && h->stays_awake != NULL)
             return h;
+    }
     return NULL;
 }
 
@@ -535,6 +539,20 @@ static int make_policy_automatic(const struct enabling *e, struct err *err)
                : err_set(err, ERR_UNAVAILABLE, "cannot make the policy automatic");
 }
 
+static bool has_tested_host(const struct enabling *e, const json_t *result)
+{
+    if (json_array_size(json_at(result, "passed")) > 0 || find_busy_host(e) != NULL)
+        return true;
+    if (e->forecast.untested < e->forecast.candidates)
+        return true;
+    /* Skein itself may have repeated a test since the forecast. */
+    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(e->steps.cli);
+    for (int i = 0; m != NULL && i < m->n_hosts; i++)
+        if (standby_find_obstacle(&m->hosts[i]) == STANDBY_POSSIBLE)
+            return true;
+    return false;
+}
+
 static int apply(const struct enabling *e, json_t *result, struct err *err)
 {
     steps_print(&e->steps, "\n");
@@ -545,8 +563,7 @@ static int apply(const struct enabling *e, json_t *result, struct err *err)
     if (set_voters(e, err) < 0 || test_hosts(e, result, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *failed = json_join(json_at(result, "failed"), ", ");
-    if (json_array_size(json_at(result, "passed")) == 0 &&
-        e->forecast.untested == e->forecast.candidates && find_busy_host(e->model) == NULL)
+    if (!has_tested_host(e, result))
         return err_set(err, ERR_CONFLICT,
                        "no host has passed its wake test; try: skein power status");
     if (make_policy_automatic(e, err) < 0)
@@ -581,7 +598,7 @@ static int confirm_and_apply(const struct enabling *e, bool dry_run, json_t *res
 {
     JSON_EACH_MEMBER (host, reason, e->pinned)
         steps_print(&e->steps, "%s stays awake, because %s\n", host, json_string_value(reason));
-    const struct model_host *busy = find_busy_host(e->model);
+    const struct model_host *busy = find_busy_host(e);
     if (e->forecast.asleep_idle == 0 && (busy == NULL || e->forecast.candidates > 0))
         return explain_no_saving(e);
     if (busy != NULL)

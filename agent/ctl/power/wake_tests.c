@@ -100,6 +100,13 @@ static bool wait_until_on(const struct steps *s, const char *name)
            0;
 }
 
+/* After a failed wake-up, the policy and the leader repeat the test in plans of their own. */
+static bool may_be_test(const json_t *plan)
+{
+    return json_path_equals(plan, "class", "drill") || json_path_equals(plan, "class", "wake") ||
+           json_path_equals(plan, "policy", POWER_POLICY);
+}
+
 static int follow_running_tests(const struct steps *s, struct err *err)
 {
     _cleanup_json_ json_t *plans = NULL;
@@ -109,7 +116,7 @@ static int follow_running_tests(const struct steps *s, struct err *err)
         _cleanup_json_ json_t *ended = NULL;
         bool runs = json_path_equals(plan, "state", "ONGOING") ||
                     json_path_equals(plan, "state", "APPROVED");
-        if (runs && json_path_equals(plan, "class", "drill") &&
+        if (runs && may_be_test(plan) &&
             plan_follow(s->cli, text_of(plan, "id"), steps_output(s), 0, &ended, err) < 0)
             return -(int)err->code;
     }
@@ -162,6 +169,16 @@ static int restore_host(const struct steps *s, const char *name, bool has_passed
     return 0;
 }
 
+/* The leader's own wake-up can overtake that of the drill, and proves as much. */
+static bool power_cycle_host(const struct steps *s, const char *name)
+{
+    if (run_on_host(s, cmd_drill, "drill", name, "Powering off and on, for up to 20 minutes"))
+        return true;
+    follow_running_tests(s, &(struct err){0});
+    _cleanup_json_ json_t *host = fetch_host(s, name);
+    return has_passed(host);
+}
+
 /* Returns 1 if the host has passed, and 0 if it has failed but is in service again. */
 static int test_host(const struct steps *s, const char *name, struct err *err)
 {
@@ -182,8 +199,7 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
         return 0;
     }
     if (!passed && (is_off(host) || run_on_host(s, cmd_drain, "drain", name, "Draining")))
-        passed =
-            run_on_host(s, cmd_drill, "drill", name, "Powering off and on, for up to 20 minutes");
+        passed = power_cycle_host(s, name);
     if (!wait_until_on(s, name))
         return err_set(
             err, ERR_UNAVAILABLE,
@@ -233,7 +249,7 @@ int wake_tests_run(const struct steps *s, const char *voter, json_t *result, str
         DRAIN_REASON "%s%s", s->sign.reason != NULL ? ": " : "", or_empty(s->sign.reason));
     struct steps marked = *s;
     marked.sign.reason = reason;
-    if (follow_running_tests(s, err) < 0 || steps_fetch(s, HOSTS_PATH, &snapshot, err) < 0)
+    if (steps_fetch(s, HOSTS_PATH, &snapshot, err) < 0)
         return -(int)err->code;
     _cleanup_json_ json_t *names = wake_tests_list_interrupted(s->cli);
     JSON_EACH (host, json_at(snapshot, "hosts"))
@@ -243,6 +259,8 @@ int wake_tests_run(const struct steps *s, const char *voter, json_t *result, str
         const char *name = or_empty(json_string_value(item));
         struct err failure;
         steps_print(s, "==> Wake test %zu of %zu: %s\n", i + 1, json_array_size(names), name);
+        if (follow_running_tests(s, err) < 0)
+            return -(int)err->code;
         int rc = test_host_across_elections(&marked, name, err);
         json_array_append(json_put_array(result, rc > 0 ? "passed" : "failed"), item);
         steps_print(s, "    %s\n", rc > 0 ? "Passed" : "Not passed");
