@@ -233,11 +233,16 @@ static void say_missing(struct relief *r, int64_t missing)
     const char *unit = r->x->p->load_unit != NULL ? r->x->p->load_unit : "units of load";
     const char *name = r->x->l->m->hosts[r->source].name;
     int64_t need = r->x->relief_asked != NULL ? r->x->relief_asked[r->source] : r->need;
+    const char *cause = "";
+    if (r->limited)
+        cause = " with the moves that are allowed";
+    else if (missing >= need)
+        cause = ", because no suitable migration was found";
     struct fit_refusal why;
+    /* The text has one decimal, and must not claim an excess of 0.0. */
     fit_refuse(&why, r->limited ? solve_limit_code(r->x) : FIT_NO_HOST,
-               "the load of %s must fall by %.1f %s, but falls by only %.1f%s", name,
-               (double)need / 1000, unit, (double)(need - missing) / 1000,
-               r->limited ? " with the moves that are allowed" : "");
+               "%s stays %.1f %s above its target%s", name,
+               (double)MAX(missing, (int64_t)100) / 1000, unit, cause);
     if (!r->limited)
         advise(r, missing, unit, &why);
     solve_refuse(r->x, MODEL_NONE, r->source, fit_code_name(why.code))->why = why;

@@ -76,7 +76,7 @@ static int find_hosts(const struct cli *cli, const struct drain_args *a, json_t 
     }
     if (ret->n == 0)
         return err_set(err, ERR_NOT_FOUND,
-                       "no host is in the failure domain \"%.64s\"; try: skein hosts -o wide",
+                       "no host is in the failure domain \"%.64s\"; try: skein host list -o wide",
                        a->domain);
     return 0;
 }
@@ -154,12 +154,18 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
         return rc;
     struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
     bool ask = approval.enabled && approval.ask;
-    drain_print_preview(to, preview, ask);
+    drain_print_preview(to, preview, ask, cli->format == CLI_WIDE);
+    _cleanup_json_ json_t *printed = text_sanitize_json_copy(preview);
+    if (!ask)
+        json_object_del(printed, "moves");
+    approval.printed = printed;
     if (ask) {
         int64_t forecast = number_at(preview, "ms"), mib = 0;
         JSON_EACH (move, json_object_get(preview, "moves"))
             mib = sat_add(mib, MAX(number_at(move, "mib"), 0));
-        sign_print_lifetime(to, signer, lifetime_for_work(0, forecast, mib), forecast);
+        msec needed = lifetime_for_work(0, forecast, mib);
+        sign_print_lifetime(to, signer, needed, forecast);
+        approval.announced = sign_get_lifetime(signer, needed);
     }
     if (ask && !confirm("Start the drain and approve its plans as %s?", sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
@@ -196,7 +202,7 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
     if (cli->format == CLI_JSON)
         cli_print_json(preview);
     else
-        drain_print_preview(stdout, preview, true);
+        drain_print_preview(stdout, preview, true, cli->format == CLI_WIDE);
     drain_warn_of_offline_hosts(cli, &hosts);
     return 0;
 }
@@ -258,7 +264,8 @@ static int drain_site(const struct cli *cli, struct drain_args *a)
 }
 
 CLI_COMMAND(
-    cmd_drain, struct drain_args, a, (.name = "drain", .formats = CLI_JSON, .max = HOST_ORDER_MAX),
+    cmd_drain, struct drain_args, a,
+    (.name = "drain", .formats = CLI_JSON | CLI_WIDE, .max = HOST_ORDER_MAX),
     "usage: skein drain [--wait[=SECONDS]] [OPTION]... HOST...\n"
     "       skein drain --domain DOMAIN [OPTION]...\n"
     "       skein drain --dry-run HOST...\n"
@@ -270,7 +277,9 @@ CLI_COMMAND(
     "that cannot migrate; these VMs do not delay the others. Requires the operator or admin role,\n"
     "except with --dry-run, --follow and --list.\n\n" SELF_APPROVAL_HELP
     "A drain continues across agent restarts and leader changes, until you run skein restore or\n"
-    "skein cordon. If you drain a host again, the new options replace all earlier ones.\n\n",
+    "skein host cordon. If you drain a host again, the new options replace all earlier ones.\n"
+    "A fallback never forces a VM off, and does not apply to a temporary obstacle such as a "
+    "limit.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--domain DOMAIN", a.domain,
            "drain every host in this failure domain, such as dc1/room2/rack7"),
@@ -303,6 +312,7 @@ CLI_COMMAND(
            "and restored hosts whose VMs have not returned yet.\n"
            "STUCK counts the VMs that cannot migrate, and MOVED those that\n"
            "skein restore will migrate back"),
+    WIDE_PLAN_ENTRY,
     HELP_ENTRY("-o json", "print the final state of the hosts, or the preview of a dry run"),
     HELP_TEXT("\n"
               "With --site, move all VMs and their local disks to another site, in waves. The "

@@ -238,8 +238,6 @@ static int request(const struct cli *cli, const struct sign_args *args,
     if (has_settings)
         json_object_set_new(command, "parameters", make_safe_parameters(choice, vm));
     rc = post_request(cli, *signer, vm, command, ret, err);
-    if (rc == 0)
-        warn_of_side_effects(cli, text_at(*ret, "plan"));
     if (rc == 0 && choice->storage != MIGRATE_STORAGE_NONE)
         storage_warn_of_host_tools();
     if (rc < 0 && rc != -ERR_TIMEOUT && chosen != NULL) { /* after a timeout, a plan may follow */
@@ -257,7 +255,7 @@ struct migrate_args {
 
 CLI_COMMAND(
     cmd_migrate, struct migrate_args, a,
-    (.name = "migrate", .formats = CLI_JSON, .min = 1, .max = 2),
+    (.name = "migrate", .formats = CLI_JSON | CLI_WIDE, .min = 1, .max = 2),
     "usage: skein migrate [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]]\n"
     "                     [--mode MODE] [--xbzrle] [--parallel N] [--no-auto-converge]\n"
     "                     [--bandwidth MIB] [--downtime MS] [--deadline TIME] [--no-tls] [--rdma]\n"
@@ -267,7 +265,7 @@ CLI_COMMAND(
     "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused,\n"
     "and a shut-off VM stays shut off.\n"
     "The plan includes the VMs that a must rule keeps on the same host as VM.\n"
-    "Without HOST, the destination is the best host according to skein place. Capacity for a\n"
+    "Without HOST, the destination is the best host according to skein vm place. Capacity for a\n"
     "running VM is reserved on that host until the plan ends.\n\n" SELF_APPROVAL_HELP
     "The planner chooses how to migrate the VM, unless you give one of these options:\n",
     OPTION("--mode MODE", a.args.mode,
@@ -287,7 +285,8 @@ CLI_COMMAND(
            "applies"),
     OPTION("--deadline TIME", a.args.deadline,
            "abort the migration after TIME (30s, 5m, 2h; at most 7d), and do\n"
-           "not start it if it is predicted to take longer"),
+           "not start it if it is predicted to take longer. Post-copy cannot be\n"
+           "aborted, so it starts only if it is expected to finish in time"),
     OPTION_MAYBE("--copy-storage[=WHICH]", a.args.copies, a.args.storage,
                  "copy the VM's local disks: all (default) or incremental; the files\n"
                  "of a shut-off VM are copied as they are, with its snapshots"),
@@ -303,7 +302,7 @@ CLI_COMMAND(
            "move one disk of a running VM to another storage pool on the same\n"
            "host; the old file is deleted if nothing else uses it"),
     HELP_TEXT("Incompatible options are refused.\n\n"), SIGNING_OPTIONS(a.sign),
-    WAIT_OPTION(a.wait),
+    WAIT_OPTION(a.wait), WIDE_PLAN_ENTRY,
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein migrate web1 hv3\n"
              "  skein migrate --reason \"noisy neighbour\" --wait web1 hv3\n"
@@ -337,5 +336,7 @@ CLI_COMMAND(
         return cli_failed(err);
     }
     struct self_approval approval = self_approval_open(cli, signer, &a.sign, &a.wait);
+    if (!approval.enabled) /* otherwise the plan is shown with its warnings */
+        warn_of_side_effects(cli, text_at(answer, "plan"));
     return self_approve_request(&approval, answer, &a.wait);
 }

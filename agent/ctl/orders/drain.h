@@ -40,8 +40,8 @@ const char *drain_fallback_of(const json_t *vms, const char *uuid);
 int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsigned concurrency,
                   const struct drain_fallbacks *fallbacks, bool include_shut_off, json_t **ret,
                   struct err *err);
-/* Blockers always; the moves too when full. */
-void drain_print_preview(FILE *to, const json_t *raw, bool full);
+/* Prints the blockers, and with_moves also the migrations. wide adds their tuning. */
+void drain_print_preview(FILE *to, const json_t *raw, bool with_moves, bool wide);
 
 enum drain_until {
     DRAIN_PLANNED, /* there is something to approve, or nothing to do */

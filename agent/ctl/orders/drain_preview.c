@@ -3,6 +3,7 @@
 #include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
+#include "agent/ctl/plan/action_settings.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
@@ -31,6 +32,13 @@ int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsign
 
 /* ---- for people ---- */
 
+static char *effects_cell(const json_t *move)
+{
+    _cleanup_(freep) char *settings = action_settings_describe(move);
+    bool plain = json_is_false(json_at(move, "parameters.tls"));
+    return xasprintf("%s%s", plain ? "NOT ENCRYPTED " : "", settings);
+}
+
 static char *transfer_cell(const json_t *move)
 {
     return plan_describe_transfer("", json_at(move, "parameters"));
@@ -42,7 +50,8 @@ static const struct table_column columns[] = {
     {"", .path = "mib", .unit = CELL_MIB},
     {"", .path = "ms", .unit = CELL_MS, .prefix = "~"},
     {"", .path = "downtime_ms", .unit = CELL_MS, .left = true, .prefix = "downtime ~"},
-    {"", .cell = transfer_cell},
+    {"", .cell = effects_cell, .optional = true},
+    {"", .cell = transfer_cell, .wide = true},
 };
 
 static void print_hosts(FILE *to, const json_t *preview)
@@ -88,9 +97,11 @@ static void print_sum(FILE *to, const json_t *preview)
     if (others > 0)
         fprintf(to, "the plan also moves %zu VM%s of other hosts\n", others,
                 others == 1 ? "" : "s");
-    if (moves > 0)
-        fprintf(to, "%zu can move, in about %s; %zu cannot%s\n", moves,
-                MS_TEXT(number_at(preview, "ms")), blocked, blocked > 0 ? ":" : "");
+    if (moves > 0 && blocked > 0)
+        fprintf(to, "%zu can move, in about %s; %zu cannot:\n", moves,
+                MS_TEXT(number_at(preview, "ms")), blocked);
+    else if (moves > 0)
+        fprintf(to, "%zu can move, in about %s\n", moves, MS_TEXT(number_at(preview, "ms")));
     else if (blocked > 0)
         fprintf(to, "%zu cannot move:\n", blocked);
     else if (json_array_size(json_object_get(preview, "moving")) == 0 &&
@@ -114,18 +125,18 @@ static void recommend_restart(FILE *to, const json_t *blocked)
     }
 }
 
-void drain_print_preview(FILE *to, const json_t *raw, bool full)
+void drain_print_preview(FILE *to, const json_t *raw, bool with_moves, bool wide)
 {
     _cleanup_json_ json_t *preview = text_sanitize_json_copy(raw);
     const json_t *moves = json_object_get(preview, "moves"),
                  *blocked = json_object_get(preview, "blocked");
     print_hosts(to, preview);
     print_moving(to, preview);
-    if (full)
-        table_print_all(to, columns, ARRAY_SIZE(columns), moves, false);
+    if (with_moves)
+        table_print_all(to, columns, ARRAY_SIZE(columns), moves, wide);
     plan_print_cautions(to, preview, "");
     plan_print_note_if_search_cut_short(to, preview, "");
-    plan_print_transfer_notes(to, preview);
+    plan_print_transfer_notes(to, preview, wide);
     print_sum(to, preview);
     JSON_EACH (one, blocked)
         fprintf(to, "  %s on %s: %s: %s%s%s; fallback: %s\n", text_or(one, "vm", "?"),

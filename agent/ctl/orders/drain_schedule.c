@@ -117,7 +117,8 @@ int drain_schedule_submit(const struct cli *cli, const struct sign_args *sign, j
     if (earlier != NULL)
         fprintf(stderr, "note: this replaces the drain that is scheduled for %s\n",
                 text_of(earlier, "start_at"));
-    drain_print_preview(cli->format == CLI_JSON ? stderr : stdout, preview, !sign->yes);
+    drain_print_preview(cli->format == CLI_JSON ? stderr : stdout, preview, !sign->yes,
+                        cli->format == CLI_WIDE);
     if (!sign->yes && !isatty(STDIN_FILENO))
         return err_set(err, ERR_CANCELLED,
                        "cannot ask for confirmation without a terminal; use --yes");

@@ -65,7 +65,7 @@ CLI_COMMAND(cmd_plan_show, bool, follows,
             "prefix.\n\n",
             OPTION("-f, --follow", follows, "show the progress until the plan ends"),
             HELP_ENTRY("-o wide",
-                       "also show the parameters of each migration and all refused migrations"),
+                       "also show the tuning of each migration, all refusals and the digest"),
             EXAMPLES("  skein plan show 3f2a9c\n"
                      "  skein plan show -f 3f2a9c\n"
                      "  skein plan show 3f2a9c -o json | jq .body.refused\n"))

@@ -21,6 +21,7 @@ void plan_print_rules(FILE *to, const json_t *body, const char *indent);
 void plan_print_cautions(FILE *to, const json_t *body, const char *indent);
 /* Prints a note if a limit ended the search early. body may also be the preview of a drain. */
 void plan_print_note_if_search_cut_short(FILE *to, const json_t *body, const char *indent);
-void plan_print_transfer_notes(FILE *to, const json_t *forecast);
+/* Prints the notes of a forecast. Only wide includes the routine note about the speed. */
+void plan_print_transfer_notes(FILE *to, const json_t *forecast, bool wide);
 
 #endif

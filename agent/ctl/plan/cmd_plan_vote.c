@@ -69,7 +69,7 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
     *ret_drain = json_path_equals(doc, "body.class", "drain");
     FILE *output = cli->format == CLI_JSON ? stderr : stdout;
     msec needed = 0;
-    plan_view(output, doc, true);
+    plan_view(output, doc, cli->format == CLI_WIDE);
     fflush(stdout);
     if ((rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
@@ -80,7 +80,7 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
         return 0;
     }
     if (strcmp(verb->type, "approve") == 0)
-        needed = plan_announce_approval(output, doc, signer);
+        needed = plan_announce_approval(output, doc, signer, &(msec){0});
     if (!args->sign.yes &&
         !confirm("%s plan %.12s as %s?", verb->type, ret_digest, sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
@@ -108,8 +108,9 @@ static void say_done(const struct cli *cli, const struct verb *verb, bool drain,
     if (cancels && plan_has_ended(state) && strcmp(state, verb->end) != 0)
         printf("the plan had ended; its alarm clears for each VM that is on neither host\n");
     else if (cancels && drain)
-        printf("the drain continues with a new plan; to end it, run skein cordon HOST or skein "
-               "restore HOST\n");
+        printf(
+            "the drain continues with a new plan; to end it, run skein host cordon HOST or skein "
+            "restore HOST\n");
 }
 
 static int vote(struct cli *cli, const struct verb *verb, struct vote_args *args, struct err *err)
@@ -136,13 +137,13 @@ static int vote(struct cli *cli, const struct verb *verb, struct vote_args *args
 
 CLI_COMMAND(
     cmd_plan_approve, struct vote_args, a,
-    (.name = "plan approve", .formats = CLI_JSON, .min = 1, .max = 1),
+    (.name = "plan approve", .formats = CLI_JSON | CLI_WIDE, .min = 1, .max = 1),
     "usage: skein plan approve [--key FILE] [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n\n"
     "Show a plan, ask for confirmation, and approve the plan by signing its digest. The approval\n"
     "covers exactly the actions that are shown. Requires the approver or admin role.\n"
     "If a drain or a return needs several plans, the approval also covers its later plans.\n"
     "By default, the approval lasts at least four times the plan's predicted duration.\n\n",
-    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait), WIDE_PLAN_ENTRY,
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     OPTION("--rollback", a.rollback, "also approve a later rollback of this plan"),
     OPTION("--this-plan-only", a.this_plan_only,
@@ -180,7 +181,7 @@ CLI_COMMAND(
     "Cancel a plan. No further migration starts, and running migrations are aborted if that is\n"
     "safe. Requires the operator, approver or admin role.\n\n"
     "The policy or drain that proposed the plan can propose a new one. To end a drain, run skein\n"
-    "cordon or skein restore.\n\n"
+    "host cordon or skein restore.\n\n"
     "If a plan has ended with a migration that needs an operator, cancelling it confirms that\n"
     "you have deleted the VM. The alarm clears if neither host has the VM.\n\n",
     VOTE_OPTIONS(a, WAIT_END_OPTION), EXAMPLES("  skein plan cancel --wait 3f2a9c1b7d10\n"))

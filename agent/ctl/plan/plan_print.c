@@ -120,25 +120,32 @@ void plan_print_note_if_search_cut_short(FILE *to, const json_t *body, const cha
             fprintf(to, "%sthe search stopped at %s\n", indent, limits[i][1]);
 }
 
-void plan_print_transfer_notes(FILE *to, const json_t *forecast)
+/* Returns true for the note about the speed, which every plan has. */
+static bool is_routine(const json_t *note)
+{
+    return starts_with(or_empty(json_string_value(note)), "the speed is limited");
+}
+
+void plan_print_transfer_notes(FILE *to, const json_t *forecast, bool wide)
 {
     if (number_at(forecast, "assumed_link_mbps") > 0)
         fprintf(to, "the forecast assumes a link of %lld Mbit/s; set migration.link_mbps\n",
                 (long long)number_at(forecast, "assumed_link_mbps"));
     JSON_EACH (note, json_at(forecast, "transfer_notes")) {
         struct buf line = {0};
+        if (!wide && is_routine(note))
+            continue;
         buf_adds(&line, or_empty(json_string_value(note)));
         put_line(to, &line);
     }
 }
 
-/* Omits the routine notes, which every plan has. */
 static void print_unusual_transfer_notes(FILE *to, const json_t *body)
 {
     JSON_EACH (note, json_at(body, "predicted.transfer_notes")) {
         const char *text = or_empty(json_string_value(note));
         struct buf line = {0};
-        if (starts_with(text, "the speed is limited"))
+        if (is_routine(note))
             continue;
         buf_addf(&line, "  %s", text);
         put_line(to, &line);

@@ -1,7 +1,9 @@
 #include "agent/ctl/plan/plan_view.h"
 
+#include "agent/ctl/plan/action_settings.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/later_plans.h"
+#include "agent/ctl/show/rounding.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "agent/survey/domain_file.h"
@@ -103,14 +105,22 @@ const char *plan_action_text(const json_t *doc, const json_t *action,
 
 /* ---- the steps ---- */
 
+struct view {
+    FILE *to;
+    const json_t *doc;
+    bool wide;
+    bool for_requester;    /* never with wide, which shows everything */
+    const json_t *printed; /* see plan_view_for_requester() */
+};
+
 static const struct table_column move_columns[] = {
     {.name = NULL},
-    {.name = ""},
-    {.name = "", .right = true},
-    {.name = "", .right = true},
-    {.name = ""},
-    {.name = "", .wide = true}, /* once something was begun */
-    {.name = "", .wrap = true},
+    {.name = "", .optional = true},
+    {.name = "", .right = true, .optional = true},
+    {.name = "", .right = true, .optional = true},
+    {.name = "", .optional = true},
+    {.name = "", .optional = true},
+    {.name = "", .wrap = true, .optional = true},
 };
 
 enum { MOVE_VM, MOVE_WAY, MOVE_SIZE, MOVE_TIME, MOVE_PAUSE, MOVE_STATE, MOVE_REASON };
@@ -129,23 +139,6 @@ static void set_predictions(struct table *t, const json_t *action)
     snprintf(cell, sizeof cell, "downtime ~%s", MS_TEXT(pause));
     if (pause > 0)
         table_set(t, MOVE_PAUSE, cell);
-}
-
-static char *parameters_text(const json_t *action)
-{
-    struct buf b = {0};
-    const char *carrier = text_at(action, "carrier");
-    if (carrier != NULL)
-        buf_addf(&b, "by %s", carrier);
-    JSON_EACH_MEMBER (key, value, json_object_get(action, "parameters")) {
-        if (carrier != NULL && strcmp(key, "mode") != 0 && strcmp(key, "deadline_s") != 0)
-            continue; /* the manager goes by its own settings */
-        _cleanup_(freep) char *text = json_is_string(value)
-                                          ? xstrdup(json_string_value(value))
-                                          : json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
-        buf_addf(&b, "%s%s %s", b.len > 0 ? ", " : "", key, text);
-    }
-    return buf_take(&b);
 }
 
 /* Adds a line below an action unless the text is empty, and frees the text. */
@@ -181,8 +174,40 @@ char *plan_describe_transfer(const char *remark, const json_t *parameters)
                      or_empty(b.data));
 }
 
-static void add_action(struct table *t, const json_t *doc, const json_t *action, bool full)
+/* Returns true if the preview has shown this migration, and the plan adds only its files. */
+static bool was_previewed(const struct view *v, const json_t *action)
 {
+    const json_t *move =
+        json_find_object_by_string(json_at(v->printed, "moves"), "uuid", text_of(action, "uuid"));
+    if (move == NULL || !json_path_equals(action, "type", "migrate"))
+        return false;
+    /* The preview does not show that a hold, a cooldown or a policy is overridden. */
+    if (json_at(action, "overrides") != NULL ||
+        strstr(text_of(action, "reason"), "overrides") != NULL)
+        return false;
+    /* Nor does it show accepted losses, or whose approval a policy requires. */
+    if (json_at(action, "parameters.accept_loss") != NULL)
+        return false;
+    if (json_array_size(json_at(v->doc, "body.approvals_required")) > 0)
+        return false;
+    return json_path_equals(move, "to", text_of(action, "to")) &&
+           json_equal(json_at(move, "parameters"), json_at(action, "parameters"));
+}
+
+static void add_previewed_action(struct table *t, const json_t *action)
+{
+    _cleanup_(freep) char *files = plan_describe_file_transfers(action);
+    _cleanup_(freep) char *vm = xasprintf("  %s", text_or(action, "vm", "?"));
+    if (files[0] == '\0')
+        return;
+    table_line(t);
+    table_set(t, MOVE_VM, vm);
+    table_set(t, MOVE_REASON, files);
+}
+
+static void add_action(struct table *t, const struct view *v, const json_t *action)
+{
+    const json_t *doc = v->doc;
     const char *type = text_or(action, "type", "?");
     char state[PLAN_ACTION_TEXT_SIZE];
     bool migrate = strcmp(type, "migrate") == 0;
@@ -208,8 +233,9 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
     table_set(t, MOVE_STATE, plan_action_text(doc, action, state));
     table_set(t, MOVE_REASON, reason.data);
     add_detail(t, plan_describe_file_transfers(action));
-    add_detail(t, full ? parameters_text(action)
-                       : plan_describe_transfer("", json_at(action, "parameters")));
+    if (v->wide)
+        add_detail(t, plan_describe_transfer("", json_at(action, "parameters")));
+    add_detail(t, v->wide ? action_settings_list_all(action) : action_settings_describe(action));
 }
 
 /* Lists the elements of a new VM's definition that can give access to the host. The list is derived
@@ -235,22 +261,29 @@ static void view_host_access(FILE *to, const json_t *action)
                 json_string_value(element));
 }
 
-static void view_steps(FILE *to, const json_t *doc, bool full)
+static void view_steps(const struct view *v)
 {
-    bool begun = json_array_size(json_object_get(doc, "results")) > 0;
-    JSON_EACH_AT (i, step, json_at(doc, "body.steps")) {
-        struct table *t = table_new(move_columns, ARRAY_SIZE(move_columns), begun);
+    const json_t *steps = json_at(v->doc, "body.steps");
+    JSON_EACH_AT (i, step, steps) {
+        struct table *t = table_new(move_columns, ARRAY_SIZE(move_columns), false);
         const json_t *actions = json_object_get(step, "actions");
+        size_t n_listed = 0;
+        JSON_EACH (action, actions) {
+            if (was_previewed(v, action)) {
+                add_previewed_action(t, action);
+                continue;
+            }
+            add_action(t, v, action);
+            n_listed++;
+        }
         long long concurrent = number_at(json_array_get(actions, 0), "parameters.concurrent");
-        fprintf(to, "step %zu", i + 1);
-        if (concurrent > 0)
-            fprintf(to, " (at most %lld migrations at a time)", concurrent);
-        fputc('\n', to);
+        if (v->wide && concurrent > 0)
+            fprintf(v->to, "step %zu (at most %lld migrations at a time)\n", i + 1, concurrent);
+        else if (v->wide || (json_array_size(steps) > 1 && n_listed > 0))
+            fprintf(v->to, "step %zu\n", i + 1);
+        table_print(t, v->to);
         JSON_EACH (action, actions)
-            add_action(t, doc, action, full);
-        table_print(t, to);
-        JSON_EACH (action, actions)
-            view_host_access(to, action);
+            view_host_access(v->to, action);
     }
 }
 
@@ -270,15 +303,15 @@ static const struct table_column host_columns[] = {
     {"VCPUS", .path = "before.vcpus", .unit = CELL_NUMBER, .other = "after.vcpus", .join = change,
      .left = true},
     {"CPU USED", .path = "before.used_cores", .unit = CELL_MILLI, .other = "after.used_cores",
-     .join = change, .left = true},
+     .join = change, .left = true, .optional = true},
 };
 
-static void view_hosts(FILE *to, const json_t *doc)
+static void view_hosts(FILE *to, const json_t *doc, bool wide)
 {
     const json_t *hosts = json_at(doc, "body.predicted.hosts");
     if (json_array_size(hosts) > 0)
         fputc('\n', to);
-    table_print_all(to, host_columns, ARRAY_SIZE(host_columns), hosts, false);
+    table_print_all(to, host_columns, ARRAY_SIZE(host_columns), hosts, wide);
 }
 
 /* ---- what is not moved ---- */
@@ -346,31 +379,48 @@ void plan_view_origins(FILE *to, const json_t *doc, const char *prefix)
     }
 }
 
-static void view_head(FILE *to, const json_t *doc)
+static void view_head(const struct view *v)
 {
-    const char *policy = text_at(doc, "body.policy.name"), *author = text_at(doc, "author");
-    fprintf(to, "plan %s  %s  (%s, %s)\n", text_or(doc, "id", "?"), text_or(doc, "state", "DRAFT"),
-            text_or(doc, "body.class", "?"), policy != NULL ? policy : "no policy");
-    fprintf(to, "why: %s\n", text_or(doc, "body.reason", "-"));
-    plan_view_origins(to, doc, "");
-    if (text_at(doc, "made_at") != NULL)
-        fprintf(to, "made %s by %s; expires %s\n", text_at(doc, "made_at"),
-                author != NULL ? author : "?", text_or(doc, "expires_at", "never"));
+    const json_t *doc = v->doc;
+    const char *policy = text_at(doc, "body.policy.name");
+    fprintf(v->to, "plan %s  %s  (%s%s%s)\n", text_or(doc, "id", "?"),
+            text_or(doc, "state", "DRAFT"), text_or(doc, "body.class", "?"),
+            policy != NULL ? ", " : "", or_empty(policy));
+    if (!v->for_requester || !json_path_equals(doc, "body.class", "user"))
+        rounding_print(v->to, v->wide, "why: %s\n", text_or(doc, "body.reason", "-"));
+    /* Several origins mean that the plan also does the work of another request. */
+    if (!v->for_requester || json_array_size(json_at(doc, "origins")) > 1)
+        plan_view_origins(v->to, doc, "");
+    if (!v->for_requester && text_at(doc, "made_at") != NULL)
+        rounding_print(v->to, v->wide, "made %s by %s; expires %s\n", text_at(doc, "made_at"),
+                       text_or(doc, "author", "?"), text_or(doc, "expires_at", "never"));
     if (text_at(doc, "state_reason") != NULL)
-        fprintf(to, "now: %s\n", text_at(doc, "state_reason"));
+        fprintf(v->to, "now: %s\n", text_at(doc, "state_reason"));
 }
 
-static void view_approvals(FILE *to, const json_t *doc)
+/* Returns true for the signed request from which the plan has its author and its reason. */
+static bool repeats_head(const json_t *doc, const json_t *vote)
 {
-    const json_t *votes = json_object_get(doc, "approvals");
-    JSON_EACH_AT (i, vote, votes)
-        fprintf(to, "%s%s by %s (%s) at %s%s%s\n", i == 0 ? "\n" : "", text_verdict(vote),
-                text_or(vote, "person", "?"), text_or(vote, "role", "?"), text_or(vote, "at", "?"),
-                text_at(vote, "reason") != NULL ? ": " : "", text_of(vote, "reason"));
+    if (strcmp(text_verdict(vote), "requested") != 0)
+        return false;
+    return json_path_equals(vote, "person", text_of(doc, "author")) &&
+           strstr(text_of(doc, "body.reason"), text_of(vote, "reason")) != NULL;
+}
+
+static void view_approvals(const struct view *v)
+{
+    FILE *to = v->to;
+    const json_t *doc = v->doc;
+    JSON_EACH (vote, json_object_get(doc, "approvals"))
+        if (v->wide || !repeats_head(doc, vote))
+            rounding_print(to, v->wide, "%s by %s (%s) at %s%s%s\n", text_verdict(vote),
+                           text_or(vote, "person", "?"), text_or(vote, "role", "?"),
+                           text_or(vote, "at", "?"), text_at(vote, "reason") != NULL ? ": " : "",
+                           text_of(vote, "reason"));
     int64_t needed = number_at(doc, "gate.needed"), given = number_at(doc, "gate.approvals");
-    if (needed != QUANTITY_UNKNOWN && given < needed)
-        fprintf(to, "%sapprovals: %lld of %lld\n", json_array_size(votes) == 0 ? "\n" : "",
-                (long long)given, (long long)needed);
+    bool requester_suffices = v->for_requester && needed == 1;
+    if (needed != QUANTITY_UNKNOWN && given < needed && !requester_suffices)
+        fprintf(to, "approvals: %lld of %lld\n", (long long)given, (long long)needed);
     const char *gate = text_at(doc, "gate.message");
     if (gate != NULL && (json_array_size(json_at(doc, "gate.rules")) > 0 ||
                          json_array_size(json_at(doc, "body.approvals_required")) > 0))
@@ -385,9 +435,8 @@ static void view_approvals(FILE *to, const json_t *doc)
 /* What whoever approves it should know. */
 static void view_differences(FILE *to, const json_t *doc)
 {
-    JSON_EACH_AT (i, fact, json_object_get(doc, "differs"))
-        fprintf(to, "%schanged since the plan was made: %s\n", i == 0 ? "\n" : "",
-                json_string_value(fact));
+    JSON_EACH (fact, json_object_get(doc, "differs"))
+        fprintf(to, "changed since the plan was made: %s\n", json_string_value(fact));
 }
 
 /* A plan can list several refusals for one VM, one for each destination. */
@@ -400,19 +449,26 @@ static size_t count_left_behind(const json_t *doc)
     return json_object_size(names);
 }
 
+static size_t count_actions(const json_t *doc)
+{
+    size_t n = 0;
+    JSON_EACH (step, json_at(doc, "body.steps"))
+        n += json_array_size(json_object_get(step, "actions"));
+    return n;
+}
+
 static void view_sum(FILE *to, const json_t *doc)
 {
-    size_t steps = json_array_size(json_at(doc, "body.steps")), moves = 0;
+    size_t steps = json_array_size(json_at(doc, "body.steps")), moves = count_actions(doc);
     const char *word = "move";
     int64_t mib = 0;
     JSON_EACH (step, json_at(doc, "body.steps"))
         JSON_EACH (action, json_object_get(step, "actions")) {
-            moves++;
             word = text_is_move(action) ? word : "action";
             mib = sat_add(mib, MAX(number_at(action, "estimate.mib"), 0));
         }
     int64_t span = number_at(doc, "body.predicted.makespan_ms");
-    fprintf(to, "\n%zu %s%s in %zu step%s", moves, word, moves == 1 ? "" : "s", steps,
+    fprintf(to, "%zu %s%s in %zu step%s", moves, word, moves == 1 ? "" : "s", steps,
             steps == 1 ? "" : "s");
     if (mib > 0)
         fprintf(to, ", %s", MIB_TEXT(mib));
@@ -422,24 +478,74 @@ static void view_sum(FILE *to, const json_t *doc)
     if (refused > 0)
         fprintf(to, "; %zu not moved", refused);
     fputc('\n', to);
-    plan_print_transfer_notes(to, json_at(doc, "body.predicted"));
 }
 
-void plan_view(FILE *to, const json_t *doc, bool full)
+static void view_plan(const struct view *v)
 {
-    view_head(to, doc);
-    view_steps(to, doc, full);
-    plan_print_cautions(to, json_object_get(doc, "body"), "");
-    plan_print_rules(to, json_object_get(doc, "body"), "");
-    plan_print_note_if_search_cut_short(to, json_object_get(doc, "body"), "");
-    view_hosts(to, doc);
-    size_t refused = view_some_refusals(to, doc, NULL, full ? SIZE_MAX : REFUSALS_SHOWN);
-    if (!full && refused > REFUSALS_SHOWN)
+    FILE *to = v->to;
+    const json_t *doc = v->doc, *body = json_object_get(doc, "body");
+    /* The line of a single action is its own summary. */
+    bool has_totals = v->wide || (count_actions(doc) != 1 && v->printed == NULL);
+    view_head(v);
+    view_steps(v);
+    if (has_totals)
+        view_sum(to, doc);
+    plan_print_transfer_notes(to, json_at(body, "predicted"), v->wide);
+    plan_print_cautions(to, body, "");
+    plan_print_rules(to, body, "");
+    plan_print_note_if_search_cut_short(to, body, "");
+    view_approvals(v);
+    view_differences(to, doc);
+    plan_print_later_plans(to, doc);
+    if (v->wide)
+        fprintf(to, "digest %s\n", text_or(doc, "digest", "?"));
+    if (has_totals && !v->for_requester)
+        view_hosts(to, doc, v->wide);
+    size_t refused = view_some_refusals(to, doc, NULL, v->wide ? SIZE_MAX : REFUSALS_SHOWN);
+    if (!v->wide && refused > REFUSALS_SHOWN)
         fprintf(to, "  and %zu more; try: %s\n", refused - REFUSALS_SHOWN,
                 SHELL("skein plan explain %s", text_of(doc, "id")));
-    view_approvals(to, doc);
-    view_differences(to, doc);
-    view_sum(to, doc);
-    plan_print_later_plans(to, doc);
-    fprintf(to, "digest %s\n", text_or(doc, "digest", "?"));
+}
+
+void plan_view(FILE *to, const json_t *doc, bool wide)
+{
+    view_plan(&(struct view){.to = to, .doc = doc, .wide = wide});
+}
+
+static void remove_equal_elements(json_t *list, const json_t *others)
+{
+    JSON_EACH (other, others)
+        for (size_t i = json_array_size(list); i-- > 0;)
+            if (json_equal(json_array_get(list, i), other))
+                json_array_remove(list, i);
+}
+
+/* Removes the warnings, notes and refusals that a preview has shown from a plan's body. */
+static void remove_previewed(json_t *body, const json_t *printed)
+{
+    json_t *predicted = json_object_get(body, "predicted"),
+           *refused = json_object_get(body, "refused");
+    remove_equal_elements(json_object_get(body, "cautions"), json_at(printed, "cautions"));
+    remove_equal_elements(json_object_get(predicted, "transfer_notes"),
+                          json_at(printed, "transfer_notes"));
+    if (json_at(printed, "assumed_link_mbps") != NULL)
+        json_object_del(predicted, "assumed_link_mbps");
+    if (json_equal(json_at(body, "stopped_by"), json_at(printed, "stopped_by")))
+        json_object_del(body, "stopped_by");
+    for (size_t i = json_array_size(refused); i-- > 0;) {
+        const char *vm = text_of(json_array_get(refused, i), "vm");
+        if (json_find_object_by_string(json_at(printed, "blocked"), "vm", vm) != NULL)
+            json_array_remove(refused, i);
+    }
+}
+
+void plan_view_for_requester(FILE *to, const json_t *doc, bool wide, const json_t *printed)
+{
+    if (wide) {
+        plan_view(to, doc, true);
+        return;
+    }
+    _cleanup_json_ json_t *rest = json_deep_copy(doc);
+    remove_previewed(json_object_get(rest, "body"), printed);
+    view_plan(&(struct view){.to = to, .doc = rest, .for_requester = true, .printed = printed});
 }

@@ -9,9 +9,12 @@
 #include "agent/ctl/common/cli.h"
 #include "proto/base/units.h"
 
-/* Its moves step by step, hosts before and after, what is not moved, approvals, one line in sum.
- * full: parameters of each move too. */
-void plan_view(FILE *to, const json_t *doc, bool full);
+/* Prints a plan's actions, warnings, refusals and approvals. wide adds the tuning of each
+ * migration, the digest and all refusals, and rounds nothing. */
+void plan_view(FILE *to, const json_t *doc, bool wide);
+/* Likewise for the user who has just requested the plan, without what that user already knows.
+ * printed has the members of a drain's preview that the command has printed, or is NULL. */
+void plan_view_for_requester(FILE *to, const json_t *doc, bool wide, const json_t *printed);
 /* One line for each drain, restore, rolling update or shutdown behind a plan or its report. */
 void plan_view_origins(FILE *to, const json_t *doc, const char *prefix);
 /* Is this refusal about that VM (NULL: any), or about the whole plan? */

@@ -76,7 +76,8 @@ bool plan_approved_by(const json_t *doc, const char *user)
     return false;
 }
 
-msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *signer)
+msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *signer,
+                            msec *announced)
 {
     msec now = args_now(), delay = 0;
     if (text_at(doc, "gate.delay.until") != NULL)
@@ -92,7 +93,10 @@ msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *si
                     "must sign a new plan with --lifetime %lldh\n",
                     text_of(vote, "person"), text_of(vote, "expires_at"), text_of(vote, "person"),
                     (long long)(needed / LIFETIME_HOUR_MS));
-    sign_print_lifetime(to, signer, needed, forecast);
+    msec lifetime = sign_get_lifetime(signer, needed);
+    if (lifetime != *announced || lifetime <= forecast)
+        sign_print_lifetime(to, signer, needed, forecast);
+    *announced = lifetime;
     return needed;
 }
 
@@ -175,9 +179,9 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
         JSON_EACH (host, json_object_get(scope, "hosts")) /* another user may drain hosts too */
             if (!texts_contain_n(hosts, n_hosts, or_empty(json_string_value(host))))
                 json_object_del(json_object_get(doc, "gate"), "later_plans");
-        plan_view(output(a), doc, false);
+        plan_view_for_requester(output(a), doc, a->cli->format == CLI_WIDE, a->printed);
         fflush(output(a));
-        msec needed = plan_announce_approval(output(a), doc, a->signer);
+        msec needed = plan_announce_approval(output(a), doc, a->signer, &a->announced);
         if (coverage == OTHER_ACTIONS)
             rc = err_set(&err, ERR_DENIED, "the plan has actions that you did not request");
         else if (coverage == OTHER_MIGRATIONS && a->ask &&
@@ -214,9 +218,9 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
         return cli_failed(&err);
     if (a->cli->format != CLI_JSON && !isatty(STDOUT_FILENO))
         puts(id); /* scripts read the ID from the first line */
-    plan_view(output(a), doc, true);
+    plan_view_for_requester(output(a), doc, a->cli->format == CLI_WIDE, NULL);
     fflush(stdout);
-    msec needed = plan_announce_approval(output(a), doc, a->signer);
+    msec needed = plan_announce_approval(output(a), doc, a->signer, &a->announced);
     if (a->ask && !confirm("Run plan %s as %s?", id, sign_name(a->signer))) {
         if (post_vote(a, doc, digest, false, 0, &err) == 0)
             err_set(&err, ERR_CANCELLED, "plan %s was cancelled, and nothing was changed", id);

@@ -14,12 +14,17 @@
     "plan, asks once, and runs the plan. In a script, use --yes --wait for the same result.\n"     \
     "Otherwise the plan waits for skein plan approve.\n\n"
 
+#define WIDE_PLAN_ENTRY                                                                            \
+    HELP_ENTRY("-o wide", "also show the tuning of each migration, and the plan's digest")
+
 struct self_approval {
     const struct cli *cli;
     const struct signer *signer;
-    bool enabled;  /* this command approves its plans */
-    bool ask;      /* the user must confirm first */
-    bool possible; /* the roster allows self-approval, whatever the options are */
+    bool enabled;          /* this command approves its plans */
+    bool ask;              /* the user must confirm first */
+    bool possible;         /* the roster allows self-approval, whatever the options are */
+    const json_t *printed; /* borrowed; see plan_view_for_requester() */
+    msec announced;        /* the lifetime of approvals that was printed last, or 0 */
 };
 
 /* Borrows cli and signer. */
@@ -30,8 +35,10 @@ struct self_approval self_approval_open(const struct cli *cli, const struct sign
 int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
                         char ret_digest[HASH_HEX_SIZE], struct err *err);
 /* Prints the lifetime of the user's approval, and warns if a signature expires before the plan is
- * predicted to end. Returns the lifetime that the plan needs, for sign_post_for(). */
-msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *signer);
+ * predicted to end. Returns the lifetime that the plan needs, for sign_post_for(). *announced is
+ * the lifetime that was printed last, which is not printed again. */
+msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *signer,
+                            msec *announced);
 
 /* Shows and approves a waiting plan of a drain or restore that the user has confirmed. The
  * confirmation covers the actions whose member `side` ("from" or "to") is one of the hosts; a plan

@@ -9,6 +9,7 @@
 #include "agent/ctl/report/month_gather.h"
 #include "agent/ctl/report/month_show.h"
 #include "agent/ctl/report/report_html.h"
+#include "agent/ctl/show/rounding.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -68,24 +69,25 @@ static const struct table_column columns[] = {
     {"EVIDENCE", .path = "evidence", .absent = "", .wide = true},
     {"APPROVED BY", .path = "approvers", .wide = true},
     {"BY HAND", .path = "virsh", .wide = true},
-    {"REMARK", .cell = remark_cell, .wrap = true},
+    {"REMARK", .cell = remark_cell, .wrap = true, .optional = true},
 };
 
-static void print_head(const json_t *report)
+static void print_head(const json_t *report, bool wide)
 {
     _cleanup_(freep) char *state = text_state_of(report);
     printf("plan %s  %s\n", text_or(report, "id", "?"), state);
-    printf("why   %s\n", text_or(report, "why", "-"));
-    printf("what  class %s, policy %s, made %s by %s\n", text_or(report, "class", "?"),
-           text_or(report, "policy", "none"), text_or(report, "made_at", "?"),
-           text_or(report, "author", "?"));
+    rounding_print(stdout, wide, "why   %s\n", text_or(report, "why", "-"));
+    rounding_print(stdout, wide, "what  class %s, policy %s, made %s by %s\n",
+                   text_or(report, "class", "?"), text_or(report, "policy", "none"),
+                   text_or(report, "made_at", "?"), text_or(report, "author", "?"));
     plan_view_origins(stdout, report, "who   ");
     JSON_EACH (vote, json_object_get(report, "approvals"))
-        printf("who   %s by %s (%s) at %s%s%s\n", text_verdict(vote), text_or(vote, "person", "?"),
-               text_or(vote, "role", "?"), text_or(vote, "at", "?"),
-               text_at(vote, "reason") != NULL ? ": " : "", text_or(vote, "reason", ""));
-    printf("when  %s to %s\n\n", text_or(report, "started_at", "not started"),
-           text_or(report, "ended_at", "not ended"));
+        rounding_print(stdout, wide, "who   %s by %s (%s) at %s%s%s\n", text_verdict(vote),
+                       text_or(vote, "person", "?"), text_or(vote, "role", "?"),
+                       text_or(vote, "at", "?"), text_at(vote, "reason") != NULL ? ": " : "",
+                       text_or(vote, "reason", ""));
+    rounding_print(stdout, wide, "when  %s to %s\n\n", text_or(report, "started_at", "not started"),
+                   text_or(report, "ended_at", "not ended"));
 }
 
 static void print_totals(const json_t *totals, const char *done)
@@ -130,7 +132,7 @@ static void print_report(const struct cli *cli, const json_t *report)
 {
     const char *done = "moved";
     struct table *t = table_new(columns, ARRAY_SIZE(columns), cli->format == CLI_WIDE);
-    print_head(report);
+    print_head(report, cli->format == CLI_WIDE);
     JSON_EACH (move, json_object_get(report, "moves")) {
         table_add_row(t, move);
         done = text_is_move(move) ? done : "done";
@@ -263,7 +265,8 @@ CLI_COMMAND(
     "Report on a plan: its migrations, their reasons, the approvers and the measured times.\n"
     "Without PLAN, report on the most recently started plan. Predicted values are in parentheses.\n"
     "Each failure is shown with its usual cause and a remedy.\n\n"
-    "-o wide adds the equivalent virsh commands, and -o html prints a self-contained page.\n\n",
+    "-o wide adds the equivalent virsh commands, and -o html prints a self-contained page.\n"
+    "skein-report.timer mails the monthly report, and skein-report-keep.timer runs --keep.\n\n",
     OPTION_MAYBE("--month [MONTH]", month.given, month.month,
                  "report on a month in UTC: 2026-11, last or this (the default). The\n"
                  "report covers migrations by reason, failures, prediction accuracy,\n"

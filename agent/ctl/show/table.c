@@ -18,6 +18,7 @@ struct table {
     size_t n;
     bool wide;
     size_t widths[COLUMNS_MAX]; /* of the longest cell, in characters */
+    bool has_value[COLUMNS_MAX];
 };
 
 static bool has_colours(void)
@@ -30,7 +31,7 @@ static bool has_colours(void)
 struct table *table_new(const struct table_column *columns, size_t n, bool wide)
 {
     struct table *t = xcalloc(1, sizeof *t);
-    *t = (struct table){scols_new_table(), NULL, columns, n, wide, {0}};
+    *t = (struct table){.table = scols_new_table(), .columns = columns, .n = n, .wide = wide};
     REQUIRE(t->table != NULL && n <= COLUMNS_MAX);
     scols_table_enable_colors(t->table, has_colours());
     scols_table_enable_noencoding(t->table, 1); /* the text is tidy already */
@@ -74,6 +75,13 @@ void table_set(struct table *t, size_t column, const char *text)
         return;
     scols_line_set_data(t->line, (size_t)at, text);
     t->widths[column] = MAX(t->widths[column], text_width(text));
+    if (text_width(text) > 0 && strcmp(text, "-") != 0)
+        t->has_value[column] = true;
+}
+
+static bool is_omitted_as_empty(const struct table *t, size_t column)
+{
+    return t->columns[column].optional && !t->wide && !t->has_value[column];
 }
 
 void table_set_state(struct table *t, size_t column, const char *state)
@@ -160,7 +168,7 @@ static size_t room_to_wrap(const struct table *t)
     for (size_t i = 0; i < t->n; i++) {
         const struct table_column *c = &t->columns[i];
         size_t width = MAX(t->widths[i], text_width(c->name));
-        if (shown(t, i) < 0)
+        if (shown(t, i) < 0 || is_omitted_as_empty(t, i))
             continue;
         others += c->wrap || c->cut ? 0 : width;
         least += c->wrap ? MIN(width, (size_t)WRAP_LEAST) : 0;
@@ -192,6 +200,10 @@ void table_print(struct table *t, FILE *to)
     size_t room = room_to_wrap(t), n_wrap = 0;
     for (size_t i = 0; i < t->n; i++)
         n_wrap += t->columns[i].wrap;
+    for (size_t i = 0; i < t->n; i++)
+        if (shown(t, i) >= 0 && is_omitted_as_empty(t, i))
+            scols_column_set_flags(scols_table_get_column(t->table, (size_t)shown(t, i)),
+                                   SCOLS_FL_HIDDEN);
     scols_table_set_stream(t->table, to);
     if (room == 0) /* the terminal breaks the lines */
         scols_table_set_termforce(t->table, SCOLS_TERMFORCE_NEVER);

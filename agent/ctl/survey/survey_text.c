@@ -275,6 +275,13 @@ static void say_local_networks(const json_t *networks, json_t *to)
     }
 }
 
+/* Returns the reason of an empty plan, without the words that the sentence around it has. */
+static const char *reason_for_no_moves(const char *reason)
+{
+    static const char prefix[] = "nothing can be moved: ";
+    return starts_with(reason, prefix) ? reason + strlen(prefix) : reason;
+}
+
 static void say_balance(const json_t *advice, json_t *to)
 {
     char text[TEXT_SIZE];
@@ -286,7 +293,7 @@ static void say_balance(const json_t *advice, json_t *to)
         say(to, "No host reports its CPU use.");
     else
         say(to, "The policy balance would move nothing: %s.",
-            text_or(advice, "balance.reason", "?"));
+            reason_for_no_moves(text_or(advice, "balance.reason", "?")));
 }
 
 const char *survey_no_standby(const json_t *advice)
@@ -355,7 +362,7 @@ static void say_policy(const json_t *policy, json_t *to)
     if (policy == NULL)
         return;
     if (n == 0)
-        say(to, "The policy %s would move nothing: %s.", name, reason);
+        say(to, "The policy %s would move nothing: %s.", name, reason_for_no_moves(reason));
     else
         say(to, "The policy %s would move %zu VM%s, in about %s: %s.", name, n, plural(n),
             about(number_at(policy, "ms"), text), reason);

@@ -78,7 +78,7 @@ ask() {
         ask_for "$guest" "$to" "$third" $1 >/dev/null 2>&1 || return 1
         wait_until 20 plan_waits "$third" || return 1
         plan=$(cat "$WORK/plan")
-        [ -z "$zstd" ] || skein_on "$third" plan show "$plan" | has "with zstd" || return 1
+        [ -z "$zstd" ] || skein_on "$third" plan show -o wide "$plan" | has "with zstd" || return 1
         skein_on "$third" plan approve "$plan" --yes $(as approver) >/dev/null 2>&1
     }
 }

@@ -50,7 +50,7 @@ wait_until 20 plan_waits hv2
 plan=$(cat "$WORK/plan")
 check "the four guests move in one step" shown '[.body.steps[].actions[].parameters.concurrent] == [8, 8, 8, 8]'
 check "all four are compressed" shown 'all(.body.steps[].actions[]; .parameters.zstd_level > 0)'
-check "the plan shows the compression" prints "compresses memory with zstd" skein_on hv2 plan show "$plan"
+check "the plan shows the compression" prints "compresses memory with zstd" skein_on hv2 plan show -o wide "$plan"
 skein_on hv2 plan approve "$plan" --yes $(as approver) >/dev/null
 check "the drain succeeds" wait_until 60 plan_is "$plan" SUCCEEDED hv2
 check "the migrations overlapped" reported '([.moves[].started_at] | max) < ([.moves[].ended_at] | min)'

@@ -163,7 +163,7 @@ static void test_drain_preview_shows_the_settings(void **unused _unused_)
                         json_pack("{s:s}", "skein.migration", "parallel=4"));
     _cleanup_(freep) char *text = json_dumps(doc, 0);
     answer_with("GET", "/v1/snapshot", 200, text);
-    assert_int_equal(skein("drain --dry-run hv1"), 0);
+    assert_int_equal(skein("drain --dry-run -o wide hv1"), 0);
     assert_says("sends memory on 4 connections\n");
 }
 

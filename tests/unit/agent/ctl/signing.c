@@ -14,7 +14,6 @@ static void test_approve(void **unused _unused_)
         xasprintf("plan approve %.12s --yes --key @anna.key --reason urgent", digest);
     assert_int_equal(skein(line), 0);
     assert_says("web1  hv3 -> hv7  8 GiB  ~14 s  downtime ~60 ms");
-    assert_says("tls true"); /* all that is signed is shown */
     assert_says("approved by anna: plan ");
     _cleanup_json_ json_t *command = posted_command("anna");
     assert_string_equal(text_at(command, "type"), "approve");
@@ -43,7 +42,7 @@ static void test_cancel(void **unused _unused_)
     assert_says("  CANCELLED  the plan was cancelled");
     assert_says("cancelled by anna: plan x is CANCELLED\nthe drain continues with a new plan; to "
                 "end it, run "
-                "skein cordon HOST or skein restore HOST\n");
+                "skein host cordon HOST or skein restore HOST\n");
 }
 
 /* Who cancels has what was wanted when the plan has ended so. */
