@@ -29,6 +29,8 @@ install(FILES man/skein.1 man/skein-sim.1 ${CMAKE_CURRENT_BINARY_DIR}/skein-comm
 install(FILES man/skein-agent.conf.5 DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
 install(FILES man/skein-agent.8 man/skein-hostd.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 install(FILES completion/skein DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
+install(FILES completion/skein.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
+install(FILES completion/_skein DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
 # --prefix may name another place than the build did.
 foreach(unit skein-agent.service skein-hostd.service skein-shutdown.service skein-report.service skein-report-keep.service
         single-process.conf)

@@ -6,7 +6,7 @@
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/rename.h"
+#include "agent/ctl/completion/complete.h"
 #include "agent/ctl/fence/cmd_fence.h"
 #include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/orders/ha.h"
@@ -34,34 +34,6 @@ int cmd_host_show(int argc, char **argv);
 int cmd_host_tag(int argc, char **argv);
 int cmd_host_remove(int argc, char **argv);
 
-RENAMED(alarm_ack, cmd_alarm_acknowledge, "alarm acknowledge", "alarm ack")
-RENAMED(vm_list, cmd_vms, "vms", "vm list")
-RENAMED(vm_place, cmd_place, "place", "vm place")
-RENAMED(vm_start, cmd_start, "start", "vm start")
-RENAMED(vm_hold, cmd_hold, "hold", "vm hold")
-RENAMED(vm_except, cmd_except, "except", "vm except")
-RENAMED(vm_tune, cmd_tune, "tune", "vm tune")
-RENAMED(vm_migrate, cmd_migrate, "migrate", "vm migrate")
-RENAMED(vm_why, cmd_why, "why", "vm why")
-RENAMED(vm_history, cmd_history, "history", "vm history")
-RENAMED(vm_doctor, cmd_doctor, "doctor", "vm doctor")
-RENAMED(host_list, cmd_hosts, "hosts", "host list")
-RENAMED(host_cordon, cmd_cordon, "cordon", "host cordon")
-RENAMED(host_uncordon, cmd_uncordon, "uncordon", "host uncordon")
-RENAMED(host_maintenance, cmd_maintenance, "maintenance", "host maintenance")
-RENAMED(host_drill, cmd_drill, "drill", "host drill")
-RENAMED(host_drain, cmd_drain, "drain", "host drain")
-RENAMED(host_restore, cmd_restore, "restore", "host restore")
-RENAMED(host_why, cmd_why, "why", "host why")
-RENAMED(host_history, cmd_history, "history", "host history")
-RENAMED(host_doctor, cmd_doctor, "doctor", "host doctor")
-RENAMED(plan_why, cmd_why, "why", "plan why")
-RENAMED(plan_report, cmd_report, "report", "plan report")
-RENAMED(approve, cmd_plan_approve, "plan approve", "approve")
-RENAMED(wake, cmd_host_wake, "host wake", "wake")
-RENAMED(explain, cmd_why, "why", "explain")
-RENAMED(backup, cmd_cluster_backup, "cluster backup", "backup")
-
 static CLI_PLAIN_COMMAND(cmd_version, (.name = "version", .formats = CLI_JSON),
                          "usage: skein version [-o json]\n\n"
                          "Print the version of this program.\n",
@@ -79,8 +51,6 @@ static const struct command plan_commands[] = {
     {"list", "List plans, newest first", cmd_plan_list},
     {"show", "Show a plan's actions, reasons and progress", cmd_plan_show},
     {"explain", "Explain why a plan chose these migrations", cmd_plan_explain},
-    {"why", "Explain why a plan waits or has failed", plan_why},
-    {"report", "Compare a plan's predictions with its results", plan_report},
     {NULL, "Control plans", NULL},
     {"approve", "Approve a plan, so that it can run", cmd_plan_approve},
     {"reject", "Reject a plan, so that it never runs", cmd_plan_reject},
@@ -93,34 +63,40 @@ static const struct command plan_commands[] = {
     {"make", "Make a plan from a cluster snapshot file", cmd_plan_make},
     {"verify", "Check a plan file with the independent checker", cmd_plan_verify},
     {"fit", "Calculate how many more VMs of a given size fit", cmd_plan_fit},
+    {"why", UNLISTED, cmd_why},
+    {"report", UNLISTED, cmd_report},
 };
 
 static int cmd_plan(int argc, char **argv)
 {
-    return commands_run("skein plan", plan_commands, ARRAY_SIZE(plan_commands), NULL, argc, argv);
+    return commands_run("skein plan", plan_commands, ARRAY_SIZE(plan_commands),
+                        "See also: skein why PLAN, skein report PLAN\n", argc, argv);
 }
 
 static const struct command vm_commands[] = {
-    {"list", "List VMs with their hosts and resource usage", vm_list},
+    {"list", "List VMs with their hosts and resource usage", cmd_vms},
     {"show", "Show a VM's host, state, tags and holds", cmd_vm_show},
-    {"why", "Explain why a VM moved or does not move", vm_why},
-    {"history", "Show who moved or changed a VM", vm_history},
-    {"migrate", "Migrate a VM to another host", vm_migrate},
     {"spread", "Spread the VMs evenly over the hosts, once", cmd_vm_spread},
-    {"doctor", "List everything that prevents a migration to a host", vm_doctor},
-    {"place", "Choose the best host for a new VM", vm_place},
-    {"start", "Start a VM, or a new VM with its tags, on the best host", vm_start},
+    {"place", "Choose the best host for a new VM", cmd_place},
+    {"start", "Start a VM, or a new VM with its tags, on the best host", cmd_start},
     {"tag", "List, set or remove the tags of VMs", cmd_vm_tag},
-    {"hold", "Pin a VM to its host for a limited time", vm_hold},
+    {"hold", "Pin a VM to its host for a limited time", cmd_hold},
     {"holds", "List every hold and cooldown with its source", cmd_vm_holds},
     {"release", "End all holds and cooldowns of a VM", cmd_vm_release},
-    {"except", "Let a VM migrate without a disk lock or TLS", vm_except},
-    {"tune", "Find the best migration settings for a VM", vm_tune},
+    {"except", "Let a VM migrate without a disk lock or TLS", cmd_except},
+    {"tune", "Find the best migration settings for a VM", cmd_tune},
+    {"why", UNLISTED, cmd_why},
+    {"history", UNLISTED, cmd_history},
+    {"migrate", UNLISTED, cmd_migrate},
+    {"doctor", UNLISTED, cmd_doctor},
 };
 
 static int run_vm(int argc, char **argv)
 {
-    return commands_run("skein vm", vm_commands, ARRAY_SIZE(vm_commands), NULL, argc, argv);
+    return commands_run(
+        "skein vm", vm_commands, ARRAY_SIZE(vm_commands),
+        "See also: skein migrate VM, skein why VM, skein history VM, skein doctor VM HOST\n", argc,
+        argv);
 }
 
 static bool asks_for_help(const char *word)
@@ -144,34 +120,37 @@ static int host_add(int argc, char **argv)
 }
 
 static const struct command host_commands[] = {
-    {"list", "List hosts with their load and temperatures", host_list},
+    {"list", "List hosts with their load and temperatures", cmd_hosts},
     {"show", "Show a host's state, load, tags and VMs", cmd_host_show},
-    {"why", "Explain a host's state, and why it is awake", host_why},
-    {"history", "Show what happened on a host", host_history},
-    {"doctor", "Check a host's configuration", host_doctor},
-    {"drain", "Migrate all VMs off a host", host_drain},
-    {"restore", "Return a host to service and migrate its VMs back", host_restore},
     {"add", "Add hosts to the cluster", host_add},
     {"remove", "Remove a host from the cluster", cmd_host_remove},
     {"tag", "List, set or remove the tags of hosts", cmd_host_tag},
-    {"cordon", "Stop placing VMs on a host", host_cordon},
-    {"uncordon", "Allow VMs on a cordoned host again", host_uncordon},
-    {"maintenance", "Put a drained host into maintenance mode", host_maintenance},
+    {"cordon", "Stop placing VMs on a host", cmd_cordon},
+    {"uncordon", "Allow VMs on a cordoned host again", cmd_uncordon},
+    {"maintenance", "Put a drained host into maintenance mode", cmd_maintenance},
     {"wake", "Wake a host from standby", cmd_host_wake},
     {"standby", "Put an empty host into standby", cmd_host_standby},
-    {"drill", "Test that a host wakes from standby", host_drill},
+    {"drill", "Test that a host wakes from standby", cmd_drill},
+    {"why", UNLISTED, cmd_why},
+    {"history", UNLISTED, cmd_history},
+    {"doctor", UNLISTED, cmd_doctor},
+    {"drain", UNLISTED, cmd_drain},
+    {"restore", UNLISTED, cmd_restore},
 };
 
 static int cmd_host(int argc, char **argv)
 {
-    return commands_run("skein host", host_commands, ARRAY_SIZE(host_commands), NULL, argc, argv);
+    return commands_run(
+        "skein host", host_commands, ARRAY_SIZE(host_commands),
+        "See also: skein drain HOST, skein restore HOST, skein why HOST, skein doctor HOST\n", argc,
+        argv);
 }
 
 static const struct command alarm_commands[] = {
     {"list", "List all findings, the most urgent first", cmd_alarm_list},
     {"acknowledge", "Acknowledge an alarm for a time", cmd_alarm_acknowledge},
     {"unacknowledge", "End an acknowledgement early", cmd_alarm_unacknowledge},
-    {"ack", "Same as skein alarm acknowledge", alarm_ack},
+    {"ack", UNLISTED, cmd_alarm_acknowledge},
 };
 
 static int cmd_alarm(int argc, char **argv)
@@ -198,7 +177,7 @@ static const struct command commands[] = {
     {"events", "Show or follow cluster events", cmd_events},
     {"report", "Report on a plan or on a month", cmd_report},
     {NULL, "Act", NULL},
-    {"migrate", "Request the migration of a VM", cmd_migrate},
+    {"migrate", "Migrate a VM to another host", cmd_migrate},
     {"drain", "Migrate all VMs off a host", cmd_drain},
     {"restore", "Return a host to service and migrate its VMs back", cmd_restore},
     {"roll", "Patch or reboot hosts in a rolling update", cmd_roll},
@@ -240,23 +219,22 @@ static const struct command commands[] = {
     {"roster", "Manage users and approval rules", cmd_roster},
     {"order", "Approve a policy's plans automatically for a limited time", cmd_order},
     {"audit", "List, verify and export the audit log", cmd_audit},
-    {NULL, "Other names", NULL},
-    {"vms", "Same as skein vm list", cmd_vms},
-    {"place", "Same as skein vm place", cmd_place},
-    {"start", "Same as skein vm start", cmd_start},
-    {"hold", "Same as skein vm hold", cmd_hold},
-    {"except", "Same as skein vm except", cmd_except},
-    {"tune", "Same as skein vm tune", cmd_tune},
-    {"tag", "Same as skein vm tag and skein host tag", cmd_tag},
-    {"hosts", "Same as skein host list", cmd_hosts},
-    {"cordon", "Same as skein host cordon", cmd_cordon},
-    {"uncordon", "Same as skein host uncordon", cmd_uncordon},
-    {"maintenance", "Same as skein host maintenance", cmd_maintenance},
-    {"drill", "Same as skein host drill", cmd_drill},
-    {"wake", "Same as skein host wake", wake},
-    {"approve", "Same as skein plan approve", approve},
-    {"backup", "Same as skein cluster backup", backup},
-    {"explain", "Same as skein why", explain},
+    {"vms", UNLISTED, cmd_vms},
+    {"place", UNLISTED, cmd_place},
+    {"start", UNLISTED, cmd_start},
+    {"hold", UNLISTED, cmd_hold},
+    {"except", UNLISTED, cmd_except},
+    {"tune", UNLISTED, cmd_tune},
+    {"tag", UNLISTED, cmd_tag},
+    {"hosts", UNLISTED, cmd_hosts},
+    {"cordon", UNLISTED, cmd_cordon},
+    {"uncordon", UNLISTED, cmd_uncordon},
+    {"maintenance", UNLISTED, cmd_maintenance},
+    {"drill", UNLISTED, cmd_drill},
+    {"wake", UNLISTED, cmd_host_wake},
+    {"approve", UNLISTED, cmd_plan_approve},
+    {"backup", UNLISTED, cmd_cluster_backup},
+    {"explain", UNLISTED, cmd_why},
 };
 
 /* The output of skein help: at most 20 commands that a new user needs (tests/lint/help.sh). */
@@ -277,7 +255,7 @@ static const char first_screen[] =
     "Act:\n"
     "  migrate  VM [HOST]: migrate a VM\n"
     "  drain    HOST: migrate all VMs off a host\n"
-    "  restore  HOST: return a host to service, and migrate its VMs back\n"
+    "           To return the host to service and migrate its VMs back, run skein restore HOST\n"
     "  roll     start --program NAME: drain, patch and restore each host in turn\n"
     "  freeze   --for 1h: start no migration, wake-up or restart; skein unfreeze ends that early\n"
     "  cluster  backup | restore FILE | shutdown | start: back up or switch off the whole cluster\n"
@@ -293,13 +271,14 @@ static const char first_screen[] =
     "  policy   (shadow | manual | auto) NAME|FILE.lua [--param KEY=VALUE] | off NAME | new NAME\n"
     "           pause: stop all policies, but not users or HA, until skein policy resume\n"
     "           Shipped: thermal_relief, night_consolidation, balance, enforce_rules and more\n"
-    "           To power off spare hosts at night: skein bmc add, then skein power enable\n"
     "  plan     approve PLAN | reject PLAN | cancel PLAN\n"
     "  user     add NAME --roles viewer|operator|approver|admin | remove NAME\n"
     "\n"
     "Set up:\n"
     "  survey   HOST...: assess libvirt hosts without installing anything\n"
     "  setup    HOST...: install Skein over SSH; with --undo, uninstall it\n"
+    "  power    enable | status | pause --until TIME: power off spare hosts at night\n"
+    "           First describe the hosts' BMCs with skein bmc add\n"
     "  ha       enable | status | confirm HOST: restart the VMs of failed hosts\n"
     "  config   show | set KEY VALUE; for notifications: set notices.to URL|mail:ADDRESS\n"
     "           (export | diff | apply) FILE: keep settings, tags, rules and policies in git\n"
@@ -344,6 +323,8 @@ int ctl_main(int argc, char **argv)
     /* Texts are UTF-8 wherever they are shown: in the C locale libsmartcols would never find the
      * end of a column that holds a character of several bytes. */
     setlocale(LC_CTYPE, "C.UTF-8");
+    if (argc > 2 && strcmp(argv[1], "__complete") == 0)
+        return complete_print_candidates(dispatch, argc - 2, argv + 2);
     int word = cli_leading(argc, argv) + 1;
     if (word < argc && (strcmp(argv[word], "help") == 0 || asks_for_help(argv[word])))
         return help(argc - word - 1, argv + word + 1);

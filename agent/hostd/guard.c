@@ -150,7 +150,7 @@ int guard_verify_tls_exception(const struct check *c, const struct plan_move *mo
         strcmp(exception->uuid, move->uuid) != 0 || exception->until <= c->wall)
         return err_set(
             err, ERR_DENIED,
-            "VM %s must migrate over TLS, unless an admin grants an exception (skein except)",
+            "VM %s must migrate over TLS, unless an admin grants an exception (skein vm except)",
             move->vm);
     return 0;
 }

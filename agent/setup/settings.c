@@ -196,7 +196,7 @@ char *settings_agent(const struct settings_agent *a)
         "# The voters elect the leader. Use the same list on every host.\nraft = { voters = %s",
         voters);
     buf_adds(&text, "; };\n\n# Initial policies of a new cluster. To change them later, use skein "
-                    "policy promote.\n"
+                    "policy.\n"
                     "policies = { active = [ \"enforce_rules\", \"thermal_relief\" ]; };\n");
     if (a->witness)
         buf_adds(&text, "\n# This host is a witness: it votes and fences, but runs no "

@@ -156,6 +156,8 @@ fi
 %{?skein_staged:%{_prefix}/lib/skein/private}
 %{_prefix}/lib/skein/skein-image
 %{_datadir}/bash-completion/completions/skein
+%{_datadir}/fish/vendor_completions.d/skein.fish
+%{_datadir}/zsh/site-functions/_skein
 %{_datadir}/skein
 %{_mandir}/man1/skein*.1*
 

@@ -127,7 +127,7 @@ static const char *why_fixed(const struct checker *c, int v, bool offline)
         return "the VM has a device that cannot be migrated";
     if (in_flight(c, v))
         return "the VM is already being migrated";
-    return held(c, vm->json) ? "the VM is held on its host (skein hold)" : NULL;
+    return held(c, vm->json) ? "the VM is held on its host (skein vm hold)" : NULL;
 }
 
 /* ---- one action ---- */

@@ -23,7 +23,7 @@ int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **r
         return rc;
     int vm = model_find_vm(m, uuid);
     if (vm == MODEL_NONE)
-        return err_set(err, ERR_NOT_FOUND, "there is no VM %.60s; try: skein vms", uuid);
+        return err_set(err, ERR_NOT_FOUND, "there is no VM %.60s; try: skein vm list", uuid);
     struct planner_problem problem = {.model = m,
                                       .mode = PLANNER_MOVES,
                                       .now = m->taken_at,

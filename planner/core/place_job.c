@@ -32,7 +32,7 @@ static int find_vm(const struct model *m, const char *name, int *ret, struct err
     for (int v = 0; v < m->n_vms; v++)
         if (m->vms[v].n_namesakes > 0 && strcmp(m->vms[v].name, name) == 0)
             return err_set(err, ERR_INVALID, "several VMs are named %s; specify the UUID", name);
-    return err_set(err, ERR_NOT_FOUND, "the cluster has no VM \"%s\"; try: skein vms", name);
+    return err_set(err, ERR_NOT_FOUND, "the cluster has no VM \"%s\"; try: skein vm list", name);
 }
 
 /* ---- the VM's description ---- */
@@ -379,7 +379,7 @@ int place_job_init(struct model_base *base, const json_t *request, const json_t 
     const char *host = text_at(request, "host");
     ret->only_host = host != NULL ? model_find_host(ret->base, host) : MODEL_NONE;
     if (host != NULL && ret->only_host == MODEL_NONE)
-        return err_set(err, ERR_NOT_FOUND, "the cluster has no host \"%s\"; try: skein hosts",
+        return err_set(err, ERR_NOT_FOUND, "the cluster has no host \"%s\"; try: skein host list",
                        host);
     if (text_at(request, "vm") != NULL) {
         rc = take_existing(ret, request, err);

@@ -42,7 +42,7 @@ class Release:
                               stdin=subprocess.DEVNULL, timeout=60, check=False)
 
     def completions(self, *words: str) -> list[str]:
-        script = ('skein() { [[ $* == *--help ]] && "$SKEIN" "$@"; }; . "$COMPLETION"; '
+        script = ('skein() { [[ $* == *--help || $1 == __complete ]] && "$SKEIN" "$@"; }; . "$COMPLETION"; '
                   'COMP_WORDS=(skein "$@"); COMP_CWORD=$#; _skein; echo "${COMPREPLY[@]}"')
         env = dict(os.environ, SKEIN=str(self.build / "bin/skein"),
                    COMPLETION=str(self.root / "deploy/completion/skein"))

@@ -26,6 +26,8 @@ lint() {
     deploy/debian/*.lintian-overrides) ;;
     *.lua) luacheck -q --no-color --std lua54 --no-global --no-unused-args --no-max-line-length -- "$1" ;;
     *.js | *.mjs) tests/page/install && tests/page/node_modules/.bin/eslint -c tests/page/eslint.config.js "$1" ;;
+    *.fish) fish --no-execute "$1" ;;
+    deploy/completion/_skein) zsh -n "$1" ;;
     *.json) jq empty "$1" ;;
     *.yml | *.yaml) /usr/bin/python3 -c 'import sys, yaml; list(yaml.compose_all(sys.stdin))' <"$1" ;;
     *.xml | *.svg) /usr/bin/python3 -c 'import sys, xml.dom.minidom as dom; dom.parse(sys.argv[1])' "$1" ;;

@@ -25,7 +25,7 @@ echo "<domain$(printf ' a%d=">"' {1..257})/>" >"$tmp/wide.xml"
 says 1 "more than 256 attributes" place --snapshot "$hot" --xml "$tmp/wide.xml"
 echo '[{"name": "change", "ticket": "CHG\\d+"}]' >"$tmp/gates.json"
 says 1 "write [0-9]" roster set --directory "$tmp/id" --gates "$tmp/gates.json"
-sed -n '/^\[{"name": "production"/,/}]$/p' "$src/deploy/man/skein.1" >"$tmp/gates.json"
+sed -n '/^\[{"name": "production"/,/}]$/p' "$src/docs/reference/file-formats.md" >"$tmp/gates.json"
 says 0 "" roster set --directory "$tmp/id" --gates "$tmp/gates.json" # the example of the manual
 head -c 5000000 /dev/zero | tr '\0' , >"$tmp/huge.json"
 says 1 "more than 4000000 JSON values" plan verify --snapshot "$hot" "$tmp/huge.json"

@@ -628,7 +628,7 @@ static void expire(struct api_context *c, const struct call *call)
     else if (call->is_reservation)
         err_set(&err, ERR_TIMEOUT,
                 "the voters did not store the change to the reservations in time; try: skein "
-                "place --list");
+                "vm place --list");
     else if (call->stage == CALL_PLANNING)
         err_set(&err, ERR_TIMEOUT,
                 "the request is recorded, but there is no plan for it yet; try: skein plan list");

@@ -56,7 +56,8 @@ static int check_fallbacks(const struct api_context *c, const struct admin_comma
         const struct vm_fallback *f = &order->fallbacks.vms[i];
         if (view_vm(c->view, f->uuid, &host) == NULL)
             return err_set(err, ERR_NOT_FOUND,
-                           "VM %s (%s) is not on any known host; try: skein vms", f->vm, f->uuid);
+                           "VM %s (%s) is not on any known host; try: skein vm list", f->vm,
+                           f->uuid);
         if (!texts_contain_n(order->hosts, order->n_hosts, host->name))
             return err_set(err, ERR_CONFLICT,
                            "VM %s is on %s, which is not one of the hosts to drain", f->vm,
@@ -88,7 +89,7 @@ static int check_order(const struct api_context *c, const struct admin_command *
     for (size_t i = 0; i < order->n_hosts; i++)
         if (view_find(c->view, order->hosts[i]) == NULL &&
             admin_host(state_admin(c->state), order->hosts[i]) == NULL)
-            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
                            order->hosts[i]);
     if (order->keeps_ha && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_CLUSTER))
         return err_set(err, ERR_UNAVAILABLE,
@@ -99,7 +100,8 @@ static int check_order(const struct api_context *c, const struct admin_command *
     if ((order->verb == ADMIN_HOLD || order->verb == ADMIN_RELEASE_ALL ||
          order->verb == ADMIN_EXCEPT) &&
         view_vm(c->view, order->uuid, &host) == NULL)
-        return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",
+        return err_set(err, ERR_NOT_FOUND,
+                       "VM %s (%s) is not on any known host; try: skein vm list",
                        order->vm[0] != '\0' ? order->vm : "?", order->uuid);
     return 0;
 }
@@ -133,7 +135,7 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
     JSON_EACH (item, json_object_get(doc, "hosts")) {
         if (view_find(c->view, json_string_value(item)) == NULL &&
             !json_list_contains(json_at(before, "hosts"), json_string_value(item)))
-            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
                            json_string_value(item));
     }
     JSON_EACH (item, json_object_get(doc, "vms")) {
@@ -142,7 +144,7 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
         bool is_known =
             view_vm(c->view, uuid, &at) != NULL || ha_vm(state_ha(c->state), uuid) != NULL;
         if (!is_known && !json_list_contains(json_at(before, "vms"), uuid))
-            return err_set(err, ERR_NOT_FOUND, "VM %s is not on any known host; try: skein vms",
+            return err_set(err, ERR_NOT_FOUND, "VM %s is not on any known host; try: skein vm list",
                            uuid);
     }
     return 0;

@@ -51,7 +51,8 @@ static int check_target(const struct api_context *c, const char *name, struct er
         return -(int)err->code;
     }
     if (host == NULL)
-        return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein host list",
+                       name);
     if (!view_reachable(host))
         return err_set(err, ERR_UNAVAILABLE, "%s is unreachable; try: skein status", name);
     if (host->capability != NULL && host->capability->speaks < SPEAKS_FORWARDED)

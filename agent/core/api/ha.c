@@ -307,7 +307,7 @@ static int check_enable(const struct api_context *c, const struct ha_consent *co
                        c->step->conf->n_voters);
     for (size_t i = 0; i < consent->n_fencers; i++)
         if (view_find(c->view, consent->fencers[i]) == NULL)
-            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
                            consent->fencers[i]);
     for (size_t i = 0; i < consent->n_tags; i++)
         if (check_selector(consent->tags[i], err) < 0)

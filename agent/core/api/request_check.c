@@ -34,10 +34,10 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
 {
     const struct view_host *h = view_find(c->view, host);
     if (h == NULL && (state_power(c->state, host) == NULL || state_host_is_removed(c->state, host)))
-        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", host);
-    if (verb != GATE_DRILL &&
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS,
-                                        "this command", "wake the host with skein drill", err) < 0)
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list", host);
+    if (verb != GATE_DRILL && view_check_min_protocol_version(
+                                  c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS,
+                                  "this command", "wake the host with skein host drill", err) < 0)
         return -(int)err->code;
     if (verb == GATE_WAKE)
         return 0;
@@ -101,7 +101,7 @@ static int check_standing(const struct api_context *c, const struct order *order
                        "not all voters support alerts yet: upgrade their agents");
     for (size_t i = 0; i < order->n_hosts; i++)
         if (view_find(c->view, order->hosts[i]) == NULL)
-            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
                            order->hosts[i]);
     return 0;
 }
@@ -171,7 +171,7 @@ static int check_start(const struct api_context *c, const char *name, struct err
     const struct view_host *host = view_find(c->view, name);
     if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_START_REQUESTS))
         return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters support skein start yet; upgrade their agents");
+                       "not all voters support skein vm start yet; upgrade their agents");
     if (host != NULL && host->capability != NULL &&
         host->capability->speaks < VIEW_SPEAKS_START_REQUESTS)
         return err_set(err, ERR_UNAVAILABLE,
@@ -204,8 +204,8 @@ static int explain_unlisted_vm(const struct api_context *c, const struct gate_vo
     if (record != NULL)
         condition = reports_judge_by_name(c->view, c->state, c->step, record->host);
     if (condition == CONDITION_CURRENT)
-        return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",
-                       name, vote->uuid);
+        return err_set(err, ERR_NOT_FOUND,
+                       "VM %s (%s) is not on any known host; try: skein vm list", name, vote->uuid);
     return err_set(err, ERR_UNAVAILABLE,
                    "VM %s cannot be migrated now, because its host %s %s; try: skein status", name,
                    record->host, reports_describe(condition));
@@ -268,11 +268,12 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
         !admin_excepts(state_admin(c->state), vote->uuid, ADMIN_WITHOUT_TLS, c->step->now.wall))
         return err_set(
             err, ERR_DENIED,
-            "VM %s must migrate over TLS, unless an admin grants an exception (skein except)",
+            "VM %s must migrate over TLS, unless an admin grants an exception (skein vm except)",
             name);
     const struct view_host *to = view_find(c->view, vote->to);
     if (to == NULL)
-        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", vote->to);
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
+                       vote->to);
     if (from == to && has_just_left(c, vote->uuid, to->name))
         return 0;
     if (from == to)

@@ -58,7 +58,8 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
         snprintf(name, sizeof name, "%.*s", (int)strcspn(at, " "), at);
         if (view_find(c->view, name) == NULL &&
             (state_power(c->state, name) == NULL || state_host_is_removed(c->state, name)))
-            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", name);
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
+                           name);
         if (admin_drains(state_admin(c->state), name))
             return err_set(err, ERR_CONFLICT,
                            "%s is %s; omit the host from the rolling update, or run: %s", name,

@@ -122,7 +122,7 @@ static int choose_lock_handling(const struct exec *e, struct action *a, const st
     if (by_rule && postcopy && !by_exception)
         return err_set_cause(err, ERR_INCOMPATIBLE, "NO_DISK_LOCK",
                              "NO_DISK_LOCK: %s has no disk locks, so it cannot use post-copy "
-                             "without an exception (skein except)",
+                             "without an exception (skein vm except)",
                              r->vm);
     r->has_unlocked = r->has_handover = 1;
     r->unlocked = a->move.unlocked = by_rule || by_exception;

@@ -258,7 +258,7 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
     for (size_t i = 0; i < c->n_uuids; i++) {
         const Skein__VmRecord *vm = ha_vm(ha, c->uuids[i]);
         if (vm == NULL)
-            return err_set(err, ERR_NOT_FOUND, "VM %s is not in the inventory; try: skein vms",
+            return err_set(err, ERR_NOT_FOUND, "VM %s is not in the inventory; try: skein vm list",
                            c->uuids[i]);
         if (c->verb == HA_RESTART && !vm->protect)
             return err_set(
@@ -303,7 +303,8 @@ static int forget_host(struct ha *ha, const char *host, struct ha_time now, stru
     size_t n;
     _cleanup_(freep) Skein__VmRecord **vms = list_vms(ha, host, &n);
     if (ha_host(ha, host) == NULL)
-        return err_set(err, ERR_NOT_FOUND, "host %s is not in the inventory; try: skein vms", host);
+        return err_set(err, ERR_NOT_FOUND, "host %s is not in the inventory; try: skein vm list",
+                       host);
     for (size_t i = 0; i < n; i++)
         if (vms[i]->protect && strcmp(vms[i]->host, host) == 0 &&
             check_not_held(ha, vms[i], err) < 0)

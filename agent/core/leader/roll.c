@@ -411,7 +411,7 @@ static bool tend_done(const struct rolling *v, const Skein__RollHost *h, struct 
                 (host != NULL && reports_judge(host, v->state, v->s) == CONDITION_ASLEEP);
     _cleanup_(freep) char *what =
         xasprintf("%s became unreachable after its update (to continue without it: %s)", h->host,
-                  SHELL("skein maintenance %s", h->host));
+                  SHELL("skein host maintenance %s", h->host));
     if (fine || v->held.code != ERR_OK)
         w->began = v->s->now.mono;
     else if (v->s->now.mono - w->began >= v->terms->away)

@@ -407,7 +407,7 @@ int reservations_release(struct reservations *r, const struct view *view, struct
         }
     if (json_array_size(released) == 0)
         return err_set(err, ERR_NOT_FOUND,
-                       "no current reservation has this ID or is for this VM; try: skein place "
+                       "no current reservation has this ID or is for this VM; try: skein vm place "
                        "--list");
     *ret = TAKE_PTR(released);
     return 0;

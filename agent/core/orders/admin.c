@@ -220,7 +220,7 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
     if (m->how.plain && !admin_excepts(a, m->uuid, ADMIN_WITHOUT_TLS, wall))
         return err_set(
             err, ERR_CANCELLED,
-            "VM %s must migrate over TLS, unless an admin grants an exception (skein except)",
+            "VM %s must migrate over TLS, unless an admin grants an exception (skein vm except)",
             m->vm);
     if (to != NULL && to->state != UP && (m->type == PLAN_MIGRATE || m->type == PLAN_START))
         return err_set(err, ERR_CANCELLED, "%s accepts no VMs: it was set to %s by %s", m->to,

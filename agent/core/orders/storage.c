@@ -49,7 +49,7 @@ const char *storage_describe_missing_disk_locks(const struct settings *settings,
                                                 const Skein__VmDetail *vm)
 {
     if (tag_of(settings, vm, STORAGE_UNLOCKED_KEY) != NULL)
-        return "NO_DISK_LOCK: no lock guards its disks; change the VM's tag (skein tag "
+        return "NO_DISK_LOCK: no lock guards its disks; change the VM's tag (skein vm tag "
                "{vm} " STORAGE_UNLOCKED_KEY "=allow)";
     return "NO_DISK_LOCK: no lock guards its disks; allow disks without locks "
            "(" STORAGE_COMMAND_UNLOCKED ")";

@@ -165,7 +165,8 @@ static const struct entry {
      ERR_NOT_FOUND,
      {NULL},
      {"not-found", "the VM, disk or storage pool does not exist",
-      "check skein vms, and virsh domblklist VM and virsh pool-list on the VM's host, then repeat "
+      "check skein vm list, and virsh domblklist VM and virsh pool-list on the VM's host, then "
+      "repeat "
       "the request"}},
     {NULL,
      ERR_UNSUPPORTED,

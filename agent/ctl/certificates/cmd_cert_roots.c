@@ -230,7 +230,10 @@ CLI_COMMAND(
     "DIR/people/NAME.pem.\n\n"
     "The second step, --retire, removes the old root CAs. It is refused while a host, a standing\n"
     "order or a running plan still depends on an old certificate.\n\n"
-    "You can interrupt either step. Run the same command again to continue.\n\n",
+    "You can interrupt either step. Run the same command again to continue.\n"
+    "The new root keys get the passphrase of the old ones. If you store machines.key and "
+    "people.key\n"
+    "elsewhere, copy them back for the first step only, and then move the new keys out.\n\n",
     OPTION("--directory DIR", a.directory, "the identity directory (default: from the context)"),
     OPTION("--retire", a.retire, "stop trusting the old root CAs"),
     OPTION("--without NAME", a.without,

@@ -178,7 +178,9 @@ CLI_COMMAND(
     "host. The certificates come from the issuer at HOST:PORT (its issuer.listen address). The\n"
     "issuer is trusted only if it presents the root CAs that the token identifies. The files for\n"
     "the agent, libvirt and QEMU are written below DIR.\n\n"
-    "Create the token with skein token create. A token can be used only once.\n\n"
+    "Create the token with skein token create. A token can be used only once.\n"
+    "It is used up before a certificate is issued, so a lost response requires a new token.\n"
+    "Existing files are never overwritten.\n\n"
     "  TOKEN                   the token, or - to read it from standard input\n",
     OPTION("--from HOST:PORT", a.from, "the issuer's address; HOST must be in its certificate"),
     OPTION("--host NAME", a.host, "this host's name, as given when the token was created"),

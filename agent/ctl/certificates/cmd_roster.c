@@ -182,7 +182,7 @@ static CLI_COMMAND(
     OPTION("--threshold N", o.threshold,
            "the number of admin signatures that later versions require"),
     OPTION("--gates FILE", o.gates,
-           "set the approval rules from a JSON list, see skein(1); [] removes\n"
+           "set the approval rules from a JSON list (see the manual); [] removes\n"
            "all rules"),
     OPTION("--remove NAME", o.remove, "remove this user"),
     OPTION("--passkey FILE", o.passkey, "add a user's passkey; the web console creates FILE"),

@@ -197,7 +197,9 @@ static CLI_COMMAND(
     "Create and print a single-use token with which a host can run skein join. Keep the token\n"
     "secret: anyone who has it can obtain that host's certificates. The token expires after\n"
     "--lifetime (at most 7 days). Requires the admin role. If the roster threshold is above 1,\n"
-    "further admins must run skein token approve.\n\n",
+    "further admins must run skein token approve.\n"
+    "The joining host does not reveal the token to the issuer, unless this command warns that an\n"
+    "agent is older than 0.5.0.\n\n",
     OPTION("--host NAME", args.host, "the host that may join"),
     OPTION("--role ROLE", args.role,
            "host: certificates for the agent, libvirt and QEMU (default);\n"

@@ -82,7 +82,7 @@ static const struct kind {
     {"setting", "/v1/config", "settings", NULL, "key", .needs = ROLE_ADMIN, .what = "settings",
      .consequence = "set them again with skein config set", .stays = true},
     {"tag", "/v1/tags", "tags", NULL, "key", .needs = ROLE_OPERATOR | ROLE_ADMIN, .what = "tags",
-     .consequence = "set them again with skein tag", .stays = true},
+     .consequence = "set them again with skein vm tag or skein host tag", .stays = true},
 };
 
 /* ---- whose signatures end ---- */

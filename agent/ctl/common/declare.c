@@ -6,7 +6,6 @@
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/output.h"
-#include "agent/ctl/common/rename.h"
 #include "proto/base/texts.h"
 
 #define OPTIONS_MAX 64
@@ -50,8 +49,7 @@ static int print_help(const struct cli_settings *settings, const struct cli_row 
         else if (row->help != NULL)
             buf_adds(&help, row->help);
     }
-    _cleanup_(freep) char *text = alias_use_typed_name_in_text(help.data);
-    fputs(text, stdout);
+    fputs(help.data, stdout);
     return 0;
 }
 
@@ -307,9 +305,8 @@ int cli_parse_arguments(struct cli *cli, const struct cli_settings *settings,
     add_long(&p, p.n + COMMON_COUNT, "output", required_argument, 'o');
     add_long(&p, p.n + COMMON_COUNT + 1, "help", no_argument, 'h');
 
-    *cli = (struct cli){.command = alias_get_typed_command_name(settings->name),
-                        .formats = settings->formats,
-                        .local = settings->local};
+    *cli = (struct cli){
+        .command = settings->name, .formats = settings->formats, .local = settings->local};
     int rc;
     optind = 0;
     for (int c; (c = getopt_long(argc, argv, p.letters, p.longs, NULL)) != -1;) {

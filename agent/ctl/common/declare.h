@@ -3,12 +3,12 @@
  * The parser, --help and the check of the signing options derive from the declaration. Completion,
  * the command reference and skein-commands(1) are made from --help. For example:
  *
- *   CLI_COMMAND(cmd_hold, struct hold_args, a, (.name = "hold", .formats = CLI_JSON, .max = 1),
- *               "usage: skein hold --for TIME VM\n\n"
+ *   CLI_COMMAND(cmd_hold, struct hold_args, a, (.name = "vm hold", .max = 1),
+ *               "usage: skein vm hold --for TIME VM\n\n"
  *               "Pin a VM to its current host.\n\n",
  *               SIGNED_BY(a.sign),
  *               OPTION("--for TIME", a.time, "the duration, such as 2h"),
- *               EXAMPLES("  skein hold --for 2h db1\n"))
+ *               EXAMPLES("  skein vm hold --for 2h db1\n"))
  *   {
  *       ...
  *   }

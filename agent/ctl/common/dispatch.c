@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent/ctl/common/cli.h"
-#include "agent/ctl/common/rename.h"
 #include "proto/base/err.h"
 #include "proto/base/util.h"
 
@@ -41,6 +40,13 @@ static const struct synonym *find_synonym(const struct command *table, size_t n,
     return NULL;
 }
 
+/* Returns true for a command that the help and the suggestions teach. */
+static bool is_listed(const struct command *table, size_t i)
+{
+    bool shares_one_help = table[0].summary == NULL;
+    return table[i].name != NULL && (shares_one_help || table[i].summary != UNLISTED);
+}
+
 static void print_help(FILE *to, const char *prefix, const struct command *table, size_t n,
                        const char *footer)
 {
@@ -56,7 +62,7 @@ static void print_help(FILE *to, const char *prefix, const struct command *table
     for (size_t i = 0; i < n; i++) {
         if (table[i].name == NULL)
             fprintf(to, "\n%s:\n", table[i].summary);
-        else
+        else if (is_listed(table, i))
             fprintf(to, "  %-14s %s\n", table[i].name, table[i].summary);
     }
     fprintf(to, "\nRun \"%s COMMAND --help\" for the options of a command.\n%s", prefix,
@@ -69,7 +75,7 @@ static int unknown_word(const char *prefix, const struct command *table, size_t 
     REQUIRE(n <= COMMANDS_MAX);
     size_t count = 0;
     for (size_t i = 0; i < n; i++)
-        if (table[i].name != NULL)
+        if (is_listed(table, i))
             names[count++] = table[i].name;
     names[count] = NULL;
     const struct synonym *synonym = find_synonym(table, n, word);
@@ -92,7 +98,7 @@ static int no_word(const char *prefix, const struct command *table, size_t n)
 {
     fprintf(stderr, "%s: missing command", prefix);
     for (size_t i = 0, listed = 0; i < n && n <= LISTED_MAX; i++)
-        if (table[i].name != NULL)
+        if (is_listed(table, i))
             fprintf(stderr, "%s%s", listed++ == 0 ? "; choose one of " : ", ", table[i].name);
     fprintf(stderr, "; see %s --help\n", prefix);
     return 2;
@@ -109,10 +115,9 @@ static const char *word_first(int argc, char **argv)
     return argv[1] = word;
 }
 
-int commands_run(const char *declared_prefix, const struct command *table, size_t n,
-                 const char *footer, int argc, char **argv)
+int commands_run(const char *prefix, const struct command *table, size_t n, const char *footer,
+                 int argc, char **argv)
 {
-    _cleanup_(freep) char *prefix = alias_use_typed_name_in_text(declared_prefix);
     const char *word = word_first(argc, argv);
     if (word[0] == '\0')
         return no_word(prefix, table, n);

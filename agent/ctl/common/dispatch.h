@@ -13,6 +13,9 @@ struct command {
     int (*run)(int argc, char **argv);
 };
 
+/* The summary of another name for a command. The name works, but help and completion omit it. */
+#define UNLISTED NULL
+
 /* Run argv[1] of the table; prefix: the words before it ("skein plan"). footer (may be NULL) stands
  * below the list of words in the help; where the first of the table has no summary, it is the help.
  */

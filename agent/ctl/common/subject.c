@@ -20,7 +20,7 @@ static int not_found(const json_t *hosts, const json_t *vms, const char *word, s
         names[i] = text_or(
             i < n_hosts ? json_array_get(hosts, i) : json_array_get(vms, i - n_hosts), "name", "");
     return err_set(err, ERR_NOT_FOUND, "there is no host or VM \"%.64s\"%s", word,
-                   SUGGEST(word, names, "; try: skein hosts, or skein vms"));
+                   SUGGEST(word, names, "; try: skein host list, or skein vm list"));
 }
 
 int subject_find(const struct cli *cli, const char *word, struct subject_ref *ret, struct err *err)
@@ -64,7 +64,8 @@ int subject_check_host_exists(const struct cli *cli, const char *name, struct er
     if (cli_get(cli, "/v1/hosts", &doc, err) < 0)
         return -(int)err->code;
     if (json_find_object_by_string(json_at(doc, "hosts"), "name", name) == NULL)
-        return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein host list",
+                       name);
     return 0;
 }
 
@@ -82,7 +83,7 @@ int subject_check_hosts(const struct cli *cli, const json_t *names, struct err *
         const char *name = json_string_value(item);
         if (json_find_object_by_string(json_object_get(doc, "hosts"), "name", name) == NULL &&
             !has_order(cli, name))
-            return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein host list",
                            name);
     }
     return 0;

@@ -63,7 +63,7 @@ static int fetch_signed(const struct cli *cli, struct tag_catalog *c, const char
     int rc = cli_call(cli, path, NULL, &doc, err);
     if (rc == -ERR_NOT_FOUND)
         return err_set(err, ERR_UNSUPPORTED,
-                       "skein tag requires version 0.3.0 or later on this agent and on the voters");
+                       "tags require version 0.3.0 or later on this agent and on the voters");
     if (rc < 0)
         return rc;
     JSON_EACH (tag, json_object_get(doc, "tags")) {

@@ -11,8 +11,8 @@ static int not_found(const json_t *list, const char *word, struct err *err)
         if (text_at(vm, "name") != NULL)
             names[n++] = text_at(vm, "name");
     const char *near = nearest_word(word, names);
-    return err_set(err, ERR_NOT_FOUND, "there is no VM \"%.64s\"%s%.64s%s; try: skein vms", word,
-                   near != NULL ? "; did you mean \"" : "", near != NULL ? near : "",
+    return err_set(err, ERR_NOT_FOUND, "there is no VM \"%.64s\"%s%.64s%s; try: skein vm list",
+                   word, near != NULL ? "; did you mean \"" : "", near != NULL ? near : "",
                    near != NULL ? "\"?" : "");
 }
 

@@ -99,7 +99,7 @@ static void warn_of_unknown_hosts(const struct cli *cli, const json_t *devices)
         json_object_set_new(known, host, json_true());
         fprintf(stderr,
                 "warning: the cluster has no host %s; on %s, rename the device file to the name "
-                "that skein hosts lists\n",
+                "that skein host list lists\n",
                 host, text_or(item, "fencer", "?"));
     }
 }

@@ -252,7 +252,7 @@ static int make_change(const struct cli *cli, const struct change *c)
 static int check_names(const struct cli *cli, const struct change *c)
 {
     if (!fence_name_is_valid(c->host))
-        return cli_usage(cli, "the first argument must be a host's name, as in skein hosts");
+        return cli_usage(cli, "the first argument must be a host's name, as in skein host list");
     if (c->name != NULL && !fence_section_name_is_valid(c->name))
         return cli_usage(cli, FENCE_NAME_RULE);
     return 0;

@@ -158,7 +158,7 @@ CLI_COMMAND(
     OPTION("--comment TEXT", a.sign.reason, "show this text with the alarm; the same as --reason"),
     SIGNED_BY(a.sign),
     EXAMPLES("  skein alarm acknowledge PART_FAILED hv3 --for 3d --comment \"fan ordered\"\n"
-             "  skein alarm ack hv3\n"))
+             "  skein alarm acknowledge hv3\n"))
 {
     _cleanup_json_ json_t *status = NULL, *alarm = NULL, *answer = NULL;
     const char *time = a.time != NULL ? a.time : "1d";

@@ -137,7 +137,11 @@ static CLI_COMMAND(
     "removed, inserted or moved.\n\n"
     "Without FILE, the agent checks its whole log against the signed checkpoints and those that\n"
     "the voters committed. With FILE, the command verifies the output of skein audit export or\n"
-    "skein audit prove offline, using only the host root CA. Use - for standard input.\n\n",
+    "skein audit prove offline, using only the host root CA. Use - for standard input.\n"
+    "For a log that is older than a root CA replacement, pass a file with both root CAs. If the\n"
+    "directory has a crl.pem, signatures made after a host's revocation are rejected, and its\n"
+    "earlier checkpoints count only if a voter that is not revoked, or an anchor, confirms "
+    "them.\n\n",
     OPTION_OR("--roots PATH", args.roots, "/etc/pki/skein",
               "machines.pem, or the directory that contains it (default: /etc/pki/skein)"),
     OPTION("--anchors FILE", args.anchors,

@@ -1,4 +1,4 @@
-/* skein hosts, skein vms: what is there. */
+/* skein host list, skein vm list: what is there. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/libvirt_uri.h"
@@ -137,31 +137,33 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
 
 CLI_COMMAND(
     cmd_hosts, struct list_args, a,
-    (.name = "hosts", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_CSV, .max = 1),
-    "usage: skein hosts [OPTION]... [-o table|wide|name|json|csv] [--socket PATH]\n\n"
+    (.name = "host list", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_CSV, .max = 1),
+    "usage: skein host list [OPTION]... [-o table|wide|name|json|csv] [--socket PATH]\n\n"
     "List the hosts with their state, load and temperatures, as this agent sees them. SEEN is the\n"
     "time since the host's last status update. \"*\" marks the leader, and \"-\" means that a\n"
     "value is unknown. MEMORY is the memory in use and the total. ALLOCATED is the maximum memory\n"
     "of the host's VMs and the host's capacity for VMs; these two decide whether a VM fits.\n\n",
     LIST_OPTIONS(a),
-    EXAMPLES("  skein hosts\n"
-             "  skein hosts -o json | jq '.hosts[] | {name, inlet: .temperature.inlet_celsius}'\n"))
+    EXAMPLES(
+        "  skein host list\n"
+        "  skein host list -o json | jq '.hosts[] | {name, inlet: .temperature.inlet_celsius}'\n"))
 {
     return show_list(cli, "hosts", &fleet_hosts, &a, err);
 }
 
 CLI_COMMAND(
     cmd_vms, struct list_args, a,
-    (.name = "vms", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_CSV, .max = 1),
-    "usage: skein vms [--host HOST] [OPTION]... [-o table|wide|name|json|csv] [--socket PATH]\n\n"
+    (.name = "vm list", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_CSV, .max = 1),
+    "usage: skein vm list [--host HOST] [OPTION]... [-o table|wide|name|json|csv] [--socket "
+    "PATH]\n\n"
     "List the VMs of all hosts. If no leader is available, only this host's VMs are listed.\n"
     "The state is \"unknown\" if the VM's host is unreachable, and \"down\" if the VM stopped\n"
     "without a shutdown. \"-\" means that a value is unknown.\n\n",
     OPTION("--host HOST", a.host, "list only the VMs of this host, or of a list of hosts"),
     LIST_OPTIONS(a),
-    EXAMPLES("  skein vms\n"
-             "  skein vms --tag role=db --sort memory -o csv\n"
-             "  skein vms --host hv1 -o name\n"))
+    EXAMPLES("  skein vm list\n"
+             "  skein vm list --tag role=db --sort memory -o csv\n"
+             "  skein vm list --host hv1 -o name\n"))
 {
     return show_list(cli, "vms", &fleet_vms, &a, err);
 }

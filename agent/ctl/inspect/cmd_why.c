@@ -46,7 +46,7 @@ void why_suggest_command(struct why *w, const char *command)
 static void suggest_from(struct why *w, const char *remedy)
 {
     /* In parentheses, match only these commands, as other commands may lack their arguments. */
-    static const char *const starts[] = {"(skein rule set ", "(skein config set ", "(skein tag ",
+    static const char *const starts[] = {"(skein rule set ", "(skein config set ", "(skein vm tag ",
                                          "run skein policy auto ", ": skein "};
     const char *command = NULL;
     for (size_t i = 0; command == NULL && i < ARRAY_SIZE(starts); i++)

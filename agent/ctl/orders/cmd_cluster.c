@@ -8,7 +8,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/finding.h"
-#include "agent/ctl/common/rename.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
@@ -324,22 +323,17 @@ static CLI_COMMAND(
     return cli_print_result(cli, answer, "The cluster has started, and all its VMs are running.\n");
 }
 
-RENAMED(cluster_status, cmd_status, "status", "cluster status")
-RENAMED(cluster_history, cmd_history, "history", "cluster history")
-RENAMED(cluster_freeze, cmd_freeze, "freeze", "cluster freeze")
-RENAMED(cluster_unfreeze, cmd_unfreeze, "unfreeze", "cluster unfreeze")
-
 int cmd_cluster(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"status", "Show health, plans and running migrations", cluster_status},
-        {"history", "Show who changed what, when and why", cluster_history},
-        {"freeze", "Stop new migrations, fencing and restarts", cluster_freeze},
-        {"unfreeze", "End a freeze", cluster_unfreeze},
         {"backup", "Write the cluster state to a signed file", cmd_cluster_backup},
         {"restore", "Restore the cluster state from a backup", cmd_cluster_restore},
         {"shutdown", "Shut down all VMs and hosts", cmd_shutdown},
         {"start", "Start the VMs again after a shutdown", cmd_start_cluster},
+        {"status", UNLISTED, cmd_status},
+        {"history", UNLISTED, cmd_history},
+        {"freeze", UNLISTED, cmd_freeze},
+        {"unfreeze", UNLISTED, cmd_unfreeze},
     };
     return commands_run("skein cluster", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -1,4 +1,4 @@
-/* The commands skein host wake, skein host standby, and skein drill (the wake test). */
+/* The commands skein host wake, skein host standby, and skein host drill (the wake test). */
 #include <string.h>
 
 #include "agent/ctl/common/declare.h"
@@ -37,8 +37,9 @@ static int request(const struct cli *cli, const char *type, const char *host, st
 }
 
 CLI_COMMAND(
-    cmd_drill, struct drill_args, a, (.name = "drill", .formats = CLI_JSON, .min = 1, .max = 1),
-    "usage: skein drill [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n\n"
+    cmd_drill, struct drill_args, a,
+    (.name = "host drill", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein host drill [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n\n"
     "Test that a host wakes from standby. Policies only put a host into standby after it has\n"
     "passed this test. If the host is already in standby, it is only woken. The host must run\n"
     "no VMs, and a voter needs reserve=standby. During a freeze, the test does not start.\n\n"
@@ -46,7 +47,7 @@ CLI_COMMAND(
     "a host's fence devices instead, use skein fence drill.\n\n" SELF_APPROVAL_HELP,
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    EXAMPLES("  skein drain --wait hv3 && skein drill hv3\n"))
+    EXAMPLES("  skein drain --wait hv3 && skein host drill hv3\n"))
 {
     return request(cli, "drill", cli->operands[0], &a, err);
 }
@@ -86,7 +87,8 @@ CLI_COMMAND(
     (.name = "host standby", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein host standby [--reason TEXT] [--yes] [--wait[=SECONDS]] HOST\n\n"
     "Put a host into standby. The host must run no VMs, and must have passed a wake test\n"
-    "(skein drill). A voter also needs reserve=standby; see skein power enable. Skein wakes the\n"
+    "(skein host drill). A voter also needs reserve=standby; see skein power enable. Skein wakes "
+    "the\n"
     "host when it is needed, unless the host has the tag standby=keep. Requires the operator or\n"
     "admin role.\n\n" SELF_APPROVAL_HELP,
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),

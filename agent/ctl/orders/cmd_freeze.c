@@ -191,9 +191,9 @@ static int hold_locally(const struct cli *cli, int64_t seconds, const char *reas
 }
 
 CLI_COMMAND(
-    cmd_hold, struct timed_args, a, (.name = "hold", .formats = CLI_JSON, .max = 1),
-    "usage: skein hold [--key FILE] --for TIME [--reason TEXT] VM\n"
-    "       skein hold --local --for TIME [--reason TEXT | --ignore-overlays] VM\n\n"
+    cmd_hold, struct timed_args, a, (.name = "vm hold", .formats = CLI_JSON, .max = 1),
+    "usage: skein vm hold [--key FILE] --for TIME [--reason TEXT] VM\n"
+    "       skein vm hold --local --for TIME [--reason TEXT | --ignore-overlays] VM\n\n"
     "Pin a VM to its current host for a limited time. Existing plans cannot migrate the VM. New\n"
     "plans can migrate it only if their class is safety, drain or user, and they state that they\n"
     "override the hold.\n\n"
@@ -211,8 +211,8 @@ CLI_COMMAND(
            "with --local: let the VM migrate with its current overlays for\n"
            "TIME; use this only if no backup is running"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein hold --for 2h --reason \"vendor is debugging\" db1\n"
-             "  skein hold --local --for 4h --reason \"nightly backup\" db1\n"))
+    EXAMPLES("  skein vm hold --for 2h --reason \"vendor is debugging\" db1\n"
+             "  skein vm hold --local --for 4h --reason \"nightly backup\" db1\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     int64_t seconds = 0;
@@ -270,10 +270,10 @@ CLI_COMMAND(
 }
 
 CLI_COMMAND(
-    cmd_except, struct timed_args, a, (.name = "except", .formats = CLI_JSON, .max = 1),
-    "usage: skein except [--key FILE] --without WHAT --for TIME --reason TEXT VM\n"
-    "       skein except [--key FILE] --end VM\n"
-    "       skein except --list [-o json]\n\n"
+    cmd_except, struct timed_args, a, (.name = "vm except", .formats = CLI_JSON, .max = 1),
+    "usage: skein vm except [--key FILE] --without WHAT --for TIME --reason TEXT VM\n"
+    "       skein vm except [--key FILE] --end VM\n"
+    "       skein vm except --list [-o json]\n\n"
     "Exempt a VM from a safety requirement of migrations for a limited time. The exception is\n"
     "recorded in the audit log. VM is a name or a UUID. Requires the admin role.\n\n"
     "WHAT is one or both of these requirements:\n"
@@ -287,8 +287,8 @@ CLI_COMMAND(
     OPTION("--end", a.ends, "end the VM's exception"),
     OPTION("--list", a.lists, "list the active exceptions"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein except --without disk-lock --for 30d --reason \"test lab\" web1\n"
-             "  skein except --end web1\n"))
+    EXAMPLES("  skein vm except --without disk-lock --for 30d --reason \"test lab\" web1\n"
+             "  skein vm except --end web1\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     int64_t seconds = 0;

@@ -95,9 +95,10 @@ static void warn_of_unused_tags(const struct cli *cli, const json_t *tags)
     JSON_EACH (item, tags) {
         const char *tag = json_string_value(item);
         if (!has_tag(json_object_get(answer, "vms"), tag))
-            fprintf(stderr,
-                    "warning: no VM has the tag %s; check the spelling with: skein vms -o wide\n",
-                    tag);
+            fprintf(
+                stderr,
+                "warning: no VM has the tag %s; check the spelling with: skein vm list -o wide\n",
+                tag);
     }
 }
 

@@ -23,7 +23,8 @@
 int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *err)
 {
     if (host != NULL && !consists_of(host, LETTERS DIGITS "-._", SIZE_MAX))
-        return err_set(err, ERR_INVALID, "\"%.64s\" is not a host name; try: skein hosts", host);
+        return err_set(err, ERR_INVALID, "\"%.64s\" is not a host name; try: skein host list",
+                       host);
     int rc = cli_http_get_json(cli, ret, err, "/v1/ha%s%s", host != NULL ? "?host=" : "",
                                or_empty(host));
     if (rc == -ERR_NOT_FOUND)

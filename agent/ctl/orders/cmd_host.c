@@ -1,4 +1,5 @@
-/* skein cordon, uncordon, maintenance, restore: signed orders about hosts. (cmd_drain.c drains.) */
+/* skein host cordon, uncordon, maintenance, restore: signed orders about hosts. (cmd_drain.c
+ * drains.) */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
@@ -152,7 +153,7 @@ static bool has_handed_over(const json_t *status, const void *cli)
     return text_at(status, "planner.host") != NULL && !holds_needed_vote(cli, status);
 }
 
-/* Users power a host off as soon as skein maintenance returns. */
+/* Users power a host off as soon as skein host maintenance returns. */
 static void wait_for_vote_handover(const struct cli *cli)
 {
     _cleanup_json_ json_t *before = fetch_optional(cli, "/v1/status");
@@ -220,35 +221,35 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
 
 CLI_COMMAND(
     cmd_cordon, struct order_args, a,
-    (.name = "cordon", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
-    "usage: skein cordon [--key FILE] [--reason TEXT] HOST...\n\n"
+    (.name = "host cordon", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
+    "usage: skein host cordon [--key FILE] [--reason TEXT] HOST...\n\n"
     "Stop placing VMs on the hosts. Running VMs stay. The command also stops a drain that is in\n"
     "progress. Requires the operator or admin role.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein cordon --reason \"testing a new kernel\" hv3\n"))
+    EXAMPLES("  skein host cordon --reason \"testing a new kernel\" hv3\n"))
 {
     return give(cli, &orders[0], &a, err);
 }
 
 CLI_COMMAND(
     cmd_uncordon, struct order_args, a,
-    (.name = "uncordon", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
-    "usage: skein uncordon [--key FILE] [--reason TEXT] HOST...\n\n"
+    (.name = "host uncordon", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
+    "usage: skein host uncordon [--key FILE] [--reason TEXT] HOST...\n\n"
     "Allow VMs on cordoned hosts again. For a host that is draining or in maintenance, use skein\n"
     "restore instead. Requires the operator or admin role.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
-    HELP_ENTRY("-o json", "print the agent's response"), EXAMPLES("  skein uncordon hv3\n"))
+    HELP_ENTRY("-o json", "print the agent's response"), EXAMPLES("  skein host uncordon hv3\n"))
 {
     return give(cli, &orders[1], &a, err);
 }
 
 CLI_COMMAND(
     cmd_maintenance, struct order_args, a,
-    (.name = "maintenance", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
-    "usage: skein maintenance [--key FILE] [--reason TEXT] [--force] HOST...\n\n"
+    (.name = "host maintenance", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
+    "usage: skein host maintenance [--key FILE] [--reason TEXT] [--force] HOST...\n\n"
     "Put drained hosts into maintenance mode. They accept no VMs, and no warning is raised if\n"
     "they become unreachable. The command is refused while VMs run on a host, so drain the host\n"
     "first. Requires the operator or admin role.\n\n",
@@ -256,14 +257,14 @@ CLI_COMMAND(
     OPTION("--force", a.force, "continue even if VMs are running; they are migrated as in a drain"),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein drain --wait hv3 && skein maintenance hv3\n"))
+    EXAMPLES("  skein drain --wait hv3 && skein host maintenance hv3\n"))
 {
     return give(cli, &orders[2], &a, err);
 }
 
 CLI_COMMAND(
     cmd_restore, struct order_args, a,
-    (.name = "restore", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
+    (.name = "restore", .formats = CLI_JSON | CLI_WIDE, .min = 1, .max = HOST_ORDER_MAX),
     "usage: skein restore [--key FILE] [--reason TEXT] [--no-return] [--wait[=SECONDS]] HOST...\n\n"
     "Return hosts to service after a drain or maintenance, and migrate the drained VMs back.\n"
     "Requires the operator or admin role.\n\n" SELF_APPROVAL_HELP,

@@ -66,7 +66,7 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
     json_t *known = json_object_get(snapshot, "hosts");
     for (int k = 0; k < cli->n_operands; k++)
         if (json_find_object_by_string(known, "name", cli->operands[k]) == NULL)
-            return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein host list",
                            cli->operands[k]);
     JSON_EACH (host, known) {
         const char *name = text_or(host, "name", ""), *state = text_or(host, "state", "unknown");
@@ -87,7 +87,7 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
     return json_array_size(names) > 0
                ? 0
                : err_set(err, ERR_NOT_FOUND,
-                         "no hosts match this rolling update; try: skein hosts -o wide");
+                         "no hosts match this rolling update; try: skein host list -o wide");
 }
 
 /* Adds the fallbacks to the command. VMs move during an update, so their hosts are not checked. */

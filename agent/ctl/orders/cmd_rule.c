@@ -8,7 +8,6 @@
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/listing.h"
-#include "agent/ctl/common/rename.h"
 #include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
@@ -503,17 +502,16 @@ static CLI_COMMAND(cmd_rule_remove, struct sign_args, sign,
     return sign_by_name(cli, &sign, "/v1/rules", "rule-remove", "rule", "Removed");
 }
 
-RENAMED(rule_why, cmd_why, "why", "rule why")
-
 int cmd_rule(int argc, char **argv)
 {
     static const struct command commands[] = {
         {"list", "List the placement rules, and whether they hold", cmd_rule_list},
         {"show", "Show a rule, and the VMs that violate it", cmd_rule_show},
-        {"why", "Explain why a rule is violated", rule_why},
         {"add", "Add a placement rule", cmd_rule_add},
         {"set", "Change or suspend a rule", cmd_rule_set},
         {"remove", "Remove a placement rule", cmd_rule_remove},
+        {"why", UNLISTED, cmd_why},
     };
-    return commands_run("skein rule", commands, ARRAY_SIZE(commands), NULL, argc, argv);
+    return commands_run("skein rule", commands, ARRAY_SIZE(commands), "See also: skein why RULE\n",
+                        argc, argv);
 }

@@ -1,4 +1,4 @@
-/* skein start: a signed request to start a VM on the best host. */
+/* skein vm start: a signed request to start a VM on the best host. */
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
@@ -54,7 +54,7 @@ static int make_command(const struct cli *cli, const json_t *xml, const char *ho
     return 0;
 }
 
-/* After a refused start. A reservation that an earlier skein place made is kept. */
+/* After a refused start. A reservation that an earlier skein vm place made is kept. */
 static void release_capacity(const struct cli *cli, const json_t *placed)
 {
     _cleanup_json_ json_t *answer = NULL;
@@ -121,10 +121,10 @@ struct start_args {
 };
 
 CLI_COMMAND(
-    cmd_start, struct start_args, a, (.name = "start", .formats = CLI_JSON, .max = 1),
-    "usage: skein start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] VM\n"
-    "       skein start [--host HOST] [--reason TEXT] [--tag KEY=VALUE]... --xml FILE\n\n"
-    "Start a shut-off VM on the host that skein place chooses. If that is not the VM's current\n"
+    cmd_start, struct start_args, a, (.name = "vm start", .formats = CLI_JSON, .max = 1),
+    "usage: skein vm start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] VM\n"
+    "       skein vm start [--host HOST] [--reason TEXT] [--tag KEY=VALUE]... --xml FILE\n\n"
+    "Start a shut-off VM on the host that skein vm place chooses. If that is not the VM's current\n"
     "host, the plan first migrates the VM's definition. With --xml, define and start a new VM;\n"
     "the VM's disks must already exist. Requires the operator or admin role, and with --xml the\n"
     "admin role. The plan first wakes the hosts in standby that the start "
@@ -140,8 +140,8 @@ CLI_COMMAND(
     OPTION("--host HOST", a.host, "start the VM on this host, if the host can take it"),
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    EXAMPLES("  skein start db2\n"
-             "  skein start --xml web9.xml --tag role=web --yes --wait\n"))
+    EXAMPLES("  skein vm start db2\n"
+             "  skein vm start --xml web9.xml --tag role=web --yes --wait\n"))
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *xml = NULL, *placed = NULL, *answer = NULL;

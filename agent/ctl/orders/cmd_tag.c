@@ -78,7 +78,7 @@ static int list_tags(const struct cli *cli, struct tag_catalog *catalog, const c
         if (json_is_false(changed))
             puts("The tags are unchanged.");
         if (n == 0)
-            puts("no tags; to set one: skein tag HOST|VM KEY=VALUE");
+            puts("no tags; to set one, run skein vm tag or skein host tag with NAME KEY=VALUE");
     }
     return 0;
 }
@@ -172,7 +172,8 @@ static int check_removal(const json_t *row, const json_t *subject, const char *k
 {
     const char *name = text_or(subject, "name", "?");
     if (row == NULL)
-        return err_set(err, ERR_NOT_FOUND, "%.64s has no tag \"%.64s\"; try: skein tag", name, key);
+        return err_set(err, ERR_NOT_FOUND, "%.64s has no tag \"%.64s\"; try: %s", name, key,
+                       json_path_is_true(subject, "is_host") ? "skein host tag" : "skein vm tag");
     if (text_at(row, "person") != NULL)
         return 0;
     return err_set(

@@ -39,7 +39,7 @@ static int read_definition(const char *vm, char **ret, struct err *err)
         return 0;
     if (err->code == ERR_UNSUPPORTED)
         return -(int)err->code;
-    return err_wrap(err, "cannot find VM %s on this host (skein vms shows its host)", vm);
+    return err_wrap(err, "cannot find VM %s on this host (skein vm list shows its host)", vm);
 }
 
 /* Returns true if the domain XML has an id attribute, which only a running domain has. */

@@ -51,7 +51,7 @@ static int check_tag(const json_t *snapshot, const char *key, struct err *err)
     JSON_EACH (vm, json_object_get(snapshot, "vms"))
         if (json_object_get(json_object_get(vm, "tags"), key) != NULL)
             return 0;
-    return err_set(err, ERR_NOT_FOUND, "--together: no VM has the tag \"%.64s\"; try: skein tag",
+    return err_set(err, ERR_NOT_FOUND, "--together: no VM has the tag \"%.64s\"; try: skein vm tag",
                    key);
 }
 
@@ -281,7 +281,7 @@ static void warn_of_settings(const struct cli *cli)
             fprintf(stderr, "warning: %s\n", json_string_value(warning));
     JSON_EACH (site, sites)
         if (text_at(site, "name") == NULL)
-            fputs("warning: some hosts are in no site; see: skein hosts -o wide\n", stderr);
+            fputs("warning: some hosts are in no site; see: skein host list -o wide\n", stderr);
 }
 
 /* Requests offline migrations for the forecast's shut-off VMs, and waits for them with --wait. */

@@ -106,7 +106,7 @@ int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct
     if (json_at(holds, "all") == NULL)
         err_set(err, ERR_UNSUPPORTED,
                 "the leader is too old for this command; upgrade the agents, "
-                "or end a user's hold with skein hold --release");
+                "or end a user's hold with skein vm hold --release");
     else if (ended.len == 0 && backup == NULL)
         err_set(err, ERR_NOT_FOUND, "VM %s has no hold or cooldown", cli->operands[0]);
     else if (ended.len > 0 &&

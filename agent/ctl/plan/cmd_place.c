@@ -1,4 +1,4 @@
-/* skein place: choose hosts for VMs. */
+/* skein vm place: choose hosts for VMs. */
 
 #include <stdio.h>
 #include <unistd.h>
@@ -183,7 +183,7 @@ static void print_summary(const json_t *answer, const char *name)
                json_string_value(json_array_get(json_at(tidy, "hosts"), i)));
     if (seconds > 0)
         printf("The capacity is reserved for %lld s. To release it: %s\n", (long long)seconds,
-               SHELL("skein place --release %s", text_or(tidy, "reservation", "ID")));
+               SHELL("skein vm place --release %s", text_or(tidy, "reservation", "ID")));
 }
 
 static void print_for_scripts(const struct cli *cli, const struct place_args *a,
@@ -281,12 +281,12 @@ static int ask_until_awake(const struct cli *cli, const json_t *request, json_t 
 
 CLI_COMMAND(
     cmd_place, struct place_args, a,
-    (.name = "place", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_URI, .max = 1),
-    "usage: skein place --vcpus N --memory-mib N [--tag KEY=VALUE]... [OPTION]...\n"
-    "       skein place --like VM [OPTION]...\n"
-    "       skein place --xml FILE [OPTION]...\n"
-    "       skein place VM\n"
-    "       skein place --list | --release ID|VM\n\n"
+    (.name = "vm place", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_URI, .max = 1),
+    "usage: skein vm place --vcpus N --memory-mib N [--tag KEY=VALUE]... [OPTION]...\n"
+    "       skein vm place --like VM [OPTION]...\n"
+    "       skein vm place --xml FILE [OPTION]...\n"
+    "       skein vm place VM\n"
+    "       skein vm place --list | --release ID|VM\n\n"
     "Choose the best host for a new VM, or for the existing VM that you name. The choice obeys\n"
     "compatibility, capacity, placement rules, the N+1 reserve, temperatures and the active\n"
     "policies. The command changes no VM, but reserves the capacity until the VM starts or the\n"
@@ -332,11 +332,11 @@ CLI_COMMAND(
                             "json: {host, uri, hosts, reservation, ranking, rejected, warnings}"),
     HELP_TEXT("\n"
               "In the table, CPU and MEMORY are the host's expected load with the VM.\n"),
-    EXAMPLES("  skein place --vcpus 4 --memory-mib 8192 --tag role=db --dry-run\n"
-             "  skein place --like web1 --count 3 -o name\n"
-             "  skein place --xml web9.xml -o uri\n"
-             "  skein place --release web9\n"
-             "  skein place --snapshot now.json --like db1 --policy thermal_relief -o json\n"))
+    EXAMPLES("  skein vm place --vcpus 4 --memory-mib 8192 --tag role=db --dry-run\n"
+             "  skein vm place --like web1 --count 3 -o name\n"
+             "  skein vm place --xml web9.xml -o uri\n"
+             "  skein vm place --release web9\n"
+             "  skein vm place --snapshot now.json --like db1 --policy thermal_relief -o json\n"))
 {
     _cleanup_(arena_done) struct arena strings = {0};
     _cleanup_json_ json_t *xml = NULL, *answer = NULL;

@@ -261,7 +261,9 @@ CLI_COMMAND(
     "       skein plan make --snapshot FILE --drain HOST...\n\n"
     "Make a plan from a cluster snapshot. No agent is needed, and nothing is changed.\n"
     "With --policy, print the plan of that policy. Without it, run the planner alone.\n"
-    "The same inputs always give the same plan.\n\n",
+    "The same inputs always give the same plan.\n"
+    "If the cluster already tolerates fewer host failures than --n-plus, the plan keeps that "
+    "number.\n\n",
     OPTION("--snapshot FILE", given.snapshot,
            "Read the snapshot (skein.snapshot/1) from FILE; - is standard input"),
     OPTION("--policy FILE", given.policy,

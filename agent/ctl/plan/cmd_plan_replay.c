@@ -230,8 +230,10 @@ CLI_COMMAND(
     "version, the seed and the search effort. The exit status is 0 if the result has the same\n"
     "actions and the independent checker finds the plan safe, and 1 otherwise.\n\n"
     "With the version of Skein that made the plan, the result is identical (\"same\" in JSON).\n"
-    "With another version, explanations and estimates can differ (\"same_actions\").\n\n"
-    "A plan that a user requested (a migration, rollback or drill) has no policy, so it is only\n"
+    "With another version, explanations and estimates can differ (\"same_actions\").\n"
+    "Only the voters keep snapshots, for a limited time, so connect to a voter.\n\n"
+    "A plan that a user requested (a migration, rollback or wake test) has no policy, so it is "
+    "only\n"
     "checked.\n\n",
     OPTION("--policy FILE", given.policy_file,
            "read the policy from FILE, if the cluster no longer has that version"),

@@ -199,7 +199,7 @@ void placement_print_hosts(const json_t *answer, bool all, FILE *to)
     table_print(t, to);
     size_t total = json_array_size(ranking) + json_array_size(rejected);
     if (shown < total)
-        fprintf(to, "%zu more hosts are not shown; skein place -o wide lists all hosts.\n",
+        fprintf(to, "%zu more hosts are not shown; skein vm place -o wide lists all hosts.\n",
                 total - shown);
 }
 

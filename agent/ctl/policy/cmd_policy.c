@@ -5,7 +5,6 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/rename.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/policy_spelling.h"
 #include "agent/ctl/policy/settling.h"
@@ -15,6 +14,7 @@
 #include "proto/canon.h"
 
 static const char examples[] =
+    "See also: skein why POLICY\n"
     "\n"
     "Examples:\n"
     "  skein policy auto thermal_relief\n"
@@ -224,15 +224,12 @@ static CLI_COMMAND(
     return check_all(cli, &a);
 }
 
-RENAMED(policy_why, cmd_why, "why", "policy why")
-
 int cmd_policy(int argc, char **argv)
 {
     static const struct command commands[] = {
         {NULL, "Look", NULL},
         {"list", "List the policies with their states and last outcomes", cmd_policy_list},
         {"show", "Show a policy's state, parameters and limits", cmd_policy_show},
-        {"why", "Explain why a policy proposes nothing", policy_why},
         {NULL, "Set a policy's state; the policy keeps its parameters", NULL},
         {"off", "Do not evaluate the policy", cmd_policy_off},
         {"shadow", "Evaluate the policy, but propose no plans", cmd_policy_shadow},
@@ -251,8 +248,9 @@ int cmd_policy(int argc, char **argv)
         {"diff", "Compare the moves of two policies on one snapshot", cmd_policy_diff},
         {"backtest", "Replay recorded load with policies in control", cmd_policy_backtest},
         {"record", "Export the recorded snapshots for a backtest", cmd_policy_record},
-        {"promote", "Make a version the active one", cmd_policy_promote},
+        {"promote", "Replace the active version with the shadow version", cmd_policy_promote},
         {"revert", "Return to the previous version", cmd_policy_revert},
+        {"why", UNLISTED, cmd_why},
     };
     return commands_run("skein policy", commands, ARRAY_SIZE(commands), examples, argc, argv);
 }

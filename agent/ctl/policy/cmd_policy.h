@@ -93,4 +93,7 @@ int policy_version_check(const char *what, const struct policy_params *p, struct
                "Limit the CPU time of the policy's Lua code to N milliseconds"),                   \
         HELP_ENTRY("-o json", "Print the result as JSON")
 
+/* Prints whether a version that has become active plans drains (core/planning/drain_policy.c). */
+void policy_print_drain_role(const struct policy_version *v);
+
 #endif

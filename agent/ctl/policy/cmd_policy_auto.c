@@ -32,7 +32,7 @@ void policy_print_automation(const json_t *policy)
     if (text_at(policy, "automation.order") != NULL && until == NULL)
         puts(SHELL("skein policy auto --upgrade %s", name));
     else
-        printf("%s%s\n", SHELL("skein policy promote %s.lua", name),
+        printf("%s%s\n", SHELL("skein policy manual %s.lua", name),
                json_at(policy, "active.params") != NULL ? ", with your --param options" : "");
 }
 
@@ -308,9 +308,10 @@ CLI_COMMAND(
     "The command signs a standing order that does not expire. The order survives package upgrades\n"
     "and the renewal of your certificate. It ends if your key or your admin role is removed from\n"
     "the roster, or if one of your certificates is revoked. skein status then reports that.\n\n"
-    "The order covers one version. After skein policy promote or revert, run this command again.\n"
+    "The order covers one version. After skein policy revert, run this command again.\n"
     "Limits that you do not give are copied from the policy's current standing order. The default\n"
-    "is 60 migrations per hour (200 for drains), or the number of VMs if that is higher.\n\n",
+    "is 60 migrations per hour (200 for drains), or the number of VMs if that is higher.\n"
+    "That default is at most 1000.\n\n",
     OPTION("--param NAME=VALUE", args.typed.texts,
            "first change this parameter of the active version (repeatable)"),
     OPTION("--upgrade", args.upgrade,
@@ -417,6 +418,8 @@ CLI_COMMAND(
     int changed = make_manual(cli, &args, &v, removed, err);
     if (changed < 0)
         return cli_failed(err);
+    if (v.name != NULL && changed > 0 && cli->format != CLI_JSON)
+        policy_print_drain_role(&v);
     const char *name = v.name != NULL ? v.name : cli->operands[0];
     _cleanup_json_ json_t *answer =
         json_pack("{s:s, s:O, s:b}", "policy", name, "removed", removed, "changed", changed);

@@ -468,8 +468,7 @@ static void tell_shadow(const struct cli *cli, const struct policy_version *v)
                SHELL("skein policy revert --shadow %s", v->name));
 }
 
-/* Tells the user whether this policy now plans drains (agent/core/planning/drain_policy.c). */
-static void tell_drains(const struct policy_version *v)
+void policy_print_drain_role(const struct policy_version *v)
 {
     if (strcmp(v->class, "drain") != 0 || strcmp(v->name, "maintenance_drain") == 0)
         return;
@@ -490,13 +489,9 @@ static const char *const held[] = {"shadow", "active", NULL}; /* to be given oth
 CLI_COMMAND(
     cmd_policy_promote, struct version_args, a,
     (.name = "policy promote", .formats = CLI_JSON, .min = 1, .max = 1),
-    "usage: skein policy promote [--key FILE] [--param NAME=VALUE]... [--reason TEXT]\n"
-    "                            NAME | POLICY-FILE\n\n"
-    "Make a version of a policy the active one. Requires the admin role.\n\n"
-    "  POLICY-FILE  Activate the version in this file\n"
-    "  NAME         Activate the shadow version. With --param and no shadow version, change the\n"
-    "               parameters of the active version. If the cluster does not have this policy,\n"
-    "               activate the shipped policy of this name\n\n"
+    "usage: skein policy promote [--param NAME=VALUE]... [--reason TEXT] NAME\n\n"
+    "Replace the active version of a policy with its shadow version. Requires the admin role.\n"
+    "To activate a file or to change a parameter, use skein policy manual or skein policy auto.\n\n"
     "The previous version is kept for skein policy revert, and takes over if the new one cannot "
     "run.\n"
     "A standing order covers one version, so plans of the new version wait for approval until you\n"
@@ -505,8 +500,7 @@ CLI_COMMAND(
            "Store this parameter with the version; may be repeated"),
     SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein policy promote my_policy\n"
-             "  skein policy promote --param threshold=15 my_policy\n"
-             "  skein policy promote --reason CHG-4711 ./my_policy.lua\n"))
+             "  skein policy promote --reason CHG-4711 my_policy\n"))
 {
     _cleanup_(policy_params_done) struct policy_params params = a.typed;
     _cleanup_(policy_version_done) struct policy_version v = {0};
@@ -526,7 +520,7 @@ CLI_COMMAND(
     if (cli->format != CLI_JSON) {
         warn_of_orders(cli, &v);
         tell_shadow(cli, &v);
-        tell_drains(&v);
+        policy_print_drain_role(&v);
     }
     return 0;
 }
@@ -550,7 +544,7 @@ static int revert_command(const struct cli *cli, bool shadow, json_t **ret, char
                 : before != NULL
                     ? xasprintf("is no longer active; version %.12s is active again", before)
                     : xstrdup("is no longer active; there is no previous version, so the policy is "
-                              "retired until you promote a new one");
+                              "retired until you activate a new one");
     *ret = json_pack("{s:s, s:s, s:s, s:b}", "type", "policy-revert", "policy", name, "digest",
                      digest, "shadow", (int)shadow);
     return 0;

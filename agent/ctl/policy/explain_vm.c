@@ -39,7 +39,7 @@ static int find_vm(const struct model *m, const char *word, int *ret, struct err
     if (*ret != MODEL_NONE)
         return 0;
     return err_set(err, ERR_NOT_FOUND, "there is no VM \"%.64s\"%s", word,
-                   SUGGEST(word, names, "; try: skein vms"));
+                   SUGGEST(word, names, "; try: skein vm list"));
 }
 
 static int check_host(const struct model *m, const char *word, struct err *err)
@@ -50,7 +50,7 @@ static int check_host(const struct model *m, const char *word, struct err *err)
     if (word == NULL || model_find_host(m, word) != MODEL_NONE)
         return 0;
     return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"%s", word,
-                   SUGGEST(word, names, "; try: skein hosts"));
+                   SUGGEST(word, names, "; try: skein host list"));
 }
 
 static int begin(const struct explain_vm *x, json_t **ret, struct err *err)

@@ -78,7 +78,7 @@ int order_limits_version(const json_t *record, const char *name, const struct po
     if (ret->source == NULL)
         return err_set(err, ERR_NOT_FOUND,
                        "policy %.64s has no active version; try: skein policy list, skein policy "
-                       "promote FILE",
+                       "manual FILE",
                        name);
     return policy_version_check(name, params, ret, err);
 }

@@ -21,7 +21,7 @@ struct order_limits {
                "approve only within these time windows, for example\n"                             \
                "\"mon-fri 22:00-06:00,sat 00:00-24:00\" in UTC, or\n"                              \
                "\"22:00-06:00 Europe/Berlin\""),                                                   \
-        OPTION("--alerts-from PERSON", (l).alerts_from,                                            \
+        OPTION("--alerts-from USER", (l).alerts_from,                                              \
                "pass the policy the alerts that Alertmanager sends with this\n"                    \
                "user's certificate"),                                                              \
         OPTION("--rollback", (l).rollback, "also approve rollbacks of the plans")

@@ -114,7 +114,7 @@ static int no_such_host(const struct removal *r, struct err *err)
     JSON_EACH_AT (i, host, hosts)
         names[i] = text_or(host, "name", "");
     return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"%s", r->host,
-                   SUGGEST(r->host, names, "; try: skein hosts"));
+                   SUGGEST(r->host, names, "; try: skein host list"));
 }
 
 static int look_at_certificates(struct removal *r, struct err *err)
@@ -436,7 +436,7 @@ static int carry_out(struct removal *r, struct err *err)
     if ((rc = forget_in_contexts(r, err)) < 0)
         return rc;
     printf("removed host %s%s\n", r->host,
-           gone ? "" : "; skein hosts lists it until the other hosts notice that it is gone");
+           gone ? "" : "; skein host list lists it until the other hosts notice that it is gone");
     return 0;
 }
 

@@ -248,7 +248,8 @@ CLI_COMMAND(
     "and asks for confirmation first. On a workstation, it also creates your client\n"
     "configuration (see skein context --help).\n\n"
     "Running VMs, your own settings and libvirt's other TLS clients are preserved. Running the\n"
-    "command again changes nothing. To add a host later, run the command with that host.\n\n",
+    "command again changes nothing. To add a host later, run the command with that host.\n"
+    "The first host becomes the issuer, which renews the certificates of the other hosts.\n\n",
     OPTION("-y, --yes", a.yes, "do not ask for confirmation"),
     OPTION("--dry-run", a.dry_run, "show the changes without making them"),
     OPTION("--undo", a.undo, "restore every file to its state before the setup"),
@@ -262,7 +263,8 @@ CLI_COMMAND(
     OPTION("-i, --inventory FILE", a.inventory,
            "read the hosts from an Ansible inventory (INI or YAML)"),
     OPTION("--limit LIST", a.limit,
-           "use only these inventory groups and hosts; !NAME excludes one"),
+           "use only these inventory groups and hosts; !NAME excludes one.\n"
+           "Wildcards work as in Ansible, but subscripts and @FILE are refused"),
     OPTION("--directory DIR", a.fleet.directory,
            "the identity directory with the cluster's CA keys, created if\n"
            "missing; do not store it on the hosts (default: the context's\n"

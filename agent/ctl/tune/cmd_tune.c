@@ -1,4 +1,4 @@
-/* skein tune VM HOST...: the VM moves there and back in several ways, and each is measured. */
+/* skein vm tune VM HOST...: the VM moves there and back in several ways, and each is measured. */
 #include <errno.h>
 #include <unistd.h>
 
@@ -121,7 +121,7 @@ static int check_host(const json_t *hosts, const char *name, const json_t *vm, s
                        text_or(vm, "name", "?"), name);
     if (json_find_object_by_string(hosts, "name", name) != NULL)
         return 0;
-    return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
+    return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein host list", name);
 }
 
 /* A host that is not up lets the VM go, and does not take it back. */
@@ -385,10 +385,11 @@ static int run(const struct cli *cli, const struct tune_args *a, struct programm
 
 CLI_COMMAND(
     cmd_tune, struct tune_args, a,
-    (.name = "tune", .formats = CLI_JSON | CLI_HTML, .min = 2, .max = 1 + HOSTS_MAX),
-    "usage: skein tune [--key FILE] [--approver-key FILE] [--try PROFILE]... [--best GOAL]\n"
-    "                  [--rounds N] [--bandwidth MIB] [--downtime MS] [--deadline TIME]\n"
-    "                  [--for TIME] [--page FILE] [--dry-run] [-o table|json|html] VM HOST...\n\n"
+    (.name = "vm tune", .formats = CLI_JSON | CLI_HTML, .min = 2, .max = 1 + HOSTS_MAX),
+    "usage: skein vm tune [--key FILE] [--approver-key FILE] [--try PROFILE]... [--best GOAL]\n"
+    "                     [--rounds N] [--bandwidth MIB] [--downtime MS] [--deadline TIME]\n"
+    "                     [--for TIME] [--page FILE] [--dry-run] [-o table|json|html] VM "
+    "HOST...\n\n"
     "Find the best migration settings for a running VM. The command migrates the VM to each HOST\n"
     "and back with several profiles. For each outbound migration, it measures the time, the\n"
     "downtime, the data transferred and the guest's slowdown. It then prints the best profile,\n"
@@ -423,11 +424,12 @@ CLI_COMMAND(
               "The exit status is 0 if all trials ran, at least one profile works, and the VM is "
               "back on\n"
               "its original host.\n"),
-    EXAMPLES("  skein tune --key olga.key --page db1.html db1 hv3\n"
-             "  skein tune --key olga.key --approver-key anna.key --bandwidth 200 --for 30m db1 "
-             "hv3 hv4\n"
-             "  skein tune --key olga.key --try precopy --try xbzrle,bandwidth=50 --best bytes db1 "
-             "hv3\n"))
+    EXAMPLES(
+        "  skein vm tune --key olga.key --page db1.html db1 hv3\n"
+        "  skein vm tune --key olga.key --approver-key anna.key --bandwidth 200 --for 30m db1 "
+        "hv3 hv4\n"
+        "  skein vm tune --key olga.key --try precopy --try xbzrle,bandwidth=50 --best bytes db1 "
+        "hv3\n"))
 {
     struct programme p;
     a.sign.reason = "skein tune";

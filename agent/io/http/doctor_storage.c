@@ -57,8 +57,9 @@ void doctor_adjust_local_disk_findings(const struct settings *settings, const Sk
             "a drain copies the disk; for a single migration, use skein migrate --copy-storage";
     else if (storage_get_vm_setting(settings, vm, STORAGE_LOCAL_KEY) !=
              settings_get(settings, STORAGE_LOCAL_KEY))
-        remedy = "change the VM's tag " STORAGE_LOCAL_KEY " to drain (skein tag), or copy the disk "
-                 "once (skein migrate --copy-storage)";
+        remedy =
+            "change the VM's tag " STORAGE_LOCAL_KEY " to drain (skein vm tag), or copy the disk "
+            "once (skein migrate --copy-storage)";
     for (struct hv_finding *one = f->items; one < f->items + f->n; one++) {
         if (strcmp(one->code, "LOCAL_DISK") != 0)
             continue;

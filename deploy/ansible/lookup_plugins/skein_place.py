@@ -14,7 +14,7 @@ DOCUMENTATION = """
 name: skein_place
 short_description: Choose the host for a new VM with Skein
 description:
-  - Runs C(skein place) on the control node, and reserves the capacity.
+  - Runs C(skein vm place) on the control node, and reserves the capacity.
   - If the VM already exists or is reserved, its host is returned, so a playbook can be repeated.
 options:
   _terms: {description: The names of the VMs., required: true}

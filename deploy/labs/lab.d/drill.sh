@@ -86,7 +86,7 @@ drill_timeout() {
     ends_as SUCCEEDED
     cause="A limit of 16 Mbit/s had been left on the migration link of hv1. db1 had 70 MiB in use and dirtied 10 MiB/s, so the migration could not finish in 20 s."
     hindered="The planner used the link's nominal speed, so it predicted a short migration and accepted the deadline."
-    change="Before the next maintenance, the network's owner checks all hosts for such limits, and the VM's owner measures db1 with \`skein tune\`."
+    change="Before the next maintenance, the network's owner checks all hosts for such limits, and the VM's owner measures db1 with \`skein vm tune\`."
 }
 
 drill_host-dies() {
@@ -100,7 +100,7 @@ drill_host-dies() {
     echo "$died hv2 is off"
     step "Symptoms"
     awaits "hv2 to be reported offline" says '.hosts[] | select(.name == "hv2") | .state == "offline"' hosts
-    found="hv2 lost power at $died; \`skein hosts\` showed it as offline at $(clock)."
+    found="hv2 lost power at $died; \`skein host list\` showed it as offline at $(clock)."
     awaits "the migration to fail" says '.moves[0].state | test("^(FAILED|NEEDS_OPERATOR)$")' report "$plan"
     failed=$plan
     sees hv1 skein status
@@ -117,7 +117,7 @@ drill_host-dies() {
     ends_as SUCCEEDED
     cause="hv2 lost power during pre-copy. The switchover had not happened, so the VM kept running on hv1."
     hindered="A host that loses power does not close its connections, so hv1 had to wait for a timeout."
-    change="The hardware's owner finds out why hv2 lost power. Until then, hv2 is cordoned (\`skein cordon hv2\`)."
+    change="The hardware's owner finds out why hv2 lost power. Until then, hv2 is cordoned (\`skein host cordon hv2\`)."
 }
 
 # QEMU's certificate for incoming migrations: the same key and authority, and a date in the past.

@@ -107,7 +107,7 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     const char *value = drain_suffices ? "drain" : "always";
     if (model_tag(&vm->tags, STORAGE_LOCAL_KEY) != NULL)
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "change the VM's tag (%s)",
-                  SHELL("skein tag %s " STORAGE_LOCAL_KEY "=%s",
+                  SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=%s",
                         shell_choose_vm_name_or_uuid(vm->name, vm->uuid), value));
     else
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "allow copying disks (%s)",

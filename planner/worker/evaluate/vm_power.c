@@ -29,7 +29,7 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
     if (!text_is(model_tag(&vm->tags, TAG_POWER_POLICY), e->policy.name))
         return fit_refuse(
             ret, FIT_POLICY, "this policy may not stop or start %s; to allow it, run: %s", name,
-            SHELL("skein tag %s %s=%s", shell_choose_vm_name_or_uuid(vm->name, vm->id),
+            SHELL("skein vm tag %s %s=%s", shell_choose_vm_name_or_uuid(vm->name, vm->id),
                   TAG_POWER_POLICY, e->policy.name));
     if (e->objective.stop != NULL && e->objective.start != NULL && e->objective.stop[v] &&
         e->objective.start[v])

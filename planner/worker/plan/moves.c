@@ -286,7 +286,7 @@ static char *power_obstacle(const struct model_host *h, bool wakes)
                          h->name);
     if (h->can_wake != TRI_YES)
         return xasprintf("%s has not passed a wake test, so it might not wake again; try: %s",
-                         h->name, SHELL("skein drill %s", h->name));
+                         h->name, SHELL("skein host drill %s", h->name));
     if (h->needed_for != NULL)
         return xasprintf("%s cannot enter standby, because a %s needs it; try: skein status",
                          h->name, wake_describe_why_host_is_needed(h));

@@ -59,7 +59,7 @@ int planning_find_host(const struct model *m, const json_t *name, int *ret, stru
 {
     int host = model_find_host(m, json_string_value(name));
     if (host == MODEL_NONE)
-        return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein host list",
                        json_string_value(name));
     *ret = host;
     return 0;

@@ -126,7 +126,8 @@ static json_t *remedy_for(const struct model *m, int failed, const struct fit_re
         return json_sprintf("add a host, or wake %s manually, because Skein cannot wake it",
                             closed->name);
     if (closed->state == HOST_CORDONED)
-        return json_sprintf("add a host, or run: %s", SHELL("skein uncordon %s", closed->name));
+        return json_sprintf("add a host, or run: %s",
+                            SHELL("skein host uncordon %s", closed->name));
     return json_sprintf("add a host, or return %s to service: %s", closed->name,
                         SHELL("skein restore %s", closed->name));
 }

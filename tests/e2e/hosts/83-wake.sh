@@ -37,7 +37,7 @@ on_each() { # COMMAND...: requests and approves a plan for each host that is no 
 }
 plans() { skein plan list -o json | jq -e ".plans | $1"; }
 
-check "standby requires a wake test" prints "skein drill hv4" exits 1 ask host standby hv4
+check "standby requires a wake test" prints "skein host drill hv4" exits 1 ask host standby hv4
 check "an awake host cannot be woken" prints "already awake" exits 1 ask host wake hv4
 check "wake tests are approved" on_each drill
 check "and pass" wait_until 60 plans 'length == 4 and all(.state == "SUCCEEDED")'

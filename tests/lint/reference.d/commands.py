@@ -5,8 +5,8 @@ import subprocess
 import mdoc
 from markup import escape, table
 
-MANUAL_SECTIONS = {"OPTIONS": "Common options", "APPROVAL RULES": "Approval rules", "ENVIRONMENT": "Environment",
-                   "EXIT STATUS": "Exit status", "DIAGNOSTICS": "Error codes"}
+MANUAL_SECTIONS = {"OPTIONS": "Common options", "ENVIRONMENT": "Environment", "EXIT STATUS": "Exit status",
+                   "DIAGNOSTICS": "Error codes"}
 COMMAND_LINE = re.compile(r"^  ([a-z][a-z-]*) +(\S.*)$", re.M)
 
 
@@ -56,10 +56,7 @@ def page(skein: str, manual: str) -> list[str]:
                f"```text\n{signing}```"]
     for title, lines in groups:
         blocks.append(f"## {title}")
-        for name, summary in COMMAND_LINE.findall(lines):
-            if summary.startswith("Same as "):
-                blocks += [f"### skein {name}", f"{summary}."]
-                continue
+        for name, _ in COMMAND_LINE.findall(lines):
             blocks += [block.replace(signing, "  SIGNING OPTIONS\n") for block in command(skein, name)]
     sections = mdoc.sections(manual)
     for name, title in MANUAL_SECTIONS.items():

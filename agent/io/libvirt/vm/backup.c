@@ -11,7 +11,7 @@
 #include "proto/local_hold.h"
 
 /* The remedies never suggest changing the VM, because the backup script may still be running. */
-#define REMEDY "wait for the backup to finish (if none is running, see skein hold --help)"
+#define REMEDY "wait for the backup to finish (if none is running, see skein vm hold --help)"
 
 /* An overlay that belongs to a libvirt snapshot can be permanent, and migrates with the snapshot's
  * metadata. Such an overlay indicates a backup only while a process has its backing file open. */

@@ -91,8 +91,8 @@ static void test_vms(void **unused _unused_)
                 "{\"partial\":true,\"vms\":[{\"name\":\"web1\",\"host\":\"hv1\","
                 "\"state\":\"running\",\"vcpus\":4,\"memory_mib\":8192,\"moves_24h\":2}]}");
     expect("vms", 0,
-           "VM   HOST STATE   VCPUS CPU MEMORY DIRTY MIB/S MOVES 24H HELD UNTIL\n"
-           "web1 hv1  running     4   -  8 GiB           -         2 \n",
+           "VM   HOST STATE   VCPUS CPU MEMORY DIRTY MIB/S MOVES 24H\n"
+           "web1 hv1  running     4   -  8 GiB           -         2\n",
            "warning: the leader is not responding; showing only this host's data\n");
     answer_with(
         "GET", "/v1/vms", 200,
@@ -105,7 +105,7 @@ static void test_vms(void **unused _unused_)
     expect("vm ls --select role=db -o name", 0, "db1\n", "");
 }
 
-/* A verb of the first help screen also works after its noun, under the name that was typed. */
+/* A verb of the first help screen also works after its noun. The help teaches the short name. */
 static void test_verbs_follow_their_nouns(void **unused _unused_)
 {
     static const char *const forms[] = {
@@ -115,7 +115,7 @@ static void test_verbs_follow_their_nouns(void **unused _unused_)
         "cluster freeze", "cluster unfreeze"};
     for (size_t i = 0; i < ARRAY_SIZE(forms); i++) {
         _cleanup_(freep) char *line = xasprintf("%s --help", forms[i]);
-        _cleanup_(freep) char *usage = xasprintf("usage: skein %s ", forms[i]);
+        _cleanup_(freep) char *usage = xasprintf("usage: skein %s ", strchr(forms[i], ' ') + 1);
         assert_int_equal(skein(line), 0);
         assert_says(usage);
     }
@@ -170,23 +170,20 @@ static void test_plan_show(void **unused _unused_)
         xasprintf("plan %.12s  PENDING_APPROVAL  (safety, thermal_relief)\n"
                   "why: hv3: inlet 41 C\n"
                   "made 2026-11-22T01:30:00Z by planner; expires 2026-11-22T02:30:00Z\n"
-                  "step 1\n"
                   "  web1  hv3 -> hv7  8 GiB  ~14 s  downtime ~60 ms  (hot inlet)\n"
-                  "\n"
-                  "HOST VMS    MEMORY           VCPUS    CPU USED\n"
-                  "hv3  4 -> 3 32 GiB -> 24 GiB 16 -> 12 -\n"
+                  "approvals: 0 of 1\n"
                   "\n"
                   "not moved\n"
                   "  db1  -> hv7  MEMORY  db1 needs 8192 MiB, hv7 has 2048 MiB (possible if: free "
-                  "6144 MiB on "
-                  "hv7)\n"
-                  "\n"
-                  "approvals: 0 of 1\n"
-                  "\n"
-                  "1 move in 1 step, 8 GiB, ~14 s; 1 not moved\n"
-                  "digest %s\n",
-                  digest, digest);
+                  "6144 MiB on hv7)\n",
+                  digest);
     expect(line, 0, want, "");
+    _cleanup_(freep) char *wide = xasprintf("%s -o wide", line);
+    assert_int_equal(skein(wide), 0);
+    assert_says("HOST VMS    MEMORY           VCPUS    CPU USED\n"
+                "hv3  4 -> 3 32 GiB -> 24 GiB 16 -> 12 -\n");
+    assert_says("1 move in 1 step, 8 GiB, ~14 s; 1 not moved\n");
+    assert_says(digest);
 
     json_t *body = body_json("by hand");
     json_t *action =
@@ -216,7 +213,7 @@ static void test_plan_counts_a_refused_vm_once(void **unused _unused_)
     json_object_set_new(second, "host", json_string("hv8"));
     json_array_append_new(refused, second);
     can_plan(plan_json(body, "PENDING_APPROVAL", digest), digest, path);
-    _cleanup_(freep) char *line = xasprintf("plan show %.12s", digest);
+    _cleanup_(freep) char *line = xasprintf("plan show -o wide %.12s", digest);
     assert_int_equal(skein(line), 0);
     assert_says("; 1 not moved\n");
 }
@@ -321,8 +318,8 @@ static void test_report(void **unused _unused_)
            "who   approved by anna (approver) at 2026-11-22T01:31:00Z\n"
            "when  2026-11-22T01:31:01Z to 2026-11-22T01:31:13Z\n"
            "\n"
-           "VM   FROM TO  STATE            TOOK         PAUSE          COPIED REMARK\n"
-           "web1 hv3  hv7 SUCCEEDED 12 s (14 s) 48 ms (60 ms) 8.1 GiB (8 GiB) \n"
+           "VM   FROM TO  STATE            TOOK         PAUSE          COPIED\n"
+           "web1 hv3  hv7 SUCCEEDED 12 s (14 s) 48 ms (60 ms) 8.1 GiB (8 GiB)\n"
            "\n"
            "1 of 1 moved; took 12 s (14 s), longest downtime 48 ms, copied 8.1 GiB\n",
            "");
@@ -598,7 +595,7 @@ static void test_usage(void **unused _unused_)
     expect_error("xyzzy", 2, "see skein --help");
     expect_error("host add --limit group", 2, "name the hosts to add");
     expect_error("vm hold", 2, "skein vm hold: specify a VM; see skein vm hold --help");
-    expect_error("hold", 2, "skein hold: specify a VM; see skein hold --help");
+    expect_error("hold", 2, "skein vm hold: specify a VM; see skein vm hold --help");
     expect_error("vms db3", 2, "skein why db3");
     expect_error("plan", 2, "missing command");
     expect_error("plan shwo", 2, "did you mean \"show\"?");

@@ -252,7 +252,7 @@ static void test_bad_requests(void **state)
            "the placement request has an unknown field \"vcpu\"; try vcpus");
     expect(cluster, "{" SMALL ",'count':257}", NULL,
            "\"count\" must be a whole number from 1 to 256");
-    expect(cluster, "{'like':'x'}", NULL, "the cluster has no VM \"x\"; try: skein vms");
+    expect(cluster, "{'like':'x'}", NULL, "the cluster has no VM \"x\"; try: skein vm list");
     expect("'hosts':[],'vms':[],'limits':{'n_plus':1}", "{" SMALL "}", NULL, ";");
 }
 

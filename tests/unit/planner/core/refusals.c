@@ -337,8 +337,8 @@ static const struct {
     {LOCAL("'drain'"), "thermal", .remedy = "skein config set storage.local always"},
     {LOCAL("'drain'"), "optimise", .is_urgent = true, .remedy = "storage.local always"},
     {LOCAL("'always'"), "optimise", .remedy = NULL},
-    {TAGGED("stay", "'always'"), "drain", .remedy = "skein tag v storage.local=drain"},
-    {TAGGED("never", "'always'"), "drain", .remedy = "skein tag v storage.local=drain"},
+    {TAGGED("stay", "'always'"), "drain", .remedy = "skein vm tag v storage.local=drain"},
+    {TAGGED("never", "'always'"), "drain", .remedy = "skein vm tag v storage.local=drain"},
     {TAGGED("Always", "'stay'"), "optimise", .remedy = NULL},
 };
 

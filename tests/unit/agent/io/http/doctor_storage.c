@@ -50,7 +50,7 @@ static void a_local_disk_is_no_obstacle_if_drains_copy_it(void **state _unused_)
         const char *tag, *remedy;
         bool is_advice;
     } cases[] = {{NULL, "skein config set storage.local drain", false},
-                 {"stay", "skein tag", false},
+                 {"stay", "skein vm tag", false},
                  {"drain", "a drain copies the disk", true}};
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
