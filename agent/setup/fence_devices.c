@@ -484,6 +484,10 @@ struct fence_command fence_command_make(const struct fence_device *device, const
      * 4 s before the first poll would only delay the restart. */
     if (fence_device_uses_ipmi(device) && fence_device_get(device, "power_wait") == NULL)
         add_option(&input, "power_wait", "=", "0");
+    /* Only ipmitool's verbose output tells a refused login from a BMC that does not respond. */
+    if (fence_device_uses_ipmi(device) && strcmp(action, "status") == 0 &&
+        fence_device_get(device, "verbose_level") == NULL)
+        add_option(&input, "verbose_level", "=", "2");
     /* If an option is given twice, the fence agent uses the last value. */
     if (wrappers != NULL && known_states != NULL && strcmp(action, "status") == 0)
         buf_addf(&input, "snmpget_path=%s/fence-snmpget %s %s\n", wrappers, known_states,
@@ -525,6 +529,16 @@ static char *last_line(const struct fence_device *device, const char *output)
     return text_label(line, MESSAGE_MAX);
 }
 
+/* The messages of ipmitool 1.8 for IPMI 2.0 and 1.5. A BMC ignores a wrong password in IPMI 1.5, so
+ * the activation of the session then fails. */
+static bool shows_refused_ipmi_login(const char *output)
+{
+    static const char *const messages[] = {
+        "RAKP 2 HMAC is invalid", "invalid integrity check value",   "unauthorized name",
+        "Invalid user name",      "Activate Session command failed", NULL};
+    return contains_any(output, messages);
+}
+
 int fence_command_result(const struct fence_device *device, int status, const char *output,
                          bool *ret_on, struct err *err)
 {
@@ -544,6 +558,9 @@ int fence_command_result(const struct fence_device *device, int status, const ch
     if (fence_device_uses_redfish(device) && strstr(output, "KeyError: 'Members'") != NULL)
         return err_set(err, ERR_UNAUTHENTICATED,
                        "the BMC refuses to list its systems for this user and password");
+    if (fence_device_uses_ipmi(device) && shows_refused_ipmi_login(output))
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "the login was refused; check the user name and the password");
     _cleanup_(freep) char *line = last_line(device, output);
     return err_set(err, ERR_IO, "%s failed with exit status %d%s%s", device->agent, status,
                    line[0] != '\0' ? ": " : "", line);

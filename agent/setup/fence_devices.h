@@ -121,7 +121,7 @@ struct fence_command fence_command_make(const struct fence_device *device, const
 void fence_command_done(struct fence_command *command);
 
 /* Interprets the agent's exit status and output. ret_on is set for "status", and is NULL for the
- * other actions. The error message contains no secret. */
+ * other actions. ERR_UNAUTHENTICATED: a BMC has refused the login. No message contains a secret. */
 int fence_command_result(const struct fence_device *device, int status, const char *output,
                          bool *ret_on, struct err *err);
 

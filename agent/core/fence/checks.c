@@ -13,6 +13,8 @@
 #define REPORT_EVERY_MS 30000
 #define REPORT_PACE_MS 1000
 #define MESSAGES_MAX 200 /* further failures are reported without their details */
+/* Ends the message of a device whose login was refused. A change of its file clears the message. */
+#define AFTER_REFUSAL "; to protect the account, checks stop until you add the device again"
 
 size_t fence_report_devices(const Skein__FenceReport *report, const char *host,
                             Skein__FenceDevice *const **ret)
@@ -158,7 +160,8 @@ static void checked(struct fence_checks *k, const struct fence_context *c,
     check->job = 0;
     if (device == NULL || device->version != check->version)
         return;
-    fence_text(message, "%s", result->err.msg);
+    bool is_refused = result->err.code == ERR_UNAUTHENTICATED;
+    fence_text(message, "%.400s%s", result->err.msg, is_refused ? AFTER_REFUSAL : "");
     if (failed && device->message == NULL)
         effect_notice(c->step, "fence device %s of %s: %s", device->name, device->host, message);
     free(device->message);
@@ -206,15 +209,19 @@ void fence_checks_pong(struct fence_checks *k, const struct fence_context *c, co
 
 /* ---- time ---- */
 
-/* A fence agent does not report a refused login as such, so it logs in to a BMC only during this
- * host's turn to check that BMC (fleet/bmc_turns.h). */
+/* A fence agent logs in to a host's BMC only during this host's turn to check that BMC
+ * (fleet/bmc_turns.h). Other devices have no turns, so their first refusal ends their checks. */
 static bool may_log_in(const struct fence_context *c, const Skein__FenceDevice *device)
 {
     const Skein__BmcStatus *own =
         bmc_state_find_status(view_find(c->view, c->step->conf->host), device->host);
+    bool was_refused = ends_with(or_empty(device->message), AFTER_REFUSAL);
     if (!device->is_bmc || own == NULL)
-        return true;
+        return !was_refused;
     if (own->result == BMC_LOGIN_REFUSED)
+        return false;
+    /* Only a successful check of the BMC shows that the password works again. */
+    if (was_refused && own->result != BMC_OK)
         return false;
     return c->bmc_turns == NULL ||
            texts_contain_n(c->bmc_turns->checks, c->bmc_turns->n_checks, device->host);

@@ -2,7 +2,7 @@
 # A BMC must belong to its host, and is monitored: identities over IPMI and Redfish, redirects, records of earlier versions,
 # a password that changes during standby, and the error of a failing wake-up.
 #
-# needs: simulated ipmi_sim ipmitool openssl
+# needs: simulated ipmi_sim ipmitool fence_ipmilan openssl
 # duration: 70
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
@@ -66,6 +66,16 @@ bmc dump hv2 >"$WORK/dump" 2>/dev/null
 check "a dump has the systems, but no UUID" jq -e ".redfish[\"$SYSTEMS/2\"] == {PowerState: \"On\", Boot: {}}" "$WORK/dump"
 
 # ---- monitoring ----
+
+# Only fence_ipmilan supports password_script. The exit status 4 counts as a refused login.
+mkdir -m 700 "$WORK/devices"
+check_through_fence_agent() { # PASSWORD
+    (umask 077 && printf '%s\n' "[bmc]" "agent = fence_ipmilan" "ip = $address" "ipport = 6230" "lanplus = 1" "cipher = 3" \
+        "username = fencer" "password_script = echo $1" >"$WORK/devices/hv1.conf")
+    "$SKEIN_BUILD/lib/skein/skein-bmc" --status "$WORK/devices" hv1
+}
+check "the fence agent checks a record with its own options" check_through_fence_agent lab-secret
+check "and reports a refused login as such" exits 4 check_through_fence_agent wrong
 
 sed -i /systems_uri/d "$record"
 check "an earlier version's record is checked" wait_until 60 prints "SKEIN_BMC_MISMATCH hv2 stays on" findings

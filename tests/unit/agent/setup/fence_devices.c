@@ -161,6 +161,24 @@ static void off_needs_both_the_exit_status_and_the_text(void **state _unused_)
         ERR_IO, "1: ******* is wrong");
 }
 
+static void a_refused_ipmi_login_is_not_an_outage(void **state _unused_)
+{
+#define NO_SESSION                                                                                 \
+    "Error: Unable to establish IPMI v2 / RMCP+ session\n"                                         \
+    "12:00 ERROR: Failed: Unable to obtain correct plug status or plug is not available\n"
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    const struct fence_device *bmc = &devices.items[0];
+    struct err err = {0};
+    bool on = true;
+    parse(BMC, &devices);
+    _cleanup_(fence_command_done) struct fence_command command =
+        fence_command_make(bmc, "status", NULL);
+    assert_non_null(strstr(command.input, "\nverbose_level=2\n"));
+    assert_err(fence_command_result(bmc, 1, "> RAKP 2 HMAC is invalid\n" NO_SESSION, &on, &err),
+               &err, ERR_UNAUTHENTICATED, "the login was refused");
+    assert_err(fence_command_result(bmc, 1, NO_SESSION, &on, &err), &err, ERR_IO, "plug status");
+}
+
 static msec timeout_of(const char *text, const char *action)
 {
     _cleanup_(fence_devices_done) struct fence_devices devices = {0};
@@ -221,6 +239,7 @@ int main(void)
         cmocka_unit_test(a_pinned_bmc_runs_in_the_wrapper_and_keeps_its_id),
         cmocka_unit_test(the_ipmi_password_goes_into_the_environment),
         cmocka_unit_test(off_needs_both_the_exit_status_and_the_text),
+        cmocka_unit_test(a_refused_ipmi_login_is_not_an_outage),
         cmocka_unit_test(the_timeout_follows_the_options),
         cmocka_unit_test(the_parts_of_a_device_share_one_id),
     };
