@@ -269,6 +269,17 @@ static int wait_until_empty(struct removal *r, struct err *err)
     return -(int)err->code;
 }
 
+/* Shows where the VMs would go, which disks are deleted, and which VMs cannot leave. */
+static void preview_drain(const struct removal *r)
+{
+    if (!r->alive || r->is_in_standby || r->active.len + r->shut_off.len == 0)
+        return;
+    _cleanup_json_ json_t *words = json_pack("[s, s, s]", "drain", r->host, "--dry-run");
+    if (!r->abandon)
+        json_array_append_new(words, json_string("--include-shut-off"));
+    run_command(r, cmd_drain, words); /* a failure is printed, and the drain itself decides */
+}
+
 static int drain(struct removal *r, struct err *err)
 {
     _cleanup_json_ json_t *words = json_pack("[s, s, s, s]", "drain", r->host, "--yes", "--wait");
@@ -467,6 +478,8 @@ static int run(struct removal *r, struct err *err)
         return rc;
     identity_dir_unlock(&r->dir);
     show_steps(r);
+    if (r->dry_run || !r->sign.yes) /* otherwise the drain prints its preview */
+        preview_drain(r);
     if (r->dry_run)
         return 0;
     if ((rc = check_admin(r, err)) < 0 ||

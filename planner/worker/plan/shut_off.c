@@ -5,6 +5,8 @@
 #include "planner/core/plan/applied.h"
 #include "planner/worker/plan/planning_priv.h"
 
+#define REFUSALS_SHOWN 2 /* those of all other hosts in a cluster of three */
+
 json_t *planning_list_shut_off_vms(const struct model *m, const json_t *hosts)
 {
     json_t *list = json_array();
@@ -112,11 +114,26 @@ static bool fits(const struct model *m, int vm, struct destination *to, struct f
     return to->copies && fit_offline(m, vm, to->host, true, why) == FIT_OK;
 }
 
-static void put_refusal(json_t *o, const struct fit_refusal *why)
+/* Why the hosts refuse one VM. Each reason is a way to let the VM move. */
+struct host_refusals {
+    struct buf text;
+    int n;
+};
+
+static void host_refusals_done(struct host_refusals *r)
 {
-    _cleanup_(freep) char *text = why->code != FIT_OK ? fit_sentence(fit_code_name(why->code), why)
-                                                      : xstrdup("there is no other host");
-    json_object_set_new(o, "message", planning_sanitize_text(text));
+    buf_done(&r->text);
+}
+
+static void add_refusal(struct host_refusals *r, const struct fit_refusal *why)
+{
+    if (r->n == REFUSALS_SHOWN)
+        return;
+    _cleanup_(freep) char *sentence = fit_sentence(fit_code_name(why->code), why);
+    if (r->n > 0 && strstr(r->text.data, sentence) != NULL)
+        return;
+    buf_addf(&r->text, "%s%s", r->n > 0 ? "; " : "", sentence);
+    r->n++;
 }
 
 /* Returns the host of each VM after the plan, as applied_new() expects it. */
@@ -139,7 +156,7 @@ void planning_place_shut_off_vms(const struct model *m, const json_t *destinatio
     /* In this model, the pools lack the space of all copies that have been planned so far. */
     _cleanup_(model_freep) struct model *after = applied_new(m, at);
     JSON_EACH (o, list) {
-        struct fit_refusal why = {0};
+        _cleanup_(host_refusals_done) struct host_refusals refusals = {0};
         int vm = model_find_vm(m, json_string_value(json_object_get(o, "uuid")));
         struct destination best = {.host = MODEL_NONE};
         s->n_questions = 0;
@@ -151,13 +168,18 @@ void planning_place_shut_off_vms(const struct model *m, const json_t *destinatio
                                      .growth_rank = drawbacks_rank_growth(after, vm, h),
                                      .preference = shared_preference(s, NULL, vm, h),
                                      .free_memory_mib = mib[h]};
-            if (is_better(&to, &best) && fits(after, vm, &to, &why) &&
-                rules_allow(m, vm, h, &why) && hooks_allow(s, vm, h, &why) &&
-                policy_allows(e, vm, h, &why))
+            struct fit_refusal why = {0};
+            if (!is_better(&to, &best))
+                continue;
+            if (fits(after, vm, &to, &why) && rules_allow(m, vm, h, &why) &&
+                hooks_allow(s, vm, h, &why) && policy_allows(e, vm, h, &why))
                 best = to;
+            else
+                add_refusal(&refusals, &why);
         }
         if (best.host == MODEL_NONE) {
-            put_refusal(o, &why);
+            const char *text = refusals.n > 0 ? refusals.text.data : "there is no other host";
+            json_object_set_new(o, "message", planning_sanitize_text(text));
             continue;
         }
         json_object_set_new(o, "to", json_string(m->hosts[best.host].name));

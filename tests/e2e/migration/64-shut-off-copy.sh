@@ -73,6 +73,8 @@ check "the source keeps only the base image" wait_until 20 on hv1 'test "$(ls)" 
 
 check "a drain takes the VM back, onto the same base image" wait_until 30 prints "old moves offline from hv2 to hv1, which copies" \
     skein_on hv1 drain --dry-run --include-shut-off hv2
+check "so would the removal of its host" prints "old moves offline from hv2 to hv1, which copies" \
+    skein_on hv1 host remove --dry-run --force --directory "$PEOPLE/../pki" hv2
 check "as does a migration without a destination" migrates old
 check "with the same files" has_sums hv1 "$FILES"
 check "and the VM starts" virsh_on hv1 start old
