@@ -3,6 +3,7 @@
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/model/reported.h"
 #include "agent/core/storage/verbatim.h"
+#include "planner/core/constraints/file_changes.h"
 #include "planner/core/model/fields_value.h"
 #include "planner/core/model/model_fields.h"
 #include "proto/base/sorted.h"
@@ -65,6 +66,25 @@ void fleet_add_read_only_files(struct fleet_model *fleet, const Skein__VmDetail 
     }
 }
 
+static bool is_symbolic_link(const Skein__VmDetail *vm, const Skein__DiskImage *disk)
+{
+    _cleanup_(freep) char *need =
+        xasprintf(NEED_CHANGE "@%s:" CHANGE_SYMBOLIC_LINK, or_empty(disk->target));
+    return texts_contain_n(vm->needs, vm->n_needs, need);
+}
+
+/* Returns true if the source keeps the disk's file after a copy. */
+static bool is_kept(const Skein__VmDetail *vm, const Skein__DiskImage *disk,
+                    const Skein__HostCapability *home)
+{
+    bool has_extras = disk->snapshots > 0 || disk->bitmaps > 0;
+    if (has_extras && !migration_is_verbatim_copy(verbatim_choose_full_copy(vm)))
+        return true;
+    if (disk->device && disk->logical_volume == NULL)
+        return true;
+    return !is_in_pool(home, path_of(disk)) || is_symbolic_link(vm, disk);
+}
+
 static void add_disks(struct fleet_model *fleet, const Skein__VmDetail *vm,
                       const Skein__HostCapability *home, struct model_vm *o)
 {
@@ -74,11 +94,8 @@ static void add_disks(struct fleet_model *fleet, const Skein__VmDetail *vm,
         if (!disk_is_copied(disk, how) || disk->path == NULL || disk->path[0] != '/' ||
             !field_text_is_valid(path_of(disk)))
             continue;
-        bool loses = (disk->snapshots > 0 || disk->bitmaps > 0) && !migration_is_verbatim_copy(how);
-        bool is_kept = loses || (disk->device && disk->logical_volume == NULL) ||
-                       !is_in_pool(home, path_of(disk));
         struct model_file *file = add_file(fleet, o, disk->target, path_of(disk), disk->pool,
-                                           disk_copy_mib(disk, how), !is_kept);
+                                           disk_copy_mib(disk, how), !is_kept(vm, disk, home));
         if (disk_growth_mib(disk, how) > 0)
             file->growth_mib = (int64_t)MIN(disk_growth_mib(disk, how), (uint64_t)INT32_MAX);
         if (disk_needs_sparse_copy(disk, how))

@@ -22,6 +22,12 @@ static bool has_offer(const struct model_host *host, const char *kind, const cha
     return texts_contain_n(host->offers.items, host->offers.n, offer);
 }
 
+static bool restores_owners(const struct model_host *host)
+{
+    return has_offer(host, OFFER_LACKS, "dynamic_ownership=0") &&
+           has_offer(host, OFFER_LACKS, "remember_owner=0");
+}
+
 static char *describe_missing_name(const struct model_need *need, const char *name,
                                    const struct model_host *to)
 {
@@ -40,8 +46,17 @@ char *file_changes_describe(const struct model_need *need, const struct model_ho
     if (!copies_disks)
         return NULL;
     if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_HIDDEN_OWNER) == 0)
-        return xstrdup("libvirt hides the owner that a running VM's disk gets back at a shutdown "
-                       "(remember_owner), so the copy then belongs to root");
+        return xstrdup("after a shutdown, the copy of a running VM's disk belongs to root, because "
+                       "Skein cannot read the owner that libvirt remembers; see \"Owners, modes "
+                       "and ACLs\" in the manual");
+    if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_REMEMBERED_OWNER) == 0 && !restores_owners(to))
+        return xasprintf("after a shutdown, libvirt on %s does not give disk %s back to its owner "
+                         "(dynamic_ownership, remember_owner)",
+                         to->name, need->of);
+    if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_SYMBOLIC_LINK) == 0)
+        return xasprintf("the path of disk %s is a symbolic link; the copy is a regular file at "
+                         "that path, and the link and its target stay on the old host",
+                         need->of);
     if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_PREALLOCATION) == 0)
         return xasprintf("disk %s is preallocated, but its copy may be sparse", need->of);
     if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_RAW_PREALLOCATION) == 0 &&

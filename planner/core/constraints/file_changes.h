@@ -20,6 +20,8 @@
 /* "change@vda:WHAT" changes on every host. */
 #define NEED_CHANGE "change"
 #define CHANGE_HIDDEN_OWNER "hidden-owner"
+#define CHANGE_REMEMBERED_OWNER "remembered-owner" /* only where libvirt restores no owner */
+#define CHANGE_SYMBOLIC_LINK "symbolic-link"
 #define CHANGE_PREALLOCATION "preallocation"
 #define CHANGE_RAW_PREALLOCATION "raw-preallocation" /* only with a QEMU that punches holes */
 #define CHANGE_NVRAM_ACCESS "nvram-access"

@@ -3,7 +3,7 @@
 # A loss is refused or announced before the approval. skein-hostd has only the capabilities of its unit.
 #
 # needs: lab curl setfacl
-# duration: 150
+# duration: 170
 # covers: agent/io/libvirt/vm/inherited agent/io/libvirt/storage/likeness agent/io/libvirt/storage/open_images
 # covers: agent/io/config/qemu_settings agent/io/host/storage/file_attributes agent/io/host/qemu_process
 # shellcheck disable=SC2016 # the hosts' shells expand their scripts
@@ -85,3 +85,33 @@ for dynamic in 0 1; do
     check "the VM migrates with dynamic_ownership = $dynamic" migrated --copy-storage $vm hv2
     check "its files have the same attributes" diff <(echo "$before") <(for file in "${files[@]}"; do attributes hv2 "$file"; done)
 done
+
+# ---- local images that are links or get replaced
+lab exec hv1 sh -ec 'cd "$0" && qemu-img create -q -f qcow2 base.qcow2 16M && ln -s target.qcow2 link.qcow2
+    qemu-img create -q -f qcow2 -b "$0/base.qcow2" -F qcow2 target.qcow2' $LOCAL
+start_vm link "$(disk_xml $LOCAL/link.qcow2 vda)"
+check "a plan says that a link and its target stay" wait_until 10 warns "the link and its target stay" --copy-storage link hv2
+check "and announces no deletion" grep -q "then deletes no file" "$WORK/shown"
+lab exec hv1 sh -c 'mv "$0" "$0.old" && cp "$0.old" "$0"' $LOCAL/base.qcow2
+check "a replaced local base is refused before the approval" wait_until 15 refused "deleted or replaced" --copy-storage link hv2
+
+# ---- the owner that libvirt remembers
+for host in hv1 hv2; do
+    edit_qemu_conf $host 'remember_owner = 1'
+    restart_libvirtd $host
+done
+lab exec hv1 sh -ec 'qemu-img create -q -f qcow2 "$0" 16M && chown nobody:backup "$0"' $LOCAL/lent.qcow2
+start_vm lent "$(disk_xml $LOCAL/lent.qcow2 vda)"
+if lab exec hv1 test -e /run/hostd.pid; then # a single process has all capabilities
+    check "a plan says that the owner is hidden" wait_until 10 warns "belongs to root" --copy-storage lent hv2
+    # This ends the loop that restarts skein-hostd with the capabilities of its unit.
+    lab exec hv1 sh -ec 'kill "$(cut -d " " -f 4 "/proc/$(cat /run/hostd.pid)/stat")"; rm /run/hostd.pid'
+    rm "$PEOPLE/../confined"
+    lab agent stop hv1
+    lab agent start hv1
+fi
+knows_owner() { warns "lent  hv1 -> hv2" --copy-storage lent hv2 && ! grep "belongs to root" "$WORK/shown"; }
+check "but not if skein-hostd has CAP_SYS_ADMIN" wait_until 30 knows_owner
+check "the VM migrates" migrated --copy-storage lent hv2
+virsh_on hv2 destroy lent >/dev/null
+check "and its disk gets its owner back" prints nobody:backup lab exec hv2 stat -c %U:%G $LOCAL/lent.qcow2

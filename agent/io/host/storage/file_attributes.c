@@ -18,6 +18,7 @@
 #include "proto/base/util.h"
 
 #define ACL_ATTRIBUTE "system.posix_acl_access"
+#define REMEMBERED_OWNER_ATTRIBUTE "trusted.libvirt.security.dac" /* "+UID:+GID" */
 #define ACL_ENTRIES_MAX 512 /* more than one block of ext4 holds */
 #define LOOKUP_BYTES 65536  /* for a group with thousands of members */
 #define AGENT_ACCOUNT "skein"
@@ -119,6 +120,25 @@ Skein__FileAttributes *file_attributes_read(const char *path, struct account qem
     CODEC_SET(a, mode, st.st_mode & ACCESSPERMS);
     read_acl(path, qemu, a);
     return a;
+}
+
+bool file_attributes_read_remembered_owner(const char *path, struct account qemu,
+                                           Skein__FileAttributes *a)
+{
+    char text[32] = "", *end = NULL;
+    if (getxattr(path, REMEMBERED_OWNER_ATTRIBUTE, text, sizeof text - 1) <= 0 || text[0] != '+')
+        return false;
+    uid_t user = (uid_t)strtoul(text, &end, 10);
+    if (!starts_with(end, ":+"))
+        return false;
+    gid_t group = (gid_t)strtoul(end + 1, &end, 10);
+    if (*end != '\0')
+        return false;
+    free(a->owner);
+    free(a->group);
+    a->owner = name_of_user(user, qemu);
+    a->group = name_of_group(group, qemu);
+    return true;
 }
 
 /* ---- the copy ---- */

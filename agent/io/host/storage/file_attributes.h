@@ -21,6 +21,11 @@ struct account {
 /* Returns NULL unless path is a regular file on a responsive file system. The caller frees it. */
 Skein__FileAttributes *file_attributes_read(const char *path, struct account qemu);
 
+/* Replaces the owner and group in `a` with those that libvirt restores when the file's VM stops.
+ * Returns false if libvirt has recorded none, or if this process lacks CAP_SYS_ADMIN. */
+bool file_attributes_read_remembered_owner(const char *path, struct account qemu,
+                                           Skein__FileAttributes *a);
+
 /* What libvirt can set when it creates a file. */
 struct file_permissions {
     struct account owner;

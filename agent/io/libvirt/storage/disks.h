@@ -24,7 +24,7 @@ void disks_describe(virDomainPtr dom, const char *text, const struct host_pools 
 /* Updates the sizes and checksums in vm->disks, and adds the needs and blockers that follow. */
 void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm);
 /* Returns true if the VM must be described again. libvirt has no event for an external snapshot or
- * a checkpoint, so *stamp tracks the files in which libvirt stores them. */
+ * a checkpoint, so *stamp tracks the files in which libvirt stores them, and the local images. */
 bool disks_outdated(const char *name, const Skein__VmDetail *vm, uint64_t *stamp);
 
 /* Returns ERR_UNAVAILABLE if a shared mount that the VM's disks use does not respond. */

@@ -443,6 +443,22 @@ static bool has_lost_file(const Skein__DiskImage *disk)
            files_is_gone(disk->reads[0]->path);
 }
 
+static uint64_t read_inode(const char *path)
+{
+    struct stat st;
+    return path != NULL && stat(path, &st) == 0 ? st.st_ino : 0;
+}
+
+/* No event reports that an image was replaced either. Shared storage could block this call. */
+static uint64_t sum_local_inodes(const Skein__DiskImage *disk)
+{
+    uint64_t sum = disk->shared || disk->read_only ? 0 : read_inode(disk->path);
+    for (size_t i = 0; i < disk->n_reads; i++)
+        if (!disk->reads[i]->shared)
+            sum += read_inode(disk->reads[i]->path);
+    return sum;
+}
+
 bool disks_outdated(const char *name, const Skein__VmDetail *vm, uint64_t *stamp)
 {
     static const char *const files[][2] = {{"/run/libvirt/qemu/", ".xml"},
@@ -457,6 +473,8 @@ bool disks_outdated(const char *name, const Skein__VmDetail *vm, uint64_t *stamp
         if (stat(path, &st) == 0)
             *stamp += (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec;
     }
+    for (size_t i = 0; vm != NULL && vm->manager == NULL && i < vm->n_disks; i++)
+        *stamp += sum_local_inodes(vm->disks[i]);
     for (size_t i = 0; vm != NULL && i < vm->n_disks; i++)
         if (vm->disks[i]->incomplete || has_lost_file(vm->disks[i]))
             return true;

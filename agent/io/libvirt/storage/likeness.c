@@ -81,9 +81,10 @@ static bool belongs_to_qemu(const Skein__FileAttributes *a)
     return strcmp(a->owner, ATTRIBUTES_QEMU) == 0 && strcmp(a->group, ATTRIBUTES_QEMU) == 0;
 }
 
-/* libvirt gives the files of a running VM to QEMU. It remembers their owners in extended attributes
- * that only CAP_SYS_ADMIN can read. */
-static void describe_owner(const struct original *o, const char *of, Skein__FileAttributes *a)
+/* libvirt gives the files of a running VM to QEMU. The attributes of such a file name the owner
+ * that it gets when the VM stops: the one that libvirt has remembered, or else root. */
+static void describe_owner(const struct original *o, const char *of, const char *path,
+                           bool is_written, Skein__FileAttributes *a)
 {
     bool is_static = (o->guarantees & GIVES(STATIC_OWNERS)) != 0;
     bool is_remembered = (o->guarantees & GIVES(FORGETS_OWNERS)) == 0;
@@ -91,18 +92,26 @@ static void describe_owner(const struct original *o, const char *of, Skein__File
         add_need(o, NEED_STATIC_OWNER, of, guarantee_word(GUARANTEE_STATIC_OWNERS));
     if (is_static || !belongs_to_qemu(a) || o->vm->state == SKEIN__VM_STATE__VM_STOPPED)
         return;
+    if (!is_written) /* libvirt never takes a read-only file back */
+        return;
     CODEC_SET(a, is_lent, true);
-    if (is_remembered)
+    replace_copy(&a->owner, "root");
+    replace_copy(&a->group, "root");
+    if (!is_remembered)
+        return;
+    if (!file_attributes_read_remembered_owner(path, o->qemu, a))
         add_need(o, NEED_CHANGE, of, CHANGE_HIDDEN_OWNER);
+    else if (strcmp(a->owner, "root") != 0 || strcmp(a->group, "root") != 0)
+        add_need(o, NEED_CHANGE, of, CHANGE_REMEMBERED_OWNER);
 }
 
 static Skein__FileAttributes *describe_file(const struct original *o, const char *of,
-                                            const char *path)
+                                            const char *path, bool is_written)
 {
     Skein__FileAttributes *a = file_attributes_read(path, o->qemu);
     if (a == NULL)
         return NULL;
-    describe_owner(o, of, a);
+    describe_owner(o, of, path, is_written, a);
     require_name(o, false, of, a->owner);
     require_name(o, true, of, a->group);
     for (size_t i = 0; i < a->n_acl; i++)
@@ -139,16 +148,25 @@ static void describe_preallocation(const struct original *o, Skein__DiskImage *d
                       : SKEIN__PREALLOCATION__PREALLOCATION_METADATA);
 }
 
+static void describe_link(const struct original *o, const Skein__DiskImage *disk)
+{
+    struct stat st;
+    if (disk->attributes != NULL && lstat(disk->path, &st) == 0 && S_ISLNK(st.st_mode))
+        add_need(o, NEED_CHANGE, disk->target, CHANGE_SYMBOLIC_LINK);
+}
+
 static void describe_disk(const struct original *o, Skein__DiskImage *disk)
 {
     if (!disk->shared && !disk->read_only) {
-        disk->attributes = describe_file(o, disk->target, disk->path);
+        disk->attributes = describe_file(o, disk->target, disk->path, true);
         describe_preallocation(o, disk);
+        describe_link(o, disk);
     }
     bool keeps_layers = !disk->flattens || o->vm->state == SKEIN__VM_STATE__VM_STOPPED;
     for (size_t i = 0; i < disk->n_reads; i++)
         if (!disk->reads[i]->shared && keeps_layers)
-            disk->reads[i]->attributes = describe_file(o, disk->target, disk->reads[i]->path);
+            disk->reads[i]->attributes =
+                describe_file(o, disk->target, disk->reads[i]->path, false);
 }
 
 static void describe_nvram(const struct original *o)
@@ -189,10 +207,10 @@ char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__Host
     struct account qemu = inherited_read_qemu_account(here);
     struct file_permissions p = file_attributes_map(a, qemu);
     bool is_static = (inherited_read_guarantees(here) & GIVES(STATIC_OWNERS)) != 0;
-    if (a == NULL && is_static) /* an older source; nothing else would give the file to QEMU */
+    /* Without dynamic_ownership, nothing else gives the file to QEMU. An older source sends no
+     * attributes. */
+    if (is_static && (a == NULL || a->is_lent))
         p.owner = qemu;
-    if (a != NULL && a->is_lent && !is_static) /* libvirt lends it to QEMU here too */
-        p.owner = (struct account){0};
     return format_permissions(p);
 }
 

@@ -76,6 +76,8 @@ static void a_plan_names_each_change(void **state _unused_)
                  {"owner", "owner:dynamic_ownership=0", "libvirt on b changes the owner"},
                  {"change", "change:preallocation", "disk vda is preallocated"},
                  {"change", "change:raw-preallocation", "QEMU on b may make"},
+                 {"change", "change:remembered-owner", "b does not give disk vda back"},
+                 {"change", "change:symbolic-link", "the link and its target stay"},
                  {"secret", "secret:1", NULL}};
 
     const char *offers[] = {"users:root backups", "groups:root backup", "no-acl:/home/vms",
