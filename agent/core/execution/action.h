@@ -401,7 +401,7 @@ void transfer_give_up(struct action *a, struct step *s);
 void transfer_renew_reservation(struct action *a, struct step *s);
 bool transfer_hv(struct action *a, const struct step *s, const struct hv_result *result);
 
-/* execution/settle.c */
+/* execution/settle.c, settle_look.c and settle_decide.c */
 enum settled settle_decide(const struct action *a);
 const char *settle_state_word(const struct hv_seen *v); /* "shut off" */
 void settle_begin(struct action *a, struct step *s, const char *why);

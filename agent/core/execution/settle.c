@@ -1,314 +1,11 @@
 /* execution/settle.c - what really happened? Both hosts are observed, in rounds, until what they
  * say agrees. Nothing is inferred from silence, from an error or from a success that was reported.
  */
-#include <stdio.h>
-
-#include "agent/core/base/handover.h"
-#include "agent/core/execution/action.h"
 #include "agent/core/execution/guest_check.h"
+#include "agent/core/execution/settle_priv.h"
 
 #define FIRST_TIME_PATIENCE                                                                        \
     5000 /* ms to find a VM that is not here and was never started to move */
-
-/* ---- one round of looking ---- */
-
-static void glance_take(struct glance *g, const struct hv_seen *seen, msec mono)
-{
-    *g = (struct glance){.done = true, .known = true, .seen = *seen};
-    if (seen->job && seen->job_ms > 0)
-        g->job_began = MAX(sat_sub(mono, seen->job_ms), (msec)1);
-}
-
-static void glance_fail(struct glance *g, const char *why)
-{
-    *g = (struct glance){.done = true};
-    err_set(&g->err, ERR_UNAVAILABLE, "%s", why);
-}
-
-uint64_t settle_ask_there(const struct action *a, struct step *s)
-{
-    Skein__LookVm look = SKEIN__LOOK_VM__INIT;
-    look.uuid = a->record->uuid;
-    look.plan = a->record->plan;
-    look.action = a->record->action;
-    if (action_has_started(a) || a->state == EXEC_NEEDS_OPERATOR) {
-        look.before = a->record->before;
-        look.n_before = a->record->n_before;
-    }
-    Skein__Request request = SKEIN__REQUEST__INIT;
-    request.kind_case = SKEIN__REQUEST__KIND_LOOK;
-    request.look = &look;
-    return effect_request(s, OWNER_EXEC, a->record->to, &request);
-}
-
-static void round_begin(struct action *a, struct step *s)
-{
-    a->here = a->there = (struct glance){0};
-    a->round = true;
-    a->remote_job = 0;
-    action_start_vm_state_query(a, s);
-    a->look_request = settle_ask_there(a, s);
-}
-
-/* The destination's agent is silent or cannot say: its hypervisor is asked from here. */
-static void look_past_agent(struct action *a, struct step *s)
-{
-    a->look_request = 0;
-    a->remote_job = action_job(a, s, HV_LOOK_REMOTE);
-}
-
-static void round_tick(struct action *a, struct step *s)
-{
-    msec since = s->now.mono - a->round_mono;
-    if (!a->there.done && a->remote_job == 0 &&
-        (a->look_request == 0 || since >= s->conf->request_timeout))
-        look_past_agent(a, s);
-    if (since < s->conf->request_timeout + EXEC_JOB_PATIENCE)
-        return;
-    if (!a->here.done)
-        glance_fail(&a->here, "the hypervisor is not responding");
-    if (!a->there.done)
-        glance_fail(&a->there, "neither the agent nor the hypervisor is responding");
-}
-
-void settle_look_here(struct action *a, struct step *s)
-{
-    if (a->look_job == 0 && !a->here.done && s->now.mono >= a->next_round_mono)
-        action_start_vm_state_query(a, s);
-    if (a->look_job != 0 && s->now.mono - a->round_mono >= EXEC_JOB_PATIENCE) {
-        a->look_job = 0;
-        glance_fail(&a->here, "the hypervisor is not responding");
-    }
-}
-
-bool settle_hv(struct action *a, const struct step *s, const struct hv_result *result)
-{
-    if (a->disks_job != 0 && a->disks_job == result->job) {
-        a->disks_job = 0;
-        a->disks_back = result->err.code != ERR_UNAVAILABLE && result->err.code != ERR_TIMEOUT;
-        return true;
-    }
-    bool here = a->look_job != 0 && a->look_job == result->job;
-    bool there = a->remote_job != 0 && a->remote_job == result->job;
-    if (!here && !there)
-        return false;
-    struct glance *g = here ? &a->here : &a->there;
-    if (here)
-        a->look_job = 0;
-    if (result->err.code == ERR_OK)
-        glance_take(g, &result->seen, s->now.mono);
-    else
-        glance_fail(g, result->err.msg);
-    if (here && g->known)
-        a->transfer.pending = g->seen.transfer_pending;
-    return true;
-}
-
-bool settle_reply(struct action *a, const char *from, const Skein__Reply *reply)
-{
-    if (a->look_request == 0 || a->look_request != reply->id || strcmp(from, a->record->to) != 0)
-        return false;
-    a->look_request = 0;
-    if (a->there.done || reply->kind_case != SKEIN__REPLY__KIND_SEEN)
-        return true; /* cannot say: the next tick asks its hypervisor */
-    const Skein__VmSeen *seen = reply->seen;
-    struct hv_seen copy = {.present = seen->present,
-                           .state = seen->state,
-                           .persistent = seen->persistent,
-                           .job = seen->job};
-    snprintf(copy.reason, sizeof copy.reason, "%s", seen->reason != NULL ? seen->reason : "");
-    glance_take(&a->there, &copy, 0);
-    a->there.told = !seen->not_compared;
-    a->there.blind = seen->not_compared;
-    snprintf(a->changed, sizeof a->changed, "%s", or_empty(seen->changed_reason));
-    snprintf(a->wrong, sizeof a->wrong, "%s", or_empty(seen->wrong_reason));
-    return true;
-}
-
-/* ---- what it means ---- */
-
-static bool runs(const struct hv_seen *v)
-{
-    return v->present && v->state == SKEIN__VM_STATE__VM_RUNNING;
-}
-
-/* It runs, or is paused as it was before the migration. */
-static bool is_live(const struct action *a, const struct hv_seen *v)
-{
-    return runs(v) || (a->record->paused && hv_paused_by_user(v));
-}
-
-/* Nothing here can come to life by itself: no domain, or only its definition. */
-static bool at_rest(const struct hv_seen *v)
-{
-    return !v->present || v->state == SKEIN__VM_STATE__VM_STOPPED;
-}
-
-static bool paused_by_migration(const struct hv_seen *v)
-{
-    return v->present && v->state == SKEIN__VM_STATE__VM_PAUSED &&
-           strcmp(v->reason, HV_REASON_MIGRATING) == 0;
-}
-
-static bool broken_postcopy(const struct hv_seen *v)
-{
-    return v->present && strcmp(v->reason, HV_REASON_POSTCOPY_FAILED) == 0;
-}
-
-/* For a reason of its own or of its owner's, which is known: what a migration paused is put right,
- * or lost. */
-static bool stands_still(const struct hv_seen *v)
-{
-    bool paused = v->state == SKEIN__VM_STATE__VM_PAUSED && v->reason[0] != '\0' &&
-                  strcmp(v->reason, HV_REASON_POSTCOPY) != 0 && !paused_by_migration(v);
-    return v->present && (paused || v->state == SKEIN__VM_STATE__VM_CRASHED);
-}
-
-/* Returns the next handover step. After a successful migration call, no handover is needed. */
-static enum handover_step handover_step_of(const struct action *a)
-{
-    bool has_resumed = a->migrate != 0 && a->outcome.code == ERR_OK;
-    bool has_started = action_has_started(a) || a->state == EXEC_NEEDS_OPERATOR;
-    if (!a->move.handover || !has_started || a->finished || has_resumed || !a->here.known ||
-        !a->there.known)
-        return HANDOVER_NOTHING;
-    enum handover_step step =
-        handover_decide_paused_vm_action(&a->here.seen, &a->there.seen, a->record->persistent);
-    return step == HANDOVER_RESUME && a->source_end != SOURCE_END_PROVEN ? HANDOVER_UNCLEAR : step;
-}
-
-static void note_source_end(struct action *a, const struct step *s)
-{
-    if (!a->here.known || a->here.seen.job || a->migrating || a->source_end >= SOURCE_END_PROVEN)
-        return;
-    msec age = sat_sub(s->now.mono, (msec)a->record->started_mono_ms);
-    bool is_recent = !a->record->job_over && age >= 0 && age <= EXEC_HANDOVER_RECENT;
-    bool is_watched = a->migrate != 0 || a->source_end == SOURCE_END_WATCHED;
-    if ((is_watched || is_recent) &&
-        handover_source_has_stopped(&a->here.seen, a->record->persistent))
-        a->source_end = SOURCE_END_PROVEN;
-    else
-        a->source_end = SOURCE_END_UNPROVEN;
-}
-
-/* A VM that was transient at the start may have been defined on the source since then. */
-static bool has_kept_definition(const struct action *a)
-{
-    bool is_defined_on_source = a->here.seen.persistent && !carry_is(a);
-    return a->there.seen.persistent || !(a->record->persistent || is_defined_on_source);
-}
-
-/* No job runs on either side, and it is not simply here or there. */
-static enum settled decide_odd(const struct action *a, const struct hv_seen *here,
-                               const struct hv_seen *there)
-{
-    bool defined = has_kept_definition(a);
-    if (paused_by_migration(here) && at_rest(there))
-        return SETTLED_HALTED;
-    if (paused_by_migration(here) && runs(there) && defined)
-        return SETTLED_DOUBLE;
-    if (!here->present && !there->present)
-        return SETTLED_GONE;
-    if (at_rest(here) && !there->present) /* its host lost its power, its owner shut it down */
-        return SETTLED_STOPPED;
-    if (stands_still(here) && at_rest(there))
-        return SETTLED_STOPPED;
-    if (!here->present && at_rest(there)) /* moved, and stopped since */
-        return SETTLED_MOVED;
-    if (at_rest(here) && stands_still(there) && defined &&
-        strcmp(there->reason, HV_REASON_USER) == 0) /* moved, and its owner paused it */
-        return SETTLED_MOVED;
-    return SETTLED_ODD;
-}
-
-/* Of a VM that is shut off the definition went, or did not. While the source has it, that one
- * counts: what the destination has may be older than this move, and is removed there if it is not.
- */
-static enum settled decide_offline(const struct action *a, const struct hv_seen *here,
-                                   const struct hv_seen *there)
-{
-    return here->present && at_rest(here) && at_rest(there) ? SETTLED_STAYED
-                                                            : decide_odd(a, here, there);
-}
-
-enum settled settle_decide(const struct action *a)
-{
-    const struct hv_seen *here = &a->here.seen, *there = &a->there.seen;
-    bool settled_before = a->finished || !action_has_started(a);
-    if (a->here.known && !a->there.known && is_live(a, here) && !here->job && !settled_before)
-        return SETTLED_ALONE;
-    if (!a->here.known || !a->there.known)
-        return SETTLED_NOT;
-    bool defined = has_kept_definition(a);
-    if (a->finished) /* it was seen there once; its owner may have stopped it since */
-        return there->present && there->state != SKEIN__VM_STATE__VM_INCOMING && defined &&
-                       at_rest(here)
-                   ? SETTLED_MOVED
-                   : SETTLED_NOT;
-    if (broken_postcopy(here) && action_has_started(a))
-        return at_rest(there) || there->state == SKEIN__VM_STATE__VM_CRASHED ? SETTLED_LOST
-                                                                             : SETTLED_BROKEN;
-    if (here->job)
-        return SETTLED_NOT;
-    if (!action_has_started(a)) {
-        if (here->present)
-            return SETTLED_STAYED;
-        return runs(there) ? SETTLED_ELSEWHERE : SETTLED_GONE;
-    }
-    enum handover_step step = handover_step_of(a);
-    if (step != HANDOVER_NOTHING)
-        return step == HANDOVER_UNCLEAR ? SETTLED_ODD : SETTLED_HANDOVER;
-    if (a->move.handover && a->migrating && hv_paused_by_user(there))
-        return SETTLED_NOT; /* the migration job is about to resume the VM */
-    if (is_live(a, there) && defined && at_rest(here))
-        return SETTLED_MOVED;
-    if (is_live(a, here) && at_rest(there))
-        return SETTLED_STAYED;
-    if (there->job || there->state == SKEIN__VM_STATE__VM_INCOMING)
-        return SETTLED_NOT;
-    return a->move.how.mode == MIGRATE_OFFLINE ? decide_offline(a, here, there)
-                                               : decide_odd(a, here, there);
-}
-
-const char *settle_state_word(const struct hv_seen *v)
-{
-    static const char *const words[] = {
-        [SKEIN__VM_STATE__VM_RUNNING] = "running",   [SKEIN__VM_STATE__VM_PAUSED] = "paused",
-        [SKEIN__VM_STATE__VM_STOPPED] = "shut off",  [SKEIN__VM_STATE__VM_CRASHED] = "crashed",
-        [SKEIN__VM_STATE__VM_INCOMING] = "arriving",
-    };
-    return (size_t)v->state < ARRAY_SIZE(words) ? words[v->state] : "in an unknown state";
-}
-
-static void describe(struct buf *b, const char *host, const struct glance *g)
-{
-    buf_addf(b, "%s: ", host);
-    if (!g->known)
-        buf_addf(b, "not known (%.300s)", g->done ? g->err.msg : "no answer yet");
-    else if (!g->seen.present)
-        buf_adds(b, "absent");
-    else
-        buf_addf(b, "%s%s%s%s%s%s", settle_state_word(&g->seen),
-                 g->seen.reason[0] != '\0' ? " (" : "", g->seen.reason,
-                 g->seen.reason[0] != '\0' ? ")" : "", g->seen.persistent ? ", defined" : "",
-                 g->seen.job ? ", with a job" : "");
-}
-
-static void keep_evidence(struct action *a)
-{
-    struct buf b = {0};
-    describe(&b, a->record->from, &a->here);
-    buf_adds(&b, "; ");
-    describe(&b, a->record->to, &a->there);
-    if (a->wrong[0] != '\0')
-        buf_addf(&b, "; the definition has changed: %s", a->wrong);
-    if (a->changed[0] != '\0')
-        buf_addf(&b, "; changed by the migration: %s", a->changed);
-    struct err line; /* makes it one line of UTF-8 */
-    err_set(&line, ERR_UNKNOWN, "%s", b.data);
-    buf_done(&b);
-    replace_copy(&a->record->evidence, line.msg);
-}
 
 /* ---- SETTLE ---- */
 
@@ -319,7 +16,7 @@ void settle_begin(struct action *a, struct step *s, const char *why)
         action_goto(a, s, EXEC_SETTLE, why);
     a->deadline_mono = sat_add(s->now.mono, patience);
     a->agreed = SETTLED_NOT;
-    round_begin(a, s);
+    settle_begin_round(a, s);
 }
 
 static void stayed(struct action *a, struct step *s)
@@ -363,7 +60,7 @@ static void moved(struct action *a, struct step *s)
                 "the VM's manager has not confirmed the migration; check its records");
     else if (a->outcome.code != ERR_OK)
         err_set(&note, ERR_UNKNOWN, "the VM was migrated despite an error: %s", a->outcome.msg);
-    else if (!is_live(a, &a->there.seen))
+    else if (!settle_vm_is_live(a, &a->there.seen))
         err_set(&note, ERR_UNKNOWN, "the VM is %s on the destination",
                 settle_state_word(&a->there.seen));
     else if (a->there.blind && a->record->n_before > 0)
@@ -378,24 +75,24 @@ static void odd(struct action *a, struct step *s)
     const struct hv_seen *here = &a->here.seen, *there = &a->there.seen;
     const char *to = a->record->to;
     struct err why;
-    if (runs(here) && runs(there))
+    if (settle_vm_runs(here) && settle_vm_runs(there))
         err_set_cause(&why, ERR_UNKNOWN, CAUSE_TWO_COPIES,
                       "the VM is running on both %s and %s; stop one copy at once (virsh destroy)",
                       a->record->from, to);
-    else if (handover_step_of(a) == HANDOVER_UNCLEAR)
+    else if (settle_choose_handover_step(a) == HANDOVER_UNCLEAR)
         err_set(&why, ERR_UNKNOWN,
                 "the VM is paused on %s, and may have run on %s since that copy was made. Resume "
                 "the copy only if the VM's log on %s shows that it has not; otherwise destroy the "
                 "copy and start the VM",
                 to, a->record->from, a->record->from);
-    else if (!at_rest(here))
+    else if (!settle_vm_is_at_rest(here))
         err_set(&why, ERR_UNKNOWN, "the two hosts report inconsistent states for the VM");
-    else if (runs(there))
+    else if (settle_vm_runs(there))
         err_set(&why, ERR_UNKNOWN,
                 "the VM was migrated without its persistent definition and will disappear when it "
                 "stops; define it on %s (virsh dumpxml, virsh define)",
                 to);
-    else if (stands_still(there))
+    else if (settle_vm_stands_still(there))
         err_set(&why, ERR_UNKNOWN, "the VM was migrated, but is not running on %s (%s)", to,
                 there->reason[0] != '\0' ? there->reason : settle_state_word(there));
     else
@@ -495,7 +192,7 @@ static void repair(struct action *a, struct step *s, enum hv_kind kind)
 
 static void hand_over(struct action *a, struct step *s)
 {
-    enum handover_step step = handover_step_of(a);
+    enum handover_step step = settle_choose_handover_step(a);
     if ((step != HANDOVER_RESUME && step != HANDOVER_DISCARD) || a->migrating)
         return;
     if (a->handover_mono != 0 && s->now.mono - a->handover_mono < EXEC_HANDOVER_AGAIN)
@@ -619,6 +316,20 @@ static void note_job(struct action *a, struct step *s)
         action_job_over(a, s);
 }
 
+static void note_source_end(struct action *a, const struct step *s)
+{
+    if (!a->here.known || a->here.seen.job || a->migrating || a->source_end >= SOURCE_END_PROVEN)
+        return;
+    msec age = sat_sub(s->now.mono, (msec)a->record->started_mono_ms);
+    bool is_recent = !a->record->job_over && age >= 0 && age <= EXEC_HANDOVER_RECENT;
+    bool is_watched = a->migrate != 0 || a->source_end == SOURCE_END_WATCHED;
+    if ((is_watched || is_recent) &&
+        handover_source_has_stopped(&a->here.seen, a->record->persistent))
+        a->source_end = SOURCE_END_PROVEN;
+    else
+        a->source_end = SOURCE_END_UNPROVEN;
+}
+
 /* The VM has stayed. A transfer that is pending before the start belongs to another action. */
 static bool is_restored(struct action *a, struct step *s)
 {
@@ -661,7 +372,7 @@ static bool has_stopped_after_staying(const struct action *a)
 {
     bool has_stayed = a->agreed == SETTLED_ALONE && a->record->job_over && !a->migrating;
     bool may_have_copy = a->move.unlocked || a->move.handover || carry_is(a);
-    bool is_at_rest = a->here.known && !a->here.seen.job && at_rest(&a->here.seen);
+    bool is_at_rest = a->here.known && !a->here.seen.job && settle_vm_is_at_rest(&a->here.seen);
     return has_stayed && !may_have_copy && is_at_rest && !a->there.known;
 }
 
@@ -669,7 +380,7 @@ static void conclude(struct action *a, struct step *s)
 {
     if (has_stopped_after_staying(a) && is_restored(a, s)) {
         a->round = false;
-        keep_evidence(a);
+        settle_keep_evidence(a);
         if (a->here.seen.present)
             stopped(a, s);
         else
@@ -681,7 +392,7 @@ static void conclude(struct action *a, struct step *s)
     enum settled what = carry_settled(a, s, settle_decide(a));
     a->round = false;
     a->next_round_mono = s->now.mono + EXEC_RETRY;
-    keep_evidence(a);
+    settle_keep_evidence(a);
     note_job(a, s);
     bool sure = agreed_long_enough(a, s, what);
     bool job = job_is_ours(a);
@@ -748,7 +459,7 @@ static void conclude(struct action *a, struct step *s)
 
 static void give_up(struct action *a, struct step *s)
 {
-    keep_evidence(a);
+    settle_keep_evidence(a);
     if (!action_has_started(a))
         elsewhere(a, s, false);
     else if (a->transfer.pending)
@@ -767,11 +478,11 @@ static void give_up(struct action *a, struct step *s)
 void settle_tick(struct action *a, struct step *s)
 {
     if (a->round)
-        round_tick(a, s);
+        settle_tick_round(a, s);
     if (a->round && a->here.done && a->there.done)
         conclude(a, s);
     else if (!a->round && s->now.mono >= a->next_round_mono)
-        round_begin(a, s);
+        settle_begin_round(a, s);
     if (a->state == EXEC_SETTLE && s->now.mono >= a->deadline_mono && a->transfer.job == 0)
         give_up(a, s);
 }
@@ -784,7 +495,7 @@ static bool is_on(const struct action *a, const struct glance *g, const struct h
     bool offline = a->move.how.mode == MIGRATE_OFFLINE;
     bool compared = g == &a->here || a->record->n_before == 0 || (g->told && a->wrong[0] == '\0');
     return (offline ? g->seen.present && !other->present
-                    : is_live(a, &g->seen) && at_rest(other)) &&
+                    : settle_vm_is_live(a, &g->seen) && settle_vm_is_at_rest(other)) &&
            (g->seen.persistent || !a->record->persistent) && compared;
 }
 
@@ -793,8 +504,8 @@ static bool is_on(const struct action *a, const struct glance *g, const struct h
 static void end_if_closed_by_leader(struct action *a, struct step *s)
 {
     bool is_idle = a->here.known && !a->here.seen.job && !a->migrating && !carry_is_pending(a, s);
-    if (a->is_closed_by_leader && is_idle && is_live(a, &a->here.seen) && has_its_disks(a, s) &&
-        transfer_is_finished(a, s, false))
+    if (a->is_closed_by_leader && is_idle && settle_vm_is_live(a, &a->here.seen) &&
+        has_its_disks(a, s) && transfer_is_finished(a, s, false))
         action_resolved(a, s, false,
                         "the VM is on the source, and the leader has closed the action");
 }
@@ -802,17 +513,17 @@ static void end_if_closed_by_leader(struct action *a, struct step *s)
 void settle_watch(struct action *a, struct step *s)
 {
     if (a->round)
-        round_tick(a, s);
+        settle_tick_round(a, s);
     if (!a->round) {
         if (s->now.mono >= a->next_round_mono)
-            round_begin(a, s);
+            settle_begin_round(a, s);
         return;
     }
     if (!a->here.done || !a->there.done)
         return;
     a->round = false;
     a->next_round_mono = s->now.mono + EXEC_WATCH_EVERY;
-    keep_evidence(a);
+    settle_keep_evidence(a);
     hand_over(a, s);
     const struct hv_seen *here = &a->here.seen, *there = &a->there.seen;
     bool has_locks = a->migrate != 0 && !a->move.unlocked && !a->move.handover;
@@ -823,7 +534,7 @@ void settle_watch(struct action *a, struct step *s)
         return;
     }
     bool known = a->here.known && !here->job && !there->job;
-    bool moved = known && is_on(a, &a->there, here) && has_kept_definition(a);
+    bool moved = known && is_on(a, &a->there, here) && settle_has_kept_definition(a);
     bool idle = known && !a->migrating && !carry_is_pending(a, s);
     if (!moved && !(idle && is_on(a, &a->here, there) && has_its_disks(a, s)))
         return;

@@ -6,7 +6,7 @@
 #
 # needs: lab
 # duration: 120
-# covers: agent/core/execution/settle.c agent/io/libvirt/migration/paused.c agent/io/libvirt/migration/move.c
+# covers: agent/core/execution/settle agent/io/libvirt/migration/paused.c agent/io/libvirt/migration/move.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
