@@ -286,8 +286,8 @@ void action_free(struct action *a);
 void action_progress(const struct exec *e, const struct action *a, struct step *s,
                      const char *phase);
 
-/* execution/move.c: all states but SETTLE and the ends. move_tick: true when a was freed; move_hv:
- * true when the result was this action's. */
+/* execution/move.c: routes all states but SETTLE and the ends. move_tick: true when a was freed;
+ * move_hv: true when the result was this action's. */
 void move_confirm(struct exec *e, struct action *a, struct step *s);
 /* Before the hypervisor is told anything: what people froze or cancelled meanwhile holds within
  * seconds, so that the voters' word has to be of just now. False: it is not, and they are asked
@@ -301,14 +301,16 @@ void move_request_dest_reservation(struct action *a, struct step *s, Skein__VmDe
 void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein__Reply *reply);
 /* Journals the reservation of the reply. False: there is none; a refusal may have ended a. */
 bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply *reply);
-void move_abort(struct action *a, struct step *s);
-void move_poll_progress(struct action *a, struct step *s); /* if a poll is due */
-void move_expire(struct action *a, struct step *s);        /* it has had its time */
 void move_tidy(struct action *a, struct step *s);
-void move_adopt(struct action *a, struct step *s);
 /* Runs the approval rules' hooks on this host, because the leader is not trusted. Sets a->job.
  * Returns false if there are no hooks, or if they have already run. */
 bool move_ask_hooks(const struct exec *e, struct action *a, struct step *s);
+
+/* execution/move_running.c */
+void move_abort(struct action *a, struct step *s);
+void move_poll_progress(struct action *a, struct step *s); /* if a poll is due */
+void move_expire(struct action *a, struct step *s);        /* it has had its time */
+void move_adopt(struct action *a, struct step *s);
 
 /* execution/time_limit.c */
 msec time_limit_for_estimate(const struct step *s, msec estimate_ms);
