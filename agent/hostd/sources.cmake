@@ -92,6 +92,9 @@ take_sources(skein_hostd_shared skein_agent_core
     agent/core/sensors/sensor.c
     agent/core/sensors/steady.c
     agent/core/storage/disk_check.c
+    agent/core/storage/disk_check_source.c
+    agent/core/storage/disk_check_target.c
+    agent/core/storage/disk_copy.c
     agent/core/storage/verbatim.c
 )
 

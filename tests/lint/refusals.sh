@@ -60,7 +60,7 @@ fi
 of_hosts() {
     cat agent/hostd/*.c agent/io/*/*.c agent/io/{libvirt,host}/*/*.c | tr -d '\n' | grep -oE '(finding_(add|advise)|xml_add_blocker)\( *(&?[a-z]+(->(vm|f))?), *[^,]+,' | sed 's/^[^,]*,//' | grep -oE '"[A-Z_]+"' | tr -d '"'
     grep -ohE '"[A-Z]+(_[A-Z]+)*: |err_wrap\(err, "[A-Z_]+"' agent/io/libvirt/{,*/}*.c | grep -oE '"[A-Z_]+' | tr -d '"'
-    in_code agent/core/storage/disk_check.c
+    in_code agent/core/storage/disk_check*.c
 }
 
 of_needs() { sed -nE 's/^    X\("[^"]*", ([A-Z_]+),.*/\1/p' planner/core/constraints/needs.h; }
