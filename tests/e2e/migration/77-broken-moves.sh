@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # A migration of a VM with every item of the inventory is cancelled or broken at each phase, on shared and on local
-# storage. The VM's files are then unchanged, and it can be stopped and started.
+# storage, live and with saved memory. The VM's files are then unchanged, and it can be stopped and started.
 #
 # Shared TPM state needs swtpm 0.8. SKEIN_SWTPM names such a program. Without one, a stand-in lets an older swtpm
 # begin these migrations, which all end before the state is handed over.
 #
 # needs: lab swtpm setfacl virtlockd
-# duration: 300
+# duration: 400
 # covers: agent/io/libvirt/migration/transfer.c agent/io/libvirt/vm/tpm
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose, and the hosts' shells expand their scripts
 set -eu
@@ -123,9 +123,45 @@ break_each_phase
 check "it migrates if nothing breaks" migrated --copy-storage $vm hv2
 virsh_on hv2 destroy $vm >/dev/null
 
-for host in hv1 hv2; do
-    lab exec $host sh -c 'mkdir -p "$0$1" "$0$2" "$1" && mount --bind "$0$1" "$1" && mount --bind "$0$2" "$2"' $SHARED $TPM_STATE $NVRAM
+share() { # DIRECTORY
+    for host in hv1 hv2; do
+        lab exec $host sh -c 'mkdir -p "$0$1" "$1" && mount --bind "$0$1" "$1"' $SHARED "$1"
+    done
+}
+
+# An offline migration also carries the saved memory, and the snapshots and bitmaps inside the images. It needs shared TPM state.
+share $TPM_STATE
+vm=saved directory=$LOCAL options=(--copy-storage)
+start_full_vm $vm $directory
+uuid=$(virsh_on hv1 domuuid $vm)
+virsh_on hv1 "checkpoint-delete $vm $(virsh_on hv1 checkpoint-list $vm --name); destroy $vm" >/dev/null
+lab exec hv1 sh -ec 'qemu-img snapshot -c inside "$0" && qemu-img bitmap --add "$0" foreign' "$LOCAL/$vm.qcow2"
+virsh_on hv1 "start $vm; checkpoint-create-as $vm" >/dev/null
+describe_saved() { describe && lab exec hv1 md5sum "$LOCAL/$vm.qcow2" "/var/lib/libvirt/qemu/save/$vm.save"; }
+is_saved_unchanged() { describe_saved | diff "$WORK/before" -; }
+is_saved() { skein_on hv1 vms -o json | jq -e --arg vm $vm 'any(.vms[]; .name == $vm and .state == "stopped")'; }
+is_sending() { skein_on hv1 plan show -o json "$(cat "$WORK/plan")" | jq -e 'any(.progress[]; .percent > 0)'; }
+has_no_copies() { has_settled && lab exec hv2 sh -c '! ls "$0".*' "$LOCAL/$vm"; }
+break_offline_cancel() { begin && wait_until 30 is_sending; }
+break_offline_daemon_crash() { break_offline_cancel && lab kill hv2 libvirtd && lab start hv2 libvirtd; }
+break_offline_agent_crash() { break_offline_cancel && lab kill hv1 agent && lab agent start hv1 && wait_until 20 has_planner hv2; }
+break_offline_switchover() { # the destination has all files, and cannot save the definition
+    lab exec hv2 mkdir "/etc/libvirt/qemu/$vm.xml.new"
+    wait_until 30 request "${options[@]}" $vm hv2 && approve && wait_until 60 eval 'lab logs hv2 libvirtd | has "$vm.xml.new"'
+}
+for phase in cancel daemon_crash agent_crash switchover; do
+    virsh_on hv1 managedsave $vm >/dev/null
+    wait_until 20 is_saved >/dev/null
+    describe_saved >"$WORK/before"
+    check "$vm, $phase: the migration is interrupted" "break_offline_$phase"
+    cancel >/dev/null 2>&1 || : # the plan may have failed already
+    check "$vm, $phase: no disk is left on the destination" wait_until 60 has_no_copies
+    check "$vm, $phase: its files are unchanged" is_saved_unchanged
+    check "$vm, $phase: it resumes" prints "running (restored)" virsh_on hv1 "start $vm; domstate --reason $vm"
 done
+virsh_on hv1 destroy $vm >/dev/null
+
+share $NVRAM
 vm=common directory=$SHARED options=()
 start_full_vm $vm $directory
 break_each_phase
