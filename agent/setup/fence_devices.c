@@ -10,6 +10,7 @@
 #define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 #define AGENT_DIRECTORY "/usr/sbin"
 #define MESSAGE_MAX 200
+#define IPMI_KEY_OPTION "hexadecimal_kg"
 
 static bool contains_any(const char *text, const char *const *parts)
 {
@@ -449,6 +450,14 @@ static msec timeout_of(const struct fence_device *device, const char *action)
     return MIN(FENCE_AGENT_TIMEOUT_MS + seconds * 1000, (msec)FENCE_AGENT_TIMEOUT_MAX_MS);
 }
 
+static bool may_be_verbose(const struct fence_device *device, bool wraps)
+{
+    if (!fence_device_uses_ipmi(device) || fence_device_get(device, "verbose_level") != NULL)
+        return false;
+    /* A verbose agent logs ipmitool's command line, in which it masks only the password. */
+    return wraps || fence_device_get(device, IPMI_KEY_OPTION) == NULL;
+}
+
 struct fence_command fence_command_make(const struct fence_device *device, const char *action,
                                         const char *wrappers)
 {
@@ -463,6 +472,8 @@ struct fence_command fence_command_make(const struct fence_device *device, const
     /* These agents would put the password on ipmitool's command line. */
     bool wraps = wrappers != NULL && fence_device_uses_ipmi(device) &&
                  fence_device_get(device, "ipmitool_path") == NULL;
+    bool has_password = false;
+    size_t n_variables = 0;
     const char *certificate = fence_device_get(device, FENCE_OPTION_CERTIFICATE);
     if (certificate != NULL && wrappers != NULL && fence_device_uses_redfish(device)) {
         command.wrapper = xasprintf("%s/fence-redfish", wrappers);
@@ -473,20 +484,23 @@ struct fence_command fence_command_make(const struct fence_device *device, const
         const struct fence_option *option = &device->options[i];
         if (is_skein_option(option->key))
             continue;
-        if (wraps && command.password_variable == NULL && texts_contain(passwords, option->key)) {
-            command.password_variable = xasprintf("IPMI_PASSWORD=%s", option->value);
-            buf_addf(&input, "ipmitool_path=%s/fence-ipmitool\n", wrappers);
+        if (wraps && !has_password && texts_contain(passwords, option->key)) {
+            command.variables[n_variables++] = xasprintf("IPMI_PASSWORD=%s", option->value);
+            has_password = true;
+        } else if (wraps && strcmp(option->key, IPMI_KEY_OPTION) == 0) {
+            command.variables[n_variables++] = xasprintf("SKEIN_IPMI_KG=%s", option->value);
         } else {
             add_option(&input, option->key, "=", option->value);
         }
     }
+    if (n_variables > 0)
+        buf_addf(&input, "ipmitool_path=%s/fence-ipmitool\n", wrappers);
     /* The agents poll the status after a command, and so does the fencer. Their fixed wait of 2 to
      * 4 s before the first poll would only delay the restart. */
     if (fence_device_uses_ipmi(device) && fence_device_get(device, "power_wait") == NULL)
         add_option(&input, "power_wait", "=", "0");
     /* Only ipmitool's verbose output tells a refused login from a BMC that does not respond. */
-    if (fence_device_uses_ipmi(device) && strcmp(action, "status") == 0 &&
-        fence_device_get(device, "verbose_level") == NULL)
+    if (strcmp(action, "status") == 0 && may_be_verbose(device, wraps))
         add_option(&input, "verbose_level", "=", "2");
     /* If an option is given twice, the fence agent uses the last value. */
     if (wrappers != NULL && known_states != NULL && strcmp(action, "status") == 0)
@@ -502,7 +516,8 @@ void fence_command_done(struct fence_command *command)
     free(command->program);
     free(command->wrapper);
     free(command->input);
-    free(command->password_variable);
+    for (size_t i = 0; i < ARRAY_SIZE(command->variables); i++)
+        free(command->variables[i]);
     *command = (struct fence_command){0};
 }
 

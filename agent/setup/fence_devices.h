@@ -111,8 +111,8 @@ struct fence_command {
     char *program;
     char *wrapper; /* if not NULL, run this instead; it starts the program */
     char *input;
-    char *password_variable; /* "NAME=VALUE" for its environment, or NULL */
-    msec timeout; /* derived from the device's options, such as power_timeout and delay */
+    char *variables[3]; /* "NAME=VALUE" with the secrets for its environment; ends with NULL */
+    msec timeout;       /* derived from the device's options, such as power_timeout and delay */
 };
 
 /* Builds the call for "status", "off" or "on". `wrappers` locates deploy/fence-*; may be NULL. */

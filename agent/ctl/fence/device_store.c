@@ -38,11 +38,13 @@ int device_query_start(const struct fence_device *device, struct run *ret, struc
         return err_set(err, ERR_NOT_FOUND,
                        "cannot run %s (%m); check the name, and install the package fence-agents",
                        command.program);
-    if (command.password_variable != NULL)
-        putenv(command.password_variable);
+    for (char **variable = command.variables; *variable != NULL; variable++)
+        putenv(*variable);
     int rc = run_start(argv, command.input, strlen(command.input), ret, err);
-    if (command.password_variable != NULL)
+    if (command.variables[0] != NULL) {
         unsetenv("IPMI_PASSWORD");
+        unsetenv("SKEIN_IPMI_KG");
+    }
     return rc;
 }
 

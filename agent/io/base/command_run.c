@@ -19,14 +19,16 @@ extern char **environ;
 
 /* In a group of its own, to be killed with all that it started; one socket is all three of its
  * standard files. */
-static int spawn(const char *const *argv, const char *variable, int its, pid_t *ret,
+static int spawn(const char *const *argv, const char *const *variables, int its, pid_t *ret,
                  struct err *err)
 {
-    size_t n = 0, first = variable != NULL;
+    size_t n = 0, first = 0;
+    while (variables[first] != NULL)
+        first++;
     while (environ[n] != NULL)
         n++;
-    _cleanup_(freep) const char **env = xcalloc(n + 2, sizeof *env);
-    env[0] = variable;
+    _cleanup_(freep) const char **env = xcalloc(first + n + 1, sizeof *env);
+    memcpy(env, variables, first * sizeof *env);
     memcpy(env + first, environ, n * sizeof *env);
     const int files[] = {its, its, its};
     const struct process_conf conf = {.argv = argv,
@@ -107,17 +109,18 @@ static bool attend(struct talk *t, pid_t pid, msec patience, int *ret_status)
 int command_run(const char *const *argv, const char *input, msec patience, char *said, size_t size,
                 int *ret_status, struct err *err)
 {
-    return command_run_with(argv, NULL, input, patience, said, size, ret_status, err);
+    return command_run_with(argv, (const char *const[]){NULL}, input, patience, said, size,
+                            ret_status, err);
 }
 
-int command_run_with(const char *const *argv, const char *variable, const char *input,
+int command_run_with(const char *const *argv, const char *const *variables, const char *input,
                      msec patience, char *said, size_t size, int *ret_status, struct err *err)
 {
     int ends[2], status = 0;
     pid_t pid;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
         return err_set(err, ERR_IO, "%s: cannot create a socket: %m", argv[0]);
-    int rc = spawn(argv, variable, ends[1], &pid, err);
+    int rc = spawn(argv, variables, ends[1], &pid, err);
     close(ends[1]);
     struct talk t = {.fd = ends[0],
                      .input = input,

@@ -14,8 +14,8 @@
  * there is no such program, ERR_IO when a signal ended it. */
 int command_run(const char *const *argv, const char *input, msec patience, char *said, size_t size,
                 int *ret_status, struct err *err);
-/* The same with an additional environment variable, "NAME=VALUE" or NULL. */
-int command_run_with(const char *const *argv, const char *variable, const char *input,
+/* The same with additional environment variables, a list of "NAME=VALUE" that ends with NULL. */
+int command_run_with(const char *const *argv, const char *const *variables, const char *input,
                      msec patience, char *said, size_t size, int *ret_status, struct err *err);
 /* Of an operator's program, or its folder: ERR_DENIED where others than root (or the agent's user)
  * decide what it does, or it cannot be run. */

@@ -88,8 +88,8 @@ static int run_agent(const struct fence_device *device, enum fence_op op, bool *
         return err_set(err, ERR_NOT_FOUND, "%s does not exist; install the package fence-agents",
                        command.program);
     if (command_check_owner(command.program, err) < 0 ||
-        command_run_with(argv, command.password_variable, command.input, command.timeout, output,
-                         sizeof output, &status, err) < 0)
+        command_run_with(argv, (const char *const *)command.variables, command.input,
+                         command.timeout, output, sizeof output, &status, err) < 0)
         return -(int)err->code;
     return fence_command_result(device, status, output, op == FENCE_OP_STATUS ? ret_on : NULL, err);
 }

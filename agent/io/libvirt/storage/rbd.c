@@ -77,8 +77,9 @@ static int run(virConnectPtr conn, const struct rbd_disk *disk, const char *cons
     }
     for (size_t i = 1; words[i] != NULL; i++)
         argv[n++] = words[i];
-    if (command_run_with(argv, key, NULL, MAX(deadline - clock_mono(), (msec)1), output, OUTPUT_MAX,
-                         &status, err) < 0)
+    if (command_run_with(argv, (const char *const[]){key, NULL}, NULL,
+                         MAX(deadline - clock_mono(), (msec)1), output, OUTPUT_MAX, &status,
+                         err) < 0)
         return -(int)err->code;
     if (status == 0)
         return 0;

@@ -137,9 +137,9 @@ static void the_ipmi_password_goes_into_the_environment(void **state _unused_)
     assert_string_equal(ipmi.input,
                         "ip=192.0.2.13\nusername=ada\nipmitool_path=/lib/fence-ipmitool\n"
                         "power_wait=0\naction=off\n");
-    assert_string_equal(ipmi.password_variable, "IPMI_PASSWORD=hunter2");
+    assert_string_equal(ipmi.variables[0], "IPMI_PASSWORD=hunter2");
     assert_string_equal(pdu.input, "password=hunter3\naction=status\n");
-    assert_null(pdu.password_variable);
+    assert_null(pdu.variables[0]);
 }
 
 static void off_needs_both_the_exit_status_and_the_text(void **state _unused_)
@@ -177,6 +177,21 @@ static void a_refused_ipmi_login_is_not_an_outage(void **state _unused_)
     assert_err(fence_command_result(bmc, 1, "> RAKP 2 HMAC is invalid\n" NO_SESSION, &on, &err),
                &err, ERR_UNAUTHENTICATED, "the login was refused");
     assert_err(fence_command_result(bmc, 1, NO_SESSION, &on, &err), &err, ERR_IO, "plug status");
+}
+
+static void a_verbose_agent_never_gets_the_key(void **state _unused_)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    parse(BMC "hexadecimal_kg=0xabcd", &devices);
+    _cleanup_(fence_command_done) struct fence_command wrapped =
+        fence_command_make(&devices.items[0], "status", "/lib");
+    assert_string_equal(wrapped.input,
+                        "ip=192.0.2.13\nusername=ada\nipmitool_path=/lib/fence-ipmitool\n"
+                        "power_wait=0\nverbose_level=2\naction=status\n");
+    assert_string_equal(wrapped.variables[1], "SKEIN_IPMI_KG=0xabcd");
+    _cleanup_(fence_command_done) struct fence_command plain =
+        fence_command_make(&devices.items[0], "status", NULL);
+    assert_null(strstr(plain.input, "verbose"));
 }
 
 static msec timeout_of(const char *text, const char *action)
@@ -240,6 +255,7 @@ int main(void)
         cmocka_unit_test(the_ipmi_password_goes_into_the_environment),
         cmocka_unit_test(off_needs_both_the_exit_status_and_the_text),
         cmocka_unit_test(a_refused_ipmi_login_is_not_an_outage),
+        cmocka_unit_test(a_verbose_agent_never_gets_the_key),
         cmocka_unit_test(the_timeout_follows_the_options),
         cmocka_unit_test(the_parts_of_a_device_share_one_id),
     };
