@@ -40,9 +40,10 @@ static int query_status(const struct fence_device *device, bool *ret_on, struct 
     if (device_query_start(device, &run, err) < 0)
         return -(int)err->code;
     int rc = device_query_end(device, &run, ret_on, err);
-    if (rc != -ERR_IO)
+    bool is_refused = rc == -ERR_UNAUTHENTICATED && fence_device_uses_ipmi(device);
+    if (rc != -ERR_IO && !is_refused)
         return rc;
-    _cleanup_(freep) char *cause = xstrdup(err->msg);
+    _cleanup_(freep) char *cause = xstrdup(is_refused ? "the login was refused" : err->msg);
     return err_set(err, ERR_UNAVAILABLE,
                    "%s; check the address, user name, password and options, or add --no-check",
                    cause);
