@@ -29,7 +29,7 @@
       "fix the cause of the failures; for details, run: skein status") \
     X(HOURLY_LIMIT, "hourly-limit", WAITING, "The limit of migrations per hour is reached.", \
       "wait, or raise the limit that the message names, such as limits.moves_per_hour") \
-    X(CLAIMED, "claimed", WAITING, "Another plan is using the VM or the host.", \
+    X(CLAIMED, "claimed", WAITING, "Another plan is using the VM or the host, or must end first.", \
       "wait for the other plan, or cancel it; see: skein plan list") \
     X(CANARY, "canary", WAITING, "An approval rule delays the other migrations after the first ones.", \
       "wait, and check the VMs that have moved; see: skein plan show PLAN") \

@@ -1,5 +1,6 @@
 #include "agent/core/progress/drains.h"
 
+#include "agent/core/arbiter/scopes.h"
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/needs/drains.h"
@@ -99,6 +100,25 @@ static bool may_stay(const Skein__HostAdmin *order, const Skein__VmDetail *vm)
     return text_is(own != NULL ? own : order->fallback, "skip");
 }
 
+/* Returns false unless the plan of another drain keeps the policy from planning this one. */
+static bool describe_occupant(const struct progress_context *c, const char *host,
+                              struct progress *ret)
+{
+    const struct arbiter a = planning_get_arbiter(c->planning, c->s, c->view, c->state);
+    const struct plan *p = scopes_find_plan_occupying_policy(&a, a.drain_policy);
+    if (p == NULL)
+        return false;
+    struct progress of_plan;
+    progress_of_plan(c, p, &of_plan);
+    if (of_plan.code == PROGRESS_PAUSED)
+        progress_set_for_plan(ret, PROGRESS_PAUSED, p, "the drain of %s waits for plan %s: %s",
+                              host, p->body->id, of_plan.message);
+    else
+        progress_set(ret, PROGRESS_CLAIMED, host, "the drain of %s waits for plan %s: %s", host,
+                     p->body->id, of_plan.message);
+    return true;
+}
+
 static void describe_planning(const struct progress_context *c, const Skein__HostAdmin *order,
                               const struct progress_names *vms, struct progress *ret)
 {
@@ -116,6 +136,8 @@ static void describe_planning(const struct progress_context *c, const Skein__Hos
                      e->q.outcome);
         return;
     }
+    if (describe_occupant(c, host, ret))
+        return;
     if (obstacle == NULL && has_answered && c->needs->drains.refused == NULL)
         obstacle = e->q.outcome; /* such as the arbiter's reason to postpone the plan */
     progress_set(ret, PROGRESS_PLANNING, host, "%s must still leave %s; planning%s%s", vms->text,

@@ -42,10 +42,12 @@ static void describe_approval(const struct progress_context *c, const struct pla
 /* ---- the actions of the current step ---- */
 
 /* Returns a host of the action that cannot take part in it now, or NULL. */
-static const char *find_absent_host(const struct progress_context *c, const struct plan_move *m)
+static const char *find_absent_host(const struct progress_context *c, const struct plan_item *item)
 {
-    if (plan_move_is_power(m))
-        return NULL; /* silence is part of such an action */
+    const struct plan_move *m = item->move;
+    /* Silence is part of a wake-up, and of a standby that has begun. */
+    if (m->type == PLAN_WAKE || (m->type == PLAN_STANDBY && plan_item_live(item)))
+        return NULL;
     const char *const hosts[] = {m->from, m->to};
     for (size_t i = 0; i < ARRAY_SIZE(hosts); i++) {
         enum host_condition condition = progress_judge_host(c, hosts[i]);
@@ -74,7 +76,7 @@ static struct open_actions sort_open_actions(const struct progress_context *c, c
     for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
         if (item->move->step != step || plan_action_ended(plan_item_state(item)))
             continue;
-        if (find_absent_host(c, item->move) != NULL) {
+        if (find_absent_host(c, item) != NULL) {
             note_action(&open.stranded, item);
         } else if (plan_item_state(item) == ACTION(PERMITTED)) {
             note_action(&open.permitted, item);
@@ -107,12 +109,46 @@ static void describe_action(const struct plan *p, const struct plan_move *m, siz
 }
 
 static void describe_stranded(const struct progress_context *c, const struct plan *p,
-                              const struct plan_move *m, struct progress *ret)
+                              const struct plan_item *item, struct progress *ret)
 {
-    const char *host = find_absent_host(c, m);
-    progress_set_for_plan(ret, PROGRESS_HOST_AWAY, p, "%s waits for %s, which %s", m->vm, host,
+    const char *host = find_absent_host(c, item);
+    const char *subject = plan_move_is_power(item->move) ? "the standby" : item->move->vm;
+    progress_set_for_plan(ret, PROGRESS_HOST_AWAY, p, "%s waits for %s, which %s", subject, host,
                           reports_describe(progress_judge_host(c, host)));
     snprintf(ret->host, sizeof ret->host, "%s", host);
+}
+
+/* Returns the host of a wake-up for which the driver has found no host to send the command. */
+static const char *find_host_without_waker(const struct progress_context *c, const struct plan *p)
+{
+    const struct plan_runs *runs = driver_find_plan_runs(c->driver, p->body->id);
+    for (size_t i = 0; runs != NULL && i < p->body->n_moves; i++) {
+        const struct plan_move *m = &p->body->moves[i];
+        const struct run *run = runs->of_action[i];
+        if (m->type != PLAN_WAKE || run == NULL || run->blocked_since == 0)
+            continue;
+        if (!reports_are_recent(view_find(c->view, m->to), c->s))
+            return m->to;
+    }
+    return NULL;
+}
+
+/* For a plan that nothing else delays. */
+static void describe_next_action(const struct progress_context *c, const struct plan *p,
+                                 const struct plan_item *returned, struct progress *ret)
+{
+    const char *sleeper = find_host_without_waker(c, p);
+    if (sleeper != NULL) {
+        progress_set_for_plan(ret, PROGRESS_HOST_AWAY, p, "no running host can wake %s", sleeper);
+        snprintf(ret->host, sizeof ret->host, "%s", sleeper);
+        ret->remedy = "switch HOST on yourself, or start a host that can wake it";
+    } else if (returned != NULL) {
+        progress_set_for_plan(ret, PROGRESS_RETRY, p, "the action for %s is tried again: %s",
+                              returned->move->vm, or_empty(returned->report->message));
+    } else {
+        progress_set_for_plan(ret, PROGRESS_STARTING, p, "plan %s is starting its next action",
+                              p->body->id);
+    }
 }
 
 /* Returns PROGRESS_CODE_COUNT if nothing is in the way. */
@@ -146,18 +182,14 @@ static void describe_approved(const struct progress_context *c, const struct pla
     driver_find_obstacle(c->driver, c->s, c->view, c->state, p, &obstacle);
     enum progress_code code = get_obstacle_code(&obstacle);
     if (open.stranded != NULL && yields_to_absence(code))
-        describe_stranded(c, p, open.stranded->move, ret);
+        describe_stranded(c, p, open.stranded, ret);
     else if (open.permitted != NULL &&
              (code == PROGRESS_CODE_COUNT || code == PROGRESS_CONCURRENCY))
         describe_action(p, open.permitted->move, 0, ret);
     else if (code != PROGRESS_CODE_COUNT)
         progress_set_for_plan(ret, code, p, "%s", obstacle.why.msg);
-    else if (open.returned != NULL)
-        progress_set_for_plan(ret, PROGRESS_RETRY, p, "the action for %s is tried again: %s",
-                              open.returned->move->vm, or_empty(open.returned->report->message));
     else
-        progress_set_for_plan(ret, PROGRESS_STARTING, p, "plan %s is starting its next action",
-                              p->body->id);
+        describe_next_action(c, p, open.returned, ret);
 }
 
 void progress_of_plan(const struct progress_context *c, const struct plan *p, struct progress *ret)

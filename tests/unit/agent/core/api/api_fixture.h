@@ -166,6 +166,13 @@ const struct evaluator *planning_get_drain_policy_evaluator(const struct plannin
     return &evaluator;
 }
 
+struct arbiter planning_get_arbiter(const struct planning *d _unused_, const struct step *s,
+                                    const struct view *view, const struct state *state)
+{
+    return (struct arbiter){
+        .s = s, .view = view, .state = state, .drain_policy = ADMIN_DRAIN_POLICY};
+}
+
 const char *needs_get_stop_reason(const struct needs *d _unused_)
 {
     return NULL;

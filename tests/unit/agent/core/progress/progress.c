@@ -395,6 +395,40 @@ static void a_wake_up_succeeds_only_when_the_hypervisor_works(void **state _unus
     expect(&w, "kind=wake&name=hv4", "succeeded", "done", "hv4 is awake", NULL);
 }
 
+static void a_removal_waits_for_the_drain_and_the_revocation(void **state _unused_)
+{
+    WITH_PROGRESS(33);
+    expect(&w, "kind=removal&name=hv3", "failed", "not-ordered", "hv3", NULL);
+    order(&w, "maintenance", "hv3");
+    order(&w, "maintenance", "hv2");
+    expect(&w, "kind=removal&name=hv3", "waiting", "unconfirmed", "hv3", NULL);
+    world_run(&w, 3000);
+    expect(&w, "kind=removal&name=hv2", "blocked", "unmovable", "vm1", "hv2");
+    expect(&w, "kind=removal&name=hv3", "waiting", "member", "hv3", "skein host remove hv3");
+    expect(&w, "kind=removal&name=hv9", "succeeded", "done", "not a member", NULL);
+}
+
+static void a_preview_warns_of_a_freeze_and_of_the_end_of_maintenance(void **state _unused_)
+{
+    WITH_PROGRESS(34);
+    order(&w, "maintenance", "hv4");
+    say(&w, "olga", TRUST_OPERATOR, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 600));
+    world_run(&w, 3000);
+    const struct voter *leader = &w.voters[w.leader];
+    const struct step step = {.now = {.mono = w.now, .wall = wall(&w)}, .conf = &leader->conf};
+    const struct progress_context c =
+        leader_get_progress_context(leader->d, &step, leader->view, leader->st);
+    _cleanup_json_ json_t *warnings = json_array();
+    progress_add_preview_warnings(&c, "hv3", warnings); /* no VM has to leave it */
+    assert_int_equal(json_array_size(warnings), 0);
+    for (int host = 0; host < HOSTS; host++)
+        progress_add_preview_warnings(&c, host_names[host], warnings);
+    assert_int_equal(json_array_size(warnings), 2);
+    assert_string_equal(text_of(json_array_get(warnings, 0), "code"), "frozen");
+    assert_string_equal(text_of(json_array_get(warnings, 1), "remedy"),
+                        "before you power it off, run: skein host maintenance hv4");
+}
+
 static void a_rolling_update_calls_no_healthy_host_unreachable(void **state _unused_)
 {
     WITH_PROGRESS(32);
@@ -448,6 +482,8 @@ int main(void)
         cmocka_unit_test(a_wrong_query_is_refused),
         cmocka_unit_test(a_restore_succeeds_when_the_vms_are_back_or_held),
         cmocka_unit_test(a_wake_up_succeeds_only_when_the_hypervisor_works),
+        cmocka_unit_test(a_removal_waits_for_the_drain_and_the_revocation),
+        cmocka_unit_test(a_preview_warns_of_a_freeze_and_of_the_end_of_maintenance),
         cmocka_unit_test(a_rolling_update_calls_no_healthy_host_unreachable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
