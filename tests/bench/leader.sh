@@ -6,12 +6,13 @@ shopt -s inherit_errexit
 help() {
     cat <<'END'
 usage: tests/bench/leader.sh [--hosts N] [--vms N] [--drain N] [--lose N] [--no-tags] [--timeout SECONDS] [--keep]
-                             [--election-timeout MS] [--voter-nice N]
+                             [--election-timeout MS] [--voter-nice N] [--waiters N]
 
 Runs three real voters and --hosts (1000) scripted hosts with --vms (50000) dissimilar simulated VMs.
 Tags and protects all VMs. Then drains a host with --drain (50) of the VMs under one approval, and at the
 same time powers off hosts with --lose (2000) of them, 100 on each. Finally lists the VMs, places one and
 makes a backup. Each phase may take --timeout (900) seconds. --keep leaves the cluster up until Ctrl-C.
+With --waiters (0), that many commands wait for the drain, beginning 20 seconds before its approval.
 On a machine that cannot give each voter a core, give the voters priority with a negative --voter-nice,
 which needs root, or raise --election-timeout (500).
 Prints one JSON document, and exits with status 1 if the work did not finish or an election took place.
@@ -19,7 +20,7 @@ Set SKEIN_BUILD to choose the build, which must include the target bench_scripte
 END
 }
 
-hosts=1000 vms=50000 drain=50 lose=2000 tags=yes timeout=900 keep=no election_ms=500 voter_nice=0
+hosts=1000 vms=50000 drain=50 lose=2000 tags=yes timeout=900 keep=no election_ms=500 voter_nice=0 waiters=0
 while [ $# -gt 0 ]; do
     case $1 in
     --hosts) hosts=$2 && shift 2 ;;
@@ -29,6 +30,7 @@ while [ $# -gt 0 ]; do
     --no-tags) tags=no && shift ;;
     --election-timeout) election_ms=$2 && shift 2 ;;
     --voter-nice) voter_nice=$2 && shift 2 ;;
+    --waiters) waiters=$2 && shift 2 ;;
     --keep) keep=yes && shift ;;
     --timeout) timeout=$2 && shift 2 ;;
     -h | --help) help && exit 0 ;;
@@ -50,7 +52,8 @@ cluster=$work/leader$$
 export SKEIN_BUILD=${SKEIN_BUILD:-$repo/build} SKEIN_SIM=leader$$ SKEIN_SIM_ROOT=$work SKEIN_CONFIG=/dev/null
 sim() { "$repo/deploy/sim" "$@"; }
 scripted=""
-trap '[ -z "$scripted" ] || kill "$scripted" || true; sim down >/dev/null 2>&1; rm -rf "$work"' EXIT
+waiting=()
+trap '[ -z "$scripted" ] || kill "$scripted" || true; kill "${waiting[@]}" 2>/dev/null || true; sim down >/dev/null 2>&1; rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
 
 host_name() { printf 'hv%04d\n' "$1"; }
@@ -150,6 +153,11 @@ say "tagging the VMs"
 say "draining $drain VMs, and losing $lose"
 if ((drain > 0)); then
     await as operator drain --yes "$(host_name $((survivors + 1)))"
+    for ((i = 0; i < waiters; i++)); do
+        as viewer drain --follow --wait="$timeout" "$(host_name $((survivors + 1)))" >/dev/null 2>&1 &
+        waiting+=($!)
+    done
+    ((waiters == 0)) || sleep 20
     await shows 'PENDING_APPROVAL.*drain' plan list
     await as approver plan approve --yes "$(awk '{ print $1; exit }' "$work/output")" >/dev/null
 fi
@@ -170,6 +178,10 @@ last_snapshot=$(metric hv0001 skein_raft_snapshot_index)
 
 say "running other commands"
 failed=0
+for pid in "${waiting[@]}"; do
+    wait "$pid" || failed=$((failed + 1))
+done
+waiting=()
 as admin vm list >/dev/null || failed=$((failed + 1))
 as admin ha status >/dev/null || failed=$((failed + 1))
 as admin place --vcpus 2 --memory 4G >/dev/null || failed=$((failed + 1))
@@ -179,7 +191,7 @@ sample_voters
 unfinished=$((vms - $(running_on_survivors)))
 elections=$(($(metric hv0001 skein_raft_term) - first_term))
 jq -n --slurpfile turns "$work/turns" \
-    "{hosts: $hosts, vms: $vms, drained: $drain, lost: $lose, unfinished: $unfinished, failed_commands: $failed,
+    "{hosts: $hosts, vms: $vms, drained: $drain, lost: $lose, waiters: $waiters, unfinished: $unfinished, failed_commands: $failed,
       elections: $elections, election_timeout_ms: $election_ms,
       raft_snapshot: ($last_snapshot > $first_snapshot), restart_seconds: $restart_seconds,
       seconds: $seconds, longest_turn_ms: (\$turns | max * 1000 | round), voter_memory_mib: $(peak_memory_mib)}"
