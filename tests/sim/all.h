@@ -19,6 +19,7 @@
  *   all_effects.c    invariant T for the replicated state: a successful command has had its effect
  *   all_truth.c      invariant T for the machines
  *   all_findings.c   invariant T for the listings and the health
+ *   all_told.c       invariant T for the progress that users are told, with all_told_causes.c
  *   all_rest.c       invariant R: the printed remedies lead to rest and to health OK
  *   all_report.c     violations, coverage, and the overlaps of features
  *   all_run.c        one seed
@@ -65,6 +66,8 @@
     X(T_SELECTION, "T13", "a VM that high availability selects is protected") \
     X(T_IMMOVABLE, "T14", "no VM leaves its device or its local disk behind") \
     X(T_FALLBACK, "T15", "a drain stops no VM that could migrate, and none without a fallback") \
+    X(T_SUCCESS, "T16", "work whose progress says \"succeeded\" has had its effect") \
+    X(T_CAUSE, "T17", "work that waits for a minute names a true cause") \
     X(R_RESTRICTION, "R1", "the remedy for a user's restriction lifts it") \
     X(R_REST, "R2", "all plans and rolling updates end") \
     X(R_HEALTH, "R3", "the health becomes OK")
@@ -227,6 +230,9 @@ struct all_sim {
     int sleeping_voter; /* it has been in standby since the last quorum; -1: none */
     msec quorum_ms;
     msec leaderless_at, listed_at, frozen_since, ha_frozen_since, cancel_ms, wake_ms;
+
+    json_t *told;         /* owned, or NULL; what all_told.c remembers of each piece of work */
+    msec host_command_at; /* when a user last gave an order about hosts */
 
     uint64_t awaited; /* the token of the open request */
     unsigned status;  /* of its answer; 0: none */
@@ -404,6 +410,7 @@ void all_check_wake(struct sim *s, int waker, int host);
 void all_check_cancellations(struct sim *s);
 void all_check_listings(struct sim *s, msec elapsed); /* sends requests */
 void all_check_drains(struct sim *s);                 /* sends requests */
+void all_check_told(struct sim *s);
 void all_come_to_rest(struct sim *s);
 
 /* ---- all_report.c ---- */

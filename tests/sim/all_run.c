@@ -58,6 +58,7 @@ void all_free(struct all_sim *all)
         json_decref(all->hosts[i].known_hosts);
     gate_rules_free(all->gates);
     json_decref(all->rules);
+    json_decref(all->told);
     json_decref(all->answer);
     free(all->backup);
     free(all);
@@ -73,6 +74,7 @@ static void check_step(struct sim *s, struct later *l)
     all_check_progress(s);
     all_check_quorum(s);
     all_check_cancellations(s);
+    all_check_told(s);
     all_note_overlaps(s);
     l->again = ALL_STEP_MS;
 }

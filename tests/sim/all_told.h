@@ -1,0 +1,19 @@
+/* all_told.h - invariant T for the progress that users are told (agent/core/progress). */
+#ifndef SKEIN_TESTS_SIM_ALL_TOLD_H
+#define SKEIN_TESTS_SIM_ALL_TOLD_H
+
+#include "agent/core/progress/progress.h"
+#include "tests/sim/all.h"
+
+/* What a user waits for. */
+struct told_work {
+    const char *kind;
+    int host;                /* of a drain or a restore; otherwise -1 */
+    const struct plan *plan; /* the work itself, or the plan that its progress names; or NULL */
+};
+
+/* Returns true if the machines and the users' commands bear out the cause (all_told_causes.c). */
+bool all_is_true_cause(const struct sim *s, const struct told_work *work,
+                       const struct progress *progress);
+
+#endif

@@ -1,0 +1,267 @@
+/* all_told_causes.c - whether the cause that work names for its wait is true. */
+#include "agent/core/state/stopped_vms.h"
+#include "tests/sim/all_told.h"
+
+#define FAILURES_COUNT_MS (15 * ALL_MINUTE_MS)
+
+typedef bool cause_check(const struct sim *s, const struct told_work *work,
+                         const struct progress *progress);
+
+#define FOR_EACH_ITEM(item, p)                                                                     \
+    for (const struct plan_item *item = (p)->items; item < (p)->items + (p)->body->n_moves; item++)
+
+static bool has_unwell_end(const struct sim *s, const struct plan_move *m)
+{
+    return !all_is_well(s, sim_host_index(s, m->from)) || !all_is_well(s, sim_host_index(s, m->to));
+}
+
+/* ---- plans ---- */
+
+static bool is_at_work(const struct sim *s, const struct told_work *work,
+                       const struct progress *progress _unused_)
+{
+    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)
+        if (m->active && work->plan == NULL && (m->from == work->host || m->to == work->host))
+            return true;
+    if (work->plan == NULL)
+        return text_is(work->kind, "roll") && roll_count(state_roll(s->witness), ROLL_STAGE(WORKS));
+    FOR_EACH_ITEM (item, work->plan) {
+        const struct plan_move *m = item->move;
+        if (!plan_item_live(item))
+            continue;
+        if (m->type != PLAN_MIGRATE || s->migrations[sim_vm_index(s, m->uuid)].active)
+            return true;
+    }
+    return false;
+}
+
+static bool is_frozen(const struct sim *s, const struct told_work *work _unused_,
+                      const struct progress *progress _unused_)
+{
+    return all_is_frozen(s);
+}
+
+static bool is_delayed_by_rule(const struct sim *s, const struct told_work *work,
+                               const struct progress *progress _unused_)
+{
+    if (work->plan == NULL) {
+        const struct roll_terms *terms = state_roll_terms(s->witness);
+        return !window_open(terms->windows, terms->n_windows, all_wall(s));
+    }
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (all_gates_delay(s, work->plan, vm))
+            return true;
+    return false;
+}
+
+static unsigned count_results(const struct sim *s, Skein__ActionState state, msec period)
+{
+    unsigned n = 0;
+    FOR_EACH_PLAN (p, s->witness)
+        FOR_EACH_ITEM (item, p)
+            n += plan_item_state(item) == state &&
+                 all_wall(s) - (msec)item->report->ended_at_ms <= period;
+    return n;
+}
+
+static bool have_actions_failed(const struct sim *s, const struct told_work *work _unused_,
+                                const struct progress *progress _unused_)
+{
+    unsigned n_failed = count_results(s, ALL_ACTION(FAILED), FAILURES_COUNT_MS);
+    return n_failed + count_results(s, ALL_ACTION(NEEDS_OPERATOR), FAILURES_COUNT_MS) > 1;
+}
+
+static bool have_vms_moved(const struct sim *s, const struct told_work *work _unused_,
+                           const struct progress *progress _unused_)
+{
+    return count_results(s, ALL_ACTION(SUCCEEDED), 60 * ALL_MINUTE_MS) > 0;
+}
+
+static bool has_approved_drain_plan(const struct sim *s)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        if (text_is(p->body->class, "drain") && all_plan_is_open(p) && !plan_state_waits(p->state))
+            return true;
+    return false;
+}
+
+static bool shares_subject(const struct sim *s, const struct told_work *work,
+                           const struct progress *progress _unused_)
+{
+    if (work->plan == NULL) /* a drain waits for the plan of another drain */
+        return has_approved_drain_plan(s);
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
+        if (at.plan == work->plan || plan_action_ended(plan_item_state(at.item)))
+            continue;
+        FOR_EACH_ITEM (item, work->plan)
+            if (plan_move_same_subject(item->move, at.item->move))
+                return true;
+    }
+    return false;
+}
+
+static bool has_other_action(const struct sim *s, const struct told_work *work _unused_,
+                             const struct progress *progress _unused_)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);)
+        if (plan_item_live(at.item))
+            return true;
+    return false;
+}
+
+/* A fault of one of its hosts, or a failure, explains why an action does not get under way. */
+static bool has_troubled_action(const struct sim *s, const struct told_work *work,
+                                const struct progress *progress _unused_)
+{
+    FOR_EACH_ITEM (item, work->plan)
+        if (!plan_action_ended(plan_item_state(item)) &&
+            (has_unwell_end(s, item->move) || plan_item_returned(item)))
+            return true;
+    return false;
+}
+
+static bool lacks_approval(const struct sim *s _unused_, const struct told_work *work,
+                           const struct progress *progress _unused_)
+{
+    return plan_state_waits(work->plan->state);
+}
+
+static bool is_paused(const struct sim *s, const struct told_work *work,
+                      const struct progress *progress _unused_)
+{
+    if (work->plan == NULL)
+        return state_roll(s->witness)->state == ROLL_STATE(PAUSED);
+    return work->plan->state == ALL_PLAN(PAUSED);
+}
+
+/* ---- hosts and VMs ---- */
+
+static bool is_host_unwell(const struct sim *s, const struct told_work *work _unused_,
+                           const struct progress *progress)
+{
+    int host = sim_host_index(s, progress->host);
+    return host >= 0 && !all_is_well(s, host);
+}
+
+static bool can_return(const struct sim *s, int vm, int host)
+{
+    const Skein__HostAdmin *order = admin_host(state_admin(s->witness), s->hosts[host].name);
+    const struct all_work work = {vm, "restore", PRIORITY_REQUEST, NULL};
+    if (order == NULL ||
+        FIND_POINTER_BY_TEXT(order->departures, order->n_departures, uuid, s->uuids[vm]) == NULL)
+        return false;
+    if (s->all->has[WITH_API_2]) /* the policy "home" can refuse a return */
+        return false;
+    /* A VM that has moved within the hour may have the hold of a user's migration. */
+    FOR_EACH_PLAN (p, s->witness)
+        if (text_is(p->body->class, "user") &&
+            FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, s->uuids[vm]) != NULL)
+            return false;
+    return s->all->vms[vm].kind == KIND_SHARED_DISK && all_may_migrate(s, &work) &&
+           all_is_remote(s, host) == all_is_remote(s, ha_running_on(s, vm)) &&
+           all_can_take(s, &work, host);
+}
+
+static bool can_leave(const struct sim *s, int vm, int host)
+{
+    const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
+    return ha_running_on(s, vm) == host && all_can_move(s, vm) && all_may_migrate(s, &work) &&
+           all_has_destination(s, &work, host);
+}
+
+static bool can_no_vm_move(const struct sim *s, const struct told_work *work,
+                           const struct progress *progress)
+{
+    int host = sim_host_index(s, progress->host);
+    bool is_restore = text_is(work->kind, "restore");
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (is_restore ? can_return(s, vm, host) : can_leave(s, vm, host))
+            return false;
+    return is_restore || all_count_vms(s, host) > 0;
+}
+
+static bool has_vm_failed(const struct sim *s, const struct told_work *work _unused_,
+                          const struct progress *progress)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (s->all->vms[vm].n_failures > 0 &&
+            ha_running_on(s, vm) == sim_host_index(s, progress->host))
+            return true;
+    return false;
+}
+
+static bool is_stopped_vm_down(const struct sim *s, const struct told_work *work _unused_,
+                               const struct progress *progress _unused_)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (stopped_vms_find(s->witness, s->uuids[vm]) != NULL && ha_running_on(s, vm) < 0)
+            return true;
+    return false;
+}
+
+static bool is_drain_policy_off(const struct sim *s, const struct told_work *work _unused_,
+                                const struct progress *progress _unused_)
+{
+    const Skein__PolicyRecord *record = library_find(state_library(s->witness), ADMIN_DRAIN_POLICY);
+    return record != NULL && record->switched_to != NULL;
+}
+
+/* ---- the whole cluster ---- */
+
+static bool has_lagging_guest(const struct sim *s, const struct told_work *work,
+                              const struct progress *progress _unused_)
+{
+    bool should_run = text_is(work->kind, "start");
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        int host = ha_running_on(s, vm);
+        if (s->all->vms[vm].is_deleted)
+            continue;
+        if ((host >= 0) != should_run || (host >= 0 && !all_is_well(s, host)))
+            return true;
+    }
+    /* A start that has interrupted a shutdown waits for the guests that may still stop. */
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(s->witness);
+    return should_run && power != NULL && power->timeout_ms > 0;
+}
+
+/* Such a code quotes the product's own decision, which the checks P1 to P13 and R2 judge. */
+static bool is_decision(const struct sim *s _unused_, const struct told_work *work _unused_,
+                        const struct progress *progress _unused_)
+{
+    return true;
+}
+
+/* The other codes, such as "planning" and "starting", name no cause. */
+static cause_check *const checks[PROGRESS_CODE_COUNT] = {
+    [PROGRESS_RUNNING] = is_at_work,
+    [PROGRESS_FROZEN] = is_frozen,
+    [PROGRESS_WINDOW] = is_delayed_by_rule,
+    [PROGRESS_CANARY] = is_delayed_by_rule,
+    [PROGRESS_BREAKER] = have_actions_failed,
+    [PROGRESS_HOURLY_LIMIT] = have_vms_moved,
+    [PROGRESS_CLAIMED] = shares_subject,
+    [PROGRESS_CONCURRENCY] = has_other_action,
+    [PROGRESS_VALIDATION] = has_troubled_action,
+    [PROGRESS_SOURCE] = has_troubled_action,
+    [PROGRESS_RETRY] = has_troubled_action,
+    [PROGRESS_APPROVAL] = lacks_approval,
+    [PROGRESS_PAUSED] = is_paused,
+    [PROGRESS_HOST_AWAY] = is_host_unwell,
+    [PROGRESS_HOST_SILENT] = is_host_unwell,
+    [PROGRESS_BOOTING] = is_host_unwell,
+    [PROGRESS_UNCONFIRMED] = is_host_unwell,
+    [PROGRESS_VOTER_WAKING] = is_host_unwell,
+    [PROGRESS_UNMOVABLE] = can_no_vm_move,
+    [PROGRESS_BACK_OFF] = has_vm_failed,
+    [PROGRESS_START_FAILED] = is_stopped_vm_down,
+    [PROGRESS_PLANNING_FAILED] = is_drain_policy_off,
+    [PROGRESS_GUESTS] = has_lagging_guest,
+    [PROGRESS_NO_NEXT_HOST] = is_decision,
+    [PROGRESS_ROLL_STOPPED] = is_decision,
+};
+
+bool all_is_true_cause(const struct sim *s, const struct told_work *work,
+                       const struct progress *progress)
+{
+    return checks[progress->code] != NULL && checks[progress->code](s, work, progress);
+}
