@@ -152,12 +152,12 @@ static void check_restore(struct judgement *j, int host, const Skein__HostAdmin 
     msec since = json_integer_at_path(owed, "since");
     if (s->all->host_command_at >= since) /* such as skein restore --no-return */
         return;
-    /* A result can be committed late. */
-    since = MIN(since, s->all->hosts[host].well_at) - 10 * ALL_MINUTE_MS;
-    JSON_EACH (vm, json_at(owed, "returns"))
-        all_require(s, T_SUCCESS, has_run_since(s, (int)json_integer_value(vm), host, since),
-                    "%s, but %s has not returned", progress.message,
-                    s->vm_names[json_integer_value(vm)]);
+    since = MIN(since, s->all->hosts[host].well_at) - ALL_NOTICED_MS; /* a result can be late */
+    JSON_EACH (item, json_at(owed, "returns")) {
+        int vm = (int)json_integer_value(item);
+        all_require(s, T_SUCCESS, has_run_since(s, vm, host, since) || s->all->vms[vm].is_deleted,
+                    "%s, but %s has not returned", progress.message, s->vm_names[vm]);
+    }
     JSON_EACH (item, json_at(owed, "starts")) {
         int vm = (int)json_integer_value(item);
         bool has_started = has_run_since(s, vm, -1, s->now - ALL_NOTICED_MS);

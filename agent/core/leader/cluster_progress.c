@@ -17,11 +17,24 @@ static void get_noted_progress(const struct leader *d, const Skein__ClusterPower
 
 /* ---- shutdown ---- */
 
+static void describe_unconfirmed_host(const struct progress_context *c, const char *host,
+                                      const char *reason, struct progress *ret)
+{
+    enum progress_code code = PROGRESS_UNCONFIRMED;
+    if (progress_check_host(c, host, ret))
+        code = ret->code;
+    progress_set(ret, code, host, "%s has not confirmed that its VMs have stopped (%s)", host,
+                 reason);
+    if (code == PROGRESS_HOST_SILENT)
+        ret->remedy = "leave the storage on, and start the agent on HOST; if the host is off, run: "
+                      "skein ha confirm HOST";
+}
+
 void leader_note_shutdown_progress(struct leader *d, const struct progress_context *c,
                                    const json_t *unconfirmed)
 {
     struct progress *ret = &d->cluster_power.progress;
-    struct progress_names vms = {0}, hosts = {0};
+    struct progress_names vms = {0};
     Skein__VmRecord *const *records;
     for (size_t i = 0, n = ha_vms(state_ha(c->state), &records); i < n; i++)
         if (records[i]->n_holders > 0 && json_object_get(unconfirmed, records[i]->host) != NULL &&
@@ -32,23 +45,13 @@ void leader_note_shutdown_progress(struct leader *d, const struct progress_conte
                      vms.text);
         return;
     }
+    progress_set(ret, PROGRESS_STARTING, NULL, "all VMs have stopped");
     JSON_EACH_MEMBER (host, reason, unconfirmed) {
-        progress_add_name(&hosts, host);
-        if (!progress_check_host(c, host, ret) || ret->code != PROGRESS_HOST_SILENT)
-            continue;
-        progress_set(ret, PROGRESS_HOST_SILENT, host,
-                     "%s has not confirmed that its VMs have stopped (%s)", host,
-                     json_string_value(reason));
-        ret->remedy = "leave the storage on, and start the agent on HOST; if the host is off, run: "
-                      "skein ha confirm HOST";
-        return;
+        struct progress of_host;
+        describe_unconfirmed_host(c, host, json_string_value(reason), &of_host);
+        if (ret->code == PROGRESS_STARTING || progress_precedes(&of_host, ret))
+            *ret = of_host;
     }
-    if (hosts.n > 0)
-        progress_set(ret, PROGRESS_UNCONFIRMED, NULL,
-                     "hosts that have not confirmed that their VMs have stopped (%zu): %s", hosts.n,
-                     hosts.text);
-    else
-        progress_set(ret, PROGRESS_STARTING, NULL, "all VMs have stopped");
 }
 
 static void describe_shutdown_end(const struct leader *d, const struct progress_context *c,

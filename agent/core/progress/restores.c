@@ -16,17 +16,59 @@ static const struct plan *find_plan(const struct state *state, enum work_kind ki
     return NULL;
 }
 
-/* A VM that was still leaving when the host was restored returns after that migration. */
-static const struct plan *find_plan_moving_departure(const struct state *state,
+/* A VM that was still leaving when the host was restored returns after that migration. The reports
+ * can show a VM on its source for a moment after that. */
+static const struct plan *find_plan_moving_departure(const struct progress_context *c,
                                                      const Skein__HostAdmin *order)
 {
-    for (struct running_cursor at = {0}; state_next_running_item(state, &at);) {
+    for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);) {
         const char *uuid = at.item->move->uuid;
-        if (plan_item_live(at.item) &&
+        bool is_moving = plan_item_live(at.item) || term_has_just_migrated(c->s, at.item);
+        if (is_moving &&
             FIND_POINTER_BY_TEXT(order->departures, order->n_departures, uuid, uuid) != NULL)
             return at.plan;
     }
     return NULL;
+}
+
+/* Returns the VM's host, or NULL if the VM no longer exists. */
+static const char *find_place(const struct progress_context *c, const char *uuid)
+{
+    const Skein__VmRecord *record = ha_vm(state_ha(c->state), uuid);
+    const struct view_host *host = NULL;
+    if (view_vm(c->view, uuid, &host) != NULL)
+        return host->name;
+    return record != NULL ? record->host : NULL;
+}
+
+/* A user or a restart can bring a VM back without a plan that ends its departure. */
+static bool has_returned(const struct progress_context *c, const Skein__HostAdmin *order,
+                         const char *uuid, const char *place)
+{
+    const struct view_host *host = view_find(c->view, order->host);
+    const Skein__VmRecord *record = ha_vm(state_ha(c->state), uuid);
+    msec since = reports_since_wall(c->s, (msec)order->since_ms);
+    if (!text_is(place, order->host))
+        return false;
+    /* Only the inventory tells a shut-off VM from a leftover definition. */
+    if (record != NULL && text_is(record->host, order->host))
+        return reports_has_vm(host, c->s, uuid, since) == TRI_YES;
+    return reports_has_active_vm(host, c->s, uuid, since) == TRI_YES;
+}
+
+/* For a host whose remaining departures are held, deleted or back. */
+static void describe_completion(const struct progress_context *c, const char *host,
+                                const struct progress_names *held, struct progress *ret)
+{
+    struct err unready;
+    /* Until the hosts have reported, a VM can look deleted or back. */
+    if (term_check_can_plan(c->term, c->s, c->view, c->state, &unready) < 0)
+        progress_set(ret, PROGRESS_PLANNING, host, "%s", unready.msg);
+    else if (held->n > 0)
+        progress_set(ret, PROGRESS_HELD, host, "%s %s to %s now, because of a hold", held->text,
+                     held->n == 1 ? "does not return" : "do not return", host);
+    else
+        progress_set(ret, PROGRESS_DONE, host, "%s is in service", host);
 }
 
 static void describe_returns(const struct progress_context *c, const char *host,
@@ -43,7 +85,7 @@ static void describe_returns(const struct progress_context *c, const char *host,
         return;
     }
 
-    p = find_plan_moving_departure(c->state, order);
+    p = find_plan_moving_departure(c, order);
     if (p != NULL) {
         progress_of_plan(c, p, ret);
         return;
@@ -51,17 +93,25 @@ static void describe_returns(const struct progress_context *c, const char *host,
 
     const json_t *attempt = needs_find_failed_return(c->needs, order);
     struct progress_names away = {0}, held = {0};
+    const char *source = NULL; /* a current one, if there is one */
     for (size_t i = 0; i < order->n_departures; i++) {
         const Skein__Departure *vm = order->departures[i];
-        bool is_held = json_object_get(json_at(attempt, "held"), vm->uuid) != NULL;
-        progress_add_name(is_held ? &held : &away, vm->vm);
+        const char *place = find_place(c, vm->uuid);
+        if (place == NULL || has_returned(c, order, vm->uuid, place))
+            continue;
+        if (json_object_get(json_at(attempt, "held"), vm->uuid) != NULL) {
+            progress_add_name(&held, vm->vm);
+            continue;
+        }
+        progress_add_name(&away, vm->vm);
+        if (source == NULL || progress_judge_host(c, place) == CONDITION_CURRENT)
+            source = place;
     }
     if (away.n == 0) {
-        progress_set(ret, PROGRESS_HELD, host, "%s %s to %s now, because of a hold", held.text,
-                     held.n == 1 ? "does not return" : "do not return", host);
+        describe_completion(c, host, &held, ret);
         return;
     }
-    if (progress_check_host(c, host, ret))
+    if (progress_check_host(c, host, ret) || progress_check_host(c, source, ret))
         return;
     if (!json_path_is_true(attempt, "is_refusal")) {
         progress_set(ret, PROGRESS_PLANNING, host, "the return of %s to %s is being planned%s%s",

@@ -173,6 +173,13 @@ struct arbiter planning_get_arbiter(const struct planning *d _unused_, const str
         .s = s, .view = view, .state = state, .drain_policy = ADMIN_DRAIN_POLICY};
 }
 
+int term_check_can_plan(const struct term *term _unused_, const struct step *s _unused_,
+                        const struct view *view _unused_, const struct state *state _unused_,
+                        struct err *err _unused_)
+{
+    return 0;
+}
+
 const char *needs_get_stop_reason(const struct needs *d _unused_)
 {
     return NULL;

@@ -382,6 +382,10 @@ static void a_restore_succeeds_when_the_vms_are_back_or_held(void **state _unuse
                   "seconds", 600));
     world_run(&w, 15000);
     expect(&w, RESTORE, "succeeded", "held", "vm4", "skein vm release");
+
+    w.vm_at[4] = 0; /* with virsh */
+    world_run(&w, 2000);
+    expect(&w, RESTORE, "succeeded", "done", "hv1 is in service", NULL);
 }
 
 static void a_wake_up_succeeds_only_when_the_hypervisor_works(void **state _unused_)
