@@ -1,23 +1,24 @@
 /* skein drain: a signed order to empty hosts, what stands in its way, and how far it is. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_schedule.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/site_drain.h"
+#include "agent/ctl/plan/plan_series.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
-#include "proto/base/clock.h"
 #include "proto/base/failure_domain.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define DEADLINE_MAX_S (30 * 86400)
 #define CONCURRENCY_MAX 1000
+#define FIRST_PLAN_MS 45000 /* how long a drain without --wait waits for its first plan */
 
 struct drain_args {
     struct sign_args sign;
@@ -95,59 +96,103 @@ static json_t *command_of(const struct drain_args *a, const struct drain_hosts *
     return o;
 }
 
-/* Waits for the offline migrations, and reads the hosts' records again. */
-static int follow_shut_off(const struct cli *cli, const struct drain_hosts *hosts,
-                           const json_t *shut_off, msec limit, FILE *to, json_t *records,
-                           struct err *err)
+/* Returns the hosts' records in /v1/maintenance as a new list, or NULL. */
+static json_t *fetch_records(const struct cli *cli, const struct drain_hosts *hosts, bool waits)
 {
-    int rc = shut_off_wait(cli, shut_off, limit, to, err);
-    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/maintenance");
-    if (doc == NULL)
-        return rc;
-    json_array_clear(records);
-    JSON_EACH (item, json_object_get(doc, "hosts"))
-        if (drain_names(hosts, text_at(item, "host")))
-            json_array_append(records, item);
-    return rc;
+    _cleanup_json_ json_t *doc = NULL;
+    /* A drained leader hands over at about this time. */
+    const struct wait_loop loop = {.outage = waits ? WAIT_OUTAGE_MS : 1};
+    wait_call(loop, cli, "/v1/maintenance", NULL, &doc, &(struct err){0});
+    json_t *records = doc != NULL ? json_array() : NULL;
+    JSON_EACH (record, json_object_get(doc, "hosts"))
+        if (drain_names(hosts, text_at(record, "host")))
+            json_array_append(records, record);
+    return records;
 }
 
-/* shut_off: the VMs whose offline migration was requested; NULL: they are to stay. */
-static int follow(const struct cli *cli, const struct drain_args *a,
-                  const struct drain_hosts *hosts, struct self_approval *approval,
-                  const json_t *shut_off, struct err *err)
+/* Lists the shut-off VMs that stay, unless the preview has listed them. */
+static void print_shut_off(FILE *to, const json_t *records, const json_t *preview)
 {
-    _cleanup_json_ json_t *records = NULL, *plans = NULL;
-    FILE *to = cli->format == CLI_JSON ? stderr : stdout;
-    msec began = clock_mono(), limit = wait_limit_ms(&a->wait);
-    int rc = drain_follow(cli, hosts, approval, a->wait.given ? DRAIN_DONE : DRAIN_PLANNED, limit,
-                          to, &records, &plans, err);
-    if (a->wait.given)
-        drain_print_report(cli, plans, to);
-    if (rc == 0 && a->wait.given && shut_off != NULL) {
-        limit = limit > 0 ? MAX(limit - (clock_mono() - began), 1) : 0;
-        rc = follow_shut_off(cli, hosts, shut_off, limit, to, records, err);
-    } else if (a->wait.given && shut_off == NULL) {
-        _cleanup_json_ json_t *staying = shut_off_of_records(records);
-        shut_off_print(to, staying);
+    _cleanup_json_ json_t *all = shut_off_of_records(records), *unlisted = json_array();
+    JSON_EACH (vm, all)
+        if (json_find_object_by_string(json_at(preview, "shut_off"), "uuid", text_of(vm, "uuid")) ==
+            NULL)
+            json_array_append(unlisted, vm);
+    shut_off_print(to, unlisted);
+}
+
+static void print_success(const struct progress_watch *watch, const json_t *records,
+                          const char *names)
+{
+    _cleanup_json_ json_t *shown = text_sanitize_json_copy(records);
+    if (progress_has_code(watch->progress, "assumed")) {
+        _cleanup_(freep) char *line = progress_describe(watch->progress);
+        fprintf(watch->to, "%s\n", line);
     }
-    if (rc == 0 && a->wait.given) {
-        JSON_EACH (record, records)
-            JSON_EACH (vm, json_at(record, "vms"))
-                fprintf(to, "%s was skipped, and stays on %s\n", text_of(vm, "vm"),
+    JSON_EACH (record, shown)
+        JSON_EACH (vm, json_at(record, "vms"))
+            if (progress_has_code(watch->progress, "skipped"))
+                fprintf(watch->to, "%s was skipped, and stays on %s\n", text_of(vm, "vm"),
                         text_of(record, "host"));
-        fprintf(to, "drained\n");
-    }
+    fprintf(watch->to, "%s %s drained\n", names, watch->n_hosts == 1 ? "is" : "are");
+}
+
+/* Returns the hosts as the operands of a command. The caller frees the text. */
+static char *join_hosts(const struct progress_watch *watch)
+{
+    struct buf names = {0};
+    for (size_t i = 0; i < watch->n_hosts; i++)
+        buf_addf(&names, "%s%s", i > 0 ? " " : "", SHELL("%s", watch->hosts[i]));
+    return buf_take(&names);
+}
+
+static bool has_first_result(const json_t *progress)
+{
+    return !progress_has_code(progress, "planning") && !progress_has_code(progress, "unconfirmed");
+}
+
+/* preview is NULL for a drain that this command has not started. */
+static int follow(const struct drain_args *a, struct progress_watch *watch,
+                  struct self_approval *approval, const json_t *preview, struct err *err)
+{
+    const struct cli *cli = watch->cli;
+    const struct drain_hosts hosts = {(const char **)watch->hosts, watch->n_hosts};
+    _cleanup_(plan_series_done) struct plan_series series = {.approval = approval, .side = "from"};
+    _cleanup_(freep) char *names = join_hosts(watch);
+    _cleanup_(freep) char *continuation =
+        xasprintf("the drain continues; try: skein drain --follow %s", names);
+    struct wait_loop loop = {.limit = a->wait.given ? wait_limit_ms(&a->wait) : FIRST_PLAN_MS,
+                             .continuation = continuation};
+    msec deadline = wait_deadline(loop.limit);
+    watch->gives_up = true;
+    watch->is_enough = a->wait.given ? NULL : has_first_result;
+    int rc = plan_series_wait(&series, watch, loop, err);
+    /* Without --wait, the signed order is the result. */
+    if (rc == -ERR_TIMEOUT && !a->wait.given)
+        rc = 0;
+    if (a->wait.given)
+        drain_print_report(cli, series.ids, watch->to);
+    if (rc == 0 && a->wait.given && a->include_shut_off)
+        rc = shut_off_wait(cli, json_at(preview, "shut_off"), wait_time_left(deadline), watch->to,
+                           err);
+
+    _cleanup_json_ json_t *records = fetch_records(cli, &hosts, rc == 0);
+    if (a->wait.given && !a->include_shut_off)
+        print_shut_off(watch->to, records, preview);
+    progress_watch_warn(watch);
+    if (rc == 0 && a->wait.given)
+        print_success(watch, records, names);
     if (cli->format == CLI_JSON && records != NULL)
         cli_print_json(records);
     return rc;
 }
 
 static int start(const struct cli *cli, struct drain_args *a, const struct drain_hosts *hosts,
-                 const json_t *preview, struct err *err)
+                 struct progress_watch *watch, const json_t *preview, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *answer = NULL;
-    FILE *to = cli->format == CLI_JSON ? stderr : stdout;
+    FILE *to = watch->to;
     json_t *shut_off = a->include_shut_off ? json_object_get(preview, "shut_off") : NULL;
     int rc = sign_open(cli, &a->sign, &signer, err);
     if (rc < 0)
@@ -155,6 +200,7 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
     struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
     bool ask = approval.enabled && approval.ask;
     drain_print_preview(to, preview, ask, cli->format == CLI_WIDE);
+    progress_watch_print_warnings(watch, json_at(preview, "warnings"));
     _cleanup_json_ json_t *printed = text_sanitize_json_copy(preview);
     if (!ask)
         json_object_del(printed, "moves");
@@ -176,7 +222,7 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
     self_approval_hint(&approval);
     a->wait.given = a->wait.given || approval.enabled;
     shut_off_request(&approval, hosts, shut_off, to);
-    return follow(cli, a, hosts, &approval, shut_off, err);
+    return follow(a, watch, &approval, preview, err);
 }
 
 static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
@@ -185,8 +231,14 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
     struct drain_hosts hosts = {0};
     int rc = find_hosts(cli, a, &doc, &hosts, err);
     _cleanup_(freep) const char **names _unused_ = hosts.names;
+    _cleanup_(progress_watch_done) struct progress_watch watch = {
+        .cli = cli,
+        .kind = "drain",
+        .hosts = hosts.names,
+        .n_hosts = hosts.n,
+        .to = cli->format == CLI_JSON ? stderr : stdout};
     if (rc == 0 && a->follow)
-        return follow(cli, a, &hosts, NULL, NULL, err);
+        return follow(a, &watch, NULL, NULL, err);
     if (rc < 0 || (rc = drain_fallbacks_find(cli, &hosts, &a->fallbacks, err)) < 0 ||
         (rc = drain_preview(cli, &hosts, (unsigned)a->n_concurrency, &a->fallbacks,
                             a->include_shut_off, &preview, err)) < 0)
@@ -198,12 +250,13 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         fprintf(stderr, "note: the drain would start at %s; the preview is for now\n",
                 text_of(a->schedule, "start_at"));
     if (!a->dry_run)
-        return start(cli, a, &hosts, preview, err);
+        return start(cli, a, &hosts, &watch, preview, err);
     if (cli->format == CLI_JSON)
         cli_print_json(preview);
     else
         drain_print_preview(stdout, preview, true, cli->format == CLI_WIDE);
-    drain_warn_of_offline_hosts(cli, &hosts);
+    progress_watch_print_warnings(&watch, json_at(preview, "warnings"));
+    progress_watch_warn(&watch);
     return 0;
 }
 
@@ -238,6 +291,12 @@ static int drain_list(const struct cli *cli, struct err *err)
     }
     text_tidy_json(&doc);
     table_print_all(stdout, list_columns, ARRAY_SIZE(list_columns), json_at(doc, "hosts"), false);
+    JSON_EACH (record, json_at(doc, "hosts")) {
+        if (text_at(record, "progress.state") == NULL)
+            continue; /* a cordoned host, or an older leader */
+        _cleanup_(freep) char *line = progress_describe(json_at(record, "progress"));
+        printf("%s: %s\n", text_of(record, "host"), line);
+    }
     _cleanup_json_ json_t *shut_off = shut_off_of_records(json_object_get(doc, "hosts"));
     shut_off_print(stdout, shut_off);
     drain_schedule_print_all(cli);

@@ -2,9 +2,8 @@
  * drains.) */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/common/subject.h"
-#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/restore_follow.h"
@@ -52,7 +51,6 @@ static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_sh
 {
     const struct drain_hosts hosts = {(const char **)cli->operands, (size_t)cli->n_operands};
     _cleanup_json_ json_t *doc = NULL;
-    drain_warn_of_offline_hosts(cli, &hosts);
     int rc = cli_call(cli, "/v1/vms", NULL, &doc, err);
     if (rc < 0)
         return allow_active ? 0 : rc;
@@ -124,7 +122,9 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     bool follows = approval.enabled || wait->given;
     _cleanup_json_ json_t *plans = follows ? NULL : restore_wait_for_move_back_plans(cli, &hosts);
     json_object_set(answer, "plans", plans);
-    say_done(cli, &orders[3], answer);
+    bool prints_last = follows && cli->format == CLI_JSON; /* with the final progress */
+    if (!prints_last)
+        say_done(cli, &orders[3], answer);
     if (was_drained && !approval.enabled && cli->format != CLI_JSON) {
         puts("drained VMs migrate back after you approve their plan (see skein plan list); VMs "
              "that the drain shut down are not started");
@@ -134,47 +134,29 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     }
     fflush(stdout);
     self_approval_hint(&approval);
-    return follows ? restore_follow(&approval, &hosts, wait, err) : 0;
+    int rc = follows ? restore_follow(&approval, &hosts, wait, answer, err) : 0;
+    if (prints_last)
+        say_done(cli, &orders[3], answer);
+    return rc;
 }
 
-/* Returns true if one of at most two voters is among the hosts, so that the quorum needs it. */
-static bool holds_needed_vote(const struct cli *cli, const json_t *status)
+static bool has_handed_over(const json_t *progress)
 {
-    const json_t *voters = json_at(status, "voters");
-    JSON_EACH (voter, voters)
-        if (json_array_size(voters) <= 2 &&
-            texts_contain_n(cli->operands, cli->n_operands, text_of(voter, "host")))
-            return true;
-    return false;
-}
-
-static bool has_handed_over(const json_t *status, const void *cli)
-{
-    return text_at(status, "planner.host") != NULL && !holds_needed_vote(cli, status);
+    return !progress_has_code(progress, "handover");
 }
 
 /* Users power a host off as soon as skein host maintenance returns. */
-static void wait_for_vote_handover(const struct cli *cli)
+static void wait_for_vote_handover(struct progress_watch *watch)
 {
-    _cleanup_json_ json_t *before = fetch_optional(cli, "/v1/status");
-    if (!holds_needed_vote(cli, before))
-        return;
-    _cleanup_json_ json_t *hosts = fetch_optional(cli, "/v1/hosts");
-    bool has_successor = false;
-    JSON_EACH (host, json_at(hosts, "hosts"))
-        if (json_path_equals(host, "state", "up") &&
-            !texts_contain_n(cli->operands, cli->n_operands, text_of(host, "name")))
-            has_successor = true;
-    if (has_successor) {
-        const struct wait_loop loop = {.limit = HANDOVER_MS};
-        struct err ignored;
-        fputs("Waiting for another host to take over as the voter...\n", stderr);
-        if (wait_for_response(loop, cli, "/v1/status", has_handed_over, cli, NULL, &ignored) == 0)
-            return;
-    }
-    fputs("warning: no other host has taken over as the voter, so the cluster has no leader while "
-          "this host is off; VMs keep running\n",
-          stderr);
+    struct err ignored;
+    watch->kind = "maintenance";
+    watch->is_enough = has_handed_over;
+    progress_watch_wait(watch, (struct wait_loop){.limit = HANDOVER_MS}, &ignored);
+    if (!has_handed_over(watch->progress))
+        fputs("warning: no other host has taken over as the voter, so the cluster has no leader "
+              "while this host is off; VMs keep running\n",
+              stderr);
+    progress_watch_warn(watch);
 }
 
 struct order_args {
@@ -197,6 +179,14 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
     if (a->no_return && command != NULL)
         json_object_set_new(command, "no_return", json_true());
     _cleanup_json_ json_t *shut_off = NULL;
+    _cleanup_(progress_watch_done) struct progress_watch watch = {
+        .cli = cli,
+        .kind = "drain",
+        .hosts = (const char *const *)cli->operands,
+        .n_hosts = (size_t)cli->n_operands,
+        .to = stderr};
+    if (maintenance)
+        progress_watch_warn(&watch);
     if ((a->dry_run && subject_check_hosts(cli, json_object_get(command, "hosts"), err) < 0) ||
         (maintenance && check_empty(cli, a->force || a->dry_run, &shut_off, err) < 0))
         return cli_failed(err);
@@ -210,7 +200,7 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
     if (host_order_sign(cli, &a->sign, TAKE_PTR(command), &answer, err) < 0)
         return cli_failed(err);
     if (maintenance)
-        wait_for_vote_handover(cli);
+        wait_for_vote_handover(&watch);
     if (shut_off != NULL)
         json_object_set(answer, "shut_off", shut_off);
     say_done(cli, order, answer);

@@ -5,12 +5,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/common/run.h"
-#include "planner/core/constraints/fit.h"
 #include "proto/base/fd.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -72,54 +71,82 @@ static bool nobody_approves(const struct cli *cli, const char *policy)
     return rc == 0;
 }
 
-/* How long to wait for the next move. record: this host's in /v1/maintenance. */
-static msec patience(const json_t *record)
+/* Returns how long a shutdown waits in this state for the next migration. */
+static msec get_tolerance(const json_t *progress)
 {
-    const json_t *blocked = json_object_get(record, "blocked");
-    if (json_find_object_by_string(blocked, "code", fit_code_name(FIT_BACK_OFF)) != NULL)
-        return INT64_MAX; /* its move has failed, and will be tried again */
-    if (json_find_object_by_string(blocked, "code", fit_code_name(FIT_BACKUP)) != NULL)
-        return INT64_MAX; /* wait for the backup until the timeout */
-    size_t vms = json_array_size(json_object_get(record, "vms"));
-    return json_array_size(blocked) >= vms ? BLOCKED_MS : IDLE_MS;
+    if (progress_has_state(progress, "running"))
+        return INT64_MAX;
+    /* These end by themselves, so only the timeout applies. */
+    if (progress_has_code(progress, "back-off") || progress_has_code(progress, "backup"))
+        return INT64_MAX;
+    if (progress_has_code(progress, "unmovable") || progress_has_code(progress, "skipped"))
+        return BLOCKED_MS;
+    return IDLE_MS;
+}
+
+struct vacation {
+    struct progress_watch watch;
+    size_t left;               /* VMs on the host */
+    msec shrank_at, active_at; /* since the wait began */
+};
+
+static int count_vms(struct vacation *v, msec now, struct err *err)
+{
+    _cleanup_json_ json_t *record = NULL;
+    if (find(v->watch.cli, "/v1/maintenance", "host", v->watch.hosts[0], &record, err) < 0)
+        return -(int)err->code;
+    size_t left =
+        json_array_size(json_at(record, "vms")) + (size_t)MAX(number_at(record, "unlisted"), 0);
+    if (left == v->left)
+        return 0;
+    printf("%s: %zu VMs left\n", v->watch.hosts[0], left);
+    fflush(stdout);
+    v->left = left;
+    v->shrank_at = v->active_at = now;
+    return 0;
+}
+
+static int watch_drain(struct wait_loop *loop, struct err *err)
+{
+    struct vacation *v = loop->arg;
+    const char *host = v->watch.hosts[0];
+    msec now = loop->elapsed;
+    if (progress_watch_fetch(&v->watch, loop, err) < 0)
+        return -(int)err->code;
+    const json_t *progress = v->watch.progress;
+    /* The agent passes the request on to the leader, which takes a moment. */
+    if (progress_has_code(progress, "not-ordered"))
+        return err_set(
+            err, ERR_UNAVAILABLE,
+            "the leader did not start to drain %s; check that all voters have been upgraded", host);
+    bool is_empty =
+        progress_has_state(progress, "succeeded") && !progress_has_code(progress, "skipped");
+    if (count_vms(v, now, err) < 0 && !is_empty)
+        return -(int)err->code;
+    if (is_empty)
+        return WAIT_DONE;
+    if (progress_is_held_up(progress) && text_at(progress, "remedy") != NULL)
+        progress_watch_print(&v->watch);
+
+    msec tolerance = get_tolerance(progress);
+    if (tolerance == INT64_MAX)
+        v->active_at = now;
+    wait_pending(err, "%zu VMs remain on %s: %s", v->left, host, text_of(progress, "message"));
+    if (now - v->active_at >= tolerance)
+        return progress_has_code(progress, "voter-waking") ? WAIT_DONE : WAIT_FAILED;
+    bool has_stalled = now - v->shrank_at >= STALLED_MS && !progress_has_state(progress, "running");
+    return has_stalled && loop->limit == 0 ? WAIT_FAILED : WAIT_PENDING;
 }
 
 static int follow(const struct cli *cli, const char *host, msec limit, struct err *err)
 {
-    size_t said = SIZE_MAX;
-    for (msec began = args_now(), moved = began, shrank = began, heard = began;; sleep(1)) {
-        _cleanup_json_ json_t *record = NULL;
-        int rc = find(cli, "/v1/maintenance", "host", host, &record, err);
-        size_t left = json_array_size(json_object_get(record, "vms")) +
-                      (size_t)MAX(number_at(record, "unlisted"), 0);
-        msec now = args_now();
-        if (record == NULL || json_path_equals(record, "state", "cordoned")) {
-            if (now - heard < SILENT_MS)
-                continue;
-            return rc < 0 ? rc
-                          : err_set(err, ERR_UNAVAILABLE,
-                                    "the leader did not start to drain %s; check that all voters "
-                                    "have been upgraded",
-                                    host);
-        }
-        heard = now;
-        if (left != said) {
-            printf("%s: %zu VMs left\n", host, left);
-            shrank = now;
-        }
-        fflush(stdout);
-        if (left != said || number_at(record, "moving") > 0 || patience(record) == INT64_MAX)
-            moved = now;
-        said = left;
-        if (left == 0 && number_at(record, "moving") == 0)
-            return 0;
-        const json_t *first = json_array_get(json_object_get(record, "blocked"), 0);
-        bool has_stalled = now - shrank >= STALLED_MS && number_at(record, "moving") <= 0;
-        if ((limit > 0 ? now - began >= limit : has_stalled) || now - moved >= patience(record))
-            return err_set(
-                err, ERR_TIMEOUT, "%zu VMs remain on %s: %s", left, host,
-                text_or(first, "message", text_or(record, "outcome", "the timeout expired")));
-    }
+    struct vacation v = {
+        .watch = {.cli = cli, .kind = "drain", .hosts = &host, .n_hosts = 1, .to = stdout},
+        .left = SIZE_MAX};
+    int rc = wait_run(&(struct wait_loop){.arg = &v, .limit = limit, .outage = SILENT_MS},
+                      watch_drain, err);
+    progress_watch_done(&v.watch);
+    return rc;
 }
 
 /* The host's own summary can be older than the start of a migration to it. */
@@ -167,17 +194,21 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
     return follow(cli, host, limit, err);
 }
 
+static int look_for_agent(struct wait_loop *loop, struct err *err)
+{
+    return tell_agent(loop->arg, 0, err) == 0 ? WAIT_PENDING : WAIT_DONE;
+}
+
 /* libvirt-guests stops the remaining VMs next, and a running agent would report them as shut down
  * by a user. Without that report they count as interrupted, so protected VMs restart. Ordering the
  * agent's unit after libvirt-guests would do the same, but would delay the agent at every boot. */
 static void stop_agent_before_guests(const struct cli *cli)
 {
     struct err ignored;
-    msec deadline = args_now() + AGENT_STOP_MS;
-    if (tell_agent(cli, SIGTERM, &ignored) < 0)
-        return;
-    while (tell_agent(cli, 0, &ignored) == 0 && args_now() < deadline)
-        usleep(100000);
+    struct wait_loop loop = {
+        .arg = (void *)(uintptr_t)cli, .limit = AGENT_STOP_MS, .interval = WAIT_SHORT_INTERVAL_MS};
+    if (tell_agent(cli, SIGTERM, &ignored) == 0)
+        wait_run(&loop, look_for_agent, &ignored);
 }
 
 struct vacate_args {

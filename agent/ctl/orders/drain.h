@@ -43,23 +43,6 @@ int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsign
 /* Prints the blockers, and with_moves also the migrations. wide adds their tuning. */
 void drain_print_preview(FILE *to, const json_t *raw, bool with_moves, bool wide);
 
-enum drain_until {
-    DRAIN_PLANNED, /* there is something to approve, or nothing to do */
-    DRAIN_DONE,    /* nothing is left that can move */
-};
-
-/* Watches, saying on `to` what changes. 0 with the hosts' last records in *ret (an array, of
- * /v1/maintenance) and in *ret_plans the ids of the plans seen (an array). limit 0: as long as it
- * takes. ERR_TIMEOUT when the limit came first, ERR_CANCELLED when the drain was taken back,
- * ERR_CONFLICT when VMs stay that cannot move (unless they may be skipped): *ret is filled then
- * too. approval approves the drain's plans; NULL: they wait. */
-int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
-                 struct self_approval *approval, enum drain_until until, msec limit, FILE *to,
-                 json_t **ret, json_t **ret_plans, struct err *err);
-
-/* Prints a warning for each of these hosts that is known only from its last report. */
-void drain_warn_of_offline_hosts(const struct cli *cli, const struct drain_hosts *hosts);
-
 /* What moved, from where to where, how long; from the plans' own reports. */
 void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to);
 

@@ -1,7 +1,6 @@
 /* roll_show.c - a roll's forecast, and how far it is. */
-#include <unistd.h>
 
-#include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/progress_legacy.h"
 #include "agent/ctl/orders/roll.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/show/table.h"
@@ -118,6 +117,8 @@ void roll_print(FILE *to, const json_t *roll)
         fputs("to retry: skein roll resume; to skip the host: skein roll resume --skip; to give "
               "up: skein roll cancel\n",
               to);
+    else
+        progress_print_obstacle(to, json_at(roll, "progress"));
 }
 
 static bool differs(const json_t *a, const json_t *b, const char *key)
@@ -140,12 +141,12 @@ static void print_news(FILE *to, const json_t *before, const json_t *roll)
     fflush(to);
 }
 
-static int outcome(const struct cli *cli, const json_t *doc, struct err *err)
+static int outcome(const struct cli *cli, const json_t *doc, bool has_succeeded, struct err *err)
 {
     const json_t *roll = json_object_get(doc, "roll");
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
-    if (!json_path_equals(roll, "state", "done"))
+    if (!has_succeeded)
         return err_set(err, ERR_CONFLICT, "the roll is %s: %s; try: skein roll show",
                        text_or(roll, "state", "?"), text_of(roll, "message"));
     if (cli->format != CLI_JSON)
@@ -156,34 +157,56 @@ static int outcome(const struct cli *cli, const json_t *doc, struct err *err)
     return 0;
 }
 
-int roll_follow(const struct cli *cli, msec limit, struct err *err)
+struct roll_watch {
+    struct progress_watch progress;
+    json_t *doc; /* the last response; owned */
+};
+
+static int watch_roll(struct wait_loop *loop, struct err *err)
 {
-    _cleanup_json_ json_t *before = NULL;
-    for (msec began = args_now(), heard = began; limit == 0 || args_now() - began < limit;
-         sleep(1)) {
-        _cleanup_json_ json_t *doc = NULL;
-        int rc = cli_call(cli, "/v1/roll", NULL, &doc, err);
-        if (rc < 0 && (before == NULL || args_now() - heard > SILENT_MAX_MS))
-            return rc;
-        if (rc < 0)
-            continue;
-        heard = args_now();
-        text_tidy_json(&doc);
-        json_t *roll = json_object_get(doc, "roll");
-        if (!json_is_object(roll))
-            return err_set(err, ERR_NOT_FOUND,
+    struct roll_watch *w = loop->arg;
+    _cleanup_json_ json_t *doc = NULL;
+    int rc = cli_call(w->progress.cli, "/v1/roll", NULL, &doc, err);
+    if (rc < 0)
+        return w->doc == NULL ? WAIT_FAILED : rc;
+    text_tidy_json(&doc);
+    const json_t *roll = json_at(doc, "roll"), *before = json_at(w->doc, "roll");
+    if (!json_is_object(roll))
+        return wait_failed(err, ERR_NOT_FOUND,
                            "no rolling update has been started; try: skein roll start --help");
-        if (before != NULL && !json_path_equals(roll, "id", text_of(before, "id")))
-            return err_set(err, ERR_CONFLICT,
+    if (before != NULL && !json_path_equals(roll, "id", text_of(before, "id")))
+        return wait_failed(err, ERR_CONFLICT,
                            "another rolling update has replaced this one, so its result is "
                            "unknown; try: skein history");
-        print_news(cli->format == CLI_JSON ? stderr : stdout, before, roll);
-        if (json_path_is_true(roll, "over") || json_path_equals(roll, "state", "stopped"))
-            return outcome(cli, doc, err);
-        json_decref(before);
-        before = json_incref(roll);
-    }
-    return err_set(
-        err, ERR_TIMEOUT,
-        "the wait timed out, but the rolling update continues; try: skein roll show --follow");
+    print_news(w->progress.to, before, roll);
+    json_decref(w->doc);
+    w->doc = json_incref(doc);
+    json_decref(w->progress.progress);
+    const json_t *progress = w->progress.progress = progress_of_roll_document(roll);
+    if (progress_has_state(progress, "running"))
+        return wait_pending(err, "the rolling update has not ended");
+    if (!progress_is_held_up(progress) || progress_has_code(progress, "roll-stopped"))
+        return WAIT_DONE;
+    /* The hosts' stages show the routine steps. */
+    if (text_at(progress, "remedy") != NULL && !progress_has_code(progress, "concurrency"))
+        progress_watch_print(&w->progress);
+    return wait_pending(err, "%s", text_of(progress, "message"));
+}
+
+int roll_follow(const struct cli *cli, msec limit, struct err *err)
+{
+    struct roll_watch w = {
+        .progress = {.cli = cli, .to = cli->format == CLI_JSON ? stderr : stdout}};
+    struct wait_loop loop = {.arg = &w,
+                             .limit = limit,
+                             .outage = SILENT_MAX_MS,
+                             .notices = w.progress.to,
+                             .continuation =
+                                 "the rolling update continues; try: skein roll show --follow"};
+    int rc = wait_run(&loop, watch_roll, err);
+    if (rc == 0)
+        rc = outcome(cli, w.doc, progress_has_state(w.progress.progress, "succeeded"), err);
+    progress_watch_done(&w.progress);
+    json_decref(w.doc);
+    return rc;
 }

@@ -1,9 +1,8 @@
 /* plan_follow.c - watching a plan until it ends. */
 #include <sys/ioctl.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/wait_loop.h"
+#include "agent/ctl/common/progress_legacy.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
@@ -19,18 +18,6 @@ struct plan_follower {
     unsigned drawn; /* lines on the terminal to be replaced */
     json_t *said;   /* action (or "plan") -> what was last said of it */
 };
-
-void follow_pause(void)
-{
-    struct timespec t = {.tv_sec = FOLLOW_EVERY_MS / 1000};
-    nanosleep(&t, NULL);
-}
-
-bool follow_may_pass(const struct err *err)
-{
-    return err->code == ERR_UNAVAILABLE || err->code == ERR_TIMEOUT || err->code == ERR_IO ||
-           err->code == ERR_NOT_LEADER;
-}
 
 /* Is it news? Then remember it. */
 static bool is_news(struct plan_follower *f, const char *about, const char *what)
@@ -107,15 +94,26 @@ static void say_action(struct plan_follower *f, const json_t *doc, const json_t 
 
 static void show_obstacle(struct plan_follower *f, const json_t *doc)
 {
-    /* Most plans have more migrations than may run at a time. */
-    if (text_at(doc, "gate.obstacle") == NULL ||
-        json_path_equals(doc, "gate.obstacle", "concurrency"))
+    if (plan_has_ended(text_of(doc, "state")))
         return;
-    _cleanup_(freep) char *line = xasprintf("waiting: %s", text_of(doc, "gate.message"));
-    if (f->terminal)
-        draw_line(f, line);
-    else if (is_news(f, "obstacle", text_of(doc, "gate.obstacle")))
-        fprintf(f->to, "%s\n", line);
+    _cleanup_json_ json_t *progress = progress_of_plan_document(doc);
+    /* Most plans have more migrations than may run at a time, and pause between two steps. */
+    bool is_routine =
+        progress_has_code(progress, "concurrency") || progress_has_code(progress, "starting");
+    if (is_routine || !progress_is_held_up(progress)) {
+        json_object_del(f->said, "obstacle");
+        return;
+    }
+    _cleanup_(freep) char *text = progress_describe(progress);
+    if (!f->terminal) {
+        if (is_news(f, "obstacle", text))
+            fprintf(f->to, "%s\n", text);
+        return;
+    }
+    /* The remedy is at the end, and must not be cut off. */
+    text_break(text, columns_of(f->to) - 1);
+    for (char *rest = text; rest != NULL;)
+        draw_line(f, strsep(&rest, "\n"));
 }
 
 void plan_follower_show(struct plan_follower *f, const json_t *doc)
@@ -144,6 +142,12 @@ struct plan_follower *plan_follower_new(FILE *to)
     return f;
 }
 
+void plan_follower_keep_lines(struct plan_follower *f)
+{
+    if (f != NULL)
+        f->drawn = 0;
+}
+
 void plan_follower_free(struct plan_follower *f)
 {
     if (f == NULL)
@@ -165,7 +169,7 @@ static int watch_plan(struct wait_loop *loop, struct err *err)
     _cleanup_json_ json_t *doc = NULL;
     int rc = cli_http_get_json(w->cli, &doc, err, "/v1/plans/%s", w->id);
     if (rc < 0) {
-        w->follower->drawn = 0; /* the loop prints the outage below these lines */
+        plan_follower_keep_lines(w->follower);
         return rc;
     }
     _cleanup_json_ json_t *tidy = text_sanitize_json_copy(doc);

@@ -10,13 +10,6 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
-bool plan_has_ended(const char *state)
-{
-    static const char *const ended[] = {"SUCCEEDED",   "PARTIAL",    "FAILED",  "CANCELLED",
-                                        "ROLLED_BACK", "SUPERSEDED", "EXPIRED", "REJECTED"};
-    return texts_contain_n(ended, ARRAY_SIZE(ended), state);
-}
-
 /* ---- one action ---- */
 
 char *plan_asks_of(const json_t *body, const char *action)
@@ -425,7 +418,8 @@ static void view_approvals(const struct view *v)
     if (gate != NULL && (json_array_size(json_at(doc, "gate.rules")) > 0 ||
                          json_array_size(json_at(doc, "body.approvals_required")) > 0))
         fprintf(to, "gate: %s\n", gate);
-    else if (gate != NULL && !ends_with(gate, " approvals")) /* the count is shown above */
+    else if (gate != NULL && text_at(doc, "gate.obstacle") == NULL &&
+             !ends_with(gate, " approvals")) /* the count is shown above */
         fprintf(to, "waiting: %s\n", gate);
     if (text_at(doc, "gate.delay.until") != NULL)
         fprintf(to, "cannot start before %.19sZ, because %s\n", text_at(doc, "gate.delay.until"),

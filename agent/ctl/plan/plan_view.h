@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/show/text.h"
 #include "proto/base/units.h"
 
 /* Prints a plan's actions, warnings, refusals and approvals. wide adds the tuning of each
@@ -25,7 +26,6 @@ void plan_view_refusals(FILE *to, const json_t *doc, const char *vm);
 /* The code of an action's result; NULL: none, or it says no more than the state. */
 const char *plan_failure_code(const json_t *result);
 
-bool plan_has_ended(const char *state);
 /* Describes whose approval the policy requires for the action, or "". The caller frees it. */
 char *plan_asks_of(const json_t *body, const char *action);
 /* Describes the data that an action copies and deletes, or returns "". The caller frees it. */
@@ -43,6 +43,8 @@ const char *plan_action_text(const json_t *doc, const json_t *action,
 struct plan_follower;
 struct plan_follower *plan_follower_new(FILE *to);
 void plan_follower_show(struct plan_follower *f, const json_t *doc);
+/* Call this before you print other lines, so that they are not overwritten. f may be NULL. */
+void plan_follower_keep_lines(struct plan_follower *f);
 void plan_follower_free(struct plan_follower *f);
 
 /* Look every second until the plan has ended, saying on `to` what changes: in place on a terminal,
@@ -50,12 +52,5 @@ void plan_follower_free(struct plan_follower *f);
  * long as it takes. 0 with the last document in *ret; ERR_TIMEOUT when the limit came first. */
 int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, json_t **ret,
                 struct err *err);
-
-/* What everything that looks again and again has in common. */
-#define FOLLOW_EVERY_MS 1000
-#define FOLLOW_PATIENCE_MS 60000 /* for an agent that does not answer, or no planner */
-void follow_pause(void);         /* until the next look */
-/* It may be over soon: a planner is elected, the agent restarts. */
-bool follow_may_pass(const struct err *err);
 
 #endif

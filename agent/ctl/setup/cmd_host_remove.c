@@ -1,6 +1,5 @@
 /* skein host remove: takes a host out of the cluster permanently. Every step can be repeated, so an
  * interrupted removal continues when the command is run again. */
-#include <unistd.h>
 
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/certificates/publication.h"
@@ -8,6 +7,7 @@
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/setup/fleet.h"
 #include "proto/base/suggest.h"
@@ -16,10 +16,10 @@
 #include "proto/removal.h"
 #include "tls/authority/authority_users.h"
 
-#define WAIT_S 120       /* for a new leader or voter */
-#define FORGET_WAIT_S 60 /* until the other hosts notice that the agent has stopped */
-#define REPORT_WAIT_S 20 /* until the hosts have reported their VMs */
-#define NAMES_MAX 300    /* characters of VM names in a message */
+#define VOTER_WAIT_MS 120000 /* for a new leader or voter */
+#define FORGET_WAIT_MS 60000 /* until the other hosts notice that the agent has stopped */
+#define REPORT_WAIT_MS 20000 /* until the hosts have reported their VMs */
+#define NAMES_MAX 300        /* characters of VM names in a message */
 
 struct removal {
     struct cli cli;
@@ -242,31 +242,33 @@ static int wake(struct removal *r, struct err *err)
     return 0;
 }
 
-/* A report from before the order lacks the VMs that were started after the agent had stopped. */
-static int check_report_is_new(const struct removal *r, struct err *err)
+static struct progress_watch make_watch(const struct removal *r, const char *kind)
 {
-    _cleanup_json_ json_t *doc = NULL;
-    int rc = cli_call(&r->cli, "/v1/maintenance", NULL, &doc, err);
-    if (rc < 0)
-        return rc;
-    const json_t *order = json_find_object_by_string(json_at(doc, "hosts"), "host", r->host);
-    if (!json_is_false(json_at(order, "confirmed")))
-        return 0;
-    return err_set(err, ERR_UNAVAILABLE,
-                   "%s has not confirmed that it is empty, and was not removed; check its agent "
-                   "and its hypervisor (skein status), and run this command again",
-                   r->host);
+    return (struct progress_watch){.cli = &r->cli, .kind = kind, .hosts = &r->host, .n_hosts = 1};
+}
+
+/* A drain may leave shut-off VMs behind, but a removal may not. */
+static int look_for_vms(struct wait_loop *loop, struct err *err)
+{
+    struct removal *r = loop->arg;
+    _cleanup_(progress_watch_done) struct progress_watch watch = make_watch(r, "drain");
+    if (progress_watch_fetch(&watch, loop, err) < 0 || look_at_vms(r, err) < 0)
+        return -(int)err->code;
+    if (check_vms(r, err) < 0)
+        return WAIT_PENDING;
+    if (progress_has_code(watch.progress, "done"))
+        return WAIT_DONE;
+    err_set(err, ERR_UNAVAILABLE,
+            "%s has not confirmed that it is empty, and was not removed (%.500s); check its agent "
+            "and its hypervisor (skein status), and run this command again",
+            r->host, text_of(watch.progress, "message"));
+    return WAIT_PENDING;
 }
 
 /* The hosts report the last migration a little later. */
 static int wait_until_empty(struct removal *r, struct err *err)
 {
-    for (int second = 0; second < REPORT_WAIT_S; second++) {
-        if (check_report_is_new(r, err) == 0 && look_at_vms(r, err) == 0 && check_vms(r, err) == 0)
-            return 0;
-        sleep(1);
-    }
-    return -(int)err->code;
+    return wait_run(&(struct wait_loop){.arg = r, .limit = REPORT_WAIT_MS}, look_for_vms, err);
 }
 
 /* Shows where the VMs would go, which disks are deleted, and which VMs cannot leave. */
@@ -321,49 +323,55 @@ static int hand_over_issuer(const struct removal *r, struct err *err)
     return rc < 0 ? rc : unset_issuer_setting(r, err);
 }
 
-/* Repeats the order while the cluster has no leader. */
-static int order(const struct removal *r, const char *type, int seconds, struct err *err)
+static int order(const struct removal *r, const char *type, struct err *err)
 {
-    for (int second = 0;; second++) {
-        _cleanup_json_ json_t *answer = NULL;
-        json_t *command = host_order(type, r->cli.operands, 1);
-        struct sign_args sign = r->sign;
-        if (strcmp(type, "restore") == 0) {
-            json_object_set_new(command, "no_return", json_true());
-            sign.reason = REMOVAL_REASON;
-        }
-        int rc = host_order_sign(&r->cli, &sign, command, &answer, err);
-        if (rc != -ERR_UNAVAILABLE || second >= seconds)
-            return rc;
-        sleep(1);
+    _cleanup_json_ json_t *answer = NULL;
+    json_t *command = host_order(type, r->cli.operands, 1);
+    struct sign_args sign = r->sign;
+    if (strcmp(type, "restore") == 0) {
+        json_object_set_new(command, "no_return", json_true());
+        sign.reason = REMOVAL_REASON;
     }
+    return host_order_sign(&r->cli, &sign, command, &answer, err);
 }
 
-/* Waits until the list in the answer to path no longer names the host. */
-static bool wait_until_gone(const struct removal *r, const char *path, const char *list,
-                            const char *member, int seconds)
+static int try_maintenance(struct wait_loop *loop, struct err *err)
 {
-    for (int second = 0; second < seconds; second++) {
-        _cleanup_json_ json_t *doc = NULL;
-        struct err err;
-        if (cli_call(&r->cli, path, NULL, &doc, &err) == 0 &&
-            json_find_object_by_string(json_object_get(doc, list), member, r->host) == NULL)
-            return true;
-        sleep(1);
-    }
-    return false;
+    return order(loop->arg, "maintenance", err);
+}
+
+/* Repeats the order while the cluster has no leader. */
+static int begin_maintenance(struct removal *r, struct err *err)
+{
+    struct wait_loop loop = {
+        .arg = r, .outage = VOTER_WAIT_MS, .retried = WAIT_CODE(ERR_UNAVAILABLE)};
+    return wait_run(&loop, try_maintenance, err);
+}
+
+static bool is_only_member(const json_t *progress)
+{
+    return progress_has_code(progress, "member");
 }
 
 static int hand_over_vote(const struct removal *r, struct err *err)
 {
-    puts("handing over the voter role");
-    fflush(stdout);
-    if (wait_until_gone(r, "/v1/status", "voters", "host", WAIT_S) || r->force)
-        return 0;
-    return err_set(err, ERR_TIMEOUT,
-                   "%s is still a voter after %d s; check skein status and that "
-                   "raft.replace_after_s is not 0, and run this command again",
-                   r->host, WAIT_S);
+    _cleanup_(progress_watch_done) struct progress_watch watch = make_watch(r, "removal");
+    const struct wait_loop loop = {
+        .limit = VOTER_WAIT_MS,
+        .outage = VOTER_WAIT_MS,
+        .continuation =
+            "check that raft.replace_after_s is not 0, and run this command again to continue"};
+    watch.to = stdout;
+    watch.is_enough = is_only_member;
+    int rc = progress_watch_wait(&watch, loop, err);
+    return r->force ? 0 : rc;
+}
+
+static bool wait_until_forgotten(const struct removal *r)
+{
+    _cleanup_(progress_watch_done) struct progress_watch watch = make_watch(r, "removal");
+    return progress_watch_wait(&watch, (struct wait_loop){.limit = FORGET_WAIT_MS},
+                               &(struct err){0}) == 0;
 }
 
 /* An issuer keeps the only copies of the certificates that it has issued or renewed. */
@@ -424,7 +432,7 @@ static int carry_out(struct removal *r, struct err *err)
     if ((rc = collect_renewals(r, err)) < 0 || (r->wakes && (rc = wake(r, err)) < 0) ||
         (r->alive && r->active.len + r->shut_off.len > 0 && (rc = drain(r, err)) < 0) ||
         (r->issues && r->has_ssh && (rc = hand_over_issuer(r, err)) < 0) ||
-        (r->listed && (rc = order(r, "maintenance", WAIT_S, err)) < 0) ||
+        (r->listed && (rc = begin_maintenance(r, err)) < 0) ||
         (r->alive && (rc = wait_until_empty(r, err)) < 0) ||
         (r->votes && r->replaceable && (rc = hand_over_vote(r, err)) < 0) ||
         (rc = fleet_drop(r->directory, r->host, err)) < 0)
@@ -438,12 +446,11 @@ static int carry_out(struct removal *r, struct err *err)
     if ((rc = publication_run(&r->dir, r->host, err)) < 0)
         return rc;
     fflush(stdout);
-    bool gone = (r->votes && !r->replaceable) ||
-                wait_until_gone(r, "/v1/hosts", "hosts", "name", FORGET_WAIT_S);
+    bool gone = (r->votes && !r->replaceable) || wait_until_forgotten(r);
     /* A later host of the same name must not start in maintenance mode. The order also removes a
      * dead host whose last certificate this directory does not know. */
     if ((gone || !r->alive) && (!r->votes || r->replaceable))
-        order(r, "restore", 0, &ignored);
+        order(r, "restore", &ignored);
     if ((rc = forget_in_contexts(r, err)) < 0)
         return rc;
     printf("removed host %s%s\n", r->host,

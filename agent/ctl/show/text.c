@@ -7,6 +7,13 @@
 
 /* ---- reaching in ---- */
 
+bool plan_has_ended(const char *state)
+{
+    static const char *const ended[] = {"SUCCEEDED",   "PARTIAL",    "FAILED",  "CANCELLED",
+                                        "ROLLED_BACK", "SUPERSEDED", "EXPIRED", "REJECTED"};
+    return texts_contain_n(ended, ARRAY_SIZE(ended), state);
+}
+
 bool text_is_move(const json_t *action)
 {
     return strcmp(text_or(action, "type", "migrate"), "migrate") == 0;
@@ -120,6 +127,20 @@ size_t text_width(const char *text)
     for (; text != NULL && *text != '\0'; text++)
         n += ((unsigned char)*text & 0xc0) != 0x80;
     return n;
+}
+
+char *text_join_first_names(const json_t *names)
+{
+    enum { NAMES_SHOWN = 10 };
+
+    _cleanup_json_ json_t *shown = json_array();
+    for (size_t i = 0; i < MIN(json_array_size(names), (size_t)NAMES_SHOWN); i++)
+        json_array_append(shown, json_array_get(names, i));
+    if (json_array_size(names) > NAMES_SHOWN)
+        json_array_append_new(shown, json_string("..."));
+    char *text = json_join(shown, ", ");
+    text_tidy(text);
+    return text;
 }
 
 void text_break(char *text, size_t room)

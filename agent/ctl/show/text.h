@@ -23,6 +23,7 @@ char *text_route(const char *from, const char *to);
 /* "web1  hv1 -> hv2", "standby hv4"; to be freed. width: of the VM's name, at least. */
 char *text_action(const json_t *action, int width);
 bool text_is_move(const json_t *action);
+bool plan_has_ended(const char *state);
 /* A plan's state and the reason for it, which may begin with the state's word; to be freed. */
 char *text_state_of(const json_t *plan);
 /* What a person signed about a plan, as a deed: "approved", "cancelled". */
@@ -38,6 +39,8 @@ json_t *text_sanitize_json_copy(const json_t *doc);
 /* ---- lines ---- */
 
 size_t text_width(const char *text); /* in characters; 0 for NULL */
+/* Joins the first ten names, followed by "..." if there are more. The caller frees the text. */
+char *text_join_first_names(const json_t *names);
 /* Blanks become ends of lines, so that no line has more characters if its words have not. */
 void text_break(char *text, size_t room);
 

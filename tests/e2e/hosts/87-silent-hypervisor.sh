@@ -25,7 +25,7 @@ check "a host that has not reported yet is not removed with its VMs" prints "had
     exits 1 skein host remove --dry-run --directory "$cluster/pki" hv1
 sim agent start hv1
 
-check "a drain does not succeed" wait_until 90 is_refused_with "hypervisor on hv1 is not responding" \
+check "a drain does not succeed" wait_until 90 is_refused_with "on hv1, which has a hypervisor that is not responding" \
     skein drain --yes --wait=3 hv1 $(as admin)
 check "its preview does not show an empty host" prints "VMs may be running on hv1" eval 'skein drain --dry-run hv1 || true'
 check "maintenance is refused" prints "VMs may be running on hv1" exits 1 skein host maintenance --yes hv1 $(as admin)
@@ -45,7 +45,7 @@ check "and report it at once" prints "SKEIN_HOST_SILENT" status
 check "the other hosts are back" wait_until 60 prints "1 draining" status
 sim agent kill hv1
 check "the empty host becomes unreachable" wait_until 60 prints "2 offline" status
-check "its last report does not end a later drain" prints "an estimate" exits 1 skein drain --yes --wait=3 hv1 $(as admin)
+check "its last report does not end a later drain" prints "VMs may still be running on hv1" exits 1 skein drain --yes --wait=3 hv1 $(as admin)
 check "the preview warns of it" prints "hv1 is unreachable" eval 'skein drain --dry-run hv1 || true'
 check "it can enter maintenance, with a warning" prints "hv1 is unreachable" skein host maintenance --yes hv1 $(as admin)
 check "no guest was harmed" all_guests_well

@@ -166,17 +166,18 @@ static void test_plan_show(void **unused _unused_)
     char digest[HASH_HEX_SIZE], path[64];
     can_plan(plan_json(body_json("hv3: inlet 41 C"), "PENDING_APPROVAL", digest), digest, path);
     _cleanup_(freep) char *line = xasprintf("plan show %.12s", digest);
-    _cleanup_(freep) char *want =
-        xasprintf("plan %.12s  PENDING_APPROVAL  (safety, thermal_relief)\n"
-                  "why: hv3: inlet 41 C\n"
-                  "made 2026-11-22T01:30:00Z by planner; expires 2026-11-22T02:30:00Z\n"
-                  "  web1  hv3 -> hv7  8 GiB  ~14 s  downtime ~60 ms  (hot inlet)\n"
-                  "approvals: 0 of 1\n"
-                  "\n"
-                  "not moved\n"
-                  "  db1  -> hv7  MEMORY  db1 needs 8192 MiB, hv7 has 2048 MiB (possible if: free "
-                  "6144 MiB on hv7)\n",
-                  digest);
+    _cleanup_(freep) char *want = xasprintf(
+        "plan %.12s  PENDING_APPROVAL  (safety, thermal_relief)\n"
+        "why: hv3: inlet 41 C\n"
+        "made 2026-11-22T01:30:00Z by planner; expires 2026-11-22T02:30:00Z\n"
+        "  web1  hv3 -> hv7  8 GiB  ~14 s  downtime ~60 ms  (hot inlet)\n"
+        "approvals: 0 of 1\n"
+        "\n"
+        "not moved\n"
+        "  db1  -> hv7  MEMORY  db1 needs 8192 MiB, hv7 has 2048 MiB (possible if: free "
+        "6144 MiB on hv7)\n"
+        "blocked (approval): plan %.12s waits for an approval; run: skein plan approve %.12s\n",
+        digest, digest, digest);
     expect(line, 0, want, "");
     _cleanup_(freep) char *wide = xasprintf("%s -o wide", line);
     assert_int_equal(skein(wide), 0);

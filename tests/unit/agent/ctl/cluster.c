@@ -1,4 +1,4 @@
-/* skein cluster start reports success only if the VMs run. */
+/* With a leader of 0.6.0, skein cluster start reports success only if the VMs run. */
 #include "tests/unit/agent/ctl/canned_agent.h"
 
 #define START "cluster start --timeout 5s --key @olga.key"
@@ -17,8 +17,7 @@ static void can_start(void)
                 "{\"hosts\":[{\"name\":\"hv1\",\"alive\":true,\"hypervisor_ok\":true}]}");
     answer_with("POST", "/v1/cluster", 200, "{}");
     answer_with("GET", "/v1/cluster", 200, "{\"stage\":\"running\",\"vms\":[]}");
-    for (int i = 0; i < 2; i++) /* the wait for a leader, and the list of VMs */
-        answer_once("/v1/cluster", "{\"stage\":\"down\",\"vms\":[" WEB "}]}");
+    answer_once("/v1/cluster", "{\"stage\":\"down\",\"vms\":[" WEB "}]}");
     answer_with("GET", "/v1/vms", 200, VMS(WEB RUNS "," DB RUNS));
 }
 
@@ -33,7 +32,7 @@ static void test_start_waits_for_a_protected_vm_that_was_down(void **unused _unu
 {
     can_start();
     answer_once("/v1/vms", VMS(WEB RUNS "," DB ",\"protected\":true" IS_DOWN));
-    expect(START, 0, STARTED, "VMs that have not started yet (1): db\n");
+    expect(START, 0, STARTED, "waiting (guests): VMs that have not started yet (1): db\n");
 }
 
 static void test_start_fails_if_an_unprotected_vm_is_down(void **unused _unused_)
@@ -47,7 +46,7 @@ static void test_a_vm_on_an_unreachable_host_has_not_started(void **unused _unus
 {
     can_start();
     answer_once("/v1/vms", VMS(WEB ",\"availability\":\"unknown\"" RUNS));
-    expect(START, 0, STARTED, "VMs that have not started yet (1): web\n");
+    expect(START, 0, STARTED, "waiting (guests): VMs that have not started yet (1): web\n");
 }
 
 static void test_a_repeated_start_names_the_vms_that_wait(void **unused _unused_)

@@ -225,7 +225,8 @@ static void test_drain_signs_and_names_the_plan(void **unused _unused_)
 {
     can_drain(RECORD("wait", BIG, "", "{\"id\":\"123456789abc\",\"state\":\"PENDING_APPROVAL\"}"));
     assert_int_equal(skein("drain --key @olga.key --concurrency 2 --deadline 1m hv1"), 0);
-    assert_says("plan 123456789abc waits for an approval; try: skein plan approve 123456789abc\n");
+    assert_says("blocked (approval): plan 123456789abc waits for an approval; run: skein plan "
+                "approve 123456789abc\n");
     _cleanup_json_ json_t *command = posted_command("olga");
     assert_string_equal(text_at(command, "type"), "drain");
     assert_int_equal(number_at(command, "concurrency"), 2);
@@ -264,12 +265,11 @@ static void test_drain_ends(void **unused _unused_)
 {
     can_drain(RECORD("wait", "", "", ""));
     assert_int_equal(skein("drain --key @olga.key --wait hv1"), 0);
-    assert_says("drained\n");
+    assert_says("\nhv1 is drained\n");
     forget_answers();
     can_drain(RECORD("skip", BIG, BIG, "")); /* the rest may stay */
     assert_int_equal(skein("drain --key @olga.key --wait hv1"), 0);
-    assert_says("1 VM left, 1 cannot move\n");
-    assert_says("big1 was skipped, and stays on hv1\ndrained\n");
+    assert_says("big1 was skipped, and stays on hv1\nhv1 is drained\n");
     forget_answers();
     can_drain(RECORD("wait\",\"fallbacks\":[{\"uuid\":\"" UUID_BIG
                      "\",\"fallback\":\"skip\"}],\"x\":\"",
@@ -278,8 +278,8 @@ static void test_drain_ends(void **unused _unused_)
     forget_answers();
     can_drain(RECORD("wait", BIG, "", "{\"id\":\"123456789abc\",\"state\":\"PENDING_APPROVAL\"}"));
     assert_int_equal(skein("drain --key @olga.key --wait=1 hv1"), 1);
-    assert_non_null(strstr(complained, "error: TIMEOUT: 1 VMs are left after 1 s"));
-    assert_non_null(strstr(complained, "when its plan has been approved"));
+    assert_non_null(strstr(complained, "error: TIMEOUT: timed out after 1 s: plan 123456789abc "
+                                       "waits for an approval; the drain continues"));
     forget_answers();
     can_drain("{\"hosts\":[]}");
     assert_int_equal(skein("drain --key @olga.key --wait hv1"), 1);
@@ -291,7 +291,6 @@ static void test_unfinished_drain_does_not_advise_its_own_option(void **unused _
     can_drain(RECORD("wait\",\"shut_off\":[{\"vm\":\"old\",\"host\":\"hv1\"}],\"x\":\"", BIG, "",
                      "{\"id\":\"123456789abc\",\"state\":\"PENDING_APPROVAL\"}"));
     assert_int_equal(skein("drain --key @olga.key --include-shut-off --wait=1 hv1"), 1);
-    assert_says("1 VM left, and 1 shut off");
     assert_null(strstr(printed, "--include-shut-off"));
 }
 
@@ -324,12 +323,12 @@ static void test_drain_follow_and_list_sign_nothing(void **unused _unused_)
 {
     can_drain(RECORD("skip", BIG, BIG, ""));
     assert_int_equal(skein("drain --follow hv1"), 0);
-    assert_says("1 VM left, 1 cannot move\n");
+    assert_says("big1 was skipped, and stays on hv1\n");
     assert_int_equal(skein("drain --list"), 0);
     assert_says("HOST STATE    VMS MOVING STUCK MOVED UNTIL BY");
     assert_says("hv1  draining   1      0     1     0 -     olga");
     assert_null(posted);
-    expect_error("drain --follow hv2", 1, "or was never started; try: skein drain --list");
+    expect_error("drain --follow hv2", 1, "or was never started; run: skein drain --list");
 }
 
 static void test_freeze(void **unused _unused_)
