@@ -47,9 +47,9 @@ static void say_away(struct why *w, const json_t *order)
 }
 
 /* Prints why the host can never enter standby, and returns false if there is no such reason. */
-static bool say_obstacle(struct why *w, const struct model_host *host)
+static bool say_obstacle(struct why *w, const struct model *m, const struct model_host *host)
 {
-    switch (standby_find_obstacle(host)) {
+    switch (standby_find_cause(m, host)) {
     case STANDBY_VOTER:
         why_add_line(w, "The host is awake because it is a voter, and the quorum needs it.");
         return true;
@@ -247,7 +247,7 @@ static void say_awake(struct why *w, const char *name)
 {
     _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(w->cli);
     int host = m != NULL ? model_find_host(m, name) : MODEL_NONE, asleep = 0;
-    if (host == MODEL_NONE || say_obstacle(w, &m->hosts[host]))
+    if (host == MODEL_NONE || say_obstacle(w, m, &m->hosts[host]))
         return;
     if (!why_add_line_if_frozen_or_paused(w))
         say_power_policies(w, m, &m->hosts[host]);

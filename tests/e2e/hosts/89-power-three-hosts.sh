@@ -73,3 +73,4 @@ check "none has failed" fails wake_has_failed
 
 check "power saving is paused" skein power pause --for 1h $(as admin)
 check "the status blames the pause" wait_until 30 hv3_in_status '.stays_awake // "" | test("paused until")'
+check "so does skein why" prints "paused until" skein why hv3
