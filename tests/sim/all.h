@@ -24,6 +24,7 @@
  *   all_report.c     violations, coverage, and the overlaps of features
  *   all_run.c        one seed
  *   all_scenarios.c  written regression tests in the same world, under the same invariants
+ *   all_restrictions.c  scenarios for what holds, rules, cordons, pauses and freezes stop
  *
  * The safety invariants of ha_checks.c apply as well. */
 #ifndef SKEIN_TESTS_SIM_ALL_H
@@ -451,5 +452,9 @@ struct all_scenario {
 };
 
 const struct all_scenario *all_scenario_at(size_t i); /* NULL: there are no more */
+
+/* ---- all_restrictions.c ---- */
+
+const struct all_scenario *all_restriction_scenario_at(size_t i); /* likewise */
 
 #endif

@@ -538,5 +538,7 @@ static const struct all_scenario scenarios[] = {
 
 const struct all_scenario *all_scenario_at(size_t i)
 {
-    return i < ARRAY_SIZE(scenarios) ? &scenarios[i] : NULL;
+    if (i < ARRAY_SIZE(scenarios))
+        return &scenarios[i];
+    return all_restriction_scenario_at(i - ARRAY_SIZE(scenarios));
 }

@@ -1,6 +1,7 @@
 /* skein freeze, unfreeze, hold, except: signed orders that something is left alone, or let off, for
  * a time. */
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -110,6 +111,7 @@ CLI_COMMAND(
     _cleanup_(freep) char *what = xasprintf("freeze %.12s", text_or(answer, "id", "?"));
     rc = say(cli, answer, what);
     fflush(stdout);
+    consequences_print(cli, a.keeps_ha ? RESTRICTION_FREEZE_KEEP_HA : RESTRICTION_FREEZE);
     if (!a.keeps_ha && is_ha_enabled(cli))
         fputs("warning: the freeze also suspends high availability: no failed host is fenced, and "
               "no VM is restarted, even after a power cut; to leave restarts working, run skein "
@@ -240,7 +242,10 @@ CLI_COMMAND(
         return cli_failed(err);
     _cleanup_(freep) char *what =
         xasprintf("%s is %s", cli->operands[0], a.release ? "released" : "held");
-    return say(cli, answer, what);
+    rc = say(cli, answer, what);
+    if (!a.release)
+        consequences_print(cli, RESTRICTION_HOLD);
+    return rc;
 }
 
 CLI_COMMAND(

@@ -1,5 +1,6 @@
 /* skein host cordon, uncordon, maintenance, restore: signed orders about hosts. (cmd_drain.c
  * drains.) */
+#include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/progress_watch.h"
@@ -204,6 +205,8 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
     if (shut_off != NULL)
         json_object_set(answer, "shut_off", shut_off);
     say_done(cli, order, answer);
+    if (strcmp(order->type, "cordon") == 0)
+        consequences_print(cli, RESTRICTION_CORDON);
     if (cli->format != CLI_JSON)
         shut_off_print(stdout, shut_off);
     return 0;

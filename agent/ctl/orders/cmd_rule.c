@@ -2,6 +2,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/command_check.h"
+#include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -278,6 +279,17 @@ static int check_bounds(const struct rule_args *a, const char *type, struct err 
     return 0;
 }
 
+static void print_consequences_of_pin(const struct cli *cli, const struct rule_args *args)
+{
+    _cleanup_json_ json_t *hosts = host_list_parse(args->hosts);
+    if (args->should)
+        return;
+    if (strcmp(args->type, "keep") == 0)
+        consequences_print(cli, RESTRICTION_KEEP);
+    else if (strcmp(args->type, "run-on") == 0 && json_array_size(hosts) == 1)
+        consequences_print(cli, RESTRICTION_RUN_ON);
+}
+
 static CLI_COMMAND(
     cmd_rule_add, struct rule_args, args,
     (.name = "rule add", .formats = CLI_JSON, .min = 1, .max = 1),
@@ -319,6 +331,7 @@ static CLI_COMMAND(
     SIGNING_OPTIONS(args.sign),
     OPTION("--dry-run", args.dry_run, "show the command without signing or sending it"),
     EXAMPLES("  skein rule add --type anti-affinity --vms db1,db2 db-apart\n"
+             "  skein rule add --type keep --vms dongle dongle-stays\n"
              "  skein rule add --type spread --select role=web --minimum 2 web-spread\n"
              "  skein rule add --type at-most --select os=windows --maximum 2 licences\n"
              "  skein rule add --type anti-affinity --each tag:service replicas\n"
@@ -354,6 +367,7 @@ static CLI_COMMAND(
     if (sign_command(cli, &args.sign, command, "/v1/rules", &answer, err) < 0)
         return cli_failed(err);
     cli_print_result(cli, answer, "Added rule %s.\n", cli->operands[0]);
+    print_consequences_of_pin(cli, &args);
     fflush(stdout);
     warn_of_state(cli, cli->operands[0]);
     return 0;

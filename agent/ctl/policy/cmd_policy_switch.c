@@ -1,5 +1,6 @@
 /* skein policy off, pause, resume: stop or resume policies without changing their configuration. */
 #include "agent/ctl/common/command_check.h"
+#include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
@@ -92,12 +93,12 @@ CLI_COMMAND(
     SIGNED_BY(sign), EXAMPLES("  skein policy pause --reason \"storage incident\"\n"))
 {
     int rc = sign_for_all(cli, &sign, "policy-pause",
-                          "All policies are paused until you run: skein policy resume\n"
-                          "Users' migrations, drains and high availability keep working.",
-                          err);
-    if (rc == 0)
-        note_standby(cli);
-    return rc;
+                          "All policies are paused until you run: skein policy resume", err);
+    if (rc != 0)
+        return rc;
+    consequences_print(cli, RESTRICTION_POLICY_PAUSE);
+    note_standby(cli);
+    return 0;
 }
 
 CLI_COMMAND(

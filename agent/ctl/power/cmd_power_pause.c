@@ -1,4 +1,5 @@
 /* skein power pause and skein power resume. */
+#include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -69,11 +70,12 @@ CLI_COMMAND(
     _cleanup_json_ json_t *doc = json_pack("{s:s}", "paused_until", TIME_TEXT(until));
     if ((status = set_end(cli, &a.sign, text_of(doc, "paused_until"))) != 0)
         return status;
-    return cli_print_result(cli, doc,
-                            "Power saving is paused until %s. The hosts in standby wake now.\n"
-                            "Balancing, thermal relief, drains and restarts keep working.\n"
-                            "To end the pause early, run: skein power resume\n",
-                            text_of(doc, "paused_until"));
+    status = cli_print_result(cli, doc,
+                              "Power saving is paused until %s. The hosts in standby wake now.\n"
+                              "To end the pause early, run: skein power resume\n",
+                              text_of(doc, "paused_until"));
+    consequences_print(cli, RESTRICTION_POWER_PAUSE);
+    return status;
 }
 
 CLI_COMMAND(cmd_power_resume, struct pause_args, a, (.name = "power resume", .formats = CLI_JSON),

@@ -75,13 +75,17 @@ static int search_under_hooks(const struct planning *p, const struct planner_pro
     return shared_search(s, problem, terms, ret, err);
 }
 
-/* Prepares a failed host for the search, by treating its crashed VMs as VMs that must leave. */
+/* Prepares a failed host for the search, by treating its crashed VMs as VMs that must leave. As in
+ * a real restart (recovery.c), a keep rule does not apply. */
 static void assume_restart(struct model *m, struct model_host *h)
 {
     h->state = HOST_MAINTENANCE; /* the planner does not take VMs from an offline host */
-    for (int k = 0; k < h->n_vms; k++)
-        if (m->vms[h->vms[k]].state == VM_CRASHED)
-            m->vms[h->vms[k]].state = VM_RUNNING;
+    for (int k = 0; k < h->n_vms; k++) {
+        struct model_vm *vm = &m->vms[h->vms[k]];
+        vm->keep_rule = MODEL_NONE;
+        if (vm->state == VM_CRASHED)
+            vm->state = VM_RUNNING;
+    }
 }
 
 int planning_handle_goal_request(const struct planning *p, json_t **ret, struct err *err)

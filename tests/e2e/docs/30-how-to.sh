@@ -52,6 +52,7 @@ serial_of() { openssl x509 -noout -serial -in "$1" | cut -d= -f2; }
 went_and_returned() { guest_on "$1" hv1 && [ "$(skein plan list | grep -c SUCCEEDED)" = "$2" ]; } # VM PLANS
 
 follow migrate-vm went_and_returned web1 4
+follow stop-skein fails listed rule web1
 follow drain-host went_and_returned db1 8
 follow history prints "drain of hv1" skein history db1
 check "history: the monthly report lists the migrations" grep -q web1 "$SIM_FOLDER/moves.csv"

@@ -36,7 +36,8 @@ check "high availability is enabled" terminal 'skein ha enable --yes'
 
 # ---- spread ----
 
-check "one VM is kept and one is held" terminal 'skein rule add --type keep --vms dongle dongle-stays && skein vm hold --for 9h db1'
+check "one VM is kept" prints "For a VM with a keep rule:" terminal 'skein rule add --type keep --vms dongle dongle-stays'
+check "and one is held" terminal 'skein vm hold --for 9h db1'
 check "the preview moves the other two, and counts their disks" wait_until 10 preview_has \
     '([.moves[] | [.vm, .to, .disk_mib]] | sort) == [["mail", "hv3", 512], ["wiki", "hv3", 512]]'
 check "and explains the rest" preview_has '[.staying[].code] == ["HOLD", "RULE_KEEP"]'
@@ -55,6 +56,10 @@ check "no VM was restarted" all_guests_well
 
 check "VMs on local disks are listed" status_has '.ha.protected == 1 and .ha.unprotected == 5'
 check "but raise no alarm" wait_until 20 is_healthy
+check "a protected VM moves its disk to a local pool" terminal 'skein migrate --yes --wait --storage vda=own web1'
+check "and that raises one" wait_until 20 status_has 'any(.health[]; .message == "1 running VM is not protected: web1")'
+check "the disk moves back" terminal 'skein migrate --yes --wait --storage vda=nfs web1'
+check "and the alarm ends" wait_until 20 is_healthy
 sim power hv2 off
 check "a dead host's alarm names the confirmation" wait_until 30 prints "restart web1 on other hosts with: skein ha confirm hv2" remedy
 check "and the VM that needs the host" prints "local disks (files) need hv2" remedy

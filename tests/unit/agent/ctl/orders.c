@@ -3,6 +3,7 @@
 
 #include "agent/ctl/common/duration.h"
 #include "planner/worker/worker.h"
+#include "proto/restrictions.h"
 #include "proto/token.h"
 #include "tls/authority/join_token.h"
 
@@ -74,8 +75,9 @@ static void test_cordon_and_restore(void **unused _unused_)
 {
     can_status();
     answer_with("POST", "/v1/maintenance", 200, "{\"order\":\"cordon\",\"person\":\"olga\"}");
+    _cleanup_(freep) char *consequences = restriction_describe(RESTRICTION_CORDON);
     expect("cordon --key @olga.key --reason fan hv3 hv4", 0,
-           "hv3 is cordoned, by olga\nhv4 is cordoned, by olga\n", "");
+           "hv3 is cordoned, by olga\nhv4 is cordoned, by olga\n", consequences);
     _cleanup_json_ json_t *command = posted_command("olga");
     assert_string_equal(text_at(command, "type"), "cordon");
     assert_string_equal(text_at(command, "reason"), "fan");
@@ -124,7 +126,8 @@ static void test_a_command_outlasts_a_leader_change(void **unused _unused_)
     answer_with("POST", "/v1/maintenance", 503,
                 "{\"error\":{\"code\":\"NOT_LEADER\",\"message\":\"the voter set is changing\"}}");
     assert_int_equal(pthread_create(&election, NULL, end_leader_change, NULL), 0);
-    expect("cordon --key @olga.key hv3", 0, "hv3 is cordoned, by olga\n", "");
+    _cleanup_(freep) char *consequences = restriction_describe(RESTRICTION_CORDON);
+    expect("cordon --key @olga.key hv3", 0, "hv3 is cordoned, by olga\n", consequences);
     pthread_join(election, NULL);
 }
 
@@ -336,8 +339,9 @@ static void test_freeze(void **unused _unused_)
     can_status();
     answer_with("POST", "/v1/freezes", 200,
                 "{\"id\":\"3f2a9c1b7d10\",\"person\":\"olga\",\"until\":\"2026-11-22T02:00:00Z\"}");
+    _cleanup_(freep) char *consequences = restriction_describe(RESTRICTION_FREEZE);
     expect("freeze --key @olga.key --for 30m", 0,
-           "freeze 3f2a9c1b7d10 by olga until 2026-11-22T02:00:00Z\n", "");
+           "freeze 3f2a9c1b7d10 by olga until 2026-11-22T02:00:00Z\n", consequences);
     _cleanup_json_ json_t *command = posted_command("olga");
     assert_int_equal(number_at(command, "seconds"), 1800);
     expect_error("freeze --key @olga.key", 2, "--for is missing");
@@ -359,7 +363,9 @@ static void test_hold(void **unused _unused_)
     can_status();
     answer_with("GET", "/v1/vms", 200, "{\"vms\":[{\"name\":\"web1\",\"uuid\":\"" UUID_WEB "\"}]}");
     answer_with("POST", "/v1/holds", 200, "{\"person\":\"olga\",\"until\":\"then\"}");
-    expect("hold --key @olga.key --for 2h web1", 0, "web1 is held by olga until then\n", "");
+    _cleanup_(freep) char *consequences = restriction_describe(RESTRICTION_HOLD);
+    expect("hold --key @olga.key --for 2h web1", 0, "web1 is held by olga until then\n",
+           consequences);
     _cleanup_json_ json_t *command = posted_command("olga");
     assert_string_equal(text_at(command, "uuid"), UUID_WEB);
     assert_int_equal(number_at(command, "seconds"), 7200);
