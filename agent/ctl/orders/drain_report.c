@@ -13,7 +13,7 @@ static const struct table_column columns[] = {
     {"TOOK", .path = "duration_ms", .unit = CELL_MS},
     {"PAUSE", .path = "downtime_ms", .unit = CELL_MS},
     {"COPIED", .path = "transferred_mib", .unit = CELL_MIB},
-    {"REMARK", .path = "message", .absent = "", .wrap = true},
+    {"REMARK", .path = "message", .absent = "", .wrap = true, .optional = true},
 };
 
 void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
