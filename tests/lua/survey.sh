@@ -114,6 +114,10 @@ is local '.stuck == [] and all(.hosts[]; (.loss.vms | length) == .vms and .works
 
 said=$(fleet 8 calm | jq '.hosts[5].temperature.cpu_celsius = 92' | "$skein" survey --snapshot -)
 [[ $said == *"hv00005 (92 °C, maximum 90 °C) is above the maximum"* ]] || fail "no warning of heat: $said"
+pinned='.rules = [{name: "k", type: "keep", enforcement: "must", vms: [.vms[].uuid]}]'
+said=$(fleet 3 calm | jq ".hosts[0].cpu.used_cores = .hosts[0].cpu.cores * 0.95 | $pinned" | "$skein" survey --snapshot - | tr -s ' \n' ' ')
+[[ $said == *"short of CPU: hv00000; hv00000 stays 10.0 % above its target, because no suitable migration was found."* ]] ||
+    fail "a relief without moves: $said"
 said=$(fleet 2 night | jq 'del(.taken_at)' | "$skein" survey --snapshot -)
 [[ $said == *"every host would be a voter"* ]] || fail "two hosts: $said"
 said=$(fails "$skein" survey "test://$tmp/a.xml" "test://$tmp/b.xml" 2>&1) || fail "a survey of missing hosts succeeded"

@@ -275,11 +275,18 @@ static void say_local_networks(const json_t *networks, json_t *to)
     }
 }
 
-/* Returns the reason of an empty plan, without the words that the sentence around it has. */
-static const char *reason_for_no_moves(const char *reason)
+/* The planner says that nothing moves within its reason, and this sentence says it only once. */
+static void say_no_moves(json_t *to, const char *policy, const char *reason)
 {
-    static const char prefix[] = "nothing can be moved: ";
-    return starts_with(reason, prefix) ? reason + strlen(prefix) : reason;
+    static const char *const repetitions[] = {"no moves: ", "nothing can be moved: "};
+    _cleanup_(freep) char *text = xstrdup(reason);
+    for (size_t i = 0; i < ARRAY_SIZE(repetitions); i++) {
+        char *at = strstr(text, repetitions[i]);
+        size_t n = strlen(repetitions[i]);
+        if (at != NULL)
+            memmove(at, at + n, strlen(at + n) + 1);
+    }
+    say(to, "The policy %s would move nothing: %s.", policy, text);
 }
 
 static void say_balance(const json_t *advice, json_t *to)
@@ -292,8 +299,7 @@ static void say_balance(const json_t *advice, json_t *to)
     else if (fullest(json_object_get(advice, "hosts"), "used_cores", "cores").host == NULL)
         say(to, "No host reports its CPU use.");
     else
-        say(to, "The policy balance would move nothing: %s.",
-            reason_for_no_moves(text_or(advice, "balance.reason", "?")));
+        say_no_moves(to, "balance", text_or(advice, "balance.reason", "?"));
 }
 
 const char *survey_no_standby(const json_t *advice)
@@ -362,7 +368,7 @@ static void say_policy(const json_t *policy, json_t *to)
     if (policy == NULL)
         return;
     if (n == 0)
-        say(to, "The policy %s would move nothing: %s.", name, reason_for_no_moves(reason));
+        say_no_moves(to, name, reason);
     else
         say(to, "The policy %s would move %zu VM%s, in about %s: %s.", name, n, plural(n),
             about(number_at(policy, "ms"), text), reason);
