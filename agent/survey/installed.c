@@ -39,13 +39,16 @@ static bool knows_bmc_holders(const struct model *m)
 static struct voters_host describe_host(const struct model *m, const struct model_host *h)
 {
     bool is_pinned = sleeping_reserve_host_has_pinned_vm(m, (int)(h - m->hosts), NULL);
+    /* A hold or a package update ends, so it must not attract a vote. If a tested host gets a
+     * lasting duty, the leader gives it the vote anyway. */
+    bool is_only_busy = h->can_wake == TRI_YES && h->stays_awake != NULL;
     return (struct voters_host){.name = h->name,
                                 .site = h->site,
                                 .domain = h->failure_domain,
                                 .votes = h->voter == TRI_YES,
                                 .there = true,
                                 .fit = h->state == HOST_UP,
-                                .may_sleep = installed_host_may_sleep(h),
+                                .may_sleep = is_only_busy || installed_host_may_sleep(h),
                                 .awake_cost = is_pinned ? 0 : sleeping_reserve_get_idle_cost(h)};
 }
 
