@@ -9,6 +9,11 @@
 
 #define QUERY_NAMES_MAX 700 /* bytes; a whole query may have 1024, and one more name follows */
 
+/* How long a wait that gives up tolerates an obstacle. */
+#define REFUSED_MS 20000   /* VMs that cannot move */
+#define BLOCKED_MS 45000   /* anything else that needs an operator */
+#define PLANNING_MS 300000 /* a policy that proposes no plan */
+
 /* ---- the object ---- */
 
 bool progress_has_state(const json_t *progress, const char *state)
@@ -166,8 +171,10 @@ static msec get_tolerance(const json_t *progress, msec limit)
     if (progress_has_code(progress, "backup"))
         return MAX(limit, (msec)BACKUP_WAIT_MS);
     if (progress_has_code(progress, "unmovable") || progress_has_code(progress, "back-off"))
-        return PROGRESS_REFUSED_MS;
-    return progress_has_state(progress, "blocked") ? PROGRESS_BLOCKED_MS : 0;
+        return REFUSED_MS;
+    if (progress_has_code(progress, "planning"))
+        return PLANNING_MS;
+    return progress_has_state(progress, "blocked") ? BLOCKED_MS : 0;
 }
 
 static enum err_code get_failure_code(const json_t *progress)

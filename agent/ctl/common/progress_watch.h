@@ -5,10 +5,6 @@
 
 #include "agent/ctl/common/wait_loop.h"
 
-/* How long a wait that gives up tolerates VMs that cannot move, and other work that is blocked. */
-#define PROGRESS_REFUSED_MS 20000
-#define PROGRESS_BLOCKED_MS 45000
-
 /* ---- the object ---- */
 
 bool progress_has_state(const json_t *progress, const char *state);

@@ -168,7 +168,7 @@ static int follow(const struct drain_args *a, struct progress_watch *watch,
     watch->is_enough = a->wait.given ? NULL : has_first_result;
     int rc = plan_series_wait(&series, watch, loop, err);
     /* Without --wait, the signed order is the result. */
-    if (rc == -ERR_TIMEOUT && !a->wait.given)
+    if (rc == -ERR_TIMEOUT && !a->wait.given && watch->progress != NULL)
         rc = 0;
     if (a->wait.given)
         drain_print_report(cli, series.ids, watch->to);
@@ -176,7 +176,9 @@ static int follow(const struct drain_args *a, struct progress_watch *watch,
         rc = shut_off_wait(cli, json_at(preview, "shut_off"), wait_time_left(deadline), watch->to,
                            err);
 
-    _cleanup_json_ json_t *records = fetch_records(cli, &hosts, rc == 0);
+    _cleanup_json_ json_t *records = NULL;
+    if (a->wait.given || cli->format == CLI_JSON)
+        records = fetch_records(cli, &hosts, rc == 0);
     if (a->wait.given && !a->include_shut_off)
         print_shut_off(watch->to, records, preview);
     progress_watch_warn(watch);

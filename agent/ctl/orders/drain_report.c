@@ -19,22 +19,26 @@ static const struct table_column columns[] = {
 void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
 {
     _cleanup_json_ json_t *actions = json_array();
-    size_t n = 0;
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
+    size_t n = 0, n_succeeded = 0;
     JSON_EACH (plan, plans) {
         struct err err;
         _cleanup_json_ json_t *report = NULL;
         if (cli_http_get_json(cli, &report, &err, "/v1/plans/%s/report", json_string_value(plan)) <
-                0 ||
-            json_path_equals(report, "state", "SUPERSEDED"))
+            0)
+            continue;
+        if (json_path_equals(report, "state", "SUPERSEDED"))
             continue;
         n++;
+        n_succeeded += json_path_equals(report, "state", "SUCCEEDED");
         text_tidy_json(&report);
-        JSON_EACH (move, json_object_get(report, "moves")) {
-            json_array_append(actions, move);
-            table_add_row(t, move);
-        }
+        json_array_extend(actions, json_object_get(report, "moves"));
     }
+    /* The last lines of a single successful plan have said all this. */
+    if (n == 0 || (n == 1 && n_succeeded == 1 && cli->format != CLI_WIDE))
+        return;
+    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
+    JSON_EACH (action, actions)
+        table_add_row(t, action);
     table_print(t, to);
     _cleanup_(freep) char *outcomes = vm_outcomes_describe(actions);
     if (outcomes != NULL)

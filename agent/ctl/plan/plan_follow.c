@@ -74,6 +74,18 @@ static void draw_action(struct plan_follower *f, const json_t *doc, const json_t
     draw_line(f, line);
 }
 
+/* A migration's phase ends its text, and rarely changes between two lines. */
+static void omit_known_phase(struct plan_follower *f, const char *id, const json_t *progress,
+                             char *text)
+{
+    const char *phase = text_at(progress, "phase");
+    if (phase == NULL || number_at(progress, "percent") == QUANTITY_UNKNOWN)
+        return;
+    _cleanup_(freep) char *key = xasprintf("phase of %s", id), *ending = xasprintf("  %s", phase);
+    if (!is_news(f, key, phase) && ends_with(text, ending))
+        text[strlen(text) - strlen(ending)] = '\0';
+}
+
 /* A line for each change; of a running move one each ten percent. */
 static void say_action(struct plan_follower *f, const json_t *doc, const json_t *action)
 {
@@ -88,6 +100,7 @@ static void say_action(struct plan_follower *f, const json_t *doc, const json_t 
         snprintf(word, sizeof word, "%s", state);
     if (state[0] == '\0' || !is_news(f, id, word))
         return;
+    omit_known_phase(f, id, progress, state);
     _cleanup_(freep) char *what = text_action(action, 0);
     fprintf(f->to, "%s  %s\n", what, state);
 }

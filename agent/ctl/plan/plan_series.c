@@ -14,6 +14,9 @@ static json_t *show_plan(struct plan_series *s)
     if (cli_http_get_json(s->watch->cli, &doc, &(struct err){0}, "/v1/plans/%s", s->shown) < 0)
         return NULL;
     text_tidy_json(&doc);
+    /* A short plan can be approved and end between two looks. */
+    if (s->follower == NULL && json_array_size(json_at(doc, "results")) > 0)
+        s->follower = plan_follower_new(s->watch->to);
     if (s->follower != NULL)
         plan_follower_show(s->follower, doc);
     return doc;

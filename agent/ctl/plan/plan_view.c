@@ -49,8 +49,8 @@ static void add_progress(struct buf *b, const json_t *progress)
         buf_addf(b, "  %lld %%", (long long)percent);
     if (number_at(progress, "remaining_mib") != QUANTITY_UNKNOWN)
         buf_addf(b, "  %s", MIB_TEXT(number_at(progress, "remaining_mib")));
-    if (number_at(progress, "eta_ms") != QUANTITY_UNKNOWN)
-        buf_addf(b, ", ~%s", MS_TEXT(number_at(progress, "eta_ms")));
+    if (number_at(progress, "eta_ms") != QUANTITY_UNKNOWN) /* rounded up to whole seconds */
+        buf_addf(b, ", ~%s", AGE_TEXT(sat_add(number_at(progress, "eta_ms"), 999)));
     if (number_at(progress, "remaining_mib") != QUANTITY_UNKNOWN)
         buf_adds(b, " left");
     if (milli_at(progress, "dirty_mib_s") > 0)

@@ -23,7 +23,7 @@ static void draw(unsigned short columns, const char *vm, char *ret, size_t size)
         " s:{s:{s:i, s:i, s:i, s:f, s:s}}}",
         "id", "0a1b", "state", "ONGOING", "body", "steps", "actions", "id", "s1-1", "type",
         "migrate", "vm", vm, "from", "hv1", "to", "hv2", "results", "action", "s1-1", "state",
-        "RUNNING", "progress", "s1-1", "percent", 50, "remaining_mib", 1241, "eta_ms", 83000,
+        "RUNNING", "progress", "s1-1", "percent", 50, "remaining_mib", 1241, "eta_ms", 82400,
         "dirty_mib_s", 112.5, "phase", "pre-copy, pause up to 500 ms");
     assert_non_null(doc);
     struct plan_follower *f = plan_follower_new(to);
@@ -60,11 +60,37 @@ static void lines_never_wrap(void **state)
     }
 }
 
+static void plain_lines_name_a_phase_once(void **state)
+{
+    (void)state;
+    char *text = NULL;
+    size_t size = 0;
+    FILE *to = open_memstream(&text, &size);
+    struct plan_follower *f = plan_follower_new(to);
+    for (int percent = 10; percent <= 20; percent += 10) {
+        _cleanup_json_ json_t *doc =
+            json_pack("{s:s, s:s, s:{s:[{s:[{s:s, s:s, s:s, s:s, s:s}]}]}, s:[{s:s, s:s}], "
+                      "s:{s:{s:i, s:i, s:i, s:s}}}",
+                      "id", "0a1b", "state", "ONGOING", "body", "steps", "actions", "id", "s1-1",
+                      "type", "migrate", "vm", "web", "from", "hv1", "to", "hv2", "results",
+                      "action", "s1-1", "state", "RUNNING", "progress", "s1-1", "percent", percent,
+                      "remaining_mib", 80, "eta_ms", 74, "phase", "pre-copy");
+        plan_follower_show(f, doc);
+    }
+    plan_follower_free(f);
+    fclose(to);
+    assert_string_equal(text, "web  hv1 -> hv2  RUNNING  10 %  80 MiB, ~1 s left  pre-copy\n"
+                              "plan 0a1b  ONGOING\n"
+                              "web  hv1 -> hv2  RUNNING  20 %  80 MiB, ~1 s left\n");
+    free(text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(figures_are_seen_on_a_narrow_terminal),
         cmocka_unit_test(lines_never_wrap),
+        cmocka_unit_test(plain_lines_name_a_phase_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -73,7 +73,7 @@ static msec measure_tolerance(const char *response)
     answer_with("GET", DRAIN, 200, response);
     simulated_time = 0;
     int rc = progress_watch_wait(
-        &watch, (struct wait_loop){.limit = 120000, .interval = 5000, .clock = &clock}, &err);
+        &watch, (struct wait_loop){.limit = 600000, .interval = 5000, .clock = &clock}, &err);
     assert_true(rc == -ERR_CONFLICT || rc == -ERR_TIMEOUT);
     return rc == -ERR_CONFLICT ? simulated_time : 0;
 }
@@ -85,7 +85,7 @@ static void test_only_a_lasting_obstacle_ends_the_wait(void **unused _unused_)
     assert_int_equal(measure_tolerance(PROGRESS("blocked", "host-silent", "", "")), 45000);
     assert_int_equal(measure_tolerance(PROGRESS("blocked", "approval", "", ",\"plan\":\"ab\"")), 0);
     assert_int_equal(measure_tolerance(PROGRESS("waiting", "backup", "", "")), 0);
-    assert_int_equal(measure_tolerance(PROGRESS("waiting", "planning", "", "")), 0);
+    assert_int_equal(measure_tolerance(PROGRESS("waiting", "planning", "", "")), 300000);
 }
 
 /* The first request takes eleven of these names. */
