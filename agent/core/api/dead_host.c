@@ -8,19 +8,12 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-#define NAMED_VMS 3 /* of each group; the finding's message names more */
-
 /* How a VM of a failed host runs again. */
 enum way_back {
     AFTER_CONFIRMATION, /* high availability restarts it */
     WITH_ITS_HOST,      /* its disks exist nowhere else */
     BY_HAND,            /* an operator waits for the host, or defines the VM on another one */
     WAYS_BACK
-};
-
-struct group {
-    const char *names[NAMED_VMS];
-    size_t n;
 };
 
 static bool was_running_on(const Skein__VmRecord *vm, const char *host)
@@ -37,7 +30,7 @@ static enum way_back find_way_back(const Skein__VmRecord *vm)
     return text_is(vm->obstacle, HA_OBSTACLE_LOCAL_DISK) ? WITH_ITS_HOST : BY_HAND;
 }
 
-static void sort_vms(const struct ha *ha, const char *host, struct group groups[WAYS_BACK])
+static void count_vms(const struct ha *ha, const char *host, size_t counts[WAYS_BACK])
 {
     Skein__VmRecord *const *vms = NULL;
     size_t n_vms = ha_vms_of(ha, host, &vms);
@@ -47,72 +40,64 @@ static void sort_vms(const struct ha *ha, const char *host, struct group groups[
             continue;
         if (vm->protect && ha_holder(vm, host) == NULL) /* the proof exists already */
             continue;
-        struct group *group = &groups[find_way_back(vm)];
-        if (group->n < NAMED_VMS)
-            group->names[group->n] = vm->name;
-        group->n++;
+        counts[find_way_back(vm)]++;
     }
 }
 
-static void add_names(struct buf *text, const struct group *group)
+static const char *vms_word(size_t n)
 {
-    for (size_t i = 0; i < MIN(group->n, (size_t)NAMED_VMS); i++)
-        buf_addf(text, "%s%s", i > 0 ? ", " : "", group->names[i]);
-    if (group->n > NAMED_VMS)
-        buf_addf(text, " and %zu more", group->n - NAMED_VMS);
+    return n == 1 ? "VM" : "VMs";
 }
 
-static void advise_confirmation(struct buf *text, const char *host, const struct group *group)
+static void advise_confirmation(struct buf *text, const char *host, size_t n)
 {
-    if (group->n == 0)
+    if (n == 0)
         return;
-    buf_adds(text, "; if the host has failed, make sure that it is powered off, and restart ");
-    add_names(text, group);
-    buf_addf(text, " on other hosts with: %s", SHELL("skein ha confirm %s", host));
-}
-
-static void advise_repair(struct buf *text, const char *host, const struct group *group)
-{
-    if (group->n == 0)
-        return;
-    buf_adds(text, "; VMs with local disks (");
-    add_names(text, group);
     buf_addf(text,
-             ") need %s, so repair it and switch it on: those with autostart then start, and skein "
-             "vm start VM starts the others",
-             host);
+             "; to restart %zu protected %s on other hosts, make sure that %s is powered off, then "
+             "run: %s",
+             n, vms_word(n), host, SHELL("skein ha confirm %s", host));
 }
 
-static void advise_definition(struct buf *text, const char *host, const struct group *group,
-                              bool is_ha_enabled)
+static void advise_repair(struct buf *text, const char *host, size_t n)
 {
-    if (group->n == 0)
+    if (n == 0)
         return;
-    buf_adds(text, is_ha_enabled ? "; high availability does not protect "
-                                 : "; high availability is disabled, so Skein does not restart ");
-    add_names(text, group);
     buf_addf(text,
-             ": wait for %s to return, or make sure that it stays off, and pass the output of "
-             "skein ha definition VM to virsh define and virsh start on another host",
-             host);
+             "; for %zu %s with local disks, repair %s and switch it on: VMs with autostart then "
+             "start, and skein vm start VM starts the others",
+             n, vms_word(n), host);
 }
 
+static void advise_definition(struct buf *text, const char *host, size_t n)
+{
+    if (n == 0)
+        return;
+    buf_addf(text,
+             "; for %zu %s without high availability, wait for %s, or make sure that it stays off "
+             "and pass the output of skein ha definition VM to virsh define and virsh start on "
+             "another host",
+             n, vms_word(n), host);
+}
+
+/* The remedy names no VM: users paste it into shells, and others choose the names of VMs. */
 static void extend_remedy(const struct ha *ha, json_t *finding, bool with_confirmation)
 {
     const char *host = text_of(finding, "about");
-    struct group groups[WAYS_BACK] = {0};
-    _cleanup_(buf_done) struct buf text = {0};
+    size_t counts[WAYS_BACK] = {0};
+    _cleanup_(buf_done) struct buf steps = {0};
     if (finding == NULL)
         return;
-    sort_vms(ha, host, groups);
-    buf_adds(&text, text_of(finding, "remedy"));
+    count_vms(ha, host, counts);
     if (with_confirmation)
-        advise_confirmation(&text, host, &groups[AFTER_CONFIRMATION]);
-    advise_repair(&text, host, &groups[WITH_ITS_HOST]);
-    advise_definition(&text, host, &groups[BY_HAND], ha_consent(ha) != NULL);
-    json_t *remedy = json_string(text.data);
-    if (remedy != NULL)
-        json_object_set_new(finding, "remedy", remedy);
+        advise_confirmation(&steps, host, counts[AFTER_CONFIRMATION]);
+    advise_repair(&steps, host, counts[WITH_ITS_HOST]);
+    advise_definition(&steps, host, counts[BY_HAND]);
+    if (steps.len == 0)
+        return;
+    json_object_set_new(finding, "remedy",
+                        json_sprintf("%s%s; to list the VMs, run: %s", text_of(finding, "remedy"),
+                                     steps.data, SHELL("skein ha status --host %s", host)));
 }
 
 void dead_host_add_remedies(const struct ha *ha, json_t *health)

@@ -126,11 +126,17 @@ static void add_unverified(const struct fence_context *c, json_t *health, const 
         add(health, CHECK_FENCE_UNVERIFIED, host,
             json_sprintf("%s: fence device %s has not passed a drill, so Skein does not use it",
                          host, device));
-    if (finding == NULL || host_record_phase(state_power(c->state, host)) != HOST_PHASE(STANDBY))
+    if (finding == NULL)
         return;
-    json_object_set_new(finding, "remedy",
-                        json_sprintf("the drill needs a running host, so first run: %s",
-                                     SHELL("skein host wake %s", host)));
+    /* A host in maintenance that is off has no alarm of its own that says to switch it on. */
+    if (host_record_phase(state_power(c->state, host)) == HOST_PHASE(STANDBY))
+        json_object_set_new(finding, "remedy",
+                            json_sprintf("the drill needs a running host, so first run: %s",
+                                         SHELL("skein host wake %s", host)));
+    else if (!view_reachable(view_find(c->view, host)))
+        json_object_set_new(
+            finding, "remedy",
+            json_sprintf("the drill needs a running host, so first switch on %s", host));
 }
 
 static void check_device(const struct fence_context *c, const char *fencer,

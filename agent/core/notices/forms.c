@@ -13,6 +13,7 @@
 /* A message stays within the least that a receiver takes, ntfy's 4,096 bytes. Slack takes 50 blocks
  * of 3,000 characters, Teams 28 KB, Mattermost 16,383 characters. */
 #define SENTENCE_MAX 400
+#define REMEDY_MAX 1200 /* that of a dead host has a step for each kind of VM */
 #define TEXT_MAX 3600
 #define LINES_MAX 15
 #define MAIL_COLUMNS 75
@@ -32,7 +33,7 @@ struct words {
 
 /* Mattermost makes links of <URL|TEXT> and calls <!channel> even in code, backticks end code,
  * Teams fills {{DATE()}} in, and all of them make links of what looks like one. */
-static char *make_inert(const char *text)
+static char *make_inert(const char *text, size_t max)
 {
     static const struct {
         const char *from, *to;
@@ -52,7 +53,7 @@ static char *make_inert(const char *text)
         c += strlen(swaps[i].from);
     }
     _cleanup_(freep) char *whole = buf_take(&inert);
-    bool cut = text_cut(whole, SENTENCE_MAX);
+    bool cut = text_cut(whole, max);
     text_tidy(whole);
     return xasprintf("%s%s", whole, cut ? "…" : "");
 }
@@ -74,21 +75,21 @@ static const char *find_command(const char *text)
  * meaning. A command's end is unknown, so the text must be unchanged from its first command on. */
 static void add_message(struct buf *b, const char *text)
 {
-    _cleanup_(freep) char *inert = make_inert(text);
+    _cleanup_(freep) char *inert = make_inert(text, SENTENCE_MAX);
     const char *command = find_command(text);
     if (command == NULL || ends_with(inert, command)) {
         buf_adds(b, inert);
         return;
     }
     _cleanup_(freep) char *before = xasprintf("%.*s", (int)(command - text), text);
-    _cleanup_(freep) char *shown = make_inert(before);
+    _cleanup_(freep) char *shown = make_inert(before, SENTENCE_MAX);
     buf_addf(b, "%s… (for the whole text, run: skein alarm list)", shown);
 }
 
 /* Any part of a remedy can be a command, so it is shown unchanged or not at all. */
 static void add_remedy(struct buf *b, const char *remedy)
 {
-    _cleanup_(freep) char *inert = make_inert(remedy);
+    _cleanup_(freep) char *inert = make_inert(remedy, REMEDY_MAX);
     buf_adds(b, strcmp(inert, remedy) == 0 ? remedy : "to see the remedy, run: skein alarm list");
 }
 

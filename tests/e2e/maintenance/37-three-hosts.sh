@@ -61,10 +61,10 @@ check "and that raises one" wait_until 20 status_has 'any(.health[]; .message ==
 check "the disk moves back" terminal 'skein migrate --yes --wait --storage vda=nfs web1'
 check "and the alarm ends" wait_until 20 is_healthy
 sim power hv2 off
-check "a dead host's alarm names the confirmation" wait_until 30 prints "restart web1 on other hosts with: skein ha confirm hv2" remedy
-check "and the VM that needs the host" prints "local disks (files) need hv2" remedy
+check "a dead host's alarm names the confirmation" wait_until 30 prints "1 protected VM on other hosts, make sure that hv2 is powered off, then run: skein ha confirm hv2" remedy
+check "and the VM that needs the host" prints "for 1 VM with local disks, repair hv2" remedy
 check "without high availability" terminal 'skein ha disable'
-check "it says to wait, or to define the VM elsewhere" wait_until 10 prints "does not restart web1: wait for hv2 to return, or" remedy
+check "it says to wait, or to define the VM elsewhere" wait_until 10 prints "for 1 VM without high availability, wait for hv2, or" remedy
 check "the host enters maintenance" terminal 'skein host maintenance --force --yes hv2'
 check "and raises no alarm as a voter" wait_until 10 status_has 'all(.health[]; .code | IN("SKEIN_VOTER_DOWN", "SKEIN_HOST_SILENT") | not)'
 check "nor counts as offline" status_has '.hosts == {up: 2, maintenance: 1}'

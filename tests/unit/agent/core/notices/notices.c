@@ -302,7 +302,10 @@ static void a_suggested_command_is_never_altered(void **state _unused_)
 {
     static const char omitted[] =
         "[error] m\nWhat to do: to see the remedy, run: skein alarm list\n";
-    _cleanup_(freep) char *long_remedy = xasprintf("skein tag web a=%0400d", 1);
+    _cleanup_(freep) char *long_remedy = xasprintf("skein tag web a=%01200d", 1);
+    _cleanup_(freep) char *steps = xasprintf("skein tag web a=%01000d", 1);
+    _cleanup_(freep) char *with_steps = xasprintf("[error] m\nWhat to do: %s\n", steps);
+    assert_shown("m", steps, with_steps); /* as long as the remedy for a dead host can be */
     assert_shown("m", "skein tag web 'a=b c'", "[error] m\nWhat to do: skein tag web 'a=b c'\n");
     assert_shown("m", "skein tag web 'a=`;id;`'", omitted);
     assert_shown("m", "skein tag web owner=a@example.org", omitted);
