@@ -83,7 +83,7 @@ check "no identity is left" desk '[ ! -e skein-identity ] && [ ! -e .config/skei
 check "no file has changed" together "$HOSTS" unchanged
 check "one command makes a cluster of three" prints "hosts    3 up" step "skein setup"
 check "it is healthy" wait_until 20 healthy hv3
-check "with high availability" desk 'skein status | grep "^high availability: 1 VM protected"'
+check "with high availability" wait_until 20 desk 'skein status | grep "^high availability: 1 VM protected"'
 check "which can be disabled" desk 'skein ha disable --yes'
 check "the doctor warns that hv1 lets in whom it did" clean hv1 LIBVIRT_OPEN
 check "and finds nothing on the others" eval 'clean hv2; clean hv3'
