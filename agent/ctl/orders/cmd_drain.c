@@ -121,8 +121,7 @@ static void print_shut_off(FILE *to, const json_t *records, const json_t *previe
     shut_off_print(to, unlisted);
 }
 
-static void print_success(const struct progress_watch *watch, const json_t *records,
-                          const char *names)
+static void print_success(const struct progress_watch *watch, const json_t *records)
 {
     _cleanup_json_ json_t *shown = text_sanitize_json_copy(records);
     if (progress_has_code(watch->progress, "assumed")) {
@@ -134,16 +133,19 @@ static void print_success(const struct progress_watch *watch, const json_t *reco
             if (progress_has_code(watch->progress, "skipped"))
                 fprintf(watch->to, "%s was skipped, and stays on %s\n", text_of(vm, "vm"),
                         text_of(record, "host"));
-    fprintf(watch->to, "%s %s drained\n", names, watch->n_hosts == 1 ? "is" : "are");
+    for (size_t i = 0; i < watch->n_hosts; i++)
+        fprintf(watch->to, "%s%s", i > 0 ? ", " : "", watch->hosts[i]);
+    fprintf(watch->to, " %s drained\n", watch->n_hosts == 1 ? "is" : "are");
 }
 
-/* Returns the hosts as the operands of a command. The caller frees the text. */
-static char *join_hosts(const struct progress_watch *watch)
+/* The caller frees the text. */
+static char *describe_continuation(const struct progress_watch *watch)
 {
-    struct buf names = {0};
+    struct buf text = {0};
+    buf_adds(&text, "the drain continues; try: skein drain --follow");
     for (size_t i = 0; i < watch->n_hosts; i++)
-        buf_addf(&names, "%s%s", i > 0 ? " " : "", SHELL("%s", watch->hosts[i]));
-    return buf_take(&names);
+        buf_addf(&text, " %s", SHELL("%s", watch->hosts[i]));
+    return buf_take(&text);
 }
 
 static bool has_first_result(const json_t *progress)
@@ -158,9 +160,7 @@ static int follow(const struct drain_args *a, struct progress_watch *watch,
     const struct cli *cli = watch->cli;
     const struct drain_hosts hosts = {(const char **)watch->hosts, watch->n_hosts};
     _cleanup_(plan_series_done) struct plan_series series = {.approval = approval, .side = "from"};
-    _cleanup_(freep) char *names = join_hosts(watch);
-    _cleanup_(freep) char *continuation =
-        xasprintf("the drain continues; try: skein drain --follow %s", names);
+    _cleanup_(freep) char *continuation = describe_continuation(watch);
     struct wait_loop loop = {.limit = a->wait.given ? wait_limit_ms(&a->wait) : FIRST_PLAN_MS,
                              .continuation = continuation};
     msec deadline = wait_deadline(loop.limit);
@@ -183,7 +183,7 @@ static int follow(const struct drain_args *a, struct progress_watch *watch,
         print_shut_off(watch->to, records, preview);
     progress_watch_warn(watch);
     if (rc == 0 && a->wait.given)
-        print_success(watch, records, names);
+        print_success(watch, records);
     if (cli->format == CLI_JSON && records != NULL)
         cli_print_json(records);
     return rc;
