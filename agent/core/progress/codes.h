@@ -54,7 +54,7 @@
       "keep the drained host on until HOST is up") \
     X(HANDOVER, "handover", WAITING, "Another host is taking over as a voter.", \
       "keep HOST on; if this lasts, check that raft.replace_after_s is not 0") \
-    X(MEMBER, "member", WAITING, "The host is empty, but is still a member of the cluster.", \
+    X(MEMBER, "member", WAITING, "The host is empty and has no vote, but is still a member of the cluster.", \
       "if the removal was interrupted, run: skein host remove HOST") \
     X(NO_NEXT_HOST, "no-next-host", WAITING, "A rolling update cannot empty any host now, and stops if that lasts.", \
       "for details, run: skein roll show") \
@@ -73,6 +73,8 @@
       "fix the cause, or start the VM yourself; see: skein status") \
     X(ROLL_STOPPED, "roll-stopped", BLOCKED, "A failure has stopped the rolling update.", \
       "fix the cause, and run: skein roll resume") \
+    X(VOTER, "voter", BLOCKED, "The host is to be removed, but no other host is taking over its vote.", \
+      "make sure that a host without a vote is up, and run: skein host remove HOST") \
     X(DONE, "done", SUCCEEDED, "The work is complete.", "") \
     X(SKIPPED, "skipped", SUCCEEDED, "The work is complete, except for the VMs or hosts that were to be skipped.", "") \
     X(HELD, "held", SUCCEEDED, "The restore is complete, except for held VMs.", \

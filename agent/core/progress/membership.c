@@ -80,6 +80,8 @@ void progress_of_removal(const struct progress_context *c, const char *host, str
     }
     if (votes && is_in_maintenance(c, host) && has_successor(c, host))
         describe_handover(host, ret);
+    else if (votes)
+        progress_set(ret, PROGRESS_VOTER, host, "%s is still a voter", host);
     else
         progress_set(ret, PROGRESS_MEMBER, host, "%s is still a member of the cluster", host);
 }

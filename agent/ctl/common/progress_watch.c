@@ -31,6 +31,11 @@ bool progress_is_held_up(const json_t *progress)
     return progress_has_state(progress, "waiting") || progress_has_state(progress, "blocked");
 }
 
+bool progress_is_planned(const json_t *progress)
+{
+    return !progress_has_code(progress, "planning") && !progress_has_code(progress, "unconfirmed");
+}
+
 /* For a progress object or a warning. */
 static char *join_message_and_remedy(const json_t *object)
 {

@@ -11,6 +11,8 @@ bool progress_has_state(const json_t *progress, const char *state);
 bool progress_has_code(const json_t *progress, const char *code);
 /* Returns true if the work is waiting or blocked. */
 bool progress_is_held_up(const json_t *progress);
+/* Returns false while the leader is still planning, or waits for a host's next report. */
+bool progress_is_planned(const json_t *progress);
 /* Returns "blocked (approval): MESSAGE; REMEDY", without the state and the code for running or
  * successful work. The text is safe for a terminal, and the caller frees it. */
 char *progress_describe(const json_t *progress);

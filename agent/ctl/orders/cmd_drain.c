@@ -128,11 +128,14 @@ static void print_success(const struct progress_watch *watch, const json_t *reco
         _cleanup_(freep) char *line = progress_describe(watch->progress);
         fprintf(watch->to, "%s\n", line);
     }
-    JSON_EACH (record, shown)
+    JSON_EACH (record, shown) {
+        const json_t *own = json_at(record, "progress"); /* an older leader sends none */
+        if (!progress_has_code(own != NULL ? own : watch->progress, "skipped"))
+            continue;
         JSON_EACH (vm, json_at(record, "vms"))
-            if (progress_has_code(watch->progress, "skipped"))
-                fprintf(watch->to, "%s was skipped, and stays on %s\n", text_of(vm, "vm"),
-                        text_of(record, "host"));
+            fprintf(watch->to, "%s was skipped, and stays on %s\n", text_of(vm, "vm"),
+                    text_of(record, "host"));
+    }
     for (size_t i = 0; i < watch->n_hosts; i++)
         fprintf(watch->to, "%s%s", i > 0 ? ", " : "", watch->hosts[i]);
     fprintf(watch->to, " %s drained\n", watch->n_hosts == 1 ? "is" : "are");
@@ -148,11 +151,6 @@ static char *describe_continuation(const struct progress_watch *watch)
     return buf_take(&text);
 }
 
-static bool has_first_result(const json_t *progress)
-{
-    return !progress_has_code(progress, "planning") && !progress_has_code(progress, "unconfirmed");
-}
-
 /* preview is NULL for a drain that this command has not started. */
 static int follow(const struct drain_args *a, struct progress_watch *watch,
                   struct self_approval *approval, const json_t *preview, struct err *err)
@@ -165,7 +163,7 @@ static int follow(const struct drain_args *a, struct progress_watch *watch,
                              .continuation = continuation};
     msec deadline = wait_deadline(loop.limit);
     watch->gives_up = true;
-    watch->is_enough = a->wait.given ? NULL : has_first_result;
+    watch->is_enough = a->wait.given ? NULL : progress_is_planned;
     int rc = plan_series_wait(&series, watch, loop, err);
     /* Without --wait, the signed order is the result. */
     if (rc == -ERR_TIMEOUT && !a->wait.given && watch->progress != NULL)

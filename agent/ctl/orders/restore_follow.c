@@ -46,11 +46,6 @@ static void print_exception(const json_t *progress)
     fprintf(stderr, "note: %s\n", line);
 }
 
-static bool is_planned(const json_t *progress)
-{
-    return !progress_has_code(progress, "planning") && !progress_has_code(progress, "unconfirmed");
-}
-
 json_t *restore_wait_for_move_back_plans(const struct cli *cli, const struct drain_hosts *hosts)
 {
     json_t *plans = json_array();
@@ -60,7 +55,8 @@ json_t *restore_wait_for_move_back_plans(const struct cli *cli, const struct dra
                                                                       .kind = "restore",
                                                                       .hosts = &hosts->names[i],
                                                                       .n_hosts = 1,
-                                                                      .is_enough = is_planned};
+                                                                      .is_enough =
+                                                                          progress_is_planned};
         struct err ignored; /* the restore is signed, so an error only ends the wait */
         progress_watch_wait(&watch, (struct wait_loop){.limit = wait_time_left(deadline)},
                             &ignored);

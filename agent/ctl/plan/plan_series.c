@@ -64,9 +64,7 @@ static void follow_plan(struct plan_series *s, const char *id)
 
 static bool is_brief(const struct progress_watch *w, const struct wait_loop *loop)
 {
-    bool is_routine =
-        progress_has_code(w->progress, "planning") || progress_has_code(w->progress, "unconfirmed");
-    return is_routine && loop->elapsed - w->code_since < BRIEF_MS;
+    return !progress_is_planned(w->progress) && loop->elapsed - w->code_since < BRIEF_MS;
 }
 
 static int look(struct wait_loop *loop, struct err *err)

@@ -408,7 +408,11 @@ static void a_removal_waits_for_the_drain_and_the_revocation(void **state _unuse
     expect(&w, "kind=removal&name=hv3", "waiting", "unconfirmed", "hv3", NULL);
     world_run(&w, 3000);
     expect(&w, "kind=removal&name=hv2", "blocked", "unmovable", "vm1", "hv2");
-    expect(&w, "kind=removal&name=hv3", "waiting", "member", "hv3", "skein host remove hv3");
+    /* skein host remove revokes a host's certificates as soon as it is only a member. */
+    expect(&w, "kind=removal&name=hv3", "blocked", "voter", "hv3", "skein host remove hv3");
+    order(&w, "maintenance", "hv4");
+    world_run(&w, 3000);
+    expect(&w, "kind=removal&name=hv4", "waiting", "member", "hv4", "skein host remove hv4");
     expect(&w, "kind=removal&name=hv9", "succeeded", "done", "not a member", NULL);
 }
 
