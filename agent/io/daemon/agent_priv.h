@@ -161,6 +161,7 @@ int agent_open_senders(struct agent *a, struct err *err);
 void agent_open_settings(struct agent *a);
 void agent_settings_applied(struct agent *a); /* the replicated state may have changed */
 void agent_settings_received(struct agent *a, const Skein__Settings *part);
+void agent_settings_store_again(struct agent *a); /* if a copy could not be written; call often */
 void agent_settings_report(const struct agent *a, Skein__HostChecks *checks);
 bool agent_settings_call(struct agent *a, uint64_t token, const Skein__ApiCall *call);
 void agent_stop_settings(struct agent *a);

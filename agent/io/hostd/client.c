@@ -270,15 +270,11 @@ int hostd_write_cluster_membership_file(struct err *err)
 
 /* ---- other privileged operations ---- */
 
-int hostd_send_settings(const Skein__Settings *settings)
+int hostd_send_settings(const Skein__Settings *settings, struct err *err)
 {
     Skein__Hostd__SaveSettings request = SKEIN__HOSTD__SAVE_SETTINGS__INIT;
-    struct err err = {0};
     request.settings = (Skein__Settings *)settings;
-    int rc = call_for_status(&request.base, &err);
-    if (rc < 0 && rc != -ERR_STALE) /* it has missed earlier changes, and needs a full copy */
-        log_err(&err, "skein-hostd has not accepted all cluster settings");
-    return rc;
+    return call_for_status(&request.base, err);
 }
 
 int hostd_record_ha_enable_command(const Skein__Vote *vote, struct err *err)

@@ -46,7 +46,7 @@ Skein__RollAnswer hostd_run_rolling_update_task(const void *ask, size_t len,
 struct hostd_certificates hostd_get_certificate_status(void);
 int hostd_write_cluster_membership_file(struct err *err);
 /* Sends the cluster settings to skein-hostd, which verifies them and stores its own copy. */
-int hostd_send_settings(const Skein__Settings *settings);
+int hostd_send_settings(const Skein__Settings *settings, struct err *err);
 /* Makes skein-hostd record the command that enables HA. `vote` is NULL if HA is disabled. */
 int hostd_record_ha_enable_command(const Skein__Vote *vote, struct err *err);
 

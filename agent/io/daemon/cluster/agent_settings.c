@@ -28,6 +28,7 @@
 #include "proto/codec.h"
 
 #define FUTURE_MS ((msec)3600000) /* a version further ahead comes from a wrong clock */
+#define STORE_AGAIN_MS 10000      /* after a copy could not be written */
 #define TEST_VERB "config-test"
 #define TESTS_MAX 2        /* at a time */
 #define TEST_MS 10000      /* for one receiver */
@@ -46,7 +47,9 @@ struct agent_settings {
     struct buf incoming; /* the packed parts that the leader has sent so far */
     uint64_t incoming_version;
     uint32_t incoming_parts;
-    struct err rejected, invalid, unsaved, unopened;
+    struct err rejected, invalid, unopened;
+    struct err unsaved, unsaved_by_hostd;
+    msec store_again_at;
     struct later *tests;
     struct secret_guesses guesses;
 };
@@ -110,16 +113,50 @@ static char *file_path(const struct agent *a)
     return xasprintf("%s/" SETTINGS_FILE_NAME, a->config->state_dir);
 }
 
+static void store_own_copy(struct agent *a)
+{
+    struct agent_settings *s = a->settings;
+    _cleanup_(freep) char *path = file_path(a);
+    bool has_failed_before = s->unsaved.code != ERR_OK;
+    if (settings_file_save(path, s->held, &s->stored_base, &s->unsaved) == 0)
+        s->unsaved.code = ERR_OK;
+    else if (!has_failed_before)
+        log_err(&s->unsaved, "cannot store the cluster settings");
+}
+
+/* changes is the message that updated the copy, or NULL to send all settings. */
+static void store_copy_of_hostd(struct agent *a, const Skein__Settings *changes)
+{
+    struct agent_settings *s = a->settings;
+    struct err err = {0};
+    if (!hostd_is_connected())
+        return;
+    int rc = changes != NULL ? hostd_send_settings(changes, &err) : -ERR_STALE;
+    if (rc == -ERR_STALE) /* it has missed earlier changes, and needs a full copy */
+        rc = hostd_send_settings(settings_message(s->held), &err);
+    if (rc < 0 && rc != -ERR_STALE && s->unsaved_by_hostd.code == ERR_OK)
+        log_err(&err, "skein-hostd has not accepted all cluster settings");
+    s->unsaved_by_hostd = rc == -ERR_IO ? err : (struct err){0};
+}
+
+void agent_settings_store_again(struct agent *a)
+{
+    struct agent_settings *s = a->settings;
+    if (clock_mono() < s->store_again_at)
+        return;
+    s->store_again_at = clock_mono() + STORE_AGAIN_MS;
+    if (s->unsaved.code != ERR_OK)
+        store_own_copy(a);
+    if (s->unsaved_by_hostd.code != ERR_OK)
+        store_copy_of_hostd(a, NULL);
+}
+
 /* changes is the message that updated the copy, or NULL. */
 static void changed(struct agent *a, const Skein__Settings *changes)
 {
     struct agent_settings *s = a->settings;
-    _cleanup_(freep) char *path = file_path(a);
-    s->unsaved.code = ERR_OK;
-    if (settings_file_save(path, s->held, &s->stored_base, &s->unsaved) < 0)
-        log_err(&s->unsaved, "cannot store the cluster settings");
-    if (hostd_is_connected() && (changes == NULL || hostd_send_settings(changes) == -ERR_STALE))
-        hostd_send_settings(settings_message(s->held));
+    store_own_copy(a);
+    store_copy_of_hostd(a, changes);
     if (compute(a)) {
         s->unopened.code = ERR_OK;
         agent_open_senders(a, &s->unopened);
@@ -148,8 +185,7 @@ void agent_open_settings(struct agent *a)
     a->node_conf->settings = a->settings->held;
     if (load(a, &err) < 0 && err.code != ERR_NOT_FOUND)
         log_err(&err, "cannot read the stored cluster settings; the voters will send them again");
-    if (hostd_is_connected())
-        hostd_send_settings(settings_message(a->settings->held));
+    store_copy_of_hostd(a, NULL);
     compute(a);
 }
 
@@ -239,7 +275,8 @@ void agent_settings_received(struct agent *a, const Skein__Settings *part)
 void agent_settings_report(const struct agent *a, Skein__HostChecks *checks)
 {
     const struct agent_settings *s = a->settings;
-    const struct err *problems[] = {&s->rejected, &s->invalid, &s->unopened, &s->unsaved};
+    const struct err *problems[] = {&s->rejected, &s->invalid, &s->unopened};
+    const struct err *unsaved = s->unsaved.code != ERR_OK ? &s->unsaved : &s->unsaved_by_hostd;
     json_t *compared = effective_compared(s->effective);
     CODEC_SET(checks, settings_ms, (uint64_t)settings_changed_at(s->held));
     checks->settings = xcalloc(json_object_size(compared), sizeof(Skein__Tag *));
@@ -249,6 +286,9 @@ void agent_settings_report(const struct agent *a, Skein__HostChecks *checks)
         if (problems[i]->code != ERR_OK)
             health_report(checks, CHECK_SETTINGS_DIFFER, "cluster",
                           "cannot apply a cluster setting: %s", problems[i]->msg);
+    if (unsaved->code != ERR_OK)
+        health_report(checks, CHECK_SETTINGS_NOT_STORED, "settings",
+                      "the cluster settings are in effect, but cannot be stored: %s", unsaved->msg);
 }
 
 /* ---- the API ---- */

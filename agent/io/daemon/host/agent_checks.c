@@ -290,6 +290,7 @@ static void on_timer(uv_timer_t *timer)
     if (loop_meter_postpone_timer(&a->meter, timer, on_timer))
         return;
     msec wall = clock_wall();
+    agent_settings_store_again(a);
     report(a);
     /* A host that has just been revoked is listed as offline, and then forgotten. */
     msec since_change = clock_since_power() - a->checks->changed_at;
