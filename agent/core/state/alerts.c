@@ -1,6 +1,7 @@
 /* state/alerts.c - the alerts that fire. They are agreed on, for Alertmanager repeats one only
  * after hours: the next planner has to know it. */
 #include "agent/core/state/state_priv.h"
+#include "proto/base/texts.h"
 
 /* Its end may never be told. Alertmanager's default repeat_interval is 4 h. */
 #define UNHEARD_MS (5 * (msec)3600000)
@@ -58,10 +59,74 @@ static size_t position_of(const struct state *st, const Skein__Alert *a)
 
 static Skein__Alert *add(struct state *st, const Skein__Alert *a)
 {
-    if (st->n_alerts == STATE_ALERTS_MAX)
+    /* Older voters drop the oldest alert. Newer ones call drop_surplus() after the whole entry. */
+    if (st->n_alerts == STATE_ALERTS_MAX && !st->last.with_reserves)
         messages_remove(st->alerts, &st->n_alerts, 0);
     return *ARRAY_APPEND(st->alerts, st->n_alerts, st->cap_alerts, CODEC_COPY(a));
 }
+
+/* ---- a full table ---- */
+
+static const char *get_label(const Skein__Alert *a, const char *key)
+{
+    const Skein__Tag *label = FIND_POINTER_BY_TEXT(a->labels, a->n_labels, key, key);
+    return label != NULL ? label->value : "";
+}
+
+/* The alerts of one group have the same sender, host and name, so a policy needs only one. */
+struct alert_rank {
+    size_t group;
+    bool is_critical;
+};
+
+/* Fills in a rank for each alert, and the size of each group. */
+static void rank_alerts(const struct state *st, struct alert_rank *ranks, size_t *group_sizes)
+{
+    _cleanup_(json_decrefp) json_t *groups = json_object();
+    for (size_t i = 0; i < st->n_alerts; i++) {
+        const Skein__Alert *a = st->alerts[i];
+        _cleanup_(freep) char *key =
+            xasprintf("%s\n%s\n%s", a->person, a->host, get_label(a, "alertname"));
+        const json_t *known = json_object_get(groups, key);
+        size_t group = known != NULL ? (size_t)json_integer_value(known) : i;
+        json_object_set_new_nocheck(groups, key, json_integer((json_int_t)group));
+        ranks[i] = (struct alert_rank){group, text_is(get_label(a, "severity"), "critical")};
+        group_sizes[group]++;
+    }
+}
+
+static bool is_less_important(const struct alert_rank *a, const struct alert_rank *b,
+                              const size_t *group_sizes)
+{
+    size_t size_a = group_sizes[a->group], size_b = group_sizes[b->group];
+    /* The last alert of a group outranks every alert that only repeats another one. */
+    if ((size_a > 1) != (size_b > 1))
+        return size_a > 1;
+    if (a->is_critical != b->is_critical)
+        return b->is_critical;
+    return size_a > size_b;
+}
+
+/* Among alerts of equal importance, the oldest is dropped first. */
+static void drop_surplus(struct state *st)
+{
+    if (st->n_alerts <= STATE_ALERTS_MAX)
+        return;
+    _cleanup_(freep) struct alert_rank *ranks = xcalloc(st->n_alerts, sizeof *ranks);
+    _cleanup_(freep) size_t *group_sizes = xcalloc(st->n_alerts, sizeof *group_sizes);
+    rank_alerts(st, ranks, group_sizes);
+    while (st->n_alerts > STATE_ALERTS_MAX) {
+        size_t least = 0;
+        for (size_t i = 1; i < st->n_alerts; i++)
+            if (is_less_important(&ranks[i], &ranks[least], group_sizes))
+                least = i;
+        group_sizes[ranks[least].group]--;
+        messages_remove(st->alerts, &st->n_alerts, least);
+        memmove(&ranks[least], &ranks[least + 1], (st->n_alerts - least) * sizeof *ranks);
+    }
+}
+
+/* ---- log entries and images ---- */
 
 static void take(struct state *st, const Skein__Alert *a)
 {
@@ -107,6 +172,7 @@ int state_apply_alerts(struct state *st, const Skein__AlertsPut *put, struct err
     st->last.repeated = true;
     for (size_t i = 0; i < put->n_alerts; i++)
         take(st, put->alerts[i]);
+    drop_surplus(st);
     return 0;
 }
 
@@ -117,5 +183,6 @@ int state_alerts_restore(struct state *st, const Skein__StateImage *m, struct er
             return err_wrap(err, "alerts[%zu]", i);
         add(st, m->alerts[i]);
     }
+    drop_surplus(st);
     return 0;
 }

@@ -141,6 +141,47 @@ static void omitted_alerts_are_reported(void **state _unused_)
     world_free(w);
 }
 
+/* Each alert has its own value of the label `key`. */
+static void flood(struct world *w, const char *key, const char *severity)
+{
+    _cleanup_json_ json_t *doc = json_pack("{s:[]}", "alerts");
+    for (int i = 0; i < STATE_ALERTS_MAX; i++)
+        json_array_append_new(json_object_get(doc, "alerts"),
+                              json_pack("{s:{s:s, s:s, s:o}}", "labels", "host", "hv1", "severity",
+                                        severity, key, json_sprintf("n%d", i)));
+    _cleanup_(freep) char *body = json_dumps(doc, JSON_COMPACT);
+    call(w, "POST", "/v1/alerts", NULL, body);
+    commit_proposal(w);
+    Skein__Alert *const *alerts;
+    assert_int_equal(state_alerts(w->state, &alerts), STATE_ALERTS_MAX);
+}
+
+static void a_flood_displaces_no_more_important_alert(void **state _unused_)
+{
+    static const struct {
+        unsigned version;
+        const char *labels, *flood_key, *flood_severity;
+        size_t n_kept;
+    } cases[] = {
+        {VIEW_SPEAKS, "\"host\":\"hv2\"", "disk", "critical", 1},
+        {VIEW_SPEAKS, "\"host\":\"hv2\",\"severity\":\"critical\"", "alertname", "warning", 1},
+        {VIEW_SPEAKS, "\"host\":\"hv2\"", "alertname", "warning", 0},
+        {VIEW_SPEAKS_RESERVES - 1, "\"host\":\"hv2\"", "disk", "warning", 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct world *w = world_new("hv1");
+        set_speaks(w, "hv1", VIEW_SPEAKS);
+        set_speaks(w, "hv2", VIEW_SPEAKS);
+        set_speaks(w, "hv3", cases[i].version);
+        let_in(w, "gus", "");
+        taken(w, "firing", cases[i].labels);
+        flood(w, cases[i].flood_key, cases[i].flood_severity);
+        assert_int_equal(seen_by(w, "alert_relief"), cases[i].n_kept);
+        world_free(w);
+    }
+}
+
 static void an_order_for_alerts_alone_approves_nothing(void **state _unused_)
 {
     struct order o = {.name = "alerts", .policy = "p", .policy_digest = DIGEST, .alerts_from = "a"};
@@ -159,6 +200,7 @@ int main(void)
         cmocka_unit_test(an_alert_counts_until_it_or_its_order_ends),
         cmocka_unit_test(an_alert_that_is_not_repeated_expires),
         cmocka_unit_test(omitted_alerts_are_reported),
+        cmocka_unit_test(a_flood_displaces_no_more_important_alert),
         cmocka_unit_test(an_order_for_alerts_alone_approves_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
