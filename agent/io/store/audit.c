@@ -25,8 +25,8 @@ static int node_get(void *arg, unsigned level, uint64_t index, uint8_t ret[HASH_
     if (s == NULL)
         return -ERR_IO;
     if (sqlite3_step(s) != SQLITE_ROW || sqlite3_column_bytes(s, 0) != HASH_SIZE)
-        return err_set(err, ERR_NOT_FOUND, "%s: the audit log's Merkle tree lacks node %u/%llu",
-                       db->path, level, (unsigned long long)index);
+        return err_set(err, ERR_NOT_FOUND, "%s: the audit log's Merkle tree lacks node %u/%llu%s",
+                       db->path, level, (unsigned long long)index, store_db_get_damage_remedy(db));
     memcpy(ret, sqlite3_column_blob(s, 0), HASH_SIZE);
     return 0;
 }

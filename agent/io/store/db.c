@@ -59,12 +59,17 @@ static const char *const statement_text[] = {
 #undef X
 };
 
-/* A voter is identified by a random number in this file. Without the file, it cannot vote until the
- * leader has added it again. Fixed voters have no such protection, and neither has an old copy. */
-static const char *damage_remedy(const struct store_db *db)
+const char *store_db_get_damage_remedy(const struct store_db *db)
 {
+    /* The agent never replaces the file by itself, because it has the only copy of the audit log.
+     */
     if (db->kind == STORE_OF_HOST)
-        return "";
+        return "; stop the agent, move " STORE_FILE
+               "* out of that directory, and start the agent; keep the moved files, which contain "
+               "this host's audit log, and leave all other files in place; running VMs and the "
+               "cluster state are not affected";
+    /* A voter is identified by a random number in this file. Without the file, it cannot vote until
+     * the leader has added it again. Fixed voters and old copies have no such protection. */
     return "; stop the agent, move " STORE_CONSENSUS_FILE
            "* out of that directory, and start the agent, which then gets the state from the other "
            "voters; never restore an older copy of the file; if the other voters have no quorum, "
@@ -82,10 +87,10 @@ int store_db_error(struct store_db *db, const char *what, struct err *err)
                        db->path, what);
     case SQLITE_CORRUPT:
         return err_set(err, ERR_IO, "%s: %s: the database is corrupt%s", db->path, what,
-                       damage_remedy(db));
+                       store_db_get_damage_remedy(db));
     case SQLITE_NOTADB:
         return err_set(err, ERR_IO, "%s: %s: the file is not a database%s", db->path, what,
-                       damage_remedy(db));
+                       store_db_get_damage_remedy(db));
     case SQLITE_BUSY:
         return err_set(err, ERR_CONFLICT,
                        "%s: %s: another process has locked the database; find that process with "

@@ -144,6 +144,8 @@ void store_db_reset(sqlite3_stmt **statement);
 #define _cleanup_reset_ _cleanup_(store_db_reset)
 /* What SQLite reported last, as an error: "PATH: WHAT: ...". Returns a negative code. */
 int store_db_error(struct store_db *db, const char *what, struct err *err);
+/* Returns what the operator must do about a damaged database. The text begins with "; ". */
+const char *store_db_get_damage_remedy(const struct store_db *db);
 
 /* The sums that guard a row against rot that SQLite does not see. */
 void store_db_entry_sum(uint64_t index, uint64_t term, unsigned type, const void *data, size_t len,

@@ -59,7 +59,8 @@ static int add_entry_of_journal(struct store_db *db, sqlite3_stmt *s, struct req
     uint8_t sum[STORE_SUM_SIZE];
     store_db_journal_sum(pair->key, pair->value, pair->len, sum);
     if (!sum_holds(s, 2, sum))
-        return err_set(err, ERR_IO, "%s: journal entry %s is damaged", db->path, pair->key);
+        return err_set(err, ERR_IO, "%s: journal entry %s is damaged%s", db->path, pair->key,
+                       store_db_get_damage_remedy(db));
     return 0;
 }
 
@@ -139,7 +140,8 @@ static int add_raft_snapshot(struct store_db *db, sqlite3_stmt *s, struct reques
 {
     int64_t index = sqlite3_column_int64(s, 0), term = sqlite3_column_int64(s, 1);
     if (index < 1 || term < 1)
-        return err_set(err, ERR_IO, "%s: the stored Raft snapshot is damaged", db->path);
+        return err_set(err, ERR_IO, "%s: the stored Raft snapshot is damaged%s", db->path,
+                       store_db_get_damage_remedy(db));
     struct store_raft_snapshot snap = {.index = (uint64_t)index, .term = (uint64_t)term};
     if (store_uncompress(sqlite3_column_blob(s, 3), (size_t)sqlite3_column_bytes(s, 3), &snap.data,
                          &snap.len, err) < 0)
@@ -178,11 +180,11 @@ static int add_entry(struct store_db *db, sqlite3_stmt *s, struct request *r, st
     uint8_t sum[STORE_SUM_SIZE];
     store_db_entry_sum(e->index, e->term, e->type, e->data, e->len, sum);
     if (!sum_holds(s, 4, sum))
-        return err_set(err, ERR_IO, "%s: entry %llu of the Raft log is damaged", db->path,
-                       (unsigned long long)e->index);
+        return err_set(err, ERR_IO, "%s: entry %llu of the Raft log is damaged%s", db->path,
+                       (unsigned long long)e->index, store_db_get_damage_remedy(db));
     if (state->n_entries > 1 && (e->index != e[-1].index + 1 || e->term < e[-1].term))
-        return err_set(err, ERR_IO, "%s: the Raft log has a gap before entry %llu", db->path,
-                       (unsigned long long)e->index);
+        return err_set(err, ERR_IO, "%s: the Raft log has a gap before entry %llu%s", db->path,
+                       (unsigned long long)e->index, store_db_get_damage_remedy(db));
     return 0;
 }
 

@@ -321,7 +321,8 @@ static void test_damage_of_the_journal_is_found(void **state)
     open_store(w);
     _cleanup_(buf_done) struct buf all = {0};
     struct err err = {0};
-    assert_err(store_journal_load(w->store, collect, &all, &err), &err, ERR_IO, "entry a");
+    assert_err(store_journal_load(w->store, collect, &all, &err), &err, ERR_IO,
+               "entry a is damaged; stop the agent, move skein.db*");
 }
 
 /* ---- refusals at opening ---- */
@@ -389,6 +390,18 @@ static void test_corrupt_pages_are_an_error(void **state)
     expect_refused(w, ERR_IO, "corrupt");
 }
 
+static void test_a_truncated_file_names_its_remedy(void **state)
+{
+    struct world *w = *state;
+    open_store(w);
+    write_audit(w, 500);
+    close_store(w);
+    for (off_t size = 40000; size > 1; size /= 8) {
+        assert_int_equal(truncate(w->path, size), 0);
+        expect_refused(w, ERR_IO, "move skein.db* out of that directory");
+    }
+}
+
 static void test_commit_latency(void **state)
 {
     struct world *w = *state;
@@ -410,13 +423,21 @@ static void test_commit_latency(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(test_batches_survive_reopening),        T(test_closing_answers_everything),
-        T(test_limits_are_refused_at_submit),     T(test_a_full_queue_refuses),
-        T(test_snapshots_are_kept_by_number),     T(test_snapshots_are_kept_by_size),
-        T(test_an_oversized_snapshot_is_omitted), T(test_raft_log),
-        T(test_damage_of_raft_is_found),          T(test_damage_of_the_journal_is_found),
-        T(test_a_second_agent_is_refused),        T(test_foreign_files_are_refused),
-        T(test_corrupt_pages_are_an_error),       T(test_commit_latency),
+        T(test_batches_survive_reopening),
+        T(test_closing_answers_everything),
+        T(test_limits_are_refused_at_submit),
+        T(test_a_full_queue_refuses),
+        T(test_snapshots_are_kept_by_number),
+        T(test_snapshots_are_kept_by_size),
+        T(test_an_oversized_snapshot_is_omitted),
+        T(test_raft_log),
+        T(test_damage_of_raft_is_found),
+        T(test_damage_of_the_journal_is_found),
+        T(test_a_second_agent_is_refused),
+        T(test_foreign_files_are_refused),
+        T(test_corrupt_pages_are_an_error),
+        T(test_a_truncated_file_names_its_remedy),
+        T(test_commit_latency),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
