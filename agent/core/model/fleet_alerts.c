@@ -26,15 +26,28 @@ json_t *snapshot_alert(const Skein__Alert *alert, const struct moment *now)
     return fields_write_json(model_alert_shape.fields, &a, NULL);
 }
 
+/* `known` keeps the answer for each sender and host, because a flood has few of them. */
+static bool is_admitted(const struct state *state, const Skein__Alert *alert, const char *policy,
+                        msec wall, json_t *known)
+{
+    _cleanup_(freep) char *key = xasprintf("%s\n%s", alert->person, alert->host);
+    if (json_object_get(known, key) == NULL) {
+        bool admits = state_admits_alerts(state, alert->person, alert->host, policy, wall);
+        json_object_set_new_nocheck(known, key, json_boolean(admits));
+    }
+    return json_is_true(json_object_get(known, key));
+}
+
 void fleet_add_alerts(struct fleet_model *fleet, const struct state *state, const char *policy,
                       const struct moment *now)
 {
     Skein__Alert *const *alerts = NULL;
+    _cleanup_(json_decrefp) json_t *known = json_object();
     size_t n_alerts = state_alerts(state, &alerts);
     for (size_t i = 0; i < n_alerts; i++) {
         Skein__Alert *alert = alerts[i];
         if (!state_alert_fires(alert, now->wall) ||
-            !state_admits_alerts(state, alert->person, alert->host, policy, now->wall))
+            !is_admitted(state, alert, policy, now->wall, known))
             continue;
         struct model_host *h = fleet_find_host(fleet, alert->host);
         if (h == NULL)

@@ -25,13 +25,22 @@ static bool admits(const struct order *o, const char *person, const char *host, 
            (policy == NULL || strcmp(o->policy, policy) == 0);
 }
 
+/* Parsing every order for each of many alerts would stall the leader. The command is canonical. */
+static bool may_admit_alerts(const Skein__Vote *order, msec wall)
+{
+    static const char member[] = "\"alerts_from\"";
+    if ((msec)order->expires_at_ms <= wall || order->command.data == NULL)
+        return false;
+    return memmem(order->command.data, order->command.len, member, strlen(member)) != NULL;
+}
+
 bool state_admits_alerts(const struct state *st, const char *person, const char *host,
                          const char *policy, msec wall)
 {
     struct order o;
     struct err err;
     for (size_t i = 0; i < st->n_orders; i++)
-        if ((msec)st->orders[i]->expires_at_ms > wall &&
+        if (may_admit_alerts(st->orders[i], wall) &&
             state_read_order(st->orders[i], &o, &err) == 0 && admits(&o, person, host, policy))
             return true;
     return false;

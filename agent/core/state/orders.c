@@ -285,6 +285,9 @@ const Skein__Vote *state_order_for(const struct state *st, const struct plan *p,
 {
     struct err why;
     err_set(err, ERR_NOT_FOUND, "no standing order is active");
+    /* The leader asks for every waiting plan in every tick, and reading the orders is costly. */
+    if (p->body->policy[0] == '\0' && !site_drain_is_wave(p->body))
+        return NULL;
     for (size_t i = 0; i < st->n_orders; i++) {
         if (check_use(st, p, st->orders[i], wall, &why) == 0 &&
             automation_check_signer(st, st->orders[i], wall, &why) == 0)
