@@ -63,6 +63,43 @@ static void note_vm_failure(struct state *st, const char *host, uint64_t boot,
         timeline_add_event(st->timeline, &e, st->last.at);
 }
 
+/* Returns the destination if the VM's latest action is an offline migration from its recorded
+ * host, which began after the VM went down and has not failed. Returns NULL otherwise. */
+static const char *find_offline_destination(const struct state *st, const Skein__VmRecord *vm)
+{
+    const struct plan_item *latest = NULL;
+    FOR_EACH_PLAN (p, st)
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+            if (i->permit == NULL || !text_is(i->move->uuid, vm->uuid))
+                continue;
+            if (latest == NULL || i->permit->issued_at_ms >= latest->permit->issued_at_ms)
+                latest = i;
+        }
+    if (latest == NULL || latest->permit->issued_at_ms < vm->down_since_ms)
+        return NULL;
+    const struct plan_move *m = latest->move;
+    if (m->type != PLAN_MIGRATE || m->how.mode != MIGRATE_OFFLINE || !text_is(m->from, vm->host))
+        return NULL;
+    bool has_succeeded = plan_item_state(latest) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
+    return has_succeeded || plan_item_live(latest) ? m->to : NULL;
+}
+
+/* The source of an offline migration reports the VM as deleted. That would end the record, and with
+ * it the finding that the VM is down. Call this before the report is applied. */
+static void follow_offline_migration(struct state *st, const char *host, const Skein__VmReport *r)
+{
+    if (r->presence != HA_PRESENCE(REMOVED) && r->presence != HA_PRESENCE(ABSENT))
+        return;
+    const Skein__VmRecord *vm = ha_vm(st->ha, r->uuid);
+    if (vm == NULL || vm->n_holders > 0 || !text_is(vm->host, host))
+        return;
+    if (vm->state != HA_RECORD(INTERRUPTED) && vm->state != HA_RECORD(CRASHED))
+        return;
+    const char *destination = find_offline_destination(st, vm);
+    if (destination != NULL)
+        ha_relocate_down_vm(st->ha, r->uuid, destination, state_ha_time(st));
+}
+
 int state_apply_statement(struct state *st, const Skein__Entry *entry, struct err *err)
 {
     const Skein__HostSigned *m = entry->statement;
@@ -80,6 +117,9 @@ int state_apply_statement(struct state *st, const Skein__Entry *entry, struct er
         return -(int)err->code;
     for (size_t i = 0; entry->with_ha_rules && i < said->n_vms; i++)
         note_vm_failure(st, m->host, said->boot, said->vms[i]);
+    /* The mark shows that all voters run 0.7.0. Older ones forget that the VM is down. */
+    for (size_t i = 0; entry->with_reserves && i < said->n_vms; i++)
+        follow_offline_migration(st, m->host, said->vms[i]);
     if (ha_apply_statement(st->ha, m->host, said, time_with_rules(st, entry, &rules), err) < 0)
         return -(int)err->code;
     if (!st->last.repeated)
