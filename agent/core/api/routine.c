@@ -124,6 +124,25 @@ static const char *explain_silence(const struct api_context *c, const char *name
     return silence < RESTART_MS ? "an agent's restart" : NULL;
 }
 
+static bool has_vms_recorded_as_running(const struct api_context *c, const char *name)
+{
+    Skein__VmRecord *const *vms = NULL;
+    for (size_t i = c->state != NULL ? ha_vms_of(state_ha(c->state), name, &vms) : 0; i-- > 0;)
+        if (vms[i]->state == HA_RECORD(RUNNING) && text_is(vms[i]->host, name))
+            return true;
+    return false;
+}
+
+/* If the host has rebooted, the VMs that it ran are down. Only the agent's restart is routine. */
+static const char *explain_silent_hypervisor(const struct api_context *c, const char *name)
+{
+    const struct view_host *host = view_find(c->view, name);
+    bool is_late = host != NULL && view_time_since(host, VIEW_STARTED, c->step->now) >= RESTART_MS;
+    if (is_late && has_vms_recorded_as_running(c, name))
+        return NULL;
+    return explain_missing_readings(c, name);
+}
+
 static const char *explain_missing_leader(const struct api_context *c, const char *about _unused_)
 {
     const struct node_conf *conf = c->step->conf;
@@ -157,7 +176,7 @@ static const struct {
     enum check check;
     const char *(*explain)(const struct api_context *c, const char *about);
 } explanations[] = {
-    {CHECK_HYPERVISOR_SILENT, explain_missing_readings},
+    {CHECK_HYPERVISOR_SILENT, explain_silent_hypervisor},
     {CHECK_HYPERVISOR_BUSY, explain_missing_readings},
     {CHECK_SENSOR_SUSPECT, explain_missing_readings},
     {CHECK_HOST_SILENT, explain_silence},
