@@ -6,6 +6,8 @@
 #include "tests/sim/sim.h"
 
 #define ELECTION_MS 500
+#define LARGE_IMAGE_BYTES (200u << 10)
+#define LARGE_COMPACT_EVERY 1024
 #define COMPACT_EVERY 16 /* entries between two snapshots of the state */
 
 /* For each of those who vote in the newest group, in the order of hosts. */
@@ -88,7 +90,9 @@ static void make_image(struct sim *s, struct sim_host *h)
 
 static void keep_image(struct sim *s, struct sim_host *h)
 {
-    if (h->node != NULL && h->applied >= h->image_at + COMPACT_EVERY)
+    /* As in the product, a large state is packed less often. */
+    size_t every = h->image_len > LARGE_IMAGE_BYTES ? LARGE_COMPACT_EVERY : COMPACT_EVERY;
+    if (h->node != NULL && h->applied >= h->image_at + every)
         make_image(s, h);
 }
 

@@ -12,7 +12,7 @@
  *   all_client.c     requests to the API
  *   all_commands.c   draws commands from the product's command table
  *   all_members.c    draws their optional members from the product's schema
- *   all_bursts.c     scripts that fill a queue
+ *   all_bursts.c     scripts that fill the queues, and invariant P for their reserves
  *   all_progress.c   invariant P: approved, feasible work starts within a minute
  *   all_quorum.c     the sleeping voter, and invariant P for the quorum
  *   all_excuses.c    what is feasible, and what may delay it
@@ -52,6 +52,7 @@
     X(P_FALLBACK, "P11", "a drain stops a VM that cannot move, if its fallback says so") \
     X(P_RELIEF, "P12", "the optimising policy relieves a saturated host") \
     X(P_QUORUM, "P13", "the sleeping voter restores a lost quorum") \
+    X(P_RESERVE, "P14", "a full queue refuses no urgent command, and drops no unique alert") \
     X(T_STATE, "T1", "an accepted command has changed the replicated state") \
     X(T_RESTRICTION, "T2", "no migration begins against a freeze or a cordon") \
     X(T_ACTION, "T3", "a successful action has taken place") \
@@ -135,6 +136,7 @@ struct all_report {
     unsigned overlaps[ALL_FEATURE_COUNT][ALL_FEATURE_COUNT]; /* seeds */
     unsigned accepted[ALL_COMMANDS_MAX];                     /* by the index of signed_row() */
     unsigned settings[ALL_SETTINGS_MAX];                     /* by the row in all_settings.c */
+    unsigned filled[SHARED_LIMITS];                          /* seeds in which the row was full */
     const struct command_member *members[ALL_MEMBERS_MAX];   /* that some command has had */
     size_t n_members;
 };
@@ -224,8 +226,9 @@ struct all_sim {
     msec migrations_fail_until;
     int voters_wanted; /* raft.wanted in agent.conf */
     msec policy_delay; /* the longest time to a policy's plan that the settings have allowed */
-    const struct all_burst *burst; /* NULL: no script has run */
-    int n_burst_commands;
+    unsigned scripts;  /* a bit for each script of all_bursts.c that runs */
+    bool was_full[SHARED_LIMITS];
+    int n_burst_commands, n_alerts;
     msec burst_sent_at;
     uint64_t term;
     int sleeping_voter; /* it has been in standby since the last quorum; -1: none */
@@ -360,6 +363,10 @@ bool all_send_as(struct sim *s, const char *user, json_t *command);
 bool all_send(struct sim *s, json_t *command); /* as the admin */
 bool all_send_about_plan(struct sim *s, const char *user, const char *type, const char *plan);
 json_t *all_get(struct sim *s, const char *path); /* a new reference, or NULL */
+/* Returns a new reference to the answer or the refusal, or NULL after a timeout. */
+json_t *all_post_and_wait(struct sim *s, const char *path, const json_t *body);
+/* Takes the body, and does not wait. `query` and `user` may be NULL. */
+void all_post(struct sim *s, const char *path, const char *query, const char *user, json_t *body);
 /* Approves each waiting plan with this probability. */
 void all_approve_plans(struct sim *s, unsigned percent);
 void all_take_answer(struct sim *s, const struct effect *e);
@@ -380,9 +387,12 @@ void all_list_undrawn_members(const struct all_report *report, struct buf *ret);
 
 /* ---- all_bursts.c ---- */
 
-void all_draw_burst(struct sim *s); /* one for each seed */
-void all_begin_migration_burst(struct sim *s);
-void all_continue_burst(struct sim *s);
+void all_draw_burst(struct sim *s);                       /* one for each seed */
+void all_start_scripts(struct sim *s, const char *names); /* with spaces; NULL: all scripts */
+void all_continue_burst(struct sim *s);                   /* refills the queues from time to time */
+void all_refill_queues(struct sim *s);
+void all_note_full_queue(struct sim *s, const struct effect *answer);
+const char *all_find_queue_exemption(enum shared_limit limit); /* why it is never full, or NULL */
 bool all_is_burst_plan(const struct sim *s, const struct plan *p); /* it waits for an absent user */
 void all_withdraw_burst(struct sim *s);                            /* sends requests */
 
@@ -403,6 +413,7 @@ bool all_has_destination(const struct sim *s, const struct all_work *work, int s
 
 void all_check_progress(struct sim *s);
 void all_check_refusal(struct sim *s, const json_t *command, const json_t *answer);
+void all_check_reserve(struct sim *s, const json_t *command, const json_t *answer);
 void all_check_effect(struct sim *s, const json_t *command, const json_t *answer);
 void all_check_committed(struct sim *s, const struct state_change *change);
 void all_check_migration(struct sim *s, const struct migration *m);
@@ -426,7 +437,7 @@ void all_add_to_report(const struct sim *s);
 /* Adds a line for each command that was never accepted, and each member or setting never drawn. */
 void all_list_uncovered(const struct all_report *report, struct buf *ret);
 bool all_is_check(const char *name);
-/* Returns false if some pair of features has never overlapped. */
+/* Returns false if some pair of features has never overlapped, or some queue was never full. */
 bool all_print_report(const struct all_report *report);
 
 /* ---- all_run.c ---- */

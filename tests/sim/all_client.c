@@ -8,6 +8,8 @@
 
 void all_take_answer(struct sim *s, const struct effect *e)
 {
+    if (e->status != HTTP_OK)
+        all_note_full_queue(s, e);
     if (e->token != s->all->awaited)
         return;
     s->all->awaited = 0;
@@ -16,22 +18,36 @@ void all_take_answer(struct sim *s, const struct effect *e)
 }
 
 /* A request without a body is a GET. */
-static bool request(struct sim *s, const char *path, const char *body)
+static Skein__ApiCall make_call(const char *path, const char *body)
 {
-    struct all_sim *all = s->all;
-    int leader = s->agreement.leader;
-    json_decref(TAKE_PTR(all->answer));
-    all->status = 0;
-    if (leader < 0 || !agent_reachable(s, leader, leader))
-        return false;
     Skein__ApiCall call = SKEIN__API_CALL__INIT;
     call.method = (char *)(body != NULL ? "POST" : "GET");
     call.path = (char *)path;
     call.has_body = body != NULL;
     call.body = (ProtobufCBinaryData){.data = (uint8_t *)body, .len = strlen(or_empty(body))};
-    all->awaited = ++s->people.nonce;
+    return call;
+}
+
+/* Returns false if no leader runs. */
+static bool send_to_leader(struct sim *s, uint64_t token, const Skein__ApiCall *call)
+{
+    int leader = s->agreement.leader;
+    if (leader < 0 || !agent_reachable(s, leader, leader))
+        return false;
     agent_step(s, &s->hosts[leader],
-               &(struct event){.kind = EVENT_API, .token = all->awaited, .call = &call});
+               &(struct event){.kind = EVENT_API, .token = token, .call = call});
+    return true;
+}
+
+static bool request(struct sim *s, const char *path, const char *body)
+{
+    struct all_sim *all = s->all;
+    const Skein__ApiCall call = make_call(path, body);
+    json_decref(TAKE_PTR(all->answer));
+    all->status = 0;
+    all->awaited = ++s->people.nonce;
+    if (!send_to_leader(s, all->awaited, &call))
+        return false;
     for (msec until = s->now + TIMEOUT_MS; all->status == 0 && s->now < until;)
         sim_wait(s, POLL_MS);
     all->awaited = 0;
@@ -41,6 +57,23 @@ static bool request(struct sim *s, const char *path, const char *body)
 json_t *all_get(struct sim *s, const char *path)
 {
     return request(s, path, NULL) ? json_incref(s->all->answer) : NULL;
+}
+
+json_t *all_post_and_wait(struct sim *s, const char *path, const json_t *body)
+{
+    _cleanup_(freep) char *text = json_dumps(body, JSON_COMPACT);
+    request(s, path, text);
+    return json_incref(s->all->answer);
+}
+
+void all_post(struct sim *s, const char *path, const char *query, const char *user, json_t *body)
+{
+    _cleanup_json_ json_t *owned = body;
+    _cleanup_(freep) char *text = json_dumps(owned, JSON_COMPACT);
+    Skein__ApiCall call = make_call(path, text);
+    call.query = (char *)query;
+    call.guest = (char *)user;
+    send_to_leader(s, ++s->people.nonce, &call);
 }
 
 bool all_send_as(struct sim *s, const char *user, json_t *command)
@@ -56,7 +89,9 @@ bool all_send_as(struct sim *s, const char *user, json_t *command)
         sim_trace(s, "%s sends %s: %.200s", user, row->type, text);
     }
     all_note_members(s->conf.report, command);
-    if (!request(s, path, envelope)) {
+    bool is_accepted = request(s, path, envelope);
+    all_check_reserve(s, command, is_accepted ? NULL : s->all->answer);
+    if (!is_accepted) {
         all_check_refusal(s, command, s->all->answer);
         return false;
     }

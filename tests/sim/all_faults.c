@@ -265,7 +265,7 @@ static const struct {
 
 void all_draw_fault(struct sim *s)
 {
-    bool is_busy = draw_live_action(s) != NULL || s->all->burst != NULL;
+    bool is_busy = draw_live_action(s) != NULL || s->all->scripts != 0;
     int lot = all_draw(s, is_busy ? BUSY_WEIGHT : CALM_WEIGHT);
     for (size_t i = 0; i < ARRAY_SIZE(faults) && lot >= 0; i++) {
         lot -= faults[i].weight;

@@ -121,14 +121,23 @@ static bool reports_outage(const struct sim *s, const json_t *finding, int vm)
                          code);
 }
 
+/* docs/concepts/high-availability.md: the start gate records the start of a protected VM in
+ * advance, but that of another VM is known only from its host's report. */
+static bool is_start_known(const struct sim *s, int vm, int host)
+{
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+    if (record != NULL && record->protect && ha_holder(record, s->hosts[host].name) != NULL)
+        return true;
+    return all_is_well(s, host) && s->now - s->all->vms[vm].ran_at[host] >= FIRST_REPORT_MS;
+}
+
 static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
 {
     struct all_vm *v = &s->all->vms[vm];
     int host = ha_running_on(s, vm);
-    /* After a shutdown, a VM is missed only once its host has had time to report its start. */
     if (s->ha->vms[vm].shut_down)
         v->is_given_up = true;
-    else if (host >= 0 && all_is_well(s, host) && s->now - v->ran_at[host] >= FIRST_REPORT_MS)
+    else if (host >= 0 && is_start_known(s, vm, host))
         v->is_given_up = false;
     bool is_wanted = !v->is_given_up && !v->is_deleted;
     bool is_hidden = is_wanted && host < 0;

@@ -68,6 +68,7 @@ static void find_active_hosts(const struct sim *s, bool active[ALL_FEATURE_COUNT
         active[WITH_ROOMS] |= all_room_is_hot(all_get_room(s, i));
         active[WITH_HA] |= ha_is_lost(ha_host(state_ha(s->witness), h->name));
         active[WITH_STANDBY] |= h->asleep;
+        active[WITH_SLEEPING_VOTER] |= h->asleep && all_is_voter(s, i);
         active[WITH_RETIRED] |= all_is_retired(s, i);
         active[WITH_REMOVALS] |= all_is_removed(s, i);
         active[WITH_VOTERS] |= !electors_know(s, h); /* it has missed a change of voters */
@@ -102,7 +103,7 @@ void all_note_overlaps(struct sim *s)
     bool active[ALL_FEATURE_COUNT] = {
         [WITH_WITNESS] = true,
         [WITH_SETTINGS] = settings_count(state_settings(s->witness)) > 0,
-        [WITH_BURSTS] = s->all->burst != NULL,
+        [WITH_BURSTS] = s->all->scripts != 0,
         [WITH_ROLLS] = !roll_is_over(state_roll(s->witness)),
         [WITH_SHUTDOWN] = state_get_cluster_shutdown_or_start(s->witness) != NULL,
         [WITH_PARTITIONS] = network_has_cuts(s->net, s->now),
@@ -124,6 +125,8 @@ void all_add_to_report(const struct sim *s)
     struct all_report *report = s->conf.report;
     for (int i = 0; i < ALL_CHECK_COUNT; i++)
         report->judged[i] += s->all->judged[i];
+    for (int i = 0; i < SHARED_LIMITS; i++)
+        report->filled[i] += s->all->was_full[i];
     for (int a = 0; a < ALL_FEATURE_COUNT; a++)
         for (int b = 0; b <= a; b++)
             report->overlaps[a][b] += s->all->overlapped[a][b];
@@ -160,6 +163,25 @@ static void print_commands(const struct all_report *report)
             printf("%s is exempt: %s\n", row->type, all_find_exemption(row->type));
 }
 
+static bool print_queues(const struct all_report *report)
+{
+    bool were_all_full = true;
+    puts("\nSeeds in which each table or queue was full:");
+    for (enum shared_limit limit = 0; limit < SHARED_LIMITS; limit++) {
+        const char *exemption = all_find_queue_exemption(limit);
+        printf("%4u  %s%s%s\n", report->filled[limit], shared_limit_get(limit)->content,
+               exemption != NULL ? " are exempt: " : "", or_empty(exemption));
+        were_all_full &= report->filled[limit] > 0 || exemption != NULL;
+    }
+    return were_all_full;
+}
+
+/* A voter sleeps only in a small cluster, which has no second site. */
+static bool can_overlap(enum all_feature a, enum all_feature b)
+{
+    return a != WITH_SLEEPING_VOTER || b != WITH_SITES;
+}
+
 static bool print_overlaps(const struct all_report *report)
 {
     int n_pairs = 0, n_overlapped = 0;
@@ -167,7 +189,7 @@ static bool print_overlaps(const struct all_report *report)
     for (int a = 0; a < ALL_FEATURE_COUNT; a++) {
         for (int b = 0; b < a; b++) {
             printf("%4u ", report->overlaps[a][b]);
-            n_pairs++;
+            n_pairs += can_overlap(a, b);
             n_overlapped += report->overlaps[a][b] > 0;
         }
         printf(" %s (%u)\n", feature_names[a], report->overlaps[a][a]);
@@ -181,5 +203,6 @@ bool all_print_report(const struct all_report *report)
     print_checks(report);
     print_commands(report);
     all_print_exempt_settings();
-    return print_overlaps(report);
+    bool were_all_full = print_queues(report);
+    return print_overlaps(report) && were_all_full;
 }

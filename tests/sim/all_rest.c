@@ -114,6 +114,10 @@ static void drain_and_drill(struct sim *s, const char *name, const char *type)
 {
     msec until = s->now + DRAIN_LIMIT_MS;
     all_send(s, json_pack("{s:s, s:[s]}", "type", "drain", "hosts", name));
+    /* The test needs an empty host, so the operator shuts down the VMs that cannot move. */
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (ha_running_on(s, vm) == sim_host_index(s, name) && !all_can_move(s, vm))
+            ha_user_shuts_down(s, vm);
     while (all_count_vms(s, sim_host_index(s, name)) > 0 && s->now < until) {
         all_approve_plans(s, 100);
         all_wait(s);

@@ -4,6 +4,7 @@
  * scenario here. A scenario states what it expects. All invariants apply as well, and it ends like
  * a seed, with the way to rest. Hosts with odd numbers are in room 1, and hv1 to hv3 vote. All
  * policies are automatic, and the users approve every other plan. */
+#include "agent/core/fleet/view.h"
 #include "tests/sim/all.h"
 
 #define MINUTE ALL_MINUTE_MS
@@ -56,6 +57,14 @@ static void request_migration(struct sim *s, int vm, int to)
     EXPECT(s, all_send_as(s, "cora",
                           json_pack("{s:s, s:s, s:s}", "type", "migrate", "uuid", s->uuids[vm],
                                     "to", s->hosts[to].name)));
+}
+
+static void request_offline_migration(struct sim *s, int vm, int to)
+{
+    EXPECT(s, all_send_as(s, "cora",
+                          json_pack("{s:s, s:s, s:s, s:{s:s}}", "type", "migrate", "uuid",
+                                    s->uuids[vm], "to", s->hosts[to].name, "parameters", "mode",
+                                    "offline")));
 }
 
 static bool has_finding(struct sim *s, const char *code)
@@ -145,13 +154,80 @@ static void wake_beside_retired_hosts(struct sim *s)
 
 static void restart_beside_waiting_requests(struct sim *s)
 {
-    all_begin_migration_burst(s);
+    all_start_scripts(s, "migrations");
     run_for(s, MINUTE);
     EXPECT(s, has_finding(s, "SKEIN_TABLE_FILLING"));
     ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
     run_for(s, 2 * MINUTE); /* the script replaces the requests that involved the host */
     ha_confirm(s, HV4);
     EXPECT_WITHIN(s, MINUTE, ha_first_down(s) < 0);
+}
+
+/* Each urgent command arrives right after the scripts have refilled the queues. */
+static void urgent_work_beside_full_queues(struct sim *s)
+{
+    all_get_room(s, HV2)->rise = COOLING_LOSS;
+    run_for(s, MINUTE); /* the room is reported, and evacuated, once the queues are full */
+    all_start_scripts(s, "migrations");
+    run_for(s, 20000);
+    all_start_scripts(s, "alerts orders previews commands calls");
+    ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
+    run_for(s, MINUTE);
+    for (enum shared_limit limit = 0; limit < SHARED_LIMITS; limit++)
+        if (!s->all->was_full[limit] && all_find_queue_exemption(limit) == NULL)
+            sim_fail(s, "no script has filled the %s; see tests/sim/all_bursts.c",
+                     shared_limit_get(limit)->content);
+    all_refill_queues(s);
+    EXPECT(s, all_try_command(s, "ha-confirm"));
+    EXPECT_WITHIN(s, MINUTE, ha_first_down(s) < 0);
+    all_refill_queues(s);
+    send_for_hosts(s, "drain", HV5);
+    EXPECT_WITHIN(s, 3 * MINUTE, all_count_vms(s, HV5) == 0);
+    EXPECT_WITHIN(s, 6 * MINUTE, all_count_vms(s, HV2) == 0);
+}
+
+/* ---- VMs that are down ---- */
+
+/* skein host remove migrates the shut-off VMs, and then stops the agent. */
+static void down_vm_leaves_removed_host(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));
+    request_offline_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, 2 * MINUTE, !s->doms[HV4][0].present && !has_open_plan(s));
+    all_remove_host(s);
+    run_for(s, MINUTE);
+    EXPECT(s, all_is_removed(s, HV4) && has_finding(s, "SKEIN_VMS_DOWN"));
+}
+
+static bool has_counted_vms(const struct sim *s, int host)
+{
+    const struct view *view = node_view(s->hosts[s->agreement.leader].node);
+    const Skein__HostSummary *summary = view_find(view, s->hosts[host].name)->summary;
+    return summary != NULL && summary->has_vms;
+}
+
+/* The leader is elected while the host is off, so it has never seen the host's VMs. */
+static void host_reboots_under_new_leader(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], 2 * MINUTE);
+    restart_all_agents(s);
+    EXPECT_WITHIN(s, 90000, has_finding(s, "SKEIN_HOST_SILENT"));
+    for (msec until = s->now + 3 * MINUTE; !has_finding(s, "SKEIN_VMS_DOWN") && s->now < until;) {
+        EXPECT(s, !has_counted_vms(s, HV4) || !days_health_is_ok(s));
+        sim_wait(s, s->hosts[HV4].node != NULL ? 5 : 100);
+    }
+    EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));
+}
+
+static void host_reboots_without_hypervisor(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    while (s->ha->hosts[HV4].off && !s->failed)
+        sim_wait(s, 100);
+    s->hosts[HV4].libvirt_down_until = s->now + 3 * MINUTE;
+    EXPECT_WITHIN(s, 30000, has_finding(s, "SKEIN_HYPERVISOR_SILENT"));
 }
 
 /* ---- approval rules ---- */
@@ -289,10 +365,7 @@ static void source_fails_before_offline_migration(struct sim *s)
 {
     ha_user_shuts_down(s, 0);
     run_for(s, MINUTE);
-    EXPECT(s,
-           all_send_as(s, "cora",
-                       json_pack("{s:s, s:s, s:s, s:{s:s}}", "type", "migrate", "uuid", s->uuids[0],
-                                 "to", s->hosts[HV1].name, "parameters", "mode", "offline")));
+    request_offline_migration(s, 0, HV1);
     EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
     agent_crash(s, &s->hosts[HV4], 12 * MINUTE);
     EXPECT_WITHIN(s, 12 * MINUTE, has_finding(s, "SKEIN_NEEDS_OPERATOR"));
@@ -508,6 +581,11 @@ static const struct all_scenario scenarios[] = {
      .play = wake_beside_retired_hosts, .arrange = retire_last_four},
     {"restart-beside-waiting-requests", 7, "ha", "1122344",
      .play = restart_beside_waiting_requests},
+    {"urgent-work-beside-full-queues", 7, "ha cooling", "1122345",
+     .play = urgent_work_beside_full_queues},
+    {"down-vm-leaves-removed-host", 4, "", "4", .play = down_vm_leaves_removed_host},
+    {"host-reboots-under-new-leader", 4, "", "4", .play = host_reboots_under_new_leader},
+    {"host-reboots-without-hypervisor", 4, "", "4", .play = host_reboots_without_hypervisor},
     {"window-delays-one-drain", 5, "", "4455", .play = window_delays_one_drain,
      .arrange = close_window_of_first_vm},
     {"blocked-relief-is-reported", 3, "cooling", "11", .play = blocked_relief_is_reported,

@@ -32,8 +32,6 @@ void all_check_migration(struct sim *s, const struct migration *m)
 void all_check_order(struct sim *s, const struct hv_move *move)
 {
     enum all_vm_kind kind = s->all->vms[sim_vm_index(s, move->uuid)].kind;
-    if (move->how.mode == MIGRATE_OFFLINE) /* the user who moves it knows that it is shut off */
-        s->all->vms[sim_vm_index(s, move->uuid)].is_given_up = true;
     if (kind == KIND_LOCAL_DISK)
         all_require(s, T_IMMOVABLE, move->how.storage != MIGRATE_STORAGE_NONE,
                     "%s migrates to %s without its local disk", move->vm, move->to);

@@ -395,6 +395,12 @@ void people_command(struct sim *s, json_t *command)
                  &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S});
 }
 
+void people_command_as(struct sim *s, const char *user, msec lifetime, json_t *command)
+{
+    const struct person person = {.name = user};
+    send_command(s, command, &(struct signing){.person = &person, .lifetime = lifetime});
+}
+
 char *people_sign(struct sim *s, const char *user, json_t *command)
 {
     const struct person person = {.name = user};

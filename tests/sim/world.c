@@ -704,6 +704,8 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
         r->progress = (struct hv_progress){.running = s->migrations[vm].active,
                                            .total_mib = s->vm_mib[vm],
                                            .remaining_mib = get_remaining_mib(s, vm)};
+        if (s->all != NULL) /* without it, the agent takes a long migration for stalled */
+            r->progress.transferred_mib = r->progress.total_mib - r->progress.remaining_mib;
         break;
     case HV_ABORT:
         abort_job(s, h, vm, r);

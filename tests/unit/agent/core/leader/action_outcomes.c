@@ -346,6 +346,10 @@ static void what_the_source_gave_up_is_left_to_it(void **state)
     world_run(&w, 3 * LEADER_REVISIT_MS);
     assert_int_equal(w.vm_at[0], 0);
     assert_int_equal(plan_item_state(first_item(&w)), A(NEEDS_OPERATOR));
+
+    w.vm_at[0] = 2; /* an arrival is also left to the source, however long it is idle */
+    world_run(&w, 5 * MINUTE);
+    assert_int_equal(plan_item_state(first_item(&w)), A(NEEDS_OPERATOR));
 }
 
 /* Source and destination were cut off together. The source tells of the end when its next report is
