@@ -69,8 +69,10 @@ add_executable(insider programs/insider.c)
 target_link_libraries(insider PRIVATE skein_tls)
 add_executable(impostor programs/impostor.c)
 target_link_libraries(impostor PRIVATE skein_agent_io)
+add_executable(voter-state programs/voter-state.c)
+target_link_libraries(voter-state PRIVATE skein_agent_io)
 add_executable(delay-line programs/delay-line.c)
-set_target_properties(hv-driver liar hostile insider impostor delay-line PROPERTIES
+set_target_properties(hv-driver liar hostile insider impostor voter-state delay-line PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 # Preloaded into agents that a script stops at a state of their journal, and into libvirtd and QEMU.
@@ -84,7 +86,7 @@ endforeach()
 # Everything that the scripts run or package. tests/run starts the scripts as soon as this target is built.
 add_custom_target(e2e-programs)
 add_dependencies(e2e-programs skein skein-agent skein-sim skein-libvirt skein-curl
-                 hv-driver liar hostile insider impostor delay-line invariants key-update journal-stop finish-stop asleep watchdog)
+                 hv-driver liar hostile insider impostor voter-state delay-line invariants key-update journal-stop finish-stop asleep watchdog)
 target_link_libraries(key-update PRIVATE PkgConfig::gnutls)
 if(TARGET skein-bmc)
     add_dependencies(e2e-programs skein-bmc)
