@@ -21,6 +21,12 @@ drain_and_approve() { # HOST: the plan's ID is in $WORK/plan
 }
 obstacle_is() { skein_on hv4 plan show "$1" -o json | jq -e --arg code "$2" '.gate, .gate.obstacle == $code'; }
 canary_has_moved() { guest_is web1 hv4 || guest_is web2 hv4; }
+# balance moves no VM whose CPU use is unknown or zero.
+apps_use_cpu() {
+    lab exec hv4 curl -fsS --unix-socket /run/skein/agent.sock http://localhost/v1/snapshot |
+        jq -e '[.vms[] | select(.host == "hv2" and .cpu_used_cores > 0)] | length == 2'
+}
+has_two_moves() { skein_on hv4 plan show "$1" -o json | jq -e '[.body.steps[].actions[].vm] | ., length == 2'; }
 
 # The lab's hosts share one kernel, so each gets a pressure file of its own.
 set_cpu_pressure() { # HOST PERCENT
@@ -32,11 +38,12 @@ set_cpu_pressure() { # HOST PERCENT
 export SKEIN_FORK_TASKS=1 # as in a large cluster
 agents_of_own 4
 for host in hv1 hv3 hv4; do set_cpu_pressure $host 0; done
-set_cpu_pressure hv2 95
+# balance relieves a host of this share of its VMs' CPU use. Below 100 %, one VM can suffice, for example while it boots.
+set_cpu_pressure hv2 100
 lab guest add web1 --host hv1 --memory 64
 lab guest add web2 --host hv1 --memory 64
-lab guest add app1 --host hv2 --memory 64
-lab guest add app2 --host hv2 --memory 64
+lab guest add app1 --host hv2 --memory 64 --dirty 1
+lab guest add app2 --host hv2 --memory 64 --dirty 1
 lab guest add db1 --host hv3 --memory 64
 check "the guests are known" wait_until 60 guests_seen 5 hv4
 for member in hv1=a hv2=a hv3=b hv4=b; do
@@ -49,9 +56,11 @@ check "drains have a window and a canary" set_rules '[
 check "emergencies are approved" wait_until 10 by admin policy auto --emergencies thermal_relief
 
 check "only hv4 accepts the VMs of hv2" by operator cordon --yes hv1 hv3
+check "the leader knows their CPU use" wait_until 30 apps_use_cpu
 check "balance is switched on" by admin policy manual --yes balance
 check "it proposes to relieve hv2" wait_until 120 plan_waits hv4
 relief=$(<"$WORK/plan")
+check "of both VMs" has_two_moves "$relief"
 check "the relief is approved" by approver plan approve --yes "$relief"
 check "it migrates its first VM" wait_until 90 eval 'guest_is app1 hv4 || guest_is app2 hv4'
 check "the drains cannot use room a" by operator cordon --yes hv2
