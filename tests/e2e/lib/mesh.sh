@@ -53,6 +53,37 @@ ask_for() {
     wait_until 10 skein_on "$asked" migrate "$guest" "$to" "$@" $(as operator)
 }
 
+# preview_refuses ASKED REGEX [OPTION...] GUEST HOST: the leader's preview of that skein migrate has a matching refusal.
+preview_refuses() {
+    local asked=$1 regex=$2 parameters='{}'
+    shift 2
+    while (($# > 2)); do
+        case $1 in
+        --copy-storage) parameters+='{"copy_storage": "all"}' ;;
+        --copy-storage=*) parameters+="{\"copy_storage\": \"${1#*=}\"}" ;;
+        --mode) parameters+="{\"mode\": \"$2\"}" && shift ;;
+        --accept-loss) parameters+="{\"accept_loss\": [\"$2\"]}" && shift ;;
+        *) echo "preview_refuses does not know $1" && return 1 ;;
+        esac
+        shift
+    done
+    jq -s --arg vm "$1" --arg to "$2" \
+        '{kind: "moves", moves: [{$vm, $to}]} + (add | if . == {} then . else {parameters: .} end)' <<<"$parameters" |
+        lab exec "$asked" curl -sS --unix-socket /run/skein/agent.sock -d @- http://localhost/v1/previews >"$WORK/preview"
+    cat "$WORK/preview"
+    jq -r '.refused[]? | "\(.code): \(.message)"' "$WORK/preview" | has -E -- "$regex"
+}
+
+# refuses_migration SECONDS ASKED REGEX [OPTION...] GUEST HOST: skein migrate is refused with a matching message.
+# Only the preview waits for the hosts' reports. The request is sent once, so its acceptance is never retried away.
+refuses_migration() {
+    wait_until "$1" preview_refuses "${@:2}" || return 1
+    # shellcheck disable=SC2046
+    fails skein_on "$2" migrate --yes "${@:4}" $(as operator) >"$WORK/refusal" 2>&1 || { echo "the request was accepted" && return 1; }
+    cat "$WORK/refusal"
+    has -E -- "$3" <"$WORK/refusal"
+}
+
 asked_for() { # GUEST HOST ASKED: the answer is in $WORK/asked
     # shellcheck disable=SC2046
     skein_on "$3" migrate "$1" "$2" -o json $(as operator) >"$WORK/asked"

@@ -25,11 +25,6 @@ migrates() {
     wait_until 20 ask "$@" || return 1
     skein_on hv1 plan approve "$(jq -r .plan "$WORK/asked")" --yes --wait=90 $(as approver)
 }
-# A request that is granted before the hosts have reported a change must not stay pending.
-refusal() {
-    if ask "$@" 2>&1; then skein_on hv1 plan cancel "$(jq -r .plan "$WORK/asked")" --yes $(as operator); else cat "$WORK/asked"; fi
-}
-refused() { refusal "${@:2}" | has "$1"; } # TEXT ARGUMENTS...
 leftover() { skein_on hv2 leftovers -o json | jq -e "any(.leftovers[]; $1)"; }
 finding() { skein_on "$1" status -o json | has "$2"; }
 
@@ -54,7 +49,7 @@ on hv2 "truncate -s 256M thin; qemu-io -f raw -c 'write -P 9 0 1M' thin; truncat
 wait_until 30 guests_seen 2 hv1
 
 # ---- a full copy
-check "a foreign file of the same size is not overwritten" wait_until 20 refused DISK_EXISTS --copy-storage vault hv2
+check "a foreign file of the same size is not overwritten" refuses_migration 20 hv1 DISK_EXISTS --copy-storage vault hv2
 on hv2 "rm thin; truncate -s 256M thin"
 check "a blank file is used" migrates --copy-storage vault hv2
 check "the copies are thin" on hv2 'test $(du -cm thin secret | tail -1 | cut -f1) -le 8'
@@ -65,9 +60,11 @@ check "and holds no plain text" fails on hv2 "grep -q AAAAAAAAAAAAAAAA secret"
 check "the old files are deleted" on hv1 "test ! -e thin; test ! -e secret"
 
 # ---- an incremental copy
-check "internal snapshots are not dropped silently" refused DISK_LOSS --copy-storage=incremental linked hv2
+check "internal snapshots are not dropped silently" refuses_migration 20 hv1 DISK_LOSS --copy-storage=incremental linked hv2
 accept=(--copy-storage=incremental --accept-loss internal-snapshots)
-check "a backing file with other contents is refused" wait_until 20 refused FILE_DIFFERS "${accept[@]}" linked hv2
+# A preview does not compare the files.
+check "a backing file with other contents is refused" wait_until 20 is_refused_with FILE_DIFFERS \
+    skein_on hv1 migrate --yes "${accept[@]}" linked hv2 $(as operator)
 on hv2 "qemu-io -f raw -c 'write -P 2 0 1M' base" >/dev/null
 check "an identical backing file is used" migrates "${accept[@]}" linked hv2
 check "the disk has the data of both layers" on hv2 "qemu-io -rU -c 'read -P 2 0 1M' -c 'read -P 3 1M 1M' clone"
@@ -76,7 +73,7 @@ lab kill hv1 agent
 lab start hv1 agent
 check "and is listed after a restart of the agent" wait_until 30 leftover '.host == "hv1" and .vm == "linked" and .kind == "old-disk"'
 check "the table gives the reason" prints "internal snapshots" skein_on hv2 leftovers
-check "the VM does not overwrite it on its return" wait_until 20 refused DISK_EXISTS --copy-storage linked hv1
+check "the VM does not overwrite it on its return" refuses_migration 20 hv1 DISK_EXISTS --copy-storage linked hv1
 on hv1 "rm clone"
 check "a deleted file leaves the list" wait_until 20 fails leftover '.kind == "old-disk"'
 
@@ -87,7 +84,7 @@ at_exit kill -CONT "$server"
 kill -STOP "$server"
 check "a hung mount is reported" wait_until 60 finding hv1 SKEIN_STORAGE_HUNG
 check "and named by the doctor" wait_until 20 eval '{ skein_on hv2 doctor || :; } | has "shared mount /srv/shared"'
-check "no migration is planned on it" wait_until 20 refused STORAGE_HUNG --copy-storage linked hv1
+check "no migration is planned on it" refuses_migration 20 hv1 STORAGE_HUNG --copy-storage linked hv1
 check "no agent takes its own host for unreachable" fails finding hv2 SKEIN_HOST_SILENT
 kill -CONT "$server"
 check "the finding ends with the outage" wait_until 60 fails finding hv1 SKEIN_STORAGE_HUNG

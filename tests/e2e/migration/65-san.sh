@@ -47,18 +47,12 @@ check "and not where it is" wait_until 10 fails found hv1 hv2 STORAGE
 sees hv1 "$loop" ""
 check "a shared device without a name of its own is found" found hv1 hv2 DEVICE_UNNAMED
 sees hv1 "$loop" $a
-refused() { # HOST TEXT: asked to move there, the planner says why not
-    # shellcheck disable=SC2046
-    skein_on hv3 migrate web "$1" $(as operator) >"$WORK/refused" 2>&1 && return 1
-    cat "$WORK/refused"
-    has -F "$2" <"$WORK/refused"
-}
-check "and nothing is planned that the lock forbids" wait_until 90 refused hv2 "no lock" # the host caches VM descriptions
+check "and nothing is planned that the lock forbids" refuses_migration 90 hv3 "no lock" web hv2 # the host caches VM descriptions
 # shellcheck disable=SC2046
 excepted() { skein_on hv3 except web --without disk-lock --for 1h --reason "test lab" $(as admin); }
 check "an admin excepts it" wait_until 20 excepted
 
-check "it is not planned to go where the device is not" wait_until 20 refused hv3 $a
+check "it is not planned to go where the device is not" refuses_migration 20 hv3 $a web hv3
 check "it moves to the host that has it" eval 'move_by_plan web hv2 hv3 && guest_is web hv2'
 check "and runs on, in one copy" beats_on web
 
@@ -108,11 +102,7 @@ check "it moves without an exception" eval 'move_by_plan db hv2 hv3 && guest_is 
 # shellcheck disable=SC2016
 holds_lock() { lab exec "$1" sh -c 'ls -l "/proc/$(cat /run/virtlockd.pid)/fd"' | has /srv/shared/locks/; }
 check "its lock went with it" eval 'holds_lock hv2 && fails holds_lock hv1'
-not_to_hv3() {
-    # shellcheck disable=SC2046
-    { skein_on hv2 migrate db hv3 $(as operator) 2>&1 || true; } | has LOCK_MANAGER && guest_is db hv2
-}
-check "a host that would not lock it does not take it" wait_until 30 not_to_hv3
+check "a host that would not lock it does not take it" eval 'refuses_migration 30 hv2 LOCK_MANAGER db hv3 && guest_is db hv2'
 
 # ---- a volume of a pool: each host's libvirt says which device that is. LVM's commands are made up, its group is a
 # directory of /dev that each host has for itself.

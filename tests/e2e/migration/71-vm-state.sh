@@ -27,16 +27,9 @@ define() { # NAME [OS [DEVICES]]
 XML
 }
 listed() { skein_on hv1 vms -o json | jq -e --arg vm "$1" --arg h "$2" --arg s "$3" 'any(.vms[]; .name == $vm and .host == $h and .state == $s)'; }
-request() { skein_on hv1 migrate --yes $(as operator) "$@" >"$WORK/plan" 2>"$WORK/refusal"; }
+request() { skein_on hv1 migrate --yes $(as operator) "$@" >"$WORK/plan"; }
 approve() { skein_on hv1 plan approve --yes $(as approver) "$@" "$(cat "$WORK/plan")"; }
 migrated() { wait_until 10 request "$@" && approve --wait=90; }
-refused() { # CODE ARGUMENT...
-    if request "${@:2}"; then
-        skein_on hv1 plan reject --yes $(as approver) "$(cat "$WORK/plan")"
-        return 1
-    fi
-    has "$1" <"$WORK/refusal"
-}
 finds() { { skein_on hv1 doctor "${@:2}" || :; } | has "$1"; }
 metadata() { virsh_on "$1" "snapshot-list --tree $2; snapshot-current --name $2; checkpoint-list --tree $2; domstate $2" 2>&1; }
 unchanged() { [ "$(metadata "$1" "$2")" = "$before" ]; }
@@ -74,7 +67,7 @@ lab exec hv2 sh -c "yes outdated | dd of=$QEMU/nvram/desk.fd bs=64K count=1 ifla
 define desk "<loader readonly='yes' type='pflash'>/srv/shared/halt.fd</loader><nvram>$QEMU/nvram/desk.fd</nvram>"
 virsh_on hv1 "autostart desk; start desk; managedsave desk" >/dev/null
 wait_until 10 listed desk hv1 stopped >/dev/null
-check "an old save image on the destination is refused" wait_until 10 refused STALE_STATE --mode offline desk hv2
+check "an old save image on the destination is refused" refuses_migration 10 hv1 STALE_STATE --mode offline desk hv2
 lab exec hv2 rm $QEMU/save/desk.save
 check "without that image, the VM migrates offline" migrated --mode offline desk hv2
 check "it has its saved state" info_is hv2 desk "Managed save" yes
@@ -92,12 +85,12 @@ check "they arrive" lab exec hv1 grep -q current $QEMU/nvram/desk.fd
 define crm
 virsh_on hv1 start crm >/dev/null
 virsh_on hv1 dumpxml crm | sed 's,<name>crm<,<name>crm-old<,' | virsh_on hv2 define /dev/stdin >/dev/null
-check "an old definition under another name is refused" wait_until 10 refused STALE_DEFINITION crm hv2
+check "an old definition under another name is refused" refuses_migration 10 hv1 STALE_DEFINITION crm hv2
 check "the doctor finds it, too" finds STALE_DEFINITION crm hv2
 virsh_on hv2 "domrename crm-old crm; autostart crm" >/dev/null
 lab exec hv1 truncate -s 1M /var/lib/libvirt/images/crm-data.raw
 virsh_on hv1 "attach-disk crm /var/lib/libvirt/images/crm-data.raw vdb --config" >/dev/null
-check "a local disk that the next start needs is refused" wait_until 10 refused NEXT_START crm hv2
+check "a local disk that the next start needs is refused" refuses_migration 10 hv1 NEXT_START crm hv2
 check "the doctor finds it, too" finds NEXT_START crm hv2
 check "the request can accept that loss" wait_until 10 request --accept-loss next-start crm hv2
 check "the approver sees it" prints "ACCEPTS LOSS OF next-start" skein_on hv1 plan show "$(cat "$WORK/plan")"

@@ -35,13 +35,6 @@ is_free() { # The doctor exits with status 1 if it has a finding.
 }
 runs_on() { virsh_on "$1" list --name | has -x "$2"; }
 request() { skein_on hv1 migrate --yes $(as operator) "$@" >"$WORK/plan"; }
-refused() { # PATTERN ARGUMENT...
-    if request "${@:2}" 2>"$WORK/refusal"; then
-        skein_on hv1 plan reject --yes $(as approver) "$(cat "$WORK/plan")"
-        return 1
-    fi
-    has -E "$1" <"$WORK/refusal"
-}
 approve() { skein_on hv1 plan approve --yes $(as approver) "$(cat "$WORK/plan")"; }
 status_has() { { skein_on hv1 status -o json || :; } | jq -r '.. | objects | select(.code? and .message?) | "\(.code) \(.message)"' | has -E "$1"; }
 guide_block() { awk -v n="$1" '/^```/ { inside = !inside; count += inside; next } inside && count == n' "$REPO/docs/how-to/back-up-vms.md"; }
@@ -67,7 +60,7 @@ check "the guide's script backs a VM up" lab exec hv1 sh -c "$(guide_block 1)" b
 check "it leaves no hold" is_free hv1 hv2
 check "a local hold needs no key" skein_on hv1 hold --local --for 1h --reason "it's <nightly>; really" shop
 check "it keeps the VM" waits hv1 hv2
-check "a request is refused with the hold's reason" wait_until 10 refused "BACKUP.*it's <nightly>" shop hv2
+check "a request is refused with the hold's reason" refuses_migration 10 hv1 "BACKUP.*it's <nightly>" shop hv2
 check "the hold is valid metadata" fails status_has VM_METADATA
 skein_on hv1 hold --local --release shop >/dev/null
 check "a local hold fails on another host" exits 1 skein_on hv2 hold --local --for 1h shop
@@ -116,5 +109,5 @@ check "no record of the edit is left" test -z "$(lab exec hv1 ls /var/lib/skein/
 # ---- that definition on hv1 is a second one
 virsh_on hv2 destroy shop >/dev/null
 check "the status names both hosts" wait_until 10 status_has 'DEFINED_TWICE VM shop last ran on hv2.* on hv1'
-start_on_hv1() { ! skein_on hv1 start --yes $(as operator) --host hv1 shop 2>"$WORK/refusal" && has "starts only on hv2" <"$WORK/refusal"; }
-check "the VM does not start from the outdated definition" wait_until 10 start_on_hv1
+check "the VM does not start from the outdated definition" wait_until 10 is_refused_with "starts only on hv2" \
+    skein_on hv1 start --yes $(as operator) --host hv1 shop
