@@ -110,10 +110,23 @@ static void make_manual(struct sim *s, const char *policy)
         all_send(s, json_incref(command));
 }
 
+/* An operator who cannot log in to a host switches it on. */
+static void visit_host(struct sim *s, const char *name)
+{
+    if (!starts_with(name, "hv"))
+        return;
+    struct all_host *host = &s->all->hosts[sim_host_index(s, name)];
+    if (all_stays_off(s, sim_host_index(s, name)))
+        host->service = host->service == SERVICE_OFF ? SERVICE_NORMAL : SERVICE_MAINTENANCE;
+    all_press_power_button(s, sim_host_index(s, name));
+}
+
 static void drain_and_drill(struct sim *s, const char *name, const char *type)
 {
     msec until = s->now + DRAIN_LIMIT_MS;
     all_send(s, json_pack("{s:s, s:[s]}", "type", "drain", "hosts", name));
+    if (all_stays_off(s, sim_host_index(s, name))) /* a drill begins with a running host */
+        visit_host(s, name);
     /* The test needs an empty host, so the operator shuts down the VMs that cannot move. */
     for (int vm = 0; vm < s->n_vms; vm++)
         if (ha_running_on(s, vm) == sim_host_index(s, name) && !all_can_move(s, vm))
@@ -138,17 +151,6 @@ static void repeat_wake_test(struct sim *s, const char *name)
         drain_and_drill(s, name, "drill");
     else
         all_send(s, json_pack("{s:s, s:s}", "type", "drill", "host", name));
-}
-
-/* An operator who cannot log in to a host switches it on. */
-static void visit_host(struct sim *s, const char *name)
-{
-    if (!starts_with(name, "hv"))
-        return;
-    struct all_host *host = &s->all->hosts[sim_host_index(s, name)];
-    if (all_stays_off(s, sim_host_index(s, name)))
-        host->service = host->service == SERVICE_OFF ? SERVICE_NORMAL : SERVICE_MAINTENANCE;
-    all_press_power_button(s, sim_host_index(s, name));
 }
 
 /* All other hosts have returned by now, so only a removed or retired host can still be lost. */
