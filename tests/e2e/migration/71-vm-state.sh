@@ -78,6 +78,7 @@ check "the source has no save image left" fails lab exec hv1 test -e $QEMU/save/
 check "it resumes running" prints "running (restored)" virsh_on hv2 "start desk; domstate --reason desk"
 check "no temporary pool is left" eval '{ virsh_on hv1 pool-list; virsh_on hv2 pool-list; } | lacks skein-transfer'
 lab exec hv1 rm $QEMU/nvram/desk.fd
+wait_until 10 listed desk hv2 running >/dev/null # skein migrate would choose an offline migration otherwise
 check "it migrates live to a host without its variables" migrated desk hv1
 check "they arrive" lab exec hv1 grep -q current $QEMU/nvram/desk.fd
 
