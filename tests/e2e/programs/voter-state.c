@@ -3,7 +3,8 @@
  * usage: voter-state AGENT_CONF COPY_OF_CONSENSUS_DB INDEX
  *
  * The voters take their Raft snapshots at different entries. The program restores the voter's own
- * snapshot, and applies only the entries from there to INDEX, so that two voters can be compared. */
+ * snapshot, and applies only the entries from there to INDEX, so that two voters can be compared.
+ */
 #include <raft.h>
 #include <stdio.h>
 
