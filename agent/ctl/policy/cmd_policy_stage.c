@@ -161,6 +161,7 @@ CLI_PLAIN_COMMAND(
     "  shadow       The policy is evaluated, but proposes no plans\n"
     "  manual       The policy's plans need a user's approval\n"
     "  auto         A standing order approves the plans (see skein policy auto)\n"
+    "  emergencies  A standing order approves only the plans that respond to a cooling failure\n"
     "  suspended    The policy's standing order covers nothing; the reason is below the table\n",
     EXAMPLES("  skein policy list\n"
              "  skein policy list -o json | jq '.policies[] | {name, state}'\n"))
