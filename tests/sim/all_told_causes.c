@@ -77,10 +77,11 @@ static bool have_vms_moved(const struct sim *s, const struct told_work *work _un
     return count_results(s, ALL_ACTION(SUCCEEDED), 60 * ALL_MINUTE_MS) > 0;
 }
 
-static bool has_approved_drain_plan(const struct sim *s)
+static bool has_approved_plan(const struct sim *s)
 {
     FOR_EACH_PLAN (p, s->witness)
-        if (text_is(p->body->class, "drain") && all_plan_is_open(p) && !plan_state_waits(p->state))
+        if (all_get_priority(p->body) >= PRIORITY_PROTECT && all_plan_is_open(p) &&
+            !plan_state_waits(p->state))
             return true;
     return false;
 }
@@ -88,8 +89,8 @@ static bool has_approved_drain_plan(const struct sim *s)
 static bool shares_subject(const struct sim *s, const struct told_work *work,
                            const struct progress *progress _unused_)
 {
-    if (work->plan == NULL) /* a drain waits for the plan of another drain */
-        return has_approved_drain_plan(s);
+    if (work->plan == NULL) /* a drain that has no plan waits for work of at least its priority */
+        return has_approved_plan(s);
     for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
         if (at.plan == work->plan || plan_action_ended(plan_item_state(at.item)))
             continue;
@@ -120,6 +121,28 @@ static bool has_troubled_action(const struct sim *s, const struct told_work *wor
     return false;
 }
 
+static bool is_used_by_other_plan(const struct sim *s, const struct plan *own, const char *host)
+{
+    FOR_EACH_PLAN (p, s->witness) {
+        if (p == own || !all_plan_is_open(p))
+            continue;
+        FOR_EACH_ITEM (item, p)
+            if (text_is(item->move->from, host) || text_is(item->move->to, host))
+                return true;
+    }
+    return false;
+}
+
+/* A standby or a wake-up also waits for the other plans that use its host. */
+static bool has_unsafe_action(const struct sim *s, const struct told_work *work,
+                              const struct progress *progress)
+{
+    FOR_EACH_ITEM (item, work->plan)
+        if (plan_move_is_power(item->move) && is_used_by_other_plan(s, work->plan, item->move->to))
+            return true;
+    return has_troubled_action(s, work, progress);
+}
+
 static bool lacks_approval(const struct sim *s _unused_, const struct told_work *work,
                            const struct progress *progress _unused_)
 {
@@ -140,6 +163,11 @@ static bool is_host_unwell(const struct sim *s, const struct told_work *work _un
                            const struct progress *progress)
 {
     int host = sim_host_index(s, progress->host);
+    /* A host that has announced its standby stops reporting, even if it then fails to sleep. */
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);)
+        if (plan_move_is_power(at.item->move) && plan_item_live(at.item) &&
+            text_is(at.item->move->to, progress->host))
+            return true;
     return host >= 0 && !all_is_well(s, host);
 }
 
@@ -241,7 +269,7 @@ static cause_check *const checks[PROGRESS_CODE_COUNT] = {
     [PROGRESS_HOURLY_LIMIT] = have_vms_moved,
     [PROGRESS_CLAIMED] = shares_subject,
     [PROGRESS_CONCURRENCY] = has_other_action,
-    [PROGRESS_VALIDATION] = has_troubled_action,
+    [PROGRESS_VALIDATION] = has_unsafe_action,
     [PROGRESS_SOURCE] = has_troubled_action,
     [PROGRESS_RETRY] = has_troubled_action,
     [PROGRESS_APPROVAL] = lacks_approval,

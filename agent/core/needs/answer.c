@@ -190,6 +190,8 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
     if (e->wanted++ == 0)
         e->wanted_since = moment_world(&s->now);
     bool escalates = waiting != NULL && body->emergency && !waiting->body->emergency;
+    if (planning_is_drain_policy(needs->planning, e->policy))
+        needs->drains.is_postponed = verdict == PROPOSAL_POSTPONE;
     if (verdict == PROPOSAL_POSTPONE)
         text = xstrdup(why.msg);
     else

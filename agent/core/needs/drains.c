@@ -41,6 +41,7 @@ void needs_drain_forget(struct needs *needs)
 {
     json_decref(TAKE_PTR(needs->drains.asked));
     json_decref(TAKE_PTR(needs->drains.refused));
+    needs->drains.is_postponed = false;
 }
 
 void needs_drain_note_question(struct needs *needs, const struct step *s, const struct view *view,
@@ -67,6 +68,7 @@ void needs_drain_note_question(struct needs *needs, const struct step *s, const 
 void needs_drain_note_answer(struct needs *needs, const struct question *q, const char *nothing)
 {
     json_decref(TAKE_PTR(needs->drains.refused));
+    needs->drains.is_postponed = false;
     if (nothing == NULL)
         return;
     needs->drains.refused = TAKE_PTR(needs->drains.asked);

@@ -44,10 +44,11 @@ struct planning_stop {
     msec since, seen; /* mono: the first and the last tick with such a reason */
 };
 
-/* See drains.h. Both are owned objects by the VMs' UUIDs, or NULL. */
+/* See drains.h. The objects are keyed by the VMs' UUIDs, and are owned or NULL. */
 struct drain_answers {
-    json_t *asked;   /* the VMs that the drain policy's open question is about */
-    json_t *refused; /* those of its last answer, if that had no plan */
+    json_t *asked;     /* the VMs that the drain policy's open question is about */
+    json_t *refused;   /* those of its last answer, if that had no plan */
+    bool is_postponed; /* its last answer had a plan, which the arbiter has postponed */
 };
 
 struct needs {

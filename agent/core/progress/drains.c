@@ -138,8 +138,12 @@ static void describe_planning(const struct progress_context *c, const Skein__Hos
     }
     if (describe_occupant(c, host, ret))
         return;
+    if (has_answered && c->needs->drains.is_postponed) {
+        progress_set(ret, PROGRESS_CLAIMED, host, "the drain of %s waits: %s", host, e->q.outcome);
+        return;
+    }
     if (obstacle == NULL && has_answered && c->needs->drains.refused == NULL)
-        obstacle = e->q.outcome; /* such as the arbiter's reason to postpone the plan */
+        obstacle = e->q.outcome; /* such as the limit on open plans */
     progress_set(ret, PROGRESS_PLANNING, host, "%s must still leave %s; planning%s%s", vms->text,
                  host, obstacle != NULL ? ": " : "", or_empty(obstacle));
 }

@@ -171,7 +171,15 @@ bool progress_check_host(const struct progress_context *c, const char *host, str
     else if (condition == CONDITION_UNREPORTED)
         code = PROGRESS_UNCONFIRMED;
     progress_set(ret, code, host, "%s %s", host, reports_describe(condition));
-    if (condition == CONDITION_ASLEEP)
+    if (condition != CONDITION_ASLEEP)
+        return true;
+
+    const struct plan *wake = state_find_wake_plan(c->state, host);
+    if (wake != NULL && plan_state_running(wake->state)) {
+        progress_set(ret, PROGRESS_HOST_AWAY, host, "%s is in standby, and is being woken", host);
+        ret->remedy = "";
+    } else {
         ret->remedy = "run: skein host wake HOST";
+    }
     return true;
 }

@@ -291,6 +291,28 @@ static void an_answer_counts_only_for_the_order_and_the_vms_that_it_saw(void **s
     expect(&w, DRAIN, "waiting", "planning", "vm1 must still leave", NULL);
 }
 
+static char *propose_departure(struct world *w _unused_, const struct evaluation *e,
+                               size_t *ret_len, const char **ret_nothing)
+{
+    if (text_is(e->policy, ADMIN_DRAIN_POLICY))
+        return body_of_kind(e->policy, WORK_DRAIN, e->snapshot_digest, departures, 1, ret_len);
+    *ret_nothing = "nothing to do";
+    return NULL;
+}
+
+static void a_drain_names_the_postponement_of_its_plan(void **state _unused_)
+{
+    WITH_PROGRESS(26);
+    w.slowness[0] = MINUTE;
+    const struct plan *rival =
+        add_approved_plan(&w, "beta", WORK_EMERGENCY, &(struct test_move){0, 0, "hv1", "hv4"}, 1);
+    RUN_UNTIL(&w, 10000, w.starts > 0);
+    w.worker = propose_departure;
+    order(&w, "drain", "hv2");
+    world_run(&w, 6000);
+    expect(&w, "kind=drain&name=hv2", "waiting", "claimed", rival->body->id, "skein plan list");
+}
+
 static void a_host_that_has_just_failed_is_not_drained(void **state _unused_)
 {
     for (int hypervisor = 0; hypervisor <= 1; hypervisor++) {
@@ -484,6 +506,7 @@ int main(void)
         cmocka_unit_test(a_drain_names_an_absent_destination),
         cmocka_unit_test(a_drain_names_the_planners_refusal_at_once),
         cmocka_unit_test(an_answer_counts_only_for_the_order_and_the_vms_that_it_saw),
+        cmocka_unit_test(a_drain_names_the_postponement_of_its_plan),
         cmocka_unit_test(a_host_that_has_just_failed_is_not_drained),
         cmocka_unit_test(a_drain_leaves_a_silent_host_in_maintenance),
         cmocka_unit_test(several_hosts_show_the_least_advanced_one),
