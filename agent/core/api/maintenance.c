@@ -113,6 +113,14 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
     }
 }
 
+static void block_without_hypervisor(json_t *blocked, const char *vm, const char *host)
+{
+    json_array_append_new(blocked,
+                          json_pack("{s:s, s:s, s:o}", "vm", vm, "code",
+                                    fit_code_name(FIT_SOURCE_STATE), "message",
+                                    json_sprintf("the hypervisor on %s is not responding", host)));
+}
+
 /* The drain's policy does not see this host, so it refuses none of its VMs. */
 static void add_vms_without_hypervisor(const struct api_context *c, const struct view_host *host,
                                        json_t *blocked, const json_t *vms)
@@ -120,10 +128,14 @@ static void add_vms_without_hypervisor(const struct api_context *c, const struct
     if (host == NULL || reports_judge(host, c->state, c->step) != CONDITION_HYPERVISOR_SILENT)
         return;
     JSON_EACH (vm, vms)
-        json_array_append_new(
-            blocked, json_pack("{s:O, s:s, s:o}", "vm", json_at(vm, "vm"), "code",
-                               fit_code_name(FIT_SOURCE_STATE), "message",
-                               json_sprintf("the hypervisor on %s is not responding", host->name)));
+        block_without_hypervisor(blocked, text_of(vm, "vm"), host->name);
+    if (json_array_size(vms) > 0)
+        return;
+    /* A leader that was elected after the failure knows the VMs only from the inventory. */
+    Skein__VmRecord *const *records = NULL;
+    for (size_t i = 0, n = ha_vms_of(state_ha(c->state), host->name, &records); i < n; i++)
+        if (records[i]->state == HA_RECORD(RUNNING) && text_is(records[i]->host, host->name))
+            block_without_hypervisor(blocked, records[i]->name, host->name);
 }
 
 static bool will_migrate(const struct api_context *c, const char *vm)

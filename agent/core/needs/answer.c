@@ -199,8 +199,8 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
     if (text != NULL) {
         e->disagreed = 0; /* the waiting plan is judged separately */
     } else if (moved_lately(needs, s, state, body, &vm)) {
-        text = xasprintf("%s moved less than %d s ago", vm,
-                         (int)(cooldown_time(needs, body->policy) / 1000));
+        msec cooldown = MAX(cooldown_time(needs, body->policy), (msec)LEADER_SEEN_MS);
+        text = xasprintf("%s moved less than %d s ago", vm, (int)(cooldown / 1000));
     } else if (waiting != NULL && plan_body_same_moves(waiting->body, body)) {
         e->disagreed = 0;
         text = xasprintf("plan %s is waiting for approval", waiting->body->id);

@@ -28,6 +28,7 @@ sim agent start hv1
 check "a drain does not succeed" wait_until 90 is_refused_with "on hv1, which has a hypervisor that is not responding" \
     skein drain --yes --wait=3 hv1 $(as admin)
 check "its preview does not show an empty host" prints "VMs may be running on hv1" eval 'skein drain --dry-run hv1 || true'
+check "the list counts its VM as stuck" eval 'skein drain --list -o json | jq -e ".[0].blocked | length == 1"'
 check "maintenance is refused" prints "VMs may be running on hv1" exits 1 skein host maintenance --yes hv1 $(as admin)
 check "a removal would drain the host first" prints "migrate its running VMs" \
     skein host remove --dry-run --directory "$cluster/pki" hv1
@@ -48,4 +49,8 @@ check "the empty host becomes unreachable" wait_until 60 prints "2 offline" stat
 check "its last report does not end a later drain" prints "VMs may still be running on hv1" exits 1 skein drain --yes --wait=3 hv1 $(as admin)
 check "the preview warns of it" prints "hv1 is unreachable" eval 'skein drain --dry-run hv1 || true'
 check "it can enter maintenance, with a warning" prints "hv1 is unreachable" skein host maintenance --yes hv1 $(as admin)
+is_recorded_as_silent() { skein hosts -o json | jq -e '.hosts[] | select(.name == "hv1") | .phase == "unknown"'; }
+check "its silence is recorded" wait_until 30 is_recorded_as_silent
+check "a drain then succeeds" prints "hv1 is in maintenance" skein drain --yes --wait=10 hv1 $(as admin)
+check "and keeps the maintenance" eval 'skein drain --list -o json | jq -e ".[0] | .state == \"maintenance\" and .unlisted == 0"'
 check "no guest was harmed" all_guests_well
