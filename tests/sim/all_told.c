@@ -33,6 +33,11 @@ static bool has_run_since(const struct sim *s, int vm, int host, msec since)
     return false;
 }
 
+static bool is_gone(const struct sim *s, int vm)
+{
+    return s->all->vms[vm].is_deleted || s->all->vms[vm].is_given_up;
+}
+
 /* Checks the cause, and returns the memory of the work for this step. */
 static json_t *watch(struct judgement *j, const char *kind, const char *name, int host,
                      const struct progress *progress)
@@ -155,14 +160,14 @@ static void check_restore(struct judgement *j, int host, const Skein__HostAdmin 
     since = MIN(since, s->all->hosts[host].well_at) - ALL_NOTICED_MS; /* a result can be late */
     JSON_EACH (item, json_at(owed, "returns")) {
         int vm = (int)json_integer_value(item);
-        all_require(s, T_SUCCESS, has_run_since(s, vm, host, since) || s->all->vms[vm].is_deleted,
+        all_require(s, T_SUCCESS, has_run_since(s, vm, host, since) || is_gone(s, vm),
                     "%s, but %s has not returned", progress.message, s->vm_names[vm]);
     }
     JSON_EACH (item, json_at(owed, "starts")) {
         int vm = (int)json_integer_value(item);
         bool has_started = has_run_since(s, vm, -1, s->now - ALL_NOTICED_MS);
-        all_require(s, T_SUCCESS, has_started || s->all->vms[vm].is_deleted,
-                    "%s, but %s has not started", progress.message, s->vm_names[vm]);
+        all_require(s, T_SUCCESS, has_started || is_gone(s, vm), "%s, but %s has not started",
+                    progress.message, s->vm_names[vm]);
     }
 }
 
@@ -270,8 +275,7 @@ static void check_start(struct judgement *j)
         const json_t *noted = json_at(json_object_get(j->before, "start of the cluster"), "noted");
         JSON_EACH (item, json_at(noted, "vms")) {
             int vm = (int)json_integer_value(item);
-            bool is_excused = s->all->vms[vm].is_deleted || s->all->vms[vm].is_given_up ||
-                              s->ha->vms[vm].shut_down;
+            bool is_excused = is_gone(s, vm) || s->ha->vms[vm].shut_down;
             all_require(s, T_SUCCESS,
                         is_excused ||
                             has_run_since(s, vm, -1, json_integer_at_path(noted, "since")),

@@ -77,11 +77,11 @@ static bool have_vms_moved(const struct sim *s, const struct told_work *work _un
     return count_results(s, ALL_ACTION(SUCCEEDED), 60 * ALL_MINUTE_MS) > 0;
 }
 
-static bool has_approved_plan(const struct sim *s)
+static bool has_rival_plan(const struct sim *s, const struct told_work *work)
 {
+    enum all_priority own = text_is(work->kind, "restore") ? PRIORITY_REQUEST : PRIORITY_PROTECT;
     FOR_EACH_PLAN (p, s->witness)
-        if (all_get_priority(p->body) >= PRIORITY_PROTECT && all_plan_is_open(p) &&
-            !plan_state_waits(p->state))
+        if (all_plan_is_open(p) && all_get_priority(p->body) >= own)
             return true;
     return false;
 }
@@ -89,8 +89,8 @@ static bool has_approved_plan(const struct sim *s)
 static bool shares_subject(const struct sim *s, const struct told_work *work,
                            const struct progress *progress _unused_)
 {
-    if (work->plan == NULL) /* a drain that has no plan waits for work of at least its priority */
-        return has_approved_plan(s);
+    if (work->plan == NULL) /* work without a plan waits for plans of at least its priority */
+        return has_rival_plan(s, work);
     for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
         if (at.plan == work->plan || plan_action_ended(plan_item_state(at.item)))
             continue;
@@ -202,6 +202,10 @@ static bool can_no_vm_move(const struct sim *s, const struct told_work *work,
 {
     int host = sim_host_index(s, progress->host);
     bool is_restore = text_is(work->kind, "restore");
+    /* A rolling update keeps a reserve of hosts, which leaves fewer destinations. */
+    const Skein__Roll *roll = state_roll(s->witness);
+    if (!is_restore && !roll_is_over(roll) && state_roll_terms(s->witness)->n_plus > 0)
+        return all_count_vms(s, host) > 0;
     for (int vm = 0; vm < s->n_vms; vm++)
         if (is_restore ? can_return(s, vm, host) : can_leave(s, vm, host))
             return false;
@@ -236,6 +240,14 @@ static bool is_drain_policy_off(const struct sim *s, const struct told_work *wor
 
 /* ---- the whole cluster ---- */
 
+static bool has_crashed_domain(const struct sim *s, int vm)
+{
+    for (int host = 0; host < s->n_hosts; host++)
+        if (s->doms[host][vm].present && s->doms[host][vm].state == SKEIN__VM_STATE__VM_CRASHED)
+            return true;
+    return false;
+}
+
 static bool has_lagging_guest(const struct sim *s, const struct told_work *work,
                               const struct progress *progress _unused_)
 {
@@ -244,6 +256,8 @@ static bool has_lagging_guest(const struct sim *s, const struct told_work *work,
         int host = ha_running_on(s, vm);
         if (s->all->vms[vm].is_deleted)
             continue;
+        if (has_crashed_domain(s, vm)) /* it keeps its process, and ignores a shutdown */
+            return true;
         if ((host >= 0) != should_run || (host >= 0 && !all_is_well(s, host)))
             return true;
     }

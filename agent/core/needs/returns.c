@@ -16,18 +16,24 @@ static bool touches(const struct plan *p, const char *host)
     return false;
 }
 
+const struct plan *needs_find_plan_delaying_return(const struct state *state, const char *host)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (!plan_state_ended(p->state) && work_kind_of(p->body) == WORK_RESTORE &&
+            touches(p, host))
+            return p;
+    return NULL;
+}
+
 /* Is there a plan already that brings VMs home to this host? Or did one that touches it end just
  * now, so that hosts have yet to tell where their VMs are? */
 static bool returning(const struct step *s, const struct state *state, const char *host)
 {
-    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
-        bool ended = plan_state_ended(p->state);
-        bool lately = ended && is_within(s->now.wall, p->changed_at, LEADER_SEEN_MS);
-        bool waits = !ended && work_kind_of(p->body) == WORK_RESTORE;
-        if ((lately || waits) && touches(p, host))
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (plan_state_ended(p->state) && is_within(s->now.wall, p->changed_at, LEADER_SEEN_MS) &&
+            touches(p, host))
             return true;
-    }
-    return false;
+    return needs_find_plan_delaying_return(state, host) != NULL;
 }
 
 /* Builds the request that migrates the drained VMs back to this host. If they need several plans,

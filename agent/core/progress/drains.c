@@ -106,17 +106,9 @@ static bool describe_occupant(const struct progress_context *c, const char *host
 {
     const struct arbiter a = planning_get_arbiter(c->planning, c->s, c->view, c->state);
     const struct plan *p = scopes_find_plan_occupying_policy(&a, a.drain_policy);
-    if (p == NULL)
-        return false;
-    struct progress of_plan;
-    progress_of_plan(c, p, &of_plan);
-    if (of_plan.code == PROGRESS_PAUSED)
-        progress_set_for_plan(ret, PROGRESS_PAUSED, p, "the drain of %s waits for plan %s: %s",
-                              host, p->body->id, of_plan.message);
-    else
-        progress_set(ret, PROGRESS_CLAIMED, host, "the drain of %s waits for plan %s: %s", host,
-                     p->body->id, of_plan.message);
-    return true;
+    if (p != NULL)
+        progress_behind_plan(c, "drain", host, p, ret);
+    return p != NULL;
 }
 
 static void describe_planning(const struct progress_context *c, const Skein__HostAdmin *order,

@@ -205,6 +205,20 @@ void progress_of_plan(const struct progress_context *c, const struct plan *p, st
         describe_approved(c, p, ret);
 }
 
+void progress_behind_plan(const struct progress_context *c, const char *work, const char *host,
+                          const struct plan *p, struct progress *ret)
+{
+    struct progress of_plan;
+    progress_of_plan(c, p, &of_plan);
+    progress_set(ret, PROGRESS_CLAIMED, host, "the %s of %s waits for plan %s: %s", work, host,
+                 p->body->id, of_plan.message);
+    /* An approval is not passed on, because a client would approve the other user's plan. */
+    if (of_plan.code == PROGRESS_PAUSED) {
+        ret->code = PROGRESS_PAUSED;
+        memcpy(ret->plan, of_plan.plan, sizeof ret->plan);
+    }
+}
+
 /* ---- wake-ups ---- */
 
 static bool has_open_wake_request(const struct state *state, const char *host)

@@ -67,6 +67,9 @@ bool progress_check_host(const struct progress_context *c, const char *host, str
 /* ---- plans.c ---- */
 
 void progress_of_plan(const struct progress_context *c, const struct plan *p, struct progress *ret);
+/* For a host's work, such as its "drain", that is planned only after another plan has ended. */
+void progress_behind_plan(const struct progress_context *c, const char *work, const char *host,
+                          const struct plan *p, struct progress *ret);
 void progress_of_wake(const struct progress_context *c, const char *host, struct progress *ret);
 
 /* ---- restores.c ---- */

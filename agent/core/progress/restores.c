@@ -3,6 +3,7 @@
 #include "agent/core/needs/returns.h"
 #include "agent/core/progress/progress.h"
 #include "agent/core/state/stopped_vms.h"
+#include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
 
 /* Returns an open plan of this kind that brings VMs to the host, or NULL. */
@@ -28,6 +29,27 @@ static const struct plan *find_plan_moving_departure(const struct progress_conte
             FIND_POINTER_BY_TEXT(order->departures, order->n_departures, uuid, uuid) != NULL)
             return at.plan;
     }
+    return NULL;
+}
+
+/* Returns the time of the host's last restore, or 0 if the history no longer has it. */
+static msec find_restore_time(const struct state *state, const char *host)
+{
+    Skein__TimelineRecord *const *records;
+    for (size_t i = timeline_records(state_timeline(state), &records); i-- > 0;)
+        if (text_is(records[i]->host, host) &&
+            text_is(records[i]->event, admin_verb_name(ADMIN_RESTORE)))
+            return (msec)records[i]->at_ms;
+    return 0;
+}
+
+/* A rejection ends the departures, although the VMs have not returned. */
+static const struct plan *find_rejected_return(const struct state *state, const char *host)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (p->state == SKEIN__PLAN_STATE__PLAN_REJECTED && work_kind_of(p->body) == WORK_RESTORE &&
+            FIND_BY_TEXT(p->body->moves, p->body->n_moves, to, host) != NULL)
+            return p->changed_at >= find_restore_time(state, host) ? p : NULL;
     return NULL;
 }
 
@@ -81,7 +103,11 @@ static void describe_returns(const struct progress_context *c, const char *host,
     }
     const Skein__HostAdmin *order = admin_host(state_admin(c->state), host);
     if (order == NULL || order->n_departures == 0) {
-        progress_set(ret, PROGRESS_DONE, host, "%s is in service", host);
+        p = find_rejected_return(c->state, host);
+        if (p != NULL)
+            progress_of_plan(c, p, ret);
+        else
+            progress_set(ret, PROGRESS_DONE, host, "%s is in service", host);
         return;
     }
 
@@ -113,6 +139,11 @@ static void describe_returns(const struct progress_context *c, const char *host,
     }
     if (progress_check_host(c, host, ret) || progress_check_host(c, source, ret))
         return;
+    p = needs_find_plan_delaying_return(c->state, host);
+    if (p != NULL) {
+        progress_behind_plan(c, "restore", host, p, ret);
+        return;
+    }
     if (!json_path_is_true(attempt, "is_refusal")) {
         progress_set(ret, PROGRESS_PLANNING, host, "the return of %s to %s is being planned%s%s",
                      away.text, host, attempt != NULL ? ": " : "", text_of(attempt, "reason"));

@@ -185,6 +185,12 @@ const char *needs_get_stop_reason(const struct needs *d _unused_)
     return NULL;
 }
 
+const struct plan *needs_find_plan_delaying_return(const struct state *state _unused_,
+                                                   const char *host _unused_)
+{
+    return NULL;
+}
+
 const json_t *needs_find_failed_return(const struct needs *d _unused_,
                                        const Skein__HostAdmin *order _unused_)
 {

@@ -410,6 +410,31 @@ static void a_restore_succeeds_when_the_vms_are_back_or_held(void **state _unuse
     expect(&w, RESTORE, "succeeded", "done", "hv1 is in service", NULL);
 }
 
+static void a_restore_fails_if_its_plan_is_rejected(void **state _unused_)
+{
+    size_t len;
+    WITH_PROGRESS(35);
+    order(&w, "drain", "hv1");
+    add_approved_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN, departures, 1);
+    run_until(&w, S(SUCCEEDED), MINUTE);
+    order(&w, "restore", "hv1");
+    _cleanup_(freep) char *body =
+        body_of_kind("", WORK_RESTORE, NULL, &(struct test_move){0, 0, "hv3", "hv1"}, 1, &len);
+    assert_int_equal(apply_entry(&w, test_put(wall(&w), body, len, NULL, NULL)), ERR_OK);
+    expect(&w, RESTORE, "blocked", "approval", newest(&w)->body->id, "skein plan approve");
+    say(&w, "anna", TRUST_APPROVER, test_vote("reject", newest(&w)->body->digest));
+    /* The voters do this themselves once they have an inventory, which this world lacks. */
+    admin_moved((struct admin *)state_admin(leaders_state(&w)), newest(&w),
+                newest(&w)->body->moves);
+    expect(&w, RESTORE, "failed", "rejected", "anna", NULL);
+
+    world_run(&w, 1000);
+    order(&w, "cordon", "hv1");
+    say(&w, "olga", TRUST_OPERATOR,
+        json_pack("{s:s, s:[s], s:b}", "type", "restore", "hosts", "hv1", "no_return", true));
+    expect(&w, RESTORE, "succeeded", "done", "hv1 is in service", NULL);
+}
+
 static void a_wake_up_succeeds_only_when_the_hypervisor_works(void **state _unused_)
 {
     WITH_PROGRESS(31);
@@ -512,6 +537,7 @@ int main(void)
         cmocka_unit_test(several_hosts_show_the_least_advanced_one),
         cmocka_unit_test(a_wrong_query_is_refused),
         cmocka_unit_test(a_restore_succeeds_when_the_vms_are_back_or_held),
+        cmocka_unit_test(a_restore_fails_if_its_plan_is_rejected),
         cmocka_unit_test(a_wake_up_succeeds_only_when_the_hypervisor_works),
         cmocka_unit_test(a_removal_waits_for_the_drain_and_the_revocation),
         cmocka_unit_test(a_preview_warns_of_a_freeze_and_of_the_end_of_maintenance),
