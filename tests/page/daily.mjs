@@ -257,7 +257,7 @@ await run({
     await shows(page, '#digest', 'verified by this browser')
     await check('drain approval')
     await act(button('Approve'))
-    await shows(page, 'main', 'The host is empty after migrating 2 VMs')
+    await shows(page, 'main', /hv3 is drained.*2 of 2 VMs have left/)
     say(page.url().endsWith('#/drain/hv3') && (await guests()).every((one) => one.host !== 'hv3'), 'a drain is previewed, approved and finished on one page')
     await sim('ctl', 'fan', 'hv3', '1')
   },

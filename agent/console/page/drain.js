@@ -5,6 +5,7 @@ import { count, duration, memory, sentence, time } from './format.js'
 import { choice, field, form } from './forms.js'
 import { badge, card, figures, hostLink, longTable, orderButton, planLink, refusals, signed, signedBy, unready, vmLink } from './parts.js'
 import { planParts } from './plan.js'
+import { progressNote, warningList } from './progress.js'
 
 /**
  * @typedef {import('./types.js').View} View
@@ -20,6 +21,8 @@ import { planParts } from './plan.js'
  * @property {string | null} deadline
  * @property {import('./types.js').PlanSummary[]} plans
  * @property {import('./types.js').Refusal[]} blocked
+ * @property {import('./types.js').WorkProgress | null} [progress]
+ * @property {import('./types.js').Warning[]} [warnings]
  * @property {string} person
  * @property {string} reason
  * @property {string} since
@@ -29,6 +32,7 @@ import { planParts } from './plan.js'
  * @property {(Named & {from: string, to: string, ms: number, downtime_ms: number, mib: number})[]} moves
  * @property {(Named & {message: string, relax: string | null, fallback: string})[]} blocked
  * @property {string[]} wakes
+ * @property {import('./types.js').Warning[]} [warnings]
  * @property {string[]} [unlisted_hosts]
  * @property {{text: string, vms: string[]}[]} [cautions]
  * @property {{host: string, vm: string, reason: string}[]} [shortfalls]
@@ -40,28 +44,40 @@ const FALLBACKS = [['wait', 'Wait for it'], ['skip', 'Leave it on the host'], ['
 /** The choice applies to one host, so that the next drain stops no VM by accident. */
 let chosen = { host: '', fallback: 'wait' }
 
-/** The progress of a cordon, drain or maintenance. @param {Drain} work @param {View} view */
+/** Only counts the VMs. Whether the host is empty is the leader's judgement. @param {Drain} work */
+function tally({ host, state, vms, away, moving, unlisted = 0 }) {
+  const left = vms.length + unlisted
+  const all = left + away.length
+  if (state === 'cordoned') return `The host accepts no new VMs. It runs ${count(left, 'VM')}.`
+  if (state === 'up') return `${count(away.length, 'VM')} to return.`
+  return all > 0 && [h('progress', { max: all, value: away.length, 'aria-label': `VMs that have left ${host}` }),
+    `${away.length} of ${count(all, 'VM')} ${all === 1 ? 'has' : 'have'} left${moving > 0 ? `, ${moving} migrating now` : ''}.`]
+}
+
+/** The progress of a cordon, drain, maintenance or restore. @param {Drain} work @param {View} view */
 export function drainCard(work, view) {
-  const { host, state, vms, away } = work
+  const { host, state, progress } = work
   /** @param {string} label @param {string} type */
   const button = (label, type) => orderButton(view, label, '/v1/maintenance', { type, hosts: [host] })
-  const left = vms.length + (work.unlisted ?? 0)
-  const all = left + away.length
+  // A leader older than 0.7.0 reports no progress, but refuses the maintenance of a host with VMs.
+  const offersMaintenance = state === 'draining' && (progress === undefined || progress?.code === 'done')
   return card([hostLink(host), ' ', badge(state)],
     h('p', { class: 'small' }, `Requested by ${signedBy(work)}`, work.deadline && ` · deadline ${time(work.deadline)}`),
-    h('p', {}, state === 'cordoned' ? `The host accepts no new VMs. It runs ${count(left, 'VM')}.`
-      : [h('progress', { max: all || 1, value: all ? away.length : 1, 'aria-label': `VMs that have left ${host}` }),
-          left === 0 ? `The host is empty after migrating ${count(away.length, 'VM')}.` : `${away.length} of ${count(all, 'VM')} have left, ${work.moving} migrating now.`]),
+    progressNote(progress),
+    warningList(work.warnings ?? []),
+    h('p', {}, tally(work)),
     h('ul', { class: 'steps' }, work.plans.map((plan) => h('li', {}, badge(plan.state), ' ', planLink(plan.id, `${plan.reason} (${count(plan.actions, 'action')})`)))),
     h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'VMs that cannot migrate'), refusals(work.blocked)]),
-    h('p', {}, state === 'draining' && left === 0 && button('Begin maintenance', 'maintenance'),
-      state === 'cordoned' ? button('Uncordon', 'uncordon') : button('Restore the host and migrate its VMs back', 'restore')))
+    h('p', {}, offersMaintenance && button('Begin maintenance', 'maintenance'),
+      state === 'cordoned' ? button('Uncordon', 'uncordon') : state !== 'up' && button('Restore the host and migrate its VMs back', 'restore')))
 }
 
 /** @param {Preview} preview */
-function previewParts({ ms, moves, blocked, wakes, shortfalls = [], cautions = [], unlisted_hosts: unlisted = [] }) {
+function previewParts({ ms, moves, blocked, wakes, shortfalls = [], cautions = [], warnings = [], unlisted_hosts: unlistedHosts = [] }) {
+  const unlisted = unlistedHosts.filter((host) => !warnings.some((one) => one.host === host))
   return [
     figures([['Can migrate', count(moves.length, 'VM')], ['Cannot migrate', count(blocked.length, 'VM')], ['Expected duration', duration(ms)]]),
+    warningList(warnings),
     unlisted.length > 0 && h('p', { class: 'warning' }, `VMs may be running on ${unlisted.join(', ')}, which has not listed them. Check that its hypervisor responds.`),
     h('p', {}, wakes.length > 0 && `The plan wakes ${wakes.join(', ')}.`),
     h('ul', { class: 'warning' }, shortfalls.map((one) => h('li', {}, `After the drain, ${one.vm} could not restart if ${one.host} failed: ${one.reason}`))),

@@ -7,7 +7,7 @@ import { byName, count, percent, quantity, share } from './format.js'
 import { FIGURED, fleetMap, vmsPerDot } from './map.js'
 import { actionsOf, alarmOf, figureOf, isDown, keeps, levelOf, measures, overheats, shadeOf, speaks, stateOf } from './measures.js'
 import { savingInWords, summaryCard } from './night.js'
-import { badge, figures, hostAddress, hostLink, planLink, tileInWords, vmLink } from './parts.js'
+import { badge, figures, hostAddress, hostLink, planLink, tileInWords, vmLink, withPlans } from './parts.js'
 import { idleDetails } from './status.js'
 
 /** @typedef {import('./types.js').Host} Host @typedef {import('./types.js').Vm} Vm @typedef {import('./types.js').View} View */
@@ -140,10 +140,13 @@ function openPlan(plan) {
   const actions = actionsOf(plan)
   const done = plan.results.filter((one) => one.ended_at).length
   const waits = plan.state === 'PENDING_APPROVAL'
+  const { plan_progress: progress } = plan
+  const isHeldUp = !waits && progress !== undefined && progress.state !== 'running'
   const what = actions.slice(0, 3).map((one) => (one.type === 'migrate' ? `${one.vm}: ${one.from} → ${one.to}` : `${one.type} ${one.vm ?? one.host}`))
   return h('li', { id: `plan-${plan.id}` },
     h('div', {}, badge(plan.state), ' ', h('strong', {}, plan.body.reason || plan.body.class),
-      h('p', { class: 'small' }, what.join(', '), actions.length > 3 && ` and ${actions.length - 3} more`, !waits && ` · ${done} of ${actions.length} done`)),
+      h('p', { class: 'small' }, what.join(', '), actions.length > 3 && ` and ${actions.length - 3} more`, !waits && ` · ${done} of ${actions.length} done`),
+      isHeldUp && h('p', { class: 'small' }, withPlans(progress.message))),
     h('span', { class: waits ? 'button approve' : 'button' }, planLink(plan.id, waits ? 'Review the plan' : 'Show progress')))
 }
 

@@ -129,7 +129,9 @@ function exposed(vms) {
 }
 
 /** A new signature replaces all options, so the options without a field are copied. @param {Ha} ha @param {View} view */
-function settings({ consent, fencing }, view) {
+function settings({ consent, fencing, hosts }, view) {
+  const lost = hosts.filter(isLost).map((one) => one.host).join(', ')
+  const loss = lost && ` The VMs of ${lost} then stay down, even if you enable it again.`
   const { fencers = [], fence_timeout_s, fences_per_hour, power_on = false } = consent ?? {}
   const fenced = fencing.filter((one) => one.fencers.length > 0).length
   return card('Settings',
@@ -141,7 +143,7 @@ function settings({ consent, fencing }, view) {
       tags: listOf(text('tags')).map((tag) => tag.replace(/\s*=\s*/, '=')) }),
     field('Protect only VMs with one of these tags', 'tags', { placeholder: 'all VMs', value: consent?.tags.join(', ') }),
     h('button', { class: 'ha-enable' }, consent ? 'Save' : 'Enable high availability'),
-    consent && orderButton(view, 'Disable', '/v1/ha', { type: 'ha-disable' }, 'Disable high availability? Skein then restarts no VMs after a host failure.')))
+    consent && orderButton(view, 'Disable', '/v1/ha', { type: 'ha-disable' }, `Disable high availability? Skein then restarts no VMs after a host failure.${loss}`)))
 }
 
 /** @param {View} view */

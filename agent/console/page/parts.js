@@ -53,7 +53,7 @@ export const tileInWords = (tile) =>
 const TONES = [
   ['good', /^(enabled|protected|holds|succeeded|done|up|running|ok|resolved)$/],
   ['busy', /^(ongoing|approved|draining|working|rolling back)$/],
-  ['wants', /^pending approval$/],
+  ['wants', /^(pending approval|blocked)$/],
   ['bad', /^(warning|alert|violated|at risk|partial|quarantine|fails|errors|suspended)$/],
   ['severe', /^(error|failed|needs operator|offline|unreachable|crashed|panicked|io-error|down|broken|too hot)$/],
 ]

@@ -7,6 +7,7 @@ import { h } from './dom.js'
 import { count, duration, memory, percent, sentence, share, time } from './format.js'
 import { actionsOf, hasEnded } from './measures.js'
 import { badge, card, figures, hostLink, longTable, orderButton, planLink, refusals, table, vmLink, withPlans } from './parts.js'
+import { progressNote } from './progress.js'
 
 /** @typedef {import('./types.js').Plan} Plan @typedef {import('./types.js').Action} Action @typedef {import('./types.js').View} View */
 
@@ -140,7 +141,8 @@ function signature(plan, view, own) {
   const waits = plan.state === 'PENDING_APPROVAL'
   return h('section', { class: 'card sign', id: 'sign' }, h('h2', {}, waits ? 'Your decision' : 'Signatures'),
     h('p', {}, waits && 'Nothing moves until the plan is approved.'),
-    h('p', {}, withPlans((plan.gate?.message ?? plan.state_reason)?.replace(`plan ${plan.id}: `, ''))),
+    // Before the approval, the gate's message lists what the approval rules still require.
+    waits || !plan.plan_progress ? h('p', {}, withPlans((plan.gate?.message ?? plan.state_reason)?.replace(`plan ${plan.id}: `, ''))) : progressNote(plan.plan_progress),
     h('ul', {}, plan.approvals.map((one) => h('li', {}, `${one.person}: ${one.verdict}, ${time(one.at)}`, one.ticket && `, ticket ${one.ticket}`,
       one.verdict === 'approve' && one.expires_at && !hasEnded(plan.state) && `; valid until ${time(one.expires_at)}`))),
     h(waits ? 'div' : 'p', {}, choices),
@@ -186,6 +188,9 @@ export async function planPage(view) {
 /** @param {import('./types.js').PlanSummary} plan */
 const vmsInWords = ({ vms = [], actions }) => `${vms.join(', ')}${vms.length > 0 && actions > vms.length ? ', …' : ''}`
 
+/** @param {import('./types.js').PlanSummary} plan */
+const stateOf = ({ state, progress }) => [badge(state), progress && !hasEnded(state) && state !== 'PENDING_APPROVAL' && h('p', { class: 'small' }, withPlans(progress.message))]
+
 /** @param {View} view */
 export function plansPage({ fleet }) {
   const plans = [...fleet.plans].sort((a, b) => Number(hasEnded(a.state)) - Number(hasEnded(b.state)))
@@ -193,7 +198,7 @@ export function plansPage({ fleet }) {
     h('h1', {}, 'Plans'),
     h('p', { class: 'small' }, 'Policies and users propose plans. No VM migrates until an approver or a standing order has approved the plan.'),
     h('div', { class: 'card' }, plans.length === 0 ? h('p', { class: fleet.unread && 'warning' }, fleet.unread || 'No plan has been made yet.')
-      : table(['Reason', 'VMs', 'State', 'Proposed by', 'Actions', 'Created'], plans.map((plan) => [planLink(plan.id, plan.reason || plan.id), vmsInWords(plan), badge(plan.state),
+      : table(['Reason', 'VMs', 'State', 'Proposed by', 'Actions', 'Created'], plans.map((plan) => [planLink(plan.id, plan.reason || plan.id), vmsInWords(plan), stateOf(plan),
         plan.origins?.[0]?.person ?? plan.policy ?? plan.author ?? 'a user',
         `${plan.succeeded ? `${plan.succeeded} of ` : ''}${plan.actions}${plan.succeeded ? ' done' : ''}${plan.failed ? `, ${plan.failed} failed` : ''}`, time(plan.made_at)]))),
   ]

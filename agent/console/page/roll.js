@@ -2,10 +2,11 @@
 import { h } from './dom.js'
 import { count, sentence, time } from './format.js'
 import { badge, card, hostLink, longTable, orderButton } from './parts.js'
+import { progressNote } from './progress.js'
 
 /**
  * @typedef {{host: string, stage: string, failed: boolean, moves: number, vms: number, message: string}} RollHost
- * @typedef {{id: string, state: string, over: boolean, message: string, program: string, person: string, since: string, moves: number, hosts: RollHost[]}} Roll
+ * @typedef {{id: string, state: string, over: boolean, message: string, program: string, person: string, since: string, moves: number, hosts: RollHost[], progress?: import('./types.js').WorkProgress}} Roll
  */
 
 /** What needs a look comes first. */
@@ -30,7 +31,7 @@ export function rollCard(roll, view) {
     h('p', { class: 'small' }, `Started by ${roll.person}, ${time(roll.since)}`),
     h('p', {}, h('progress', { max: hosts.length, value: ended, 'aria-label': 'Finished hosts' }),
       `${ended} of ${count(hosts.length, 'host')} finished, with ${count(roll.moves, 'migration')}.`),
-    h('p', { class: roll.state === 'stopped' && 'warning' }, sentence(roll.message)),
+    roll.progress ? progressNote(roll.progress) : h('p', { class: roll.state === 'stopped' && 'warning' }, sentence(roll.message)),
     longTable(['Host', 'Stage', 'VMs migrated', 'Current VMs', 'Details'],
       hosts.map((one) => [hostLink(one.host), badge(one.failed ? 'failed' : one.stage), one.moves, one.vms, sentence(one.message)]), 'host'),
     h('p', {}, buttons(roll, view)))

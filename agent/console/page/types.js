@@ -80,6 +80,9 @@
  * @property {number | null} duration_ms
  * @property {number | null} downtime_ms
  *
+ * @typedef {{state: string, code: string, message: string, remedy: string | null, plan: string | null}} WorkProgress
+ * @typedef {{code: string, message: string, remedy: string | null, host: string | null}} Warning
+ *
  * @typedef {object} Plan
  * @property {string} id
  * @property {string} digest
@@ -91,6 +94,7 @@
  * @property {{person: string, verdict: string, at: string, expires_at?: string, ticket?: string | null}[]} approvals
  * @property {Result[]} results
  * @property {Record<string, Progress>} progress
+ * @property {WorkProgress} [plan_progress]
  * @property {{open: boolean, message: string | null, ticket?: string | null, delay?: {until: string, reason: string} | null, later_plans?: boolean, return?: {hosts: string[], plans: number}}} [gate]
  * @property {string[]} [differs]
  * @property {Origin[]} [origins]
@@ -108,6 +112,7 @@
  * @property {string | null} policy
  * @property {string | null} [author]
  * @property {string[]} [vms] the first few
+ * @property {WorkProgress} [progress]
  * @property {Origin[]} [origins]
  * @property {string} changed_at
  * @property {string} made_at

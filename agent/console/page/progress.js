@@ -1,0 +1,20 @@
+/** The leader's judgement of a piece of work. The console only displays it (docs/reference/progress.md). */
+import { h } from './dom.js'
+import { sentence } from './format.js'
+import { badge, withPlans } from './parts.js'
+
+/**
+ * A leader older than 0.7.0 sends none, and a cordon has none.
+ * @param {import('./types.js').WorkProgress | null | undefined} progress
+ */
+export function progressNote(progress) {
+  if (!progress) return h('div', {})
+  const { state, code, message, remedy } = progress
+  return h('div', { class: `work-progress ${state}` },
+    h('p', {}, badge(state), ' (', h('code', { title: 'The progress code' }, code), '): ', withPlans(message)),
+    remedy && h('p', { class: 'small' }, 'Remedy: ', h('span', { class: 'remedy' }, sentence(remedy))))
+}
+
+/** @param {import('./types.js').Warning[]} warnings */
+export const warningList = (warnings) => h('div', {}, warnings.length > 0 && h('ul', { class: 'warning' }, warnings.map(({ code, message, remedy }) =>
+  h('li', { 'data-code': code }, sentence(message), remedy && `; ${sentence(remedy)}`))))
