@@ -81,6 +81,8 @@ void table_set(struct table *t, size_t column, const char *text)
 
 static bool is_omitted_as_empty(const struct table *t, size_t column)
 {
+    if (t->columns[column].captured && !isatty(STDOUT_FILENO))
+        return false;
     return t->columns[column].optional && !t->wide && !t->has_value[column];
 }
 

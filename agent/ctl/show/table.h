@@ -40,6 +40,7 @@ struct table_column {
     bool left, right; /* override the unit's default alignment */
     bool wide;        /* only with -o wide */
     bool optional;    /* only with -o wide if all its cells are empty or "-" */
+    bool captured;    /* scripts select it by position, so it is optional only on a terminal */
     bool cut;         /* shortened where the terminal is narrow */
     bool wrap;        /* or continued on the next line, if there is room for that */
 };
