@@ -265,6 +265,8 @@ await run({
     await namesStayText(page)
     status.health[0].next_step = { code: 'FROM_A_LATER_RELEASE', message: 'Check <b>this</b>.', detail: 'Policy mine: <img src=x>', policy: 'mine' }
     await shows(page, '.next', 'Check <b>this</b>.Policy mine: <img src=x>Show the policies')
+    status.health[0].next_step.detail = 'to close it now, run: skein config set breaker.reset_at 2027-01-04T15:59:42Z'
+    await shows(page, '.next', 'breaker.reset_at 2027-01-04T15:59:42Z')
     delete status.health[0].next_step // as from a leader of 0.6.0
     await shows(page, '.next', 'restore the cooling')
     Object.assign(cooling, { vms: 0, unreachable_hosts: 2 })

@@ -45,8 +45,9 @@ export function moment(at) {
   return (Math.abs(Date.now() - date.getTime()) > HALF_YEAR ? day : dayAndMinute).format(date)
 }
 
-/** An agent's sentence, with its times in the reader's zone. @param {string | null | undefined} text */
-export const sentence = (text) => (text ?? '').replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (at) => (isNaN(Date.parse(at)) ? at : time(at)))
+/** An agent's sentence, with its times in the reader's zone. A command stays as it must be typed. @param {string | null | undefined} text */
+export const sentence = (text) => (text ?? '').replace(/\bskein [^;,)]*|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g,
+  (part) => (part.startsWith('skein') || isNaN(Date.parse(part)) ? part : time(part)))
 
 /** @param {number} n @param {string} one @param {string} [many] */
 export function count(n, one, many = `${one}s`) {
