@@ -1,6 +1,7 @@
 /* skein why: explains the current state of a VM, host, plan, policy or rule. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/inspect/why.h"
@@ -66,6 +67,15 @@ void why_note_code(struct why *w, const char *code, const char *policy)
             return;
     if (entry != NULL)
         json_array_append(w->codes, entry);
+}
+
+bool why_add_progress(struct why *w, const json_t *progress)
+{
+    if (text_at(progress, "code") == NULL)
+        return false;
+    _cleanup_(freep) char *line = progress_describe(progress);
+    why_add_line(w, "Progress: %s", line);
+    return true;
 }
 
 void why_add_step(struct why *w, const json_t *step)
@@ -243,7 +253,10 @@ static int why_plan(struct why *w, const char *word, struct err *err)
                      text_at(plan, "gate.delay.until"), text_of(plan, "gate.delay.reason"));
     if (text_at(plan, "gate.blocked_by") != NULL)
         why_suggest_command(w, SHELL("skein why %s", text_at(plan, "gate.blocked_by")));
-    if (text_at(plan, "gate.message") != NULL)
+    /* Before the approval, only the gate's message lists what the approval rules require. */
+    bool has_progress = !json_path_equals(plan, "state", "PENDING_APPROVAL") &&
+                        why_add_progress(w, json_at(plan, "plan_progress"));
+    if (!has_progress && text_at(plan, "gate.message") != NULL)
         why_add_line(w, "It waits: %s", text_at(plan, "gate.message"));
     if (json_array_size(json_at(plan, "differs")) > 0) {
         why_add_line(w, "Changed since it was made: %s",

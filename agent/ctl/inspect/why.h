@@ -25,6 +25,8 @@ void why_format_host_load(const json_t *host, char ret[WHY_LOAD_SIZE]);
 void why_suggest_command(struct why *w, const char *command);
 /* Records a decision code for the JSON output. code and policy may be NULL. */
 void why_note_code(struct why *w, const char *code, const char *policy);
+/* Adds the leader's progress of a plan or a drain. Returns false if the leader has sent none. */
+bool why_add_progress(struct why *w, const json_t *progress);
 /* Adds the leader's "next_step" of a finding or a rule, and suggests its command. */
 void why_add_step(struct why *w, const json_t *step);
 /* Adds the decision of a policy that is on, and suggests its command. */

@@ -14,6 +14,7 @@ static void say_order(struct why *w, const char *name, const json_t *order)
     why_add_line(w, "%s set %s to %s at %s%s%s", text_of(order, "person"), name,
                  text_of(order, "state"), text_of(order, "since"), reason[0] != '\0' ? ": " : "",
                  reason);
+    why_add_progress(w, json_at(order, "progress"));
     if (plan != NULL) {
         why_add_line(w, "Plan %s, which moves its VMs, is %s.", text_of(plan, "id"),
                      text_of(plan, "state"));
@@ -25,8 +26,6 @@ static void say_order(struct why *w, const char *name, const json_t *order)
     bool is_blocked = json_array_size(json_at(order, "blocked")) > 0;
     bool is_unfinished =
         json_path_equals(order, "state", "draining") && json_array_size(json_at(order, "vms")) > 0;
-    if (is_unfinished && plan == NULL && !is_blocked)
-        why_add_line(w, "Its remaining VMs wait for the next evaluation of the drain policy.");
     if (is_blocked || is_unfinished)
         why_suggest_command(w, SHELL("skein drain --dry-run %s", name));
     why_suggest_command(w, SHELL("skein restore %s", name));

@@ -50,6 +50,10 @@ sim ctl heat hv2 auto
 sim ctl heat hv1 75
 check "the policy's own limit is explained" wait_until 40 why hv1 AWAITING_APPROVAL "Policy chill wants VMs to leave hv1" "skein plan approve"
 
+check "a host is drained" admin drain hv4
+check "skein why shows the leader's progress" wait_until 20 prints "Progress: blocked (approval): " skein why hv4
+check "the drain is withdrawn" admin restore hv4
+
 sim power hv4 off
 check "a failed host is explained" wait_until 30 why hv4 UNPROTECTED "Check the power, the network and the agent of hv4" skein
 old=$(planner_now)
