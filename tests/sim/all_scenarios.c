@@ -444,6 +444,21 @@ static void start_with_silent_hypervisor(struct sim *s)
     EXPECT_WITHIN(s, 4 * MINUTE, ha_first_down(s) < 0);
 }
 
+/* The VM cannot start on its host, so a user moves it while the cluster start still waits. */
+static void vm_moves_offline_during_start(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
+    run_for(s, ALL_NOTICED_MS);
+    s->faults = true;
+    s->ha->start_failures = 100000;
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    request_offline_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, 2 * MINUTE, !s->doms[HV4][0].present);
+    s->faults = false;
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1);
+}
+
 static void protection_begins_during_start(struct sim *s)
 {
     shut_cluster_down(s);
@@ -610,6 +625,7 @@ static const struct all_scenario scenarios[] = {
     {"agents-restart-under-load", 5, "standby", "111222333", .play = agents_restart_under_load},
     {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
     {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
+    {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
     {"protection-begins-during-start", 4, "", "4412", .play = protection_begins_during_start},
     {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},
 };

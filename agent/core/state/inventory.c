@@ -1,5 +1,6 @@
 /* state/inventory.c - the log entries of the VM inventory and of high availability. */
 #include "agent/core/ha/failures.h"
+#include "agent/core/state/cluster.h"
 #include "agent/core/state/state_priv.h"
 #include "agent/core/state/timeline.h"
 
@@ -85,7 +86,8 @@ static const char *find_offline_destination(const struct state *st, const Skein_
 }
 
 /* The source of an offline migration reports the VM as deleted. That would end the record, and with
- * it the finding that the VM is down. Call this before the report is applied. */
+ * it the finding that the VM is down, or its place in a cluster start. Call this before the report
+ * is applied. */
 static void follow_offline_migration(struct state *st, const char *host, const Skein__VmReport *r)
 {
     if (r->presence != HA_PRESENCE(REMOVED) && r->presence != HA_PRESENCE(ABSENT))
@@ -93,7 +95,8 @@ static void follow_offline_migration(struct state *st, const char *host, const S
     const Skein__VmRecord *vm = ha_vm(st->ha, r->uuid);
     if (vm == NULL || vm->n_holders > 0 || !text_is(vm->host, host))
         return;
-    if (vm->state != HA_RECORD(INTERRUPTED) && vm->state != HA_RECORD(CRASHED))
+    bool is_down = vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED);
+    if (!is_down && !state_vm_starts_with_cluster(st, vm))
         return;
     const char *destination = find_offline_destination(st, vm);
     if (destination != NULL)
