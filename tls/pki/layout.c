@@ -61,6 +61,34 @@ const char *layout_libvirt(const char *out, const char *cluster)
     return is_others(out, "libvirt/servercert.pem", cluster) ? "client" : "server";
 }
 
+static bool has_file(const char *out, const char *directory, const char *name)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s/%s", out, directory, name);
+    return file_exists(path);
+}
+
+/* The key of another CA's certificate may be anywhere. */
+static bool has_libvirt_end(const char *out, const char *cluster, const char *end)
+{
+    _cleanup_(freep) char *certificate = xasprintf("libvirt/%scert.pem", end);
+    _cleanup_(freep) char *key = xasprintf("%skey.pem", end);
+    if (is_others(out, certificate, cluster))
+        return true;
+    return has_file(out, ".", certificate) && has_file(out, "libvirt/private", key);
+}
+
+bool layout_has_hypervisor_files(const char *out, const char *cluster)
+{
+    static const char *const of_qemu[] = {"ca-cert.pem", "server-cert.pem", "server-key.pem",
+                                          "client-cert.pem", "client-key.pem"};
+    const char *directory = layout_qemu(out, cluster);
+    for (size_t i = 0; i < ARRAY_SIZE(of_qemu); i++)
+        if (!has_file(out, directory, of_qemu[i]))
+            return false;
+    return has_file(out, "CA", "cacert.pem") && has_libvirt_end(out, cluster, "server") &&
+           has_libvirt_end(out, cluster, "client");
+}
+
 static int put_authorities(const struct layout *l, const char *name, const char *authorities,
                            struct err *err)
 {

@@ -35,6 +35,9 @@ int layout_link_migration(const char *out, bool move_existing, struct err *err);
  */
 const char *layout_libvirt(const char *out, const char *cluster);
 
+/* Returns true if libvirt and QEMU have the certificates and keys that layout_put() writes. */
+bool layout_has_hypervisor_files(const char *out, const char *cluster);
+
 /* certificate: PEM of the leaf. The key of a use comes before its certificate. */
 int layout_put(const struct layout *l, enum identity_use use, const char *certificate,
                gnutls_x509_privkey_t key, struct err *err);

@@ -158,6 +158,8 @@ static bool needs_new_certificates(const struct fleet *f, const struct fleet_hos
     struct err err;
     char issuer[NAME_SIZE] = "";
     size_t len = sizeof issuer - 1;
+    if (json_path_is_true(h->facts, "lacks_certificates")) /* those of libvirt or QEMU */
+        return true;
     if (chain_read(text_of(h->facts, "certificate"), &chain, &err) < 0)
         return false;
     if (anchor_new(f->authority.machines_document, f->authority.crl, &machines, &err) == 0 &&

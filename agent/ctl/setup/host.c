@@ -20,6 +20,7 @@
 #include "proto/json_read.h"
 #include "tls/pki/beside.h"
 #include "tls/pki/file.h"
+#include "tls/pki/layout.h"
 #include "tls/pki/pki.h"
 
 #define STATE "/var/lib/skein"
@@ -306,6 +307,10 @@ static void add_certificates(json_t *facts)
         json_object_set_new(facts, "certificate", json_string(chain));
     if (pki_certificate_end(HOST_PKI "/skein/issuer.pem", &end, &err) == 0)
         json_object_set_new(facts, "issues_until", json_integer(end));
+    const char *cluster = text_at(facts, "member.name");
+    if (cluster != NULL && !witness_is_configured())
+        json_object_set_new(facts, "lacks_certificates",
+                            json_boolean(!layout_has_hypervisor_files(HOST_PKI, cluster)));
 }
 
 json_t *host_facts(void)

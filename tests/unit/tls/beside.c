@@ -112,7 +112,9 @@ static void a_host_goes_on_serving_others(void **state _unused_)
         assert_ok(pki_issue(&ours.root, &ours.cluster, &request, NOW, &pair, &err), &err);
         _cleanup_(freep) char *pem = pki_crt_pem(pair.crt);
         assert_ok(layout_put(&l, USE_LIBVIRT, pem, pair.key, &err), &err);
+        assert_int_equal(layout_has_hypervisor_files(folder, "dc1"), twice > 0);
         assert_ok(layout_put(&l, USE_QEMU, pem, pair.key, &err), &err);
+        assert_true(layout_has_hypervisor_files(folder, "dc1"));
         _cleanup_(freep) char *server = read_in(folder, "libvirt/servercert.pem");
         _cleanup_(freep) char *key = read_in(folder, "libvirt/private/serverkey.pem");
         _cleanup_(freep) char *client = read_in(folder, "libvirt/clientcert.pem");
@@ -127,6 +129,9 @@ static void a_host_goes_on_serving_others(void **state _unused_)
         assert_string_equal(own, pem);
         assert_string_equal(layout_libvirt(folder, "dc1"), "client");
     }
+    _cleanup_(freep) char *lost = xasprintf("%s/libvirt/private/clientkey.pem", folder);
+    assert_int_equal(unlink(lost), 0);
+    assert_false(layout_has_hypervisor_files(folder, "dc1"));
     /* AppArmor lets QEMU read only below qemu/. A directory of version 0.2.0 is moved there. */
     _cleanup_(freep) char *name = xasprintf("%s/libvirt-migrate", folder),
                           *target = xasprintf("%s/qemu/skein", folder);
