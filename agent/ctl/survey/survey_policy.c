@@ -154,5 +154,6 @@ int survey_night(const struct survey_input *in, const struct installation *insta
         json_pack("{s:i, s:i, s:o, s:i}", "voters", installed_count_voters(in->model), "bound",
                   standby_compute_max_standby_hosts(in->model, QUANTITY_UNKNOWN), "host_hours",
                   canon_milli((milli)n * milli_at(estimate, "hours")), "wake_ups", (int)n));
+    json_object_set_new(*ret, "reserve_sleeps", json_boolean(installation->reserve_sleeps));
     return 0;
 }

@@ -3,6 +3,7 @@
 #include "agent/ctl/show/text.h"
 #include "agent/ctl/survey/survey_policy.h"
 #include "planner/core/common_cpu.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -170,16 +171,23 @@ static void say_losses(const json_t *advice, json_t *to)
     enum { SPELT_OUT = 2 };
 
     const json_t *hosts = json_object_get(advice, "hosts");
+    _cleanup_json_ json_t *others = json_array();
     size_t bad = 0;
     JSON_EACH (host, hosts) {
         _cleanup_(freep) char *loss = survey_loss(advice, host);
-        if (loss != NULL && ++bad <= SPELT_OUT)
+        if (loss == NULL)
+            continue;
+        bad++;
+        if (bad <= SPELT_OUT)
             say(to, "If %s fails, %s.", text_or(host, "name", "?"), loss);
+        else
+            json_array_append_new(others, json_string(text_or(host, "name", "?")));
     }
+    _cleanup_(freep) char *names = survey_names(others, 3);
     if (bad == 0)
         say(to, "N+1 holds: if any one host fails, its VMs fit on the other hosts.");
     else if (bad > SPELT_OUT)
-        say(to, "The same applies to %zu more host%s.", bad - SPELT_OUT, plural(bad - SPELT_OUT));
+        say(to, "Some VMs of %s could not restart on another host either.", names);
     else if (bad < json_array_size(hosts))
         say(to, "If any other host fails, its VMs fit on the remaining hosts.");
 }
@@ -287,6 +295,9 @@ static void say_no_moves(json_t *to, const char *policy, const char *reason)
             memmove(at, at + n, strlen(at + n) + 1);
     }
     say(to, "The policy %s would move nothing: %s.", policy, text);
+    if (strstr(text, "under pressure") != NULL)
+        say(to, "On a host under pressure, tasks wait for a CPU (/proc/pressure/cpu), which can "
+                "happen at a low CPU use.");
 }
 
 static void say_balance(const json_t *advice, json_t *to)
@@ -305,10 +316,18 @@ static void say_balance(const json_t *advice, json_t *to)
 const char *survey_no_standby(const json_t *advice)
 {
     int64_t voters = number_at(advice, "night.voters");
-    if (voters >= (int64_t)json_array_size(json_object_get(advice, "hosts")))
+    int64_t hosts = (int64_t)json_array_size(json_object_get(advice, "hosts"));
+    if (voters < hosts)
+        return "At this load, no host could enter standby.";
+    if (hosts < SLEEPING_RESERVE_VOTERS)
         return "No host could enter standby: every host would be a voter, which keeps the "
                "cluster state and stays awake.";
-    return "At this load, no host could enter standby.";
+    if (json_path_is_true(advice, "night.reserve_sleeps"))
+        return "No host could enter standby, even with reserve=standby: no host can be emptied at "
+               "this load and with these settings.";
+    return "By default, no host enters standby: every host would be a voter, which keeps the "
+           "cluster state and stays awake. With reserve=standby, one voter may sleep; to see "
+           "the saving, repeat the survey with --param reserve=standby.";
 }
 
 char *survey_format_nightly_power_saving(const json_t *night)
@@ -374,12 +393,28 @@ static void say_policy(const json_t *policy, json_t *to)
             about(number_at(policy, "ms"), text), reason);
 }
 
+static void say_differences(const json_t *differences, json_t *to)
+{
+    static const char storage[] = "shared storage ";
+    const json_t *first = json_array_get(differences, 0);
+    if (first == NULL)
+        return;
+    const char *what = text_or(first, "what", "?");
+    _cleanup_(freep) char *subject =
+        starts_with(what, storage) ? xasprintf("the shared storage pool %s", what + strlen(storage))
+                                   : xstrdup(what);
+    _cleanup_(freep) char *on = survey_names(json_at(first, "on"), 3);
+    _cleanup_(freep) char *not_on = survey_names(json_at(first, "not_on"), 3);
+    size_t n = json_array_size(differences);
+    say(to, "The hosts have %zu difference%s%s %s is on %s, but not on %s.", n, plural(n),
+        n == 1 ? ":" : ". For example,", subject, on, not_on);
+}
+
 json_t *survey_sentences(const json_t *advice)
 {
     const json_t *hosts = json_object_get(advice, "hosts");
     json_t *out = json_array();
     int64_t vms = 0;
-    size_t differences = json_array_size(json_object_get(advice, "differences"));
     JSON_EACH (host, hosts)
         vms += number_at(host, "vms");
     say(out, "%zu host%s, %lld running VM%s.", json_array_size(hosts),
@@ -398,9 +433,6 @@ json_t *survey_sentences(const json_t *advice)
         say_night(advice, out);
     say_works(hosts, out);
     say_policy(json_object_get(advice, "policy"), out);
-    if (differences > 0)
-        say(out, "The hosts have %zu difference%s: %s%s.", differences, plural(differences),
-            text_or(json_array_get(json_object_get(advice, "differences"), 0), "what", "?"),
-            differences > 1 ? " and more" : "");
+    say_differences(json_object_get(advice, "differences"), out);
     return out;
 }

@@ -22,6 +22,27 @@ static void a_policy_is_said_with_its_reason(void **state)
               "The policy p would move 1 VM, in about 2 s: hv1 is hot.");
 }
 
+static void three_voters_are_told_of_the_sleeping_reserve(void **state _unused_)
+{
+    json_t *advice = json_pack("{s:[{}, {}, {}], s:{s:i}}", "hosts", "night", "voters", 3);
+    assert_non_null(strstr(survey_no_standby(advice), "--param reserve=standby"));
+    json_object_set_new(json_object_get(advice, "night"), "reserve_sleeps", json_true());
+    assert_non_null(strstr(survey_no_standby(advice), "even with reserve=standby"));
+    json_decref(advice);
+}
+
+static void a_difference_names_its_hosts(void **state _unused_)
+{
+    json_t *advice = json_pack("{s:[], s:[{s:s, s:[s, s], s:[s]}]}", "hosts", "differences", "what",
+                               "shared storage images", "on", "hv1", "hv2", "not_on", "hv3");
+    json_t *said = survey_sentences(advice);
+    assert_string_equal(json_string_value(json_array_get(said, json_array_size(said) - 1)),
+                        "The hosts have 1 difference: the shared storage pool images is on hv1 and "
+                        "hv2, but not on hv3.");
+    json_decref(said);
+    json_decref(advice);
+}
+
 static void names_are_quoted_for_a_shell(void **state)
 {
     (void)state;
@@ -55,6 +76,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_policy_is_said_with_its_reason),
+        cmocka_unit_test(three_voters_are_told_of_the_sleeping_reserve),
+        cmocka_unit_test(a_difference_names_its_hosts),
         cmocka_unit_test(commands_reach_hosts_as_the_survey_did),
         cmocka_unit_test(names_are_quoted_for_a_shell),
     };
