@@ -1,7 +1,6 @@
 #include "planner/core/constraints/file_changes.h"
 
 #include "planner/core/constraints/needs.h"
-#include "planner/core/model/migration.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
@@ -37,18 +36,22 @@ static char *describe_missing_name(const struct model_need *need, const char *na
 }
 
 char *file_changes_describe(const struct model_need *need, const struct model_host *to,
-                            bool copies_disks)
+                            enum migrate_storage copy)
 {
     const char *value = strchr(need->offer, ':') + 1;
     if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_NVRAM_ACCESS) == 0)
         return xstrdup("the copy of the UEFI variables loses its ACL, and any owner or group other "
                        "than root and QEMU's");
-    if (!copies_disks)
+    if (copy == MIGRATE_STORAGE_NONE)
         return NULL;
+    if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_OVERLAY) == 0 && copy == MIGRATE_STORAGE_ALL)
+        return xasprintf("disk %s is an overlay; its copy is one image that includes the data of "
+                         "its backing files, which stay on the old host",
+                         need->of);
     if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_HIDDEN_OWNER) == 0)
         return xstrdup("after a shutdown, the copy of a running VM's disk belongs to root, because "
                        "Skein cannot read the owner that libvirt remembers; see \"Owners, modes "
-                       "and ACLs\" in the manual");
+                       "and ACLs\" in the manual (reference/vm-inventory)");
     if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_REMEMBERED_OWNER) == 0 && !restores_owners(to))
         return xasprintf("after a shutdown, libvirt on %s does not give disk %s back to its owner "
                          "(dynamic_ownership, remember_owner)",

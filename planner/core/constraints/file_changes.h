@@ -4,6 +4,7 @@
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_FILE_CHANGES_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_FILE_CHANGES_H
 
+#include "planner/core/model/migration.h"
 #include "planner/core/model/model.h"
 
 /* "user@vda:NAME" changes unless an offer "users:NAME NAME..." has the name. Likewise for groups.
@@ -22,6 +23,7 @@
 #define CHANGE_HIDDEN_OWNER "hidden-owner"
 #define CHANGE_REMEMBERED_OWNER "remembered-owner" /* only where libvirt restores no owner */
 #define CHANGE_SYMBOLIC_LINK "symbolic-link"
+#define CHANGE_OVERLAY "overlay" /* only in a full copy of a running VM */
 #define CHANGE_PREALLOCATION "preallocation"
 #define CHANGE_RAW_PREALLOCATION "raw-preallocation" /* only with a QEMU that punches holes */
 #define CHANGE_NVRAM_ACCESS "nvram-access"
@@ -33,6 +35,6 @@
 /* Returns what a migration to the host changes because of this need, or NULL. The text does not
  * name the VM, so that VMs can share it. The caller frees it. */
 char *file_changes_describe(const struct model_need *need, const struct model_host *to,
-                            bool copies_disks);
+                            enum migrate_storage copy);
 
 #endif

@@ -135,8 +135,8 @@ static void add_file_changes(json_t *doc, const struct model *m, const struct pl
 {
     const struct model_vm *vm = &m->vms[a->vm];
     for (int i = 0; i < vm->n_needs; i++) {
-        _cleanup_(freep) char *text = file_changes_describe(&vm->needs[i], &m->hosts[a->to],
-                                                            a->how.storage != MIGRATE_STORAGE_NONE);
+        _cleanup_(freep) char *text =
+            file_changes_describe(&vm->needs[i], &m->hosts[a->to], a->how.storage);
         if (text != NULL)
             add_caution(doc, vm, text);
     }

@@ -163,6 +163,8 @@ static void describe_disk(const struct original *o, Skein__DiskImage *disk)
         describe_link(o, disk);
     }
     bool keeps_layers = !disk->flattens || o->vm->state == SKEIN__VM_STATE__VM_STOPPED;
+    if (!keeps_layers && disk->n_reads > 0)
+        add_need(o, NEED_CHANGE, disk->target, CHANGE_OVERLAY);
     for (size_t i = 0; i < disk->n_reads; i++)
         if (!disk->reads[i]->shared && keeps_layers)
             disk->reads[i]->attributes =

@@ -78,6 +78,7 @@ static void a_plan_names_each_change(void **state _unused_)
                  {"change", "change:raw-preallocation", "QEMU on b may make"},
                  {"change", "change:remembered-owner", "b does not give disk vda back"},
                  {"change", "change:symbolic-link", "the link and its target stay"},
+                 {"change", "change:overlay", "disk vda is an overlay"},
                  {"secret", "secret:1", NULL}};
 
     const char *offers[] = {"users:root backups", "groups:root backup", "no-acl:/home/vms",
@@ -87,12 +88,14 @@ static void a_plan_names_each_change(void **state _unused_)
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         const struct model_need need = {
             .kind = cases[i].kind, .of = "vda", .offer = cases[i].offer};
-        _cleanup_(freep) char *text = file_changes_describe(&need, &host, true);
-        assert_null(file_changes_describe(&need, &host, false));
+        _cleanup_(freep) char *text = file_changes_describe(&need, &host, MIGRATE_STORAGE_ALL);
+        assert_null(file_changes_describe(&need, &host, MIGRATE_STORAGE_NONE));
         assert_int_equal(text != NULL, cases[i].text != NULL);
         if (text != NULL)
             assert_non_null(strstr(text, cases[i].text));
     }
+    const struct model_need overlay = {.kind = "change", .of = "vda", .offer = "change:overlay"};
+    assert_null(file_changes_describe(&overlay, &host, MIGRATE_STORAGE_INCREMENTAL));
 }
 
 int main(void)
