@@ -523,7 +523,7 @@ bool api_answer_request(struct api_context *c, const struct call *call)
     if (r == NULL) /* pushed out by newer ones */
         err_set(&err, ERR_UNKNOWN, "the request is no longer stored; try: skein plan list");
     else
-        err_set(&err, ERR_CONFLICT, "no plan: %s", r->message);
+        err_set(&err, ERR_CONFLICT, "%s", r->message);
     api_answer_err(c, &call->caller, &err);
     return true;
 }

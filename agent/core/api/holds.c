@@ -80,7 +80,8 @@ static void add_cooldown(const struct api_context *c, const json_t *vm, const js
                                       number_at(policy, "cooldown_ms"));
     if (until > moment_world(&c->step->now))
         add_row(list, vm, "cooldown", until,
-                json_sprintf("policy %s waits after a migration", text_of(policy, "name")));
+                json_sprintf("the VM has migrated recently; policy %s has the longest cooldown",
+                             text_of(policy, "name")));
 }
 
 static const json_t *longest_cooldown(const json_t *policies)

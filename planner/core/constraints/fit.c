@@ -46,7 +46,7 @@ enum fit_code fit_relax(struct fit_refusal *ret, enum fit_code code, const char 
 char *fit_sentence(const char *code, const struct fit_refusal *why)
 {
     return why->relax[0] != '\0'
-               ? xasprintf("%s: %s (possible if: %s)", code, why->message, why->relax)
+               ? xasprintf("%s: %s; possible if you %s", code, why->message, why->relax)
                : xasprintf("%s: %s", code, why->message);
 }
 

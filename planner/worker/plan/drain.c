@@ -92,18 +92,29 @@ static const char *fallback_taken(const struct plan_request *request, const stru
     return "wait";
 }
 
+/* A drain cannot accept a loss, so the advice must name the command that has this option. */
+static char *advice_for_drain(const char *advice)
+{
+    const char *option = strstr(advice, "use --accept-loss");
+    if (option == NULL)
+        return xstrdup(advice);
+    option += strlen("use ");
+    return xasprintf("%.*sskein migrate %s", (int)(option - advice), advice, option);
+}
+
 static json_t *blocked_vm(const struct plan_request *request, const struct drain *d, int v)
 {
     const struct planner_result *r = d->e.result;
     const struct planner_refusal *why = refusal_of(r, v);
     const struct model_vm *vm = &d->model->vms[v];
-    const char *code = fit_code_name(FIT_POLICY), *relax = NULL;
+    const char *code = fit_code_name(FIT_POLICY);
+    _cleanup_(freep) char *relax = NULL;
     const char *message = "the drain policy does not select this VM";
     if (why != NULL) {
         code = why->code;
         message = why->why.message;
         if (why->why.relax[0] != '\0')
-            relax = why->why.relax;
+            relax = advice_for_drain(why->why.relax);
     } else if (d->model->hosts[vm->host].state == HOST_OFFLINE) {
         code = fit_code_name(FIT_SOURCE_STATE);
         message = "its host is offline";

@@ -128,6 +128,22 @@ static json_t *refused_answer(const char *why, json_t *refused)
     return answer;
 }
 
+/* The user has named a destination, so the suggested command must name it too. */
+static void suggest_copy(const struct named_moves *x, int vm, struct fit_refusal *why)
+{
+    if (why->code != FIT_LOCAL_DISK || !text_is(why->unit, "copy_storage"))
+        return;
+    for (const struct planner_move *move = x->moves; move < x->moves + x->n; move++) {
+        if (move->vm != vm)
+            continue;
+        const struct model_vm *v = &x->model->vms[vm];
+        snprintf(why->relax, sizeof why->relax, "copy the disk: %s",
+                 SHELL("skein migrate --copy-storage %s %s",
+                       shell_choose_vm_name_or_uuid(v->name, v->uuid),
+                       x->model->hosts[move->to].name));
+    }
+}
+
 /* Returns true if the VM has files that an offline migration to the host has to copy. */
 static bool needs_offline_copy(const struct model *m, struct planner_move at)
 {
@@ -154,6 +170,7 @@ static int move_offline(const struct named_moves *x, json_t **ret, struct err *e
         how.storage = MIGRATE_STORAGE_ALL;
     if (fit_offline(x->model, at.vm, at.to, migration_is_verbatim_copy(&how), &why) != FIT_OK) {
         const char *code = fit_code_name(why.code);
+        suggest_copy(x, at.vm, &why);
         obstacle = fit_sentence(code, &why);
         *ret = refused_answer(obstacle, json_pack("[o]", refusal_json(code, &why)));
         return 0;
@@ -235,6 +252,8 @@ static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
         return rc;
     if (result->n_actions > 0)
         return planning_make_result_with_plan(p, x->model, result, ret, err);
+    for (int i = 0; i < result->n_refusals; i++)
+        suggest_copy(x, result->refusals[i].vm, &result->refusals[i].why);
     *ret = explain_nothing(result);
     return 0;
 }

@@ -55,7 +55,7 @@ check "a host that is not there is refused" fails skein_on hv2 drain hv9 $(as op
 check "an operator cordons hv3" skein_on hv2 cordon hv3 $(as operator)
 check "every agent says so" wait_until 10 eval 'host_is hv3 cordoned hv1 && host_is hv3 cordoned hv2 && host_is hv3 cordoned hv3'
 check "nothing comes to it, and what would allow that is said" \
-    prints "possible if: uncordon hv3" exits 1 skein_on hv2 migrate web1 hv3 $(as operator)
+    prints "possible if you uncordon hv3" exits 1 skein_on hv2 migrate web1 hv3 $(as operator)
 check "uncordoned it takes again" skein_on hv2 uncordon hv3 $(as operator)
 wait_until 10 host_is hv3 up hv2
 

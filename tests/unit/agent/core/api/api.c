@@ -451,7 +451,7 @@ static void test_migrate_without_plan(void **unused _unused_)
     entry.close = &close;
     apply(w, &entry);
     api_tick(w->api, &w->c);
-    assert_refused(w, 409, "CONFLICT", "no plan: hv2 lacks 2 GiB");
+    assert_refused(w, 409, "CONFLICT", "hv2 lacks 2 GiB");
     world_free(w);
 }
 
