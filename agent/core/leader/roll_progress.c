@@ -41,7 +41,8 @@ static void describe_draining(const struct progress_context *c, const char *host
     if (describe_absence(c, host, ret))
         return;
     if (news[0] != '\0')
-        progress_set(ret, PROGRESS_NO_NEXT_HOST, host, "%s cannot be updated yet: %s", host, news);
+        progress_set(ret, PROGRESS_NO_NEXT_HOST, host, "the update of %s is waiting: %s", host,
+                     news);
     else
         progress_set(ret, PROGRESS_STARTING, host, "the update of %s is about to begin", host);
 }

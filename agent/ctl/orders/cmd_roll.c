@@ -146,9 +146,16 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
         backups += strcmp(text_of(item, "code"), "BACKUP") == 0;
     if (a->dry_run || a->force || backups == json_array_size(blocked))
         return 0;
+    int64_t n_plus = number_at(command, "n_plus");
+    if (n_plus > 0 && json_find_object_by_string(blocked, "code", "N_PLUS") != NULL)
+        return err_set(err, ERR_CONFLICT,
+                       "the cluster cannot keep an N+%lld reserve while a host is being updated; "
+                       "%s --n-plus",
+                       (long long)n_plus, n_plus == 1 ? "omit" : "lower or omit");
     return err_set(err, ERR_CONFLICT,
-                   "some hosts cannot be drained; list only the other hosts, or start with --force "
-                   "or --fallback restart");
+                   "some hosts cannot be drained; apply the remedies above, list only the other "
+                   "hosts, or start with --force. To shut a VM down for its host's update, add "
+                   "--fallback VM=restart");
 }
 
 static int sign_roll(const struct cli *cli, const struct start_args *a, json_t *command,
@@ -203,7 +210,9 @@ static CLI_COMMAND(
     OPTION("--parallel N", a.parallel,
            "update up to N hosts of one failure domain at a time, if capacity\n"
            "allows (default: 1)"),
-    OPTION("--n-plus N", a.n_plus, "keep enough capacity for N more hosts to fail (default: 0)"),
+    OPTION("--n-plus N", a.n_plus,
+           "keep enough capacity for N hosts to fail besides those that are\n"
+           "being updated (default: 0)"),
     OPTION("--windows LIST", a.windows,
            "start drains and programs only within these time windows,\n"
            "such as \"sun 01:00-05:00 Europe/Berlin\" (default: UTC)"),
@@ -222,7 +231,8 @@ static CLI_COMMAND(
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
                  "follow the update; the exit status is 0 only if it completes"),
     SIGNING_OPTIONS(a.sign),
-    EXAMPLES("  skein roll start --dry-run --n-plus 1\n"
+    EXAMPLES("  skein roll start --dry-run\n"
+             "  skein roll start --program patch --wait\n"
              "  skein roll start --program patch --n-plus 1 --windows \"sun 01:00-05:00\" --key "
              "admin.key\n"
              "  skein roll start --program firmware --timeout 3h --away 1h --wait "

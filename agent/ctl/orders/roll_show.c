@@ -9,7 +9,7 @@
 
 #define SILENT_MAX_MS (15 * 60000) /* the agent that is asked may be on the host that reboots */
 
-void roll_print_forecast(FILE *to, const json_t *forecast)
+static void print_waves(FILE *to, const json_t *forecast)
 {
     static const struct table_column columns[] = {{.name = "TURN", .right = true},
                                                   {.name = "HOSTS", .wrap = true},
@@ -28,11 +28,21 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
         table_set(t, 3, MS_TEXT(number_at(one, "ms")));
     }
     table_print(t, to);
+    long long vms = number_at(forecast, "vms"), moves = number_at(forecast, "moves");
+    size_t turns = json_array_size(waves);
     fprintf(to,
-            "%zu hosts, %lld VMs, %lld moves: about %s for the migrations, plus %zu times the "
-            "program's run time\n",
-            hosts, (long long)number_at(forecast, "vms"), (long long)number_at(forecast, "moves"),
-            MS_TEXT(number_at(forecast, "ms")), json_array_size(waves));
+            "%zu host%s, %lld VM%s, %lld move%s: about %s for the migrations, plus %zu run%s of "
+            "the program\n",
+            hosts, hosts == 1 ? "" : "s", vms, vms == 1 ? "" : "s", moves, moves == 1 ? "" : "s",
+            MS_TEXT(number_at(forecast, "ms")), turns, turns == 1 ? "" : "s");
+}
+
+void roll_print_forecast(FILE *to, const json_t *forecast)
+{
+    if (json_array_size(json_object_get(forecast, "waves")) > 0)
+        print_waves(to, forecast);
+    else
+        fputs("No host can be updated now.\n", to);
     plan_print_cautions(to, forecast, "");
     JSON_EACH (one, json_object_get(forecast, "stopped")) {
         bool is_saved = json_path_equals(one, "fallback", "suspend");
@@ -51,7 +61,7 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
                 vm != NULL ? vm : "", vm != NULL ? ": " : "", text_or(one, "code", "?"),
                 text_or(one, "message", "?"));
         if (text_at(one, "relax") != NULL)
-            fprintf(to, "  it could move if: %s\n", text_at(one, "relax"));
+            fprintf(to, "  remedy: %s\n", text_at(one, "relax"));
     }
     fflush(to);
 }

@@ -64,6 +64,18 @@ static bool is_stopped(const json_t *vm)
     return drain_fallback_stops(text_at(vm, "fallback"));
 }
 
+static void block_for_reserve(json_t *blocked, const char *host, const struct plan_request *request,
+                              const struct model *m)
+{
+    _cleanup_(freep) char *why = xasprintf(
+        "without this host, the remaining hosts could not tolerate the failure of %lld more",
+        (long long)m->limits.n_plus);
+    block_host(blocked, host, "N_PLUS", why);
+    if (request->n_plus > 0)
+        json_object_set_new(json_array_get(blocked, json_array_size(blocked) - 1), "relax",
+                            json_string("omit --n-plus, or lower it"));
+}
+
 /* Returns what blocks the drain. VMs that a fallback stops are added to `stopped` instead. */
 static json_t *obstacles_of(const struct plan_request *request, const struct drain *d,
                             json_t *stopped)
@@ -72,14 +84,17 @@ static json_t *obstacles_of(const struct plan_request *request, const struct dra
     const char *first = json_string_value(json_array_get(request->hosts, 0));
     _cleanup_json_ json_t *vms = drain_list_blocked_vms(request, d);
     json_t *blocked = json_array();
-    if (r->n_plus_kept < MIN(r->n_plus, d->model->limits.n_plus)) {
-        _cleanup_(freep) char *why = xasprintf(
-            "without this host, the remaining hosts could not tolerate the failure of %lld more",
-            (long long)d->model->limits.n_plus);
-        block_host(blocked, first, "N_PLUS", why);
+    bool lacks_reserve = r->n_plus_kept < MIN(r->n_plus, d->model->limits.n_plus);
+    JSON_EACH (vm, vms) {
+        if (is_stopped(vm))
+            json_array_append(stopped, vm);
+        else if (request->n_plus > 0 && json_path_equals(vm, "code", "N_PLUS"))
+            lacks_reserve = true; /* the cause is the user's option, and not this VM */
+        else
+            json_array_append(blocked, vm);
     }
-    JSON_EACH (vm, vms)
-        json_array_append(is_stopped(vm) ? stopped : blocked, vm);
+    if (lacks_reserve)
+        block_for_reserve(blocked, first, request, d->model);
     if (!voters_remain(d->model, request->hosts))
         block_host(blocked, first, "VOTERS",
                    "without this host, the remaining voters would have no quorum");
