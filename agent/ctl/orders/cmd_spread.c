@@ -67,6 +67,17 @@ static void print_staying(FILE *to, const json_t *staying)
         fputs("More VMs cannot move; try: skein vm spread --dry-run -o json\n", to);
 }
 
+static void print_hosts_below_share(FILE *to, const json_t *hosts)
+{
+    JSON_EACH (host, hosts) {
+        fprintf(to, "%s stays below its share, because it cannot take %s: %s: %s\n",
+                text_of(host, "host"), text_of(host, "vm"), text_of(host, "code"),
+                text_of(host, "message"));
+        if (text_at(host, "remedy") != NULL)
+            fprintf(to, "  remedy: %s\n", text_at(host, "remedy"));
+    }
+}
+
 /* A command that goes on to run the plan omits the migrations, because the plan lists them. */
 static void print_preview(FILE *to, const json_t *preview, bool with_moves)
 {
@@ -81,7 +92,8 @@ static void print_preview(FILE *to, const json_t *preview, bool with_moves)
         fputc('\n', to);
     }
     print_staying(to, json_at(safe, "staying"));
-    if (json_array_size(moves) == 0)
+    print_hosts_below_share(to, json_at(safe, "below_share"));
+    if (json_array_size(moves) == 0 && json_array_size(json_at(safe, "below_share")) == 0)
         fputs("No migration would spread the VMs more evenly.\n", to);
     if (n_copies > 0)
         fprintf(to,
@@ -137,7 +149,8 @@ CLI_COMMAND(
     "Spread the running VMs evenly over the hosts, once. Use it after you add a host, or after a\n"
     "rolling update. Each host that is up gets a share in proportion to its memory, also if the\n"
     "VMs are idle. Rules, holds, cordons, freezes and approval rules apply, and hosts in standby\n"
-    "stay off. Requires the operator or admin role.\n\n"
+    "stay off. A busy or hot host gets no VMs. The command names the obstacle of each host that\n"
+    "stays below its share. Requires the operator or admin role.\n\n"
     "Local disks are copied, unless storage.local is stay. The command says how much it would\n"
     "copy before the plan is approved.\n\n" SELF_APPROVAL_HELP,
     OPTION("--dry-run", a.dry_run, "show the migrations without requesting them"),

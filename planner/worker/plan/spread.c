@@ -5,6 +5,7 @@
  * rules, holds and the hooks of the active policies. */
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/worker/plan/planning_priv.h"
+#include "planner/worker/plan/spread_obstacles.h"
 #include "planner/worker/shared/search.h"
 
 #define MOVE_COST INT64_C(10000)
@@ -68,26 +69,6 @@ static struct planner_weights choose_weights(const struct model *m)
         .imbalance = imbalance, .overload = 1, .soft_rule = 20 * MOVE_COST, .move = MOVE_COST};
 }
 
-/* Returns FIT_OK if the VM may move, and if at least one other host is compatible with it. */
-static enum fit_code find_obstacle(const struct planner_problem *problem, int vm,
-                                   struct fit_refusal *ret)
-{
-    const struct model *m = problem->model;
-    enum fit_code code = fit_movable(m, vm, problem->now, 0, false, ret);
-    if (code != FIT_OK)
-        return code;
-    if (!problem->candidate[vm])
-        return fit_refuse(ret, FIT_LOCAL_DISK, "its local files would have to be copied");
-    for (int h = 0; h < m->n_hosts; h++) {
-        if (h == m->vms[vm].host || m->hosts[h].state != HOST_UP)
-            continue;
-        code = copy_rule_check_host_compatibility(problem, vm, h, ret);
-        if (code == FIT_OK)
-            break;
-    }
-    return code;
-}
-
 static json_t *list_staying_vms(const struct planner_problem *problem)
 {
     const struct model *m = problem->model;
@@ -97,7 +78,7 @@ static json_t *list_staying_vms(const struct planner_problem *problem)
         struct fit_refusal why = {0};
         if (!runs_on_working_host(m, vm))
             continue;
-        enum fit_code code = find_obstacle(problem, v, &why);
+        enum fit_code code = spread_check_vm(problem, v, &why);
         if (code == FIT_OK)
             continue;
         json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:o}", "vm", vm_label(vm), "host",
@@ -158,9 +139,10 @@ static int preview(const struct planning *p, json_t **ret, struct err *err)
     problem.max_moves = PLAN_SPREAD_MOVES_MAX;
     if (search(p, &problem, &result, err) < 0)
         return -(int)err->code;
-    *ret = planning_make_result_from_outcome(json_pack(
-        "{s:o, s:o, s:o, s:b}", "moves", list_moves(m, result), "hosts", list_hosts(m, result),
-        "staying", list_staying_vms(&problem), "limited", result->limited));
+    *ret = planning_make_result_from_outcome(
+        json_pack("{s:o, s:o, s:o, s:o, s:b}", "moves", list_moves(m, result), "hosts",
+                  list_hosts(m, result), "staying", list_staying_vms(&problem), "below_share",
+                  spread_list_hosts_below_share(p, &problem, result), "limited", result->limited));
     return 0;
 }
 

@@ -42,6 +42,13 @@ check "the preview moves the other two, and counts their disks" wait_until 10 pr
     '([.moves[] | [.vm, .to, .disk_mib]] | sort) == [["mail", "hv3", 512], ["wiki", "hv3", 512]]'
 check "and explains the rest" preview_has '[.staying[].code] == ["HOLD", "RULE_KEEP"]'
 check "--no-copy moves only the VM on shared storage" preview_has 'all(.moves[]; .vm == "web1")' --no-copy
+check "and says why hv3 gets less" preview_has '.below_share | any(.host == "hv3" and .remedy != null)' --no-copy
+check "hv3 is cordoned" terminal 'skein host cordon hv3'
+check "the spread names that obstacle" wait_until 10 prints "hv3 stays below its share" skein vm spread --dry-run
+check "hv3 is in service again" terminal 'skein host uncordon hv3'
+check "and gets its share" wait_until 10 preview_has '.below_share == [] and (.moves | length) == 2'
+check "a migration without a copy names the whole command" prints "skein migrate --copy-storage mail hv3" fails terminal 'skein migrate mail hv3 2>&1'
+check "a reserve that is impossible names its option" prints "omit --n-plus" fails terminal 'skein roll start --program patch --n-plus 2 2>&1'
 check "a viewer cannot spread" prints DENIED fails terminal "skein vm spread --yes --key '$PEOPLE/viewer.key' 2>&1"
 open_pages maintenance/37-three-hosts.sh how-to/add-remove-hosts.md
 check "the guide shows what would be copied" prints "local disks of 2 VMs (1 GiB)" step "--dry-run"
@@ -69,3 +76,9 @@ check "the host enters maintenance" terminal 'skein host maintenance --force --y
 check "and raises no alarm as a voter" wait_until 10 status_has 'all(.health[]; .code | IN("SKEIN_VOTER_DOWN", "SKEIN_HOST_SILENT") | not)'
 check "nor counts as offline" status_has '.hosts == {up: 2, maintenance: 1}'
 check "the status states the risk" prints "no further host may fail: the quorum needs all of hv1, hv3" skein status
+
+# ---- a hot destination ----
+
+check "hv1 falls below its share" terminal 'skein migrate --copy-storage --yes --wait db1 hv3'
+sim ctl heat hv1 100 >/dev/null
+check "the spread says that it is too hot" wait_until 30 preview_has 'any(.below_share[]; .host == "hv1" and .code == "NO_HEADROOM")'
