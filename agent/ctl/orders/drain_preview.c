@@ -125,6 +125,14 @@ static void recommend_restart(FILE *to, const json_t *blocked)
     }
 }
 
+/* The line of a blocked VM begins with its name, so the message need not repeat it. */
+static const char *message_of(const json_t *blocked)
+{
+    const char *message = text_or(blocked, "message", "?");
+    _cleanup_(freep) char *prefix = xasprintf("%s: ", text_of(blocked, "vm"));
+    return starts_with(message, prefix) ? message + strlen(prefix) : message;
+}
+
 void drain_print_preview(FILE *to, const json_t *raw, bool with_moves, bool wide)
 {
     _cleanup_json_ json_t *preview = text_sanitize_json_copy(raw);
@@ -140,7 +148,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool with_moves, bool wide
     print_sum(to, preview);
     JSON_EACH (one, blocked)
         fprintf(to, "  %s on %s: %s: %s%s%s; fallback: %s\n", text_or(one, "vm", "?"),
-                text_or(one, "host", "?"), text_or(one, "code", "?"), text_or(one, "message", "?"),
+                text_or(one, "host", "?"), text_or(one, "code", "?"), message_of(one),
                 text_at(one, "relax") != NULL ? "; it could move if: " : "", text_of(one, "relax"),
                 text_or(one, "fallback", "wait"));
     recommend_restart(to, blocked);

@@ -181,6 +181,20 @@ static void test_drain_preview_names_an_offline_host(void **unused _unused_)
     assert_says("web1 on hv1: SOURCE_STATE: its host is offline");
 }
 
+static void test_drain_names_the_command_that_accepts_a_loss(void **unused _unused_)
+{
+    _cleanup_json_ json_t *doc = json_loads(snapshot, 0, NULL);
+    json_object_set_new(
+        json_array_get(json_object_get(doc, "vms"), 0), "blockers",
+        json_pack("[s]",
+                  "SNAPSHOTS: it has snapshots; delete them, or use --accept-loss snapshots"));
+    _cleanup_(freep) char *text = json_dumps(doc, 0);
+    answer_with("GET", "/v1/snapshot", 200, text);
+    assert_int_equal(skein("drain --dry-run hv1"), 0);
+    assert_says("SNAPSHOTS: it has snapshots");
+    assert_says("or use skein migrate --accept-loss snapshots");
+}
+
 static void test_drain_says_first_what_stays(void **unused _unused_)
 {
     answer_with("GET", "/v1/snapshot", 200, snapshot);
@@ -580,6 +594,7 @@ int main(int argc, char **argv)
         TEST(test_a_command_outlasts_a_leader_change),
         TEST(test_config_dry_run),
         TEST(test_maintenance_wants_an_empty_host),
+        TEST(test_drain_names_the_command_that_accepts_a_loss),
         TEST(test_drain_says_first_what_stays),
         TEST(test_drain_preview_shows_the_settings),
         TEST(test_drain_preview_names_an_offline_host),
