@@ -91,8 +91,8 @@ static void test_vms(void **unused _unused_)
                 "{\"partial\":true,\"vms\":[{\"name\":\"web1\",\"host\":\"hv1\","
                 "\"state\":\"running\",\"vcpus\":4,\"memory_mib\":8192,\"moves_24h\":2}]}");
     expect("vms", 0,
-           "VM   HOST STATE   VCPUS CPU MEMORY DIRTY MIB/S MOVES 24H\n"
-           "web1 hv1  running     4   -  8 GiB           -         2\n",
+           "VM   HOST STATE   VCPUS CPU MEMORY DIRTY MIB/S MOVES 24H HELD UNTIL\n"
+           "web1 hv1  running     4   -  8 GiB           -         2 \n",
            "warning: the leader is not responding; showing only this host's data\n");
     answer_with(
         "GET", "/v1/vms", 200,
