@@ -180,10 +180,9 @@ check "a disk that its host caches is found" wait_until 20 finds CACHE_MODE cach
 ask_to_move() { # shellcheck disable=SC2046
     skein_on hv3 migrate "$1" hv2 $(as operator)
 }
-refused_for() { { ask_to_move "$1" 2>&1 || :; } | has -F "$2"; }
 # The host that was out of reach is a destination again only once it has been heard of.
-check "its move is refused when it is asked for" wait_until 30 refused_for cached "CACHE_MODE"
-check "with the command that mends it" refused_for cached "virsh edit cached"
+check "its move is refused when it is asked for" refuses_migration 30 hv3 CACHE_MODE cached hv2
+check "with the command that mends it" grep -F "virsh edit cached" "$WORK/refusal"
 check "no plan waits for it" no_plan_waits hv3
 check "that guest has not moved" guest_is cached hv1
 
@@ -202,7 +201,7 @@ check "because of a snapshot that was made meanwhile" eval 'skein_on hv3 plan sh
     jq -e "any(.results[]; .code == \"INCOMPATIBLE\" and (.message | contains(\"SNAPSHOTS\")))"'
 check "that guest has not moved either" guest_is kept hv1
 virsh_on hv1 desc kept --live --new-desc "has a snapshot" >/dev/null # nothing tells the agent of a snapshot, of this something does
-check "now its move is refused when it is asked for" wait_until 30 refused_for kept "virsh snapshot-delete kept"
+check "now its move is refused when it is asked for" refuses_migration 30 hv3 "virsh snapshot-delete kept" kept hv2
 check "nothing is planned for a guest without a lock" eval '{ ask_to_move unlocked 2>&1 || :; } | has "no lock guards"'
 check "the guest without a lock has not moved" guest_is unlocked hv1
 

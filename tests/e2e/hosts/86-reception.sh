@@ -77,6 +77,5 @@ lab exec hv3 sh -ec 'mkdir -p /run/openvswitch; cd /run/openvswitch; ovsdb-tool 
     ovs-vsctl add-br br774 -- set bridge br774 datapath_type=netdev -- add-port br774 eth2'
 check "an Open vSwitch uplink that is down is a finding" wait_until 30 reports SKEIN_UPLINK_DOWN "network br774 is down (eth2)"
 
-migration_is_refused() { { admin vm migrate --yes web hv3 2>&1 || :; } | tee /dev/stderr | has "$1"; }
 lab kill hv3 libvirtd
-check "a refusal names a dead libvirtd" wait_until 60 migration_is_refused "CANNOT_RECEIVE.*hypervisor is not responding"
+check "a refusal names a dead libvirtd" refuses_migration 60 hv1 "CANNOT_RECEIVE.*hypervisor is not responding" web hv3

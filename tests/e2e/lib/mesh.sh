@@ -62,7 +62,7 @@ preview_refuses() {
         --copy-storage) parameters+='{"copy_storage": "all"}' ;;
         --copy-storage=*) parameters+="{\"copy_storage\": \"${1#*=}\"}" ;;
         --mode) parameters+="{\"mode\": \"$2\"}" && shift ;;
-        --accept-loss) parameters+="{\"accept_loss\": [\"$2\"]}" && shift ;;
+        --accept-loss) parameters+="{\"accept_loss\": [\"${2//,/\", \"}\"]}" && shift ;;
         *) echo "preview_refuses does not know $1" && return 1 ;;
         esac
         shift
@@ -71,7 +71,7 @@ preview_refuses() {
         '{kind: "moves", moves: [{$vm, $to}]} + (add | if . == {} then . else {parameters: .} end)' <<<"$parameters" |
         lab exec "$asked" curl -sS --unix-socket /run/skein/agent.sock -d @- http://localhost/v1/previews >"$WORK/preview"
     cat "$WORK/preview"
-    jq -r '.refused[]? | "\(.code): \(.message)"' "$WORK/preview" | has -E -- "$regex"
+    jq -r '.refused[]? | "\(.code): \(.message) \(.relax // "")"' "$WORK/preview" | has -E -- "$regex"
 }
 
 # refuses_migration SECONDS ASKED REGEX [OPTION...] GUEST HOST: skein migrate is refused with a matching message.

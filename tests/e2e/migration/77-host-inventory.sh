@@ -31,28 +31,28 @@ lab exec hv1 sh -c 'mv "$0" "$0.old" && cp "$0.old" "$0"' $SHARED/base.qcow2
 edit_qemu_conf hv1 'vnc_password = "lab-only"'
 restart_libvirtd hv1
 clone shop "<graphics type='vnc'/><interface type='bridge'><source bridge='lan'/><model type='rtl8139'/></interface>"
-check "a replaced base is refused although another VM uses the new one" wait_until 10 refused "backing file of disk vda was deleted or replaced" old hv2
+check "a replaced base is refused although another VM uses the new one" refuses_migration 10 hv1 "backing file of disk vda was deleted or replaced" old hv2
 check "that cannot be accepted" refused BLOCKED --accept-loss open-images old hv2
 lab exec hv1 rm /run/libvirt/qemu/old.pid
 describe_again old
-check "an unknown identity is refused" wait_until 10 refused "OPEN_IMAGES.*no PID file" old hv2
+check "an unknown identity is refused" refuses_migration 10 hv1 "OPEN_IMAGES.*no PID file" old hv2
 check "that can be accepted" migrated --accept-loss open-images old hv2
 
 # ---- qemu.conf
-check "a console does not lose its password" wait_until 10 refused "CONSOLE_WEAKER.*vnc_password" shop hv2
+check "a console does not lose its password" refuses_migration 10 hv1 "CONSOLE_WEAKER.*vnc_password" shop hv2
 check "no report contains the password" omits lab-only lab exec hv1 curl -fsS --unix-socket /run/skein/agent.sock http://localhost/v1/snapshot
 edit_qemu_conf hv2 'vnc_password = "lab-only"' 'vnc_listen = "0.0.0.0"'
 check "a setting counts only once libvirt has loaded it" refused CONSOLE_WEAKER shop hv2
 restart_libvirtd hv2
-check "a console does not move to all addresses" wait_until 10 refused "CONSOLE_WEAKER.*vnc_listen=loopback" shop hv2
+check "a console does not move to all addresses" refuses_migration 10 hv1 "CONSOLE_WEAKER.*vnc_listen=loopback" shop hv2
 edit_qemu_conf hv2 'user = "root"'
 restart_libvirtd hv2
-check "QEMU does not become root" wait_until 10 refused "CONFINEMENT_WEAKER.*user=unprivileged" --accept-loss console shop hv2
+check "QEMU does not become root" refuses_migration 10 hv1 "CONFINEMENT_WEAKER.*user=unprivileged" --accept-loss console shop hv2
 
 # ---- mounts and bridges
 accept=(--accept-loss "console,confinement")
 lab exec hv2 mount -o bind,ro $SHARED $SHARED
-check "a read-only mount is refused" wait_until 10 refused "$SHARED is mounted read-only on hv2" "${accept[@]}" shop hv2
+check "a read-only mount is refused" refuses_migration 10 hv1 "$SHARED is mounted read-only on hv2" "${accept[@]}" shop hv2
 lab exec hv2 umount -l $SHARED
 lab exec hv2 ip link set lan type bridge forward_delay 1500 stp_state 1
 check "a plan announces spanning tree" wait_until 10 warns "unreachable for up to 30 s" "${accept[@]}" shop hv2
@@ -93,7 +93,7 @@ start_vm link "$(disk_xml $LOCAL/link.qcow2 vda)"
 check "a plan says that a link and its target stay" wait_until 10 warns "the link and its target stay" --copy-storage link hv2
 check "and announces no deletion" grep -q "then deletes no file" "$WORK/shown"
 lab exec hv1 sh -c 'mv "$0" "$0.old" && cp "$0.old" "$0"' $LOCAL/base.qcow2
-check "a replaced local base is refused before the approval" wait_until 15 refused "deleted or replaced" --copy-storage link hv2
+check "a replaced local base is refused before the approval" refuses_migration 15 hv1 "deleted or replaced" --copy-storage link hv2
 
 # ---- the owner that libvirt remembers
 for host in hv1 hv2; do
