@@ -1,5 +1,6 @@
 /* restores.c - a restore is complete when the drained VMs are back, and the VMs that the drain has
  * shut down run again. */
+#include "agent/core/model/held_vms.h"
 #include "agent/core/needs/returns.h"
 #include "agent/core/progress/progress.h"
 #include "agent/core/state/stopped_vms.h"
@@ -78,6 +79,18 @@ static bool has_returned(const struct progress_context *c, const Skein__HostAdmi
     return reports_has_active_vm(host, c->s, uuid, since) == TRI_YES;
 }
 
+/* Returns the last attempt to plan the return, unless it has met holds that have changed since.
+ * The next attempt can be far off, because it waits for other plans. */
+static const json_t *find_valid_attempt(const struct progress_context *c,
+                                        const Skein__HostAdmin *order)
+{
+    const json_t *attempt = needs_find_failed_return(c->needs, order);
+    if (json_object_size(json_at(attempt, "held")) == 0)
+        return attempt;
+    _cleanup_json_ json_t *held = fleet_list_held_departures(c->view, c->state, &c->s->now, order);
+    return json_equal(held, json_at(attempt, "held")) ? attempt : NULL;
+}
+
 /* For a host whose remaining departures are held, deleted or back. */
 static void describe_completion(const struct progress_context *c, const char *host,
                                 const struct progress_names *held, struct progress *ret)
@@ -117,7 +130,7 @@ static void describe_returns(const struct progress_context *c, const char *host,
         return;
     }
 
-    const json_t *attempt = needs_find_failed_return(c->needs, order);
+    const json_t *attempt = find_valid_attempt(c, order);
     struct progress_names away = {0}, held = {0};
     const char *source = NULL; /* a current one, if there is one */
     for (size_t i = 0; i < order->n_departures; i++) {
