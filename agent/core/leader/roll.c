@@ -419,6 +419,12 @@ static bool tend_done(const struct rolling *v, const Skein__RollHost *h, struct 
     return fine;
 }
 
+static bool is_witness(const struct rolling *v, const char *name)
+{
+    const struct view_host *host = view_find(v->view, name);
+    return host != NULL && host->summary != NULL && host->summary->witness;
+}
+
 /* False: the next wave has to wait for this host. */
 static bool tend_host(const struct rolling *v, size_t i)
 {
@@ -428,6 +434,11 @@ static bool tend_host(const struct rolling *v, size_t i)
         return h->stage != ROLL_STAGE(DONE) || tend_done(v, h, w);
     if (h->failed || !is_ours(v, h))
         return false;
+    /* The planner does not know a witness, so its turn would never come. */
+    if (h->stage <= ROLL_STAGE(WAITS) && is_witness(v, h->host)) {
+        advance(v, h, ROLL_STAGE(LEFT), "it is a witness; update it separately");
+        return false;
+    }
     if (h->stage <= ROLL_STAGE(WAITS) &&
         planning_host_is_in_standby(v->s, v->view, v->state, h->host))
         return tend_sleeping(v, h, w);
