@@ -19,7 +19,7 @@
  *   all_effects.c    invariant T for the replicated state: a successful command has had its effect
  *   all_truth.c      invariant T for the machines
  *   all_findings.c   invariant T for the listings and the health
- *   all_told.c       invariant T for the progress that users are told, with all_told_causes.c
+ *   all_told.c       invariant T for the progress that users are told, with all_told_*.c
  *   all_rest.c       invariant R: the printed remedies lead to rest and to health OK
  *   all_report.c     violations, coverage, and the overlaps of features
  *   all_run.c        one seed

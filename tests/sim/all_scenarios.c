@@ -372,6 +372,63 @@ static void source_fails_before_offline_migration(struct sim *s)
     EXPECT_WITHIN(s, 15 * MINUTE, !has_finding(s, "SKEIN_NEEDS_OPERATOR"));
 }
 
+/* ---- the progress of restores and rolling updates ---- */
+
+/* `work` is a name that all_told.c uses. */
+static bool has_progress(const struct sim *s, const char *work, const char *code)
+{
+    return json_path_equals(json_object_get(s->all->told, work), "code", code);
+}
+
+/* Only the inventory tells the new leader where the drained VM is. */
+static void restore_waits_for_down_vm(struct sim *s)
+{
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && !has_open_plan(s));
+    ha_power_off(s, &s->hosts[HV4], 3 * MINUTE);
+    restart_all_agents(s);
+    run_for(s, MINUTE);
+    send_for_hosts(s, "restore", HV1);
+    EXPECT_WITHIN(s, ALL_NOTICED_MS, has_progress(s, "restore hv1", "host-silent"));
+    EXPECT_WITHIN(s, 4 * MINUTE, has_progress(s, "restore hv1", "unmovable"));
+    request_offline_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, 2 * MINUTE, has_progress(s, "restore hv1", "done"));
+}
+
+/* A hold delays the return to hv4 until the return to hv1, which leaves hv4, awaits approval. */
+static void return_waits_behind_another(struct sim *s)
+{
+    send_for_hosts(s, "cordon", HV1);
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0 && !has_open_plan(s));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:s, s:i}", "type", "hold", "vm", s->vm_names[1],
+                                    "uuid", s->uuids[1], "seconds", 180)));
+    send_for_hosts(s, "restore", HV4);
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && !has_open_plan(s));
+    send_for_hosts(s, "restore", HV1);
+    for (msec until = s->now + 5 * MINUTE; s->now < until && !s->failed;)
+        all_wait(s);
+    EXPECT(s, has_progress(s, "restore hv1", "approval"));
+    EXPECT(s, has_progress(s, "restore hv4", "claimed"));
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV1 && ha_running_on(s, 1) == HV4);
+}
+
+/* The command line never names a witness, but a client of the API can. */
+static void roll_names_witness(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s, s], s:s}", "type", "roll", "hosts", "hv2", "hv3",
+                                    "program", "update")));
+    EXPECT_WITHIN(s, 5 * MINUTE, roll_is_over(state_roll(s->witness)));
+    const Skein__Roll *roll = state_roll(s->witness);
+    EXPECT(s, roll != NULL && roll_host(roll, "hv2")->stage == ROLL_STAGE(DONE));
+    EXPECT(s, roll != NULL && roll_host(roll, "hv3")->stage == ROLL_STAGE(LEFT));
+}
+
 /* ---- standby ---- */
 
 static void wake_is_requested_twice(struct sim *s)
@@ -619,6 +676,9 @@ static const struct all_scenario scenarios[] = {
      .arrange = slow_migrations},
     {"source-fails-before-offline-migration", 4, "", "4",
      .play = source_fails_before_offline_migration},
+    {"restore-waits-for-down-vm", 4, "", "1", .play = restore_waits_for_down_vm},
+    {"return-waits-behind-another", 4, "", "14", .play = return_waits_behind_another},
+    {"roll-names-witness", 3, "witness rolls", "12", .play = roll_names_witness},
     {"wake-is-requested-twice", 4, "standby", "123", .play = wake_is_requested_twice},
     {"waker-fails", 4, "standby", "123", .play = waker_fails},
     {"host-fails-before-standby", 4, "standby", "123", .play = host_fails_before_standby},

@@ -33,9 +33,11 @@ static bool has_run_since(const struct sim *s, int vm, int host, msec since)
     return false;
 }
 
+/* skein ha acknowledge --host deletes the VM's record (docs/how-to/drain-host.md). */
 static bool is_gone(const struct sim *s, int vm)
 {
-    return s->all->vms[vm].is_deleted || s->all->vms[vm].is_given_up;
+    const struct all_vm *v = &s->all->vms[vm];
+    return v->is_deleted || (v->is_given_up && ha_vm(state_ha(s->witness), s->uuids[vm]) == NULL);
 }
 
 /* Checks the cause, and returns the memory of the work for this step. */
@@ -143,12 +145,35 @@ static json_t *list_owed_vms(const struct sim *s, int host, const Skein__HostAdm
                      starts);
 }
 
+/* A shut-off VM returns in an offline migration. */
+static bool is_shut_off_on(const struct sim *s, int vm, int host)
+{
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+    if (ha_running_on(s, vm) >= 0 || !s->doms[host][vm].present)
+        return false;
+    for (int i = 0; i < s->n_hosts; i++)
+        if (i != host && s->doms[i][vm].present) /* one of the two is a leftover */
+            return record != NULL && text_is(record->host, s->hosts[host].name);
+    return true;
+}
+
+static void check_holds(struct sim *s, const Skein__HostAdmin *order,
+                        const struct progress *progress)
+{
+    bool has_hold = false;
+    for (size_t i = 0; i < order->n_departures; i++)
+        has_hold = has_hold || all_may_be_held(s, sim_vm_index(s, order->departures[i]->uuid));
+    all_require(s, T_SUCCESS, has_hold, "%s, but no such VM is held", progress->message);
+}
+
 static void check_restore(struct judgement *j, int host, const Skein__HostAdmin *order)
 {
     struct sim *s = j->s;
     struct progress progress;
     progress_of_restore(&j->c, s->hosts[host].name, &progress);
     json_t *memory = watch(j, "restore", s->hosts[host].name, host, &progress);
+    if (progress.code == PROGRESS_HELD && all_has_stable_leader(s))
+        check_holds(s, order, &progress);
     if (progress.code != PROGRESS_DONE) {
         json_object_set_new(memory, "noted", list_owed_vms(s, host, order));
         return;
@@ -160,8 +185,9 @@ static void check_restore(struct judgement *j, int host, const Skein__HostAdmin 
     since = MIN(since, s->all->hosts[host].well_at) - ALL_NOTICED_MS; /* a result can be late */
     JSON_EACH (item, json_at(owed, "returns")) {
         int vm = (int)json_integer_value(item);
-        all_require(s, T_SUCCESS, has_run_since(s, vm, host, since) || is_gone(s, vm),
-                    "%s, but %s has not returned", progress.message, s->vm_names[vm]);
+        bool is_back = has_run_since(s, vm, host, since) || is_shut_off_on(s, vm, host);
+        all_require(s, T_SUCCESS, is_back || is_gone(s, vm), "%s, but %s has not returned",
+                    progress.message, s->vm_names[vm]);
     }
     JSON_EACH (item, json_at(owed, "starts")) {
         int vm = (int)json_integer_value(item);
@@ -223,6 +249,22 @@ static void check_plan(struct judgement *j, const struct plan *p)
 
 /* ---- the whole cluster ---- */
 
+/* The cause of a stop can end while the update stays stopped, so it is judged when it is new. */
+static void check_roll_stop(struct judgement *j, const Skein__Roll *roll,
+                            const struct progress *progress)
+{
+    struct sim *s = j->s;
+    msec hindered_at = json_integer_at_path(j->before, "hindered_at");
+    if (progress->code != PROGRESS_ROLL_STOPPED && !roll_is_over(roll) && all_roll_is_hindered(s))
+        hindered_at = s->now;
+    json_put_integer(j->now, "hindered_at", hindered_at);
+    if (progress->code != PROGRESS_ROLL_STOPPED || state_roll(s->witness)->state != roll->state)
+        return;
+    if (s->now - to_sim_time(s, roll->changed_ms) <= 2 * ALL_STEP_MS)
+        all_require(s, T_CAUSE, all_is_true_roll_stop(s, hindered_at), "%s, which is not true",
+                    progress->message);
+}
+
 static void check_roll(struct judgement *j)
 {
     struct sim *s = j->s;
@@ -231,6 +273,7 @@ static void check_roll(struct judgement *j)
     leader_get_roll_progress(j->leader, &j->c, &progress);
     json_t *memory = watch(j, "roll", roll != NULL ? roll->id : "", -1, &progress);
     json_put_flag(memory, "noted", progress.code == PROGRESS_DONE);
+    check_roll_stop(j, roll, &progress);
     if (roll == NULL || progress.code != PROGRESS_DONE || !json_is_false(json_at(memory, "before")))
         return;
     for (size_t i = 0; i < roll->n_hosts; i++) {
@@ -275,7 +318,8 @@ static void check_start(struct judgement *j)
         const json_t *noted = json_at(json_object_get(j->before, "start of the cluster"), "noted");
         JSON_EACH (item, json_at(noted, "vms")) {
             int vm = (int)json_integer_value(item);
-            bool is_excused = is_gone(s, vm) || s->ha->vms[vm].shut_down;
+            const struct all_vm *v = &s->all->vms[vm];
+            bool is_excused = v->is_deleted || v->is_given_up || s->ha->vms[vm].shut_down;
             all_require(s, T_SUCCESS,
                         is_excused ||
                             has_run_since(s, vm, -1, json_integer_at_path(noted, "since")),

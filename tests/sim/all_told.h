@@ -15,5 +15,14 @@ struct told_work {
 /* Returns true if the machines and the users' commands bear out the cause (all_told_causes.c). */
 bool all_is_true_cause(const struct sim *s, const struct told_work *work,
                        const struct progress *progress);
+bool all_may_be_held(const struct sim *s, int vm);
+
+/* ---- all_told_roll.c ---- */
+
+/* Returns true unless the open rolling update could clearly go on with one of its hosts. */
+bool all_roll_is_hindered(const struct sim *s);
+/* Judges the reason of a rolling update that has just stopped. `hindered_at` is the last time at
+ * which all_roll_is_hindered() was true. */
+bool all_is_true_roll_stop(const struct sim *s, msec hindered_at);
 
 #endif

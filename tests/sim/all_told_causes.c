@@ -171,6 +171,16 @@ static bool is_host_unwell(const struct sim *s, const struct told_work *work _un
     return host >= 0 && !all_is_well(s, host);
 }
 
+bool all_may_be_held(const struct sim *s, int vm)
+{
+    /* A user's migration holds its VM for a while. */
+    FOR_EACH_PLAN (p, s->witness)
+        if (text_is(p->body->class, "user") &&
+            FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, s->uuids[vm]) != NULL)
+            return true;
+    return admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s) - ALL_STEP_MS) != NULL;
+}
+
 static bool can_return(const struct sim *s, int vm, int host)
 {
     const Skein__HostAdmin *order = admin_host(state_admin(s->witness), s->hosts[host].name);
@@ -180,11 +190,8 @@ static bool can_return(const struct sim *s, int vm, int host)
         return false;
     if (s->all->has[WITH_API_2]) /* the policy "home" can refuse a return */
         return false;
-    /* A VM that has moved within the hour may have the hold of a user's migration. */
-    FOR_EACH_PLAN (p, s->witness)
-        if (text_is(p->body->class, "user") &&
-            FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, s->uuids[vm]) != NULL)
-            return false;
+    if (all_may_be_held(s, vm))
+        return false;
     return s->all->vms[vm].kind == KIND_SHARED_DISK && all_may_migrate(s, &work) &&
            all_is_remote(s, host) == all_is_remote(s, ha_running_on(s, vm)) &&
            all_can_take(s, &work, host);
@@ -266,11 +273,17 @@ static bool has_lagging_guest(const struct sim *s, const struct told_work *work,
     return should_run && power != NULL && power->timeout_ms > 0;
 }
 
-/* Such a code quotes the product's own decision, which the checks P1 to P13 and R2 judge. */
-static bool is_decision(const struct sim *s _unused_, const struct told_work *work _unused_,
-                        const struct progress *progress _unused_)
+static bool has_no_next_host(const struct sim *s, const struct told_work *work _unused_,
+                             const struct progress *progress _unused_)
 {
-    return true;
+    return all_roll_is_hindered(s);
+}
+
+/* all_is_true_roll_stop() has judged the reason. */
+static bool is_roll_stopped(const struct sim *s, const struct told_work *work _unused_,
+                            const struct progress *progress _unused_)
+{
+    return state_roll(s->witness)->state == ROLL_STATE(STOPPED);
 }
 
 /* The other codes, such as "planning" and "starting", name no cause. */
@@ -298,8 +311,8 @@ static cause_check *const checks[PROGRESS_CODE_COUNT] = {
     [PROGRESS_START_FAILED] = is_stopped_vm_down,
     [PROGRESS_PLANNING_FAILED] = is_drain_policy_off,
     [PROGRESS_GUESTS] = has_lagging_guest,
-    [PROGRESS_NO_NEXT_HOST] = is_decision,
-    [PROGRESS_ROLL_STOPPED] = is_decision,
+    [PROGRESS_NO_NEXT_HOST] = has_no_next_host,
+    [PROGRESS_ROLL_STOPPED] = is_roll_stopped,
 };
 
 bool all_is_true_cause(const struct sim *s, const struct told_work *work,
