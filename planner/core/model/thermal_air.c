@@ -157,7 +157,10 @@ static void judge_by_neighbours(struct thermal_host *h, const struct thermal_zon
 static void judge_lost_host(struct thermal_host *h, const struct thermal_zone *rack)
 {
     bool has_cooled = rack->depth > 0 && rack->n_measuring > 0 && rack->n_hot == 0;
-    h->air.was_hot_when_lost = thermal_was_lost_in_hot_air(h) && !has_cooled;
+    /* A rise that is too short to rule out a broken sensor counts if a neighbour has shared it. */
+    bool is_shared = rack->n_lost_rising + rack->n_rising > 1;
+    bool is_confirmed = thermal_was_lost_in_rising_air(h) && h->air.is_hot && is_shared;
+    h->air.was_hot_when_lost = (thermal_was_lost_in_hot_air(h) || is_confirmed) && !has_cooled;
 }
 
 static void judge_zones(struct thermal_host *hosts, size_t n)

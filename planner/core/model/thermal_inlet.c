@@ -236,6 +236,13 @@ bool thermal_was_lost_in_hot_air(const struct thermal_host *h)
     return (hour.n > 0 && h->air.is_gradual) || (has_missed_rise && h->left_hot_air);
 }
 
+bool thermal_was_lost_in_rising_air(const struct thermal_host *h)
+{
+    if (h->presence != THERMAL_ABSENT || !h->air.is_rising)
+        return false;
+    return thermal_range_of(&h->inlet_past, THERMAL_SAMPLES).n > 0;
+}
+
 bool thermal_slept_in_hot_air(const struct thermal_host *h)
 {
     return h->presence == THERMAL_IN_STANDBY && h->air.is_hot;

@@ -35,6 +35,8 @@ void thermal_read_inlet(struct thermal_host *host); /* sets host->air */
 void thermal_set_baseline(struct thermal_host *host, milli baseline);
 bool thermal_measures(const struct thermal_host *host); /* it runs, and its reading is used */
 bool thermal_was_lost_in_hot_air(const struct thermal_host *h); /* within the hour */
+/* Likewise, but the rise may be small, or the jump of a broken sensor. */
+bool thermal_was_lost_in_rising_air(const struct thermal_host *h);
 bool thermal_slept_in_hot_air(const struct thermal_host *host);
 bool thermal_was_hot_recently(const struct thermal_host *host);
 bool thermal_inlet_is_frozen(const struct thermal_host *host, size_t minutes);
@@ -56,6 +58,7 @@ struct thermal_zone {
     size_t n_hot_sleepers;
     size_t n_recent_sleepers; /* of these, the hosts that have run within the hour */
     size_t n_lost_in_heat; /* hosts that fell silent within the hour, after their air had risen */
+    size_t n_lost_rising;  /* see thermal_was_lost_in_rising_air() */
     milli warmest_calm;    /* of the hosts whose air is not rising */
     milli sum_celsius, sum_rise;
     milli sum_alarms; /* of the hot readings */

@@ -90,6 +90,7 @@ void thermal_zones_count(struct thermal_zones *zones, const struct thermal_host 
                     thermal_range_of(&hosts[i].inlet_past, THERMAL_SAMPLES).n > 0;
             }
             z->n_lost_in_heat += thermal_was_lost_in_hot_air(&hosts[i]);
+            z->n_lost_rising += thermal_was_lost_in_rising_air(&hosts[i]);
             if (thermal_measures(&hosts[i]))
                 count_reading(z, &hosts[i].air);
         }

@@ -401,6 +401,21 @@ static void a_room_stays_hot_when_all_its_hosts_are_lost(void **state _unused_)
     assert_false(hosts[0].air.was_hot_when_lost);
 }
 
+static void a_short_rise_of_lost_hosts_counts_if_they_share_it(void **state _unused_)
+{
+    for (size_t i = 0; i < ROOM_B; i++)
+        hosts[i].presence = THERMAL_ABSENT;
+    hosts[0].inlet = 30000;
+    hosts[0].inlet_past.values[THERMAL_SAMPLES - 1] = 26000;
+    verdict_of(0);
+    assert_false(hosts[0].air.was_hot_when_lost);
+
+    hosts[1].inlet = 26000;
+    verdict_of(0);
+    assert_true(hosts[0].air.was_hot_when_lost);
+    assert_false(hosts[1].air.was_hot_when_lost);
+}
+
 static void the_baseline_is_kept_as_soon_as_rising_air_is_hot(void **state _unused_)
 {
     warm_room(7);
@@ -444,6 +459,7 @@ int main(void)
         cmocka_unit_test_setup(a_host_that_boots_in_an_evacuated_room_finds_it_hot, set_up),
         cmocka_unit_test_setup(a_room_stays_hot_for_a_restarted_agent, set_up),
         cmocka_unit_test_setup(a_room_stays_hot_when_all_its_hosts_are_lost, set_up),
+        cmocka_unit_test_setup(a_short_rise_of_lost_hosts_counts_if_they_share_it, set_up),
         cmocka_unit_test_setup(the_baseline_is_kept_as_soon_as_rising_air_is_hot, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
