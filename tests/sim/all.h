@@ -206,6 +206,7 @@ struct all_vm {
 struct all_room {
     milli celsius;
     milli rise;       /* per minute; 0: the cooling works */
+    msec settling_ms; /* how much longer its hosts can be strained by past heat */
     msec reported_at; /* when the health first showed its failure; 0: not yet */
     msec finding_ms;
 };

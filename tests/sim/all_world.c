@@ -4,7 +4,10 @@
 
 #define COOL_MILLICELSIUS 22000
 #define HOT_MILLICELSIUS 35000
-#define HOTTEST_MILLICELSIUS 41000 /* just below the point at which servers switch off */
+/* Air can be hot from here, and then strains its hosts for a while (docs/reference/thermal.md). */
+#define WARM_MILLICELSIUS 27000
+#define SETTLING_MS (11 * ALL_MINUTE_MS) /* ten samples, and the present minute */
+#define HOTTEST_MILLICELSIUS 41000       /* just below the point at which servers switch off */
 #define COOLING_PER_MINUTE 10000
 #define REPLACE_VOTER_MS 90000    /* raft.replace_after_s; the default would outlast most faults */
 #define HYPERVISOR_START_MS 40000 /* at most, after the agent's start */
@@ -90,7 +93,7 @@ bool all_room_is_hot(const struct all_room *room)
 
 bool all_room_is_cool(const struct all_room *room)
 {
-    return room->celsius == COOL_MILLICELSIUS && room->reported_at == 0;
+    return room->celsius == COOL_MILLICELSIUS && room->settling_ms == 0 && room->reported_at == 0;
 }
 
 bool all_is_powered(const struct sim *s, int host)
@@ -184,6 +187,9 @@ void all_advance_world(struct sim *s)
         room->celsius += per_minute * ALL_STEP_MS / ALL_MINUTE_MS;
         room->celsius = MIN(room->celsius, (milli)HOTTEST_MILLICELSIUS);
         room->celsius = MAX(room->celsius, (milli)COOL_MILLICELSIUS);
+        room->settling_ms = MAX(room->settling_ms - ALL_STEP_MS, (msec)0);
+        if (room->celsius >= WARM_MILLICELSIUS)
+            room->settling_ms = SETTLING_MS;
     }
     if (!all_has_quorum(s) || all->term != s->agreement.term)
         all->leaderless_at = s->now;
