@@ -110,8 +110,9 @@ static const char *name_in(const char *directory, const char *path)
 /* Returns the flags with which the file may be opened for the agent, or -1 if it may not be. */
 static int allowed_flags(const struct hostd *h, const char *path)
 {
-    static const char *const identity[] = {"host.key", "host.pem",    "machines.pem", "people.pem",
-                                           "crl.pem",  "roster.json", "cluster.json", MEMBER_FILE};
+    static const char *const identity[] = {
+        "host.key",    "host.pem",    "machines.pem", "people.pem",   "crl.pem",
+        "roster.json", "console.pem", "console.key",  "cluster.json", MEMBER_FILE};
     const struct config *c = h->config;
     const char *const named[] = {h->config_path, c->notices.smtp_password_file,
                                  c->manager_credentials};

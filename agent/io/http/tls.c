@@ -1,7 +1,5 @@
 #include "agent/io/http/tls.h"
 
-#include <sys/stat.h>
-
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/roots.h"
@@ -11,12 +9,16 @@
 static void read_site_files(const char *directory, struct http_tls *tls)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" SITE_CERTIFICATE_FILE, directory);
-    struct stat status;
-    /* A link into a directory that the agent cannot read must be reported, not ignored. */
-    if (lstat(path, &status) < 0)
-        return;
-    if (file_read(path, PEM_MAX, &tls->site_certificate, NULL, &tls->site_failure) == 0)
-        file_read_in_dir(directory, SITE_KEY_FILE, PEM_MAX, &tls->site_key, &tls->site_failure);
+    struct err of_key = {0};
+    /* Only a read can tell whether a file exists, because skein-hostd opens it for an agent that
+     * may not enter the directory. */
+    file_read(path, PEM_MAX, &tls->site_certificate, NULL, &tls->site_failure);
+    file_read_in_dir(directory, SITE_KEY_FILE, PEM_MAX, &tls->site_key, &of_key);
+    bool is_absent = tls->site_failure.code == ERR_NOT_FOUND && of_key.code == ERR_NOT_FOUND;
+    if (is_absent && !file_exists(path)) /* a dangling link is reported */
+        tls->site_failure = (struct err){0};
+    else if (tls->site_failure.code == ERR_OK)
+        tls->site_failure = of_key;
 }
 
 int http_tls_read(const char *directory, struct http_tls *ret, struct err *err)
