@@ -4,6 +4,7 @@
 #include "agent/core/api/metrics.h"
 #include "agent/core/base/task.h"
 #include "agent/core/execution/stored_plans.h"
+#include "agent/core/fleet/agent_versions.h"
 #include "agent/core/leader/host_records.h"
 #include "agent/core/sites/site_mapping.h"
 #include "agent/core/state/hosts.h"
@@ -471,6 +472,11 @@ bool node_voters_are_upgraded(const struct node *node)
 void node_hosts_take(struct node *node, const json_t *hosts)
 {
     view_recall(node->view, hosts);
+}
+
+void node_set_peer_version(struct node *node, const char *host, const char *version)
+{
+    agent_versions_set(node->view, host, version);
 }
 
 void node_forget_host(struct node *node, const char *host)

@@ -56,6 +56,8 @@ bool node_get_ha_enable_command_from_leader(const struct node *node, const Skein
 /* Returns true if every voter is known to support this agent's protocol version. */
 bool node_voters_are_upgraded(const struct node *node);
 void node_hosts_take(struct node *node, const json_t *hosts);
+/* Records the version that a peer has named. Call it after the peer's EVENT_PEER_UP. */
+void node_set_peer_version(struct node *node, const char *host, const char *version);
 void node_forget_host(struct node *node, const char *host); /* unless it lives */
 
 /* The cluster as this node sees it: GET /v1/status; a new reference. */

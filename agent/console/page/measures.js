@@ -68,7 +68,7 @@ export function alarmOf(host) {
 export const levelOf = (host, measure) => (speaks(host) ? measure.level(host) : null)
 
 /** What `keeps` looks at. */
-export const KEEPERS = 'blockers,manager,devices,local_disk_mib'
+export const KEEPERS = 'blockers,manager,devices,local_disk_mib,drain_copies_disks'
 
 /** Why a VM would not move at all; '' when nothing is known to keep it. @param {Vm} vm */
 export function keeps(vm) {
@@ -77,7 +77,7 @@ export function keeps(vm) {
   const device = vm.devices?.find((one) => typeof one === 'string' || one.migratable !== true)
   if (device) return `uses a host device (${typeof device === 'string' ? device : device.type})`
   if (vm.refused) return vm.refused
-  return vm.local_disk_mib ? 'has a local disk, which would have to be copied' : ''
+  return vm.local_disk_mib && !vm.drain_copies_disks ? 'has a local disk, and storage.local does not let a drain copy it' : ''
 }
 
 /** A held VM still moves for a drain or a request, so it is not flagged. @param {Vm} vm */

@@ -86,12 +86,15 @@ function hostAccess(xml) {
     h('details', {}, h('summary', {}, 'The whole definition'), h('pre', {}, xml))]
 }
 
+/** The reason without its note of an override, which `cautions` shows. @param {Action} action */
+const reasonOf = ({ reason, overrides = [] }) => (overrides.length > 0 ? reason?.replace(/; this plan overrides the VM's (hold|cooldown)$/, '') : reason)
+
 /** @param {Plan} plan @param {Action} action */
 function move(plan, action) {
   const what = action.type === 'migrate' ? [vmLink(action.vm, action.uuid), ' from ', hostLink(action.from), ' to ', hostLink(action.to)]
     : [`${action.type} `, action.host ? hostLink(action.host) : vmLink(action.vm, action.uuid)]
   const caution = cautions(action)
-  return h('li', {}, h('strong', {}, what), action.carrier && `, carried out by ${action.carrier}`, h('p', {}, action.reason), !action.carrier && transfer(action),
+  return h('li', {}, h('strong', {}, what), action.carrier && `, carried out by ${action.carrier}`, h('p', {}, reasonOf(action)), !action.carrier && transfer(action),
     caution && h('p', { class: 'warning' }, caution), action.definition && hostAccess(action.definition), outcome(plan, action), whyThere(action))
 }
 
@@ -157,7 +160,7 @@ export async function planParts(plan, view) {
   const actions = actionsOf(plan)
   const pauses = actions.flatMap((one) => (one.type === 'migrate' ? one.estimate?.downtime_ms ?? [] : []))
   return [
-    h('p', { id: 'life' }, badge(plan.state), body.policy ? ` Proposed by the policy ${body.policy.name}` : ' Requested by a user', `, ${time(plan.made_at)}`,
+    h('p', { id: 'life' }, badge(plan.state), body.policy?.name ? ` Proposed by the policy ${body.policy.name}` : ' Requested by a user', `, ${time(plan.made_at)}`,
       (plan.origins ?? []).map((one) => `; ${one.person ? `ordered by ${one.person}:` : 'caused by the'} ${one.text}`),
       plan.expires_at && plan.state === 'PENDING_APPROVAL' && `; expires ${time(plan.expires_at)}`,
       plan.differs?.length === 0 && '. The VMs have not moved since then, and their destinations are up.'),

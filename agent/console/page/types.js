@@ -37,6 +37,7 @@
  * @property {string} [hold_until]
  * @property {string} [last_move]
  * @property {number} [local_disk_mib]
+ * @property {boolean} [drain_copies_disks]
  *
  * @typedef {object} Action
  * @property {string} id
@@ -64,7 +65,7 @@
  * @property {{hosts: string[], makespan_ms: number, mib: number, wait_ms?: number}} [operation]
  * @property {string} class
  * @property {string} reason
- * @property {{name: string} | null} [policy]
+ * @property {{name: string | null} | null} [policy]
  * @property {{actions: Action[]}[]} steps
  * @property {{text: string, vms: string[]}[]} [cautions]
  * @property {Refusal[]} refused

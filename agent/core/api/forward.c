@@ -108,6 +108,8 @@ static void take_from_leader(json_t *own, json_t *leader)
     void *next;
     json_object_foreach_safe(own, next, key, value)
     {
+        if (strcmp(key, "version") == 0) /* an older leader does not report it */
+            continue;
         if (!is_current_here(key) && json_object_get(leader, key) == NULL)
             json_object_del(own, key);
     }

@@ -5,6 +5,7 @@
 #include "agent/core/api/progress.h"
 #include "agent/core/base/memory.h"
 #include "agent/core/findings/plan_drift.h"
+#include "agent/core/fleet/agent_versions.h"
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/reports.h"
@@ -12,6 +13,7 @@
 #include "agent/core/model/learn.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/freeze.h"
+#include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/planning/departure.h"
@@ -78,6 +80,7 @@ static void add_host_status(const struct api_context *c, const struct view_host 
     msec silence = view_silence(host, c->step->now);
     bool own = strcmp(host->name, c->step->conf->host) == 0;
     view_put_contact(host, o);
+    json_put_string(o, "version", agent_versions_get(host));
     if (host->capability != NULL)
         json_put_string(o, "api_url", host->capability->api_url);
     const Skein__HostStatus *status = state_host_status(c->state, host->name);
@@ -186,6 +189,23 @@ static json_t *list_hosts_with_unlisted_vms(const struct api_context *c, const c
     return names;
 }
 
+/* Marks the VMs whose local disks storage.local allows a drain to copy. */
+static void mark_copied_disks(const struct api_context *c, json_t *vms)
+{
+    const struct storage_job drain = {.class = "drain"};
+    if (c->state == NULL)
+        return;
+    JSON_EACH (vm, vms) {
+        if (json_integer_at_path(vm, "local_disk_mib") <= 0)
+            continue;
+        const Skein__VmDetail *detail =
+            view_vm_on(c->view, text_of(vm, "host"), text_of(vm, "uuid"));
+        enum storage_local rule = storage_get_local_disk_rule(state_settings(c->state), detail);
+        if (storage_local_allows_copy(rule, &drain))
+            json_object_set_new(vm, "drain_copies_disks", json_true());
+    }
+}
+
 /* Every host tells its VMs to the planner; another agent knows its own alone: partial. */
 int api_show_vms(const struct api_context *c, const struct api_request *r, json_t **ret,
                  struct err *err)
@@ -196,6 +216,7 @@ int api_show_vms(const struct api_context *c, const struct api_request *r, json_
     learn_put(c->state, &c->step->now, fleet);
     _cleanup_json_ json_t *vms = fleet_vms_to_json(fleet);
     api_mark_vms(c, vms);
+    mark_copied_disks(c, vms);
     if (api_keep_having(r->query, &vms, err) < 0 || api_keep_fields(r->query, &vms, err) < 0)
         return -(int)err->code;
     *ret = json_pack("{s:O, s:o, s:o, s:b}", "vms", vms, "arrivals",

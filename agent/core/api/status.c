@@ -20,6 +20,7 @@
 #include "agent/core/execution/voter_wake.h"
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/quorum.h"
+#include "agent/core/fleet/agent_versions.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/model/snapshot.h"
@@ -577,6 +578,7 @@ json_t *api_status(const struct api_context *c)
     if (conf->simulated)
         put_world(c, o);
     json_object_set_new(o, "voters", voters_json(c, health));
+    json_object_set_new(o, "versions", agent_versions_count(c->view));
     put_hosts(c, o, health);
     /* A former voter keeps the state that it last had, whose findings would never end. */
     _cleanup_json_ json_t *outdated = json_array();
@@ -614,7 +616,7 @@ json_t *api_merge_status(const struct api_context *c, const json_t *planner, con
     static const char *const theirs[] = {
         "plans",       "waiting",    "running",           "in_flight", "last_plan",  "policies",
         "idle_reason", "freezes",    "managed_elsewhere", "roll",      "one_person", "ha",
-        "site_drains", "site_links", "site_warnings",     "vms"};
+        "site_drains", "site_links", "site_warnings",     "vms",       "versions"};
     json_t *own = api_status(c);
     if (planner == NULL) {
         json_object_set_new(own, "idle_reason", json_string(why));

@@ -87,6 +87,7 @@ static void entry_free(struct view *view, struct entry *e)
     free(e->name);
     free(e->domain);
     free(e->signed_domain);
+    free(e->agent_version);
     free(e->evidence.runs_since);
     free(e);
 }

@@ -63,6 +63,7 @@ struct entry {
     char *name;                        /* owned */
     char *domain;                      /* owned; NULL: none */
     char *signed_domain;               /* likewise; replaces `domain` */
+    char *agent_version;               /* owned; NULL: not known */
     Skein__HostSummary *summary;       /* owned; NULL: none */
     Skein__HostCapability *capability; /* owned; NULL: none */
     Skein__HostDetail *detail;         /* owned: the VMs are its; NULL: none */

@@ -75,6 +75,7 @@ static const struct table_column host_columns[] = {
      .join = of_total},
     {"TAGS", .cell = tags_cell, .wide = true},
     {"SITE", .path = "site", .wide = true},
+    {"SKEIN", .path = "version", .wide = true},
 };
 
 /* ---- VMs ---- */

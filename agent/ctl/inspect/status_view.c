@@ -77,6 +77,22 @@ static void print_world(FILE *to, const json_t *status)
         fputs("world    simulated; the simulated time is not known yet\n", to);
 }
 
+/* Prints nothing if all hosts run the same version. */
+static void print_versions(FILE *to, const json_t *versions)
+{
+    if (json_array_size(versions) < 2)
+        return;
+    fputs("versions", to);
+    JSON_EACH_AT (i, row, versions) {
+        long long others = (long long)json_integer_at_path(row, "hosts") - 1;
+        fprintf(to, "%s %s on %s", i > 0 ? "," : "", text_of(row, "version"),
+                text_of(row, "first_host"));
+        if (others > 0)
+            fprintf(to, " and %lld more", others);
+    }
+    fputs(";  try: skein host list -o wide\n", to);
+}
+
 static void print_head(FILE *to, const json_t *status)
 {
     _cleanup_(freep) char *hosts = counts_text(json_object_get(status, "hosts"));
@@ -90,6 +106,7 @@ static void print_head(FILE *to, const json_t *status)
     fprintf(to, "hosts    %s;  VMs %lld\n", hosts, (long long)number_at(status, "vms"));
     if (number_at(status, "hosts.draining") > 0)
         fputs("         to see the drain progress, run: skein drain --list\n", to);
+    print_versions(to, json_at(status, "versions"));
     fprintf(to, "plans    %s%s\n", plans,
             json_path_is_true(status, "one_person") ? ";  users may approve their own plans" : "");
     if (json_path_is_true(status, "stale"))

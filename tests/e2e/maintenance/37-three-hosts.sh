@@ -26,6 +26,7 @@ terminal() {
 status_has() { skein status -o json | jq -e "$1" || { skein status && return 1; }; }
 is_healthy() { status_has '(.stale | not) and .expected == [] and all(.health[]; .severity == "info")'; }
 preview_has() { skein vm spread --dry-run -o json "${@:2}" | jq -e "., ($1)"; }
+copied_by_drains() { skein vm list -o json | jq -e --argjson n "$1" '[.vms[] | select(.drain_copies_disks)] | length == $n'; }
 remedy() { skein status -o json | jq -re '.health[] | select(.code == "SKEIN_HOST_SILENT").remedy'; }
 
 check "three hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20 --evaluate 1
@@ -33,6 +34,13 @@ echo hv1 >"$WORK/eye"
 check "know their VMs" wait_until 30 guests_known 6
 check "self-approval is allowed" terminal "skein roster set --directory '$cluster/pki' --one-person yes && skein cert publish --directory '$cluster/pki'"
 check "high availability is enabled" terminal 'skein ha enable --yes'
+
+check "each host's version is known" eval 'skein host list -o json | jq -e "[.hosts[].version | strings] | length == 3"'
+check "and it is the same" status_has '[.versions[].hosts] == [3]'
+check "a drain may not copy local disks yet" copied_by_drains 0
+check "until a setting allows it" terminal 'skein config set storage.local drain'
+check "which the list of VMs tells the console" wait_until 10 copied_by_drains 5
+check "the setting is removed" terminal 'skein config unset storage.local'
 
 # ---- spread ----
 

@@ -32,6 +32,7 @@ static void peer_up(void *arg, const struct transport_peer *peer)
     if (a->roots.is_open && a->mesh != NULL)
         agent_roots_tell(a, peer->host);
     agent_step(arg, &(struct event){.kind = EVENT_PEER_UP, .host = peer->host});
+    node_set_peer_version(a->node, peer->host, peer->version);
     if (a->mesh != NULL)
         mesh_send_queued(a->mesh, peer->host);
 }

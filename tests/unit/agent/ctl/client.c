@@ -62,6 +62,15 @@ static void test_status_stays_short(void **unused _unused_)
     assert_says("and 95 more");
 }
 
+static void test_status_names_a_host_with_another_version(void **unused _unused_)
+{
+    answer_with("GET", "/v1/status", 200,
+                "{\"versions\":[{\"version\":\"0.7.0\",\"hosts\":3,\"first_host\":\"hv1\"},"
+                "{\"version\":\"0.6.0\",\"hosts\":1,\"first_host\":\"hv4\"}]}");
+    assert_int_equal(skein("status"), 0);
+    assert_says("\nversions 0.7.0 on hv1 and 2 more, 0.6.0 on hv4;");
+}
+
 static void test_hosts(void **unused _unused_)
 {
     answer_with("GET", "/v1/hosts", 200,
@@ -712,6 +721,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_status),
         TEST(test_status_stays_short),
+        TEST(test_status_names_a_host_with_another_version),
         TEST(test_hosts),
         TEST(test_vms),
         TEST(test_verbs_follow_their_nouns),
