@@ -3,7 +3,7 @@
 #
 # needs: simulated
 # duration: 30
-# covers: agent/core/progress/arrivals.c agent/core/api/maintenance.c agent/ctl/setup/cmd_host_remove.c
+# covers: agent/core/progress/arrivals.c agent/core/api/maintenance.c agent/ctl/removal/cmd_host_remove.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

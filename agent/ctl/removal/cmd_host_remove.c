@@ -9,6 +9,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/orders/host_order.h"
+#include "agent/ctl/removal/bmc_forget.h"
 #include "agent/ctl/setup/fleet.h"
 #include "proto/base/suggest.h"
 #include "proto/canon.h"
@@ -196,8 +197,10 @@ static void show_steps(const struct removal *r)
         printf("  make another host a voter\n");
     if (r->votes && !r->replaceable)
         printf("  leave its voter seat empty, because no host can replace it\n");
-    if (r->has_ssh)
+    if (r->has_ssh) {
+        puts("  delete its BMC's record and the BMC passwords that it stores, if there are any");
         printf("  stop its agent and undo its setup%s\n", r->alive ? "" : ", if ssh reaches it");
+    }
     printf("  revoke its certificates\n");
     fflush(stdout);
 }
@@ -434,8 +437,11 @@ static int carry_out(struct removal *r, struct err *err)
         (r->issues && r->has_ssh && (rc = hand_over_issuer(r, err)) < 0) ||
         (r->listed && (rc = begin_maintenance(r, err)) < 0) ||
         (r->alive && (rc = wait_until_empty(r, err)) < 0) ||
-        (r->votes && r->replaceable && (rc = hand_over_vote(r, err)) < 0) ||
-        (rc = fleet_drop(r->directory, r->host, err)) < 0)
+        (r->votes && r->replaceable && (rc = hand_over_vote(r, err)) < 0))
+        return rc;
+    if (r->has_ssh)
+        bmc_forget_host(&r->cli, r->host);
+    if ((rc = fleet_drop(r->directory, r->host, err)) < 0)
         return rc;
     stop_agent(r);
     /* The steps above take minutes, in which others may have changed the revocation list. */
