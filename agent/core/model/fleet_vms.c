@@ -58,8 +58,7 @@ struct moved {
     const struct plan_move *move; /* the newest ... */
     msec ended;                   /* ... and its end: wall, of hosts */
     uint64_t last_ms;
-    uint64_t human_ms;    /* ... that a person asked for by name; 0: none */
-    const char *human_to; /* the destination of that manual migration */
+    uint64_t human_ms; /* the same if a user requested the newest move by name, or else 0 */
     unsigned within_day;
 };
 
@@ -86,7 +85,6 @@ static void history_add(struct history *h, const struct plan *plan, const struct
                                           .ended = (msec)report->ended_at_ms,
                                           .last_ms = ended,
                                           .human_ms = human ? ended : 0,
-                                          .human_to = plan->items[i].move->to,
                                           .within_day = recent};
     }
 }
@@ -108,12 +106,9 @@ static void history_make(struct history *h, const struct state *state, const str
         if (h->items[i].ended > at->ended) {
             at->move = h->items[i].move;
             at->ended = h->items[i].ended;
+            at->human_ms = h->items[i].human_ms;
         }
         at->last_ms = MAX(at->last_ms, h->items[i].last_ms);
-        if (h->items[i].human_ms > at->human_ms) {
-            at->human_ms = h->items[i].human_ms;
-            at->human_to = h->items[i].human_to;
-        }
         at->within_day += h->items[i].within_day;
     }
     h->n = kept + 1;
@@ -126,7 +121,7 @@ static const struct moved *history_find(const struct history *h, const char *uui
 }
 
 /* Sets "hold_until" from the VM's metadata, a user's hold or a recent manual migration, whichever
- * ends last. A manual migration counts only while the VM is on the host that the user chose.
+ * ends last. A manual migration counts only until the VM leaves the host that the user chose.
  * `released` is the time at which a user last released the VM's holds, or 0. */
 static void put_hold(struct model_vm *o, const char *host, uint64_t released,
                      const Skein__VmDetail *vm, const struct moved *moved,
@@ -139,7 +134,7 @@ static void put_hold(struct model_vm *o, const char *host, uint64_t released,
     uint64_t own = reported.metadata_ms, until = MAX(own, reported.moved_ms);
     if (hold != NULL)
         until = MAX(until, in_world(now, hold->until_ms));
-    if (moved != NULL && moved->human_ms > released && strcmp(moved->human_to, host) == 0)
+    if (moved != NULL && moved->human_ms > released && strcmp(moved->move->to, host) == 0)
         until = MAX(until, moved->human_ms + SNAPSHOT_HUMAN_MS);
     o->hold_until = reported_time(MIN(until, (uint64_t)TIME_MAX));
     uint64_t world = (uint64_t)moment_world(now);

@@ -484,6 +484,26 @@ static void where_a_person_moved_a_vm_it_is_left(void **state)
     assert_in_range(held_until(&w), SNAPSHOT_HUMAN_MS, SNAPSHOT_HUMAN_MS + 2 * MINUTE);
 }
 
+static void a_later_migration_ends_that_hold_for_good(void **state _unused_)
+{
+    WITH_WORLD(26);
+    world_run(&w, 2000);
+    say(&w, "olga", TRUST_OPERATOR, test_request(0, "hv4"));
+    run_until(&w, S(PENDING_APPROVAL), 10000);
+    approve(&w);
+    run_until(&w, S(SUCCEEDED), MINUTE);
+    const struct test_move away_and_back[] = {{0, 0, "hv4", "hv3"}, {0, 0, "hv3", "hv4"}};
+    for (unsigned i = 0; i < ARRAY_SIZE(away_and_back); i++) {
+        want(&w, i + 1, &away_and_back[i], 1);
+        run_until(&w, S(PENDING_APPROVAL), 3 * MINUTE);
+        approve(&w);
+        run_until(&w, S(SUCCEEDED), MINUTE);
+    }
+    world_run(&w, 5000);
+    assert_int_equal(w.vm_at[0], 3);
+    assert_int_equal(held_until(&w), 0);
+}
+
 static void a_request_outlives_its_planner_and_expires(void **state)
 {
     (void)state;
@@ -528,6 +548,7 @@ int main(void)
         cmocka_unit_test(cooldown_keeps_moved_vms_out_of_plans),
         cmocka_unit_test(a_person_gets_a_plan),
         cmocka_unit_test(where_a_person_moved_a_vm_it_is_left),
+        cmocka_unit_test(a_later_migration_ends_that_hold_for_good),
         cmocka_unit_test(a_request_outlives_its_planner_and_expires),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
