@@ -28,7 +28,7 @@ is two "$why" "MOVES_PER_HOUR null null"
 bounded none uneven "$balance" "$(moved spread_ha optimise 05:00Z 10:00Z 12:00Z) | .limits.moves_per_hour = 2"
 is none "$moves" 0
 is none "$why" "MOVES_PER_HOUR null null"
-is none '.body.refused[0].relax.text' "wait until 2026-11-22T02:10:00Z, or raise moves_per_hour"
+is none '.body.refused[0].relax.text' "wait until 2026-11-22T02:10:00Z, or raise limits.moves_per_hour"
 "$skein" plan explain --vm vm1 "$tmp/none.json" | grep -q MOVES_PER_HOUR || fail "explain does not tell"
 bounded old uneven "$balance" "$(moved balance optimise 05:00Z 10:00Z) | .limits.moves_per_hour = 2" --at 2026-11-22T02:10:00Z
 is old "$moves" 2

@@ -54,8 +54,8 @@ static void advise_confirmation(struct buf *text, const char *host, size_t n)
     if (n == 0)
         return;
     buf_addf(text,
-             "; to restart %zu protected %s on other hosts, make sure that %s is powered off, then "
-             "run: %s",
+             "to restart %zu protected %s on other hosts, make sure that %s is powered off, then "
+             "run: %s; ",
              n, vms_word(n), host, SHELL("skein ha confirm %s", host));
 }
 
@@ -64,8 +64,8 @@ static void advise_repair(struct buf *text, const char *host, size_t n)
     if (n == 0)
         return;
     buf_addf(text,
-             "; for %zu %s with local disks, repair %s and switch it on: VMs with autostart then "
-             "start, and skein vm start VM starts the others",
+             "for %zu %s with local disks, repair %s and switch it on: VMs with autostart then "
+             "start, and skein vm start VM starts the others; ",
              n, vms_word(n), host);
 }
 
@@ -74,30 +74,61 @@ static void advise_definition(struct buf *text, const char *host, size_t n)
     if (n == 0)
         return;
     buf_addf(text,
-             "; for %zu %s without high availability, wait for %s, or make sure that it stays off "
+             "for %zu %s without high availability, wait for %s, or make sure that it stays off "
              "and pass the output of skein ha definition VM to virsh define and virsh start on "
-             "another host",
+             "another host; ",
              n, vms_word(n), host);
 }
 
-/* The remedy names no VM: users paste it into shells, and others choose the names of VMs. */
-static void extend_remedy(const struct ha *ha, json_t *finding, bool with_confirmation)
+/* Returns a new string, or NULL if no VM needs a step. The text names no VM: users paste it into
+ * shells, and others choose the names of VMs. */
+static char *list_steps(const struct ha *ha, const char *host, bool with_confirmation)
 {
-    const char *host = text_of(finding, "about");
     size_t counts[WAYS_BACK] = {0};
     _cleanup_(buf_done) struct buf steps = {0};
-    if (finding == NULL)
-        return;
     count_vms(ha, host, counts);
     if (with_confirmation)
         advise_confirmation(&steps, host, counts[AFTER_CONFIRMATION]);
     advise_repair(&steps, host, counts[WITH_ITS_HOST]);
     advise_definition(&steps, host, counts[BY_HAND]);
     if (steps.len == 0)
+        return NULL;
+    return xasprintf("%sto list the VMs, run: %s", steps.data,
+                     SHELL("skein ha status --host %s", host));
+}
+
+static void extend_remedy(const struct ha *ha, json_t *finding, bool with_confirmation)
+{
+    if (finding == NULL)
+        return;
+    _cleanup_(freep) char *steps = list_steps(ha, text_of(finding, "about"), with_confirmation);
+    if (steps != NULL)
+        json_object_set_new(finding, "remedy",
+                            json_sprintf("%s; %s", text_of(finding, "remedy"), steps));
+}
+
+/* After a confirmation or fencing, nobody needs to check whether the host is running. */
+static void advise_after_proof(const struct ha *ha, json_t *finding, const char *host)
+{
+    const Skein__HostRecord *record = ha_host(ha, host);
+    if (record == NULL || !ha_is_proven_lost(record))
+        return;
+    json_object_set_new(
+        finding, "remedy",
+        json_sprintf("repair %s; if it is running again, then on %s, run: systemctl "
+                     "status skein-agent; if it will stay off, run: %s",
+                     host, host, SHELL("skein host maintenance %s", host)));
+}
+
+/* The usual remedy says to start the VMs, which is impossible without their host. */
+static void advise_for_down_vms(const struct ha *ha, json_t *finding, const char *host)
+{
+    _cleanup_(freep) char *steps = list_steps(ha, host, false);
+    if (finding == NULL || steps == NULL)
         return;
     json_object_set_new(finding, "remedy",
-                        json_sprintf("%s%s; to list the VMs, run: %s", text_of(finding, "remedy"),
-                                     steps.data, SHELL("skein ha status --host %s", host)));
+                        json_sprintf("%s; to accept that they are down, run: %s", steps,
+                                     SHELL("skein ha acknowledge --host %s", host)));
 }
 
 void dead_host_add_remedies(const struct ha *ha, json_t *health)
@@ -107,8 +138,9 @@ void dead_host_add_remedies(const struct ha *ha, json_t *health)
     const json_t *down = json_object_get(index, health_check(CHECK_VMS_DOWN)->code);
     const json_t *silent = json_object_get(index, health_check(CHECK_HOST_SILENT)->code);
     JSON_EACH_MEMBER (host, finding, silent) {
+        advise_after_proof(ha, finding, host);
         extend_remedy(ha, finding, true);
         extend_remedy(ha, json_object_get(lost, host), false);
-        extend_remedy(ha, json_object_get(down, host), false);
+        advise_for_down_vms(ha, json_object_get(down, host), host);
     }
 }

@@ -3,8 +3,10 @@
 #include "agent/core/api/metrics.h"
 #include "agent/core/leader/protection.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/wake_test.h"
 
 #define NAMED_VMS 10 /* in one finding */
 #define FINDINGS_MAX 10
@@ -23,15 +25,46 @@ static json_t *verdict_of(const struct protection *p, const Skein__VmRecord *vm)
                                                                                 : NULL;
 }
 
+/* Returns the host that is out of service for a wake test, or NULL. */
+static const char *find_host_in_wake_test(const struct state *state)
+{
+    Skein__HostAdmin *const *orders;
+    for (size_t i = 0, n = admin_hosts(state_admin(state), &orders); i < n; i++) {
+        const Skein__HostAdmin *order = orders[i];
+        if (order->state == SKEIN__HOST_STATE__HOST_UP || order->vote == NULL)
+            continue;
+        if (starts_with(or_empty(order->vote->reason), WAKE_TEST_DRAIN_REASON))
+            return order->host;
+    }
+    return NULL;
+}
+
+/* Returns a new reference. The planner does not know that a host in a wake test returns by itself,
+ * so it would ask the operator to interrupt the test. */
+static json_t *correct_remedy(json_t *shortfall, const char *tested)
+{
+    static const char *const capacity_codes[] = {"MEMORY", "VCPUS", "HOST_STATE", "NO_HOST"};
+    const char *code = text_of(shortfall, "code");
+    if (tested == NULL || !texts_contain_n(capacity_codes, ARRAY_SIZE(capacity_codes), code))
+        return json_incref(shortfall);
+    json_t *corrected = json_copy(shortfall);
+    json_object_set_new(corrected, "remedy",
+                        json_sprintf("wait for the wake test of %s to finish; if it was "
+                                     "interrupted, run: skein power enable",
+                                     tested));
+    return corrected;
+}
+
 /* Returns a new list of the predicted restart failures, limited to running, protected VMs. */
 static json_t *list_shortfalls(const struct api_context *c, const struct protection *p)
 {
     const json_t *all = json_object_get(p->outcome, "shortfalls");
+    const char *tested = find_host_in_wake_test(c->state);
     json_t *list = json_array();
     JSON_EACH (shortfall, all) {
         const Skein__VmRecord *vm = ha_vm(state_ha(c->state), text_of(shortfall, "uuid"));
         if (vm != NULL && protection_covers(vm))
-            json_array_append(list, shortfall);
+            json_array_append_new(list, correct_remedy(shortfall, tested));
     }
     return list;
 }

@@ -21,7 +21,7 @@ static msec cooldown_time(const struct needs *needs, const char *policy)
 }
 
 static bool moved_lately(const struct needs *needs, const struct step *s, const struct state *state,
-                         const struct plan_body *body, const char **ret_vm)
+                         const struct plan_body *body, const struct plan_move **ret)
 {
     bool is_first = work_of(body)->priority == WORK_PRIORITY_FIRST;
     FOR_EACH_PLAN (p, state) {
@@ -41,12 +41,19 @@ static bool moved_lately(const struct needs *needs, const struct step *s, const 
                  (m = plan_body_next_of_subject(body, item->move, m)) != NULL;)
                 if (m->type != PLAN_WAKE ||
                     plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED) {
-                    *ret_vm = item->move->vm;
+                    *ret = item->move;
                     return true;
                 }
         }
     }
     return false;
+}
+
+static const char *describe_past(enum plan_action_type type)
+{
+    if (type == PLAN_WAKE)
+        return "was woken";
+    return type == PLAN_STANDBY ? "was sent into standby" : "moved";
 }
 
 void needs_body_refused(const struct needs *needs, struct step *s, struct question *q,
@@ -176,7 +183,7 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
                              const struct state *state, struct evaluator *e,
                              const struct evaluated *answer, const struct plan_body *body)
 {
-    const char *vm = NULL;
+    const struct plan_move *moved = NULL;
     const struct arbiter a = planning_get_arbiter(needs->planning, s, view, state);
     const struct plan *waiting = needs_find_waiting(state, body->policy);
     _cleanup_(freep) char *text = NULL;
@@ -198,9 +205,10 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
         text = planning_explain_drain_policy_conflict(needs->planning, state, body);
     if (text != NULL) {
         e->disagreed = 0; /* the waiting plan is judged separately */
-    } else if (moved_lately(needs, s, state, body, &vm)) {
+    } else if (moved_lately(needs, s, state, body, &moved)) {
         msec cooldown = MAX(cooldown_time(needs, body->policy), (msec)LEADER_SEEN_MS);
-        text = xasprintf("%s moved less than %d s ago", vm, (int)(cooldown / 1000));
+        text = xasprintf("%s %s less than %d s ago", moved->vm, describe_past(moved->type),
+                         (int)(cooldown / 1000));
     } else if (waiting != NULL && plan_body_same_moves(waiting->body, body)) {
         e->disagreed = 0;
         text = xasprintf("plan %s is waiting for approval", waiting->body->id);

@@ -28,10 +28,12 @@ static void print_inlet(FILE *out, const char *host, const json_t *inspection)
     else if (error != NULL)
         fprintf(out, "  Inlet sensor: unknown (%s)\n", error);
     else
-        fprintf(out,
-                "  Inlet sensor: none, so this host cannot detect a cooling failure of the room.\n"
-                "  To choose one, run skein sensors on the host, and then: %s\n",
-                SHELL("skein host tag %s sensors.inlet=bmc/LABEL", host));
+        fprintf(
+            out,
+            "  Inlet sensor: none in the BMC. Detecting a cooling failure of the room needs one.\n"
+            "  If skein host list shows no inlet temperature, run skein sensors on the host,\n"
+            "  and then: %s\n",
+            SHELL("skein host tag %s sensors.inlet=bmc/LABEL", host));
 }
 
 void bmc_inspection_print(FILE *out, const char *host, const json_t *bmc, const json_t *inspection)

@@ -47,6 +47,17 @@ static const struct table_column columns[] = {
     {"STAYS AWAKE BECAUSE", .path = "stays_awake", .wrap = true},
 };
 
+/* A wake test drains the host, which a keep rule prevents. */
+static json_t *describe_missing_test(const struct model *m, const struct model_host *h)
+{
+    struct fit_refusal why;
+    for (int i = 0; i < h->n_vms; i++)
+        if (vm_takes_resources(&m->vms[h->vms[i]]) &&
+            fit_may_leave(m, h->vms[i], &why) == FIT_RULE_KEEP)
+            return json_sprintf("rule %s", why.message);
+    return json_string("it needs a wake test; run: skein power enable");
+}
+
 /* Returns a new string, or NULL if a policy may put the host into standby. */
 static json_t *describe_obstacle(const struct model *m, const struct model_host *h,
                                  const json_t *in_test)
@@ -59,18 +70,30 @@ static json_t *describe_obstacle(const struct model *m, const struct model_host 
     case STANDBY_VOTER:
         if (sleeping_reserve_is_on(m) && h->can_wake == TRI_YES && h->reserve_obstacle != NULL)
             return json_sprintf("it is a voter, and %s", h->reserve_obstacle);
+        for (const struct model_host *other = m->hosts; other < m->hosts + m->n_hosts; other++)
+            if (other->spare_voter)
+                return json_sprintf("it is a voter, and only voter %s may sleep", other->name);
         return json_string("it is a voter");
     case STANDBY_NOT_ALLOWED:
         return json_string(standby_explain_why_not_allowed(h));
     case STANDBY_UNTESTED:
         if (h->state == HOST_UP)
-            return json_string("it needs a wake test; run: skein power enable");
+            return describe_missing_test(m, h);
         break;
     case STANDBY_POSSIBLE:
     case STANDBY_OBSTACLES:
         break;
     }
     return NULL;
+}
+
+/* Shut-off VMs keep no host awake, and skein host list does not count them either. */
+static int count_active_vms(const struct model *m, const struct model_host *h)
+{
+    int n = 0;
+    for (int i = 0; i < h->n_vms; i++)
+        n += vm_takes_resources(&m->vms[h->vms[i]]);
+    return n;
 }
 
 /* Returns the end of the present pause as a new reference, or NULL. */
@@ -110,7 +133,7 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
         json_array_append_new(
             json_at(doc, "hosts"),
             json_pack("{s:s, s:s, s:i, s:o?, s:o?}", "host", h->name, "state",
-                      host_state_name(h->state), "vms", h->n_vms, "last_wake_proof",
+                      host_state_name(h->state), "vms", count_active_vms(m, h), "last_wake_proof",
                       h->last_wake_proof > 0 ? canon_time((uint64_t)h->last_wake_proof) : NULL,
                       "stays_awake", describe_obstacle(m, h, in_test)));
     _cleanup_(freep) char *veto = standby_fetch_policy_veto(cli);

@@ -12,9 +12,8 @@
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
+#include "proto/wake_test.h"
 
-/* Marks the drains of this command. A drain with another reason belongs to a user. */
-#define DRAIN_REASON "wake test for power saving"
 #define HOSTS_PATH "/v1/snapshot?fields=hosts"
 #define REPORT_TIMEOUT_MS 30000 /* for a change to show in the leader's snapshot */
 #define POWER_CYCLE_MS 300000   /* assumed for a server that has never been woken */
@@ -51,7 +50,7 @@ json_t *wake_tests_list_interrupted(const struct cli *cli)
     JSON_EACH (order, json_at(orders, "hosts")) {
         bool is_unfinished = json_path_equals(order, "state", "draining") ||
                              json_array_size(json_at(order, "away")) > 0;
-        if (is_unfinished && starts_with(text_of(order, "reason"), DRAIN_REASON))
+        if (is_unfinished && starts_with(text_of(order, "reason"), WAKE_TEST_DRAIN_REASON))
             json_array_append(hosts, json_at(order, "host"));
     }
     return hosts;
@@ -245,8 +244,9 @@ static int test_host_across_elections(const struct steps *s, const char *name, s
 int wake_tests_run(const struct steps *s, const char *voter, json_t *result, struct err *err)
 {
     _cleanup_json_ json_t *snapshot = NULL;
-    _cleanup_(freep) char *reason = xasprintf(
-        DRAIN_REASON "%s%s", s->sign.reason != NULL ? ": " : "", or_empty(s->sign.reason));
+    _cleanup_(freep) char *reason =
+        xasprintf(WAKE_TEST_DRAIN_REASON "%s%s", s->sign.reason != NULL ? ": " : "",
+                  or_empty(s->sign.reason));
     struct steps marked = *s;
     marked.sign.reason = reason;
     if (steps_fetch(s, HOSTS_PATH, &snapshot, err) < 0)

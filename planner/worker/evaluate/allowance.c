@@ -80,10 +80,11 @@ void allowance_say(const struct allowance *a, const struct policy *p, struct fit
         (long long)a->made,
         a->left > 0 ? "and the plan needs more migrations than the limit still allows"
                     : "so no further migration can start now");
+    const char *limit = a->own ? "moves_per_hour" : "limits.moves_per_hour";
     if (a->left > 0 || a->again == 0) {
-        fit_relax(ret, c, "moves_per_hour", a->most + 1, NULL, "raise moves_per_hour");
+        fit_relax(ret, c, "moves_per_hour", a->most + 1, NULL, "raise %s", limit);
         return;
     }
-    fit_relax(ret, c, "moves_per_hour", a->most + 1, NULL, "wait until %s, or raise moves_per_hour",
-              TIME_TEXT(a->again));
+    fit_relax(ret, c, "moves_per_hour", a->most + 1, NULL, "wait until %s, or raise %s",
+              TIME_TEXT(a->again), limit);
 }

@@ -123,7 +123,7 @@ static json_t *remedy_for(const struct model *m, int failed, const struct fit_re
         return json_sprintf("add a host, or wake %s, which is no reserve because %s", closed->name,
                             closed->reserve_obstacle);
     if (closed->state == HOST_STANDBY)
-        return json_sprintf("add a host, or wake %s manually, because Skein cannot wake it",
+        return json_sprintf("add a host, or wake %s yourself, because no restart would wake it",
                             closed->name);
     if (closed->state == HOST_CORDONED)
         return json_sprintf("add a host, or run: %s",

@@ -41,10 +41,15 @@ check "the misspelling is a finding" wait_until 30 finding SKEIN_START_ORDER
 check "the rule is removed" admin rule remove --yes licence
 check "the tag is corrected" admin tag --yes app ha.after=db,test1
 check "both findings end" wait_until 30 eval '! finding SKEIN_HA_SHORTFALL && ! finding SKEIN_START_ORDER'
+check "a host is out of service for a wake test" admin host cordon --reason "wake test for power saving" hv1
+check "the shortfall's remedy is to wait" wait_until 30 finding SKEIN_HA_SHORTFALL '(.remedy | startswith("wait for the wake test of hv1"))'
+check "the host returns" admin host uncordon hv1
+check "and the finding ends" wait_until 30 eval '! finding SKEIN_HA_SHORTFALL'
 
 sim power hv3 off
 check "skein why offers the confirmation" wait_until 60 prints "try: skein ha confirm hv3" skein why hv3
 check "hv3 is confirmed to be off" wait_until 60 admin ha confirm --yes hv3
+check "its alarm now says to repair it" wait_until 10 finding SKEIN_HOST_SILENT '(.remedy | startswith("repair hv3"))'
 check "its VMs run again" wait_until 60 ha_has 'all(.vms[]; .availability == "running" and .host != "hv3")'
 check "after a migration, and one after the other" wait_until 10 plans '. == [["make-room", "SUCCEEDED"], ["recovery", "SUCCEEDED"], ["recovery", "SUCCEEDED"]]'
 check "db was first" prints db eval "skein plan show \$(skein plan list -o json | jq -r '.plans | sort_by(.made_at)[1].id')"
