@@ -36,8 +36,10 @@ host_of() { lab guest list | awk -v name="$1" '$1 == name { print $2 }'; }
 
 # The guest's own code and stack lie below 2 MiB.
 memory_digest() {
-    virsh_on "$(host_of "$1")" qemu-monitor-command "$1" --hmp "pmemsave $((2 << 20)) $((MIB << 20)) \"$WORK/memory\"" >/dev/null
-    sha256sum <"$WORK/memory"
+    local host file=/var/lib/libvirt/qemu/memory # QEMU's user can write here
+    host=$(host_of "$1")
+    virsh_on "$host" qemu-monitor-command "$1" --hmp "pmemsave $((2 << 20)) $((MIB << 20)) \"$file\"" >/dev/null
+    lab exec "$host" sh -c "sha256sum <$file && rm $file"
 }
 
 shown() { skein_on hv2 plan show "$plan" -o json | jq -e "$1"; }
