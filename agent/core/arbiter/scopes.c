@@ -20,10 +20,10 @@ const struct plan *scopes_find_approved_plan(const struct state *state, const ch
     return NULL;
 }
 
-static bool has_migration(const struct plan_body *body)
+static bool has_action(const struct plan_body *body, enum plan_action_type type)
 {
     for (size_t i = 0; i < body->n_moves; i++)
-        if (body->moves[i].type == PLAN_MIGRATE)
+        if (body->moves[i].type == type)
             return true;
     return false;
 }
@@ -31,8 +31,13 @@ static bool has_migration(const struct plan_body *body)
 static enum work_scope get_scope(const struct arbiter *a, const struct plan_body *body)
 {
     enum work_scope scope = work_of(body)->scope;
-    /* Only the drain policy answers drain commands, and its wake-ups may serve any of them. */
-    if (scope == SCOPE_DRAIN && (!text_is(a->drain_policy, body->policy) || !has_migration(body)))
+    if (scope != SCOPE_DRAIN)
+        return scope;
+    /* Only the drain policy answers drain commands. */
+    if (!text_is(a->drain_policy, body->policy))
+        return SCOPE_POLICY;
+    /* A host that is woken ahead of the migrations may serve any drain. */
+    if (has_action(body, PLAN_WAKE) && !has_action(body, PLAN_MIGRATE))
         return SCOPE_POLICY;
     return scope;
 }
@@ -259,7 +264,7 @@ static bool shares_scope(const struct arbiter *a, const struct plan *p,
     if (scope == SCOPE_DRAIN)
         return shares_drain(a, p, body);
     /* A plan that only stops or starts hosts or VMs depends on the outcome of the open plan. */
-    if (scope == SCOPE_HOSTS && has_migration(body))
+    if (scope == SCOPE_HOSTS && has_action(body, PLAN_MIGRATE))
         return uses_relieved_host(a, p, body);
     return true;
 }

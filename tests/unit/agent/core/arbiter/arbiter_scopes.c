@@ -100,6 +100,21 @@ static void a_paused_drain_holds_only_its_own_hosts(void **state _unused_)
     assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
 }
 
+static void a_stuck_shutdown_holds_only_its_own_drain(void **state _unused_)
+{
+    WITH_CLUSTER(3);
+    order(&w, "drain", "hv1");
+    const struct plan *shutdown = add_approved_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN,
+                                                    &(struct test_move){0, 0, "hv1", "hv1"}, 1);
+    start_plan(&w, shutdown);
+    command_plan(&w, "pause", shutdown);
+    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 0);
+    order(&w, "drain", "hv2");
+    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 3);
+    assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
+    assert_int_equal(shutdown->state, S(PAUSED));
+}
+
 /* A rolling update begins to drain hv1. */
 static void start_rolling_update(struct world *w)
 {
@@ -292,6 +307,7 @@ int main(void)
         cmocka_unit_test(a_relief_leaves_its_hosts_to_the_earlier_one),
         cmocka_unit_test(an_evacuation_does_not_wait_for_a_silent_destination),
         cmocka_unit_test(a_paused_drain_holds_only_its_own_hosts),
+        cmocka_unit_test(a_stuck_shutdown_holds_only_its_own_drain),
         cmocka_unit_test(a_waiting_drain_does_not_stall_a_rolling_update),
         cmocka_unit_test(a_rolling_update_that_needs_approvers_shares_its_plan),
         cmocka_unit_test(a_rolling_update_does_not_wait_for_the_plan_of_another_policy),
