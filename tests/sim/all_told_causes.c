@@ -263,7 +263,7 @@ static bool has_lagging_guest(const struct sim *s, const struct told_work *work,
         int host = ha_running_on(s, vm);
         if (s->all->vms[vm].is_deleted)
             continue;
-        if (has_crashed_domain(s, vm)) /* it keeps its process, and ignores a shutdown */
+        if (should_run && has_crashed_domain(s, vm)) /* a shutdown must not wait for it */
             return true;
         if ((host >= 0) != should_run || (host >= 0 && !all_is_well(s, host)))
             return true;

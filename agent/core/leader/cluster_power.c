@@ -50,6 +50,8 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
     for (size_t i = 0; i < n; i++) {
         if (vms[i]->parking == HA_PARKING(NONE) || !is_seen_running(r, vms[i]))
             continue;
+        if (shutdown_proof_has_crashed(r->view, vms[i]->host, vms[i]->uuid))
+            continue;
         _cleanup_json_ json_t *order = start_order_describe(
             r->d->planning->start_order, r->state, view_vm_on(r->view, vms[i]->host, vms[i]->uuid));
         JSON_EACH (name, json_at(order, "vms"))

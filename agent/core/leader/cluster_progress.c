@@ -36,10 +36,14 @@ void leader_note_shutdown_progress(struct leader *d, const struct progress_conte
     struct progress *ret = &d->cluster_power.progress;
     struct progress_names vms = {0};
     Skein__VmRecord *const *records;
-    for (size_t i = 0, n = ha_vms(state_ha(c->state), &records); i < n; i++)
-        if (records[i]->n_holders > 0 && json_object_get(unconfirmed, records[i]->host) != NULL &&
-            progress_judge_host(c, records[i]->host) == CONDITION_CURRENT)
-            progress_add_name(&vms, records[i]->name);
+    for (size_t i = 0, n = ha_vms(state_ha(c->state), &records); i < n; i++) {
+        const Skein__VmRecord *vm = records[i];
+        if (vm->n_holders == 0 || shutdown_proof_has_crashed(c->view, vm->host, vm->uuid))
+            continue;
+        if (json_object_get(unconfirmed, vm->host) != NULL &&
+            progress_judge_host(c, vm->host) == CONDITION_CURRENT)
+            progress_add_name(&vms, vm->name);
+    }
     if (vms.n > 0) {
         progress_set(ret, PROGRESS_GUESTS, NULL, "VMs that have not stopped (%zu): %s", vms.n,
                      vms.text);
@@ -96,7 +100,7 @@ static bool is_down(const Skein__VmRecord *vm)
 /* A protected VM that is down is restarted, whether or not the shutdown has stopped it. */
 static void describe_start(const struct progress_context *c, struct progress *ret)
 {
-    struct progress_names starting = {0}, down = {0};
+    struct progress_names starting = {0}, down = {0}, crashed = {0};
     const char *absent_host = NULL;
     bool can_start_any = false;
     Skein__VmRecord *const *records;
@@ -105,6 +109,8 @@ static void describe_start(const struct progress_context *c, struct progress *re
         if (vm->parking == HA_PARKING(NONE) && !(is_down(vm) && vm->protect)) {
             if (is_down(vm))
                 progress_add_name(&down, vm->name);
+            else if (shutdown_proof_has_crashed(c->view, vm->host, vm->uuid))
+                progress_add_name(&crashed, vm->name);
             continue;
         }
         progress_add_name(&starting, vm->name);
@@ -126,6 +132,10 @@ static void describe_start(const struct progress_context *c, struct progress *re
                      "the cluster has started, but unprotected VMs are still down (%zu): %s",
                      down.n, down.text);
         ret->remedy = "start them with skein vm start, or run: skein ha acknowledge";
+    } else if (crashed.n > 0) {
+        progress_set(ret, PROGRESS_INCOMPLETE, NULL,
+                     "the cluster has started, but VMs are stopped by a kernel panic (%zu): %s",
+                     crashed.n, crashed.text);
     } else {
         progress_set(ret, PROGRESS_DONE, NULL, "the cluster has started");
     }

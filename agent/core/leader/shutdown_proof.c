@@ -5,12 +5,19 @@
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/hosts.h"
 
+bool shutdown_proof_has_crashed(const struct view *view, const char *host, const char *uuid)
+{
+    const Skein__VmDetail *vm = view_vm_on(view, host, uuid);
+    return vm != NULL && vm->state == SKEIN__VM_STATE__VM_CRASHED;
+}
+
+/* The summary can be newer than the list, and counts the crashed domains too. */
 static bool has_reported_active_vm(const struct view_host *h)
 {
+    size_t n_crashed = 0;
     for (size_t i = 0; i < h->n_vms; i++)
-        if (h->vms[i]->state != SKEIN__VM_STATE__VM_STOPPED)
-            return true;
-    return h->summary != NULL && h->summary->vms > 0;
+        n_crashed += h->vms[i]->state == SKEIN__VM_STATE__VM_CRASHED;
+    return view_active_vm(h) != NULL || (h->summary != NULL && h->summary->vms > n_crashed);
 }
 
 static bool has_reported_during_shutdown(const struct leader *d, const struct view_host *h)
@@ -55,7 +62,8 @@ json_t *shutdown_proof_list_unconfirmed_hosts(const struct leader *d, const stru
     for (size_t i = 0, n = ha_vms(state_ha(state), &vms); i < n; i++)
         for (size_t k = 0; k < vms[i]->n_holders; k++) {
             const char *holder = vms[i]->holders[k]->host;
-            if (!state_host_is_removed(state, holder))
+            if (!state_host_is_removed(state, holder) &&
+                !shutdown_proof_has_crashed(view, holder, vms[i]->uuid))
                 json_object_set_new(hosts, holder, json_string("VMs are recorded as running"));
         }
     FOR_EACH_VIEW_HOST (h, view) {
