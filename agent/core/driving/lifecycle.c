@@ -55,13 +55,15 @@ static bool drain_taken_back(const struct driver *driver, const struct state *st
            roll_is_over(state_roll(state));
 }
 
-/* Returns true for a plan that migrates VMs back to a restored host that no longer expects any. */
+/* Returns true for a plan that migrates VMs back to a restored host that no longer expects any, or
+ * that is being drained again. The next restore then gets a new plan. */
 static bool is_return_withdrawn(const struct state *state, const struct plan *p)
 {
     if (work_kind_of(p->body) != WORK_RESTORE || p->put->n_origins == 0)
         return false;
-    for (size_t i = 0; i < p->body->n_moves; i++)
-        if (admin_orderer(state_admin(state), p->body, &p->body->moves[i]) != NULL)
+    const struct admin *admin = state_admin(state);
+    for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++)
+        if (admin_orderer(admin, p->body, m) != NULL && !admin_drains(admin, m->to))
             return false;
     return true;
 }
@@ -95,7 +97,7 @@ static void tend_waiting(struct driver *driver, struct step *s, const struct vie
     if (drain_taken_back(driver, state, p))
         err_set(&why, ERR_STALE, "%s is not being drained any more", p->body->moves[0].from);
     else if (is_return_withdrawn(state, p))
-        err_set(&why, ERR_STALE, "no VMs are to return to %s any more", p->put->origins[0]->host);
+        err_set(&why, ERR_STALE, "no VMs are to return to %s now", p->put->origins[0]->host);
     else if (successor != NULL)
         err_set(&why, ERR_STALE, "replaced by plan %s", successor->body->id);
     else if (proposal_check_waiting(&a, p, &why) == 0)

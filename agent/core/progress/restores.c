@@ -1,5 +1,5 @@
-/* restores.c - a restore is complete when the drained VMs are back, and the VMs that the drain has
- * shut down run again. */
+/* restores.c - a restore is complete when the host reports, the drained VMs are back, and the VMs
+ * that the drain has shut down run again. */
 #include "agent/core/model/held_vms.h"
 #include "agent/core/needs/returns.h"
 #include "agent/core/progress/progress.h"
@@ -216,6 +216,21 @@ static bool describe_starts(const struct progress_context *c, const char *host,
     return true;
 }
 
+/* The host must work even if it has no VMs to receive, because a script drains the next host as
+ * soon as the restore has succeeded. Leaves `ret` unchanged if the host works. */
+static void describe_unready_host(const struct progress_context *c, const char *name,
+                                  struct progress *ret)
+{
+    const struct view_host *host = view_find(c->view, name);
+    /* A policy may already have put the empty host into standby. */
+    if (progress_judge_host(c, name) == CONDITION_ASLEEP)
+        return;
+    /* A witness has no hypervisor. */
+    if (reports_are_recent(host, c->s) && host->summary->witness)
+        return;
+    progress_check_host(c, name, ret);
+}
+
 void progress_of_restore(const struct progress_context *c, const char *host, struct progress *ret)
 {
     Skein__HostState state = admin_host_state(state_admin(c->state), host);
@@ -229,4 +244,6 @@ void progress_of_restore(const struct progress_context *c, const char *host, str
     describe_returns(c, host, ret);
     if (describe_starts(c, host, &starts) && progress_precedes(&starts, ret))
         *ret = starts;
+    if (progress_get_state(ret) == PROGRESS_STATE_SUCCEEDED)
+        describe_unready_host(c, host, ret);
 }

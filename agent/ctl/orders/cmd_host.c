@@ -116,8 +116,9 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     if (sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
     struct self_approval approval = self_approval_open(cli, signer, sign, wait);
-    bool was_drained = !are_only_cordoned(cli, &hosts);
-    if (restore_confirm(&approval, &hosts, err) < 0 ||
+    bool returns = !json_path_is_true(command, "no_return");
+    bool was_drained = returns && !are_only_cordoned(cli, &hosts);
+    if ((returns && restore_confirm(&approval, &hosts, err) < 0) ||
         sign_post(cli, signer, json_incref(command), "/v1/maintenance", &answer, err) < 0)
         return -(int)err->code;
     bool follows = approval.enabled || wait->given;
@@ -127,14 +128,15 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     if (!prints_last)
         say_done(cli, &orders[3], answer);
     if (was_drained && !approval.enabled && cli->format != CLI_JSON) {
-        puts("drained VMs migrate back after you approve their plan (see skein plan list); VMs "
-             "that the drain shut down are not started");
+        puts("drained VMs migrate back after you approve their plan (see skein plan list); a "
+             "VM that the drain has stopped starts only if its fallback was restart");
         JSON_EACH (plan, plans)
             printf("plan %s waits for an approval; try: %s\n", json_string_value(plan),
                    SHELL("skein plan approve %s", json_string_value(plan)));
     }
     fflush(stdout);
-    self_approval_hint(&approval);
+    if (returns)
+        self_approval_hint(&approval);
     int rc = follows ? restore_follow(&approval, &hosts, wait, answer, err) : 0;
     if (prints_last)
         say_done(cli, &orders[3], answer);
@@ -196,7 +198,9 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
         shut_off_print(stdout, shut_off);
         return 0;
     }
-    if (restore && !a->no_return && command != NULL)
+    /* With --no-return, --wait still waits for the host and for the VMs that start again. */
+    bool has_sequel = restore && (!a->no_return || a->wait.given);
+    if (has_sequel && command != NULL)
         return restore_and_return(cli, &a->sign, &a->wait, command, err) < 0 ? cli_failed(err) : 0;
     if (host_order_sign(cli, &a->sign, TAKE_PTR(command), &answer, err) < 0)
         return cli_failed(err);
@@ -263,7 +267,7 @@ CLI_COMMAND(
     "Requires the operator or admin role.\n\n" SELF_APPROVAL_HELP,
     SIGNING_OPTIONS(a.sign),
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
-                 "wait until the VMs are back, at most SECONDS"),
+                 "wait until the hosts and their VMs are back, at most SECONDS"),
     OPTION("--no-return", a.no_return, "leave the drained VMs on their current hosts"),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),

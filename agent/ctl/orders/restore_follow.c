@@ -3,6 +3,7 @@
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/plan/plan_series.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define PLANNED_MS 12000 /* timeout for a return plan; covers the leader's delay after a drain */
@@ -82,12 +83,16 @@ int restore_follow(struct self_approval *approval, const struct drain_hosts *hos
         .gives_up = true};
     _cleanup_(plan_series_done) struct plan_series series = {
         .approval = approval, .side = "to", .needs_success = true};
-    const struct wait_loop loop = {.limit = wait_limit_ms(wait),
-                                   .continuation =
-                                       "the restore continues; try: skein drain --list"};
+    _cleanup_(freep) char *continuation =
+        xasprintf("the restore continues; try: %s", SHELL("skein why host/%s", hosts->names[0]));
+    const struct wait_loop loop = {.limit = wait_limit_ms(wait), .continuation = continuation};
     int rc = plan_series_wait(&series, &watch, loop, err);
-    if (rc == 0)
+    if (rc == 0 && progress_has_code(watch.progress, "done")) {
+        _cleanup_(freep) char *result = progress_describe(watch.progress);
+        fprintf(watch.to, "%s\n", result);
+    } else if (rc == 0) {
         print_exception(watch.progress);
+    }
     json_object_set(answer, "progress", watch.progress);
     return rc;
 }

@@ -89,7 +89,7 @@ static void test_cordon_and_restore(void **unused _unused_)
     expect("restore --key @olga.key hv3", 0,
            "hv3 is up, by olga\n"
            "drained VMs migrate back after you approve their plan (see skein plan list); "
-           "VMs that the drain shut down are not started\n",
+           "a VM that the drain has stopped starts only if its fallback was restart\n",
            "");
     expect_error("cordon --dry-run --lifetime banana hv3", 2, "--lifetime");
     answer_with("GET", "/v1/hosts?fields=name,tags", 200, "{\"hosts\":[{\"name\":\"hv1\"}]}");

@@ -2,6 +2,7 @@
 #include "tests/unit/agent/core/arbiter/arbiter_fixture.h"
 
 #include "agent/core/api/progress.h"
+#include "agent/core/leader/shutdown_proof.h"
 #include "agent/core/progress/drains.h"
 #include "agent/core/state/hosts.h"
 #include "proto/json_read.h"
@@ -435,6 +436,63 @@ static void a_restore_fails_if_its_plan_is_rejected(void **state _unused_)
     expect(&w, RESTORE, "succeeded", "done", "hv1 is in service", NULL);
 }
 
+static void a_restore_without_vms_waits_for_its_host(void **state _unused_)
+{
+    WITH_PROGRESS(36);
+    order(&w, "maintenance", "hv4");
+    w.host_up[3] = false;
+    world_run(&w, MINUTE);
+    order(&w, "restore", "hv4");
+    expect(&w, "kind=restore&name=hv4", "blocked", "host-silent", "hv4 is unreachable", "hv4");
+    w.host_up[3] = true;
+    world_run(&w, 5000);
+    expect(&w, "kind=restore&name=hv4", "succeeded", "done", "hv4 is in service", NULL);
+}
+
+static void another_drain_withdraws_a_waiting_return(void **state _unused_)
+{
+    size_t len;
+    WITH_PROGRESS(37);
+    order(&w, "drain", "hv1");
+    add_approved_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN, departures, 1);
+    run_until(&w, S(SUCCEEDED), MINUTE);
+    order(&w, "restore", "hv1");
+    _cleanup_(freep) char *body =
+        body_of_kind("", WORK_RESTORE, NULL, &(struct test_move){0, 0, "hv3", "hv1"}, 1, &len);
+    Skein__PlanOrigin origin = SKEIN__PLAN_ORIGIN__INIT;
+    origin.host = (char *)"hv1";
+    Skein__Entry *put = test_put(wall(&w), body, len, NULL, NULL);
+    put->plan->origins = xcalloc(1, sizeof *put->plan->origins);
+    put->plan->origins[put->plan->n_origins++] = CODEC_COPY(&origin);
+    assert_int_equal(apply_entry(&w, put), ERR_OK);
+    const struct plan *p = newest(&w);
+    world_run(&w, 5000);
+    assert_int_equal(p->state, S(PENDING_APPROVAL));
+    order(&w, "drain", "hv1");
+    world_run(&w, 5000);
+    assert_int_equal(p->state, S(SUPERSEDED));
+}
+
+/* This world's hosts stop no VM, so the test edits the leader's copy of hv1's report. */
+static void a_cluster_shutdown_does_not_wait_for_crashed_domains(void **state _unused_)
+{
+    WITH_PROGRESS(38);
+    say(&w, "anna", TRUST_APPROVER,
+        json_pack("{s:s, s:i, s:b, s:b}", "type", "cluster-shutdown", "timeout_seconds", 300,
+                  "power_off", false, "force", false));
+    world_run(&w, 5000);
+    const struct voter *leader = &w.voters[w.leader];
+    const struct step step = {.now = {.mono = w.now, .wall = wall(&w)}, .conf = &leader->conf};
+    const struct view_host *hv1 = view_find(leader->view, "hv1");
+    assert_int_equal(hv1->n_vms, 3);
+    for (size_t i = 0; i < hv1->n_vms; i++) {
+        ((Skein__VmDetail *)hv1->vms[i])->state = SKEIN__VM_STATE__VM_CRASHED;
+        _cleanup_json_ json_t *unconfirmed =
+            shutdown_proof_list_unconfirmed_hosts(leader->d, &step, leader->view, leader->st);
+        assert_int_equal(json_object_get(unconfirmed, "hv1") != NULL, i + 1 < hv1->n_vms);
+    }
+}
+
 static void a_wake_up_succeeds_only_when_the_hypervisor_works(void **state _unused_)
 {
     WITH_PROGRESS(31);
@@ -538,6 +596,9 @@ int main(void)
         cmocka_unit_test(a_wrong_query_is_refused),
         cmocka_unit_test(a_restore_succeeds_when_the_vms_are_back_or_held),
         cmocka_unit_test(a_restore_fails_if_its_plan_is_rejected),
+        cmocka_unit_test(a_restore_without_vms_waits_for_its_host),
+        cmocka_unit_test(another_drain_withdraws_a_waiting_return),
+        cmocka_unit_test(a_cluster_shutdown_does_not_wait_for_crashed_domains),
         cmocka_unit_test(a_wake_up_succeeds_only_when_the_hypervisor_works),
         cmocka_unit_test(a_removal_waits_for_the_drain_and_the_revocation),
         cmocka_unit_test(a_preview_warns_of_a_freeze_and_of_the_end_of_maintenance),
