@@ -89,7 +89,8 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
                          err);
 }
 
-static void say_done(const struct cli *cli, const struct verb *verb, bool drain, json_t *answer)
+static void say_done(const struct cli *cli, const struct verb *verb, bool drain, bool follows,
+                     json_t *answer)
 {
     if (cli->format == CLI_JSON) {
         cli_print_json(answer);
@@ -97,8 +98,13 @@ static void say_done(const struct cli *cli, const struct verb *verb, bool drain,
     }
     _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
     const char *plan = text_or(tidy, "plan", "?"), *state = text_or(tidy, "state", "?");
-    printf("%s by %s: plan %s is %s", verb->done, text_or(tidy, "person", "?"), plan, state);
-    printf(plan_has_ended(state) ? "\n" : "; try: %s\n", SHELL("skein plan show -f %s", plan));
+    printf("%s by %s: plan %s", verb->done, text_or(tidy, "person", "?"), plan);
+    if (follows) /* the next lines show the state */
+        putchar('\n');
+    else if (plan_has_ended(state))
+        printf(" is %s\n", state);
+    else
+        printf(" is %s; try: %s\n", state, SHELL("skein plan show -f %s", plan));
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", plan);
     _cleanup_json_ json_t *doc =
         strcmp(state, "PENDING_APPROVAL") == 0 ? fetch_optional(cli, path) : NULL;
@@ -130,7 +136,7 @@ static int vote(struct cli *cli, const struct verb *verb, struct vote_args *args
     if (sign_vote(cli, verb, args, digest, &drain, &answer, err) < 0)
         return cli_failed(err);
     if (!args->wait.given || cli->format != CLI_JSON)
-        say_done(cli, verb, drain, answer);
+        say_done(cli, verb, drain, args->wait.given, answer);
     digest[PLAN_ID_SIZE - 1] = '\0';
     return args->wait.given ? wait_for_plan(cli, digest, &args->wait) : 0;
 }

@@ -56,6 +56,7 @@ static void test_cancel_and_wait(void **unused _unused_)
     _cleanup_(freep) char *line =
         xasprintf("plan cancel %.12s --yes --wait=5 --key @anna.key", digest);
     assert_int_equal(skein(line), 0);
+    assert_says("cancelled by anna: plan x\nplan "); /* the wait prints the state */
 }
 
 static void test_approve_with_passphrase_and_wait(void **unused _unused_)
