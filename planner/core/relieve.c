@@ -209,8 +209,8 @@ static void advise(const struct relief *r, int64_t missing, const char *unit,
             left_out++ == 0)
             first = h->vms[i];
     if (r->n == 0)
-        snprintf(more, sizeof more,
-                 "no VM on %s is both selected by the policy and able to migrate", h->name);
+        snprintf(more, sizeof more, "let the policy select a VM on %s that is able to migrate",
+                 h->name);
     else if (left_out > 0)
         snprintf(more, sizeof more, "let more VMs of %s move: the policy did not select %s%s",
                  h->name, vm_label(&l->m->vms[first]), left_out > 1 ? " and others" : "");

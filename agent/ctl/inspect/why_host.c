@@ -7,6 +7,16 @@
 #define BLOCKED_NAMED 3 /* maximum number of VMs named as blocking a drain */
 #define DAY_MS 86400000
 
+/* A restore would return a half-updated host to service, so the update's remedies go first. */
+static void say_failed_update(struct why *w, const char *name)
+{
+    const json_t *host = json_find_object_by_string(json_at(w->status, "roll.hosts"), "host", name);
+    if (!json_path_is_true(host, "failed") || !json_path_equals(w->status, "roll.state", "stopped"))
+        return;
+    why_add_line(w, "The rolling update has stopped at %s: %s", name, text_of(host, "message"));
+    why_suggest_command(w, "skein roll show");
+}
+
 static void say_order(struct why *w, const char *name, const json_t *order)
 {
     const json_t *plan = json_array_get(json_at(order, "plans"), 0);
@@ -40,6 +50,7 @@ static void say_away(struct why *w, const json_t *order)
     why_add_line(w, "%s has restored %s. Drained VMs that are due to return: %zu, such as %s.",
                  text_of(order, "person"), text_of(order, "host"), json_array_size(away),
                  text_of(first, "vm"));
+    why_add_progress(w, json_at(order, "progress"));
     why_suggest_command(
         w, SHELL("skein why %s",
                  shell_choose_vm_name_or_uuid(text_at(first, "vm"), text_at(first, "uuid"))));
@@ -323,6 +334,7 @@ int why_explain_host(struct why *w, const char *name, struct err *err)
     if (is_offline)
         why_add_line(w, "%s is offline.", name);
     say_next_step(w, name, is_hot && vms > 0);
+    say_failed_update(w, name);
     why_add_findings(w, name);
     if (json_path_equals(order, "state", "up"))
         say_away(w, order);

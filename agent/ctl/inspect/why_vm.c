@@ -86,7 +86,8 @@ static const json_t *action_in(const json_t *plan, const char *uuid)
     return NULL;
 }
 
-/* Prints the open plan that moves the VM, and returns false if there is none. */
+/* Prints the open plan that moves the VM, and returns false if there is none. A plan with another
+ * destination does not answer a question about one host. */
 static bool say_plan(struct why *w, const struct subject *s)
 {
     static const char *const lists[] = {"running", "waiting"};
@@ -97,6 +98,8 @@ static bool say_plan(struct why *w, const struct subject *s)
             _cleanup_json_ json_t *doc = fetch_optional(w->cli, path);
             const json_t *action = action_in(doc, s->uuid);
             if (action == NULL)
+                continue;
+            if (s->destination != NULL && !json_path_equals(action, "to", s->destination))
                 continue;
             /* Only a policy gives each action its own reason. */
             const char *reason = text_of(plan, "reason");
@@ -281,6 +284,16 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
     return 0;
 }
 
+/* Prints the last shutdown by a drain or a policy, unless Skein has started the VM since. */
+static void say_shutdown(struct why *w, const struct subject *s)
+{
+    _cleanup_json_ json_t *stopped = why_find_last_event(w, "vm", s->uuid, "shutdown");
+    _cleanup_json_ json_t *started = why_find_last_event(w, "vm", s->uuid, "start");
+    if (strcmp(text_of(stopped, "at"), text_of(started, "at")) > 0)
+        why_add_line(w, "Skein last shut it down at %.19sZ: %s", text_of(stopped, "at"),
+                     text_of(stopped, "reason"));
+}
+
 int why_explain_vm(struct why *w, const char *uuid, const char *destination, struct err *err)
 {
     _cleanup_json_ json_t *vms = NULL, *holds = NULL;
@@ -300,6 +313,7 @@ int why_explain_vm(struct why *w, const char *uuid, const char *destination, str
         return 0;
     }
     if (strcmp(text_of(vm, "state"), "stopped") == 0) {
+        say_shutdown(w, &s);
         why_add_line(w, "Policies do not move a VM that is shut off.");
         if (number_at(vm, "local_disk_mib") > 0)
             why_add_line(w,

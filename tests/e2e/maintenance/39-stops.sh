@@ -40,6 +40,8 @@ approve() { # the plan of a drain that waits
 ordered() { wait_until 20 skein drain "$@" $(as operator); } # until all voters are known to know of it
 check "an unknown fallback is refused" exits 2 skein drain --fallback kill hv1 $(as operator)
 check "a drain that shuts down what cannot move" ordered --fallback shutdown hv1
+check "gets a plan" wait_until 60 plan_waits drain
+check "skein why VM HOST answers for that host, not for the plan" prints "Not to hv2" skein why gpu1 hv2
 check "is planned and approved" approve
 plan=$(cat "$WORK/plan")
 check "the plan moves first, and shuts down then" eval 'skein plan show "$plan" -o json |
@@ -79,8 +81,9 @@ check "it succeeds, too" wait_until 60 plan_is "$plan" SUCCEEDED
 check "the VM is saved" wait_until 20 vm_is gpu2 stopped hv2
 
 # ---- a rolling update
-check "the drained hosts are restored" skein restore --no-return hv1 hv2 $(as operator)
-check "which starts the VM with the fallback restart" wait_until 60 vm_is gpu1 running hv1
+check "skein why names the shutdown" prints "Skein last shut it down at" skein why gpu1
+check "the drained hosts are restored" prints "the restore is complete" skein restore --no-return --wait=60 hv1 hv2 $(as operator)
+check "which has started the VM with the fallback restart" test "$(guest_host gpu1)" = hv1
 check "but not the one with the fallback shutdown" vm_is gpu3 stopped hv2
 roll() { skein roll start --program patch --settle 1 "$@" $(as admin) hv3; }
 check "a rolling update refuses a host with such a VM" prints "VM gpu4: DEVICE" exits 1 roll
@@ -92,3 +95,7 @@ check "after it had shut the VM down" audited hv3 shutdown.succeeded
 check "with a fallback, it completes without an approval" roll --fallback gpu4=suspend --wait=120
 check "and has saved the VM" vm_is gpu4 stopped hv3
 check "the other VM has migrated" eval '[[ $(vm_state web1) == "running hv"[12] ]]'
+
+echo 'exit 1' >>"$SIM_FOLDER/hooks/roll/patch"
+check "a program that fails stops the update" exits 1 roll --wait=120
+check "skein why then points to the update" prints "try: skein roll show" skein why hv3
