@@ -89,6 +89,14 @@ const struct saturation *leader_get_saturation(const struct leader *d)
     return &d->planning->saturation;
 }
 
+/* The marks tell the voters by which version's rules they apply the leader's entries. */
+static void update_entry_marks(struct leader *d, const struct view *view)
+{
+    d->term->uses_claims = view_voters_speak(view, d->conf, VIEW_SPEAKS_CLAIMS);
+    d->term->uses_reserves = view_voters_speak(view, d->conf, VIEW_SPEAKS_RESERVES);
+    d->term->records_stopped_vms = view_voters_speak(view, d->conf, VIEW_SPEAKS_STOPPED_VMS);
+}
+
 void leader_role(struct leader *d, struct step *s, struct view *view, uint64_t term,
                  const char *leader)
 {
@@ -108,6 +116,8 @@ void leader_role(struct leader *d, struct step *s, struct view *view, uint64_t t
     snprintf(d->term->leader, sizeof d->term->leader, "%s", leader);
     d->term->n_proposals = 0;
     forget_term(d);
+    if (leads) /* a host's report can arrive before the first tick */
+        update_entry_marks(d, view);
     needs_evaluators_reset(d->needs, s);
     d->term->explain_at = 0;
     d->yield_at = 0;
@@ -266,9 +276,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
         leader_explain(d, s, view, state);
         return;
     }
-    d->term->uses_claims = view_voters_speak(view, d->conf, VIEW_SPEAKS_CLAIMS);
-    d->term->uses_reserves = view_voters_speak(view, d->conf, VIEW_SPEAKS_RESERVES);
-    d->term->records_stopped_vms = view_voters_speak(view, d->conf, VIEW_SPEAKS_STOPPED_VMS);
+    update_entry_marks(d, view);
     term_forget_old_proposals(d->term, s);
     jobs_expire(&d->term->jobs, s, view, state);
     agree_on_roots(d, s, view, state);

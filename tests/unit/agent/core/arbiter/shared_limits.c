@@ -240,8 +240,18 @@ static void routine_work_never_blocks_urgent_work(void **state _unused_)
     }
 }
 
+/* A host's report can arrive between an election and the leader's first tick. */
+static void a_new_leader_marks_its_first_entry(void **state _unused_)
+{
+    WITH_CLUSTER(1);
+    elect(&w, w.leader);
+    const struct term *term = leader_get_term(w.voters[w.leader].d);
+    assert_true(term->uses_claims && term->uses_reserves && term->records_stopped_vms);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(routine_work_never_blocks_urgent_work)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(routine_work_never_blocks_urgent_work),
+                                       cmocka_unit_test(a_new_leader_marks_its_first_entry)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
