@@ -288,6 +288,11 @@ const Skein__Vote *state_order_for(const struct state *st, const struct plan *p,
     /* The leader asks for every waiting plan in every tick, and reading the orders is costly. */
     if (p->body->policy[0] == '\0' && !site_drain_is_wave(p->body))
         return NULL;
+    /* If an approval rule requires users, every order that covers the plan is added in vain. */
+    if (p->n_votes >= GATE_VOTES_MAX / 2) {
+        err_set(err, ERR_LIMIT, "plan %s keeps its remaining approvals for users", p->body->id);
+        return NULL;
+    }
     for (size_t i = 0; i < st->n_orders; i++) {
         if (check_use(st, p, st->orders[i], wall, &why) == 0 &&
             automation_check_signer(st, st->orders[i], wall, &why) == 0)

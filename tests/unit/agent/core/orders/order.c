@@ -1,4 +1,5 @@
 /* Standing orders: what they cover, what they do not, who may give them, and what they cost. */
+#include "agent/core/state/state_priv.h"
 #include "tests/lib/test.h"
 
 #include "agent/core/permits/budget.h"
@@ -216,6 +217,20 @@ static void test_an_order_approves(void **state)
     state_free(f.st);
 }
 
+static void test_orders_leave_room_for_users(void **state _unused_)
+{
+    struct fixture f = {.st = state_new(&conf), .now = NOW};
+    assert_ok(said(&f, TRUST_ADMIN, order_json("{}")), &f.err);
+    struct plan *p = put(&f, 1, moves, 1);
+    for (const Skein__Vote *order; (order = state_order_for(f.st, p, NOW, &f.err)) != NULL;) {
+        Skein__Vote *other = CODEC_COPY(order); /* as if it had not sufficed */
+        replace_copy(&other->key, TEST_POLICY_DIGEST);
+        state_add_vote(p, other);
+    }
+    assert_int_equal(p->n_votes, 8);
+    state_free(f.st);
+}
+
 static void test_the_hour_follows_the_simulator(void **state)
 {
     (void)state;
@@ -314,6 +329,7 @@ int main(void)
         cmocka_unit_test(test_does_not_cover),
         cmocka_unit_test(test_an_order_approves),
         cmocka_unit_test(test_an_order_expires),
+        cmocka_unit_test(test_orders_leave_room_for_users),
         cmocka_unit_test(test_the_hour_follows_the_simulator),
         cmocka_unit_test(test_budget),
     };
