@@ -155,6 +155,14 @@ static void check_heat(struct sim *s, const struct plan *p, const struct plan_mo
                 (long long)room->celsius / 1000);
 }
 
+/* A forced shutdown ends without a host that is away (docs/how-to/shut-down-cluster.md). Check T16
+ * requires that it is then not reported as a success. */
+static bool is_left_out_by_force(const struct sim *s, int host)
+{
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(s->witness);
+    return power != NULL && power->force && !all_is_well(s, host);
+}
+
 static void check_cluster_stage(struct sim *s, const char *stage)
 {
     for (int vm = 0; vm < s->n_vms; vm++) {
@@ -163,8 +171,8 @@ static void check_cluster_stage(struct sim *s, const char *stage)
         if (text_is(stage, "cluster.shutdown")) {
             v->is_parked |= host >= 0;
         } else if (text_is(stage, "cluster.down")) {
-            all_require(s, T_CLUSTER, host < 0, "the cluster is down, but %s runs on hv%d",
-                        s->vm_names[vm], host + 1);
+            all_require(s, T_CLUSTER, host < 0 || is_left_out_by_force(s, host),
+                        "the cluster is down, but %s runs on hv%d", s->vm_names[vm], host + 1);
         } else if (text_is(stage, "cluster.started")) {
             v->is_parked = false; /* check T8 takes over */
         }
