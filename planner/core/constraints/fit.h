@@ -74,7 +74,7 @@ int64_t fit_pool_usable_mib(const struct model_storage *pool);
 enum fit_code fit_refuse_copy_space(const char *vm, const char *host, int64_t needed_mib,
                                     int64_t usable_mib, struct fit_refusal *ret);
 
-/* "CODE: message (possible if: relax)"; to be freed. */
+/* "CODE: message; possible if you RELAX"; to be freed. */
 char *fit_sentence(const char *code, const struct fit_refusal *why);
 
 /* The reason code of one of a VM's blockers (model/blocker.h). */
