@@ -221,6 +221,15 @@ static void host_reboots_under_new_leader(struct sim *s)
     EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));
 }
 
+static void dead_host_enters_maintenance(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], 10 * MINUTE);
+    EXPECT_WITHIN(s, 90000, has_finding(s, "SKEIN_HOST_SILENT"));
+    send_for_hosts(s, "maintenance", HV4);
+    EXPECT_WITHIN(s, 30000, !has_finding(s, "SKEIN_HOST_SILENT"));
+    EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));
+}
+
 static void host_reboots_without_hypervisor(struct sim *s)
 {
     ha_power_off(s, &s->hosts[HV4], MINUTE);
@@ -657,6 +666,7 @@ static const struct all_scenario scenarios[] = {
      .play = urgent_work_beside_full_queues},
     {"down-vm-leaves-removed-host", 4, "", "4", .play = down_vm_leaves_removed_host},
     {"host-reboots-under-new-leader", 4, "", "4", .play = host_reboots_under_new_leader},
+    {"dead-host-enters-maintenance", 4, "", "4", .play = dead_host_enters_maintenance},
     {"host-reboots-without-hypervisor", 4, "", "4", .play = host_reboots_without_hypervisor},
     {"window-delays-one-drain", 5, "", "4455", .play = window_delays_one_drain,
      .arrange = close_window_of_first_vm},

@@ -120,8 +120,7 @@ static void advise_after_proof(const struct ha *ha, json_t *finding, const char 
                      host, host, SHELL("skein host maintenance %s", host)));
 }
 
-/* The usual remedy says to start the VMs, which is impossible without their host. */
-static void advise_for_down_vms(const struct ha *ha, json_t *finding, const char *host)
+void dead_host_advise_for_down_vms(const struct ha *ha, json_t *finding, const char *host)
 {
     _cleanup_(freep) char *steps = list_steps(ha, host, false);
     if (finding == NULL || steps == NULL)
@@ -141,6 +140,6 @@ void dead_host_add_remedies(const struct ha *ha, json_t *health)
         advise_after_proof(ha, finding, host);
         extend_remedy(ha, finding, true);
         extend_remedy(ha, json_object_get(lost, host), false);
-        advise_for_down_vms(ha, json_object_get(down, host), host);
+        dead_host_advise_for_down_vms(ha, json_object_get(down, host), host);
     }
 }

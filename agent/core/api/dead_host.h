@@ -9,5 +9,8 @@
 /* Extends the remedies of the findings about each unreachable host by the steps for its VMs. Each
  * of these findings can be the only one in a notification, so each gets the steps that it lacks. */
 void dead_host_add_remedies(const struct ha *ha, json_t *health);
+/* Replaces the remedy of SKEIN_VMS_DOWN, which says to start the VMs. That is impossible without
+ * their host. The finding may be NULL. */
+void dead_host_advise_for_down_vms(const struct ha *ha, json_t *finding, const char *host);
 
 #endif

@@ -45,6 +45,15 @@ static const char *vms_word(size_t n)
     return n == 1 ? "VM" : "VMs";
 }
 
+static bool has_finding(const json_t *health, enum check check, const char *host)
+{
+    JSON_EACH (finding, health)
+        if (json_path_equals(finding, "code", health_check(check)->code) &&
+            json_path_equals(finding, "about", host))
+            return true;
+    return false;
+}
+
 /* ---- hosts ---- */
 
 /* Adds the VMs that were running on an unreachable host to the finding about that host. */
@@ -104,10 +113,8 @@ static void check_returned_host(const struct api_context *c, const Skein__HostRe
         return;
     if (ha_is_lost(h) ? ha_is_proven_lost(h) : !seems_rebooted(c, seen))
         return;
-    JSON_EACH (finding, health)
-        if (json_path_equals(finding, "code", health_check(CHECK_HOST_SILENT)->code) &&
-            json_path_equals(finding, "about", host))
-            return;
+    if (has_finding(health, CHECK_HOST_SILENT, host))
+        return;
     api_add_finding(health, CHECK_HOST_SILENT, host,
                     json_sprintf("%s: reachable again, but has not reported its VMs yet", host));
 }
@@ -177,6 +184,36 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
         buf_addf(&text, "; %s", waits.msg);
     api_add_finding(health, CHECK_VMS_DOWN, vms[0]->host, api_text(text.data));
     health_set_extent(health, n);
+}
+
+/* Maintenance mode excuses the silence of a host, but not that of the VMs that it was running. */
+static void check_vms_in_maintenance(const struct api_context *c, const char *host, json_t *health)
+{
+    const struct view_host *seen = view_find(c->view, host);
+    if (admin_host_state(state_admin(c->state), host) != SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        return;
+    if (seen == NULL || !remembered_host(seen, c->step->conf) ||
+        has_finding(health, CHECK_VMS_DOWN, host))
+        return;
+    _cleanup_(names_done) struct names names = {0};
+    Skein__VmRecord *const *vms = NULL;
+    size_t n_vms = ha_vms_of(state_ha(c->state), host, &vms);
+    for (size_t i = 0; i < n_vms; i++) {
+        /* check_loss() reports a protected VM, and a manager is responsible for its own VMs. */
+        if (vms[i]->protect || text_is(vms[i]->obstacle, HA_OBSTACLE_MANAGED))
+            continue;
+        if (vms[i]->state == HA_RECORD(RUNNING) && text_is(vms[i]->host, host))
+            names_add(&names, vms[i]);
+    }
+    if (names.n == 0)
+        return;
+    json_t *message = json_sprintf("%zu %s that ran on %s may be down, because the host is in "
+                                   "maintenance and unreachable: %s",
+                                   names.n, vms_word(names.n), host, names_text(&names));
+    json_t *finding = health_finding(CHECK_VMS_DOWN, host, message);
+    dead_host_advise_for_down_vms(state_ha(c->state), finding, host);
+    json_array_append_new(health, finding);
+    health_set_extent(health, names.n);
 }
 
 /* Reports one host's panicked and I/O-paused VMs, except those that are awaiting a restart. */
@@ -367,8 +404,10 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
     }
     check_by_host(c, ha_down_vms, check_down_on_host, health);
     dead_host_add_remedies(ha, health);
-    for (size_t i = 0; i < n_hosts; i++)
+    for (size_t i = 0; i < n_hosts; i++) {
+        check_vms_in_maintenance(c, hosts[i]->host, health);
         check_returned_host(c, hosts[i], health);
+    }
     name_vms_of_silent_hosts(ha, health);
     check_by_host(c, ha_list_faulty_vms, check_faults_on_host, health);
     const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);

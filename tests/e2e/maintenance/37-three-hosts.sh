@@ -82,7 +82,10 @@ check "without high availability" terminal 'skein ha disable'
 check "it says to wait, or to define the VM elsewhere" wait_until 10 prints "for 1 VM without high availability, wait for hv2, or" remedy
 check "the host enters maintenance" terminal 'skein host maintenance --force --yes hv2'
 check "and raises no alarm as a voter" wait_until 10 status_has 'all(.health[]; .code | IN("SKEIN_VOTER_DOWN", "SKEIN_HOST_SILENT") | not)'
-check "nor counts as offline" status_has '.hosts == {up: 2, maintenance: 1}'
+check "but its VMs stay reported" status_has 'any(.health[]; .code == "SKEIN_VMS_DOWN" and (.remedy | contains("acknowledge --host hv2")))'
+check "until they are acknowledged" terminal 'skein ha acknowledge --host hv2'
+check "which ends that alarm" wait_until 10 status_has 'all(.health[]; .code != "SKEIN_VMS_DOWN")'
+check "the host does not count as offline" status_has '.hosts == {up: 2, maintenance: 1}'
 check "the status states the risk" prints "no further host may fail: the quorum needs all of hv1, hv3" skein status
 
 # ---- a hot destination ----
