@@ -9,6 +9,7 @@
 #include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/plan/work.h"
 #include "agent/core/state/state.h"
 #include "agent/core/state/stopped_vms.h"
 #include "agent/core/state/timeline.h"
@@ -58,7 +59,9 @@ struct moved {
     const struct plan_move *move; /* the newest ... */
     msec ended;                   /* ... and its end: wall, of hosts */
     uint64_t last_ms;
-    uint64_t human_ms; /* the same if a user requested the newest move by name, or else 0 */
+    uint64_t human_ms;    /* ... that a person asked for by name; 0: none */
+    const char *human_to; /* the destination of that manual migration */
+    bool resumes_hold;    /* the newest move is a manual migration, or the return after a drain */
     unsigned within_day;
 };
 
@@ -72,6 +75,7 @@ DEFINE_TEXT_ORDER(by_uuid, struct moved, .uuid)
 static void history_add(struct history *h, const struct plan *plan, const struct moment *now)
 {
     bool human = strcmp(plan->body->class, "user") == 0 && !spread_request_caused(plan);
+    bool resumes_hold = human || work_kind_of(plan->body) == WORK_RESTORE;
     for (size_t i = 0; i < plan->body->n_moves; i++) {
         const Skein__ActionReport *report = plan->items[i].report;
         if (report == NULL || report->state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED ||
@@ -85,6 +89,8 @@ static void history_add(struct history *h, const struct plan *plan, const struct
                                           .ended = (msec)report->ended_at_ms,
                                           .last_ms = ended,
                                           .human_ms = human ? ended : 0,
+                                          .human_to = plan->items[i].move->to,
+                                          .resumes_hold = resumes_hold,
                                           .within_day = recent};
     }
 }
@@ -106,9 +112,13 @@ static void history_make(struct history *h, const struct state *state, const str
         if (h->items[i].ended > at->ended) {
             at->move = h->items[i].move;
             at->ended = h->items[i].ended;
-            at->human_ms = h->items[i].human_ms;
+            at->resumes_hold = h->items[i].resumes_hold;
         }
         at->last_ms = MAX(at->last_ms, h->items[i].last_ms);
+        if (h->items[i].human_ms > at->human_ms) {
+            at->human_ms = h->items[i].human_ms;
+            at->human_to = h->items[i].human_to;
+        }
         at->within_day += h->items[i].within_day;
     }
     h->n = kept + 1;
@@ -121,7 +131,8 @@ static const struct moved *history_find(const struct history *h, const char *uui
 }
 
 /* Sets "hold_until" from the VM's metadata, a user's hold or a recent manual migration, whichever
- * ends last. A manual migration counts only until the VM leaves the host that the user chose.
+ * ends last. A manual migration counts only while the VM is on the host that the user chose,
+ * and only a restore brings it back there with its hold.
  * `released` is the time at which a user last released the VM's holds, or 0. */
 static void put_hold(struct model_vm *o, const char *host, uint64_t released,
                      const Skein__VmDetail *vm, const struct moved *moved,
@@ -134,7 +145,8 @@ static void put_hold(struct model_vm *o, const char *host, uint64_t released,
     uint64_t own = reported.metadata_ms, until = MAX(own, reported.moved_ms);
     if (hold != NULL)
         until = MAX(until, in_world(now, hold->until_ms));
-    if (moved != NULL && moved->human_ms > released && strcmp(moved->move->to, host) == 0)
+    bool may_hold = moved != NULL && moved->resumes_hold && moved->human_ms > released;
+    if (may_hold && strcmp(moved->human_to, host) == 0)
         until = MAX(until, moved->human_ms + SNAPSHOT_HUMAN_MS);
     o->hold_until = reported_time(MIN(until, (uint64_t)TIME_MAX));
     uint64_t world = (uint64_t)moment_world(now);
