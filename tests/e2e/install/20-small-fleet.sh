@@ -112,10 +112,10 @@ check "hv2 returns" machines power hv2 on
 check "the health is OK after the repair" wait_until 60 is_healthy
 check "db does not run on hv2" fails runs hv2 db
 
+check "the rule is removed" skein rule remove stay
 check "one command adds a host" skein setup --yes hv4
 check "and one gives it a share of the VMs" skein vm spread --yes --wait
 check "a VM runs on hv4" eval '[ -n "$(on hv4 virsh list --name)" ]'
-check "the rule is removed" skein rule remove stay
 on hv3 sha256sum $IMAGES/template.qcow2 >"$WORK/template.sum"
 check "one command retires hv3" skein host remove --yes hv3
 check "no VM stayed behind" eval '[ -z "$(on hv3 virsh list --all --name)" ]'
