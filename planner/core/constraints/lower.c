@@ -70,8 +70,11 @@ static bool same_storage(const struct model *m, const struct model_vm *a, const 
     for (int i = 0; i < a->n_files; i++)
         if (a->files[i].directory != b->files[i].directory || a->files[i].pool != b->files[i].pool)
             return false;
-    return m->hosts[a->host].site == m->hosts[b->host].site && a->storage.n == b->storage.n &&
-           memcmp(a->storage.items, b->storage.items,
+    if (m->hosts[a->host].site != m->hosts[b->host].site || a->storage.n != b->storage.n)
+        return false;
+    if (a->storage.n == 0) /* the lists may then be NULL */
+        return true;
+    return memcmp(a->storage.items, b->storage.items,
                   (size_t)a->storage.n * sizeof *a->storage.items) == 0;
 }
 
