@@ -168,8 +168,9 @@ void progress_watch_warn(struct progress_watch *w)
 
 /* Returns how long a wait tolerates the obstacle, or 0 for as long as it takes. Scripts rely on
  * getting an exit status from work that cannot finish, also without a limit. */
-static msec get_tolerance(const json_t *progress, msec limit)
+static msec get_tolerance(const struct progress_watch *w, msec limit)
 {
+    const json_t *progress = w->progress;
     /* Users resolve what holds up a plan, such as an approval, while the command waits. */
     if (text_at(progress, "plan") != NULL)
         return 0;
@@ -179,6 +180,9 @@ static msec get_tolerance(const json_t *progress, msec limit)
         return REFUSED_MS;
     if (progress_has_code(progress, "planning"))
         return PLANNING_MS;
+    /* A restore often follows a power-on, and a server can take many minutes to boot. */
+    if (strcmp(w->kind, "restore") == 0 && progress_has_code(progress, "host-silent"))
+        return MAX(limit, (msec)BLOCKED_MS);
     return progress_has_state(progress, "blocked") ? BLOCKED_MS : 0;
 }
 
@@ -200,7 +204,7 @@ int progress_watch_judge(const struct progress_watch *w, const struct wait_loop 
         return wait_failed(err, get_failure_code(w->progress), "%s", text);
     if (w->is_enough != NULL && w->is_enough(w->progress))
         return WAIT_DONE;
-    msec tolerance = w->gives_up ? get_tolerance(w->progress, loop->limit) : 0;
+    msec tolerance = w->gives_up ? get_tolerance(w, loop->limit) : 0;
     if (tolerance > 0 && loop->elapsed - w->code_since >= tolerance)
         return wait_failed(err, ERR_CONFLICT, "%.700s. The %s continues; %s",
                            text_of(w->progress, "message"), w->kind,

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/common/wait_loop.h"
 
 #define CONTINUATION "the drain continues"
@@ -202,6 +203,25 @@ static void ctrl_c_says_that_the_work_continues(void **unused _unused_)
     assert_string_equal(printed, "");
 }
 
+static int judge_silent_host(const char *kind, msec limit, msec elapsed)
+{
+    struct err err;
+    _cleanup_(progress_watch_done) struct progress_watch watch = {
+        .kind = kind,
+        .gives_up = true,
+        .progress = json_pack("{s:s, s:s, s:s}", "state", "blocked", "code", "host-silent",
+                              "message", "hv1 is unreachable")};
+    const struct wait_loop loop = {.limit = limit, .elapsed = elapsed};
+    return progress_watch_judge(&watch, &loop, &err);
+}
+
+static void a_restore_waits_for_a_slow_boot_until_its_limit(void **state _unused_)
+{
+    assert_int_equal(judge_silent_host("restore", 1200000, 900000), WAIT_PENDING);
+    assert_int_equal(judge_silent_host("restore", 0, 45000), WAIT_FAILED);
+    assert_int_equal(judge_silent_host("drain", 1200000, 45000), WAIT_FAILED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +235,7 @@ int main(void)
         cmocka_unit_test(refusals_and_failures_are_not_repeated),
         cmocka_unit_test(only_the_given_errors_are_repeated),
         cmocka_unit_test(ctrl_c_says_that_the_work_continues),
+        cmocka_unit_test(a_restore_waits_for_a_slow_boot_until_its_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
