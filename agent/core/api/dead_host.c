@@ -107,7 +107,7 @@ static void extend_remedy(const struct ha *ha, json_t *finding, bool with_confir
                             json_sprintf("%s; %s", text_of(finding, "remedy"), steps));
 }
 
-/* After a confirmation or fencing, nobody needs to check whether the host is running. */
+/* After a confirmation or fencing, the host is known to be off. */
 static void advise_after_proof(const struct ha *ha, json_t *finding, const char *host)
 {
     const Skein__HostRecord *record = ha_host(ha, host);

@@ -311,7 +311,7 @@ static bool is_selected_but_unprotected(const Skein__VmRecord *vm)
            !text_is(vm->obstacle, HA_OBSTACLE_MANAGED);
 }
 
-/* Nobody expects protection for a VM that has been on a local disk from the start. */
+/* A VM that has been on a local disk from the start is not expected to be protected. */
 static bool is_local_by_design(const struct api_context *c, const Skein__VmRecord *vm)
 {
     if (!text_is(vm->obstacle, HA_OBSTACLE_LOCAL_DISK) || vm->lost_protection)

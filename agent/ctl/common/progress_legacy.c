@@ -235,7 +235,7 @@ static int fetch_restore(const struct progress_watch *w, msec unchanged, json_t 
 
 /* ---- maintenance and removals ---- */
 
-/* Returns true if a watched host votes, and the cluster has at most so many voters. */
+/* Returns true if a watched host votes, and the cluster has at most voters_max voters. */
 static bool has_vote(const struct progress_watch *w, const json_t *status, size_t voters_max)
 {
     const json_t *voters = json_at(status, "voters");
