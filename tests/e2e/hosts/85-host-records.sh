@@ -51,7 +51,7 @@ sim agent kill hv1 hv3 hv5
 sim agent start hv1 hv3 hv5
 check "a restart of all voters changes nothing" wait_until 60 phases "unknown standby standby"
 check "the failed host is reported" wait_until 60 prints "hv2: unreachable" eval 'skein status || true'
-check "and its drain does not succeed" prints "1 VM left" exits 1 skein drain --yes --wait=3 hv2 $(as admin)
+check "and its drain does not succeed" prints "web on hv2: SOURCE_STATE" exits 1 skein drain --yes --wait=3 hv2 $(as admin)
 check "it becomes a site" skein config set --yes sites.old.hosts hv2 $(as admin)
 check "beside another one" skein config set --yes sites.new.hosts hv1,hv3,hv5 $(as admin)
 check "with a link" skein config set --yes links.old.new.mbps 1000 $(as admin)
