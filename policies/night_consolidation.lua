@@ -43,7 +43,8 @@ local P = policy {
         last_start = { type = "duration", default = "90m", min = "0s", max = "6h",
                        doc = "nothing is packed this close to the window's end" },
         wake_all = { type = "boolean", default = false,
-                     doc = "wake all hosts and spread the VMs before the window ends or the day's load comes" },
+                     doc = "wake all hosts and spread the VMs before the window ends or the day's load comes; " ..
+                           "local disks stay unless storage.local is always" },
         wake_before = { type = "duration", default = "45m", min = "0s", max = "6h",
                         doc = "hosts wake this long before the load that needs them, and with wake_all before the window's end" },
         look_ahead = { type = "duration", default = "2h", min = "0s", max = "12h",

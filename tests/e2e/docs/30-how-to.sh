@@ -78,7 +78,7 @@ check "an outdated version of the policy is active" terminal \
     "{ cat '$REPO/policies/thermal_relief.lua' && echo '-- outdated'; } >old.lua && skein policy promote old.lua"
 follow upgrade listed policy '^thermal_relief .* auto '
 follow rolling-updates listed order maintenance_drain
-follow notifications listed order alert_relief
+follow alertmanager listed order alert_relief
 follow monitoring in_roster prometheus
 follow approval-rules fails in_roster databases
 follow logs test -s "$SIM_FOLDER/hv1.audit"
