@@ -23,7 +23,7 @@
  *   all_rest.c       invariant R: the printed remedies lead to rest and to health OK
  *   all_report.c     violations, coverage, and the overlaps of features
  *   all_run.c        one seed
- *   all_scenarios.c  written regression tests in the same world, under the same invariants
+ *   all_scenarios.c  written regression tests under the same invariants, with all_scenarios_*.c
  *   all_restrictions.c  scenarios for what holds, rules, cordons, pauses and freezes stop
  *
  * The safety invariants of ha_checks.c apply as well. */
@@ -186,6 +186,7 @@ struct all_host {
     msec closed_since;          /* 0: it accepts VMs */
     char updated[ROLL_ID_SIZE]; /* the rolling update whose program it last ran */
     msec update_ends_at;
+    size_t most_applied; /* the newest log entry that any of its agents has applied */
     msec relief_ms, voter_ms, listing_ms, finding_ms;
 };
 
@@ -232,7 +233,8 @@ struct all_sim {
     int n_burst_commands, n_alerts;
     msec burst_sent_at;
     uint64_t term;
-    int sleeping_voter; /* it has been in standby since the last quorum; -1: none */
+    int sleeping_voter;     /* it has been in standby since the last quorum; -1: none */
+    size_t wake_allowed_by; /* the log entry that has last lifted a ban on waking that voter */
     msec quorum_ms;
     msec leaderless_at, listed_at, frozen_since, ha_frozen_since, cancel_ms, wake_ms;
 
@@ -336,6 +338,7 @@ void all_run_roll_task(struct sim *s, struct sim_host *h, const struct effect *e
 
 bool all_is_spare_voter(const struct sim *s, int host);
 void all_let_reserve_sleep(struct sim *s); /* before the agents start */
+bool all_is_voter_wake_forbidden(const struct sim *s);
 void all_check_quorum(struct sim *s);
 
 /* ---- all_faults.c ---- */

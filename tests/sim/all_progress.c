@@ -1,6 +1,7 @@
 /* all_progress.c - invariant P: approved, feasible work starts within a minute, unless a user's
  * restriction or work of at least equal priority holds something that it needs.
  * all_excuses.c decides what is feasible, and what may delay it. */
+#include "agent/core/state/disk_moves.h"
 #include "tests/sim/all.h"
 
 #define HOURLY_MOVES 10 /* the lowest default of limits.moves_per_hour */
@@ -177,6 +178,8 @@ static bool is_restart_due(const struct sim *s, int vm)
         return false;
     /* Check T13 judges the protection, and H9 and H10 judge the limits of restarts. */
     if (ha_check_restart(ha, record, &err) < 0)
+        return false;
+    if (disk_move_check_restart(s->witness, record, &err) < 0) /* see all_scenarios_disks.c */
         return false;
     int host = sim_host_index(s, record->host);
     if (all_gates_close_host(s, work.class, vm, host) || all_is_held_up(s, &work))

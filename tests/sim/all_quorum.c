@@ -30,6 +30,9 @@ static bool has_survivor(const struct sim *s, int sleeper)
     for (int i = 0; i < s->n_hosts; i++) {
         if (i == sleeper || !all_is_voter(s, i) || s->hosts[i].asleep || has_fault(s, i))
             continue;
+        /* A survivor obeys the orders that it knows, even if the leader has just lifted them. */
+        if (s->all->hosts[i].most_applied < s->all->wake_allowed_by)
+            continue;
         if (!network_is_cut(s->net, s->now, i, sleeper) &&
             !network_is_cut(s->net, s->now, sleeper, i))
             return true;
@@ -37,8 +40,11 @@ static bool has_survivor(const struct sim *s, int sleeper)
     return false;
 }
 
-static bool is_wake_forbidden(const struct sim *s, int sleeper)
+bool all_is_voter_wake_forbidden(const struct sim *s)
 {
+    int sleeper = s->all->sleeping_voter;
+    if (sleeper < 0)
+        return false;
     const struct step step = {.now = {.wall = all_wall(s)}, .conf = &s->hosts[sleeper].conf};
     return voter_wake_check_allowed(&step, s->witness, s->hosts[sleeper].name, &(struct err){0}) <
            0;
@@ -57,7 +63,7 @@ void all_check_quorum(struct sim *s)
     int sleeper = all->sleeping_voter;
     bool is_due = !has_quorum && sleeper >= 0 && !has_fault(s, sleeper) &&
                   s->days->hosts[sleeper].bmc == DAYS_BMC_WORKS && has_survivor(s, sleeper) &&
-                  !is_wake_forbidden(s, sleeper);
+                  !all_is_voter_wake_forbidden(s);
     msec limit = s->days->wake_ms + MARGIN_MS;
     all->judged[P_QUORUM] |= is_due;
     if (all_watch(&all->quorum_ms, is_due, ALL_STEP_MS, limit))

@@ -1,127 +1,7 @@
-/* all_scenarios.c - regression tests in the world of all.h.
- *
- * Every change of the code deals the random seeds again, so a fault that a seed has found gets a
- * scenario here. A scenario states what it expects. All invariants apply as well, and it ends like
- * a seed, with the way to rest. Hosts with odd numbers are in room 1, and hv1 to hv3 vote. All
- * policies are automatic, and the users approve every other plan. */
+/* all_scenarios.c - the list of all scenarios, and those whose subject has no file of its own.
+ * See all_script.h. */
 #include "agent/core/fleet/view.h"
-#include "tests/sim/all.h"
-
-#define MINUTE ALL_MINUTE_MS
-#define COOLING_LOSS 2500 /* millicelsius per minute */
-#define AGENT_RESTART_MS 4000
-
-enum { HV1, HV2, HV3, HV4, HV5, HV6, HV7, HV8, HV9 };
-
-/* ---- helpers ---- */
-
-static void step(struct sim *s)
-{
-    all_continue_burst(s);
-    all_approve_plans(s, 100);
-    all_wait(s);
-}
-
-static void run_for(struct sim *s, msec duration)
-{
-    for (msec until = s->now + duration; s->now < until && !s->failed;)
-        step(s);
-}
-
-#define EXPECT(s, condition)                                                                       \
-    do {                                                                                           \
-        if (!(condition))                                                                          \
-            sim_fail((s), "%s expects: %s", __func__, #condition);                                 \
-    } while (0)
-
-/* Runs the cluster until the condition holds. */
-#define EXPECT_WITHIN(s, limit, condition)                                                         \
-    do {                                                                                           \
-        for (msec until_ = (s)->now + (limit); !(condition) && (s)->now < until_;)                 \
-            step(s);                                                                               \
-        EXPECT(s, condition);                                                                      \
-    } while (0)
-
-static void send_for_hosts(struct sim *s, const char *type, int host)
-{
-    EXPECT(s, all_send(s, json_pack("{s:s, s:[s]}", "type", type, "hosts", s->hosts[host].name)));
-}
-
-static void send_for_host(struct sim *s, const char *type, int host)
-{
-    EXPECT(s, all_send(s, json_pack("{s:s, s:s}", "type", type, "host", s->hosts[host].name)));
-}
-
-static void request_migration(struct sim *s, int vm, int to)
-{
-    EXPECT(s, all_send_as(s, "cora",
-                          json_pack("{s:s, s:s, s:s}", "type", "migrate", "uuid", s->uuids[vm],
-                                    "to", s->hosts[to].name)));
-}
-
-static void request_offline_migration(struct sim *s, int vm, int to)
-{
-    EXPECT(s, all_send_as(s, "cora",
-                          json_pack("{s:s, s:s, s:s, s:{s:s}}", "type", "migrate", "uuid",
-                                    s->uuids[vm], "to", s->hosts[to].name, "parameters", "mode",
-                                    "offline")));
-}
-
-static bool has_finding(struct sim *s, const char *code)
-{
-    _cleanup_json_ json_t *status = days_get_status(s);
-    return json_find_object_by_string(json_at(status, "health"), "code", code) != NULL;
-}
-
-static bool has_open_plan(const struct sim *s)
-{
-    FOR_EACH_PLAN (p, s->witness)
-        if (all_plan_is_open(p))
-            return true;
-    return false;
-}
-
-static int count_arrivals(const struct sim *s, int host)
-{
-    int n = 0;
-    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)
-        n += m->active && m->to == host;
-    return n;
-}
-
-static bool is_in_action(const struct sim *s, enum plan_action_type type, int *ret_actor)
-{
-    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
-        if (at.item->move->type != type || plan_item_state(at.item) != ALL_ACTION(RUNNING))
-            continue;
-        *ret_actor = sim_host_index(s, at.item->report->reporter);
-        return true;
-    }
-    return false;
-}
-
-static void restart_all_agents(struct sim *s)
-{
-    for (int i = 0; i < s->n_hosts; i++)
-        agent_crash(s, &s->hosts[i], AGENT_RESTART_MS);
-}
-
-static void put_into_standby(struct sim *s, int host)
-{
-    send_for_host(s, "standby", host);
-    EXPECT_WITHIN(s, 2 * MINUTE, s->hosts[host].asleep && !has_open_plan(s));
-}
-
-static void shut_cluster_down(struct sim *s)
-{
-    EXPECT(s,
-           all_send(s, json_pack("{s:s, s:i}", "type", "cluster-shutdown", "timeout_seconds", 60)));
-}
-
-static void slow_migrations(struct sim *s)
-{
-    s->all->longest_migration = 40000;
-}
+#include "tests/sim/all_script.h"
 
 /* ---- hosts that are off, and full queues ---- */
 
@@ -549,113 +429,7 @@ static void commands_while_voter_is_down(struct sim *s)
                                     "SKEIN_HOST_SILENT", "about", "hv1", "seconds", 60)));
 }
 
-/* ---- a sleeping voter ---- */
-
-static int find_leader_beside_sleeper(struct sim *s)
-{
-    EXPECT_WITHIN(s, 2 * MINUTE, s->hosts[ALL_SPARE_VOTER].asleep && all_has_stable_leader(s));
-    run_for(s, MINUTE);
-    EXPECT(s, !has_finding(s, "SKEIN_NO_FAULT_TOLERANCE") && !has_finding(s, "SKEIN_VOTER_DOWN"));
-    return s->agreement.leader == HV1 ? HV1 : HV3;
-}
-
-static void expect_quorum_to_return(struct sim *s)
-{
-    EXPECT_WITHIN(s, ALL_NOTICED_MS, !all_has_quorum(s));
-    EXPECT_WITHIN(s, s->days->wake_ms + 2 * MINUTE, all_has_stable_leader(s));
-}
-
-static void leader_fails_beside_sleeper(struct sim *s)
-{
-    ha_power_off(s, &s->hosts[find_leader_beside_sleeper(s)], 10 * MINUTE);
-    expect_quorum_to_return(s);
-}
-
-static void follower_fails_beside_sleeper(struct sim *s)
-{
-    ha_power_off(s, &s->hosts[find_leader_beside_sleeper(s) == HV1 ? HV3 : HV1], 10 * MINUTE);
-    expect_quorum_to_return(s);
-}
-
-static void link_breaks_beside_sleeper(struct sim *s)
-{
-    find_leader_beside_sleeper(s);
-    network_cut(s->net, HV1, HV3, s->now + 10 * MINUTE);
-    network_cut(s->net, HV3, HV1, s->now + 10 * MINUTE);
-    expect_quorum_to_return(s);
-}
-
-/* The restarted agent cannot apply its log, so it has only its journal. */
-static void survivor_restarts_beside_sleeper(struct sim *s)
-{
-    find_leader_beside_sleeper(s);
-    ha_power_off(s, &s->hosts[HV1], 10 * MINUTE);
-    agent_crash(s, &s->hosts[HV3], AGENT_RESTART_MS);
-    expect_quorum_to_return(s);
-}
-
-static void freeze_keeps_voter_asleep(struct sim *s)
-{
-    find_leader_beside_sleeper(s);
-    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 600)));
-    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_NO_FAULT_TOLERANCE"));
-    run_for(s, ALL_STEP_MS); /* the follower learns that the freeze is committed */
-    ha_power_off(s, &s->hosts[HV1], 10 * MINUTE);
-    run_for(s, 5 * MINUTE);
-    EXPECT(s, s->hosts[ALL_SPARE_VOTER].asleep);
-    EXPECT_WITHIN(s, 5 * MINUTE + s->days->wake_ms, !s->hosts[ALL_SPARE_VOTER].asleep);
-}
-
-static void drain_wakes_sleeper(struct sim *s)
-{
-    find_leader_beside_sleeper(s);
-    send_for_hosts(s, "drain", HV3);
-    EXPECT_WITHIN(s, s->days->wake_ms + MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep);
-}
-
-/* The quorum returns while the voter boots, so the leader sends a command of its own. */
-static void sleeper_is_woken_twice(struct sim *s)
-{
-    struct days_host *sleeper = &s->days->hosts[ALL_SPARE_VOTER];
-    find_leader_beside_sleeper(s);
-    s->days->wake_ms = 3 * MINUTE;
-    send_for_host(s, "wake", ALL_SPARE_VOTER); /* measures the wake time */
-    EXPECT_WITHIN(s, 4 * MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep && !has_open_plan(s));
-    send_for_host(s, "standby", ALL_SPARE_VOTER);
-    find_leader_beside_sleeper(s);
-
-    sleeper->refuses_second_wake = true;
-    network_cut(s->net, HV1, HV3, s->now + MINUTE);
-    network_cut(s->net, HV3, HV1, s->now + MINUTE);
-    run_for(s, MINUTE);
-    EXPECT_WITHIN(s, MINUTE, all_has_stable_leader(s));
-    EXPECT(s, sleeper->is_booting);
-    send_for_host(s, "wake", ALL_SPARE_VOTER);
-    for (msec until = s->now + 4 * MINUTE; s->now < until && !s->failed; step(s))
-        EXPECT(s, state_power(s->witness, s->hosts[ALL_SPARE_VOTER].name)->wake_failed_ms == 0);
-    EXPECT(s, !s->hosts[ALL_SPARE_VOTER].asleep && !has_finding(s, "SKEIN_WAKE_FAILED"));
-}
-
-#define SLEEPER "standby api-1 sleeping-voter"
-
 static const struct all_scenario scenarios[] = {
-    {"leader-fails-beside-sleeper", 3, SLEEPER " ha", "1133", .play = leader_fails_beside_sleeper},
-    {"follower-fails-beside-sleeper", 3, SLEEPER " ha", "1133",
-     .play = follower_fails_beside_sleeper},
-    {"link-breaks-beside-sleeper", 3, SLEEPER " ha", "1133", .play = link_breaks_beside_sleeper},
-    {"leader-of-two-fails-beside-sleeper", 3, SLEEPER " ha witness", "11",
-     .play = leader_fails_beside_sleeper},
-    {"follower-of-two-fails-beside-sleeper", 3, SLEEPER " ha witness", "11",
-     .play = follower_fails_beside_sleeper},
-    {"leader-of-four-fails-beside-sleeper", 4, SLEEPER " ha", "1134",
-     .play = leader_fails_beside_sleeper},
-    {"link-of-four-breaks-beside-sleeper", 4, SLEEPER " ha", "1134",
-     .play = link_breaks_beside_sleeper},
-    {"witness-restarts-beside-sleeper", 3, SLEEPER " ha witness", "11",
-     .play = survivor_restarts_beside_sleeper},
-    {"freeze-keeps-voter-asleep", 3, SLEEPER, "1133", .play = freeze_keeps_voter_asleep},
-    {"sleeper-is-woken-twice", 3, SLEEPER, "11", .play = sleeper_is_woken_twice},
-    {"drain-wakes-sleeper", 3, SLEEPER, "11", .play = drain_wakes_sleeper},
     {"evacuation-beside-retired-hosts", 6, "cooling", "111123",
      .play = evacuation_beside_retired_hosts, .arrange = retire_last_three},
     {"wake-beside-retired-hosts", 9, "standby api-1", "111122223333",
@@ -698,11 +472,16 @@ static const struct all_scenario scenarios[] = {
     {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
     {"protection-begins-during-start", 4, "", "4412", .play = protection_begins_during_start},
     {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},
+    {0},
 };
 
 const struct all_scenario *all_scenario_at(size_t i)
 {
-    if (i < ARRAY_SIZE(scenarios))
-        return &scenarios[i];
-    return all_restriction_scenario_at(i - ARRAY_SIZE(scenarios));
+    static const struct all_scenario *const lists[] = {all_voter_scenarios, all_disk_scenarios,
+                                                       scenarios};
+    for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
+        for (const struct all_scenario *scenario = lists[k]; scenario->name != NULL; scenario++)
+            if (i-- == 0)
+                return scenario;
+    return all_restriction_scenario_at(i);
 }

@@ -1,6 +1,7 @@
 /* disks.c - the disks of VMs that stay: copied to another file while the VM runs, and what is left
  * of it. Files are on storage that all hosts share. As agent/io/libvirt/storage/disk.c. */
-#include "tests/sim/sim.h"
+#include "agent/core/ha/signed.h"
+#include "tests/sim/ha.h"
 
 #define STUCK 5000      /* in 100000 copies: it does not get on */
 #define BREAKS 10000    /* ... the pool gets full */
@@ -139,6 +140,59 @@ void disks_call(struct sim *s, const struct sim_host *h, const struct hv_job *jo
         r->disk.done_mib = left < 1000 ? 1000 - (uint64_t)left : 0;
         snprintf(r->disk.path, sizeof r->disk.path, "%s", d->used);
     }
+}
+
+/* ---- definitions ---- */
+
+char *disks_format_definition(const struct sim *s, int vm)
+{
+    return xasprintf("<domain><uuid>%s</uuid><disk>%s</disk></domain>", s->uuids[vm],
+                     s->disks[vm].used);
+}
+
+uint64_t disks_hash_definition(const struct sim *s, int vm)
+{
+    uint64_t digest = 1;
+    for (const char *c = s->disks[vm].used; *c != '\0'; c++)
+        digest = digest * 31 + (unsigned char)*c;
+    return digest;
+}
+
+/* Copies the name of the definition's image. Returns false if it has none. */
+static bool read_image(const char *xml, char ret[DISK_NAME])
+{
+    const char *element = strstr(xml, "<disk>");
+    if (element == NULL)
+        return false;
+    element += strlen("<disk>");
+    snprintf(ret, DISK_NAME, "%.*s", (int)strcspn(element, "<"), element);
+    return true;
+}
+
+void disks_check_definition(struct sim *s, int vm, const char *xml)
+{
+    char image[DISK_NAME];
+    if (read_image(xml, image) && !text_is(image, s->disks[vm].used))
+        sim_fail(s, "invariant H15 is broken: %s starts from %s, but has last written to %s",
+                 s->vm_names[vm], image, s->disks[vm].used);
+}
+
+void disks_accept_stored_definition(struct sim *s, int vm, const Skein__VmRecord *record)
+{
+    _cleanup_(decoded_freep) ProtobufCMessage *decoded = NULL;
+    if (record->definition == NULL ||
+        host_signed_peek(record->definition, &skein__vm_definition__descriptor, &decoded,
+                         &(struct err){0}) < 0)
+        return;
+    const ProtobufCBinaryData *xml = &((const Skein__VmDefinition *)decoded)->xml;
+    _cleanup_(freep) char *text = xasprintf("%.*s", (int)xml->len, xml->data);
+    struct disk *d = &s->disks[vm];
+    char image[DISK_NAME];
+    if (!read_image(text, image) || text_is(image, d->used))
+        return;
+    if (drop_file(d, image))
+        add_file(d, d->used);
+    memcpy(d->used, image, DISK_NAME);
 }
 
 /* ---- what is said of it ---- */

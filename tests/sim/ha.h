@@ -168,4 +168,13 @@ struct ha_scenario {
 
 const struct ha_scenario *ha_scenario_at(size_t i); /* NULL: there are no more */
 
+/* ---- disks.c ---- */
+
+char *disks_format_definition(const struct sim *s, int vm); /* the domain XML; to be freed */
+uint64_t disks_hash_definition(const struct sim *s, int vm);
+/* Skein starts the VM from this definition. */
+void disks_check_definition(struct sim *s, int vm, const char *xml);
+/* A user has requested a restart, and so has chosen the image that the inventory names. */
+void disks_accept_stored_definition(struct sim *s, int vm, const Skein__VmRecord *record);
+
 #endif

@@ -15,7 +15,8 @@
  *   H10 A crashed VM waits for an operator only after its restarts are used up.
  *   H11 Skein does not restart a VM that keeps crashing more often than that.
  *   H12 Skein starts a VM only after the VM before it in the start order, or after its timeout.
- *   H13, H14  Priorities and warnings if capacity is short (ha_shortage.c). */
+ *   H13, H14  Priorities and warnings if capacity is short (ha_shortage.c).
+ *   H15 After a disk move, only a user's request restarts a VM from the old image (disks.c). */
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/state/fence.h"
@@ -96,6 +97,14 @@ static void follow_start_order(struct sim *s)
         v->must_wait && is_down && first->protect && first->state == HA_RECORD(INTERRUPTED);
 }
 
+static bool is_restart_requested(const Skein__VmRecord *record, const struct state_change *change)
+{
+    if (change->kind != STATE_HA || change->ha != HA_RESTART || record->n_interruptions == 0)
+        return false;
+    const Skein__VmInterruption *last = record->interruptions[record->n_interruptions - 1];
+    return last->proof == HA_PROOF(REQUEST) && (msec)last->at_ms == change->at;
+}
+
 void ha_check_committed(struct sim *s, const struct state_change *change)
 {
     s->counts->losses += change->kind == STATE_LOST;
@@ -113,6 +122,8 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
         const Skein__VmRecord *record = record_of(s, vm);
         if (record == NULL)
             continue;
+        if (is_restart_requested(record, change))
+            disks_accept_stored_definition(s, vm, record);
         if (record->protect && !record->unverified && record->state == HA_RECORD(RUNNING))
             s->ha->vms[vm].is_outdated = false;
         /* A VM that was running when the cluster's shutdown began starts with the cluster. */

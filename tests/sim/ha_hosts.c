@@ -71,6 +71,7 @@ void ha_add_metadata(const struct sim *s, int vm, Skein__VmDetail *detail)
     static char seconds[16];
     detail->priority = s->ha->vms[vm].priority;
     detail->has_priority = detail->priority != 0;
+    CODEC_SET(detail, definition_digest, disks_hash_definition(s, vm));
     if (s->all != NULL)
         all_describe_vm(s, vm, detail);
     if (s->ha->vms[vm].is_gold) {
@@ -316,6 +317,8 @@ static bool start(struct sim *s, const struct later *l, int vm, struct hv_result
         return err_set(&r->err, ERR_EXISTS, "the domain is already active") < 0;
     if (job->definition == NULL && !d->present)
         return err_set(&r->err, ERR_NOT_FOUND, "the domain is not defined") < 0;
+    if (job->definition != NULL)
+        disks_check_definition(s, vm, job->definition);
     world_set(s, l->host, vm, stopped);
     ha_hook(
         s,
@@ -394,7 +397,7 @@ static void describe(const struct sim *s, int host, int vm, struct hv_result *r)
 
 static void read_definition(const struct sim *s, int vm, struct hv_result *r)
 {
-    char *xml = xasprintf("<domain><uuid>%s</uuid></domain>", s->uuids[vm]);
+    char *xml = disks_format_definition(s, vm);
     r->definition = xmalloc(sizeof *r->definition);
     skein__vm_definition__init(r->definition);
     r->definition->has_xml = 1;

@@ -250,7 +250,10 @@ void witness_committed(struct sim *s, const struct log_entry *e, uint64_t index)
         return;
     }
     sim_mix(s, e->data, e->len);
+    bool was_wake_forbidden = s->all != NULL && all_is_voter_wake_forbidden(s);
     state_apply(s->witness, entry, index, e->term, &err);
+    if (was_wake_forbidden && !all_is_voter_wake_forbidden(s))
+        s->all->wake_allowed_by = index;
     see_change(s, entry, state_last(s->witness));
 }
 
@@ -265,6 +268,9 @@ static void cancel_known(struct sim *s, const struct sim_host *h, const struct c
 
 void witness_applied(struct sim *s, struct sim_host *h, uint64_t before)
 {
+    if (s->all != NULL)
+        s->all->hosts[h->index].most_applied =
+            MAX(s->all->hosts[h->index].most_applied, h->applied);
     for (size_t i = 0; i < s->n_cancelled; i++)
         if (s->cancelled[i].index > before && s->cancelled[i].index <= h->applied)
             cancel_known(s, h, &s->cancelled[i], NULL);

@@ -1,6 +1,7 @@
 /* api/ha_waits.c - explains why a protected VM has not been restarted yet. */
 #include "agent/core/api/ha.h"
 #include "agent/core/ha/failures.h"
+#include "agent/core/state/disk_moves.h"
 #include "proto/base/shell.h"
 
 /* A holder that is not lost has claimed the VM in order to start it. */
@@ -69,6 +70,8 @@ bool api_ha_restart_is_blocked(const struct api_context *c, const Skein__VmRecor
     if (vm->state == HA_RECORD(CRASHED))
         return explain_crash(vm, ret_why) < 0;
     if (ha_check_restart(state_ha(c->state), vm, ret_why) < 0 && !is_starting(c, vm, ret_why))
+        return true;
+    if (disk_move_check_restart(c->state, vm, ret_why) < 0)
         return true;
     const char *why =
         c->duty != NULL ? needs_restart_waits(leader_get_needs(c->duty), vm->uuid) : NULL;

@@ -1,6 +1,7 @@
 #include "agent/core/driving/facts.h"
 
 #include "agent/core/fleet/reports.h"
+#include "agent/core/state/disk_moves.h"
 #include "agent/core/state/hosts.h"
 
 bool facts_host_is_off(const struct view *view, const struct state *state, const char *host)
@@ -93,9 +94,6 @@ static const char *find_proof_of_failure(const struct drive *v)
 {
     if (was_interrupted_on_source(v))
         return "high availability has taken over the VM";
-    /* Only the host knows which of the two images a disk move has left in use. */
-    if (v->i->move->type == PLAN_COPY_STORAGE)
-        return NULL;
     if (plan_move_is_in_place(v->i->move))
         return "the VM's host is off";
     const struct side *destination = &v->run->to;
@@ -104,8 +102,31 @@ static const char *find_proof_of_failure(const struct drive *v)
     return NULL;
 }
 
-static bool fail_if_source_is_off(const struct drive *v)
+/* The definition from which the VM restarts decides which of the two images is in use. */
+static bool end_disk_move_if_source_is_off(const struct drive *v)
 {
+    const char *source = v->i->move->from;
+    if (!is_off(v, source))
+        return false;
+    if (disk_move_is_recorded(v->state, v->i)) {
+        driver_found(v, SKEIN__ACTION_STATE__ACTION_SUCCEEDED, ERR_OK,
+                     "the host failed after the move, so the old image may remain",
+                     "the VM's stored definition names the copy");
+        return true;
+    }
+    if (!was_interrupted_on_source(v))
+        return false;
+    _cleanup_(freep) char *why =
+        xasprintf("%s failed during the action, and is powered off; the copy may remain", source);
+    driver_found_cause(v, SKEIN__ACTION_STATE__ACTION_FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why,
+                       "high availability restarts the VM from the old image");
+    return true;
+}
+
+static bool end_if_source_is_off(const struct drive *v)
+{
+    if (v->i->move->type == PLAN_COPY_STORAGE)
+        return end_disk_move_if_source_is_off(v);
     const char *source = v->i->move->from;
     const char *proof = is_off(v, source) ? find_proof_of_failure(v) : NULL;
     if (proof == NULL)
@@ -206,7 +227,7 @@ bool facts_settle_action(const struct drive *v)
     if (plan_item_state(v->i) == SKEIN__ACTION_STATE__ACTION_UNKNOWN &&
         fail_if_restarted_elsewhere(v))
         return true;
-    return fail_if_source_is_off(v) || succeed_if_removed_after_arrival(v) ||
+    return end_if_source_is_off(v) || succeed_if_removed_after_arrival(v) ||
            end_if_interrupted_on_destination(v);
 }
 
@@ -214,6 +235,8 @@ bool facts_settle_late(const struct drive *v)
 {
     if (v->i->move->type == PLAN_STANDBY)
         return end_standby_if_absent(v);
+    if (v->i->move->type == PLAN_COPY_STORAGE)
+        return end_disk_move_if_source_is_off(v);
     return was_interrupted_on_source(v) &&
-           (fail_if_source_is_off(v) || fail_if_restarted_elsewhere(v));
+           (end_if_source_is_off(v) || fail_if_restarted_elsewhere(v));
 }

@@ -4,6 +4,7 @@
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/facts.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/state/disk_moves.h"
 #include "agent/core/state/hosts.h"
 
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
@@ -116,6 +117,11 @@ static bool end_if_deletion_is_confirmed(const struct drive *v)
     const struct plan_move *m = v->i->move;
     const char *user = find_late_canceller(v->p);
     if (user == NULL || plan_move_is_power(m))
+        return false;
+    /* The end of a disk move would let high availability start the VM from the old image. */
+    const Skein__VmRecord *vm = ha_vm(state_ha(v->state), m->uuid);
+    bool awaits_restart = vm != NULL && vm->protect && vm->state == HA_RECORD(INTERRUPTED);
+    if (awaits_restart && disk_move_check_restart(v->state, vm, &(struct err){0}) < 0)
         return false;
     if (!is_clear(v->driver, v->s, v->view, v->state, m->from, m->uuid) ||
         !is_clear(v->driver, v->s, v->view, v->state, m->to, m->uuid))

@@ -9,10 +9,10 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "agent/core/state/disk_moves.h"
 #include "proto/codec.h"
 
 #define LOOK_EVERY 1000
-#define COPY_DIGITS 12 /* of the permit's random id */
 
 static void order(struct action *a, struct step *s, enum hv_kind kind)
 {
@@ -30,8 +30,8 @@ static void name_copy(struct action *a)
     for (char *c = vm; *c != '\0'; c++)
         if (!isalnum((unsigned char)*c) && *c != '.' && *c != '_')
             *c = '-';
-    snprintf(a->move.copy, sizeof a->move.copy, "%s-%s-%.*s", vm, a->move.how.disks, COPY_DIGITS,
-             a->record->permit->id);
+    snprintf(a->move.copy, sizeof a->move.copy, "%s-%s-%.*s", vm, a->move.how.disks,
+             DISK_MOVE_NAME_DIGITS, a->record->permit->id);
 }
 
 static void keep_evidence(struct action *a, const struct hv_disk *d)

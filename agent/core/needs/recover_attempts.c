@@ -1,6 +1,7 @@
 /* needs/recover_attempts.c - derives constraints on a VM's restart from earlier attempts. */
 #include "agent/core/ha/failures.h"
 #include "agent/core/needs/recover_priv.h"
+#include "agent/core/state/disk_moves.h"
 #include "proto/base/sorted.h"
 
 #define AVOID_FIRST_MS 2000 /* doubles with each failure of a VM on the same host */
@@ -57,7 +58,7 @@ bool recovery_vm_needs_restart(const struct recovery_round *r, const Skein__VmRe
     for (size_t i, end = recovery_find_vm_restart_attempts(r, vm->uuid, &i); i < end; i++)
         if (r->attempts[i].open)
             return false;
-    return true;
+    return disk_move_check_restart(r->state, vm, &err) == 0;
 }
 
 /* A request resets the attempts. For example, a cluster start follows the starts that the shutdown

@@ -1,0 +1,103 @@
+/* all_scenarios_disks.c - scenarios in which hv4 fails while the disk of its VM moves to another
+ * pool. Invariant H15 judges the image from which the VM restarts. See all_script.h. */
+#include "tests/sim/all_script.h"
+
+static bool uses_copy(const struct sim *s)
+{
+    return !text_is(s->disks[0].used, "vm1.img");
+}
+
+/* Returns the action, as soon as the copy has begun. */
+static const struct plan_item *begin_disk_move(struct sim *s)
+{
+    EXPECT(s, all_send_as(s, "cora",
+                          json_pack("{s:s, s:s, s:s, s:{s:s, s:[s], s:s}}", "type", "migrate",
+                                    "uuid", s->uuids[0], "to", "hv4", "parameters", "mode",
+                                    "storage", "disks", "vda", "pool", DISKS_POOL)));
+    const struct plan *p = state_plan(s->witness, text_of(s->all->answer, "plan"));
+    REQUIRE(p != NULL);
+    all_approve_plans(s, 100);
+    for (msec until = s->now + MINUTE; !disks_busy(s, 0) && s->now < until;)
+        sim_wait(s, 10);
+    EXPECT(s, disks_busy(s, 0));
+    return &p->items[0];
+}
+
+static void lose_host(struct sim *s, msec duration)
+{
+    ha_power_off(s, &s->hosts[HV4], duration);
+    run_for(s, ALL_NOTICED_MS);
+    ha_confirm(s, HV4);
+}
+
+static void expect_restart_to_wait(struct sim *s)
+{
+    run_for(s, 2 * MINUTE);
+    _cleanup_json_ json_t *status = days_get_status(s);
+    const json_t *finding =
+        json_find_object_by_string(json_at(status, "health"), "code", "SKEIN_VMS_DOWN");
+    EXPECT(s, ha_running_on(s, 0) < 0);
+    EXPECT(s, strstr(text_of(finding, "message"), "old image, run: skein ha restart vm1") != NULL);
+}
+
+/* The host is cut off, so the VM writes to the copy for a minute without the voters' knowledge. */
+static const struct plan_item *fail_after_unseen_switch(struct sim *s, msec duration)
+{
+    const struct plan_item *move = begin_disk_move(s);
+    ha_isolate(s, HV4, 2 * MINUTE);
+    run_for(s, MINUTE);
+    EXPECT(s, uses_copy(s));
+    lose_host(s, duration);
+    expect_restart_to_wait(s);
+    return move;
+}
+
+static void host_returns_after_disk_move(struct sim *s)
+{
+    const struct plan_item *move = fail_after_unseen_switch(s, 4 * MINUTE);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) >= 0);
+    EXPECT(s, uses_copy(s) && plan_item_state(move) == ALL_ACTION(SUCCEEDED));
+}
+
+static void user_restarts_from_old_image(struct sim *s)
+{
+    const struct plan_item *move = fail_after_unseen_switch(s, HA_FOR_GOOD);
+    EXPECT_WITHIN(s, 30 * MINUTE, plan_item_state(move) == ALL_ACTION(NEEDS_OPERATOR));
+    EXPECT(s, all_send_about_plan(s, ALL_ADMIN, "cancel", move->permit->plan));
+    expect_restart_to_wait(s);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s]}", "type", "ha-restart", "uuids", s->uuids[0])));
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) >= 0);
+    EXPECT(s, !uses_copy(s));
+    EXPECT_WITHIN(s, MINUTE, plan_item_state(move) == ALL_ACTION(FAILED));
+}
+
+/* The host reports the success, and fails before it has reported the new definition. */
+static void host_fails_as_disk_move_ends(struct sim *s)
+{
+    const struct plan_item *move = begin_disk_move(s);
+    s->ha->hosts[HV4].hooks++; /* a slow hook keeps libvirt from listing the VMs */
+    for (msec until = s->now + MINUTE; plan_item_live(move) && s->now < until;)
+        sim_wait(s, 1);
+    EXPECT(s, plan_item_state(move) == ALL_ACTION(SUCCEEDED));
+    s->ha->hosts[HV4].hooks--;
+    lose_host(s, 4 * MINUTE);
+    expect_restart_to_wait(s);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) >= 0);
+}
+
+static void host_fails_after_disk_move(struct sim *s)
+{
+    begin_disk_move(s);
+    run_for(s, 30000);
+    lose_host(s, HA_FOR_GOOD);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) >= 0);
+    EXPECT(s, uses_copy(s));
+}
+
+const struct all_scenario all_disk_scenarios[] = {
+    {"host-returns-after-disk-move", 4, "ha", "4", .play = host_returns_after_disk_move},
+    {"user-restarts-from-old-image", 4, "ha", "4", .play = user_restarts_from_old_image},
+    {"host-fails-as-disk-move-ends", 4, "ha", "4", .play = host_fails_as_disk_move_ends},
+    {"host-fails-after-disk-move", 4, "ha", "4", .play = host_fails_after_disk_move},
+    {0},
+};

@@ -1,0 +1,126 @@
+/* all_scenarios_voter.c - scenarios with a voter in standby. See all_script.h. */
+#include "tests/sim/all_script.h"
+
+static int find_leader_beside_sleeper(struct sim *s)
+{
+    EXPECT_WITHIN(s, 2 * MINUTE, s->hosts[ALL_SPARE_VOTER].asleep && all_has_stable_leader(s));
+    run_for(s, MINUTE);
+    EXPECT(s, !has_finding(s, "SKEIN_NO_FAULT_TOLERANCE") && !has_finding(s, "SKEIN_VOTER_DOWN"));
+    return s->agreement.leader == HV1 ? HV1 : HV3;
+}
+
+static void expect_quorum_to_return(struct sim *s)
+{
+    EXPECT_WITHIN(s, ALL_NOTICED_MS, !all_has_quorum(s));
+    EXPECT_WITHIN(s, s->days->wake_ms + 2 * MINUTE, all_has_stable_leader(s));
+}
+
+static void leader_fails_beside_sleeper(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[find_leader_beside_sleeper(s)], 10 * MINUTE);
+    expect_quorum_to_return(s);
+}
+
+static void follower_fails_beside_sleeper(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[find_leader_beside_sleeper(s) == HV1 ? HV3 : HV1], 10 * MINUTE);
+    expect_quorum_to_return(s);
+}
+
+static void link_breaks_beside_sleeper(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    network_cut(s->net, HV1, HV3, s->now + 10 * MINUTE);
+    network_cut(s->net, HV3, HV1, s->now + 10 * MINUTE);
+    expect_quorum_to_return(s);
+}
+
+/* The restarted agent cannot apply its log, so it has only its journal. */
+static void survivor_restarts_beside_sleeper(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    ha_power_off(s, &s->hosts[HV1], 10 * MINUTE);
+    agent_crash(s, &s->hosts[HV3], AGENT_RESTART_MS);
+    expect_quorum_to_return(s);
+}
+
+static void freeze_keeps_voter_asleep(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 600)));
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_NO_FAULT_TOLERANCE"));
+    run_for(s, ALL_STEP_MS); /* the follower learns that the freeze is committed */
+    ha_power_off(s, &s->hosts[HV1], 10 * MINUTE);
+    run_for(s, 5 * MINUTE);
+    EXPECT(s, s->hosts[ALL_SPARE_VOTER].asleep);
+    EXPECT_WITHIN(s, 5 * MINUTE + s->days->wake_ms, !s->hosts[ALL_SPARE_VOTER].asleep);
+}
+
+/* The follower never learns that the end of the freeze is committed. */
+static void leader_fails_as_freeze_ends(struct sim *s)
+{
+    int leader = find_leader_beside_sleeper(s);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 3600)));
+    run_for(s, ALL_NOTICED_MS);
+    people_command(s, json_pack("{s:s}", "type", "unfreeze"));
+    for (msec until = s->now + MINUTE; all_is_frozen(s) && s->now < until;)
+        sim_wait(s, 1);
+    EXPECT(s, !all_is_frozen(s));
+    ha_power_off(s, &s->hosts[leader], 10 * MINUTE);
+    run_for(s, 5 * MINUTE);
+    EXPECT(s, s->hosts[ALL_SPARE_VOTER].asleep);
+}
+
+static void drain_wakes_sleeper(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    send_for_hosts(s, "drain", HV3);
+    EXPECT_WITHIN(s, s->days->wake_ms + MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep);
+}
+
+/* The quorum returns while the voter boots, so the leader sends a command of its own. */
+static void sleeper_is_woken_twice(struct sim *s)
+{
+    struct days_host *sleeper = &s->days->hosts[ALL_SPARE_VOTER];
+    find_leader_beside_sleeper(s);
+    s->days->wake_ms = 3 * MINUTE;
+    send_for_host(s, "wake", ALL_SPARE_VOTER); /* measures the wake time */
+    EXPECT_WITHIN(s, 4 * MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep && !has_open_plan(s));
+    send_for_host(s, "standby", ALL_SPARE_VOTER);
+    find_leader_beside_sleeper(s);
+
+    sleeper->refuses_second_wake = true;
+    network_cut(s->net, HV1, HV3, s->now + MINUTE);
+    network_cut(s->net, HV3, HV1, s->now + MINUTE);
+    run_for(s, MINUTE);
+    EXPECT_WITHIN(s, MINUTE, all_has_stable_leader(s));
+    EXPECT(s, sleeper->is_booting);
+    send_for_host(s, "wake", ALL_SPARE_VOTER);
+    for (msec until = s->now + 4 * MINUTE; s->now < until && !s->failed; step(s))
+        EXPECT(s, state_power(s->witness, s->hosts[ALL_SPARE_VOTER].name)->wake_failed_ms == 0);
+    EXPECT(s, !s->hosts[ALL_SPARE_VOTER].asleep && !has_finding(s, "SKEIN_WAKE_FAILED"));
+}
+
+#define SLEEPER "standby api-1 sleeping-voter"
+
+const struct all_scenario all_voter_scenarios[] = {
+    {"leader-fails-beside-sleeper", 3, SLEEPER " ha", "1133", .play = leader_fails_beside_sleeper},
+    {"follower-fails-beside-sleeper", 3, SLEEPER " ha", "1133",
+     .play = follower_fails_beside_sleeper},
+    {"link-breaks-beside-sleeper", 3, SLEEPER " ha", "1133", .play = link_breaks_beside_sleeper},
+    {"leader-of-two-fails-beside-sleeper", 3, SLEEPER " ha witness", "11",
+     .play = leader_fails_beside_sleeper},
+    {"follower-of-two-fails-beside-sleeper", 3, SLEEPER " ha witness", "11",
+     .play = follower_fails_beside_sleeper},
+    {"leader-of-four-fails-beside-sleeper", 4, SLEEPER " ha", "1134",
+     .play = leader_fails_beside_sleeper},
+    {"link-of-four-breaks-beside-sleeper", 4, SLEEPER " ha", "1134",
+     .play = link_breaks_beside_sleeper},
+    {"witness-restarts-beside-sleeper", 3, SLEEPER " ha witness", "11",
+     .play = survivor_restarts_beside_sleeper},
+    {"freeze-keeps-voter-asleep", 3, SLEEPER, "1133", .play = freeze_keeps_voter_asleep},
+    {"sleeper-is-woken-twice", 3, SLEEPER, "11", .play = sleeper_is_woken_twice},
+    {"drain-wakes-sleeper", 3, SLEEPER, "11", .play = drain_wakes_sleeper},
+    {"leader-fails-as-freeze-ends", 3, SLEEPER, "1133", .play = leader_fails_as_freeze_ends},
+    {0},
+};
