@@ -179,7 +179,7 @@ void gossip_at(const struct gossip *g, size_t i, struct gossip_member *ret)
                                   .cloned = spread_is_clone(g, m->item->host),
                                   .linked = gossip_link_find(g, m->item->host) != NULL,
                                   .summary = m->news,
-                                  .born = member_born(g, m)};
+                                  .born = m->born};
 }
 
 bool gossip_find(const struct gossip *g, gossip_id id, struct gossip_member *ret)

@@ -86,7 +86,7 @@ struct member {
     struct gossip_item *item;    /* MEMBER; never NULL */
     struct gossip_item *verdict; /* DEAD or LEFT; NULL: alive */
     struct gossip_item *news;    /* SUMMARY; NULL: none yet */
-    uint32_t born;               /* of the news, in hundredths of a second since g->began */
+    msec born;                   /* mono; of the news, which can be older than this agent */
     enum hearing hearing;
 };
 
@@ -239,7 +239,6 @@ enum gossip_state member_state(const struct member *m);
 void member_set(struct gossip *g, size_t place, struct gossip_item *item,
                 struct gossip_item *verdict);
 bool member_alive(const struct gossip *g, gossip_id id);
-msec member_born(const struct gossip *g, const struct member *m);
 bool member_fresh(const struct gossip *g, const struct member *m);
 void members_tell(struct gossip *g, size_t place); /* GOSSIP_CHANGE */
 /* To whom this host should keep a link by the rings. */

@@ -2,8 +2,6 @@
  * epoch (it said that it lives), then death over life and farewell over death within an epoch. */
 #include "agent/core/gossip/gossip_priv.h"
 
-#define BIRTH_UNIT 10
-
 /* 44 bits of incarnation (ms since 1970, for five hundred years), 18 of epoch, 2 of state. */
 uint64_t item_version(const struct gossip_item *item)
 {
@@ -274,15 +272,10 @@ bool member_alive(const struct gossip *g, gossip_id id)
     return place != NO_PLACE && g->members[place].verdict == NULL;
 }
 
-msec member_born(const struct gossip *g, const struct member *m)
-{
-    return g->began + (msec)m->born * BIRTH_UNIT;
-}
-
 /* Has it told its load as it should? Two rounds missed, and the way. */
 bool member_fresh(const struct gossip *g, const struct member *m)
 {
-    return m->news != NULL && g->now - member_born(g, m) <= 5 * g->conf.summary_every / 2;
+    return m->news != NULL && g->now - m->born <= 5 * g->conf.summary_every / 2;
 }
 
 void members_tell(struct gossip *g, size_t place)
@@ -299,10 +292,8 @@ size_t members_add(struct gossip *g, struct gossip_item *item, enum hearing hear
 {
     ARRAY_RESERVE(g->members, g->cap_members, g->n_members + 1);
     size_t place = g->n_members++;
-    g->members[place] = (struct member){.id = item->host,
-                                        .item = gossip_item_ref(item),
-                                        .born = (uint32_t)((g->now - g->began) / BIRTH_UNIT),
-                                        .hearing = hearing};
+    g->members[place] = (struct member){
+        .id = item->host, .item = gossip_item_ref(item), .born = g->now, .hearing = hearing};
     index_grow(g);
     g->index[slot_of(g, item->host)] = (uint32_t)place + 1;
     digest_turn(g, &g->members[place]);

@@ -215,7 +215,7 @@ static void take_summary(struct gossip *g, const struct gossip_link *from, struc
     }
     gossip_item_unref(m->news);
     m->news = gossip_item_ref(item);
-    m->born = (uint32_t)(MAX(born - g->began, (msec)0) / 10);
+    m->born = born;
     g->stats.summaries++;
     g->rate++;
     g->news_at = g->now;
@@ -237,7 +237,7 @@ void spread_own(struct gossip *g, struct gossip_item *item)
     struct member *m = &g->members[place];
     gossip_item_unref(m->news);
     m->news = gossip_item_ref(item);
-    m->born = (uint32_t)((g->now - g->began) / 10);
+    m->born = g->now;
     if (!g->left)
         pass_on(g, NULL, item, g->now);
 }
@@ -271,7 +271,7 @@ static void give(struct gossip *g, struct gossip_link *l, const struct member *m
 {
     gossip_link_queue(g, l, m->item, g->now, true);
     if (m->news != NULL && m->news->incarnation == m->item->incarnation)
-        gossip_link_queue(g, l, m->news, member_born(g, m), true);
+        gossip_link_queue(g, l, m->news, m->born, true);
     if (m->verdict != NULL)
         gossip_link_queue(g, l, m->verdict, g->now, true);
 }
@@ -370,7 +370,7 @@ static void answer_pull(struct gossip *g, struct gossip_link *l, const struct go
         const struct member *member = place != NO_PLACE ? &g->members[place] : NULL;
         if (member == NULL || member->news == NULL || member->news->sequence <= m->pull_sequence[i])
             continue;
-        gossip_link_queue(g, l, member->news, member_born(g, member), true);
+        gossip_link_queue(g, l, member->news, member->born, true);
         given++;
     }
 }
@@ -380,8 +380,7 @@ static bool is_overdue(const struct gossip *g, const struct member *m)
     if (m->verdict != NULL || m->item->host == g->id || detect_suspected(g, m->item->host))
         return false;
     return m->hearing != SILENT &&
-           (m->news == NULL ||
-            g->now - member_born(g, m) > g->conf.summary_every + 5 * ROUND_EVERY / 2);
+           (m->news == NULL || g->now - m->born > g->conf.summary_every + 5 * ROUND_EVERY / 2);
 }
 
 /* From any neighbour but the parent, who would have sent them. */
@@ -452,7 +451,7 @@ static void pass_over_silent(struct gossip *g)
     for (size_t i = 0; i < g->n_members; i++) {
         const struct member *m = &g->members[i];
         if (m->verdict == NULL && m->hearing != SILENT && m->item->host != g->id &&
-            g->now - member_born(g, m) > SILENT_AFTER * every &&
+            g->now - MAX(m->born, g->began) > SILENT_AFTER * every &&
             gossip_link_find(g, m->item->host) == NULL)
             member_hear(g, i, SILENT);
     }

@@ -102,6 +102,30 @@ static void test_deaths_are_known_in_time(void **state)
     }
 }
 
+/* Otherwise a restarted agent would pass the last summary of a dead host on as a recent one. */
+static void test_restart_keeps_the_age_of_summaries(void **state)
+{
+    (void)state;
+
+    enum { SURVIVOR, RESTARTED, DEAD, N_HOSTS };
+    struct net net;
+    struct watch w;
+    struct gossip_member dead;
+    start_all(&net, &w, N_HOSTS, 1, 1);
+    net_kill(&net, DEAD);
+    msec died_at = net_ms(&net);
+    net_run(&net, net.now + 60 * (usec)SECOND);
+    net_kill(&net, RESTARTED);
+    net_start(&net, RESTARTED, SURVIVOR);
+    net_run(&net, net.now + 10 * SECOND);
+
+    assert_true(
+        gossip_find(net.nodes[RESTARTED].gossip, gossip_id_of(net.nodes[DEAD].name), &dead));
+    assert_non_null(dead.summary);
+    assert_true(dead.born <= died_at + 1000); /* an age does not include the time on the wire */
+    net_done(&net);
+}
+
 static void test_vanished_hosts_and_two_of_two(void **state)
 {
     (void)state;
@@ -489,6 +513,7 @@ int main(void)
         cmocka_unit_test(test_everybody_hears_everybody),
         cmocka_unit_test(test_rounds_are_few_and_quick),
         cmocka_unit_test(test_deaths_are_known_in_time),
+        cmocka_unit_test(test_restart_keeps_the_age_of_summaries),
         cmocka_unit_test(test_vanished_hosts_and_two_of_two),
         cmocka_unit_test(test_pauses_kill_nobody),
         cmocka_unit_test(test_pauses_in_a_row_kill_nobody),
