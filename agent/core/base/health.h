@@ -82,7 +82,8 @@
       "VM @; Skein resumes its own migrations, and virsh migrate --postcopy-resume resumes "       \
       "others")                                                                                    \
     X(VM_UNRESPONSIVE, "warning", "a VM's QEMU process does not respond",                          \
-      "check the storage and the QEMU process of VM @")                                            \
+      "check the storage and the QEMU process of VM @; if it has hung since the start of a disk "  \
+      "copy, you must restart it, so run: virsh destroy @; virsh start @")                         \
     X(POOL_UNRESPONSIVE, "warning", "a storage pool does not respond",                             \
       "check the server or the device behind pool @")                                              \
     X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \

@@ -270,6 +270,25 @@ put_right() {
     look
 }
 
+# The findings, each libvirtd's log, and the stacks of every QEMU whose monitor is busy. Stacks with qmp_blockdev_add and
+# nbd_receive_negotiate show the deadlock of docs/reference/qemu-defects.md, which a fault can hit by chance.
+note_evidence() {
+    local host
+    {
+        skein_on "$asked" status || :
+        for host in "${hosts[@]}"; do
+            echo "libvirt on $host:"
+            lab logs "$host" libvirtd | tail -n 15
+            # shellcheck disable=SC2016
+            lab exec "$host" timeout 60 bash -c 'for vm in $(virsh -q list --name); do
+                control=$(virsh -q domcontrol "$vm")
+                echo "$vm: $(virsh -q domstate --reason "$vm"), monitor: $control"
+                [ "$control" = ok ] || gdb -p "$(cat "/run/libvirt/qemu/$vm.pid")" -batch -ex "thread apply all bt 16" | grep "^#\|^Thread"
+            done' || :
+        done
+    } 2>&1 | sed 's/^/#   /'
+}
+
 one_round() {
     local involved=() round="" failed="" drained="" i fault host other seconds began left
     hit=()
@@ -298,8 +317,8 @@ one_round() {
     outcomes | tee "$WORK/outcomes" | sed 's/^/#   /'
     cat "$WORK/outcomes" >>"$WORK/all"
     total=$(wc -l <"$WORK/all") good=$((good + $(intended <"$WORK/outcomes")))
-    [ -z "$left" ] || { note "after a minute:" "$left" && return 1; }
-    all_alive >"$WORK/dead" || { sed 's/^/# /' "$WORK/dead" && return 1; }
+    [ -z "$left" ] || { note "after a minute:" "$left" && note_evidence && return 1; }
+    all_alive >"$WORK/dead" || { sed 's/^/# /' "$WORK/dead" && note_evidence && return 1; }
     [ -z "$drained" ] || back=$(cat "$WORK/asked.drain" 2>/dev/null || :)
     put_right
 }

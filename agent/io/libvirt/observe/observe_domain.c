@@ -36,6 +36,7 @@ struct domain_work {
     char uuid[UUID_SIZE];
     unsigned id;
     struct host_facts *facts;
+    bool is_running, is_leaving;
     bool runs_undisturbed; /* the domain is running, and is not being migrated */
     bool may_measure_dirty_rate;
 
@@ -96,16 +97,25 @@ static int get_stats(virDomainPtr dom, bool interfaces, virDomainStatsRecordPtr 
     return n;
 }
 
-static msec read_monitor_busy_time(virDomainPtr dom, const virDomainStatsRecord *r)
+static void measure_monitor(virDomainPtr dom, const virDomainStatsRecord *r, struct domain_work *w)
 {
+    struct measurements *m = &w->measured;
+    msec busy_since = m->job_busy_since != 0 ? m->job_busy_since : m->at;
     virDomainControlInfo control;
     int status;
+    m->monitor_busy_for = m->job_busy_since = 0;
     /* The dirty rate is present only if the monitor has just responded. */
     if (virTypedParamsGetInt(r->params, r->nparams, "dirtyrate.calc_status", &status) == 1 ||
-        virDomainGetControlInfo(dom, &control, 0) < 0 ||
-        control.state != VIR_DOMAIN_CONTROL_OCCUPIED)
-        return 0;
-    return sat_signed(control.stateTime);
+        virDomainGetControlInfo(dom, &control, 0) < 0)
+        return;
+    if (control.state == VIR_DOMAIN_CONTROL_OCCUPIED)
+        m->monitor_busy_for = sat_signed(control.stateTime);
+    /* During a job, libvirt reports the age of the job instead of the age of the command. A
+     * switchover or a snapshot may occupy the monitor for long, but pauses the VM first. */
+    if (control.state == VIR_DOMAIN_CONTROL_JOB && w->is_running) {
+        m->job_busy_since = busy_since;
+        m->monitor_busy_for = m->at - busy_since;
+    }
 }
 
 static int measure(const struct libvirt_call *call, virDomainPtr dom, struct domain_work *w,
@@ -121,7 +131,7 @@ static int measure(const struct libvirt_call *call, virDomainPtr dom, struct dom
     if (n > 0) {
         const virDomainStatsRecord *r = records[0];
         m->at = clock_mono();
-        m->monitor_busy_for = read_monitor_busy_time(dom, r);
+        measure_monitor(dom, r, w);
         virTypedParamsGetUInt(r->params, r->nparams, "vcpu.current", &m->vcpus);
         virTypedParamsGetULLong(r->params, r->nparams, "balloon.rss", &m->rss_kib);
         if (virTypedParamsGetULLong(r->params, r->nparams, "cpu.time", &cpu_ns) == 1)
@@ -135,6 +145,18 @@ static int measure(const struct libvirt_call *call, virDomainPtr dom, struct dom
     return 0;
 }
 
+static int read_job(virDomainPtr dom, struct domain_work *w, struct err *err)
+{
+    virDomainControlInfo control;
+    /* A wait for a busy monitor would hold up the measurements that detect a hung QEMU. */
+    if (w->is_leaving && virDomainGetControlInfo(dom, &control, 0) == 0 &&
+        control.state == VIR_DOMAIN_CONTROL_JOB) {
+        w->seen.job = true;
+        return 0;
+    }
+    return libvirt_seen(dom, &w->seen, err);
+}
+
 static int run_work(const struct libvirt_call *call, void *data, struct err *err)
 {
     struct domain_work *w = data;
@@ -144,7 +166,7 @@ static int run_work(const struct libvirt_call *call, void *data, struct err *err
     if (virDomainGetID(dom) != w->id)
         return err_set(err, ERR_STALE, "VM %s has started or stopped since it was listed", w->uuid);
     if (w->kind == DOMAIN_QUERY_JOB)
-        return libvirt_seen(dom, &w->seen, err);
+        return read_job(dom, w, err);
     if (w->kind == DOMAIN_QUERY_DESCRIPTION)
         return describe(call, dom, w, err);
     return measure(call, dom, w, err);
@@ -217,7 +239,9 @@ static void ask(struct observer *o, struct known_domain *k, enum domain_query ki
     w->id = k->id;
     w->facts = host_facts_ref(o->facts);
     w->measured = k->measured;
-    w->runs_undisturbed = k->state == VIR_DOMAIN_RUNNING && !k->is_leaving;
+    w->is_running = k->state == VIR_DOMAIN_RUNNING;
+    w->is_leaving = k->is_leaving;
+    w->runs_undisturbed = w->is_running && !w->is_leaving;
     w->may_measure_dirty_rate =
         w->runs_undisturbed && k->description.may_sample_pages && has_dirty_rate_turn(o, k);
     query_start(&k->query, o->lv, &type, w);
@@ -372,14 +396,14 @@ static void measure_next_domains(struct observer *o)
 static void check_response(const struct observer *o, struct known_domain *k)
 {
     msec now = clock_mono(), waited = k->measured.monitor_busy_for;
-    if (query_is_open(&k->query))
+    if (query_is_open(&k->query) && !k->is_leaving) /* it may be waiting for the migration */
         waited += now - k->query.started_at;
     if (now - k->measured.at >= MEASUREMENTS_EXPIRE_MS)
         k->measured = (struct measurements){0};
-    /* A query may instead be waiting for a lock, a pool or a migration, none of which is a hang. */
+    /* A query may instead be waiting for a lock or a pool, neither of which is a hang. */
     if (o->partial_since == 0)
         k->is_unresponsive = waited >= UNRESPONSIVE_AFTER_MS && k->id != DOMAIN_INACTIVE &&
-                             !k->is_leaving && k->state != VIR_DOMAIN_SHUTDOWN &&
+                             k->state != VIR_DOMAIN_SHUTDOWN &&
                              observer_find_hung_pool(o, k) == NULL;
 }
 

@@ -49,6 +49,7 @@ struct measurements {
     unsigned vcpus;             /* 0: unknown */
     unsigned long long rss_kib; /* 0: unknown */
     msec monitor_busy_for;      /* with a command of another client */
+    msec job_busy_since;        /* monotonic; every measurement since found it busy during a job */
 };
 
 /* Why a domain has to be described, in ascending order of urgency. */

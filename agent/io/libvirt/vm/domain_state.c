@@ -120,8 +120,8 @@ static const char *job_name(int operation)
 }
 
 /* Of a migration libvirt gives statistics on the source only; the destination's refusal is what
- * tells it from the source. Sets seen's job_ms and job_name. */
-static bool job_of(virDomainPtr dom, bool *ret_incoming, struct hv_seen *seen)
+ * tells it from the source. Sets seen's job, job_ms and job_name. */
+static int read_job(virDomainPtr dom, bool *ret_incoming, struct hv_seen *seen, struct err *err)
 {
     int type = VIR_DOMAIN_JOB_NONE, n = 0;
     unsigned long long elapsed = 0;
@@ -129,8 +129,11 @@ static bool job_of(virDomainPtr dom, bool *ret_incoming, struct hv_seen *seen)
     *ret_incoming = false;
     if (virDomainGetJobStats(dom, &type, &params, &n, 0) < 0) {
         int code = virGetLastErrorCode();
+        if (code == VIR_ERR_OPERATION_TIMEOUT) /* QEMU may be hung in the middle of a job */
+            return libvirt_error(err, "the VM's job");
         *ret_incoming = code == VIR_ERR_OPERATION_UNSUPPORTED || code == VIR_ERR_OPERATION_INVALID;
-        return *ret_incoming;
+        seen->job = *ret_incoming;
+        return 0;
     }
     int operation = VIR_DOMAIN_JOB_OPERATION_UNKNOWN;
     virTypedParamsGetInt(params, n, VIR_DOMAIN_JOB_OPERATION, &operation);
@@ -139,7 +142,8 @@ static bool job_of(virDomainPtr dom, bool *ret_incoming, struct hv_seen *seen)
     virTypedParamsFree(params, n);
     snprintf(seen->job_name, sizeof seen->job_name, "%s", job_name(operation));
     *ret_incoming = operation == VIR_DOMAIN_JOB_OPERATION_MIGRATION_IN;
-    return libvirt_job_runs(type);
+    seen->job = libvirt_job_runs(type);
+    return 0;
 }
 
 int libvirt_seen(virDomainPtr dom, struct hv_seen *ret, struct err *err)
@@ -156,8 +160,8 @@ int libvirt_seen(virDomainPtr dom, struct hv_seen *ret, struct err *err)
      * that starts in the same way as for one that arrives. */
     if (libvirt_is_starting(state, reason))
         seen.job = incoming = true;
-    else if (state != VIR_DOMAIN_SHUTOFF)
-        seen.job = job_of(dom, &incoming, &seen);
+    else if (state != VIR_DOMAIN_SHUTOFF && read_job(dom, &incoming, &seen, err) < 0)
+        return -(int)ERR_TIMEOUT;
     seen.persistent = persistent != 0;
     int autostart = 0;
     if (persistent != 0 && virDomainGetAutostart(dom, &autostart) == 0)

@@ -19,6 +19,7 @@ static _Atomic enum call hanging;
 static atomic_int n_hung;
 static atomic_int forced_state, forced_reason; /* of all domains, unless the state is 0 */
 static atomic_int monitor_busy_ms;
+static atomic_bool hangs_in_job; /* QEMU does not answer a command of a migration */
 
 #define REAL(function) ((__typeof__(&(function)))dlsym(RTLD_NEXT, #function))
 
@@ -55,7 +56,18 @@ int virDomainGetControlInfo(virDomainPtr domain, virDomainControlInfoPtr info,
     if (monitor_busy_ms > 0)
         *info = (virDomainControlInfo){.state = VIR_DOMAIN_CONTROL_OCCUPIED,
                                        .stateTime = (unsigned)monitor_busy_ms};
+    if (hangs_in_job)
+        *info = (virDomainControlInfo){.state = VIR_DOMAIN_CONTROL_JOB, .stateTime = 3600000};
     return 0;
+}
+
+int virDomainGetJobStats(virDomainPtr domain, int *type, virTypedParameterPtr *params, int *nparams,
+                         unsigned flags)
+{
+    int rc = REAL(virDomainGetJobStats)(domain, type, params, nparams, flags);
+    if (rc < 0 && hangs_in_job) /* the test driver does not support the call */
+        virGetLastError()->code = VIR_ERR_OPERATION_TIMEOUT;
+    return rc;
 }
 
 int virConnectListAllStoragePools(virConnectPtr conn, virStoragePoolPtr **pools, unsigned flags)
@@ -90,6 +102,7 @@ static int close_host(void **state _unused_)
 {
     hanging = CALL_NONE;
     forced_state = monitor_busy_ms = 0;
+    hangs_in_job = false;
     skein__host_detail__free_unpacked(TAKE_PTR(seen), NULL);
     hv->ops->close(hv);
     LIBVIRT_EACH (virDomain, dom, virConnectListAllDomains, other_client,
@@ -185,6 +198,32 @@ static void an_occupied_monitor_is_a_finding(void **state _unused_)
     OBSERVE_UNTIL(seen->capability->n_unresponsive == 0);
 }
 
+static void a_qemu_that_hangs_during_a_migration_is_a_finding(void **state _unused_)
+{
+    observe();
+    hangs_in_job = true;
+    libvirt_note_event((struct libvirt *)hv, vm("test")->uuid, LIBVIRT_EVENT_LEAVES);
+    usleep(600000); /* the next measurement is due */
+    observe();
+    assert_int_equal(seen->capability->n_unresponsive, 0); /* only the job is old */
+    OBSERVE_UNTIL(seen->capability->n_unresponsive == 1);
+    assert_string_equal(seen->capability->unresponsive[0]->code, "SKEIN_VM_UNRESPONSIVE");
+    assert_true(vm("test")->leaving);
+    forced_reason = VIR_DOMAIN_PAUSED_MIGRATION; /* a switchover may take long */
+    forced_state = VIR_DOMAIN_PAUSED;
+    OBSERVE_UNTIL(seen->capability->n_unresponsive == 0);
+}
+
+static void a_job_query_that_times_out_does_not_mean_no_job(void **state _unused_)
+{
+    struct hv_seen answer;
+    struct err err;
+    _cleanup_dom_ virDomainPtr dom = virDomainLookupByName(other_client, "test");
+    assert_ok(libvirt_seen(dom, &answer, &err), &err);
+    hangs_in_job = true;
+    assert_int_equal(libvirt_seen(dom, &answer, &err), -(int)ERR_TIMEOUT);
+}
+
 static void a_hung_pool_is_a_finding(void **state _unused_)
 {
     start_other_vm();
@@ -233,6 +272,8 @@ int main(void)
         HOST_TEST(events_update_the_list_while_a_domain_is_locked),
         HOST_TEST(a_hung_pool_is_a_finding),
         HOST_TEST(an_occupied_monitor_is_a_finding),
+        HOST_TEST(a_qemu_that_hangs_during_a_migration_is_a_finding),
+        HOST_TEST(a_job_query_that_times_out_does_not_mean_no_job),
         HOST_TEST(a_starting_vm_is_not_queried),
         HOST_TEST(a_vm_that_libvirt_has_killed_counts_as_crashed),
     };
