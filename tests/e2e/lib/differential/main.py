@@ -42,7 +42,7 @@ def request(case: Case, asked: Host, destination: Host) -> tuple[str, str]:
     if status:
         return "refused", output
     plan = re.findall(r"^[0-9a-f]{12,}$", output, re.M)[-1]
-    if case.mode == "zstd" and "with zstd" not in asked.run(f"skein plan show {plan}"):
+    if case.mode == "zstd" and "with zstd" not in asked.run(f"skein plan show -o wide {plan}"):
         return "failed", "the plan does not use zstd"
     status, output = asked.signed("approver", f"plan approve --wait=180 {plan}")
     if status:
