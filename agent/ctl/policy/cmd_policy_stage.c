@@ -269,19 +269,23 @@ int policy_params_write(const struct policy_params *p, char **source, size_t *le
     return 0;
 }
 
+/* Each warning appears once, although skein power enable checks the policy three times. */
 static void warn_of_unused_params(const struct policy_version *v)
 {
     static const char *const replaced[] = {"from", "to", "days"};
+    static bool has_warned[ARRAY_SIZE(replaced)];
     _cleanup_json_ json_t *params = NULL;
     if (!v->consolidates || settings_read(v->source, v->len, &params, NULL, &(struct err){0}) < 0)
         return;
-    for (size_t i = 0; i < ARRAY_SIZE(replaced); i++)
-        if (text_of(params, "windows")[0] != '\0' && json_at(params, replaced[i]) != NULL)
-            fprintf(
-                stderr,
+    for (size_t i = 0; i < ARRAY_SIZE(replaced) && text_of(params, "windows")[0] != '\0'; i++) {
+        if (has_warned[i] || json_at(params, replaced[i]) == NULL)
+            continue;
+        has_warned[i] = true;
+        fprintf(stderr,
                 "warning: the parameter \"%s\" has no effect while \"windows\" is set; to use it, "
                 "add --param windows=\n",
                 replaced[i]);
+    }
 }
 
 int policy_version_check(const char *what, const struct policy_params *p, struct policy_version *v,

@@ -380,22 +380,23 @@ static void print_estimate(const struct enabling *e)
                     or_empty(f->voter), f->voter != NULL ? " sleep" : "");
         print_price_of_reserve(s, f);
     }
+    long long migrations = scale_to_all_tests(e, e->previewed.migrations);
     if (f->untested > 0)
         steps_print(s,
                     "  - Test %d of the hosts%s, one at a time: drain, power off, "
                     "power on, restore.\n"
-                    "    The tests take about %lld migrations and %lld minutes.\n",
-                    f->untested, f->voter != NULL ? "" : " without a vote",
-                    (long long)scale_to_all_tests(e, e->previewed.migrations),
+                    "    The tests take about %lld migration%s and %lld minutes.\n",
+                    f->untested, f->voter != NULL ? "" : " without a vote", migrations,
+                    migrations == 1 ? "" : "s",
                     (long long)scale_to_all_tests(e, e->previewed.duration) / 60000);
     steps_print(s, "  - Make " POWER_POLICY " automatic, ");
     if (!is_nonempty(text_at(e->params, "windows")) && !runs_every_night(e->params))
         steps_print(s, "on %s, ", text_of(e->params, "days"));
     if (is_nonempty(text_at(e->params, "windows")))
-        steps_print(s, "during %s.\n", text_of(e->params, "windows"));
+        steps_print(s, "during %s", text_of(e->params, "windows"));
     else
-        steps_print(s, "from %s to %s (%s).\n", text_of(e->params, "from"),
-                    text_of(e->params, "to"), text_of(e->params, "zone"));
+        steps_print(s, "from %s to %s", text_of(e->params, "from"), text_of(e->params, "to"));
+    steps_print(s, " (%s).\n", text_of(e->params, "zone"));
     if (!json_path_is_true(e->params, "wake_all"))
         steps_print(s, "    Hosts then stay off, also by day, until they are needed.\n");
     if (f->untested > 0 && s->needs_approver)

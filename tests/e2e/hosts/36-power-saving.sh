@@ -86,6 +86,8 @@ check "one of the two hosts stays awake" skein host tag "$leader" standby=never 
 check "a wrong parameter is refused at once" prints "Mars" exits 1 skein power enable --yes --zone Mars $(as admin)
 check "a dry run estimates the saving" shows '.voters == 3 and .saving_watts == 115 and (.enabled | not)' power enable --dry-run
 check "and allows for the reserve" prints "no host can enter standby" exits 1 skein power enable --dry-run --param n_plus=4
+preview_weekends() { skein power enable --dry-run --zone Asia/Tokyo --from 21:00 --param "windows=sat-sun 00:00-24:00"; }
+check "windows are shown with their time zone" prints "during sat-sun 00:00-24:00 (Asia/Tokyo)" preview_weekends
 check "an interrupted run has left a host drained" skein drain --wait --reason "wake test for power saving" "$sleeper" $(as admin)
 check "the status names the remedy" prints "has not finished" skein power status -o json
 check "its VM cannot return" skein vm hold --for 1d --reason backup "vm${sleeper#hv}" $(as admin)
