@@ -23,7 +23,7 @@ export function passkeyPage(session) {
     void attempt(async () => {
       const entry = JSON.stringify(await createPasskey(name, session), null, 2)
       patch('made', h('p', {}, 'Save this text as passkey.json. It contains no secret.'), h('pre', { id: 'passkey' }, entry),
-        h('p', {}, 'An admin then runs ', h('code', {}, 'skein roster set --directory DIR --passkey passkey.json'), ' and distributes the new roster with ', h('code', {}, 'skein cert publish'), '.'))
+        h('p', {}, 'An admin then runs ', h('code', {}, 'skein roster set --passkey passkey.json'), '.'))
       return ''
     })
   }
