@@ -7,8 +7,7 @@ static bool uses_copy(const struct sim *s)
     return !text_is(s->disks[0].used, "vm1.img");
 }
 
-/* Returns the action, as soon as the copy has begun. */
-static const struct plan_item *begin_disk_move(struct sim *s)
+static const struct plan *request_disk_move(struct sim *s)
 {
     EXPECT(s, all_send_as(s, "cora",
                           json_pack("{s:s, s:s, s:s, s:{s:s, s:[s], s:s}}", "type", "migrate",
@@ -16,6 +15,13 @@ static const struct plan_item *begin_disk_move(struct sim *s)
                                     "storage", "disks", "vda", "pool", DISKS_POOL)));
     const struct plan *p = state_plan(s->witness, text_of(s->all->answer, "plan"));
     REQUIRE(p != NULL);
+    return p;
+}
+
+/* Returns the action, as soon as the copy has begun. */
+static const struct plan_item *begin_disk_move(struct sim *s)
+{
+    const struct plan *p = request_disk_move(s);
     all_approve_plans(s, 100);
     for (msec until = s->now + MINUTE; !disks_busy(s, 0) && s->now < until;)
         sim_wait(s, 10);
@@ -94,10 +100,25 @@ static void host_fails_after_disk_move(struct sim *s)
     EXPECT(s, uses_copy(s));
 }
 
+/* The restarted agent has no record of the action, and cannot look at the VM. */
+static void disk_move_is_cancelled_without_hypervisor(struct sim *s)
+{
+    const struct plan *p = request_disk_move(s);
+    s->hosts[HV4].libvirt_down_until = s->now + 8 * MINUTE;
+    EXPECT_WITHIN(s, MINUTE, plan_item_live(&p->items[0]));
+    agent_crash(s, &s->hosts[HV4], ALL_NOTICED_MS);
+    run_for(s, 30000);
+    EXPECT(s, plan_item_state(&p->items[0]) == ALL_ACTION(UNKNOWN));
+    EXPECT(s, all_send_about_plan(s, ALL_ADMIN, "cancel", p->body->id));
+    EXPECT_WITHIN(s, 2 * MINUTE, !has_open_plan(s));
+}
+
 const struct all_scenario all_disk_scenarios[] = {
     {"host-returns-after-disk-move", 4, "ha", "4", .play = host_returns_after_disk_move},
     {"user-restarts-from-old-image", 4, "ha", "4", .play = user_restarts_from_old_image},
     {"host-fails-as-disk-move-ends", 4, "ha", "4", .play = host_fails_as_disk_move_ends},
     {"host-fails-after-disk-move", 4, "ha", "4", .play = host_fails_after_disk_move},
+    {"disk-move-is-cancelled-without-hypervisor", 4, "", "4",
+     .play = disk_move_is_cancelled_without_hypervisor},
     {0},
 };

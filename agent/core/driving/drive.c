@@ -349,11 +349,11 @@ static bool given_up(const struct drive *v, char *ret, size_t size)
 /* The source waits much longer for a silent host or hypervisor, and reports the outcome later. */
 static bool outcome_cannot_be_awaited(const struct drive *v)
 {
-    bool is_undecided = v->i->move->type == PLAN_MIGRATE && plan_item_state(v->i) == UNKNOWN;
-    if (!is_undecided)
+    bool moves_data = v->i->move->type == PLAN_MIGRATE || v->i->move->type == PLAN_COPY_STORAGE;
+    if (!moves_data || plan_item_state(v->i) != UNKNOWN)
         return false;
     if (v->p->state != SKEIN__PLAN_STATE__PLAN_CANCELLING)
-        return driver_outcome_holds_up_plan(v);
+        return v->i->move->type == PLAN_MIGRATE && driver_outcome_holds_up_plan(v);
     if (source_silent(v))
         return !v->run->to.known && driver_holds_up_others(v);
     msec idle = v->s->now.mono - MAX(v->run->permit_since, v->run->progress_at);
