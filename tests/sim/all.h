@@ -86,7 +86,7 @@
     X(WITH_HOLDS, "holds", 40) \
     X(WITH_POLICIES, "api-1", 70) \
     X(WITH_API_2, "api-2", 50) \
-    X(WITH_APPROVALS, "approvals", 45) \
+    X(WITH_APPROVALS, "approvals", 55) \
     X(WITH_RULES, "rules", 40) \
     X(WITH_ROOMS, "cooling", 50) \
     X(WITH_HA, "ha", 70) \

@@ -217,7 +217,7 @@ static const struct script {
     void (*fill)(struct sim *s);
     void (*refill)(struct sim *s); /* NULL: the table stays full, or expires */
 } scripts[] = {
-    {"migrations", 60, fill_plans, refill_plans},
+    {"migrations", 70, fill_plans, refill_plans},
     {"alerts", 25, fill_alerts, refill_alerts},
     {"orders", 25, fill_orders, NULL},
     {"freezes", 20, fill_freezes, NULL},

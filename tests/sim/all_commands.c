@@ -12,6 +12,7 @@
 #define DEFAULT_WEIGHT 2
 #define PERCENT_REPEATED 15 /* by an impatient user, or by a second one */
 #define PERCENT_MORE_HOSTS 35
+#define PERCENT_ABANDONED 30
 #define SAMPLE_NAME "sample"
 
 static const char sample_policy[] = "local P = policy { name = 'sample', api = 1 }\n"
@@ -250,6 +251,15 @@ static bool fill_schedule(struct sim *s, json_t *command)
     return put(command, "start_at", json_string(TIME_TEXT(start)));
 }
 
+/* Users seldom abandon a drain, so most drains last long enough for the checks of progress. */
+static bool wants_restore(struct sim *s, json_t *command)
+{
+    const char *name = json_string_value(json_array_get(json_at(command, "hosts"), 0));
+    bool is_unfinished_drain = admin_drains(state_admin(s->witness), name) &&
+                               all_count_vms(s, sim_host_index(s, name)) > 0;
+    return !is_unfinished_drain || all_percent(s, PERCENT_ABANDONED);
+}
+
 static bool fill_policy_digest(struct sim *s _unused_, json_t *command)
 {
     char digest[HASH_HEX_SIZE];
@@ -435,7 +445,7 @@ static const struct recipe recipes[] = {
     {"uncordon", WITH_DRAINS, .weight = 20, .host = is_cordoned},
     {"drain", WITH_DRAINS, .weight = 14, .host = may_drain},
     {"maintenance", WITH_DRAINS, .weight = 2, .host = may_close},
-    {"restore", WITH_DRAINS, .weight = 12, .host = is_restorable},
+    {"restore", WITH_DRAINS, .weight = 16, .host = is_restorable, .fill = wants_restore},
     {"freeze", WITH_HOLDS, .weight = 4, .fill = fill_duration},
     {"unfreeze", WITH_HOLDS, .weight = 20},
     {"hold", WITH_HOLDS, .weight = 8, .fill = fill_duration},

@@ -17,12 +17,29 @@ static const struct plan_move *draw_live_action(struct sim *s)
     return drawn;
 }
 
+/* Returns a random host in service that a user has cordoned or drained, or NULL. */
+static struct sim_host *draw_closed_host(struct sim *s)
+{
+    struct sim_host *drawn = NULL;
+    for (int i = 0, n = 0; i < s->n_hosts; i++) {
+        if (!all_serves(s, i) || all_is_open(s, i))
+            continue;
+        if (all_draw(s, ++n) == 0)
+            drawn = &s->hosts[i];
+    }
+    return drawn;
+}
+
+/* Faults prefer the hosts that Skein or a user is working on. */
 static struct sim_host *draw_victim(struct sim *s)
 {
     const struct plan_move *m = draw_live_action(s);
-    if (m == NULL || all_percent(s, 25))
-        return &s->hosts[all_draw(s, s->n_hosts)];
-    return &s->hosts[sim_host_index(s, all_percent(s, 50) ? m->from : m->to)];
+    if (m != NULL && all_percent(s, 75))
+        return &s->hosts[sim_host_index(s, all_percent(s, 50) ? m->from : m->to)];
+    struct sim_host *closed = draw_closed_host(s);
+    if (closed != NULL && all_percent(s, 50))
+        return closed;
+    return &s->hosts[all_draw(s, s->n_hosts)];
 }
 
 static int draw_vm(struct sim *s)
@@ -245,7 +262,7 @@ static const struct {
     {WITH_AGENT_FAULTS, 3, stop_agent},
     {WITH_AGENT_FAULTS, 2, restart_leader},
     {WITH_AGENT_FAULTS, 3, restart_all_agents},
-    {WITH_AGENT_FAULTS, 1, stop_libvirt},
+    {WITH_AGENT_FAULTS, 7, stop_libvirt},
     {WITH_PARTITIONS, 4, isolate_host},
     {WITH_PARTITIONS, 1, separate_rooms},
     {WITH_JOB_FAULTS, 6, break_bmc},
@@ -253,7 +270,7 @@ static const struct {
     {WITH_ROOMS, 30, break_cooling},
     {WITH_LOAD, 7, change_load},
     {WITH_LOAD, 40, end_night},
-    {WITH_GUESTS, 3, kill_vm},
+    {WITH_GUESTS, 6, kill_vm},
     {WITH_GUESTS, 3, panic_vm},
     {WITH_GUESTS, 3, shut_vm_down},
     {WITH_GUESTS, 5, start_stopped_vms},

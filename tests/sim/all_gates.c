@@ -47,7 +47,7 @@ static json_t *draw_rule(struct sim *s, int number)
     };
     json_t *rule = json_pack("{s:o}", "name", json_sprintf("rule%d", number));
     add_text(rule, selectors[all_draw(s, ARRAY_SIZE(selectors))]);
-    if (all_percent(s, 50)) {
+    if (all_percent(s, 40)) {
         add_text(rule, demands[all_draw(s, ARRAY_SIZE(demands))]);
         return rule;
     }

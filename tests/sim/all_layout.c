@@ -16,6 +16,8 @@ static void draw_size(struct sim *s)
     static const int sizes[] = {2, 3, 3, 3, 4, 4, 5, 5, 6, 6, 7, 8, 9};
     struct all_sim *all = s->all;
     s->n_hosts = sizes[all_draw(s, ARRAY_SIZE(sizes))];
+    if (all->has[WITH_RETIRED] && all_percent(s, 35)) /* the fleet has both old and new hosts */
+        s->n_hosts = (int)all_between(s, 6, ALL_HOSTS_MAX);
     all->is_mostly_asleep = all->has[WITH_STANDBY] && all_percent(s, 25);
     if (all->is_mostly_asleep) {
         s->n_hosts = (int)all_between(s, 7, ALL_HOSTS_MAX);
@@ -47,7 +49,7 @@ static enum all_service draw_retirement(struct sim *s)
 static void draw_retired_hosts(struct sim *s)
 {
     int n_spare = s->n_hosts - s->n_voters;
-    int n_retired = all_percent(s, 40) ? n_spare : all_draw(s, n_spare + 1);
+    int n_retired = all_percent(s, 55) ? n_spare : all_draw(s, n_spare + 1);
     if (s->all->is_mostly_asleep) /* at most half, so that some hosts remain for standby */
         n_retired = MAX(MIN(n_spare - 1, (s->n_hosts - all_draw(s, 4)) / 2), 0);
     enum all_service kind = draw_retirement(s);
@@ -115,7 +117,7 @@ static enum all_vm_kind draw_kind(struct sim *s, unsigned percent_local)
 static void draw_vms(struct sim *s)
 {
     unsigned percent_local = all_percent(s, 25) ? 100 : 25;
-    unsigned percent_gold = all_percent(s, 50) ? 10 : 35;
+    unsigned percent_gold = all_percent(s, 25) ? 10 : 40;
     int n_awake = all_count_serving_hosts(s) - s->all->has[WITH_SLEEPING_VOTER];
     s->n_vms = MIN(VMS_MAX, VMS_PER_HOST * n_awake);
     for (int vm = 0; vm < s->n_vms; vm++) {
@@ -160,7 +162,10 @@ void all_draw_layout(struct sim *s)
 {
     /* A full queue matters only if urgent work arrives. */
     if (s->all->has[WITH_BURSTS])
-        s->all->has[WITH_HA] = s->all->has[WITH_HOST_FAULTS] = true;
+        s->all->has[WITH_HA] = s->all->has[WITH_HOST_FAULTS] = s->all->has[WITH_GUESTS] = true;
+    /* Approval rules need plans to select. */
+    if (s->all->has[WITH_APPROVALS])
+        s->all->has[WITH_DRAINS] = true;
     if (s->all->has[WITH_SLEEPING_VOTER])
         s->all->has[WITH_STANDBY] = s->all->has[WITH_POLICIES] = true;
     draw_size(s);
