@@ -244,6 +244,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/arrival.c
     agent/io/libvirt/storage/device.c
     agent/io/libvirt/storage/disk.c
+    agent/io/libvirt/storage/disks_confirm.c
     agent/io/libvirt/storage/disks_copy.c
     agent/io/libvirt/storage/disks_describe.c
     agent/io/libvirt/storage/disks_send.c

@@ -68,6 +68,16 @@ static void add_recreated_findings(const struct api_context *c, const json_t *si
     }
 }
 
+static void add_lost_disk_finding(const char *vm, const char *host, json_t *health)
+{
+    json_t *message = json_sprintf("a disk image of VM %s on %s was deleted or replaced, and its "
+                                   "data will be lost when the VM stops",
+                                   vm, host);
+    add_with_remedy(health, health_finding(CHECK_VM_STATE_LOST, vm, message),
+                    "do not shut the VM down; move the image back, or save the open image with "
+                    "virsh blockcopy VM DISK NEW-FILE --transient-job --wait --pivot");
+}
+
 static void add_lost_state_findings(const struct api_context *c, json_t *health)
 {
     size_t n = 0;
@@ -76,6 +86,12 @@ static void add_lost_state_findings(const struct api_context *c, json_t *health)
             const Skein__VmDetail *vm = host->vms[i];
             if (vm->n_lost_items == 0 || vm->state == SKEIN__VM_STATE__VM_INCOMING)
                 continue;
+            n++;
+            if (texts_contain_n(vm->lost_items, vm->n_lost_items,
+                                inventory_name(ITEM_DISK_CONTENTS))) {
+                add_lost_disk_finding(or_empty(vm->name), host->name, health);
+                continue;
+            }
             bool is_tpm = strcmp(vm->lost_items[0], inventory_name(ITEM_TPM_STATE)) == 0;
             json_t *message = json_sprintf("the file with the %s of VM %s on %s is gone, and its "
                                            "next start creates a blank one",
@@ -83,7 +99,6 @@ static void add_lost_state_findings(const struct api_context *c, json_t *health)
                                            or_empty(vm->name), host->name);
             json_array_append_new(health,
                                   health_finding(CHECK_VM_STATE_LOST, or_empty(vm->name), message));
-            n++;
         }
     }
 }

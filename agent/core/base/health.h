@@ -188,7 +188,7 @@
       "disk as <shareable/>")                                                                      \
     X(VM_REPLACED, "warning", "a replaced VM has lost its tags or its protection",                 \
       "tag the new VM with the command that skein status shows")                                   \
-    X(VM_STATE_LOST, "error", "the TPM state or UEFI variables of a running VM are gone",          \
+    X(VM_STATE_LOST, "error", "a running VM has lost a disk image, its TPM state or its NVRAM",    \
       "do not shut @ down; save the guest's disk recovery keys, then restore the file from a "     \
       "backup")                                                                                    \
     X(EDIT_NOT_APPLIED, "warning", "an edit of a VM during its migration was not applied",         \

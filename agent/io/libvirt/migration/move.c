@@ -310,7 +310,8 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
     if (running && pause > 0 && !move->recover && virDomainMigrateSetMaxDowntime(dom, pause, 0) < 0)
         return libvirt_error(err, "setting the maximum downtime of VM \"%s\"", move->vm);
     if (migration_is_verbatim_copy(&move->how) &&
-        disks_check_copies_are_current(dom, s, &originals, err) < 0)
+        (disks_confirm_copies(lv, virDomainGetConnect(dom), move, err) < 0 ||
+         disks_check_copies_are_current(dom, s, &originals, err) < 0))
         return -(int)err->code;
     if (libvirt_is_cancelled(lv, move->uuid))
         return err_set(err, ERR_CANCELLED, "VM \"%s\": cancelled before the migration began",
@@ -353,8 +354,8 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     move_end(lv, &self, rc == 0);
     site_link_end(&self);
     /* The originals of a verbatim copy stay until the destination confirms it (transfer.c). */
-    if (rc == 0 && !migration_is_verbatim_copy(&move->how))
-        disks_left(call.conn, move);
+    bool has_left = rc == 0 && !migration_is_verbatim_copy(&move->how);
+    int left = has_left ? disks_left(lv, call.conn, move, err) : 0;
     if (rc < 0)
         disks_stayed(call.dom, move);
     if (rc < 0)
@@ -367,7 +368,9 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
         ret->transferred_mib = self.files.sent_bytes >> 20;
     else if (self.disk_mib >= disks.capacity_mib)
         ret->transferred_mib -= disks.holes_mib;
-    return rc < 0 ? rc : resumed;
+    if (rc < 0)
+        return rc;
+    return left < 0 ? left : resumed;
 }
 
 /* ---- progress, abort, tidy ---- */

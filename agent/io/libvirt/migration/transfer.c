@@ -529,8 +529,8 @@ static int clean_source(const struct transfer *t, virConnectPtr here, struct err
     const char *nvram = text_at(t->record, "nvram");
     if (nvram != NULL && access(nvram, F_OK) == 0)
         file_record_leftover(nvram, t->move->uuid, t->move->vm, FILE_KIND_NVRAM, &ignored);
-    if (json_path_is_true(t->record, "disks_copied"))
-        disks_left(here, t->move);
+    if (json_path_is_true(t->record, "disks_copied") && disks_left(t->lv, here, t->move, err) < 0)
+        return -(int)err->code;
     return json_path_is_true(t->record, "save_copied")
                ? host_file_delete(here, text_at(t->record, "save"), err)
                : 0;

@@ -174,10 +174,18 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
 }
 
 /* Aborts the copy before the pivot if the persistent definition was edited in an unsupported way.
- * libvirt would switch only the running VM, and the next start would use the old file. */
-static int check_pivot(virDomainPtr dom, const char *target, struct err *err)
+ * libvirt would switch only the running VM, and the next start would use the old file. A copy that
+ * was deleted is aborted too, because its data would vanish when the VM stops. */
+static int check_pivot(virDomainPtr dom, const struct disk_state *s, const char *target,
+                       struct err *err)
 {
     _cleanup_(subject_done) struct subject subject = {0};
+    if (open_images_is_path_lost(dom, s->pools.mounts, s->copy)) {
+        virDomainBlockJobAbort(dom, target, 0);
+        return err_set(err, ERR_CONFLICT,
+                       "%s was deleted or replaced during the copy; disk %s stays in its old pool",
+                       s->copy, target);
+    }
     if (subject_read(dom, &subject, err) < 0)
         return -(int)err->code;
     for (size_t i = 0; i < subject.d.vm->n_disks; i++) {
@@ -202,7 +210,7 @@ static int end_job(virDomainPtr dom, const struct disk_state *s, const char *tar
     if (!ours)
         return pivot ? err_set(err, ERR_CONFLICT, "the copy of disk %s is not complete", target)
                      : 0;
-    if (pivot && check_pivot(dom, target, err) < 0)
+    if (pivot && check_pivot(dom, s, target, err) < 0)
         return -(int)err->code;
     if (virDomainBlockJobAbort(dom, target, pivot ? VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT : 0) < 0)
         return libvirt_error(err, "%s the copy of disk %s",
@@ -234,8 +242,8 @@ static void inspect_old_file(const struct disk_state *s, struct file_record *rec
 }
 
 /* Removes the old file after a pivot, or else the incomplete copy, whose name is unique. */
-static int tidy(virConnectPtr conn, const struct disk_state *s, const struct hv_move *move,
-                struct err *err)
+static int tidy(virConnectPtr conn, virDomainPtr dom, const struct disk_state *s,
+                const struct hv_move *move, struct err *err)
 {
     struct file_record record;
     bool pivoted = move->left[0] != '\0';
@@ -259,6 +267,8 @@ static int tidy(virConnectPtr conn, const struct disk_state *s, const struct hv_
     file_record_seal(&record);
     if (pivoted)
         inspect_old_file(s, &record);
+    if (pivoted && open_images_is_path_lost(dom, s->pools.mounts, s->copy))
+        snprintf(record.keep, sizeof record.keep, LEFTOVERS_LOST_COPY_REASON);
     rc = leftovers_remove(conn, &s->pools, &record, err);
     leftovers_unlock();
     return rc;
@@ -278,7 +288,7 @@ static int call_disk(virConnectPtr conn, virDomainPtr dom, enum hv_kind kind,
     if (kind == HV_DISK_PIVOT || kind == HV_DISK_ABORT)
         return end_job(dom, &s, target, kind == HV_DISK_PIVOT, err);
     if (kind == HV_DISK_TIDY)
-        return tidy(conn, &s, move, err);
+        return tidy(conn, dom, &s, move, err);
     look(dom, &s, target, ret);
     return ret->place != HV_DISK_NEW || is_defined_so(dom, &s, target)
                ? 0

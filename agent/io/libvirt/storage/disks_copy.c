@@ -193,13 +193,17 @@ static int retire(virConnectPtr conn, const char *uuid, enum file_kind kind, str
 
 /* If existing files were overwritten on request, nothing proves that the destination's file is not
  * this very file, on shared storage of a type that Skein does not recognize. */
-void disks_left(virConnectPtr conn, const struct hv_move *move)
+int disks_left(struct libvirt *lv, virConnectPtr conn, const struct hv_move *move, struct err *err)
 {
-    struct err err;
-    if (move->how.storage != MIGRATE_STORAGE_NONE &&
-        !inventory_has(move->how.accepted, ITEM_DESTINATION_FILES) &&
-        retire(conn, move->uuid, FILE_KIND_OLD_DISK, &err) < 0)
-        log_warn("VM %s: the old disk files were not deleted: %s", move->vm, err.msg);
+    struct err warning;
+    if (move->how.storage == MIGRATE_STORAGE_NONE ||
+        inventory_has(move->how.accepted, ITEM_DESTINATION_FILES))
+        return 0;
+    if (disks_confirm_copies(lv, conn, move, err) < 0)
+        return -(int)err->code;
+    if (retire(conn, move->uuid, FILE_KIND_OLD_DISK, &warning) < 0)
+        log_warn("VM %s: the old disk files were not deleted: %s", move->vm, warning.msg);
+    return 0;
 }
 
 static int sync_file(const char *path, struct err *err)

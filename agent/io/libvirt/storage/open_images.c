@@ -138,6 +138,12 @@ static void add_unknown(Skein__VmDetail *vm, const char *target, const char *why
                     target, why);
 }
 
+static void add_lost(Skein__VmDetail *vm, const char *file, const char *target)
+{
+    xml_add_blocker(vm, "BLOCKED", REMEDY, "%s of disk %.32s" SYMPTOM, file, target);
+    strings_add(&vm->lost_items, &vm->n_lost_items, inventory_name(ITEM_DISK_CONTENTS));
+}
+
 /* disks_refresh() then reports the hung mount, and the VM is described again. */
 static void mark_incomplete(Skein__VmDetail *vm, const char *target)
 {
@@ -167,7 +173,7 @@ static void describe_chain(struct holder *h, const struct disk_chain *chain, boo
         xml_add_blocker(vm, "BLOCKED", READ_ONLY_REMEDY, "%s of disk %.32s" READ_ONLY_SYMPTOM, file,
                         chain->target);
     else
-        xml_add_blocker(vm, "BLOCKED", REMEDY, "%s of disk %.32s" SYMPTOM, file, chain->target);
+        add_lost(vm, file, chain->target);
 }
 
 /* Returns the first disk that has an image with a path, or NULL. */
@@ -247,4 +253,17 @@ int open_images_verify(virDomainPtr dom, struct err *err)
     struct blocker b;
     blocker_read(blocker, d.vm->name, &b);
     return err_set(err, ERR_CONFLICT, "VM %s: %s; %s", d.vm->name, b.said, b.remedy);
+}
+
+bool open_images_is_path_lost(virDomainPtr dom, const char *mounts, const char *path)
+{
+    char uuid[VIR_UUID_STRING_BUFLEN] = "";
+    struct holder h = {.mounts = mounts};
+    virDomainGetUUIDString(dom, uuid);
+    if (qemu_process_find(virDomainGetName(dom), uuid, &h.pid, &h.why) < 0 ||
+        qemu_process_list_files(h.pid, &h.files, &h.why) < 0)
+        return state_file_is_gone(mounts, path);
+    enum image_state state = examine_path(&h, path, DISK_FILE);
+    open_files_done(&h.files);
+    return state == IMAGE_DELETED || state == IMAGE_REPLACED;
 }

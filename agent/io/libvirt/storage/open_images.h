@@ -36,4 +36,8 @@ bool open_images_have_blocker(const Skein__VmDetail *vm);
  */
 int open_images_verify(virDomainPtr dom, struct err *err);
 
+/* Returns true if the path is known to lead to no file, or to one that the VM's QEMU has not open.
+ */
+bool open_images_is_path_lost(virDomainPtr dom, const char *mounts, const char *path);
+
 #endif
