@@ -232,9 +232,20 @@ static bool obeys_breaker(const struct all_work *work)
 
 /* ---- the VM and its destination ---- */
 
+/* docs/how-to/troubleshooting.md: Skein migrates neither copy of a VM that is active twice. */
+static bool has_second_copy(const struct sim *s, int vm)
+{
+    for (int host = 0; host < s->n_hosts; host++)
+        if (s->doms[host][vm].paused_by_user && ha_running_on(s, vm) >= 0)
+            return true;
+    return false;
+}
+
 bool all_can_move(const struct sim *s, int vm)
 {
     const char *rule = settings_get(state_settings(s->witness), "storage.local");
+    if (has_second_copy(s, vm))
+        return false;
     if (s->all->vms[vm].kind == KIND_LOCAL_DISK)
         return text_is(rule, "drain") || text_is(rule, "always");
     return s->all->vms[vm].kind == KIND_SHARED_DISK;

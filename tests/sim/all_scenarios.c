@@ -478,7 +478,7 @@ static const struct all_scenario scenarios[] = {
 const struct all_scenario *all_scenario_at(size_t i)
 {
     static const struct all_scenario *const lists[] = {all_voter_scenarios, all_disk_scenarios,
-                                                       scenarios};
+                                                       all_copy_scenarios, scenarios};
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
         for (const struct all_scenario *scenario = lists[k]; scenario->name != NULL; scenario++)
             if (i-- == 0)

@@ -49,6 +49,7 @@ struct ha_scenario;
 struct dom {
     bool present, persistent, job;
     bool crashed; /* it is shut off because its process was killed */
+    bool paused_by_user;
     Skein__VmState state;
 };
 

@@ -587,6 +587,7 @@ Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h)
         vm->has_state = vm->has_vcpus = vm->has_memory_mib = vm->has_persistent = 1;
         vm->state = dom->state;
         vm->has_crashed = vm->crashed = dom->crashed;
+        vm->has_paused_by_user = vm->paused_by_user = dom->paused_by_user;
         vm->vcpus = s->vm_vcpus[i];
         vm->memory_mib = s->vm_mib[i];
         vm->persistent = dom->persistent;

@@ -9,8 +9,8 @@
  * "plan", the result is the plan that this version would propose now. */
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/progress.h"
-#include "agent/core/fleet/occupancy.h"
 #include "agent/core/leader/protection.h"
+#include "agent/core/model/fleet.h"
 #include "agent/core/planning/placement.h"
 #include "agent/core/progress/drains.h"
 #include "agent/core/sites/site_refusals.h"
@@ -202,7 +202,7 @@ static void add_unlisted_hosts(const struct api_context *c, struct preview *p)
 {
     json_t *names = json_array();
     JSON_EACH (host, json_at(p->outcome, "hosts"))
-        if (occupancy_is_unlisted(c->view, c->state, c->step, text_of(host, "host")))
+        if (fleet_may_omit_vms(c->view, c->state, c->step, text_of(host, "host")))
             json_array_append(names, json_at(host, "host"));
     json_object_set_new(p->outcome, "unlisted_hosts", names);
 }

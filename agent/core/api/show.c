@@ -6,9 +6,9 @@
 #include "agent/core/base/memory.h"
 #include "agent/core/findings/plan_drift.h"
 #include "agent/core/fleet/agent_versions.h"
-#include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/model/fleet.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/model/snapshot.h"
@@ -170,7 +170,7 @@ static void add_host_if_unlisted(const struct api_context *c, const char *host, 
                                  json_t *names)
 {
     bool is_selected = only == NULL || text_is(host, only);
-    if (is_selected && occupancy_is_unlisted(c->view, c->state, c->step, host))
+    if (is_selected && fleet_may_omit_vms(c->view, c->state, c->step, host))
         json_array_append_new(names, json_string(host));
 }
 

@@ -9,6 +9,7 @@
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/idle_guards.h"
+#include "agent/core/fleet/second_copy.h"
 #include "agent/core/model/judge.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
@@ -90,6 +91,18 @@ static int check_jobs(const struct drive *v, struct err *err)
                            m->from, plan_move_stops(m) ? "stopped" : "migrated", b.said, b.code);
     }
     return 0;
+}
+
+/* Either copy may be the outdated one, so the action waits until a user has destroyed one. */
+static int check_second_copy(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    const struct view_host *other = second_copy_find_host(view_find(v->view, m->from), m->uuid);
+    if (other == NULL)
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE,
+                   "VM %s is active on both %s and %s; destroy the unwanted copy (virsh destroy)",
+                   m->vm, m->from, other->name);
 }
 
 /* What the destination last reported about the paths that the VM's disks are copied to. */
@@ -270,8 +283,9 @@ bool driver_validate(const struct drive *v)
         return false;
     if (m->type == PLAN_MIGRATE &&
         (check_source_hypervisor(v, &why) < 0 || check_jobs(v, &why) < 0 ||
-         check_storage(v, &why) < 0 || check_replaced_disks(v, &why) < 0 ||
-         driver_check_link(v, &why) < 0 || check_single_connection(v, &why) < 0))
+         check_second_copy(v, &why) < 0 || check_storage(v, &why) < 0 ||
+         check_replaced_disks(v, &why) < 0 || driver_check_link(v, &why) < 0 ||
+         check_single_connection(v, &why) < 0))
         return hold_back_after_check(v, &why);
     /* The plan must not wait for the load to fall, because it would block the relief. */
     if (m->type == PLAN_STANDBY && check_departure(v, &why) < 0)

@@ -1,7 +1,9 @@
 #include "agent/core/findings/duplicate_vm.h"
 
 #include "agent/core/base/disk_key.h"
+#include "agent/core/fleet/second_copy.h"
 #include "agent/core/sites/sites.h"
+#include "proto/base/order.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
@@ -35,25 +37,25 @@ static struct copy *running(const struct view *view, size_t *ret_n)
 
 static bool at_once(const struct copy *a, const struct copy *b)
 {
-    return view_time_running_together(a->host, a->position, b->host, b->position) >=
-           DUPLICATE_VM_MS;
+    return view_time_running_together(a->host, a->position, b->host, b->position) >= SECOND_COPY_MS;
 }
+
+DEFINE_TEXT_ORDER(by_vm_uuid, struct duplicate_vm, .vm->uuid)
 
 size_t duplicate_vm_find(const struct view *view, struct duplicate_vm **ret)
 {
-    size_t n, found = 0, cap = 0;
-    _cleanup_(freep) struct copy *all = running(view, &n);
-    ARRAY_SORT(all, n, by_uuid);
+    size_t n = 0, cap = 0;
     *ret = NULL;
-    for (size_t i = 1; i < n; i++) {
-        bool told = found > 0 && strcmp((*ret)[found - 1].vm->uuid, all[i].vm->uuid) == 0;
-        bool is_same_vm = strcmp(all[i - 1].vm->uuid, all[i].vm->uuid) == 0;
-        if (told || !is_same_vm || !at_once(&all[i - 1], &all[i]))
-            continue;
-        ARRAY_APPEND(*ret, found, cap,
-                     (struct duplicate_vm){all[i].vm, {all[i - 1].host->name, all[i].host->name}});
+    FOR_EACH_VIEW_HOST (host, view) {
+        for (size_t k = 0; k < host->n_vms; k++) {
+            const Skein__VmDetail *vm = host->vms[k];
+            const struct view_host *other = second_copy_find_host(host, vm->uuid);
+            if (other != NULL && FIND_BY_TEXT(*ret, n, vm->uuid, vm->uuid) == NULL)
+                ARRAY_APPEND(*ret, n, cap, (struct duplicate_vm){vm, {host->name, other->name}});
+        }
     }
-    return found;
+    ARRAY_SORT(*ret, n, by_vm_uuid);
+    return n;
 }
 
 /* ---- two VMs on one disk ---- */

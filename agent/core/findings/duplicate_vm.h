@@ -6,16 +6,13 @@
 
 #include "agent/core/fleet/view.h"
 
-/* What a host says is some seconds old, and a VM may have left it since: both were seen to run it
- * for so long. */
-#define DUPLICATE_VM_MS 10000
-
 struct duplicate_vm {
     const Skein__VmDetail *vm; /* borrowed from the view, like the hosts */
     const char *hosts[2];
 };
 
-/* Sorted by UUID, each VM once; the caller frees the array. */
+/* The VMs with a second copy (second_copy.h), sorted by UUID, each VM once; the caller frees the
+ * array. */
 size_t duplicate_vm_find(const struct view *view, struct duplicate_vm **ret);
 
 /* Two running VMs with different UUIDs that write to one disk. All is borrowed from the view. */

@@ -89,6 +89,7 @@ static void entry_free(struct view *view, struct entry *e)
     free(e->signed_domain);
     free(e->agent_version);
     free(e->evidence.runs_since);
+    free(e->evidence.active_since);
     free(e);
 }
 
@@ -328,13 +329,29 @@ static bool is_running(const Skein__VmDetail *vm)
     return vm->uuid != NULL && vm->has_state && vm->state == SKEIN__VM_STATE__VM_RUNNING;
 }
 
-static msec runs_since(const struct view *view, const struct view_host *before, const char *uuid,
-                       msec now)
+static bool is_active(const Skein__VmDetail *vm)
 {
-    for (const struct vm_copy *c = vm_index_find(&view->index, uuid); c != NULL; c = c->next)
-        if (c->host == before && before->evidence->runs_since[c->position] != 0)
-            return before->evidence->runs_since[c->position];
-    return now;
+    bool can_resume = vm->uuid != NULL && vm->state == SKEIN__VM_STATE__VM_PAUSED &&
+                      (vm->paused_by_user || vm->paused_by_io_error);
+    return is_running(vm) || can_resume;
+}
+
+/* Returns, for each VM of the new list, since when it has met the condition, or 0. `times` holds
+ * the same for the host's previous list. */
+static msec *continue_times(const struct view *view, const struct entry *e,
+                            const Skein__HostDetail *list, const msec *times,
+                            bool (*condition)(const Skein__VmDetail *vm))
+{
+    msec *since = xcalloc(list->n_vms, sizeof *since);
+    for (size_t i = 0; i < list->n_vms; i++) {
+        if (!condition(list->vms[i]))
+            continue;
+        const struct vm_copy *c = vm_index_find(&view->index, list->vms[i]->uuid);
+        while (c != NULL && (c->host != &e->host || times[c->position] == 0))
+            c = c->next;
+        since[i] = c != NULL ? times[c->position] : e->detail_stamp.mono;
+    }
+    return since;
 }
 
 static void list_incoming_vms(struct view_host *host)
@@ -351,18 +368,18 @@ static void take_vms(struct view *view, struct entry *e, const Skein__HostDetail
                      struct moment arrival)
 {
     Skein__HostDetail *copy = CODEC_COPY(detail);
-    msec *since = xcalloc(copy->n_vms, sizeof *since), now = e->detail_stamp.mono;
-    for (size_t i = 0; i < copy->n_vms; i++)
-        since[i] =
-            is_running(copy->vms[i]) ? runs_since(view, &e->host, copy->vms[i]->uuid, now) : 0;
+    msec *since = continue_times(view, e, copy, e->evidence.runs_since, is_running);
+    msec *active_since = continue_times(view, e, copy, e->evidence.active_since, is_active);
     vm_index_remove_host(&view->index, e->copies, e->host.n_vms);
     skein__host_detail__free_unpacked(e->detail, NULL);
     free(e->evidence.runs_since);
+    free(e->evidence.active_since);
     e->detail = copy;
     e->host.vms = copy->vms;
     e->host.n_vms = copy->n_vms;
     e->evidence.runs_since = since;
-    e->evidence.detail_mono = now;
+    e->evidence.active_since = active_since;
+    e->evidence.detail_mono = e->detail_stamp.mono;
     e->evidence.has_partial_list = detail->partial;
     if (!detail->partial) {
         e->evidence.listed_mono = get_observation_time(detail->summary, arrival);

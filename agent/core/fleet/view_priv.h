@@ -40,7 +40,8 @@ struct host_evidence {
 
     uint64_t list_incarnation; /* of the agent that sent the list */
     bool has_partial_list;
-    msec *runs_since; /* owned; for each VM, all lists since then show it as running */
+    msec *runs_since;   /* owned; for each VM, all lists since then show it as running */
+    msec *active_since; /* owned; the same for a copy that counts in second_copy.h */
 
     msec added_mono;   /* about when it entered this view */
     msec started_mono; /* its first report after a recent start or wake-up */

@@ -45,6 +45,11 @@ void fleet_add_hosts(struct fleet_model *fleet, const struct view *view, const s
 void fleet_add_vms(struct fleet_model *fleet, const struct view *view, const struct state *state,
                    const struct moment *now, const char *only);
 
+/* Returns true if VMs may be active on the host that fleet_add_vms() does not place there: the host
+ * has not listed them, or they are also active on another host. */
+bool fleet_may_omit_vms(const struct view *view, const struct state *state, const struct step *s,
+                        const char *name);
+
 /* ---- fleet_alerts.c ---- */
 
 /* Gives the hosts the alerts that this policy may see. NULL stands for any policy. */

@@ -1,6 +1,8 @@
 /* fleet_vms.c - the fleet's VMs, and where they are. */
 #include "agent/core/base/arena_message.h"
+#include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/second_copy.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/held_vms.h"
 #include "agent/core/model/reported.h"
@@ -345,6 +347,21 @@ static void put_obstacles(struct fleet_model *fleet, struct model_vm *object,
     }
 }
 
+/* Either copy may be the outdated one, so neither moves. The code keeps a drain from stopping it.
+ */
+static void put_second_copy(struct fleet_model *fleet, struct model_vm *object,
+                            const struct placed *copy)
+{
+    const struct view_host *other = second_copy_find_host(copy->host, copy->vm->uuid);
+    if (other == NULL)
+        return;
+    _cleanup_(freep) char *blocker =
+        xasprintf("UNKNOWN_VM_STATE: the VM is active on both %s and %s; destroy the unwanted copy "
+                  "(virsh destroy {vm})",
+                  copy->host->name, other->name);
+    fleet_append_text(fleet, &object->blockers, blocker);
+}
+
 static int by_vm_uuid(const void *a, const void *b)
 {
     const struct placed *x = a, *y = b;
@@ -446,11 +463,39 @@ void fleet_add_vms(struct fleet_model *fleet, const struct view *view, const str
             continue;
         struct model_vm *vm = add_vm(fleet, host, vms[i].vm, moved, state, now);
         put_obstacles(fleet, vm, vms[i].vm, &obstacles);
+        put_second_copy(fleet, vm, &vms[i]);
     }
     put_stopped_by(fleet, state);
     free(obstacles.stale);
     free(obstacles.nvram);
     free(h.items);
+}
+
+/* Returns true if fleet_add_vms() places this active copy's VM on another host, and no migration
+ * explains that. */
+static bool is_hidden(const struct view *view, const struct state *state, const struct placed *copy,
+                      const struct moment *now)
+{
+    const struct view_host *placed_on = NULL;
+    struct history h = {0};
+    bool is_active = copy->vm->state == SKEIN__VM_STATE__VM_RUNNING ||
+                     copy->vm->state == SKEIN__VM_STATE__VM_PAUSED;
+    if (!is_active || view_vm(view, copy->vm->uuid, &placed_on) == NULL || placed_on == copy->host)
+        return false;
+    history_make(&h, state, now);
+    bool is_here = where_now(view, copy, history_find(&h, copy->vm->uuid), now) == copy->host;
+    free(h.items);
+    return is_here;
+}
+
+bool fleet_may_omit_vms(const struct view *view, const struct state *state, const struct step *s,
+                        const char *name)
+{
+    const struct view_host *host = view_find(view, name);
+    for (size_t i = 0; host != NULL && !remembered_stands_in(host) && i < host->n_vms; i++)
+        if (is_hidden(view, state, &(struct placed){.host = host, .vm = host->vms[i]}, &s->now))
+            return true;
+    return occupancy_is_unlisted(view, state, s, name);
 }
 
 json_t *fleet_list_held_departures(const struct view *view, const struct state *state,

@@ -59,10 +59,11 @@ static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_sh
     JSON_EACH (name, json_at(doc, "unlisted_hosts")) {
         const char *host = json_string_value(name);
         if (!allow_active && drain_names(&hosts, host))
-            return err_set(err, ERR_CONFLICT,
-                           "VMs may be running on %s, which has not listed them; check that its "
-                           "hypervisor responds (skein status), or use --force",
-                           host);
+            return err_set(
+                err, ERR_CONFLICT,
+                "VMs may be running on %s, which has not listed them; check that its "
+                "hypervisor responds and that no VM runs twice (skein status), or use --force",
+                host);
     }
     for (size_t i = 0; !allow_active && i < json_array_size(vms); i++) {
         const json_t *vm = json_array_get(vms, i);
