@@ -36,12 +36,13 @@ void driver_find_obstacle(const struct driver *driver, const struct step *s,
         return;
     if (driver_hooks_hold(driver, p, &ret->why) < 0)
         ret->code = "hook";
-    else if (driver_validation_holds(driver, p, &ret->why) < 0)
-        ret->code = "validation";
     else if (check_sources(driver, p, &ret->why) < 0)
         ret->code = SOURCE_OBSTACLE;
     else if (check_slots(driver, p, &ret->why) < 0)
         ret->code = "concurrency";
+    /* An action is not validated while it waits for a slot, so that verdict would be outdated. */
+    else if (driver_validation_holds(driver, p, &ret->why) < 0)
+        ret->code = "validation";
     if (ret->code != NULL)
         ret->verdict = ADMISSION_WAIT;
 }
