@@ -142,6 +142,10 @@ static void drain_and_drill(struct sim *s, const char *name, const char *type)
 
 static void drill_fence_device(struct sim *s, const char *name)
 {
+    /* The drill is refused if the other voters have no quorum. */
+    for (int i = 0; i < s->n_hosts; i++)
+        if (all_is_voter(s, i) && all_stays_off(s, i))
+            visit_host(s, s->hosts[i].name);
     drain_and_drill(s, name, "ha-drill");
 }
 

@@ -66,6 +66,24 @@ static void urgent_work_beside_full_queues(struct sim *s)
     EXPECT_WITHIN(s, 6 * MINUTE, all_count_vms(s, HV2) == 0);
 }
 
+static void add_fence_devices(struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++)
+        s->ha->hosts[i].bmc = BMC_WORKS;
+}
+
+/* The drilled host has no say, so the fencer never hears from a majority that the drill is over. */
+static void drill_fails_without_quorum(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV2], 10 * MINUTE);
+    run_for(s, MINUTE);
+    send_for_host(s, "ha-drill", HV3);
+    run_for(s, MINUTE);
+    size_t n_entries = s->agreement.n_log;
+    run_for(s, MINUTE);
+    EXPECT(s, all_is_powered(s, HV3) && s->agreement.n_log < n_entries + 10);
+}
+
 /* ---- VMs that are down ---- */
 
 /* skein host remove migrates the shut-off VMs, and then stops the agent. */
@@ -307,6 +325,23 @@ static void return_waits_behind_another(struct sim *s)
     EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV1 && ha_running_on(s, 1) == HV4);
 }
 
+/* An action is not validated while it waits for a slot, so its last verdict becomes outdated. */
+static void rule_ends_while_slot_is_taken(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                    "limits.inflow_per_host", "1")));
+    request_migration(s, 0, HV1);
+    _cleanup_(freep) char *plan = xasprintf("plan %s", text_of(s->all->answer, "plan"));
+    request_migration(s, 1, HV1);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s]}}", "type", "rule-add", "rule",
+                                    "name", "sample", "type", "not-on", "vms", s->uuids[0], "hosts",
+                                    "hv1")));
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV1) == 1);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s}", "type", "rule-remove", "rule", "sample")));
+    run_for(s, 2 * ALL_STEP_MS);
+    EXPECT(s, has_progress(s, plan, "concurrency"));
+}
+
 /* The command line never names a witness, but a client of the API can. */
 static void roll_names_witness(struct sim *s)
 {
@@ -438,6 +473,8 @@ static const struct all_scenario scenarios[] = {
      .play = restart_beside_waiting_requests},
     {"urgent-work-beside-full-queues", 7, "ha cooling", "1122345",
      .play = urgent_work_beside_full_queues},
+    {"drill-fails-without-quorum", 3, "ha", "1", .play = drill_fails_without_quorum,
+     .arrange = add_fence_devices},
     {"down-vm-leaves-removed-host", 4, "", "4", .play = down_vm_leaves_removed_host},
     {"host-reboots-under-new-leader", 4, "", "4", .play = host_reboots_under_new_leader},
     {"dead-host-enters-maintenance", 4, "", "4", .play = dead_host_enters_maintenance},
@@ -462,6 +499,8 @@ static const struct all_scenario scenarios[] = {
      .play = source_fails_before_offline_migration},
     {"restore-waits-for-down-vm", 4, "", "1", .play = restore_waits_for_down_vm},
     {"return-waits-behind-another", 4, "", "14", .play = return_waits_behind_another},
+    {"rule-ends-while-slot-is-taken", 4, "", "44", .play = rule_ends_while_slot_is_taken,
+     .arrange = slow_migrations},
     {"roll-names-witness", 3, "witness rolls", "12", .play = roll_names_witness},
     {"wake-is-requested-twice", 4, "standby", "123", .play = wake_is_requested_twice},
     {"waker-fails", 4, "standby", "123", .play = waker_fails},

@@ -35,6 +35,7 @@ struct fence_drill {
     size_t current;
     char id[FENCE_ID_SIZE], name[HV_NAME_MAX]; /* of the current device */
     uint64_t job;
+    bool has_switched_power;
     Skein__FencePing *pong; /* owned: the newest */
     uint64_t incarnation;   /* of the host's agent before the power-off */
     char failure[FENCE_MESSAGE_SIZE];
@@ -60,9 +61,11 @@ static void run(struct fence_drill *d, struct step *s, enum stage stage, enum fe
     hv_job_attach_signed_command(&job, &d->envelope, s->now.wall);
     enter(d, s, stage);
     d->job = effect_job(s, OWNER_FENCE, &job);
-    if (op != FENCE_OP_STATUS)
-        effect_audit(s, op == FENCE_OP_OFF ? "fence.off" : "fence.on", "{s:s, s:I, s:s}", "about",
-                     host_of(d), "drill", (json_int_t)d->poll.about->drill, "device", d->name);
+    if (op == FENCE_OP_STATUS)
+        return;
+    d->has_switched_power = true;
+    effect_audit(s, op == FENCE_OP_OFF ? "fence.off" : "fence.on", "{s:s, s:I, s:s}", "about",
+                 host_of(d), "drill", (json_int_t)d->poll.about->drill, "device", d->name);
 }
 
 /* d->failure is set. */
@@ -371,9 +374,8 @@ bool fence_drill_step(struct fence_drill *d, const struct fence_context *c,
     struct step *s = c->step;
     bool host_is_off = d->stage >= STAGE_OFF && d->stage <= STAGE_ON;
     /* Once the drill has changed something, it outlives an election and a missing leader. */
-    bool abandoned =
-        s->now.mono - d->ordered_at >
-        (d->stage <= STAGE_GRANT && d->current == 0 ? FENCE_FORGET_MS : FENCE_DRILL_STEP_MS);
+    msec patience = d->has_switched_power ? FENCE_DRILL_STEP_MS : FENCE_FORGET_MS;
+    bool abandoned = s->now.mono - d->ordered_at > patience;
     bool closed = d->stage != STAGE_BEGIN && fence_poll_majority(&d->poll, s, is_closed, NULL);
     if (!host_is_off && (abandoned || closed))
         return false;
