@@ -248,6 +248,9 @@ static void tick(struct node *node, struct step *s)
     fence_tick(node->fence, node_fence_context(node, s));
     reporter_tick(node->reporter, s);
     start_gate_tick(node->gate, s);
+    /* A VM cannot be shut down while it migrates, and a shutdown may have only a battery's time. */
+    if (start_gate_is_stopping_vms(node->gate))
+        exec_cancel_migrations(node->exec, s, "the cluster is shutting down");
     reserve_tick(node->reserve, s);
     exec_arrivals(node->exec, reserve_count(node->reserve));
     exec_tick(node->exec, s);

@@ -601,6 +601,17 @@ static void find_cancelled(struct exec *e, struct step *s)
     }
 }
 
+void exec_cancel_migrations(struct exec *e, struct step *s, const char *reason)
+{
+    for (size_t i = 0; i < e->n; i++) {
+        const struct action *a = e->actions[i];
+        if (action_is_terminal(a) || a->cancelled || !action_has_started(a))
+            continue;
+        if (a->type == PLAN_MIGRATE || a->type == PLAN_COPY_STORAGE)
+            cancel(e, s, a->record->plan, reason);
+    }
+}
+
 void exec_tick(struct exec *e, struct step *s)
 {
     find_cancelled(e, s);

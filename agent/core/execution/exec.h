@@ -80,6 +80,8 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
 /* Results and replies whose token has OWNER_EXEC. from: the reply's authenticated sender. */
 void exec_hv(struct exec *e, struct step *s, const struct hv_result *result);
 void exec_reply(struct exec *e, struct step *s, const char *from, const Skein__Reply *reply);
+/* Aborts the running migrations from this host as soon as that is safe. */
+void exec_cancel_migrations(struct exec *e, struct step *s, const char *reason);
 void exec_tick(struct exec *e, struct step *s);
 /* Who plans now ("" when unknown) and the newest term heard of. */
 void exec_role(struct exec *e, const char *leader, uint64_t term);

@@ -139,6 +139,14 @@ void parking_advance_cluster_shutdown(struct parking *p, struct step *s,
         order_due_vms(p, s, reporter, power);
 }
 
+bool parking_is_stopping(const struct parking *p, const struct reporter *reporter)
+{
+    const Skein__ClusterPower *power = reporter_get_cluster_shutdown_or_start(reporter);
+    if (power == NULL || power->stage != POWER_STAGE(STOPPING))
+        return false;
+    return p->index == power->index && p->is_signed;
+}
+
 bool parking_on_shutdown_job_result(struct parking *p, struct step *s,
                                     const struct hv_result *result)
 {

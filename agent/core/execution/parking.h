@@ -29,6 +29,8 @@ struct parking {
 void parking_done(struct parking *p);
 void parking_advance_cluster_shutdown(struct parking *p, struct step *s,
                                       const struct reporter *reporter);
+/* Returns true while this host stops its VMs for a shutdown that it has verified. */
+bool parking_is_stopping(const struct parking *p, const struct reporter *reporter);
 bool parking_on_shutdown_job_result(struct parking *p, struct step *s,
                                     const struct hv_result *result); /* true if handled */
 

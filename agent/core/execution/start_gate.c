@@ -282,6 +282,11 @@ void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result 
         obsolete_hv(&g->obsolete, s, result);
 }
 
+bool start_gate_is_stopping_vms(const struct start_gate *g)
+{
+    return parking_is_stopping(&g->parking, g->reporter);
+}
+
 bool start_gate_waits(const struct start_gate *g)
 {
     return g->n > 0 || g->boot.n > 0 || g->parking.index != 0 || g->obsolete.n > 0;

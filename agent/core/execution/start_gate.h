@@ -34,6 +34,7 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
 /* Call it at each tick, and after the reporter has received a reply. */
 void start_gate_tick(struct start_gate *g, struct step *s);
 void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result *result);
-bool start_gate_waits(const struct start_gate *g); /* it needs frequent ticks */
+bool start_gate_is_stopping_vms(const struct start_gate *g); /* for a cluster shutdown */
+bool start_gate_waits(const struct start_gate *g);           /* it needs frequent ticks */
 
 #endif
