@@ -97,10 +97,17 @@ static bool is_down(const Skein__VmRecord *vm)
     return vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED);
 }
 
+/* Examples are an I/O error, because the storage is not back yet, and a broken migration. */
+static bool is_paused_by_fault(const struct progress_context *c, const Skein__VmRecord *vm)
+{
+    const Skein__VmDetail *seen = view_vm_on(c->view, vm->host, vm->uuid);
+    return seen != NULL && seen->state == SKEIN__VM_STATE__VM_PAUSED && !seen->paused_by_user;
+}
+
 /* A protected VM that is down is restarted, whether or not the shutdown has stopped it. */
 static void describe_start(const struct progress_context *c, struct progress *ret)
 {
-    struct progress_names starting = {0}, down = {0}, crashed = {0};
+    struct progress_names starting = {0}, down = {0}, crashed = {0}, paused = {0};
     const char *absent_host = NULL;
     bool can_start_any = false;
     Skein__VmRecord *const *records;
@@ -111,6 +118,8 @@ static void describe_start(const struct progress_context *c, struct progress *re
                 progress_add_name(&down, vm->name);
             else if (shutdown_proof_has_crashed(c->view, vm->host, vm->uuid))
                 progress_add_name(&crashed, vm->name);
+            else if (is_paused_by_fault(c, vm))
+                progress_add_name(&paused, vm->name);
             continue;
         }
         progress_add_name(&starting, vm->name);
@@ -136,6 +145,9 @@ static void describe_start(const struct progress_context *c, struct progress *re
         progress_set(ret, PROGRESS_INCOMPLETE, NULL,
                      "the cluster has started, but VMs are stopped by a kernel panic (%zu): %s",
                      crashed.n, crashed.text);
+    } else if (paused.n > 0) { /* not final, because a start or a migration also pauses a VM */
+        progress_set(ret, PROGRESS_GUESTS, NULL, "VMs that are paused (%zu): %s", paused.n,
+                     paused.text);
     } else {
         progress_set(ret, PROGRESS_DONE, NULL, "the cluster has started");
     }

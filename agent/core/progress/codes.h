@@ -19,6 +19,8 @@
  * (driver_find_obstacle()) are found by their names. */
 #define PROGRESS_CODES(X) \
     X(RUNNING, "running", RUNNING, "An action or an update script is running.", "") \
+    X(UPDATING, "updating", RUNNING, "The host is drained, but a rolling update is running its script there.", \
+      "keep HOST on; see: skein roll show") \
     X(PLANNING, "planning", WAITING, "The leader has not made the next plan yet.", "") \
     X(STARTING, "starting", WAITING, "Nothing is in the way, and the next step is about to begin.", "") \
     X(FROZEN, "frozen", WAITING, "The cluster is frozen.", \
@@ -104,6 +106,8 @@
     X(VOTER_WAKING, "voter-waking", "The drain also waits for a voter to wake.", "") \
     X(VOTER_ASLEEP, "voter-asleep", "A voter is in standby and is not being woken, so the quorum may need the drained host.", \
       "before you power the drained host off, run: skein host wake HOST") \
+    X(QUORUM, "quorum", "Too many other voters are down or drained, so the quorum needs the host.", \
+      "keep HOST on until another voter is back in service") \
     X(NO_SUCCESSOR, "no-successor", "No other host can take over the host's vote.", "")
 
 // clang-format on

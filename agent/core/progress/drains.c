@@ -285,6 +285,26 @@ static bool describe_arrivals(const struct progress_context *c, const char *host
     return true;
 }
 
+/* Leaves `ret` unchanged unless the script of a rolling update may be running on the host. */
+static void describe_update(const struct progress_context *c, const char *host,
+                            struct progress *ret)
+{
+    const Skein__RollHost *h = roll_host(state_roll(c->state), host);
+    if (h == NULL || h->stage != ROLL_STAGE(WORKS) || is_off(c, host))
+        return;
+    if (h->repeats) /* the script has ended with an error */
+        return;
+    if (!h->failed) {
+        progress_set(ret, PROGRESS_UPDATING, host, "%s is empty, but is being updated", host);
+        return;
+    }
+    /* A stopped update no longer asks the host about its script. */
+    progress_set(ret, PROGRESS_ROLL_STOPPED, host,
+                 "%s is empty, but the script of a stopped rolling update may still be running",
+                 host);
+    ret->remedy = "check on HOST that the script has ended, and run: skein roll resume --skip";
+}
+
 void progress_of_drain(const struct progress_context *c, const char *host, struct progress *ret)
 {
     const struct admin *admin = state_admin(c->state);
@@ -313,6 +333,8 @@ void progress_of_drain(const struct progress_context *c, const char *host, struc
     if (voter != NULL)
         progress_set(ret, PROGRESS_VOTER_WAKING, voter,
                      "the quorum needs %s until the voter %s has woken from standby", host, voter);
+    else
+        describe_update(c, host, ret);
 }
 
 /* ---- voters ---- */
@@ -334,6 +356,25 @@ const char *progress_find_awaited_voter(const struct progress_context *c, const 
     return NULL;
 }
 
+/* Returns true if the quorum is lost when this host and the other drained voters go down. A voter
+ * in standby counts as present, because it has warnings of its own, as do clusters with one or two
+ * voters. */
+static bool quorum_needs_host(const struct progress_context *c, const char *host)
+{
+    const struct node_conf *conf = c->s->conf;
+    if (conf->n_voters <= 2 || !step_votes(conf, host))
+        return false;
+    size_t n_remaining = 0;
+    for (size_t i = 0; i < conf->n_voters; i++) {
+        const char *voter = conf->voters[i];
+        if (text_is(voter, host) || admin_drains(state_admin(c->state), voter))
+            continue;
+        enum host_condition condition = progress_judge_host(c, voter);
+        n_remaining += condition != CONDITION_UNREACHABLE && condition != CONDITION_OFF;
+    }
+    return n_remaining <= conf->n_voters / 2;
+}
+
 /* ---- warnings ---- */
 
 void progress_add_drain_warnings(const struct progress_context *c, const char *host, json_t *list)
@@ -344,6 +385,11 @@ void progress_add_drain_warnings(const struct progress_context *c, const char *h
                              "%s %s, so Skein cannot see VMs that have started since its last "
                              "report",
                              host, reports_describe(condition));
+    if (quorum_needs_host(c, host))
+        progress_add_warning(list, PROGRESS_WARNING_QUORUM, host,
+                             "too many other voters are drained or down, so the cluster may lose "
+                             "its quorum without %s",
+                             host);
 
     if (!step_votes(c->s->conf, host) || progress_find_awaited_voter(c, host) != NULL)
         return;

@@ -4,7 +4,8 @@
  *   - no action involves it, and no VM is on its way to it (arrivals.h);
  *   - it has confirmed since the order that it has no active VM (fleet/occupancy.h), or the planner
  *     cannot move the remaining VMs and their fallback is "skip";
- *   - if it votes, no other voter is still waking from standby. */
+ *   - if it votes, no other voter is still waking from standby;
+ *   - the script of a rolling update cannot be running on it. */
 #ifndef SKEIN_AGENT_CORE_PROGRESS_DRAINS_H
 #define SKEIN_AGENT_CORE_PROGRESS_DRAINS_H
 

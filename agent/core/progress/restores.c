@@ -3,6 +3,7 @@
 #include "agent/core/model/held_vms.h"
 #include "agent/core/needs/returns.h"
 #include "agent/core/progress/progress.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/state/stopped_vms.h"
 #include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
@@ -222,9 +223,14 @@ static void describe_unready_host(const struct progress_context *c, const char *
                                   struct progress *ret)
 {
     const struct view_host *host = view_find(c->view, name);
+    const Skein__HostStatus *status = state_host_status(c->state, name);
+    bool enters_standby = status != NULL && status->phase == HOST_PHASE(ENTERING_STANDBY);
     /* A policy may already have put the empty host into standby. */
-    if (progress_judge_host(c, name) == CONDITION_ASLEEP)
+    if (enters_standby || progress_judge_host(c, name) == CONDITION_ASLEEP) {
+        if (ret->code == PROGRESS_DONE)
+            progress_set(ret, PROGRESS_DONE, name, "%s is restored, but is in standby", name);
         return;
+    }
     /* A witness has no hypervisor. */
     if (reports_are_recent(host, c->s) && host->summary->witness)
         return;

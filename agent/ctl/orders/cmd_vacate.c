@@ -123,7 +123,10 @@ static int watch_drain(struct wait_loop *loop, struct err *err)
         progress_has_state(progress, "succeeded") && !progress_has_code(progress, "skipped");
     if (count_vms(v, now, err) < 0 && !is_empty)
         return -(int)err->code;
-    if (is_empty)
+    /* The script of a rolling update may be what reboots the host, so it is no reason to wait. */
+    bool is_updated =
+        progress_has_code(progress, "updating") || progress_has_code(progress, "roll-stopped");
+    if (is_empty || (is_updated && v->left == 0))
         return WAIT_DONE;
     if (progress_is_held_up(progress) && text_at(progress, "remedy") != NULL)
         progress_watch_print(&v->watch);
