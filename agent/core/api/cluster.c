@@ -47,9 +47,25 @@ static json_t *list_unconfirmed_hosts(const struct api_context *c)
     return shutdown_proof_list_unconfirmed_hosts(c->duty, c->step, c->view, c->state);
 }
 
+/* The stage "starting" ends when the start has left the remaining VMs to high availability or to
+ * the operator, which it records as a requested restart (ha/whole.h). */
+static bool has_open_restart_request(const struct state *state)
+{
+    Skein__VmRecord *const *vms;
+    for (size_t i = 0, n = ha_vms(state_ha(state), &vms); i < n; i++) {
+        const Skein__VmRecord *vm = vms[i];
+        if (vm->state != HA_RECORD(INTERRUPTED) || vm->n_interruptions == 0)
+            continue;
+        if (vm->interruptions[vm->n_interruptions - 1]->proof == HA_PROOF(REQUEST))
+            return true;
+    }
+    return false;
+}
+
 static json_t *get_progress(const struct api_context *c)
 {
-    if (state_get_cluster_shutdown_or_start(c->state) == NULL)
+    if (state_get_cluster_shutdown_or_start(c->state) == NULL &&
+        !has_open_restart_request(c->state))
         return json_null();
     return api_get_progress(c, state_cluster_is_shut_down(c->state) ? "shutdown" : "start", NULL);
 }

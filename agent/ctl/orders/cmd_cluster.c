@@ -31,7 +31,8 @@ static struct wait_loop make_loop(msec limit, const char *continuation)
                               .continuation = continuation};
 }
 
-/* Waits for the shutdown or the start, and adds its last progress to the agent's answer. */
+/* Waits for the shutdown or the start, and adds its last progress to the agent's answer. Prints the
+ * JSON document if the wait fails. */
 static int follow(const struct cli *cli, const char *kind, struct wait_loop loop, json_t *answer,
                   struct err *err)
 {
@@ -39,6 +40,8 @@ static int follow(const struct cli *cli, const char *kind, struct wait_loop loop
         .cli = cli, .kind = kind, .stopped_vms = json_at(answer, "vms"), .to = stderr};
     int rc = progress_watch_wait(&watch, loop, err);
     json_object_set(answer, "progress", watch.progress);
+    if (rc < 0 && cli->format == CLI_JSON)
+        cli_print_json(answer);
     return rc;
 }
 
@@ -138,25 +141,57 @@ static CLI_COMMAND(
                                   "you have switched them on, run: skein cluster start\n");
 }
 
-static void warn_if_start_is_unfinished(const json_t *vms)
+/* A leader of version 0.6.0 sends no progress. */
+static bool is_starting(const json_t *cluster)
 {
-    _cleanup_json_ json_t *waiting = json_array();
-    JSON_EACH (vm, vms)
-        json_array_append(waiting, json_at(vm, "name"));
-    if (json_array_size(waiting) == 0)
-        return;
-    _cleanup_(freep) char *names = text_join_first_names(waiting);
-    fprintf(stderr, "warning: an earlier start still waits for VMs (%zu): %s\n",
-            json_array_size(waiting), names);
+    return json_path_equals(cluster, "stage", "starting") ||
+           json_is_object(json_at(cluster, "progress"));
+}
+
+/* Succeeds also if another command has just ended the shutdown, because every host may run this
+ * command at boot. */
+static int send_start(const struct cli *cli, const struct power_args *a, json_t **ret,
+                      struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    int rc = sign_open(cli, &a->sign, &signer, err);
+    if (rc < 0)
+        return rc;
+    json_t *command = json_pack("{s:s}", "type", "cluster-start");
+    rc = sign_post(cli, signer, command, CLUSTER_ROUTE, ret, err);
+    if (rc != -ERR_CONFLICT)
+        return rc;
+    _cleanup_json_ json_t *cluster = NULL;
+    if (cli_call(cli, CLUSTER_ROUTE, NULL, &cluster, &(struct err){0}) < 0 || is_shut_down(cluster))
+        return rc;
+    *ret = TAKE_PTR(cluster);
+    return 0;
+}
+
+static int finish_start(const struct cli *cli, const struct power_args *a, msec timeout,
+                        json_t *answer, struct err *err)
+{
+    if (a->no_wait)
+        return cli_print_result(cli, answer, "The cluster is starting.\n");
+    struct wait_loop loop =
+        make_loop(MAX(timeout, (msec)GRACE_MS), "the start continues; try: skein status");
+    if (follow(cli, "start", loop, answer, err) < 0) {
+        cli_failed(err);
+        if (err->code != ERR_CANCELLED)
+            fputs("The shutdown has ended. For the reasons, see skein status and skein events.\n",
+                  stderr);
+        return 1;
+    }
+    return cli_print_result(cli, answer, "The cluster has started, and all its VMs are running.\n");
 }
 
 static CLI_COMMAND(
     cmd_start_cluster, struct power_args, a, (.name = "cluster start", .formats = CLI_JSON),
     "usage: skein cluster start [--key FILE] [--timeout TIME] [--force]\n\n"
     "Start the VMs that skein cluster shutdown has stopped, by priority and in their start order.\n"
-    "The command first waits for a leader and for the hosts of these VMs. It does nothing if the\n"
-    "cluster is not shut down, so it can run at every boot. Requires the operator, approver or\n"
-    "admin role.\n\n" START_ORDER_HELP "\n",
+    "The command first waits for a leader and for the hosts of these VMs. If the cluster is not\n"
+    "shut down, it only waits for an unfinished start, so it can run at every boot. Requires the\n"
+    "operator, approver or admin role.\n\n" START_ORDER_HELP "\n",
     SIGNED_BY(a.sign),
     OPTION_OR("--timeout TIME", a.timeout, "10m",
               "how long to wait for the hosts, and then for the VMs (default: 10m)"),
@@ -179,7 +214,8 @@ static CLI_COMMAND(
         return cli_failed(err);
     const json_t *vms = json_at(cluster, "vms");
     if (!is_shut_down(cluster)) {
-        warn_if_start_is_unfinished(vms);
+        if (is_starting(cluster))
+            return finish_start(cli, &a, seconds * 1000, cluster, err);
         return cli_print_result(cli, cluster, "The cluster is not shut down.\n");
     }
     struct boot_watch boot = {.cli = cli, .vms = vms};
@@ -190,22 +226,11 @@ static CLI_COMMAND(
         fputs("Nothing was started. To start without these hosts, use --force.\n", stderr);
         return 1;
     }
-    if (sign_command(cli, &a.sign, json_pack("{s:s}", "type", "cluster-start"), CLUSTER_ROUTE,
-                     &answer, err) < 0)
+    if (send_start(cli, &a, &answer, err) < 0)
         return cli_failed(err);
     finding_warn_if_freeze_blocks_ha(cli);
     json_object_set(answer, "vms", (json_t *)vms);
-    if (a.no_wait)
-        return cli_print_result(cli, answer, "The cluster is starting.\n");
-    loop = make_loop(MAX(seconds * 1000, (msec)GRACE_MS), "the start continues; try: skein status");
-    if (follow(cli, "start", loop, answer, err) < 0) {
-        cli_failed(err);
-        if (err->code != ERR_CANCELLED)
-            fputs("The shutdown has ended. For the reasons, see skein status and skein events.\n",
-                  stderr);
-        return 1;
-    }
-    return cli_print_result(cli, answer, "The cluster has started, and all its VMs are running.\n");
+    return finish_start(cli, &a, seconds * 1000, answer, err);
 }
 
 int cmd_cluster(int argc, char **argv)

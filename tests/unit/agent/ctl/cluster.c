@@ -1,4 +1,4 @@
-/* With a leader of 0.6.0, skein cluster start reports success only if the VMs run. */
+/* skein cluster start reports success only if the VMs run, also with a leader of 0.6.0. */
 #include "tests/unit/agent/ctl/canned_agent.h"
 
 #define START "cluster start --timeout 5s --key @olga.key"
@@ -7,6 +7,7 @@
 #define DB "{\"name\":\"db\",\"uuid\":\"b\",\"host\":\"hv2\""
 #define RUNS ",\"state\":\"running\"}"
 #define IS_DOWN ",\"state\":\"stopped\",\"availability\":\"down\"}"
+#define INCOMPLETE "{\"state\":\"failed\",\"code\":\"incomplete\",\"message\":\"web is down\"}"
 #define VMS(list) "{\"vms\":[" list "]}"
 
 /* The shutdown has stopped only web, and the start ends at once. */
@@ -49,11 +50,26 @@ static void test_a_vm_on_an_unreachable_host_has_not_started(void **unused _unus
     expect(START, 0, STARTED, "waiting (guests): VMs that have not started yet (1): web\n");
 }
 
-static void test_a_repeated_start_names_the_vms_that_wait(void **unused _unused_)
+static void test_a_repeated_start_fails_like_the_first(void **unused _unused_)
 {
-    answer_with("GET", "/v1/cluster", 200, "{\"stage\":\"starting\",\"vms\":[" WEB "}]}");
-    expect(START, 0, "The cluster is not shut down.\n",
-           "warning: an earlier start still waits for VMs (1): web\n");
+    answer_with("GET", "/v1/cluster", 200,
+                "{\"stage\":\"running\",\"vms\":[],\"progress\":" INCOMPLETE "}");
+    answer_with("GET", "/v1/progress?kind=start", 200, "{\"progress\":" INCOMPLETE "}");
+    expect_error(START, 1, "web is down");
+}
+
+static void test_start_of_a_running_cluster_does_nothing(void **unused _unused_)
+{
+    answer_with("GET", "/v1/cluster", 200, "{\"stage\":\"running\",\"progress\":null}");
+    expect(START, 0, "The cluster is not shut down.\n", "");
+}
+
+static void test_start_follows_a_concurrent_start(void **unused _unused_)
+{
+    can_start();
+    answer_with("POST", "/v1/cluster", 409,
+                "{\"error\":{\"code\":\"CONFLICT\",\"message\":\"not shut down\"}}");
+    expect(START, 0, STARTED, "");
 }
 
 int main(void)
@@ -63,7 +79,9 @@ int main(void)
         TEST(test_start_waits_for_a_protected_vm_that_was_down),
         TEST(test_start_fails_if_an_unprotected_vm_is_down),
         TEST(test_a_vm_on_an_unreachable_host_has_not_started),
-        TEST(test_a_repeated_start_names_the_vms_that_wait),
+        TEST(test_a_repeated_start_fails_like_the_first),
+        TEST(test_start_of_a_running_cluster_does_nothing),
+        TEST(test_start_follows_a_concurrent_start),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
