@@ -281,12 +281,6 @@ static void source_fails_before_offline_migration(struct sim *s)
 
 /* ---- the progress of restores and rolling updates ---- */
 
-/* `work` is a name that all_told.c uses. */
-static bool has_progress(const struct sim *s, const char *work, const char *code)
-{
-    return json_path_equals(json_object_get(s->all->told, work), "code", code);
-}
-
 /* Only the inventory tells the new leader where the drained VM is. */
 static void restore_waits_for_down_vm(struct sim *s)
 {
@@ -517,7 +511,8 @@ static const struct all_scenario scenarios[] = {
 const struct all_scenario *all_scenario_at(size_t i)
 {
     static const struct all_scenario *const lists[] = {all_voter_scenarios, all_disk_scenarios,
-                                                       all_copy_scenarios, scenarios};
+                                                       all_unattended_scenarios, all_copy_scenarios,
+                                                       scenarios};
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
         for (const struct all_scenario *scenario = lists[k]; scenario->name != NULL; scenario++)
             if (i-- == 0)

@@ -10,7 +10,8 @@
 #include "tests/sim/all.h"
 
 /* The lists of all_scenarios_*.c, each of which ends with an entry without a name. */
-extern const struct all_scenario all_voter_scenarios[], all_disk_scenarios[], all_copy_scenarios[];
+extern const struct all_scenario all_voter_scenarios[], all_disk_scenarios[],
+    all_unattended_scenarios[], all_copy_scenarios[];
 
 #define MINUTE ALL_MINUTE_MS
 #define COOLING_LOSS 2500 /* millicelsius per minute */
@@ -74,6 +75,12 @@ static inline bool has_finding(struct sim *s, const char *code)
 {
     _cleanup_json_ json_t *status = days_get_status(s);
     return json_find_object_by_string(json_at(status, "health"), "code", code) != NULL;
+}
+
+/* `work` is a name that all_told.c uses. */
+static inline bool has_progress(const struct sim *s, const char *work, const char *code)
+{
+    return json_path_equals(json_object_get(s->all->told, work), "code", code);
 }
 
 static inline bool has_open_plan(const struct sim *s)

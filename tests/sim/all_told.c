@@ -103,6 +103,39 @@ static void check_voters_are_awake(struct judgement *j, int host)
                 s->hosts[host].name, s->hosts[sleeper].name);
 }
 
+/* A user who powers off all drained hosts must have been warned if that ends the quorum. */
+static void check_quorum_remains(struct judgement *j, int host)
+{
+    struct sim *s = j->s;
+    int n_voters = 0, n_remaining = 0;
+    for (int i = 0; i < s->n_hosts; i++) {
+        bool is_drained = admin_drains(state_admin(j->c.state), s->hosts[i].name);
+        bool votes = step_votes(j->c.s->conf, s->hosts[i].name);
+        n_voters += votes;
+        n_remaining += votes && !is_drained;
+    }
+    if (n_voters < 3 || !step_votes(j->c.s->conf, s->hosts[host].name) ||
+        !all_is_powered(s, host) || n_remaining > n_voters / 2)
+        return;
+    _cleanup_json_ json_t *warnings = json_array();
+    progress_add_drain_warnings(&j->c, s->hosts[host].name, warnings);
+    all_require(s, T_SUCCESS, json_find_object_by_string(warnings, "code", "quorum") != NULL,
+                "%s is drained without a warning, although the quorum needs it",
+                s->hosts[host].name);
+}
+
+/* A user who skips the host or cancels the stopped update has decided about its program. */
+static void check_update_has_ended(struct sim *s, int host, const struct progress *progress)
+{
+    const Skein__Roll *roll = state_roll(s->witness);
+    const struct all_host *h = &s->all->hosts[host];
+    if (roll == NULL || !text_is(h->updated, roll->id) || !all_is_powered(s, host) ||
+        roll_host(roll, s->hosts[host].name)->stage == ROLL_STAGE(LEFT))
+        return;
+    all_require(s, T_SUCCESS, s->now >= h->update_ends_at, "%s while its update program runs",
+                progress->message);
+}
+
 static void check_drain(struct judgement *j, int host, const Skein__HostAdmin *order)
 {
     struct sim *s = j->s;
@@ -125,6 +158,8 @@ static void check_drain(struct judgement *j, int host, const Skein__HostAdmin *o
                     s->vm_names[vm]);
     }
     check_voters_are_awake(j, host);
+    check_quorum_remains(j, host);
+    check_update_has_ended(s, host, &progress);
 }
 
 /* ---- restores ---- */
@@ -304,6 +339,20 @@ static void check_shutdown(struct judgement *j)
     }
 }
 
+static void check_no_vm_is_paused(struct sim *s, const struct progress *progress)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        for (int host = 0; host < s->n_hosts; host++) {
+            const struct dom *dom = &s->doms[host][vm];
+            msec paused_at = s->all->vms[vm].ran_at[host];
+            if (!dom->present || dom->state != SKEIN__VM_STATE__VM_PAUSED ||
+                ha_running_on(s, vm) >= 0 || !all_is_well(s, host))
+                continue;
+            all_require(s, T_SUCCESS, paused_at == 0 || s->now - paused_at < ALL_NOTICED_MS,
+                        "%s, but %s is paused", progress->message, s->vm_names[vm]);
+        }
+}
+
 static void check_start(struct judgement *j)
 {
     struct sim *s = j->s;
@@ -315,6 +364,7 @@ static void check_start(struct judgement *j)
     if (progress.code == PROGRESS_INCOMPLETE)
         return;
     if (progress.code == PROGRESS_DONE) {
+        check_no_vm_is_paused(s, &progress);
         const json_t *noted = json_at(json_object_get(j->before, "start of the cluster"), "noted");
         JSON_EACH (item, json_at(noted, "vms")) {
             int vm = (int)json_integer_value(item);

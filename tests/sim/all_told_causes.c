@@ -279,6 +279,13 @@ static bool has_no_next_host(const struct sim *s, const struct told_work *work _
     return all_roll_is_hindered(s);
 }
 
+static bool is_being_updated(const struct sim *s, const struct told_work *work,
+                             const struct progress *progress _unused_)
+{
+    const Skein__RollHost *h = roll_host(state_roll(s->witness), s->hosts[work->host].name);
+    return h != NULL && h->stage == ROLL_STAGE(WORKS);
+}
+
 /* all_is_true_roll_stop() has judged the reason. */
 static bool is_roll_stopped(const struct sim *s, const struct told_work *work _unused_,
                             const struct progress *progress _unused_)
@@ -289,6 +296,7 @@ static bool is_roll_stopped(const struct sim *s, const struct told_work *work _u
 /* The other codes, such as "planning" and "starting", name no cause. */
 static cause_check *const checks[PROGRESS_CODE_COUNT] = {
     [PROGRESS_RUNNING] = is_at_work,
+    [PROGRESS_UPDATING] = is_being_updated,
     [PROGRESS_FROZEN] = is_frozen,
     [PROGRESS_WINDOW] = is_delayed_by_rule,
     [PROGRESS_CANARY] = is_delayed_by_rule,

@@ -364,6 +364,8 @@ static void request_shutdown(struct sim *s, int host, int vm, struct err *err)
 {
     if (ha_running_on(s, vm) != host)
         err_set(err, ERR_CONFLICT, "the domain is not running");
+    else if (s->migrations[vm].active)
+        err_set(err, ERR_CONFLICT, "a job is running on the VM");
     if (err->code != ERR_OK || s->ha->vms[vm].is_stopping)
         return;
     s->ha->vms[vm].is_stopping = true;

@@ -1,0 +1,107 @@
+/* all_scenarios_unattended.c - scenarios for scripts that act on a result, for example by cutting
+ * the power of a host. */
+#include "tests/sim/all_script.h"
+
+static void start_cluster(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+}
+
+/* ---- the whole cluster ---- */
+
+static void endless_migrations(struct sim *s)
+{
+    s->all->longest_migration = 20 * MINUTE;
+}
+
+/* The first VM leaves a host without a vote, and the second one leaves a voter. */
+static void shutdown_during_migrations(struct sim *s)
+{
+    request_migration(s, 0, HV1);
+    request_migration(s, 1, HV3);
+    EXPECT_WITHIN(s, MINUTE, s->migrations[0].active && s->migrations[1].active);
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, has_progress(s, "shutdown of the cluster", "done"));
+    start_cluster(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && ha_running_on(s, 1) == HV2);
+}
+
+static void set_state(struct sim *s, int host, int vm, Skein__VmState state)
+{
+    struct dom dom = s->doms[host][vm];
+    dom.state = state;
+    world_set(s, host, vm, dom);
+}
+
+/* QEMU has paused the first VM, so it neither shuts down nor runs after the start. */
+static void start_with_paused_vm(struct sim *s)
+{
+    set_state(s, HV4, 0, SKEIN__VM_STATE__VM_PAUSED);
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s,
+           all_send(s, json_pack("{s:s, s:i}", "type", "cluster-shutdown", "timeout_seconds", 5)));
+    run_for(s, 2 * ALL_STEP_MS);
+    start_cluster(s);
+    EXPECT_WITHIN(s, 30000, state_get_cluster_shutdown_or_start(s->witness) == NULL);
+    run_for(s, ALL_STEP_MS);
+    EXPECT(s, has_progress(s, "start of the cluster", "guests"));
+    set_state(s, HV4, 0, SKEIN__VM_STATE__VM_RUNNING);
+}
+
+static bool start_is_unfinished(struct sim *s)
+{
+    _cleanup_json_ json_t *cluster = all_get(s, "/v1/cluster");
+    return json_path_equals(cluster, "progress.code", "guests");
+}
+
+/* A repeated skein cluster start must find the VMs that were left to high availability. */
+static void start_outlasts_its_stage(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, has_progress(s, "shutdown of the cluster", "done"));
+    s->faults = true;
+    s->ha->start_failures = 100000;
+    start_cluster(s);
+    EXPECT_WITHIN(s, MINUTE, state_get_cluster_shutdown_or_start(s->witness) == NULL);
+    EXPECT(s, ha_running_on(s, 0) < 0 && start_is_unfinished(s));
+    s->faults = false;
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) >= 0 && !start_is_unfinished(s));
+}
+
+/* ---- drains ---- */
+
+static void drain_during_update(struct sim *s)
+{
+    struct all_host *host = &s->all->hosts[HV4];
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "roll", "hosts", "hv4", "program",
+                                    "update")));
+    EXPECT_WITHIN(s, 3 * MINUTE, host->updated[0] != '\0');
+    host->update_ends_at = s->now + 5 * MINUTE;
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, has_progress(s, "drain hv4", "updating"));
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "roll-stopped"));
+    run_for(s, 3 * MINUTE);
+    EXPECT(s, all_try_command(s, "roll-cancel"));
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "done"));
+}
+
+/* Check T16 requires the warning. */
+static void two_voters_are_drained(struct sim *s)
+{
+    send_for_hosts(s, "drain", HV1);
+    send_for_hosts(s, "drain", HV2);
+    EXPECT_WITHIN(s, 3 * MINUTE,
+                  has_progress(s, "drain hv1", "done") && has_progress(s, "drain hv2", "done"));
+    run_for(s, MINUTE);
+}
+
+const struct all_scenario all_unattended_scenarios[] = {
+    {"shutdown-during-migrations", 4, "", "42", .play = shutdown_during_migrations,
+     .arrange = endless_migrations},
+    {"start-with-paused-vm", 4, "", "4", .play = start_with_paused_vm},
+    {"start-outlasts-its-stage", 3, "ha", "1", .play = start_outlasts_its_stage},
+    {"drain-during-update", 4, "rolls", "4", .play = drain_during_update},
+    {"two-voters-are-drained", 3, "", "12", .play = two_voters_are_drained},
+    {0},
+};
