@@ -76,6 +76,21 @@ static void block_for_reserve(json_t *blocked, const char *host, const struct pl
                             json_string("omit --n-plus, or lower it"));
 }
 
+/* Returns true if no host would be left for the VMs after n_plus failures. The N+k check fails only
+ * occupied hosts, so it accepts any k while the VMs are packed onto a few hosts. */
+static bool has_too_few_hosts(const struct model *m, const struct plan_request *request)
+{
+    int n_vms = 0;
+    int64_t n_remaining = 0;
+    for (int h = 0; h < m->n_hosts; h++) {
+        const struct model_host *host = &m->hosts[h];
+        n_vms += round_count_running_vms(m, h);
+        if (!json_list_contains(request->hosts, host->name) && host->state != HOST_OFFLINE)
+            n_remaining++;
+    }
+    return request->n_plus > 0 && n_vms > 0 && n_remaining <= request->n_plus;
+}
+
 /* Returns what blocks the drain. VMs that a fallback stops are added to `stopped` instead. */
 static json_t *obstacles_of(const struct plan_request *request, const struct drain *d,
                             json_t *stopped)
@@ -93,7 +108,7 @@ static json_t *obstacles_of(const struct plan_request *request, const struct dra
         else
             json_array_append(blocked, vm);
     }
-    if (lacks_reserve)
+    if (lacks_reserve || has_too_few_hosts(d->model, request))
         block_for_reserve(blocked, first, request, d->model);
     if (!voters_remain(d->model, request->hosts))
         block_host(blocked, first, "VOTERS",

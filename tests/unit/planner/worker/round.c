@@ -95,6 +95,14 @@ static void no_turn_takes_the_reserve(void **state _unused_)
     assert_int_equal(size_of(with, "waves"), 0);
 }
 
+static void empty_hosts_can_fail_too(void **state _unused_)
+{
+    _cleanup_json_ json_t *s = fleet(3, 1), *one = forecast(s, 1, 1), *two = forecast(s, 1, 2);
+    assert_int_equal(size_of(one, "waves"), 3);
+    assert_int_equal(size_of(two, "waves"), 0);
+    assert_string_equal(blocked(two, 0, "code"), "N_PLUS");
+}
+
 static void no_turn_takes_the_voters_majority(void **state _unused_)
 {
     _cleanup_json_ json_t *s = fleet(5, 5);
@@ -143,6 +151,7 @@ int main(void)
         cmocka_unit_test(only_the_first_hosts_vms_move_twice),
         cmocka_unit_test(a_vm_that_cannot_move_keeps_its_host_alone_back),
         cmocka_unit_test(no_turn_takes_the_reserve),
+        cmocka_unit_test(empty_hosts_can_fail_too),
         cmocka_unit_test(no_turn_takes_the_voters_majority),
         cmocka_unit_test(hosts_of_a_wave_share_a_failure_domain),
         cmocka_unit_test(no_vm_is_stopped_for_a_larger_wave),
