@@ -154,8 +154,6 @@ static void print_news(FILE *to, const json_t *before, const json_t *roll)
 static int outcome(const struct cli *cli, const json_t *doc, bool has_succeeded, struct err *err)
 {
     const json_t *roll = json_object_get(doc, "roll");
-    if (cli->format == CLI_JSON)
-        cli_print_json(doc);
     if (!has_succeeded)
         return err_set(err, ERR_CONFLICT, "the roll is %s: %s; try: skein roll show",
                        text_or(roll, "state", "?"), text_of(roll, "message"));
@@ -214,6 +212,8 @@ int roll_follow(const struct cli *cli, msec limit, struct err *err)
                              .continuation =
                                  "the rolling update continues; try: skein roll show --follow"};
     int rc = wait_run(&loop, watch_roll, err);
+    if (cli->format == CLI_JSON && w.doc != NULL)
+        cli_print_json(w.doc);
     if (rc == 0)
         rc = outcome(cli, w.doc, progress_has_state(w.progress.progress, "succeeded"), err);
     progress_watch_done(&w.progress);

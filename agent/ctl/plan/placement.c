@@ -297,6 +297,11 @@ int placement_destination(const struct cli *cli, const json_t *vm, bool copy_sto
             err, ERR_EXISTS,
             "plan %s has already chosen a host for VM %s; approve or cancel that plan; try: %s",
             plan, text_or(answer, "vm.name", uuid), SHELL("skein plan show %s", plan));
+    const json_t *of_source =
+        json_find_object_by_string(json_at(answer, "rejected"), "code", "SOURCE_STATE");
+    if (of_source != NULL) /* no destination is to blame */
+        return err_set(err, ERR_UNAVAILABLE, "VM %s cannot migrate, because %s; try: skein status",
+                       text_or(answer, "vm.name", uuid), text_of(of_source, "message"));
     if ((rc = placement_check(answer, true, err)) < 0) {
         if (!can_override(answer))
             return rc;

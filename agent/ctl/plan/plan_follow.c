@@ -173,12 +173,12 @@ struct plan_watch {
     const struct cli *cli;
     const char *id;
     struct plan_follower *follower;
-    json_t **ret;
+    json_t *last; /* the last response; owned */
 };
 
 static int watch_plan(struct wait_loop *loop, struct err *err)
 {
-    const struct plan_watch *w = loop->arg;
+    struct plan_watch *w = loop->arg;
     _cleanup_json_ json_t *doc = NULL;
     int rc = cli_http_get_json(w->cli, &doc, err, "/v1/plans/%s", w->id);
     if (rc < 0) {
@@ -187,21 +187,23 @@ static int watch_plan(struct wait_loop *loop, struct err *err)
     }
     _cleanup_json_ json_t *tidy = text_sanitize_json_copy(doc);
     plan_follower_show(w->follower, tidy);
+    json_decref(w->last);
+    w->last = json_incref(w->cli->format == CLI_JSON ? doc : tidy);
     if (!plan_has_ended(text_of(doc, "state")))
         return wait_pending(err, "plan %s is %s", w->id, text_or(doc, "state", "not known"));
-    *w->ret = w->cli->format == CLI_JSON ? TAKE_PTR(doc) : TAKE_PTR(tidy);
     return WAIT_DONE;
 }
 
 int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, json_t **ret,
                 struct err *err)
 {
-    struct plan_watch w = {.cli = cli, .id = id, .follower = plan_follower_new(to), .ret = ret};
+    struct plan_watch w = {.cli = cli, .id = id, .follower = plan_follower_new(to)};
     _cleanup_(freep) char *continuation =
         xasprintf("the plan continues; try: %s", SHELL("skein plan show -f %s", id));
     struct wait_loop loop = {
         .arg = &w, .limit = limit, .notices = to, .continuation = continuation};
     int rc = wait_run(&loop, watch_plan, err);
     plan_follower_free(w.follower);
+    *ret = w.last;
     return rc;
 }

@@ -49,7 +49,8 @@ void plan_follower_free(struct plan_follower *f);
 
 /* Look every second until the plan has ended, saying on `to` what changes: in place on a terminal,
  * in plain lines elsewhere. Survives a change of planner and an agent that restarts. limit 0: as
- * long as it takes. 0 with the last document in *ret; ERR_TIMEOUT when the limit came first. */
+ * long as it takes. Returns ERR_TIMEOUT if the limit came first. Even after a failure, *ret is the
+ * last document, or NULL. */
 int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, json_t **ret,
                 struct err *err);
 

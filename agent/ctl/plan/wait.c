@@ -36,11 +36,13 @@ int wait_for_plan(const struct cli *cli, const char *id, const struct wait_args 
     struct err err;
     int seconds;
     bool json = cli->format == CLI_JSON;
-    if (limit_of(args, &seconds, &err) < 0 ||
-        plan_follow(cli, id, json ? stderr : stdout, (msec)seconds * 1000, &doc, &err) < 0)
+    if (limit_of(args, &seconds, &err) < 0)
         return cli_failed(&err);
-    if (json)
+    int rc = plan_follow(cli, id, json ? stderr : stdout, (msec)seconds * 1000, &doc, &err);
+    if (json && doc != NULL)
         cli_print_json(doc);
+    if (rc < 0)
+        return cli_failed(&err);
     const char *state = text_or(doc, "state", "?");
     if (strcmp(state, "SUCCEEDED") == 0 ||
         (args->wanted != NULL && strcmp(state, args->wanted) == 0))

@@ -131,6 +131,32 @@ static void test_approve_refuses_keys(void **unused _unused_)
     assert_null(posted);
 }
 
+static void can_find_web1(void)
+{
+    can_status();
+    answer_with("GET", "/v1/vms", 200, "{\"vms\":[{\"name\":\"web1\",\"uuid\":\"" UUID_WEB "\"}]}");
+}
+
+static void test_timeout_prints_the_plan(void **unused _unused_)
+{
+    can_find_web1();
+    answer_with("POST", "/v1/migrations", 200, "{\"plan\":\"123456789abc\"}");
+    answer_with("GET", "/v1/plans/123456789abc", 200, "{\"state\":\"ONGOING\"}");
+    assert_int_equal(skein("migrate --yes --wait=1 -o json --key @olga.key web1 hv7"), 1);
+    _cleanup_json_ json_t *plan = json_loads(printed, 0, NULL);
+    assert_string_equal(text_of(plan, "state"), "ONGOING");
+}
+
+static void test_migrate_blames_an_offline_source(void **unused _unused_)
+{
+    can_find_web1();
+    answer_with("POST", "/v1/placements", 200,
+                "{\"vm\":{\"name\":\"web1\"},\"rejected\":[{\"host\":\"hv2\","
+                "\"code\":\"SOURCE_STATE\",\"message\":\"hv1 is offline\"}]}");
+    expect_error("migrate --yes --key @olga.key web1", 1,
+                 "UNAVAILABLE: VM web1 cannot migrate, because hv1 is offline");
+}
+
 static void test_migrate(void **unused _unused_)
 {
     can_status();
@@ -177,10 +203,15 @@ static void test_migrate(void **unused _unused_)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_approve),         TEST(test_cancel),
-        TEST(test_cancel_and_wait), TEST(test_approve_with_passphrase_and_wait),
-        TEST(test_approve_refuses), TEST(test_approve_refuses_keys),
+        TEST(test_approve),
+        TEST(test_cancel),
+        TEST(test_cancel_and_wait),
+        TEST(test_approve_with_passphrase_and_wait),
+        TEST(test_approve_refuses),
+        TEST(test_approve_refuses_keys),
         TEST(test_migrate),
+        TEST(test_timeout_prints_the_plan),
+        TEST(test_migrate_blames_an_offline_source),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
