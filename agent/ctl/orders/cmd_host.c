@@ -108,6 +108,23 @@ static bool are_only_cordoned(const struct cli *cli, const struct drain_hosts *h
     return n == hosts->n;
 }
 
+/* Returns true if the leader has refused the restore only because an earlier one has ended. */
+static bool are_restored(const struct cli *cli, const struct drain_hosts *hosts, bool returns,
+                         const struct err *refusal)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (refusal->code != ERR_CONFLICT ||
+        cli_call(cli, "/v1/maintenance", NULL, &doc, &(struct err){0}) < 0)
+        return false;
+    JSON_EACH (host, json_at(doc, "hosts")) {
+        /* A listed host that is up still waits for its VMs. */
+        bool is_as_ordered = returns && json_path_equals(host, "state", "up");
+        if (drain_names(hosts, text_at(host, "host")) && !is_as_ordered)
+            return false;
+    }
+    return true;
+}
+
 static int restore_and_return(const struct cli *cli, const struct sign_args *sign,
                               const struct wait_args *wait, json_t *command, struct err *err)
 {
@@ -119,9 +136,18 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     struct self_approval approval = self_approval_open(cli, signer, sign, wait);
     bool returns = !json_path_is_true(command, "no_return");
     bool was_drained = returns && !are_only_cordoned(cli, &hosts);
-    if ((returns && restore_confirm(&approval, &hosts, err) < 0) ||
-        sign_post(cli, signer, json_incref(command), "/v1/maintenance", &answer, err) < 0)
+    if (returns && restore_confirm(&approval, &hosts, err) < 0)
         return -(int)err->code;
+    if (sign_post(cli, signer, json_incref(command), "/v1/maintenance", &answer, err) < 0) {
+        /* A script repeats the command after a timeout, and needs the result of the first one. */
+        if (!wait->given || !are_restored(cli, &hosts, returns, err))
+            return -(int)err->code;
+        answer = json_pack("{s:b}", "changed", false);
+        int rc = restore_follow(&approval, &hosts, wait, answer, err);
+        if (cli->format == CLI_JSON)
+            cli_print_json(answer);
+        return rc;
+    }
     bool follows = approval.enabled || wait->given;
     _cleanup_json_ json_t *plans = follows ? NULL : restore_wait_for_move_back_plans(cli, &hosts);
     json_object_set(answer, "plans", plans);
