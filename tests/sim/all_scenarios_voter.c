@@ -78,6 +78,19 @@ static void drain_wakes_sleeper(struct sim *s)
     EXPECT_WITHIN(s, s->days->wake_ms + MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep);
 }
 
+/* The plan stays open, although the voter is awake. */
+static void drain_beside_paused_wake(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    send_for_host(s, "wake", ALL_SPARE_VOTER);
+    EXPECT_WITHIN(s, MINUTE, s->days->hosts[ALL_SPARE_VOTER].is_booting);
+    send_for_host(s, "wake", ALL_SPARE_VOTER);
+    run_for(s, 2 * ALL_STEP_MS);
+    send_about_newest_plan(s, ALL_ADMIN, "pause");
+    send_for_hosts(s, "drain", HV3);
+    run_for(s, s->days->wake_ms + 3 * MINUTE); /* check T17 judges the drain's progress */
+}
+
 /* The quorum returns while the voter boots, so the leader sends a command of its own. */
 static void sleeper_is_woken_twice(struct sim *s)
 {
@@ -120,6 +133,7 @@ const struct all_scenario all_voter_scenarios[] = {
      .play = survivor_restarts_beside_sleeper},
     {"freeze-keeps-voter-asleep", 3, SLEEPER, "1133", .play = freeze_keeps_voter_asleep},
     {"sleeper-is-woken-twice", 3, SLEEPER, "11", .play = sleeper_is_woken_twice},
+    {"drain-beside-paused-wake", 3, SLEEPER, "11", .play = drain_beside_paused_wake},
     {"drain-wakes-sleeper", 3, SLEEPER, "11", .play = drain_wakes_sleeper},
     {"leader-fails-as-freeze-ends", 3, SLEEPER, "1133", .play = leader_fails_as_freeze_ends},
     {0},

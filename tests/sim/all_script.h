@@ -56,6 +56,13 @@ static inline void send_for_host(struct sim *s, const char *type, int host)
     EXPECT(s, all_send(s, json_pack("{s:s, s:s}", "type", type, "host", s->hosts[host].name)));
 }
 
+static inline void send_about_newest_plan(struct sim *s, const char *user, const char *type)
+{
+    struct plan *const *plans;
+    size_t n = state_plans(s->witness, &plans);
+    EXPECT(s, n > 0 && all_send_about_plan(s, user, type, plans[n - 1]->body->id));
+}
+
 static inline void request_migration(struct sim *s, int vm, int to)
 {
     EXPECT(s, all_send_as(s, "cora",

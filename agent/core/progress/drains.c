@@ -339,6 +339,21 @@ void progress_of_drain(const struct progress_context *c, const char *host, struc
 
 /* ---- voters ---- */
 
+/* A plan whose wake-up has not begun, such as a paused one, can outlast the host's return. */
+static bool is_being_woken(const struct progress_context *c, const char *host)
+{
+    const struct plan *wake = state_find_wake_plan(c->state, host);
+    if (wake == NULL || !plan_state_running(wake->state))
+        return false;
+    if (!reports_is_awake(view_find(c->view, host), c->s, REPORTS_ANY_TIME))
+        return true;
+    for (struct running_cursor at = {0}; state_next_running_item(c->state, &at);)
+        if (plan_move_is_power(at.item->move) && text_is(at.item->move->to, host) &&
+            plan_item_live(at.item))
+            return true;
+    return false;
+}
+
 const char *progress_find_awaited_voter(const struct progress_context *c, const char *host)
 {
     const struct node_conf *conf = c->s->conf;
@@ -349,8 +364,7 @@ const char *progress_find_awaited_voter(const struct progress_context *c, const 
         return sleeper;
     /* The agent of a booting voter reports before the wake-up has succeeded. */
     for (size_t i = 0; i < conf->n_voters; i++) {
-        const struct plan *wake = state_find_wake_plan(c->state, conf->voters[i]);
-        if (wake != NULL && plan_state_running(wake->state) && !text_is(conf->voters[i], host))
+        if (!text_is(conf->voters[i], host) && is_being_woken(c, conf->voters[i]))
             return conf->voters[i];
     }
     return NULL;

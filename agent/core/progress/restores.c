@@ -92,6 +92,16 @@ static const json_t *find_valid_attempt(const struct progress_context *c,
     return json_equal(held, json_at(attempt, "held")) ? attempt : NULL;
 }
 
+/* For a host to which no further VM returns. */
+static void describe_end(const struct progress_context *c, const char *host, struct progress *ret)
+{
+    const struct plan *rejected = find_rejected_return(c->state, host);
+    if (rejected != NULL)
+        progress_of_plan(c, rejected, ret);
+    else
+        progress_set(ret, PROGRESS_DONE, host, "%s is in service", host);
+}
+
 /* For a host whose remaining departures are held, deleted or back. */
 static void describe_completion(const struct progress_context *c, const char *host,
                                 const struct progress_names *held, struct progress *ret)
@@ -104,7 +114,7 @@ static void describe_completion(const struct progress_context *c, const char *ho
         progress_set(ret, PROGRESS_HELD, host, "%s %s to %s now, because of a hold", held->text,
                      held->n == 1 ? "does not return" : "do not return", host);
     else
-        progress_set(ret, PROGRESS_DONE, host, "%s is in service", host);
+        describe_end(c, host, ret);
 }
 
 static void describe_returns(const struct progress_context *c, const char *host,
@@ -117,11 +127,7 @@ static void describe_returns(const struct progress_context *c, const char *host,
     }
     const Skein__HostAdmin *order = admin_host(state_admin(c->state), host);
     if (order == NULL || order->n_departures == 0) {
-        p = find_rejected_return(c->state, host);
-        if (p != NULL)
-            progress_of_plan(c, p, ret);
-        else
-            progress_set(ret, PROGRESS_DONE, host, "%s is in service", host);
+        describe_end(c, host, ret);
         return;
     }
 
