@@ -216,6 +216,22 @@ static void drain_with_silent_hypervisor(struct sim *s)
     EXPECT_WITHIN(s, 6 * MINUTE, all_count_vms(s, HV4) == 0);
 }
 
+/* The host cannot tell whether the guest has shut down. */
+static void shutdown_is_cancelled_without_hypervisor(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv4",
+                                    "fallback", "shutdown")));
+    EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
+    for (msec until = s->now + MINUTE; !s->ha->vms[0].is_stopping && s->now < until;) {
+        all_approve_plans(s, 100);
+        sim_wait(s, 10);
+    }
+    EXPECT(s, s->ha->vms[0].is_stopping);
+    s->hosts[HV4].libvirt_down_until = s->now + 8 * MINUTE;
+    send_about_newest_plan(s, ALL_ADMIN, "cancel");
+    run_for(s, 3 * MINUTE); /* check T4 judges the plan */
+}
+
 static void destination_dies_during_drain(struct sim *s)
 {
     send_for_hosts(s, "cordon", HV1);
@@ -334,6 +350,25 @@ static void rule_ends_while_slot_is_taken(struct sim *s)
     EXPECT(s, all_send(s, json_pack("{s:s, s:s}", "type", "rule-remove", "rule", "sample")));
     run_for(s, 2 * ALL_STEP_MS);
     EXPECT(s, has_progress(s, plan, "concurrency"));
+}
+
+/* The deleted VM stays in the host's list of departures, while the rejected one leaves it. */
+static void return_is_rejected_beside_deleted_vm(struct sim *s)
+{
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0 && !has_open_plan(s));
+    int host = ha_running_on(s, 1);
+    ha_user_shuts_down(s, 1);
+    run_for(s, ALL_NOTICED_MS);
+    world_set(s, host, 1, (struct dom){0});
+    s->all->vms[1].is_deleted = true;
+    run_for(s, ALL_NOTICED_MS);
+
+    send_for_hosts(s, "restore", HV4);
+    sim_wait(s, ALL_NOTICED_MS);
+    send_about_newest_plan(s, "anna", "reject");
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, has_progress(s, "restore hv4", "rejected"));
 }
 
 /* The command line never names a witness, but a client of the API can. */
@@ -482,6 +517,8 @@ static const struct all_scenario scenarios[] = {
     {"sleeper-in-hot-room", 4, "cooling standby", "111223333", .play = sleeper_in_hot_room},
     {"drain-with-silent-hypervisor", 4, "", "111444", .play = drain_with_silent_hypervisor,
      .arrange = slow_migrations},
+    {"shutdown-is-cancelled-without-hypervisor", 4, "", "4",
+     .play = shutdown_is_cancelled_without_hypervisor, .arrange = pin_vms},
     {"destination-dies-during-drain", 5, "ha", "4444", .play = destination_dies_during_drain,
      .arrange = slow_migrations},
     {"unsettled-migration-frees-its-slot", 5, "", "44", .play = unsettled_migration_frees_its_slot,
@@ -495,6 +532,8 @@ static const struct all_scenario scenarios[] = {
     {"return-waits-behind-another", 4, "", "14", .play = return_waits_behind_another},
     {"rule-ends-while-slot-is-taken", 4, "", "44", .play = rule_ends_while_slot_is_taken,
      .arrange = slow_migrations},
+    {"return-is-rejected-beside-deleted-vm", 4, "", "44",
+     .play = return_is_rejected_beside_deleted_vm},
     {"roll-names-witness", 3, "witness rolls", "12", .play = roll_names_witness},
     {"wake-is-requested-twice", 4, "standby", "123", .play = wake_is_requested_twice},
     {"waker-fails", 4, "standby", "123", .play = waker_fails},

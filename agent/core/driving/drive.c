@@ -349,11 +349,16 @@ static bool given_up(const struct drive *v, char *ret, size_t size)
 /* The source waits much longer for a silent host or hypervisor, and reports the outcome later. */
 static bool outcome_cannot_be_awaited(const struct drive *v)
 {
-    bool moves_data = v->i->move->type == PLAN_MIGRATE || v->i->move->type == PLAN_COPY_STORAGE;
-    if (!moves_data || plan_item_state(v->i) != UNKNOWN)
+    const struct plan_move *m = v->i->move;
+    if (plan_move_is_power(m) || m->type == PLAN_START)
+        return false;
+    /* A source that has asked a guest to stop reports nothing new until it sees the VM again. */
+    bool is_unwatched = plan_move_stops(m) && facts_hypervisor_is_down(v, m->from) &&
+                        plan_item_state(v->i) == SKEIN__ACTION_STATE__ACTION_RUNNING;
+    if (plan_item_state(v->i) != UNKNOWN && !is_unwatched)
         return false;
     if (v->p->state != SKEIN__PLAN_STATE__PLAN_CANCELLING)
-        return v->i->move->type == PLAN_MIGRATE && driver_outcome_holds_up_plan(v);
+        return m->type == PLAN_MIGRATE && driver_outcome_holds_up_plan(v);
     if (source_silent(v))
         return !v->run->to.known && driver_holds_up_others(v);
     msec idle = v->s->now.mono - MAX(v->run->permit_since, v->run->progress_at);

@@ -152,15 +152,20 @@ static bool fail_if_shut_off_on_source(const struct drive *v)
     return true;
 }
 
-/* A source that never began the disk move, or has lost its journal, reports nothing. */
-static bool fail_if_disk_move_is_forgotten(const struct drive *v)
+/* A source that never began the disk move or shutdown, or has lost its journal, reports nothing. */
+static bool end_if_forgotten(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
-    if (m->type != PLAN_COPY_STORAGE || was_reported_by_source(v->i))
+    if ((m->type != PLAN_COPY_STORAGE && !plan_move_stops(m)) || was_reported_by_source(v->i))
         return false;
     if (!has_current_vms(v->s, view_find(v->view, m->from)) || !is_idle(v->s, v->view, m->from))
         return false;
-    _cleanup_(freep) char *why = xasprintf("%s has no record of the disk move", m->from);
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    if (plan_move_stops(m) && vm != NULL && vm->state == SKEIN__VM_STATE__VM_STOPPED) {
+        driver_found(v, SUCCEEDED, ERR_OK, "", "the VM is shut off");
+        return true;
+    }
+    _cleanup_(freep) char *why = xasprintf("%s has no record of the action", m->from);
     driver_found(v, FAILED, ERR_UNKNOWN, why, "the source has no action in progress");
     return true;
 }
@@ -187,7 +192,7 @@ void driver_revisit(struct driver *driver, struct step *s, const struct view *vi
         if (plan_item_state(item) != NEEDS_OPERATOR || facts_settle_late(&v) ||
             end_if_deleted(&v) || end_if_deletion_is_confirmed(&v) ||
             fail_if_shut_off_on_source(&v) || skip_if_migrated_by_another_plan(&v) ||
-            fail_if_disk_move_is_forgotten(&v))
+            end_if_forgotten(&v))
             continue;
         const char *host = runs_at_last(driver, s, view, state, item);
         if (host == NULL)
