@@ -190,6 +190,17 @@ static void note_started_vms(struct sim *s)
     }
 }
 
+/* A cluster start hands the protected VMs over to high availability, so a user who disables that
+ * ends their start too. Check T8 takes over. */
+static void note_ha_disabled(struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+        if (record != NULL && record->protect && record->parking == HA_PARKING(NONE))
+            s->all->vms[vm].is_parked = false;
+    }
+}
+
 /* `about` names a VM, or a host for all VMs that are down there. */
 static void note_acknowledgement(struct sim *s, const char *about)
 {
@@ -230,6 +241,8 @@ void all_check_committed(struct sim *s, const struct state_change *change)
         check_cluster_stage(s, change->stage);
     if (change->kind == STATE_HA && change->ha == HA_ACKNOWLEDGE)
         note_acknowledgement(s, change->about);
+    if (change->kind == STATE_HA && change->ha == HA_DISABLE)
+        note_ha_disabled(s);
     if (change->kind == STATE_ROLL_STEP)
         check_roll(s, state_roll(s->witness));
     const struct plan *p = change->plan[0] != '\0' ? state_plan(s->witness, change->plan) : NULL;
