@@ -409,6 +409,28 @@ static void waker_fails(struct sim *s)
     EXPECT_WITHIN(s, 5 * MINUTE, !s->hosts[HV4].asleep);
 }
 
+static void set_power_driver_of_voters(struct sim *s, const char *driver)
+{
+    for (int i = HV1; i <= HV3; i++)
+        s->hosts[i].own_capability.power = (char *)driver;
+    restart_all_agents(s);
+    run_for(s, MINUTE);
+}
+
+/* The waker never learns that the leader has ended the wake-up. */
+static void waker_enters_standby(struct sim *s)
+{
+    int waker = HV5;
+    put_into_standby(s, HV4);
+    set_power_driver_of_voters(s, "off");
+    s->days->hosts[HV4].bmc = DAYS_BMC_IGNORES;
+    send_for_host(s, "wake", HV4);
+    EXPECT_WITHIN(s, MINUTE, is_in_action(s, PLAN_WAKE, &waker));
+    send_for_hosts(s, "maintenance", HV4);
+    set_power_driver_of_voters(s, "command");
+    put_into_standby(s, waker);
+}
+
 static void host_fails_before_standby(struct sim *s)
 {
     send_for_host(s, "standby", HV4);
@@ -537,6 +559,7 @@ static const struct all_scenario scenarios[] = {
     {"roll-names-witness", 3, "witness rolls", "12", .play = roll_names_witness},
     {"wake-is-requested-twice", 4, "standby", "123", .play = wake_is_requested_twice},
     {"waker-fails", 4, "standby", "123", .play = waker_fails},
+    {"waker-enters-standby", 5, "standby", "123", .play = waker_enters_standby},
     {"host-fails-before-standby", 4, "standby", "123", .play = host_fails_before_standby},
     {"agents-restart-under-load", 5, "standby", "111222333", .play = agents_restart_under_load},
     {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
