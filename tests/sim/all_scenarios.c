@@ -154,6 +154,17 @@ static void window_delays_one_drain(struct sim *s)
     EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
 }
 
+/* Only the inventory tells the new leader of the VM that the rule selects. */
+static void selected_vm_is_on_sleeper(struct sim *s)
+{
+    ha_user_shuts_down(s, 0);
+    run_for(s, ALL_NOTICED_MS);
+    put_into_standby(s, HV4);
+    restart_all_agents(s);
+    run_for(s, MINUTE);
+    EXPECT(s, s->hosts[HV4].asleep && !has_finding(s, "SKEIN_APPROVAL_RULE_UNMATCHED"));
+}
+
 /* ---- cooling ---- */
 
 static void pin_vms(struct sim *s)
@@ -531,6 +542,8 @@ static const struct all_scenario scenarios[] = {
     {"dead-host-enters-maintenance", 4, "", "4", .play = dead_host_enters_maintenance},
     {"host-reboots-without-hypervisor", 4, "", "4", .play = host_reboots_without_hypervisor},
     {"window-delays-one-drain", 5, "", "4455", .play = window_delays_one_drain,
+     .arrange = close_window_of_first_vm},
+    {"selected-vm-is-on-sleeper", 4, "standby", "41", .play = selected_vm_is_on_sleeper,
      .arrange = close_window_of_first_vm},
     {"blocked-relief-is-reported", 3, "cooling", "11", .play = blocked_relief_is_reported,
      .arrange = pin_vms},

@@ -2,6 +2,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/findings/idle_guards.h"
+#include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
 #include "proto/canon.h"
@@ -34,30 +35,34 @@ static void check_metadata(const struct api_context *c, json_t *health)
     }
 }
 
-/* After a restart, only the inventory knows the shut-off VMs of a host in standby. */
-static bool names_unreported_vm(const struct api_context *c, const json_t *rule)
+static void unlisted_vms_done(struct unlisted_vms *unlisted)
 {
-    JSON_EACH (uuid, json_object_get(rule, "vms")) {
-        const Skein__VmRecord *vm = ha_vm(state_ha(c->state), or_empty(json_string_value(uuid)));
-        if (vm == NULL)
-            continue;
-        const struct view_host *host = view_find(c->view, vm->host);
-        if (host != NULL && !view_has_list(host))
-            return true;
-    }
-    return false;
+    for (size_t i = 0; i < unlisted->n; i++)
+        skein__vm_detail__free_unpacked(unlisted->vms[i], NULL);
+    free(unlisted->vms);
 }
 
-static void check_rule(const struct api_context *c, const Skein__Rule *r, bool complete,
-                       json_t *health)
+/* After a restart, only the inventory knows the shut-off VMs of a host in standby. */
+static void add_unlisted_vms(const struct api_context *c, struct unlisted_vms *unlisted)
+{
+    FOR_EACH_VIEW_HOST (h, c->view) {
+        Skein__VmRecord *const *vms = NULL;
+        size_t n = view_has_list(h) ? 0 : ha_vms_of(state_ha(c->state), h->name, &vms);
+        for (size_t i = 0; i < n; i++)
+            if (text_is(vms[i]->host, h->name))
+                ARRAY_PUSH(unlisted->vms, unlisted->n, remembered_detail(vms[i]));
+    }
+}
+
+static void check_rule(const struct api_context *c, const Skein__Rule *r,
+                       const struct unlisted_vms *unlisted, bool complete, json_t *health)
 {
     _cleanup_json_ json_t *rule = rulebook_get_effective_rule(r, c->step->now.wall);
     const json_t *state = leader_get_rule_state(c->duty, r->name);
     struct err err;
     if (rule == NULL)
         return;
-    complete = complete && !names_unreported_vm(c, rule);
-    if (idle_placement_rule(rule, c->view, state_settings(c->state), complete, &err) < 0)
+    if (idle_placement_rule(rule, c->view, unlisted, state_settings(c->state), complete, &err) < 0)
         api_add_finding(health, CHECK_PLACEMENT_RULE_UNMATCHED, r->name, api_text(err.msg));
     if (json_path_is_true(state, "violated") &&
         strcmp(text_or(rule, "enforcement", "must"), "must") == 0)
@@ -74,17 +79,21 @@ void api_check_guards(const struct api_context *c, json_t *health)
     /* This host's own copy of the roster is the first to have newly published rules. */
     const struct gate_rules *gates = trust_gates(c->step->conf->trust);
     bool complete = api_leads(c) && knows_all_vms(c);
+    Skein__Rule *const *rules = NULL;
+    size_t n_rules = api_leads(c) ? rulebook_rules(state_rulebook(c->state), &rules) : 0;
+    _cleanup_(unlisted_vms_done) struct unlisted_vms unlisted = {0};
+    if (complete && (n_rules > 0 || (gates != NULL && gates->n > 0)))
+        add_unlisted_vms(c, &unlisted);
     struct err err;
     for (size_t i = 0; gates != NULL && i < gates->n; i++)
-        if (idle_gate_rule(&gates->rules[i], c->view, state_settings(c->state), complete, &err) < 0)
+        if (idle_gate_rule(&gates->rules[i], c->view, &unlisted, state_settings(c->state), complete,
+                           &err) < 0)
             api_add_finding(health, CHECK_APPROVAL_RULE_UNMATCHED, gates->rules[i].name,
                             api_text(err.msg));
     if (!api_leads(c))
         return;
     api_check_rosters(c, health);
-    Skein__Rule *const *rules = NULL;
-    size_t n_rules = rulebook_rules(state_rulebook(c->state), &rules);
     for (size_t k = 0; k < n_rules; k++)
-        check_rule(c, rules[k], complete, health);
+        check_rule(c, rules[k], &unlisted, complete, health);
     check_metadata(c, health);
 }

@@ -25,17 +25,21 @@ static bool gate_has_tagged_host(const struct gate_rule *rule, const struct view
 }
 
 static bool gate_has_tagged_vm(const struct gate_rule *rule, const struct view *view,
-                               const struct settings *settings)
+                               const struct unlisted_vms *unlisted, const struct settings *settings)
 {
     FOR_EACH_VIEW_HOST (host, view)
         for (size_t k = 0; k < host->n_vms; k++)
             if (tags_vm_matches(settings, rule, host->vms[k]))
                 return true;
+    for (size_t k = 0; k < unlisted->n; k++)
+        if (tags_vm_matches(settings, rule, unlisted->vms[k]))
+            return true;
     return false;
 }
 
 int idle_gate_rule(const struct gate_rule *rule, const struct view *view,
-                   const struct settings *settings, bool complete, struct err *err)
+                   const struct unlisted_vms *unlisted, const struct settings *settings,
+                   bool complete, struct err *err)
 {
     for (size_t i = 0; rule->hosts != NULL && rule->hosts[i] != NULL; i++)
         if (!pattern_has_host(rule->hosts[i], view))
@@ -46,7 +50,7 @@ int idle_gate_rule(const struct gate_rule *rule, const struct view *view,
     if (complete && rule->n_host_tags > 0 && !gate_has_tagged_host(rule, view, settings))
         return err_set(err, ERR_NOT_FOUND, "the host_tags of approval rule %s match no host",
                        rule->name);
-    if (complete && rule->n_tags > 0 && !gate_has_tagged_vm(rule, view, settings))
+    if (complete && rule->n_tags > 0 && !gate_has_tagged_vm(rule, view, unlisted, settings))
         return err_set(err, ERR_NOT_FOUND, "the tags of approval rule %s match no VM", rule->name);
     return 0;
 }
@@ -150,17 +154,21 @@ static bool is_in_a_group(const json_t *rule, const struct settings *settings,
 }
 
 static bool any_vm(vm_test *test, const json_t *rule, const struct view *view,
-                   const struct settings *settings)
+                   const struct unlisted_vms *unlisted, const struct settings *settings)
 {
     FOR_EACH_VIEW_HOST (host, view)
         for (size_t k = 0; k < host->n_vms; k++)
             if (test(rule, settings, host->vms[k]))
                 return true;
+    for (size_t k = 0; k < unlisted->n; k++)
+        if (test(rule, settings, unlisted->vms[k]))
+            return true;
     return false;
 }
 
 int idle_placement_rule(const json_t *rule, const struct view *view,
-                        const struct settings *settings, bool complete, struct err *err)
+                        const struct unlisted_vms *unlisted, const struct settings *settings,
+                        bool complete, struct err *err)
 {
     const char *name = json_string_value(json_object_get(rule, "name"));
     json_t *hosts = json_object_get(rule, "hosts"), *vms = json_object_get(rule, "vms");
@@ -181,20 +189,21 @@ int idle_placement_rule(const json_t *rule, const struct view *view,
         return 0;
     JSON_EACH (vm, vms) {
         const char *uuid = json_string_value(vm);
-        if (uuid != NULL && view_vm(view, uuid, NULL) == NULL)
+        if (uuid != NULL && view_vm(view, uuid, NULL) == NULL &&
+            FIND_POINTER_BY_TEXT(unlisted->vms, unlisted->n, uuid, uuid) == NULL)
             return err_set(err, ERR_NOT_FOUND,
                            "placement rule %s names VM %s, which is on no host; a VM that was "
                            "created again has a new UUID",
                            name, uuid);
     }
-    if (by_tags && !any_vm(is_member, rule, view, settings))
+    if (by_tags && !any_vm(is_member, rule, view, unlisted, settings))
         return err_set(err, ERR_NOT_FOUND, "the tags of placement rule %s match no VM", name);
-    if (each != NULL && !any_vm(is_in_a_group, rule, view, settings))
+    if (each != NULL && !any_vm(is_in_a_group, rule, view, unlisted, settings))
         return err_set(err, ERR_NOT_FOUND,
                        "placement rule %s applies to no VM, because no VM has a value for %s", name,
                        each);
     json_t *second = json_object_get(rule, "apart_from");
-    if (second != NULL && !any_vm(is_in_second_group, rule, view, settings))
+    if (second != NULL && !any_vm(is_in_second_group, rule, view, unlisted, settings))
         return err_set(err, ERR_NOT_FOUND,
                        "the second group of placement rule %s has no VM outside the first group",
                        name);
