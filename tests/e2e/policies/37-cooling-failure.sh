@@ -31,6 +31,13 @@ hosts_are() { world | jq -ce --arg room "dc/$1" ".hosts | map(select(.failure_do
 incidents_are() { skein status -o json | jq -e --argjson n "$1" '[.health[] | select(.code | test("_HOT_|COOLING"))] | ., map(.code) == [range($n) | "SKEIN_COOLING_FAILURE"]'; }
 running_vms_are() { hosts_are "" "map(.running) | add == $1"; }
 was_woken() { skein plan list -o json | jq -e 'any(.plans[]; .state == "SUCCEEDED" and (.reason | contains("hosts return")))'; }
+three_hosts_sleep() {
+    eventually hosts_are "" 'map(select(.power == "standby")) | length == 3' && return
+    skein power status
+    skein status
+    skein history
+    return 1
+}
 passes_wake_test() { by approver plan approve --yes --wait=120 "$(by operator drill "$1")"; }
 
 check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet" --speed "$SPEED" --voters 3 --evaluate 3 \
@@ -58,7 +65,7 @@ check "no VM was lost" all_guests_well
 # ---- at night
 check "the night begins" by admin policy auto --yes --param from=12:00 --param to=11:00 night_consolidation
 check "consolidation is automatic too" by admin policy auto --yes consolidation
-check "hosts enter standby" eventually hosts_are "" 'map(select(.power == "standby")) | length == 3'
+check "hosts enter standby" three_hosts_sleep
 sim ctl cooling dc/b off
 check "at night: one incident is reported" eventually incidents_are 1
 check "room b is emptied, which needs a host from standby" eventually hosts_are b 'all(.running == 0)'
