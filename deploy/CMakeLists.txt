@@ -17,7 +17,7 @@ foreach(wrapper fence-ipmitool fence-snmpget)
 endforeach()
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/policies/ DESTINATION ${CMAKE_INSTALL_DATADIR}/skein/policies)
 # Earlier releases installed these files as examples, so scripts may name them.
-install(DIRECTORY ${CMAKE_SOURCE_DIR}/tests/lua/former_examples/ DESTINATION ${CMAKE_INSTALL_DATADIR}/skein/policies/examples)
+install(DIRECTORY former-examples/ DESTINATION ${CMAKE_INSTALL_DATADIR}/skein/policies/examples)
 install(DIRECTORY selinux DESTINATION ${CMAKE_INSTALL_DATADIR}/skein)
 install(CODE "
     execute_process(COMMAND \"${CMAKE_CURRENT_SOURCE_DIR}/man/commands\" ${CMAKE_CROSSCOMPILING_EMULATOR} \"$<TARGET_FILE:skein>\"
