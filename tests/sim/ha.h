@@ -134,6 +134,7 @@ void ha_check_destroy(struct sim *s, int host, int vm);
 void ha_check_power_off(struct sim *s, const struct sim_host *fencer, int host);
 /* The voters leave the VM to the operator, who may be told so only for a good reason. */
 void ha_check_waits(struct sim *s, int vm);
+void ha_check_recorded(struct sim *s); /* once the faults have ended */
 /* The first VM that should run and does not; -1: none. */
 int ha_first_down(const struct sim *s);
 

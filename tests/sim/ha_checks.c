@@ -16,7 +16,8 @@
  *   H11 Skein does not restart a VM that keeps crashing more often than that.
  *   H12 Skein starts a VM only after the VM before it in the start order, or after its timeout.
  *   H13, H14  Priorities and warnings if capacity is short (ha_shortage.c).
- *   H15 After a disk move, only a user's request restarts a VM from the old image (disks.c). */
+ *   H15 After a disk move, only a user's request restarts a VM from the old image (disks.c).
+ *   H16 After the last fault, every VM has a record, also if it has moved since a backup. */
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/state/fence.h"
@@ -241,10 +242,19 @@ void ha_check_waits(struct sim *s, int vm)
     }
     if (ha_get_vm_fault(record) == HA_FAULT(PANIC) && !s->ha->restarts_panicked)
         return;
+    if (v->is_outdated && ha_vm_is_missing(record))
+        return;
     s->counts->crash_limits++;
     if (v->crashes <= HA_CRASH_RESTARTS)
         sim_fail(s, "invariant H10 is broken: %s waits for an operator after %u crashes",
                  s->vm_names[vm], v->crashes);
+}
+
+void ha_check_recorded(struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (record_of(s, vm) == NULL)
+            sim_fail(s, "invariant H16 is broken: %s has no record", s->vm_names[vm]);
 }
 
 int ha_first_down(const struct sim *s)

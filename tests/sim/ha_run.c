@@ -485,6 +485,7 @@ static void recover(struct sim *s)
                  s->vm_names[vm], record != NULL ? ha_state_name(record->state) : "missing",
                  record != NULL ? record->host : "no host",
                  record != NULL && record->n_holders > 0 ? ", with a holder" : "");
+    ha_check_recorded(s);
 }
 
 /* Voters that have applied the same entries have the same image, also after a snapshot. */

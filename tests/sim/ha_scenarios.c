@@ -435,6 +435,41 @@ static void fence_after_restore(struct sim *s)
     expect_restarts(s, last_host(s), 1);
 }
 
+/* After the backup, VM 0 migrates to a host that then dies. VM 1 migrates and is shut down. */
+static void restore_misses_migration(struct sim *s)
+{
+    int dead = last_host(s);
+    s->people.order = false;
+    s->ha->hosts[dead].bmc = BMC_DEAD;
+    s->ha->vms[1].autostart = false;
+    ha_back_up(s);
+    world_move_by_hand(s, 0, dead);
+    world_move_by_hand(s, 1, 2);
+    sim_wait(s, MINUTE);
+    expect(s, ha_running_on(s, 0) == dead && ha_running_on(s, 1) == 2, "the VMs migrate");
+    ha_user_shuts_down(s, 1);
+    sim_wait(s, 10000);
+    ha_power_off(s, &s->hosts[dead], HA_FOR_GOOD);
+    ha_lose_state(s);
+    for (msec until = s->now + 3 * MINUTE; s->now < until; sim_wait(s, 3000)) {
+        ha_restore_backup(s);
+        ha_confirm(s, dead);
+    }
+    ha_check_recorded(s);
+    if (s->failed)
+        return;
+    expect(s, has_finding(s, "SKEIN_VMS_DOWN", dead), "the missing VM is reported");
+    expect(s, ha_running_on(s, 0) < 0, "a VM that may have been deleted waits for an operator");
+    const Skein__VmRecord *stopped = ha_vm(state_ha(s->witness), s->uuids[1]);
+    expect(s, stopped->state == HA_RECORD(STOPPED) && text_is(stopped->host, s->hosts[2].name),
+           "the VM that was shut down is recorded on its new host");
+    for (int i = 0; i < 10 && ha_running_on(s, 0) < 0; i++) { /* the dead host may be asked */
+        people_command(s, json_pack("{s:s, s:[s]}", "type", "ha-restart", "uuids", s->uuids[0]));
+        sim_wait(s, 10000);
+    }
+    expect(s, ha_running_on(s, 0) >= 0, "the VM starts from the definition in the backup");
+}
+
 /* The leader's gossip reports a host as dead, while the host closes each loss with a statement. The
  * host then really fails. */
 static void gossip_disagrees(struct sim *s)
@@ -479,6 +514,7 @@ static const struct ha_scenario scenarios[] = {
     {"start-with-slow-host", 5, .play = start_with_slow_host, .voters = 3},
     {"start-keeps-rules", 4, .play = start_keeps_rules, .voters = 3},
     {"fence-after-restore", 4, .play = fence_after_restore, .voters = 3},
+    {"restore-misses-migration", 4, .play = restore_misses_migration, .voters = 3},
     {"gossip-disagrees", 4, .play = gossip_disagrees, .voters = 3},
 };
 

@@ -5,6 +5,7 @@
 #include "agent/core/api/metrics.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/ha/whole.h"
 #include "agent/core/leader/start_hosts.h"
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/hosts.h"
@@ -165,7 +166,7 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
     for (size_t i = 0; i < n; i++) {
         bool is_waiting = api_ha_restart_is_blocked(c, vms[i], &err);
         names_add(&names, vms[i]);
-        crashed += vms[i]->state == HA_RECORD(CRASHED);
+        crashed += vms[i]->state == HA_RECORD(CRASHED) && !ha_vm_is_missing(vms[i]);
         restarting += vms[i]->protect && !is_waiting;
         if (is_waiting && waits.code == ERR_OK)
             waits = err;

@@ -1,6 +1,7 @@
 /* api/ha_waits.c - explains why a protected VM has not been restarted yet. */
 #include "agent/core/api/ha.h"
 #include "agent/core/ha/failures.h"
+#include "agent/core/ha/whole.h"
 #include "agent/core/state/disk_moves.h"
 #include "proto/base/shell.h"
 
@@ -16,6 +17,11 @@ static int explain_crash(const Skein__VmRecord *vm, struct err *err)
 {
     const struct shell_line command = shell_format_command(
         "skein ha restart %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid));
+    if (ha_vm_is_missing(vm))
+        return err_set(err, ERR_DENIED,
+                       "no host has run VM %s since the restore; it was on %s, or has been deleted "
+                       "since the backup; to start it, run: %s",
+                       vm->name, vm->host, command.text);
     if (ha_vm_is_down_after_crash(vm))
         return err_set(err, ERR_DENIED,
                        "VM %s has crashed %zu times within an hour, so Skein no longer restarts "

@@ -284,6 +284,28 @@ static bool report_absent(Skein__VmRecord *vm, const char *host, bool removed, m
     return vm->n_former_hosts == 0 || !vm->protect;
 }
 
+/* For a record whose host no longer has the VM. Returns true unless a restored VM may be on a host
+ * that has not reported. */
+static bool confirm_deletion(const struct ha *ha, Skein__VmRecord *vm, bool removed,
+                             struct ha_time now)
+{
+    if (ha_find_unreported_host(ha, vm) != NULL)
+        return false;
+    /* The host has seen the deletion itself, or a voter before 0.7.0 would delete the record. */
+    if (removed || !now.records_lost_protection)
+        return true;
+    return !ha_keep_missing_vm(ha, vm, now.at);
+}
+
+/* A host has a missing VM that is shut off, so its definition replaces that of the backup. */
+static void report_found(Skein__VmRecord *vm, const char *host, struct ha_time now)
+{
+    if (!now.records_lost_protection || !ha_vm_is_missing(vm) || text_is(vm->host, host))
+        return;
+    replace_copy(&vm->host, host);
+    ha_set_state(vm, HA_RECORD(STOPPED), now.at);
+}
+
 static void apply_report(struct ha *ha, const char *host, uint64_t boot, const Skein__VmReport *r,
                          struct ha_time now)
 {
@@ -297,11 +319,12 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
         report_fault(ha, vm, host, r->fault, now);
     } else {
         notice_reboot(ha, vm, host, boot, now.at);
+        if (!absent)
+            report_found(vm, host, now);
         report_inactive(ha, vm, host, r, now);
     }
-    /* A restored VM may have moved to a host that has not reported, so it stays protected. */
     if (absent && report_absent(vm, host, removed, now.at) &&
-        ha_find_unreported_host(ha, vm) == NULL) {
+        confirm_deletion(ha, vm, removed, now)) {
         ha_delete(ha, vm, now);
         return;
     }

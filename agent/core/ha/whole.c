@@ -72,6 +72,28 @@ const char *ha_find_unreported_host(const struct ha *ha, const Skein__VmRecord *
     return NULL;
 }
 
+bool ha_keep_missing_vm(const struct ha *ha, Skein__VmRecord *vm, msec at)
+{
+    if (!vm->unverified || vm->definition == NULL)
+        return false;
+    for (size_t i = 0; i < ha->n_hosts; i++) {
+        const Skein__HostRecord *h = ha->hosts[i];
+        if (!h->unheard || text_is(h->host, vm->host))
+            continue;
+        replace_copy(&vm->host, h->host);
+        vm->n_crashes_ms = 0;
+        /* This state raises the finding that the VM is down, but causes no restart. */
+        ha_set_state(vm, HA_RECORD(CRASHED), at);
+        return true;
+    }
+    return false;
+}
+
+bool ha_vm_is_missing(const Skein__VmRecord *vm)
+{
+    return vm->unverified && vm->state == HA_RECORD(CRASHED) && vm->n_crashes_ms == 0;
+}
+
 int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__VmRecord *vm,
                                              struct err *err)
 {

@@ -3,7 +3,11 @@
  *
  * A backup does not show where a VM runs now. A restored record is therefore unverified until a
  * host reports the VM as running. Each host is marked `unheard` until it has reported all its VMs.
- * An unverified VM is not started while an `unheard` host may still be powered on. */
+ * An unverified VM is not started while an `unheard` host may still be powered on.
+ *
+ * A host that is proven to be off never says which VMs it had. An unverified VM that its recorded
+ * host no longer has is then "missing": it may have moved to that host, or it may have been
+ * deleted. It keeps its definition, counts as down on that host, and waits for an operator. */
 #ifndef SKEIN_AGENT_CORE_HA_WHOLE_H
 #define SKEIN_AGENT_CORE_HA_WHOLE_H
 
@@ -17,6 +21,11 @@
 void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *hosts,
                       struct ha_time now);
 bool ha_awaits_host_report(const Skein__HostRecord *host);
+
+/* For a record under edit whose host does not have the VM. Returns false if the VM cannot be on a
+ * host that has not reported, and otherwise records the VM as missing. */
+bool ha_keep_missing_vm(const struct ha *ha, Skein__VmRecord *vm, msec at);
+bool ha_vm_is_missing(const Skein__VmRecord *vm);
 
 /* Refuses to start a protected VM that must wait for a host's report or for the cluster start. */
 int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__VmRecord *vm,

@@ -3,6 +3,7 @@
 
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/single_copy.h"
+#include "agent/core/ha/whole.h"
 #include "agent/core/inventory/reporter_priv.h"
 #include "agent/core/inventory/restart_record.h"
 #include "agent/core/orders/tags.h"
@@ -389,6 +390,9 @@ static bool presence_differs(const struct node_conf *conf, const Skein__VmRecord
     if (is_active(presence))
         return holder == NULL || holder->boot != conf->boot ||
                (presence == HA_PRESENCE(RUNS) && !holder->runs);
+    bool is_defined = presence == HA_PRESENCE(STOPPED) || presence == HA_PRESENCE(CRASHED);
+    if (is_defined && ha_vm_is_missing(record) && !text_is(record->host, conf->host))
+        return true;
     return holder != NULL || (record->state == HA_RECORD(RUNNING) && record->n_holders == 0 &&
                               strcmp(record->host, conf->host) == 0);
 }

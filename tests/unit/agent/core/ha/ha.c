@@ -942,6 +942,37 @@ static void a_restored_vm_stays_protected_until_every_host_has_reported(void **a
     assert_null(db1(f));
 }
 
+/* After a restore, hv1 no longer has the VM, and hv3 is off without having reported. */
+static void miss_vm(struct fixture *f)
+{
+    lose_and_restore(f);
+    f->now.records_lost_protection = true;
+    report_nothing(f, "hv2");
+    fence(f, "hv3");
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+}
+
+static void a_missing_vm_is_kept_until_the_last_host_reports(void **arg)
+{
+    struct fixture *f = *arg;
+    miss_vm(f);
+    assert_true(ha_vm_is_missing(db1(f)));
+    assert_string_equal(db1(f)->host, "hv3");
+    assert_non_null(db1(f)->definition);
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "recorded as crashed");
+    report(f, "hv3", HA_PRESENCE(ABSENT));
+    assert_null(db1(f));
+}
+
+static void a_missing_vm_belongs_to_the_host_that_has_it(void **arg)
+{
+    struct fixture *f = *arg;
+    miss_vm(f);
+    report(f, "hv2", HA_PRESENCE(STOPPED));
+    assert_string_equal(db1(f)->host, "hv2");
+    assert_int_equal(db1(f)->state, HA_RECORD(STOPPED));
+}
+
 static void a_reported_vm_does_not_wait_for_unheard_hosts(void **arg)
 {
     struct fixture *f = *arg;
@@ -1043,6 +1074,8 @@ int main(void)
         TEST(a_restored_vm_waits_for_every_host),
         TEST(a_restarted_vm_does_not_count_on_its_booting_host),
         TEST(a_vm_that_has_moved_since_the_backup_is_not_started_again),
+        TEST(a_missing_vm_is_kept_until_the_last_host_reports),
+        TEST(a_missing_vm_belongs_to_the_host_that_has_it),
         TEST(a_reported_vm_does_not_wait_for_unheard_hosts),
         TEST(a_restored_vm_stays_protected_until_every_host_has_reported),
         TEST(a_restore_forgets_former_hosts),
