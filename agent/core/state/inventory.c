@@ -16,10 +16,13 @@ void state_tidy(struct state *st)
 
 struct ha_time state_ha_time(const struct state *st)
 {
+    /* Both marks prove version 0.7.0. The second one lasts, whereas a leader that has just started
+     * leaves its entries unmarked until it knows the version of every voter. */
+    bool all_run_0_7 = st->last.with_reserves || st->records_stopped_vms;
     return (struct ha_time){.index = st->index,
                             .at = st->last.at,
                             .has_large_tables = st->has_large_tables,
-                            .records_lost_protection = st->last.with_reserves};
+                            .records_lost_protection = all_run_0_7};
 }
 
 /* Returns the entry's time and HA rules. The result points to *rules, which must outlive it. */
