@@ -21,7 +21,8 @@
       "not 0")                                                                                     \
     X(VOTERS_UNKNOWN, "warning", "a host does not know the current voters",                        \
       "on @, set raft.voters in agent.conf to the voters that skein status lists, and restart "    \
-      "the agent")                                                                                 \
+      "the agent; if @ was lost before skein recover, also delete "                                \
+      "/var/lib/skein/agent/consensus.db* there while the agent is stopped")                       \
     X(HOST_SILENT, "warning", "a host is unreachable",                                             \
       "check that @ is running; if it is, then on @, run: systemctl status skein-agent; if the "   \
       "host is intentionally off, run: skein host maintenance @")                                  \

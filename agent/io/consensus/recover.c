@@ -32,6 +32,8 @@ static const char warning[] =
     "   term, choose the one with the highest entry number.\n"
     " - This host's Raft log becomes the cluster's state, including uncommitted entries.\n"
     "   Entries that exist only on the failed voters are discarded.\n"
+    "   The log can therefore name the wrong host for a VM. With high availability, power off\n"
+    "   every host whose agent you cannot start, or a VM that it runs may start a second time.\n"
     " - Never start a lost voter with its old state: remove its state directory first.\n"
     "   Otherwise, the old voters could elect a second leader (split brain).\n"
     " - Copy this host's log to the other new voters: use --out here, and --from on those hosts.\n"

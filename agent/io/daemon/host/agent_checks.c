@@ -128,17 +128,35 @@ static bool lags(const struct agent *a, json_t *behind, const char *respect, con
     return now - since >= LAG_MS;
 }
 
+/* Reports the host or this leader, whichever follows the earlier group of voters. */
+static void report_voter_group(const struct agent *a, const struct view_host *h, json_t *behind,
+                               Skein__HostChecks *checks)
+{
+    const struct node_conf *conf = a->node_conf;
+    if (!h->summary->has_voters || h->summary->voters == conf->group.number)
+        return;
+    if (!lags(a, behind, "voters", h->name))
+        return;
+    if (h->summary->voters > conf->group.number)
+        health_report(checks, CHECK_VOTERS_UNKNOWN, conf->host,
+                      "%s leads voters that have been replaced, so the cluster may have two "
+                      "leaders; stop its agent, and run skein status on %s",
+                      conf->host, h->name);
+    else
+        health_report(checks, CHECK_VOTERS_UNKNOWN, h->name,
+                      "host %s cannot verify the current voters, so no VM can migrate to or from "
+                      "it%s",
+                      h->name,
+                      step_votes(conf, h->name) ? ", and its vote does not count for the quorum"
+                                                : "");
+}
+
 static void report_host(const struct agent *a, const struct view_host *h, json_t *behind,
                         Skein__HostChecks *checks)
 {
     const Skein__HostChecks *theirs = h->capability != NULL ? h->capability->checks : NULL;
     uint64_t version = (uint64_t)settings_changed_at(state_settings(node_state(a->node)));
-    if (h->summary->has_voters && h->summary->voters < a->node_conf->group.number &&
-        lags(a, behind, "voters", h->name))
-        health_report(
-            checks, CHECK_VOTERS_UNKNOWN, h->name,
-            "host %s cannot verify the current voters, so no VM can migrate to or from it",
-            h->name);
+    report_voter_group(a, h, behind, checks);
     /* A host without a hypervisor sends no new reports. */
     if (theirs == NULL || reports_get_hypervisor_state(h->summary) != TRI_YES)
         return;
