@@ -502,6 +502,21 @@ static void vm_moves_offline_during_start(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1);
 }
 
+/* The silent source of a migration stays a holder, so the VM cannot start on its new host. */
+static void start_waits_for_former_host(struct sim *s)
+{
+    request_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV1) == 1);
+    agent_crash(s, &s->hosts[HV4], 16 * MINUTE);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1 && !has_open_plan(s));
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) < 0);
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_START_WAITS"));
+    EXPECT_WITHIN(s, 17 * MINUTE, ha_running_on(s, 0) == HV1);
+}
+
 static void protection_begins_during_start(struct sim *s)
 {
     shut_cluster_down(s);
@@ -578,6 +593,8 @@ static const struct all_scenario scenarios[] = {
     {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
     {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
     {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
+    {"start-waits-for-former-host", 4, "", "4", .play = start_waits_for_former_host,
+     .arrange = slow_migrations},
     {"protection-begins-during-start", 4, "", "4412", .play = protection_begins_during_start},
     {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},
     {0},

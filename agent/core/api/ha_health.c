@@ -248,15 +248,22 @@ static void check_faults_on_host(const struct api_context *c, Skein__VmRecord *c
 }
 
 /* Reports the VMs that a cluster start cannot start until their host returns. */
-static void check_start_on_host(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
-                                json_t *health)
+static void check_start_on_host(const struct api_context *c, const char *host, json_t *health)
 {
-    const char *host = vms[0]->host;
+    if (start_hosts_judge(c->view, c->state, c->step, host) != START_HOST_AWAITED)
+        return;
+    Skein__VmRecord *const *listed = NULL;
+    size_t n = ha_vms_of(state_ha(c->state), host, &listed);
+    if (n == 0)
+        return;
+    _cleanup_(freep) Skein__VmRecord **vms = xmemdup(listed, n * sizeof(Skein__VmRecord *));
+    qsort(vms, n, sizeof(Skein__VmRecord *), by_host_and_name);
     _cleanup_(names_done) struct names names = {0};
     for (size_t i = 0; i < n; i++)
-        if (state_vm_starts_with_cluster(c->state, vms[i]))
+        if (state_vm_starts_with_cluster(c->state, vms[i]) &&
+            text_is(start_hosts_find_needed(vms[i]), host))
             names_add(&names, vms[i]);
-    if (names.n == 0 || start_hosts_judge(c->view, c->state, c->step, host) != START_HOST_AWAITED)
+    if (names.n == 0)
         return;
     json_t *finding =
         health_finding(CHECK_START_WAITS, host,
@@ -413,7 +420,8 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
     check_by_host(c, ha_list_faulty_vms, check_faults_on_host, health);
     const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);
     if (power != NULL && power->stage == POWER_STAGE(STARTING))
-        check_by_host(c, ha_vms, check_start_on_host, health);
+        FOR_EACH_VIEW_HOST (h, c->view)
+            check_start_on_host(c, h->name, health);
     _cleanup_(coverage_done) struct coverage coverage = count_coverage(c);
     if (ha_consent(ha) != NULL) {
         check_protection(c, &coverage.unexpected, health);

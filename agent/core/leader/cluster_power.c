@@ -106,7 +106,7 @@ static bool may_start(const struct round *r, const Skein__VmRecord *vm)
 
 static enum start_host judge_host(const struct round *r, const Skein__VmRecord *vm)
 {
-    return start_hosts_judge(r->view, r->state, r->s, vm->host);
+    return start_hosts_judge(r->view, r->state, r->s, start_hosts_find_needed(vm));
 }
 
 /* A guest can finish its shutdown while its agent or libvirt is away, and a returning host is

@@ -3,6 +3,7 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/leader_progress.h"
 #include "agent/core/leader/shutdown_proof.h"
+#include "agent/core/leader/start_hosts.h"
 #include "agent/core/state/cluster.h"
 #include "proto/json_read.h"
 
@@ -123,10 +124,11 @@ static void describe_start(const struct progress_context *c, struct progress *re
             continue;
         }
         progress_add_name(&starting, vm->name);
-        if (vm->protect || progress_judge_host(c, vm->host) == CONDITION_CURRENT)
+        const char *host = start_hosts_find_needed(vm);
+        if (vm->protect || progress_judge_host(c, host) == CONDITION_CURRENT)
             can_start_any = true;
         else
-            absent_host = vm->host;
+            absent_host = host;
     }
 
     if (starting.n > 0) {

@@ -14,3 +14,9 @@ enum start_host start_hosts_judge(const struct view *view, const struct state *s
         return START_HOST_WRITTEN_OFF;
     return h != NULL ? START_HOST_AWAITED : START_HOST_UNLISTED;
 }
+
+const char *start_hosts_find_needed(const Skein__VmRecord *vm)
+{
+    bool is_held_elsewhere = vm->n_holders > 0 && ha_holder(vm, vm->host) == NULL;
+    return is_held_elsewhere ? vm->holders[0]->host : vm->host;
+}

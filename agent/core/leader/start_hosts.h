@@ -14,5 +14,8 @@ enum start_host {
 
 enum start_host start_hosts_judge(const struct view *view, const struct state *state,
                                   const struct step *s, const char *host);
+/* Returns the host that the VM's start depends on. That is its own host, unless only another host
+ * holds the VM, such as the silent source of its last migration. */
+const char *start_hosts_find_needed(const Skein__VmRecord *vm);
 
 #endif
