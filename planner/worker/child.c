@@ -138,6 +138,7 @@ static _Noreturn void run(void)
     struct worker_request req;
     read_request(h, len, &req);
     seed_jansson();
+    sandbox_set_supervisor(clock);
     sandbox_start_ticks();
     struct confine_limits limits = {.memory_bytes = (uint64_t)h->limits.process_mib << 20,
                                     .cpu_seconds = (uint64_t)h->limits.run_ms / 1000 + 2};

@@ -41,7 +41,7 @@ struct worker {
     msec run_until; /* CLOCK_MONOTONIC */
     struct buf reply;
     bool ended;
-    char killed[160]; /* why it was ended, or empty */
+    char killed[256]; /* why it was ended, or empty */
     bool is_stuck;    /* it exceeded its time in code that Lua cannot interrupt */
     bool told;        /* that is in its own words, which name the place */
     char name[64];    /* of the policy's file */

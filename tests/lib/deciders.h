@@ -124,8 +124,15 @@ static char *worker_wants(struct world *w, const struct evaluation *e, size_t *r
         *ret_nothing = "no host is hot";
         return NULL;
     }
-    return test_body(e->policy, w->wanted_class != NULL ? w->wanted_class : "safety",
-                     w->wanted_seed + e->seed, e->snapshot_digest, w->wanted, w->n_wanted, ret_len);
+    char *body =
+        test_body(e->policy, w->wanted_class != NULL ? w->wanted_class : "safety",
+                  w->wanted_seed + e->seed, e->snapshot_digest, w->wanted, w->n_wanted, ret_len);
+    if (e->source != NULL) { /* the plan names the version that has made it */
+        char digest[HASH_HEX_SIZE];
+        library_digest(e->source, e->source_len, digest);
+        memcpy(strstr(body, TEST_POLICY_DIGEST), digest, sizeof digest - 1);
+    }
+    return body;
 }
 
 static void world_open(struct world *w, uint64_t seed)

@@ -602,9 +602,9 @@ static const struct all_scenario scenarios[] = {
 
 const struct all_scenario *all_scenario_at(size_t i)
 {
-    static const struct all_scenario *const lists[] = {all_voter_scenarios, all_disk_scenarios,
+    static const struct all_scenario *const lists[] = {all_voter_scenarios,      all_disk_scenarios,
                                                        all_unattended_scenarios, all_copy_scenarios,
-                                                       scenarios};
+                                                       all_policy_scenarios,     scenarios};
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
         for (const struct all_scenario *scenario = lists[k]; scenario->name != NULL; scenario++)
             if (i-- == 0)

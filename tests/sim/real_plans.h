@@ -5,6 +5,9 @@
 
 #include "agent/io/effects/worker_exchange.h"
 
+/* A policy with this text hangs in a library function whenever another policy consults it. */
+#define REAL_PLANS_HANG "this hook hangs"
+
 /* *ret must be zeroed. End it with evaluated_done(). */
 int real_plan(const struct evaluation *e, struct evaluated *ret, struct err *err);
 

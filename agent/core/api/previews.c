@@ -20,6 +20,7 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
+#define REPEATS_MAX 3            /* of one preview, each without a further policy that hangs */
 #define REQUEST_MAX (512u << 10) /* bytes; a request can list the UUIDs of 13,000 VMs */
 #define PENDING_MARGIN_MS 3000   /* reply "pending" this long before the caller's deadline */
 #define RETURN_MS 10000          /* how long a preview is kept for the caller to ask again */
@@ -34,7 +35,8 @@ struct preview {
     bool has_caller;
     msec since;      /* monotonic time at which the first request arrived */
     msec kept_until; /* monotonic time at which the preview expires if no caller waits */
-    uint64_t token;  /* identifies the worker's job; 0 if no job is running */
+    unsigned n_repeats;
+    uint64_t token; /* identifies the worker's job; 0 if no job is running */
     bool has_ended;
     json_t *outcome; /* the result; NULL if the preview failed (see `failure`) */
     struct err failure;
@@ -216,6 +218,15 @@ static void add_drain_warnings(const struct api_context *c, struct preview *p)
     json_object_set_new(p->outcome, "warnings", warnings);
 }
 
+/* A policy that hangs must not prevent a drain. The version under test is not an active policy. */
+static bool should_repeat(struct preview *p, const struct api_context *c, uint64_t token,
+                          const struct err *failure)
+{
+    if (asks_for_version(p->request) || p->n_repeats++ >= REPEATS_MAX)
+        return false;
+    return planning_note_hung_policy(leader_get_planning(c->duty), c->step, token, failure);
+}
+
 bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t token,
                            const struct err *failure, const struct evaluated *evaluated)
 {
@@ -225,6 +236,10 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
         if (token == 0 || p->token != token)
             continue;
         p->token = 0;
+        if (should_repeat(p, c, token, failure)) {
+            api_previews_tick(api, c);
+            return true;
+        }
         p->has_ended = true;
         p->failure = *failure;
         if (failure->code == ERR_OK && evaluated != NULL && evaluated->outcome != NULL)

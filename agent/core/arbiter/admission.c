@@ -174,6 +174,26 @@ static int check_action_claims(const struct candidate *c, struct admission *ret)
     return report_claim(claims_find_against_action(c->a, c->p, c->item->move), ret);
 }
 
+static bool has_made(const Skein__PolicyVersion *version, const struct plan_body *body)
+{
+    return version != NULL && strcmp(version->digest, body->policy_digest) == 0;
+}
+
+int admission_check_policy(const struct state *state, const struct plan_body *body, struct err *err)
+{
+    const struct library *library = state_library(state);
+    if (library_check_policy_may_run_plan(library, body->policy, body->class, err) < 0)
+        return -(int)err->code;
+    const Skein__PolicyRecord *r = library_find(library, body->policy);
+    /* The previous version runs in place of a broken one. A revert leaves no previous version. */
+    if (r == NULL || has_made(r->active, body) || has_made(r->previous, body))
+        return 0;
+    if (r->active == NULL && text_is(body->policy, ADMIN_DRAIN_POLICY))
+        return 0; /* the shipped file plans the drains */
+    return err_set(err, ERR_CANCELLED, "version %.12s of policy %s is no longer active",
+                   body->policy_digest, body->policy);
+}
+
 /* Checks holds, cordons, withdrawn drains, stopped policies and hosts that must stay off. */
 static int check_user_commands(const struct candidate *c, struct admission *ret)
 {
@@ -182,8 +202,7 @@ static int check_user_commands(const struct candidate *c, struct admission *ret)
     struct err err;
     if (admin_check_move(state_admin(state), body, c->item->move, c->p->made_at, c->wall, &err) <
             0 ||
-        library_check_policy_may_run_plan(state_library(state), body->policy, body->class, &err) <
-            0)
+        admission_check_policy(state, body, &err) < 0)
         return err_set(&ret->why, ERR_CANCELLED, "%s", err.msg);
     if (c->item->move->type == PLAN_WAKE)
         return state_check_power_on(state, c->item->move->to, c->p, &ret->why);

@@ -21,6 +21,9 @@ struct admission {
     struct err why;
 };
 
+/* Returns 0 unless the plan's policy is off or paused, or its version has been withdrawn. */
+int admission_check_policy(const struct state *state, const struct plan_body *body,
+                           struct err *err);
 void admission_decide_plan(const struct arbiter *a, const struct plan *p, struct admission *ret);
 /* Decides for an action of a running plan. `of_plan` is the current decision for that plan. */
 void admission_decide_action(const struct arbiter *a, const struct plan *p,

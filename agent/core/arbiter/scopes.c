@@ -236,6 +236,13 @@ static bool is_any_host_saturated(const struct arbiter *a)
     return false;
 }
 
+bool scopes_plan_awaits_shutdown(const struct plan *p)
+{
+    /* The admission itself checks whether an emergency is over. */
+    return p->state == SKEIN__PLAN_STATE__PLAN_APPROVED && p->body->vm_power &&
+           !p->body->emergency && has_action(p->body, PLAN_SHUTDOWN);
+}
+
 static bool leaves_other_work(const struct arbiter *a, const struct plan *p)
 {
     enum work_scope scope = get_scope(a, p->body);
@@ -250,7 +257,8 @@ static bool leaves_other_work(const struct arbiter *a, const struct plan *p)
 const struct plan *scopes_find_plan_occupying_policy(const struct arbiter *a, const char *policy)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, a->state)
-        if (is_approved_plan_of(p, policy) && !leaves_other_work(a, p))
+        if (is_approved_plan_of(p, policy) && !leaves_other_work(a, p) &&
+            !scopes_plan_awaits_shutdown(p))
             return p;
     return NULL;
 }

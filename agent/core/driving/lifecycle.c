@@ -133,9 +133,7 @@ static void tend(struct driver *driver, struct step *s, const struct view *view,
                  const struct state *state, const struct plan *p)
 {
     struct err stopped;
-    if (!plan_state_running(p->state) &&
-        library_check_policy_may_run_plan(state_library(state), p->body->policy, p->body->class,
-                                          &stopped) < 0)
+    if (!plan_state_running(p->state) && admission_check_policy(state, p->body, &stopped) < 0)
         term_change_plan(driver->term, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, stopped.msg);
     else if (plan_state_waits(p->state))
         tend_waiting(driver, s, view, state, p);

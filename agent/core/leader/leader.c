@@ -184,6 +184,7 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state, uint64_t token, const struct err *err,
                       const struct evaluated *answer)
 {
+    planning_note_hung_policy(d->planning, s, token, err);
     jobs_deliver(&d->term->jobs, (struct job_reply){s, view, state, token, err, answer});
 }
 

@@ -399,11 +399,44 @@ static void track_guard_errors(struct needs *needs, const struct step *s, struct
     _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
     JSON_EACH_MEMBER (name, message, json_object_get(health, "guard_errors")) {
         struct evaluator *guard = planning_find_evaluator(needs->planning, name, false);
-        if (guard == NULL)
+        if (guard == NULL || guard->omitted_until != 0) /* the first error names the line */
             continue;
         err_set(&guard->guard_error, ERR_POLICY, "guard %s fails on the migrations of %s: %s", name,
                 e->policy, or_empty(json_string_value(message)));
         guard->guard_failed_at = s->now.mono;
+    }
+}
+
+/* Returns a shutdown of the plan that the policy's last answer no longer asks for, or NULL. */
+static const struct plan_move *find_unwanted_shutdown(const struct evaluator *e,
+                                                      const struct view *view, const struct plan *p)
+{
+    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
+    for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
+        const struct view_host *host;
+        if (m->type != PLAN_SHUTDOWN || json_list_contains(json_at(health, "stops"), m->uuid))
+            continue;
+        const Skein__VmDetail *vm = view_vm(view, m->uuid, &host);
+        if (vm != NULL && vm->state == SKEIN__VM_STATE__VM_RUNNING)
+            return m;
+    }
+    return NULL;
+}
+
+/* One answer is enough, because a VM that keeps running is the safe outcome. */
+static void withdraw_unwanted_shutdowns(struct needs *needs, struct step *s,
+                                        const struct view *view, const struct state *state,
+                                        const struct evaluator *e)
+{
+    FOR_EACH_PLAN (p, state) {
+        if (!text_is(p->body->policy, e->policy) || !scopes_plan_awaits_shutdown(p))
+            continue;
+        const struct plan_move *m = find_unwanted_shutdown(e, view, p);
+        if (m == NULL)
+            continue;
+        _cleanup_(freep) char *reason =
+            xasprintf("policy %s no longer asks for the shutdown of %s", e->policy, m->vm);
+        term_change_plan(needs->term, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
     }
 }
 
@@ -412,7 +445,14 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
                         const char *nothing, const struct evaluated *answer, const json_t *body)
 {
     const struct plan *own = scopes_find_approved_plan(state, e->policy);
+    const struct evaluator *hung = planning_find_hung_policy(needs->planning, failure);
     _cleanup_(freep) char *unseen_drain = NULL;
+    if (hung != NULL && !text_is(hung->policy, e->policy)) { /* the next evaluation omits it */
+        question_set_outcome(&e->q, s, failure->msg);
+        return;
+    }
+    if (failure == NULL && !e->in_shadow)
+        withdraw_unwanted_shutdowns(needs, s, view, state, e);
     if (e == planning_get_drain_policy_evaluator(needs->planning)) {
         needs_drain_note_answer(needs, &e->q, nothing);
         unseen_drain = needs_drain_explain_unseen(needs, s, view, state);

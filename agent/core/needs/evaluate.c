@@ -136,6 +136,7 @@ static void take_version(struct needs *needs, struct step *s, struct evaluator *
     json_decref(TAKE_PTR(e->memory));
     e->q.failures = e->disagreed = 0;
     e->guard_error.code = ERR_OK;
+    e->omitted_until = 0;
     e->wanted = 0;
     e->proven = false;
     const struct plan *waiting = e->in_shadow ? NULL : needs_find_waiting(state, e->policy);

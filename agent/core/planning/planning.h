@@ -63,6 +63,7 @@ struct evaluator {
     char broken_why[200];
     struct err guard_error;    /* its last failure as a guard of another policy */
     msec guard_failed_at;      /* mono */
+    msec omitted_until;        /* mono; see planning_note_hung_policy() */
     char heard[HASH_HEX_SIZE]; /* the snapshot that was answered last ... */
     json_t *moves;             /* ... and the answer: [{"vm", "uuid", "from", "to", "reason"}], or
                                 * NULL; owned */
@@ -167,6 +168,13 @@ void planning_add_policy_memory(const struct planning *planning, json_t *snapsho
 /* The snapshot's guards are the active versions: of a broken one, the version that runs instead. */
 void planning_add_guards(const struct planning *planning, const struct state *state,
                          json_t *snapshot);
+/* Returns the active policy whose code has hung a worker, or NULL. `failure` may be NULL. */
+struct evaluator *planning_find_hung_policy(const struct planning *planning,
+                                            const struct err *failure);
+/* If the job has failed because a policy that it only consulted has hung, later jobs treat that
+ * policy as failed for a while. Returns true in that case, so the job is worth repeating. */
+bool planning_note_hung_policy(struct planning *planning, const struct step *s, uint64_t token,
+                               const struct err *failure);
 /* A version that fails before it ever answered makes way for the one before it. */
 void planning_policy_failed(struct step *s, struct evaluator *e, const struct state *state,
                             const char *why);

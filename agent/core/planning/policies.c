@@ -7,6 +7,7 @@
 #include "proto/json_read.h"
 
 #define BROKEN_AFTER 3          /* failures in a row of a version that never answered */
+#define OMITTED_MS 300000       /* until a policy that has hung is consulted again */
 #define SHADOW_RECORD_MS 300000 /* at least between two records of what a shadow would do */
 #define SHADOW_RECORD_MOVES 50  /* that are spelt out */
 
@@ -157,6 +158,9 @@ void planning_update_policies(struct planning *planning, struct step *s, const s
     if (planning->library != library_generation(l))
         follow(planning, l);
     planning->library = library_generation(l);
+    for (size_t i = 0; i < planning->n_evaluators; i++)
+        if (s->now.mono >= planning->evaluators[i].omitted_until)
+            planning->evaluators[i].omitted_until = 0;
     planning_choose_drain_policy(planning, s, state);
 }
 
@@ -217,10 +221,46 @@ void planning_add_guards(const struct planning *planning, const struct state *st
         if (source != NULL)
             json_object_set_new(guard, "source", json_stringn(source, len));
         /* Lua cannot interrupt such a hook, so it would take the asking worker down with it. */
-        if (e != NULL && e->q.failures > 0 && e->is_stuck)
+        if (e != NULL && ((e->q.failures > 0 && e->is_stuck) || e->omitted_until != 0))
             json_object_set_new(guard, "failure", json_string("over the time limit"));
     }
     planning_add_policy_memory(planning, snapshot);
+}
+
+/* The worker begins such a message with the policy's file, whose extension is optional. */
+struct evaluator *planning_find_hung_policy(const struct planning *planning,
+                                            const struct err *failure)
+{
+    if (failure == NULL || failure->code != ERR_POLICY || !text_is(failure->cause, CAUSE_DEADLINE))
+        return NULL;
+    _cleanup_(freep) char *name = xasprintf("%.*s", (int)strcspn(failure->msg, ":"), failure->msg);
+    if (ends_with(name, ".lua"))
+        name[strlen(name) - strlen(".lua")] = '\0';
+    return planning_find_evaluator(planning, name, false);
+}
+
+static bool evaluates_policy(const struct planning *planning, uint64_t token, const char *policy)
+{
+    for (size_t i = 0; i < planning->n_evaluators; i++) {
+        const struct evaluator *e = &planning->evaluators[i];
+        if (e->q.token == token || e->trial.token == token)
+            return text_is(e->policy, policy);
+    }
+    return false;
+}
+
+bool planning_note_hung_policy(struct planning *planning, const struct step *s, uint64_t token,
+                               const struct err *failure)
+{
+    struct evaluator *hung = planning_find_hung_policy(planning, failure);
+    if (hung == NULL || evaluates_policy(planning, token, hung->policy))
+        return false;
+    if (hung->omitted_until == 0)
+        planning_evaluate_now(planning);
+    hung->omitted_until = s->now.mono + timer_period(&s->now, OMITTED_MS);
+    err_set(&hung->guard_error, ERR_POLICY, "guard %s hangs: %s", hung->policy, failure->msg);
+    hung->guard_failed_at = s->now.mono;
+    return true;
 }
 
 void planning_policy_failed(struct step *s, struct evaluator *e, const struct state *state,

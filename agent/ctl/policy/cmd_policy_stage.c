@@ -565,7 +565,8 @@ CLI_COMMAND(
     (.name = "policy revert", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein policy revert [--key FILE] [--shadow] [--cert FILE] [--reason TEXT] NAME\n\n"
     "Make the previous version of a policy active again. If there is no previous version, the\n"
-    "policy is retired: it stays in the list, and proposes no plans.\n"
+    "policy is retired: it stays in the list, and proposes no plans. The plans of the reverted\n"
+    "version start no further migrations or shutdowns.\n"
     "Requires the operator, approver or admin role.\n\n",
     OPTION("--shadow", a.shadow, "Remove the shadow version instead"), SIGNED_BY(a.sign),
     EXAMPLES("  skein policy revert --reason \"moves too much\" my_policy\n"

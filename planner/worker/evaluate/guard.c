@@ -41,12 +41,18 @@ static json_t *settings_of(const struct evaluation *e)
     return list;
 }
 
-/* Its time counts as the asker's, who is ended with it. */
+static bool is_optimising(const struct evaluation *e)
+{
+    return strcmp(e->policy.class, "optimise") == 0;
+}
+
+/* The guard's time counts as that of an optimising policy, but must not end urgent work. */
 static int load(struct evaluation *e, struct guard *g, const char *source, size_t len,
                 struct err *err)
 {
     _cleanup_json_ json_t *settings = settings_of(e);
-    int rc = evaluation_sandbox(e->req, e->clock, e->seed, NULL, &g->sandbox, err);
+    struct sandbox_clock *clock = is_optimising(e) ? e->clock : NULL;
+    int rc = evaluation_sandbox(e->req, clock, e->seed, NULL, &g->sandbox, err);
     if (rc == 0)
         rc = policy_load(&g->policy, g->sandbox, source, len, g->name, settings, err);
     if (rc == 0)
@@ -76,7 +82,7 @@ void guards_load(struct evaluation *e)
     const char *guards = e->model->guards_json;
     _cleanup_json_ json_t *list = guards != NULL ? json_loads(guards, 0, NULL) : NULL;
     struct guard **at = &e->guards;
-    bool optimises = strcmp(e->policy.class, "optimise") == 0;
+    bool optimises = is_optimising(e);
     JSON_EACH (o, list) {
         const char *name = json_string_value(json_object_get(o, "name"));
         const json_t *source = json_object_get(o, "source");
@@ -92,7 +98,9 @@ void guards_load(struct evaluation *e)
         g->source = json_incref(json_unconst(source));
         struct err err;
         const char *text = json_string_value(source);
-        int rc = load(e, g, text, json_string_length(source), &err);
+        const char *failure = json_string_value(json_object_get(o, "failure"));
+        int rc = failure != NULL ? err_set(&err, ERR_POLICY, "%s", failure)
+                                 : load(e, g, text, json_string_length(source), &err);
         if (rc == 0 && g->policy.shares_rules)
             rc = evaluation_add_rules(e, &g->hooks, &err);
         if (rc == 0 && optimises && g->policy.guards && g->policy.has[HOOK_FILTER]) {

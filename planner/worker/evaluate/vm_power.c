@@ -246,6 +246,34 @@ static void note_obstacles(struct evaluation *e)
     }
 }
 
+json_t *vm_power_list_stops(const struct evaluation *e)
+{
+    json_t *uuids = json_array();
+    if (e->objective.stop == NULL || e->objective.is_emergency)
+        return uuids;
+    for (int v = 0; v < e->model->n_vms; v++)
+        if (e->model->vms[v].state == VM_RUNNING && needs_action(e, v))
+            json_array_append_new(uuids, json_string(e->model->vms[v].id));
+    return uuids;
+}
+
+void vm_power_note_abandoned_vm(struct evaluation *e)
+{
+    for (int v = 0; e->model != NULL && v < e->model->n_vms && e->not_started[0] == '\0'; v++) {
+        const struct model_vm *vm = &e->model->vms[v];
+        struct fit_refusal ignored;
+        if (vm->state != VM_STOPPED || !text_is(vm->stopped_by, e->policy.name))
+            continue;
+        if (policy_in_scope(&e->policy, vm) || vm_power_check_hold(vm, e->now, &ignored) != FIT_OK)
+            continue;
+        sandbox_text(e->not_started, sizeof e->not_started,
+                     "%s has left the policy's scope since the policy stopped it; to start it, "
+                     "run: %s",
+                     vm_label(vm),
+                     SHELL("skein vm start %s", shell_choose_vm_name_or_uuid(vm->name, vm->id)));
+    }
+}
+
 int vm_power_plan(struct evaluation *e, struct err *err)
 {
     const struct model *m = e->model;

@@ -17,4 +17,11 @@ void vm_power_regain_room(struct wishes *w);
 /* Sets e->result. A VM that is already in the requested state is skipped without a refusal. */
 int vm_power_plan(struct evaluation *e, struct err *err);
 
+/* Returns a new list of the UUIDs of all VMs that the policy asks to shut down. The plan may omit
+ * some of them, because of its limits. */
+json_t *vm_power_list_stops(const struct evaluation *e);
+
+/* Sets e->not_started if the policy has stopped a VM that its scope no longer includes. */
+void vm_power_note_abandoned_vm(struct evaluation *e);
+
 #endif

@@ -2,6 +2,7 @@
 #include "planner/worker/evaluate/effects.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/vm_power.h"
 #include "planner/worker/evaluate/wishes.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -174,6 +175,9 @@ json_t *evaluation_health(struct evaluation *e)
     put_stranded_vm(health, e);
     if (e->not_stopped[0] != '\0')
         json_object_set_new(health, "stranded", clean_json(e->not_stopped));
+    _cleanup_json_ json_t *stops = vm_power_list_stops(e);
+    put_unless_empty(health, "stops", stops);
+    vm_power_note_abandoned_vm(e);
     if (e->not_started[0] != '\0')
         json_object_set_new(health, "not_started", clean_json(e->not_started));
     return health;

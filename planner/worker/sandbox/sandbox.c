@@ -14,6 +14,7 @@
 #include "planner/worker/sandbox/pool.h"
 #include "planner/worker/sandbox/sandbox_lib.h"
 #include "proto/base/format.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 
 /* Between two looks at the clock. The kernel makes it its own tick, 4 to 10 ms, where that is more.
@@ -34,6 +35,7 @@
 #define COUNT_EVERY 64
 
 #define PLACE_SIZE (LUA_IDSIZE + 16)
+#define FILE_SIZE 72 /* a policy's name, with ".lua" */
 
 struct sandbox {
     struct sandbox_head head; /* first: sandbox_user() finds it there */
@@ -45,6 +47,7 @@ struct sandbox {
     struct sandbox_coverage *coverage;
     volatile sig_atomic_t expired;
     struct sandbox *outer;    /* whose Lua called this one's: a policy's tests run it */
+    char file[FILE_SIZE];     /* of the policy: the first untrusted chunk, or "" */
     const char *being_read;   /* the chunk that is compiled now, or NULL */
     char full_at[PLACE_SIZE]; /* where the last allocation was refused, or "" */
     int64_t counted;          /* instructions */
@@ -147,7 +150,13 @@ static void end_if_spent(struct sandbox *sb)
 /* ---- the clock */
 
 static struct sandbox *volatile running; /* whose Lua runs in this process */
+static struct sandbox_clock *supervisor; /* see sandbox_set_supervisor() */
 static int64_t last_tick_ns;
+
+void sandbox_set_supervisor(struct sandbox_clock *clock)
+{
+    supervisor = clock;
+}
 
 static int64_t processor_ns(void)
 {
@@ -165,17 +174,19 @@ static void tell_stuck(struct sandbox *sb)
     struct sandbox *outermost = sb;
     while (outermost->outer != NULL)
         outermost = outermost->outer;
-    struct sandbox_clock *to = outermost->clock;
+    struct sandbox_clock *to = supervisor != NULL ? supervisor : outermost->clock;
     if (to->stuck)
         return;
     find_place(sb->L, place);
+    bool names_file = starts_with(place, sb->file); /* not if the place is in a module */
     if (sb->being_read != NULL)
         snprintf(to->why, sizeof to->why,
                  "%s: over the time limit of %d ms during compilation; shorten the file",
                  sb->being_read, (int)sb->lua_ms);
-    else if (place[0] != '\0')
-        snprintf(to->why, sizeof to->why, "%sover the time limit of %d ms, in a library function",
-                 place, (int)sb->lua_ms);
+    else if (place[0] != '\0' || sb->file[0] != '\0')
+        snprintf(to->why, sizeof to->why,
+                 "%s%s%sover the time limit of %d ms, in a library function",
+                 names_file ? "" : sb->file, names_file ? "" : ": ", place, (int)sb->lua_ms);
     to->stuck = true;
     if (to != &outermost->own_clock)
         _exit(1); /* who shares the clock says why; until it had looked, time would be spent */
@@ -369,6 +380,8 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
                        name);
     char chunk[128];
     snprintf(chunk, sizeof chunk, "@%s", name);
+    if (!trusted && sb->file[0] == '\0')
+        snprintf(sb->file, sizeof sb->file, "%s", name);
     struct sandbox *outer = enter(sb);
     sb->being_read = name;
     int status = trusted ? compiled_load_and_keep(sb->L, text, len, chunk)

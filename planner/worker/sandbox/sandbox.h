@@ -30,7 +30,7 @@ struct sandbox_clock {
     _Atomic bool in_lua;     /* Lua runs */
     /* The grace is over, too: no hook can end what runs. why names the place, or is empty. */
     _Atomic bool stuck;
-    char why[160];
+    char why[256];
 };
 
 /* Which lines of the chunk of that name were run. */
@@ -52,6 +52,10 @@ struct sandbox_conf {
 /* Start the process's timer and its handler of SIGPROF, once. sandbox_new() does it; a process that
  * gives up the right to do so calls it before. */
 void sandbox_start_ticks(void);
+
+/* From now on, the process ends as soon as any of its sandboxes is stuck, even one with a clock of
+ * its own. `clock` then has the reason, which begins with the name of that sandbox's file. */
+void sandbox_set_supervisor(struct sandbox_clock *clock);
 
 int sandbox_new(const struct sandbox_conf *conf, struct sandbox **ret, struct err *err);
 void sandbox_free(struct sandbox *sb); /* NULL is fine */

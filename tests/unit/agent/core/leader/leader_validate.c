@@ -10,12 +10,12 @@ static const struct node_policy alpha = {"alpha", "return P", 8};
 /* The plan of vm0 to hv3 waits for approval, and its policy has a text that can be asked. */
 static void waiting_plan_with_policy(struct world *w)
 {
-    want_one(w);
-    run_until(w, S(PENDING_APPROVAL), 10000);
     for (int v = 0; v < VOTERS; v++) {
         w->voters[v].conf.sources = &alpha;
         w->voters[v].conf.n_sources = 1;
     }
+    want_one(w);
+    run_until(w, S(PENDING_APPROVAL), 10000);
 }
 
 static void plan_with_policy(struct world *w)
@@ -135,11 +135,11 @@ static bool is_verdict_reused(const char *rule_scope, bool other_host_fails)
         json_pack("{s:s, s:{s:s, s:s, s:s, s:[s, s]}}", "type", "rule-add", "rule", "name", "apart",
                   "type", "anti-affinity", "scope", rule_scope, "vms", test_uuid(2, first),
                   test_uuid(1, second)));
-    want(&w, 1, (const struct test_move[]){{0, 0, "hv1", "hv3"}, {0, 2, "hv1", "hv4"}}, 2);
-    run_until(&w, S(PENDING_APPROVAL), 10000);
     struct node_conf *conf = &w.voters[w.leader].conf;
     conf->sources = &alpha; /* the worker makes the validation take some time */
     conf->n_sources = 1;
+    want(&w, 1, (const struct test_move[]){{0, 0, "hv1", "hv3"}, {0, 2, "hv1", "hv4"}}, 2);
+    run_until(&w, S(PENDING_APPROVAL), 10000);
     conf->tasks = &runner;
     conf->limit_outflow = 1;
     approve(&w);
