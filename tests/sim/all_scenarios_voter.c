@@ -1,5 +1,8 @@
 /* all_scenarios_voter.c - scenarios with a voter in standby. See all_script.h. */
+#include "agent/core/planning/power_log.h"
 #include "tests/sim/all_script.h"
+
+#define FAILED_FAN_CELSIUS 50
 
 static int find_leader_beside_sleeper(struct sim *s)
 {
@@ -91,16 +94,21 @@ static void drain_beside_paused_wake(struct sim *s)
     run_for(s, s->days->wake_ms + 3 * MINUTE); /* check T17 judges the drain's progress */
 }
 
-/* The quorum returns while the voter boots, so the leader sends a command of its own. */
-static void sleeper_is_woken_twice(struct sim *s)
+static void measure_slow_boot(struct sim *s)
 {
-    struct days_host *sleeper = &s->days->hosts[ALL_SPARE_VOTER];
     find_leader_beside_sleeper(s);
     s->days->wake_ms = 3 * MINUTE;
     send_for_host(s, "wake", ALL_SPARE_VOTER); /* measures the wake time */
     EXPECT_WITHIN(s, 4 * MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep && !has_open_plan(s));
     send_for_host(s, "standby", ALL_SPARE_VOTER);
     find_leader_beside_sleeper(s);
+}
+
+/* The quorum returns while the voter boots, so the leader sends a command of its own. */
+static void sleeper_is_woken_twice(struct sim *s)
+{
+    struct days_host *sleeper = &s->days->hosts[ALL_SPARE_VOTER];
+    measure_slow_boot(s);
 
     sleeper->refuses_second_wake = true;
     network_cut(s->net, HV1, HV3, s->now + MINUTE);
@@ -112,6 +120,60 @@ static void sleeper_is_woken_twice(struct sim *s)
     for (msec until = s->now + 4 * MINUTE; s->now < until && !s->failed; step(s))
         EXPECT(s, state_power(s->witness, s->hosts[ALL_SPARE_VOTER].name)->wake_failed_ms == 0);
     EXPECT(s, !s->hosts[ALL_SPARE_VOTER].asleep && !has_finding(s, "SKEIN_WAKE_FAILED"));
+}
+
+/* Returns the first action of this type in an open plan of thermal_relief, or NULL. */
+static const struct plan_move *find_relief_action(const struct sim *s, enum plan_action_type type)
+{
+    FOR_EACH_PLAN (p, s->witness) {
+        if (!all_plan_is_open(p) || !text_is(p->body->policy, "thermal_relief"))
+            continue;
+        for (size_t i = 0; i < p->body->n_moves; i++)
+            if (p->body->moves[i].type == type)
+                return &p->body->moves[i];
+    }
+    return NULL;
+}
+
+/* The relief needs the voter, which a user's plan is already trying to wake. */
+static void relieve_behind_wake(struct sim *s, enum days_bmc bmc)
+{
+    measure_slow_boot(s);
+    send_for_hosts(s, "cordon", HV3);
+    s->days->hosts[ALL_SPARE_VOTER].bmc = bmc;
+    s->days->hosts[HV1].extra_celsius = FAILED_FAN_CELSIUS;
+    send_for_host(s, "wake", ALL_SPARE_VOTER);
+    EXPECT_WITHIN(s, 2 * MINUTE, find_relief_action(s, PLAN_WAKE) != NULL);
+
+    int n_vms = all_count_vms(s, HV1);
+    msec timeout = power_log_get_wake_timeout(s->witness, s->hosts[ALL_SPARE_VOTER].name);
+    send_for_hosts(s, "uncordon", HV3);
+    EXPECT_WITHIN(s, timeout + MINUTE, find_relief_action(s, PLAN_WAKE) == NULL);
+    EXPECT_WITHIN(s, 3 * MINUTE, all_count_vms(s, HV1) < n_vms);
+    s->days->hosts[HV1].extra_celsius = 0;
+}
+
+static void relief_behind_ignored_wake(struct sim *s)
+{
+    relieve_behind_wake(s, DAYS_BMC_IGNORES);
+}
+
+static void relief_behind_refused_wake(struct sim *s)
+{
+    relieve_behind_wake(s, DAYS_BMC_REFUSES);
+}
+
+/* The plan waits for the hypervisor once, and not in each of its steps. */
+static void relief_loses_its_destination(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    s->days->hosts[HV1].extra_celsius = FAILED_FAN_CELSIUS;
+    for (msec until = s->now + 5 * MINUTE; !find_relief_action(s, PLAN_MIGRATE) && s->now < until;)
+        sim_wait(s, 1);
+    EXPECT(s, find_relief_action(s, PLAN_MIGRATE) != NULL);
+    s->hosts[HV3].libvirt_down_until = s->now + 10 * MINUTE;
+    EXPECT_WITHIN(s, 70000, find_relief_action(s, PLAN_MIGRATE) == NULL);
+    s->days->hosts[HV1].extra_celsius = 0;
 }
 
 #define SLEEPER "standby api-1 sleeping-voter"
@@ -136,5 +198,11 @@ const struct all_scenario all_voter_scenarios[] = {
     {"drain-beside-paused-wake", 3, SLEEPER, "11", .play = drain_beside_paused_wake},
     {"drain-wakes-sleeper", 3, SLEEPER, "11", .play = drain_wakes_sleeper},
     {"leader-fails-as-freeze-ends", 3, SLEEPER, "1133", .play = leader_fails_as_freeze_ends},
+    {"relief-behind-ignored-wake", 3, SLEEPER " cooling", "1111",
+     .play = relief_behind_ignored_wake},
+    {"relief-behind-refused-wake", 3, SLEEPER " cooling", "1111",
+     .play = relief_behind_refused_wake},
+    {"relief-loses-its-destination", 3, SLEEPER " cooling", "111111111111",
+     .play = relief_loses_its_destination},
     {0},
 };

@@ -9,6 +9,8 @@
 #include "agent/core/fleet/reports.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/model/connectivity.h"
+#include "agent/core/planning/needed.h"
+#include "agent/core/planning/power_log.h"
 #include "planner/core/model/manager.h"
 
 #define PERMITTED SKEIN__ACTION_STATE__ACTION_PERMITTED
@@ -388,16 +390,40 @@ static int check_relief_can_wait(const struct drive *v, struct err *err)
     return 0;
 }
 
-/* A migration waits as long for its source's hypervisor as for an unreachable host. */
+/* A migration waits as long for either hypervisor as for an unreachable host. */
 static int check_hypervisor_can_be_awaited(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;
-    if (m->type != PLAN_MIGRATE || !facts_hypervisor_is_down(v, m->from))
+    if (m->type != PLAN_MIGRATE)
         return 0;
-    if (!driver_holds_up_others(v) && !long_gone(v, m->from, LEADER_UNKNOWN_MS))
+    const char *host = facts_hypervisor_is_down(v, m->from) ? m->from : m->to;
+    if (!facts_hypervisor_is_down(v, host))
+        return 0;
+    if (!driver_holds_up_others(v) && !long_gone(v, host, LEADER_UNKNOWN_MS))
         return 0;
     return err_set(err, ERR_UNAVAILABLE, "the hypervisor of %s has not responded for too long",
-                   m->from);
+                   host);
+}
+
+/* A policy makes no new plan while its plan runs. That plan therefore neither repeats another
+ * plan's failed wake-up, nor waits for one that is overdue. */
+static int check_wake_can_be_awaited(const struct drive *v, struct err *err)
+{
+    const char *host = v->i->move->to;
+    if (v->i->move->type != PLAN_WAKE || v->p->body->policy[0] == '\0')
+        return 0;
+    if (!planning_host_is_in_standby(v->s, v->view, v->state, host))
+        return 0;
+    _cleanup_(power_log_done) struct power_log log;
+    power_log_init(&log, v->s, v->state);
+    const struct power_log_entry *entry = power_log_get(&log, host);
+    /* With ERR_UNAVAILABLE, the cancellation would count as a further failure of the host. */
+    if (power_log_wake_backs_off(entry, v->s))
+        return err_set(err, ERR_CONFLICT, "the last wake-up of %s has failed", host);
+    bool is_queued = planning_check_wake_conflict(v->state, v->p, host, &(struct err){0}) < 0;
+    if (is_queued && entry->progress == WAKE_OVERDUE)
+        return err_set(err, ERR_CONFLICT, "another plan has tried to wake %s for too long", host);
+    return 0;
 }
 
 static int check_earlier_steps(const struct drive *v, struct err *err)
@@ -446,7 +472,7 @@ void driver_drive_pending(const struct drive *v)
             (void)is_in_place(v); /* skips the action if other work has moved the VM */
         return;
     }
-    if (check_hypervisor_can_be_awaited(v, &err) < 0) {
+    if (check_hypervisor_can_be_awaited(v, &err) < 0 || check_wake_can_be_awaited(v, &err) < 0) {
         driver_found(v, CANCELLED, err.code, err.msg, "");
         return;
     }

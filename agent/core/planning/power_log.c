@@ -161,11 +161,15 @@ static bool backs_off(const struct power_failures *failures, const struct step *
            (first << MIN(failures->count - 1, DOUBLINGS_MAX));
 }
 
+bool power_log_wake_backs_off(const struct power_log_entry *entry, const struct step *s)
+{
+    return backs_off(&entry->wakes, s, WAKE_BACK_OFF_MS);
+}
+
 bool power_log_avoids_wake(const struct power_log_entry *entry, const struct step *s)
 {
     bool is_retried = entry->wakes.count > 0 && entry->progress != WAKE_NONE;
-    return is_retried || entry->progress >= WAKE_LATE ||
-           backs_off(&entry->wakes, s, WAKE_BACK_OFF_MS);
+    return is_retried || entry->progress >= WAKE_LATE || power_log_wake_backs_off(entry, s);
 }
 
 bool power_log_avoids_standby(const struct power_log_entry *entry, const struct step *s)

@@ -37,6 +37,8 @@ void power_log_done(struct power_log *log);
 /* Returns an empty entry for a host without power actions. */
 const struct power_log_entry *power_log_get(const struct power_log *log, const char *host);
 
+/* Returns true while the host's last failed wake-up is too recent to repeat. */
+bool power_log_wake_backs_off(const struct power_log_entry *entry, const struct step *s);
 /* Returns true while policies must not use the host, because its wake-up has failed or is late. */
 bool power_log_avoids_wake(const struct power_log_entry *entry, const struct step *s);
 /* Returns true while policies must not repeat a failed standby. */
