@@ -136,9 +136,13 @@ static int fetch_cluster(struct enabling *e, struct err *err)
     const json_t *n_plus = json_at(e->params, "n_plus");
     e->model->limits.n_plus = n_plus != NULL ? (int64_t)json_number_value(n_plus) : 1;
     _cleanup_json_ json_t *interrupted = wake_tests_list_interrupted(cli);
-    for (struct model_host *h = e->model->hosts; h < e->model->hosts + e->model->n_hosts; h++)
-        if (json_list_contains(interrupted, h->name))
-            h->state = HOST_UP;
+    for (struct model_host *h = e->model->hosts; h < e->model->hosts + e->model->n_hosts; h++) {
+        if (!json_list_contains(interrupted, h->name))
+            continue;
+        /* The test's own drain is no obstacle. The leader checks the others before a standby. */
+        h->state = HOST_UP;
+        h->reserve_obstacle = NULL;
+    }
     return cli_get(cli, "/v1/status", &e->status, err);
 }
 

@@ -74,3 +74,7 @@ check "none has failed" fails wake_has_failed
 check "power saving is paused" skein power pause --for 1h $(as admin)
 check "the status blames the pause" wait_until 30 hv3_in_status '.stays_awake // "" | test("paused until")'
 check "so does skein why" prints "paused until" skein why hv3
+
+check "an interrupted wake test leaves the voter drained" skein drain --yes --reason "wake test for power saving" hv3 $(as admin)
+check "the pause ends" skein power resume $(as admin)
+check "skein power enable resumes that test" prints "Restoring" enable_saving
