@@ -150,6 +150,12 @@ void planning_wake_hosts_for_placement(const struct planning *d _unused_,
 {
 }
 
+bool planning_note_hung_policy(struct planning *d _unused_, const struct step *s _unused_,
+                               uint64_t token _unused_, const struct err *failure _unused_)
+{
+    return false;
+}
+
 const char *planning_get_drain_policy(const struct planning *d _unused_)
 {
     return ADMIN_DRAIN_POLICY;
