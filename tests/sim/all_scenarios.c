@@ -99,6 +99,36 @@ static void down_vm_leaves_removed_host(struct sim *s)
     EXPECT(s, all_is_removed(s, HV4) && has_finding(s, "SKEIN_VMS_DOWN"));
 }
 
+/* The agent of the destination dies before it reports the incoming VM. */
+static void migrate_to_unreachable_host(struct sim *s)
+{
+    request_migration(s, 0, HV4);
+    all_approve_plans(s, 100);
+    for (msec until = s->now + MINUTE; !s->doms[HV4][0].present && s->now < until;)
+        sim_wait(s, 1);
+    agent_crash(s, &s->hosts[HV4], 3 * MINUTE);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && !s->doms[HV1][0].present);
+    run_for(s, ALL_NOTICED_MS);
+}
+
+static void unreported_arrival_loses_power(struct sim *s)
+{
+    migrate_to_unreachable_host(s);
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    EXPECT_WITHIN(s, 5 * MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
+}
+
+static void unreported_arrival_survives(struct sim *s)
+{
+    migrate_to_unreachable_host(s);
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[0]);
+    EXPECT(s, record != NULL && text_is(record->host, s->hosts[HV4].name));
+    for (msec until = s->now + 4 * MINUTE; s->now < until; step(s))
+        EXPECT(s, !has_finding(s, "SKEIN_VMS_DOWN"));
+    const Skein__HostRecord *host = ha_host(state_ha(s->witness), s->hosts[HV4].name);
+    EXPECT(s, host != NULL && host->failure == 0);
+}
+
 static bool has_counted_vms(const struct sim *s, int host)
 {
     const struct view *view = node_view(s->hosts[s->agreement.leader].node);
@@ -553,6 +583,8 @@ static const struct all_scenario scenarios[] = {
     {"drill-fails-without-quorum", 3, "ha", "1", .play = drill_fails_without_quorum,
      .arrange = add_fence_devices},
     {"down-vm-leaves-removed-host", 4, "", "4", .play = down_vm_leaves_removed_host},
+    {"unreported-arrival-loses-power", 4, "", "1", .play = unreported_arrival_loses_power},
+    {"unreported-arrival-survives", 4, "", "1", .play = unreported_arrival_survives},
     {"host-reboots-under-new-leader", 4, "", "4", .play = host_reboots_under_new_leader},
     {"dead-host-enters-maintenance", 4, "", "4", .play = dead_host_enters_maintenance},
     {"host-reboots-without-hypervisor", 4, "", "4", .play = host_reboots_without_hypervisor},

@@ -6,6 +6,11 @@
 #include "agent/core/ha/whole.h"
 #include "agent/core/ha/writers.h"
 
+/* The boot of a holder that has not reported the VM. The host's record cannot supply it, because a
+ * host without VMs sends no statement after a reboot. It differs from every reported boot, so a VM
+ * that such a holder finds shut off counts as interrupted. */
+#define BOOT_UNKNOWN 0
+
 /* ---- may the VM start? ---- */
 
 static int check_restartable(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
@@ -95,6 +100,24 @@ static Skein__VmHolder *add_holder(Skein__VmRecord *vm, const char *host, uint64
     }
     HA_SET(holder, boot, boot);
     return holder;
+}
+
+void ha_presume_arrival(struct ha *ha, const char *uuid, const char *host, struct ha_time now)
+{
+    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
+    ha_drop_holder(vm, vm->host);
+    replace_copy(&vm->host, host);
+    add_holder(vm, host, BOOT_UNKNOWN);
+    const Skein__HostRecord *h = ha_host(ha, host);
+    if (ha_is_proven_lost(h))
+        ha_interrupt(vm, h, h->proof->kind, now.at);
+    ha_commit(ha, vm, now);
+}
+
+/* Returns true if the holder comes from ha_presume_arrival(), and has not reported since. */
+static bool is_presumed(const Skein__VmRecord *vm, const Skein__VmHolder *holder)
+{
+    return holder != NULL && holder->boot == BOOT_UNKNOWN && !holder->runs && !vm->protect;
 }
 
 static void drop_former_host(Skein__VmRecord *vm, const char *host)
@@ -318,7 +341,9 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
         report_active(vm, host, boot, runs, now.at);
         report_fault(ha, vm, host, r->fault, now);
     } else {
-        notice_reboot(ha, vm, host, boot, now.at);
+        /* A presumed holder may have listed its VMs before this one arrived. */
+        if (!absent || !is_presumed(vm, ha_holder(vm, host)))
+            notice_reboot(ha, vm, host, boot, now.at);
         if (!absent)
             report_found(vm, host, now);
         report_inactive(ha, vm, host, r, now);
@@ -372,7 +397,7 @@ static bool holds_vms_of_other_boot(const struct ha *ha, const char *host, uint6
     Skein__VmRecord *const *vms = NULL;
     for (size_t i = ha_vms_of(ha, host, &vms); i-- > 0;) {
         const Skein__VmHolder *holder = ha_holder(vms[i], host);
-        if (holder != NULL && holder->boot != boot)
+        if (holder != NULL && holder->boot != boot && !is_presumed(vms[i], holder))
             return true;
     }
     return false;

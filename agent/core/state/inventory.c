@@ -67,9 +67,9 @@ static void note_vm_failure(struct state *st, const char *host, uint64_t boot,
         timeline_add_event(st->timeline, &e, st->last.at);
 }
 
-/* Returns the destination if the VM's latest action is an offline migration from its recorded
- * host, which began after the VM went down and has not failed. Returns NULL otherwise. */
-static const char *find_offline_destination(const struct state *st, const Skein__VmRecord *vm)
+/* Returns the VM's latest action if it is a migration from its recorded host that has not failed.
+ * If the VM is down, the migration must have begun afterwards. Returns NULL otherwise. */
+static const struct plan_move *find_migration(const struct state *st, const Skein__VmRecord *vm)
 {
     const struct plan_item *latest = NULL;
     FOR_EACH_PLAN (p, st)
@@ -82,28 +82,38 @@ static const char *find_offline_destination(const struct state *st, const Skein_
     if (latest == NULL || latest->permit->issued_at_ms < vm->down_since_ms)
         return NULL;
     const struct plan_move *m = latest->move;
-    if (m->type != PLAN_MIGRATE || m->how.mode != MIGRATE_OFFLINE || !text_is(m->from, vm->host))
+    if (m->type != PLAN_MIGRATE || !text_is(m->from, vm->host))
         return NULL;
     bool has_succeeded = plan_item_state(latest) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
-    return has_succeeded || plan_item_live(latest) ? m->to : NULL;
+    return has_succeeded || plan_item_live(latest) ? m : NULL;
 }
 
-/* The source of an offline migration reports the VM as deleted. That would end the record, and with
- * it the finding that the VM is down, or its place in a cluster start. Call this before the report
- * is applied. */
-static void follow_offline_migration(struct state *st, const char *host, const Skein__VmReport *r)
+/* The source of a migration reports that the VM is gone. Unless the destination is a holder, that
+ * would end the record, and with it any finding that the VM is down, or its place in a cluster
+ * start. Call this before the report is applied. */
+static void follow_migration(struct state *st, const char *host, const Skein__VmReport *r)
 {
     if (r->presence != HA_PRESENCE(REMOVED) && r->presence != HA_PRESENCE(ABSENT))
         return;
     const Skein__VmRecord *vm = ha_vm(st->ha, r->uuid);
-    if (vm == NULL || vm->n_holders > 0 || !text_is(vm->host, host))
+    if (vm == NULL || vm->n_holders > 1 || !text_is(vm->host, host))
         return;
-    bool is_down = vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED);
-    if (!is_down && !state_vm_starts_with_cluster(st, vm))
+    const struct plan_move *m = find_migration(st, vm);
+    if (m == NULL)
         return;
-    const char *destination = find_offline_destination(st, vm);
-    if (destination != NULL)
-        ha_relocate_down_vm(st->ha, r->uuid, destination, state_ha_time(st));
+
+    if (m->how.mode == MIGRATE_OFFLINE) {
+        bool is_down = vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED);
+        if (vm->n_holders == 0 && (is_down || state_vm_starts_with_cluster(st, vm)))
+            ha_relocate_down_vm(st->ha, r->uuid, m->to, state_ha_time(st));
+        return;
+    }
+    /* The start gate records the destination of a protected VM in advance. A VM that is reported
+     * as removed was shut off, so it has not left by a live migration. */
+    if (vm->protect || vm->state != HA_RECORD(RUNNING) || r->presence == HA_PRESENCE(REMOVED))
+        return;
+    if (ha_holder(vm, host) != NULL)
+        ha_presume_arrival(st->ha, r->uuid, m->to, state_ha_time(st));
 }
 
 int state_apply_statement(struct state *st, const Skein__Entry *entry, struct err *err)
@@ -125,7 +135,7 @@ int state_apply_statement(struct state *st, const Skein__Entry *entry, struct er
         note_vm_failure(st, m->host, said->boot, said->vms[i]);
     /* The mark shows that all voters run 0.7.0. Older ones forget that the VM is down. */
     for (size_t i = 0; entry->with_reserves && i < said->n_vms; i++)
-        follow_offline_migration(st, m->host, said->vms[i]);
+        follow_migration(st, m->host, said->vms[i]);
     if (ha_apply_statement(st->ha, m->host, said, time_with_rules(st, entry, &rules), err) < 0)
         return -(int)err->code;
     if (!st->last.repeated)
