@@ -273,12 +273,6 @@ void planning_add_policy_memory(const struct planning *d _unused_, json_t *snaps
 {
 }
 
-bool planning_note_hung_policy(struct planning *d _unused_, const struct step *s _unused_,
-                               uint64_t token _unused_, const struct err *failure _unused_)
-{
-    return false;
-}
-
 static bool policy_is_blocked;
 
 json_t *leader_status(const struct leader *d _unused_)
