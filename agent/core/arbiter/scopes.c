@@ -42,11 +42,34 @@ static enum work_scope get_scope(const struct arbiter *a, const struct plan_body
     return scope;
 }
 
+/* Returns true if the action's source is being drained by a command that is newer than the plan. */
+static bool has_newer_drain(const struct arbiter *a, const struct plan *p,
+                            const struct plan_move *move)
+{
+    const struct admin *admin = state_admin(a->state);
+    return admin_drains(admin, move->from) &&
+           (msec)admin_host(admin, move->from)->since_ms > p->made_at;
+}
+
+/* Returns true if the plan's drain or emergency may have VMs in other groups. */
+static bool may_leave_groups(const struct arbiter *a, const struct plan *p)
+{
+    if (p->body->leaves_groups || p->body->emergency)
+        return true;
+    if (get_scope(a, p->body) != SCOPE_DRAIN)
+        return false;
+    /* A newer command may include hosts that the planner has not considered. */
+    for (size_t i = 0; i < p->body->n_moves; i++)
+        if (has_newer_drain(a, p, &p->body->moves[i]))
+            return true;
+    return false;
+}
+
 /* The plan of a group with approval rules of its own may wait for days (approval_rules.h). It then
  * occupies only its VMs, so that the other groups of its drain or emergency get their plans. */
 static bool occupies_only_its_vms(const struct arbiter *a, const struct plan *p)
 {
-    if (!p->body->leaves_groups && !p->body->emergency)
+    if (!may_leave_groups(a, p))
         return false;
     return p->state != SKEIN__PLAN_STATE__PLAN_PAUSED && approval_rules_single_out(a->state, p);
 }
@@ -82,8 +105,7 @@ static const char *find_served_drain(const struct arbiter *a, const struct plan 
     const char *drain = find_drain(a, item->move->from);
     if (drain == NULL || plan_move_is_power(item->move))
         return NULL;
-    bool is_newer =
-        (msec)admin_host(state_admin(a->state), item->move->from)->since_ms > p->made_at;
+    bool is_newer = has_newer_drain(a, p, item->move);
     return is_newer && plan_action_ended(plan_item_state(item)) ? NULL : drain;
 }
 
@@ -139,8 +161,7 @@ static bool serves_drain(const struct arbiter *a, const struct plan *p, const ch
         const char *drain = find_served_drain(a, p, &p->items[i]);
         if (drain == NULL || text_is(drain, id) == other)
             continue;
-        const Skein__HostAdmin *host = admin_host(state_admin(a->state), p->items[i].move->from);
-        if ((msec)host->since_ms <= p->made_at) /* otherwise it served an earlier drain */
+        if (!has_newer_drain(a, p, p->items[i].move)) /* otherwise it served an earlier drain */
             return true;
     }
     return false;
