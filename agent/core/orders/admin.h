@@ -107,6 +107,8 @@ void admin_note_takeover(struct admin *a, const struct plan *p, const struct pla
 /* It is under way while its host is restored: it comes home, too, unless it stays after all. */
 void admin_leaves(struct admin *a, const struct plan *p, const struct plan_move *m);
 void admin_stayed(struct admin *a, const struct plan_move *m);
+/* Records that the VM has left the source, so that admin_stayed() no longer cancels its return. */
+void admin_confirm_departure(struct admin *a, const struct plan_move *m);
 
 /* ---- drained for a while ---- */
 

@@ -320,6 +320,14 @@ void admin_leaves(struct admin *a, const struct plan *p, const struct plan_move 
         note_departure(a, m, true);
 }
 
+void admin_confirm_departure(struct admin *a, const struct plan_move *m)
+{
+    Skein__HostAdmin *home = admin_find_host(a, m->from);
+    size_t i = home != NULL ? find_departure(home, m->uuid) : 0;
+    if (home != NULL && i < home->n_departures)
+        home->departures[i]->has_leaving = home->departures[i]->leaving = false;
+}
+
 void admin_stayed(struct admin *a, const struct plan_move *m)
 {
     Skein__HostAdmin *home = admin_find_host(a, m->from);

@@ -188,6 +188,16 @@ static Skein__ActionReport *keep_report(const struct state *st, const Skein__Act
     return copy;
 }
 
+/* Returns true if the failure or cancellation of this migration shows that its VM has stayed on the
+ * source. Several plans may have a migration for one VM, and only one of them carries it out. */
+static bool proves_vm_stayed(const struct state *st, const struct plan *p,
+                             const struct plan_item *i)
+{
+    if (!st->last.with_reserves) /* voters before protocol version 17 accept any migration */
+        return true;
+    return i->permit != NULL && exclusion_find_permit(st, p, i->move).holder == NULL;
+}
+
 int state_apply_report(struct state *st, const Skein__ActionReport *r, struct err *err)
 {
     struct plan *p;
@@ -214,11 +224,13 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
         admin_moved(st->admin, p, i->move);
     else if ((r->state == SKEIN__ACTION_STATE__ACTION_FAILED ||
               r->state == SKEIN__ACTION_STATE__ACTION_CANCELLED) &&
-             i->move->type == PLAN_MIGRATE)
+             i->move->type == PLAN_MIGRATE && proves_vm_stayed(st, p, i))
         admin_stayed(st->admin, i->move);
     if (r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED && i->move->type == PLAN_MIGRATE) {
         if (st->last.with_claims)
             admin_note_takeover(st->admin, p, i->move);
+        if (st->last.with_reserves) /* all voters have protocol version 17 */
+            admin_confirm_departure(st->admin, i->move);
         state_roll_moved(st, i->move);
     }
     /* A VM that starts on the host that it had left has no return to make. */

@@ -135,6 +135,31 @@ static void who_had_left_stays_remembered(void **state)
     assert_int_equal(admin_host(admin(&f), "hv1")->n_departures, 1);
 }
 
+/* Voters before protocol version 17 forget the departure, so newer ones must do the same. */
+static void a_later_failure_keeps_a_departure_that_ended_after_the_restore(void **state)
+{
+    (void)state;
+    for (int all_are_new = 0; all_are_new <= 1; all_are_new++) {
+        WITH_STATE;
+        assert_ok(ordered(&f, "drain", "hv1"), &f.err);
+        struct plan *p = running(&f, ADMIN_DRAIN_POLICY, "drain", moves, 1);
+        assert_ok(permit(&f, p, "s1-0"), &f.err);
+        assert_ok(apply(&f, test_report(f.now, p->body->id, "s1-0", A(RUNNING))), &f.err);
+        assert_ok(ordered(&f, "restore", "hv1"), &f.err);
+        Skein__Entry *e = test_report(f.now, p->body->id, "s1-0", A(SUCCEEDED));
+        e->has_with_reserves = e->with_reserves = all_are_new;
+        assert_ok(apply(&f, e), &f.err);
+        assert_ok(apply(&f, test_change(f.now, p->body->id, P(SUCCEEDED))), &f.err);
+
+        p = running(&f, "p", "safety", moves, 1);
+        assert_ok(permit(&f, p, "s1-0"), &f.err);
+        e = test_report(f.now, p->body->id, "s1-0", A(FAILED));
+        e->has_with_reserves = e->with_reserves = all_are_new;
+        assert_ok(apply(&f, e), &f.err);
+        assert_int_equal(admin_host(admin(&f), "hv1") != NULL, all_are_new);
+    }
+}
+
 /* ---- four eyes ---- */
 
 /* A plan that waits; all voters know that who ordered it does not approve it. */
@@ -428,6 +453,7 @@ int main(void)
         cmocka_unit_test(who_is_leaving_comes_home_too),
         cmocka_unit_test(who_is_leaving_is_remembered_by_all_voters_or_none),
         cmocka_unit_test(who_had_left_stays_remembered),
+        cmocka_unit_test(a_later_failure_keeps_a_departure_that_ended_after_the_restore),
         cmocka_unit_test(nobody_comes_home_without_return),
         cmocka_unit_test(other_plans_are_no_departures),
         cmocka_unit_test(only_its_drain_lets_a_vm_be_stopped),
