@@ -184,6 +184,17 @@ static void window_delays_one_drain(struct sim *s)
     EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
 }
 
+/* The waiting plan covered the whole first drain, but it has no action for the added host. */
+static void drain_is_extended_during_window(struct sim *s)
+{
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "window"));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s, s]}", "type", "drain", "hosts", "hv4", "hv5")));
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV5) == 0);
+    EXPECT(s, ha_running_on(s, 0) == HV4);
+    EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
+}
+
 /* Only the inventory tells the new leader of the VM that the rule selects. */
 static void selected_vm_is_on_sleeper(struct sim *s)
 {
@@ -412,6 +423,25 @@ static void return_is_rejected_beside_deleted_vm(struct sim *s)
     EXPECT(s, has_progress(s, "restore hv4", "rejected"));
 }
 
+/* A rule delays a user's migration, so the drain takes the VM. The cancellation of the user's
+ * migration does not mean that the VM has stayed on the restored host. */
+static void request_ends_during_departure(struct sim *s)
+{
+    request_migration(s, 0, HV1);
+    _cleanup_(freep) char *plan = xasprintf("%s", text_of(s->all->answer, "plan"));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s]}}", "type", "rule-add", "rule",
+                                    "name", "sample", "type", "not-on", "vms", s->uuids[0], "hosts",
+                                    "hv1")));
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, MINUTE, s->migrations[0].active);
+    send_for_hosts(s, "restore", HV4);
+    send_for_hosts(s, "cordon", HV1);
+    EXPECT_WITHIN(s, MINUTE, !all_plan_is_open(state_plan(s->witness, plan)));
+    EXPECT(s, s->migrations[0].active);
+    EXPECT_WITHIN(s, 2 * MINUTE, !s->migrations[0].active && ha_running_on(s, 0) != HV4);
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV4);
+}
+
 /* The command line never names a witness, but a client of the API can. */
 static void roll_names_witness(struct sim *s)
 {
@@ -590,6 +620,8 @@ static const struct all_scenario scenarios[] = {
     {"host-reboots-without-hypervisor", 4, "", "4", .play = host_reboots_without_hypervisor},
     {"window-delays-one-drain", 5, "", "4455", .play = window_delays_one_drain,
      .arrange = close_window_of_first_vm},
+    {"drain-is-extended-during-window", 5, "", "455", .play = drain_is_extended_during_window,
+     .arrange = close_window_of_first_vm},
     {"selected-vm-is-on-sleeper", 4, "standby", "41", .play = selected_vm_is_on_sleeper,
      .arrange = close_window_of_first_vm},
     {"blocked-relief-is-reported", 3, "cooling", "11", .play = blocked_relief_is_reported,
@@ -616,6 +648,8 @@ static const struct all_scenario scenarios[] = {
      .arrange = slow_migrations},
     {"return-is-rejected-beside-deleted-vm", 4, "", "44",
      .play = return_is_rejected_beside_deleted_vm},
+    {"request-ends-during-departure", 4, "", "4", .play = request_ends_during_departure,
+     .arrange = slow_migrations},
     {"roll-names-witness", 3, "witness rolls", "12", .play = roll_names_witness},
     {"wake-is-requested-twice", 4, "standby", "123", .play = wake_is_requested_twice},
     {"waker-fails", 4, "standby", "123", .play = waker_fails},
