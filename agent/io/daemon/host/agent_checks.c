@@ -140,7 +140,7 @@ static void report_voter_group(const struct agent *a, const struct view_host *h,
     if (h->summary->voters > conf->group.number)
         health_report(checks, CHECK_VOTERS_UNKNOWN, conf->host,
                       "%s leads voters that have been replaced, so the cluster may have two "
-                      "leaders; stop its agent, and run skein status on %s",
+                      "leaders; stop its agent, and check the status on %s",
                       conf->host, h->name);
     else
         health_report(checks, CHECK_VOTERS_UNKNOWN, h->name,
