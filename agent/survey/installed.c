@@ -117,6 +117,8 @@ void installed_assume(struct model *m, const struct installation *how)
 {
     bool adds_witness = how->adds_witness && how->reserve_sleeps && m->n_hosts == 2;
     m->limits.reserve = how->reserve_sleeps ? SLEEPING_RESERVE_VALUE : NULL;
+    if (how->copies_disks)
+        m->storage_local = STORAGE_LOCAL_POWER;
     for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         /* Whether a voter may sleep is decided again below, as for a running one. */
         if (h->voter == TRI_YES && h->state == HOST_STANDBY)

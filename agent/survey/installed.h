@@ -15,6 +15,7 @@ struct installation {
     bool adds_bmcs;      /* a host without a power driver gets one */
     bool repeats_tests;  /* a host that is known not to wake also passes its test */
     bool reserve_sleeps; /* the policy gets reserve=standby */
+    bool copies_disks;   /* storage.local becomes "power" */
     bool adds_witness;   /* two hosts get the witness that a sleeping reserve needs */
 };
 

@@ -40,6 +40,20 @@ is six '[.night.kwh, .history.kwh, .history.nights[0].kwh] | map(. * 10 | round)
 is six '.history | [.nights[].date, .nights[].migrations, .power.assumed, .limit.kind] | @text' '["2026-11-23",3,6,"voters"]'
 "$skein" policy backtest night_consolidation --snapshot "$tmp/six.snapshot" --trace "$tmp/load" -o json >"$tmp/backtest.json"
 is backtest '(.no_moves.kwh - .kwh) * 10 | round' 26
+
+# Three hosts with local disks: one sleeps if the reserve may, and if its disks may be copied.
+local_disks='.hosts |= .[0:3] | .vms |= .[0:3] | .hosts[].storage = [{name: "own", shared: false, free_mib: 900000}]
+    | .vms[] += {storage: ["own"], local_disk_mib: 1024}'
+replay three "$local_disks" --zone UTC --param reserve=standby
+is three '[.night.copies_disks, (.night.hosts | length), (.history.kwh * 10 | round)] | @text' '[true,1,9]'
+is three 'any(.history.assumptions[]; contains("local disks"))' true
+replay drains "$local_disks"' | .storage_local = "drain"' --zone UTC --param reserve=standby
+is drains '[.night.copies_disks, (.night.hosts | length), .history.kwh] | @text' '[false,0,0]'
+jq "$local_disks"' | .storage_local = "power"' "$tmp/six.snapshot" >"$tmp/three.snapshot"
+"$skein" policy backtest night_consolidation --snapshot "$tmp/three.snapshot" --trace "$tmp/load" --param reserve=standby -o json \
+    >"$tmp/backtest.json"
+is backtest '(.no_moves.kwh - .kwh) * 10 | round' 9
+
 pin='def pin(n): .rules += [{name: "pin\(n)", type: "run-on", vms: ["<v\(n)>"], hosts: ["h\(n)"]}];'
 replay votes "$pin pin(4)" --zone UTC # a vote moves to the host that stays awake anyway
 is votes '.history | [(.kwh * 10 | round), .hosts[4].voter] | @text' '[26,true]'

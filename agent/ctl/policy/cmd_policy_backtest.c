@@ -10,6 +10,7 @@
 #include "agent/ctl/policy/load_files.h"
 #include "agent/ctl/policy/policy_prompt.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -112,7 +113,9 @@ static int assume_installation(struct backtest *b, struct trace *t, struct err *
             return 0;
     if (canon_dump(t->base, &text, &len, err) < 0 || model_parse(text, len, &m, err) < 0)
         return -(int)err->code;
-    estimate_assume_installed(t->base, m, &(struct installation){.adds_bmcs = true});
+    const struct installation how = {.adds_bmcs = true,
+                                     .reserve_sleeps = sleeping_reserve_is_requested(b->o->params)};
+    estimate_assume_installed(t->base, m, &how);
     b->assumes_installation = true;
     return 0;
 }

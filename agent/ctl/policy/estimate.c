@@ -23,7 +23,8 @@ void estimate_assume_installed(json_t *snapshot, const struct model *m,
         xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
     after.hosts = hosts;
     installed_assume(&after, how);
-    json_put_text(snapshot, "storage_local", storage_local_disk_rule_to_string(m->storage_local));
+    json_put_text(snapshot, "storage_local",
+                  storage_local_disk_rule_to_string(after.storage_local));
     json_object_del(json_at(snapshot, "limits"), "reserve");
     if (after.limits.reserve != NULL)
         json_put_string(json_put_object(snapshot, "limits"), "reserve", after.limits.reserve);

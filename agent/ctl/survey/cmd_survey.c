@@ -125,8 +125,8 @@ static char *hosts_as_typed(const struct cli *cli, const struct options *o)
     return xstrdup(all.data + 1);
 }
 
-static int evaluate_all(const struct options *o, const struct survey_input *in, json_t **ret,
-                        struct err *err)
+static int evaluate_all(const struct options *o, const struct history_options *saving,
+                        const struct survey_input *in, json_t **ret, struct err *err)
 {
     const struct advice_hooks hooks = {.plan = survey_make_drain_plan, .progress = show_assessed};
     _cleanup_json_ json_t *advice = NULL, *balance = NULL, *night = NULL, *own = NULL,
@@ -141,13 +141,13 @@ static int evaluate_all(const struct options *o, const struct survey_input *in, 
     if ((rc = survey_balance(in, &balance, err)) < 0)
         return rc;
     show_stage("Estimating the saving");
-    if ((rc = survey_night(in, &o->history->installation, &o->history->request, &night, err)) < 0)
+    if ((rc = survey_night(in, &saving->installation, &saving->request, &night, err)) < 0)
         return rc;
     show_stage("Evaluating your policy");
     if (o->policy != NULL && (rc = survey_policy(o->policy, in, &own, err)) < 0)
         return rc;
     if (history_is_requested(&o->past) &&
-        history_replay(o->history, in, json_at(advice, "stuck"), &history, err) < 0)
+        history_replay(saving, in, json_at(advice, "stuck"), &history, err) < 0)
         return -(int)err->code;
     json_object_update_new(advice, json_pack("{s:O, s:O, s:O*, s:O*}", "balance", balance, "night",
                                              night, "policy", own, "history", history));
@@ -161,10 +161,13 @@ static int make_advice(const struct options *o, const struct survey_input *given
     _cleanup_(freep) char *text = NULL;
     _cleanup_(model_freep) struct model *assumed = NULL;
     size_t len = 0;
+    struct history_options saving = *o->history;
+    /* skein power enable offers to copy local disks, without which their hosts save nothing. */
+    saving.installation.copies_disks = survey_lacks_local_disk_setting(given->model);
     if (survey_add_missing_storage_settings(given, &text, &len, err) < 0 ||
         (text != NULL && model_parse(text, len, &assumed, err) < 0) ||
-        evaluate_all(o, text != NULL ? &(struct survey_input){text, len, assumed} : given, ret,
-                     err) < 0)
+        evaluate_all(o, &saving, text != NULL ? &(struct survey_input){text, len, assumed} : given,
+                     ret, err) < 0)
         return -(int)err->code;
     json_object_set_new(*ret, "storage",
                         survey_summarize_storage_setting_needs(given->model, *ret));

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/survey/survey_text.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/profile.h"
 #include "planner/worker/fork_server.h"
@@ -181,6 +182,8 @@ static void add_context(const struct history_options *o, const struct trace *t, 
                            "memory_replayed", t->memory_mib != NULL));
     json_t *assumptions = json_put_array(history, "assumptions");
     history_say_assumptions(history, assumptions);
+    if (o->installation.copies_disks)
+        json_array_append_new(assumptions, json_string(SURVEY_COPIES_DISKS));
     for (const char *const *text = o->args->params; *text != NULL; text++)
         json_array_append_new(assumptions, json_sprintf("The parameter %s applies.", *text));
 }

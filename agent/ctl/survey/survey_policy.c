@@ -155,5 +155,6 @@ int survey_night(const struct survey_input *in, const struct installation *insta
                   standby_compute_max_standby_hosts(in->model, QUANTITY_UNKNOWN), "host_hours",
                   canon_milli((milli)n * milli_at(estimate, "hours")), "wake_ups", (int)n));
     json_object_set_new(*ret, "reserve_sleeps", json_boolean(installation->reserve_sleeps));
+    json_object_set_new(*ret, "copies_disks", json_boolean(installation->copies_disks));
     return 0;
 }

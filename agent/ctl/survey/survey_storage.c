@@ -34,6 +34,11 @@ static struct storage_needs missing_settings(const struct model *m)
     return needs;
 }
 
+bool survey_lacks_local_disk_setting(const struct model *given)
+{
+    return missing_settings(given).local > 0;
+}
+
 static void lift_blockers(json_t *vm)
 {
     json_t *blockers = json_object_get(vm, "blockers");

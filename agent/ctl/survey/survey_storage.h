@@ -12,6 +12,9 @@
 int survey_add_missing_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
                                         struct err *err);
 
+/* Returns true if some VM has a local disk, and no setting or tag says whether it may be copied. */
+bool survey_lacks_local_disk_setting(const struct model *given);
+
 /* Summarises the VMs that depend on the assumed storage settings, leaving out VMs that cannot move
  * anyway. `given` is the original snapshot, and `advice` was computed with the settings. Returns:
  *   {"copies": {"vms", "mib", "ms"},  VMs that move with a disk copy, one after the other

@@ -356,6 +356,8 @@ static void say_night(const json_t *advice, json_t *to)
         plural(n), (long long)number_at(night, "watts"),
         json_is_true(json_object_get(night, "assumed")) ? assumed : "");
     say_text(to, survey_format_nightly_power_saving(night));
+    if (json_path_is_true(night, "copies_disks"))
+        say(to, SURVEY_COPIES_DISKS);
 }
 
 static void say_works(const json_t *hosts, json_t *to)

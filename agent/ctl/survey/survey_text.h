@@ -16,6 +16,10 @@
     "This survey saw only one moment. To replay your history, add --prometheus URL or --trace "    \
     "FILE.csv."
 
+#define SURVEY_COPIES_DISKS                                                                        \
+    "The saving assumes that Skein may copy local disks to empty a host. skein power enable asks " \
+    "you."
+
 /* advice: planner/core/advice.h, tidy (text.h). A list of strings, new reference; what matters most
  * comes first. */
 json_t *survey_sentences(const json_t *advice);
