@@ -77,6 +77,25 @@ static void user_restarts_from_old_image(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, plan_item_state(move) == ALL_ACTION(FAILED));
 }
 
+/* A cluster start requests a restart too, but is no consent to the old image. */
+static void cluster_starts_after_disk_move(struct sim *s)
+{
+    begin_disk_move(s);
+    ha_isolate(s, HV4, 2 * MINUTE);
+    run_for(s, MINUTE);
+    EXPECT(s, uses_copy(s));
+    ha_power_off(s, &s->hosts[HV4], 8 * MINUTE);
+    EXPECT(s,
+           all_send(s, json_pack("{s:s, s:i}", "type", "cluster-shutdown", "timeout_seconds", 5)));
+    run_for(s, ALL_NOTICED_MS);
+    ha_confirm(s, HV4);
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    expect_restart_to_wait(s);
+    EXPECT_WITHIN(s, 8 * MINUTE, ha_running_on(s, 0) >= 0);
+    EXPECT(s, uses_copy(s));
+}
+
 /* The host reports the success, and fails before it has reported the new definition. */
 static void host_fails_as_disk_move_ends(struct sim *s)
 {
@@ -116,6 +135,7 @@ static void disk_move_is_cancelled_without_hypervisor(struct sim *s)
 const struct all_scenario all_disk_scenarios[] = {
     {"host-returns-after-disk-move", 4, "ha", "4", .play = host_returns_after_disk_move},
     {"user-restarts-from-old-image", 4, "ha", "4", .play = user_restarts_from_old_image},
+    {"cluster-starts-after-disk-move", 4, "ha", "4", .play = cluster_starts_after_disk_move},
     {"host-fails-as-disk-move-ends", 4, "ha", "4", .play = host_fails_as_disk_move_ends},
     {"host-fails-after-disk-move", 4, "ha", "4", .play = host_fails_after_disk_move},
     {"disk-move-is-cancelled-without-hypervisor", 4, "", "4",

@@ -7,6 +7,7 @@
 #include "agent/core/leader/start_hosts.h"
 #include "agent/core/planning/start_order.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/disk_moves.h"
 #include "proto/json_read.h"
 
 #define KEY "cluster power"
@@ -141,6 +142,15 @@ static bool should_give_up(const struct round *r, const Skein__VmRecord *vm, boo
     return !may_stop && r->s->now.mono - MAX(progress_at, r->d->term->began) >= GIVE_UP_MS;
 }
 
+/* The start would count as a user's consent to a disk image that may be outdated. The VM remains
+ * interrupted instead, so that the health reports it. */
+static bool awaits_outcome_of_disk_move(const struct round *r, const Skein__VmRecord *vm)
+{
+    if (!vm->protect || vm->state != HA_RECORD(INTERRUPTED))
+        return false;
+    return disk_move_check_restart(r->state, vm, &(struct err){0}) < 0;
+}
+
 static void plan_start(struct round *r)
 {
     msec idle = r->s->now.mono - r->d->cluster_power.progress_at;
@@ -157,7 +167,9 @@ static void plan_start(struct round *r)
         bool may_stop = vm->parking == HA_PARKING(STOP) && idle < (msec)r->power->timeout_ms;
         /* A VM that has become protected since its turn can start only through a recovery. */
         bool is_starting = vm->parking == HA_PARKING(START) && !vm->protect;
-        if (vm->n_holders == 0 && !is_starting) {
+        if (awaits_outcome_of_disk_move(r, vm)) {
+            add_uuid(r->step.done, &r->step.n_done, vm);
+        } else if (vm->n_holders == 0 && !is_starting) {
             if (may_start(r, vm))
                 add_uuid(r->step.due, &r->step.n_due, vm);
         } else if (is_known_to_run(r, vm) && !may_stop) {
