@@ -84,7 +84,7 @@
       "others")                                                                                    \
     X(VM_UNRESPONSIVE, "warning", "a VM's QEMU process does not respond",                          \
       "check the storage and the QEMU process of VM @; if it has hung since the start of a disk "  \
-      "copy, you must restart it, so run: virsh destroy @; virsh start @")                         \
+      "copy, see \"Deadlock at the start of a disk copy\" in the manual")                          \
     X(POOL_UNRESPONSIVE, "warning", "a storage pool does not respond",                             \
       "check the server or the device behind pool @")                                              \
     X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \

@@ -30,7 +30,7 @@ begin_migration() {
 is_frozen() { (($(heartbeat db silent_ms) > 5000)); }
 is_frozen_or_ended() { is_frozen || plan_ended "$plan" hv2; }
 show_status() { skein_on hv2 status || :; }
-is_reported() { show_status | grep -A 1 SKEIN_VM_UNRESPONSIVE | has "virsh destroy db; virsh start db"; }
+is_reported() { show_status | has SKEIN_VM_UNRESPONSIVE; }
 is_not_reported() { show_status >"$WORK/status" && lacks SKEIN_VM_UNRESPONSIVE "$WORK/status"; }
 
 # The client's certificate is the first large packet. The write that follows it fails, in the middle of the handshake.
