@@ -178,7 +178,7 @@ static int finish_start(const struct cli *cli, const struct power_args *a, msec 
     if (follow(cli, "start", loop, answer, err) < 0) {
         cli_failed(err);
         if (err->code != ERR_CANCELLED)
-            fputs("The shutdown has ended. For the reasons, see skein status and skein events.\n",
+            fputs("Some VMs are not running. For the reasons, see skein status and skein events.\n",
                   stderr);
         return 1;
     }
