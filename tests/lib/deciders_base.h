@@ -77,6 +77,7 @@ struct world {
     uint64_t stores[HOSTS];          /* where voters are replaced */
     bool begins[HOSTS];              /* it waits, with an empty store */
     bool says_no_store[HOSTS];       /* not yet */
+    unsigned speaks[HOSTS];          /* the protocol version; 0: the host reports none */
     const char *failure_domain;      /* of all hosts, or NULL */
     uint32_t cores;                  /* of every host; 0: not reported */
     uint32_t used_millicores[HOSTS]; /* 0: unknown */

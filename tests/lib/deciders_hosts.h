@@ -266,6 +266,8 @@ static void show_host(struct world *w, int h)
     capability.failure_domain = (char *)w->failure_domain;
     capability.has_store = summary.has_voters && !w->says_no_store[h];
     capability.store = w->stores[h];
+    capability.has_speaks = w->speaks[h] != 0;
+    capability.speaks = w->speaks[h];
     detail.summary = &summary;
     detail.vms = list;
     detail.capability = summary.has_voters ? &capability : NULL;

@@ -9,6 +9,7 @@
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/state/stopped_vms.h"
 #include "planner/core/model/tag_values.h"
 
 #define LOOK_MS 1000
@@ -87,6 +88,8 @@ static struct voters_host describe(struct leader *d, const struct step *s, const
         v.fit = h->capability->speaks >= VIEW_SPEAKS_LARGE_TABLES;
     if (v.fit && !votes && state_has_host_statuses(state))
         v.fit = h->capability->speaks >= VIEW_SPEAKS_HOST_RECORDS;
+    if (v.fit && !votes && state_follows_0_7_rules(state))
+        v.fit = h->capability->speaks >= VIEW_SPEAKS_STOPPED_VMS;
     if (h->summary != NULL && h->summary->has_incarnation)
         v.settled = MAX(s->now.wall - (msec)h->summary->incarnation, (msec)0);
     return v;

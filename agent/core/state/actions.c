@@ -4,6 +4,7 @@
 #include "agent/core/state/exclusion.h"
 #include "agent/core/state/hosts.h"
 #include "agent/core/state/state_priv.h"
+#include "agent/core/state/stopped_vms.h"
 
 /* ---- permits ---- */
 
@@ -193,7 +194,7 @@ static Skein__ActionReport *keep_report(const struct state *st, const Skein__Act
 static bool proves_vm_stayed(const struct state *st, const struct plan *p,
                              const struct plan_item *i)
 {
-    if (!st->last.with_reserves) /* voters before protocol version 17 accept any migration */
+    if (!state_follows_0_7_rules(st)) /* older voters accept any migration */
         return true;
     return i->permit != NULL && exclusion_find_permit(st, p, i->move).holder == NULL;
 }
@@ -229,7 +230,7 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
     if (r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED && i->move->type == PLAN_MIGRATE) {
         if (st->last.with_claims)
             admin_note_takeover(st->admin, p, i->move);
-        if (st->last.with_reserves) /* all voters have protocol version 17 */
+        if (state_follows_0_7_rules(st))
             admin_confirm_departure(st->admin, i->move);
         state_roll_moved(st, i->move);
     }

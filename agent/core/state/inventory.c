@@ -2,6 +2,7 @@
 #include "agent/core/ha/failures.h"
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/state_priv.h"
+#include "agent/core/state/stopped_vms.h"
 #include "agent/core/state/timeline.h"
 
 const struct ha *state_ha(const struct state *st)
@@ -16,13 +17,10 @@ void state_tidy(struct state *st)
 
 struct ha_time state_ha_time(const struct state *st)
 {
-    /* Both marks prove version 0.7.0. The second one lasts, whereas a leader that has just started
-     * leaves its entries unmarked until it knows the version of every voter. */
-    bool all_run_0_7 = st->last.with_reserves || st->records_stopped_vms;
     return (struct ha_time){.index = st->index,
                             .at = st->last.at,
                             .has_large_tables = st->has_large_tables,
-                            .records_lost_protection = all_run_0_7};
+                            .records_lost_protection = state_follows_0_7_rules(st)};
 }
 
 /* Returns the entry's time and HA rules. The result points to *rules, which must outlive it. */
@@ -133,8 +131,8 @@ int state_apply_statement(struct state *st, const Skein__Entry *entry, struct er
         return -(int)err->code;
     for (size_t i = 0; entry->with_ha_rules && i < said->n_vms; i++)
         note_vm_failure(st, m->host, said->boot, said->vms[i]);
-    /* The mark shows that all voters run 0.7.0. Older ones forget that the VM is down. */
-    for (size_t i = 0; entry->with_reserves && i < said->n_vms; i++)
+    /* Older voters forget that the VM is down. */
+    for (size_t i = 0; state_follows_0_7_rules(st) && i < said->n_vms; i++)
         follow_migration(st, m->host, said->vms[i]);
     if (ha_apply_statement(st->ha, m->host, said, time_with_rules(st, entry, &rules), err) < 0)
         return -(int)err->code;

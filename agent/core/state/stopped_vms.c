@@ -24,6 +24,13 @@ static Skein__StoppedVm *find(const struct state *st, const char *uuid)
     return st->stopped_vms[at];
 }
 
+bool state_follows_0_7_rules(const struct state *st)
+{
+    /* Both marks prove the version. The second one lasts, whereas a leader that has just started
+     * leaves its entries unmarked until it knows the version of every voter. */
+    return st->last.with_reserves || st->records_stopped_vms;
+}
+
 size_t stopped_vms_list(const struct state *st, Skein__StoppedVm *const **ret)
 {
     *ret = st != NULL ? st->stopped_vms : NULL;

@@ -21,6 +21,10 @@
 /* The fallback of a drain whose shutdowns are recorded. */
 #define STOPPED_VMS_FALLBACK "restart"
 
+/* Returns true once all voters have had version 0.7.0. From then on, the state follows that
+ * version's rules, so no older host may become a voter. */
+bool state_follows_0_7_rules(const struct state *st);
+
 /* Returns all records, sorted by UUID. st may be NULL. */
 size_t stopped_vms_list(const struct state *st, Skein__StoppedVm *const **ret);
 const Skein__StoppedVm *stopped_vms_find(const struct state *st, const char *uuid); /* or NULL */
