@@ -114,7 +114,8 @@ check "db does not run on hv2" fails runs hv2 db
 
 check "the rule is removed" skein rule remove stay
 check "one command adds a host" skein setup --yes hv4
-check "and one gives it a share of the VMs" skein vm spread --yes --wait
+check "which reports to the leader" wait_until 30 omits UNKNOWN_HOST_STATE skein vm spread --dry-run
+check "one command gives it a share of the VMs" skein vm spread --yes --wait
 check "a VM runs on hv4" eval '[ -n "$(on hv4 virsh list --name)" ]'
 on hv3 sha256sum $IMAGES/template.qcow2 >"$WORK/template.sum"
 check "one command retires hv3" skein host remove --yes hv3
