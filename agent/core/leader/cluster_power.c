@@ -163,13 +163,15 @@ static void plan_start(struct round *r)
         if (vm->parking == HA_PARKING(NONE))
             continue;
         r->step.ends = false;
+        if (awaits_outcome_of_disk_move(r, vm)) {
+            add_uuid(r->step.done, &r->step.n_done, vm);
+            continue;
+        }
         /* If the cluster start interrupted a cluster shutdown, the guest may still be stopping. */
         bool may_stop = vm->parking == HA_PARKING(STOP) && idle < (msec)r->power->timeout_ms;
         /* A VM that has become protected since its turn can start only through a recovery. */
         bool is_starting = vm->parking == HA_PARKING(START) && !vm->protect;
-        if (awaits_outcome_of_disk_move(r, vm)) {
-            add_uuid(r->step.done, &r->step.n_done, vm);
-        } else if (vm->n_holders == 0 && !is_starting) {
+        if (vm->n_holders == 0 && !is_starting) {
             if (may_start(r, vm))
                 add_uuid(r->step.due, &r->step.n_due, vm);
         } else if (is_known_to_run(r, vm) && !may_stop) {
