@@ -37,7 +37,7 @@ static void second_copy_is_reported(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, !has_finding(s, "SKEIN_RUNS_TWICE"));
 }
 
-/* Nobody knows which of the two copies is the wanted one. */
+/* Skein cannot tell which of the two copies is current. */
 static void second_copy_delays_drain(struct sim *s)
 {
     start_old_copy(s, HV3);
@@ -54,7 +54,7 @@ static void second_copy_delays_approved_plan(struct sim *s)
     request_migration(s, 0, HV1);
     start_old_copy(s, HV3);
     for (msec until = s->now + MINUTE; s->now < until;)
-        all_wait(s); /* nobody approves yet */
+        all_wait(s); /* without an approval */
     run_for(s, 20000);
     EXPECT(s, ha_running_on(s, 0) == HV4);
     world_set(s, HV3, 0, (struct dom){0});

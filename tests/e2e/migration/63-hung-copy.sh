@@ -33,7 +33,7 @@ show_status() { skein_on hv2 status || :; }
 is_reported() { show_status | has SKEIN_VM_UNRESPONSIVE; }
 is_not_reported() { show_status >"$WORK/status" && lacks SKEIN_VM_UNRESPONSIVE "$WORK/status"; }
 
-# The client's certificate is the first large packet. The write that follows it fails, in the middle of the handshake.
+# The client's certificate is the first large packet. The write that follows it fails during the handshake.
 deadlock_qemu() {
     lab exec hv2 nft 'add table ip cut; add chain ip cut in { type filter hook input priority 0; };
         add rule ip cut in tcp dport 49152-49215 ip length > 800 reject with tcp reset'

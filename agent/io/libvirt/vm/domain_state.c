@@ -129,7 +129,7 @@ static int read_job(virDomainPtr dom, bool *ret_incoming, struct hv_seen *seen, 
     *ret_incoming = false;
     if (virDomainGetJobStats(dom, &type, &params, &n, 0) < 0) {
         int code = virGetLastErrorCode();
-        if (code == VIR_ERR_OPERATION_TIMEOUT) /* QEMU may be hung in the middle of a job */
+        if (code == VIR_ERR_OPERATION_TIMEOUT) /* QEMU may be hung during a job */
             return libvirt_error(err, "the VM's job");
         *ret_incoming = code == VIR_ERR_OPERATION_UNSUPPORTED || code == VIR_ERR_OPERATION_INVALID;
         seen->job = *ret_incoming;
