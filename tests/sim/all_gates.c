@@ -143,6 +143,19 @@ static bool is_judged_by_vm(const struct sim *s, const struct plan_body *body)
     return body->emergency || text_is(body->class, "recovery");
 }
 
+/* A VM that only makes room for a selected VM shares that VM's plan. */
+static bool makes_room_for_selected_vm(const struct sim *s, const struct gate_rule *rule,
+                                       const struct plan *p, const struct plan_move *leaving)
+{
+    for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
+        bool follows =
+            m->type == PLAN_MIGRATE && m->step > leaving->step && text_is(m->to, leaving->from);
+        if (follows && selects_move(s, rule, m))
+            return true;
+    }
+    return false;
+}
+
 /* ---- what a rule demands ---- */
 
 static bool is_closed(const struct sim *s, const struct gate_rule *rule)
@@ -196,6 +209,8 @@ bool all_gates_delay(const struct sim *s, const struct plan *p, int vm)
         if (!is_judged_by_vm(s, p->body))
             return true;
         if (item != NULL && selects_move(s, rule, item->move))
+            return true;
+        if (item != NULL && makes_room_for_selected_vm(s, rule, p, item->move))
             return true;
         if (selects_vm(s, rule, vm) && selects_host(s, rule, ha_running_on(s, vm)))
             return true;
