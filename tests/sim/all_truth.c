@@ -139,6 +139,14 @@ static void check_fallback(struct sim *s, const struct plan *p, const struct pla
                 "plan %s stops %s without a fallback that says so", p->body->id, m->vm);
 }
 
+/* Heat is not among the things that keep a needed voter off (docs/concepts/power.md, "The sleeping
+ * voter"). A voter that wakes for any other reason, such as load, is judged like every host. */
+static bool wakes_needed_voter(const struct sim *s, const struct plan *p, const struct plan_move *m)
+{
+    return text_is(p->body->class, "wake") && all_is_voter(s, sim_host_index(s, m->to)) &&
+           strstr(or_empty(m->reason), "voter") != NULL;
+}
+
 static void check_heat(struct sim *s, const struct plan *p, const struct plan_move *m)
 {
     const struct all_room *room = all_get_room(s, sim_host_index(s, m->to));
@@ -146,7 +154,7 @@ static void check_heat(struct sim *s, const struct plan *p, const struct plan_mo
     bool enters_room =
         m->type == PLAN_MIGRATE && all_get_room(s, sim_host_index(s, m->from)) != room;
     bool adds_heat = m->type == PLAN_WAKE || enters_room;
-    if (!is_automatic || !adds_heat)
+    if (!is_automatic || !adds_heat || wakes_needed_voter(s, p, m))
         return;
     bool is_known = room->reported_at != 0 && s->now - room->reported_at > ALL_NOTICED_MS;
     all_require(s, T_HEAT, !all_room_is_hot(room) || !is_known,
