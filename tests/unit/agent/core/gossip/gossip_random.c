@@ -284,6 +284,24 @@ static const char *absence(uint64_t seed, bool *accused)
     return wrong;
 }
 
+/* A host that was cut off alone accuses a living host in one of several hundred returns. After such
+ * an accusation, further returns show whether it was that rare case. */
+#define LONE_RETURNS 100
+#define LONE_ACCUSATIONS_MAX 2
+
+static const char *check_lone_returns(uint64_t seed)
+{
+    unsigned n_accusing = 0;
+    for (uint64_t i = 1; i <= LONE_RETURNS; i++) {
+        bool accused = false;
+        const char *wrong = absence((seed * LONE_RETURNS + i) * ABSENCES + ALONE, &accused);
+        if (wrong != NULL)
+            return wrong;
+        n_accusing += accused;
+    }
+    return n_accusing > LONE_ACCUSATIONS_MAX ? "a host that was cut off accuses the others" : NULL;
+}
+
 /* ---- a host that answers after its verdict ---- */
 
 /* The pause of 2.6 s that must kill nobody, and 0.2 s more until a busy host has answered. */
@@ -322,6 +340,8 @@ static unsigned histories(uint64_t first, uint64_t n)
             wrong = nuisance(seed, &accused);
         if (wrong == NULL)
             wrong = absence(seed, &accused);
+        if (wrong == NULL && accused && seed % ABSENCES == ALONE)
+            wrong = check_lone_returns(seed);
         if (wrong == NULL)
             wrong = late_answer(seed);
         accusing += accused;
