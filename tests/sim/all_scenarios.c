@@ -387,6 +387,48 @@ static void return_waits_behind_another(struct sim *s)
     EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV1 && ha_running_on(s, 1) == HV4);
 }
 
+static void soak_large_plans(struct sim *s)
+{
+    all_set_gates(s, json_pack("[{s:s, s:i, s:i, s:i}]", "name", "large", "min_actions", 3,
+                               "canary", 1, "soak_seconds", 300));
+}
+
+/* The VMs of hv4 go to hv5. Its drain then claims all but the first of them for the soak time. */
+static void drain_twice_and_restore(struct sim *s)
+{
+    for (int host = HV1; host <= HV3; host++)
+        send_for_hosts(s, "cordon", host);
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, 9 * MINUTE, all_count_vms(s, HV4) == 0 && !has_open_plan(s));
+    send_for_hosts(s, "uncordon", HV1);
+    int n_vms = all_count_vms(s, HV5);
+    send_for_hosts(s, "drain", HV5);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV5) < n_vms);
+    run_for(s, 20000);
+    send_for_hosts(s, "restore", HV4);
+}
+
+static void return_waits_for_claimed_vms(struct sim *s)
+{
+    drain_twice_and_restore(s);
+    run_for(s, 90000);
+    EXPECT(s, all_count_vms(s, HV4) == 0 && has_progress(s, "restore hv4", "claimed"));
+    EXPECT_WITHIN(s, 13 * MINUTE, all_count_vms(s, HV4) == 3);
+}
+
+/* The restore of hv1 claims VMs on hv5, but they do not count for the size of the other restore. */
+static void return_ignores_other_claims(struct sim *s)
+{
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s, s]}", "type", "drain", "hosts", "hv1", "hv4")));
+    EXPECT_WITHIN(s, 9 * MINUTE, all_count_vms(s, HV5) == s->n_vms && !has_open_plan(s));
+    send_for_hosts(s, "restore", HV1);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV1) == 1);
+    send_for_hosts(s, "restore", HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 1);
+}
+
 /* An action is not validated while it waits for a slot, so its last verdict becomes outdated. */
 static void rule_ends_while_slot_is_taken(struct sim *s)
 {
@@ -644,6 +686,10 @@ static const struct all_scenario scenarios[] = {
      .play = source_fails_before_offline_migration},
     {"restore-waits-for-down-vm", 4, "", "1", .play = restore_waits_for_down_vm},
     {"return-waits-behind-another", 4, "", "14", .play = return_waits_behind_another},
+    {"return-waits-for-claimed-vms", 5, "", "444", .play = return_waits_for_claimed_vms,
+     .arrange = soak_large_plans},
+    {"return-ignores-other-claims", 5, "", "1114", .play = return_ignores_other_claims,
+     .arrange = soak_large_plans},
     {"rule-ends-while-slot-is-taken", 4, "", "44", .play = rule_ends_while_slot_is_taken,
      .arrange = slow_migrations},
     {"return-is-rejected-beside-deleted-vm", 4, "", "44",

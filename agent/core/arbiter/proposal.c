@@ -140,19 +140,33 @@ static int check_rivals(const struct arbiter *a, const struct plan_body *body, s
 
 /* ---- approval rules for large plans ---- */
 
-/* Counts the VMs that the plan had to leave on its sources, because other plans claim them. */
+/* Returns true if the plan's work may have wanted to move this VM, which is on `host`. A restore
+ * has a list of its VMs, whereas other work chooses among those on its sources. */
+static bool may_want_vm(const struct arbiter *a, const struct plan_body *body, const char *uuid,
+                        const char *host)
+{
+    if (work_kind_of(body) != WORK_RESTORE)
+        return FIND_BY_TEXT(body->moves, body->n_moves, from, host) != NULL;
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
+        const Skein__HostAdmin *order = admin_host(state_admin(a->state), m->to);
+        if (order != NULL && !text_is(host, m->to) &&
+            FIND_POINTER_BY_TEXT(order->departures, order->n_departures, uuid, uuid) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Counts the VMs that the plan had to leave out, because other plans claim them. */
 static size_t count_omitted_vms(const struct arbiter *a, const struct plan_body *body)
 {
-    _cleanup_json_ json_t *sources = json_object(), *omitted = json_object();
-    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
-        json_object_set_new(sources, m->from, json_true());
+    _cleanup_json_ json_t *omitted = json_object();
     unsigned priority = arbiter_get_priority(a, body);
     FOR_EACH_PLAN (p, a->state) {
         _cleanup_json_ json_t *claimed = claims_list_vms(a, p, priority);
         JSON_EACH (uuid, claimed) {
             const struct view_host *host;
             if (view_vm(a->view, json_string_value(uuid), &host) != NULL &&
-                json_object_get(sources, host->name) != NULL)
+                may_want_vm(a, body, json_string_value(uuid), host->name))
                 json_object_set_new(omitted, json_string_value(uuid), json_true());
         }
     }

@@ -1,5 +1,6 @@
 /* restores.c - a restore is complete when the host reports, the drained VMs are back, and the VMs
  * that the drain has shut down run again. */
+#include "agent/core/arbiter/claims.h"
 #include "agent/core/model/held_vms.h"
 #include "agent/core/needs/returns.h"
 #include "agent/core/progress/progress.h"
@@ -30,6 +31,20 @@ static const struct plan *find_plan_moving_departure(const struct progress_conte
         if (is_moving &&
             FIND_POINTER_BY_TEXT(order->departures, order->n_departures, uuid, uuid) != NULL)
             return at.plan;
+    }
+    return NULL;
+}
+
+/* Returns a plan that has yet to migrate one of the drained VMs, and goes before their return. */
+static const struct plan *find_plan_claiming_departure(const struct progress_context *c,
+                                                       const Skein__HostAdmin *order)
+{
+    const struct arbiter a = planning_get_arbiter(c->planning, c->s, c->view, c->state);
+    FOR_EACH_PLAN (p, c->state) {
+        _cleanup_json_ json_t *claimed = claims_list_vms(&a, p, work_get(WORK_RESTORE)->priority);
+        for (size_t i = 0; i < order->n_departures; i++)
+            if (json_list_contains(claimed, order->departures[i]->uuid))
+                return p;
     }
     return NULL;
 }
@@ -160,6 +175,8 @@ static void describe_returns(const struct progress_context *c, const char *host,
     if (progress_check_host(c, host, ret) || progress_check_host(c, source, ret))
         return;
     p = needs_find_plan_delaying_return(c->state, host);
+    if (p == NULL && attempt != NULL)
+        p = find_plan_claiming_departure(c, order);
     if (p != NULL) {
         progress_behind_plan(c, "restore", host, p, ret);
         return;
