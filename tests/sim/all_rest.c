@@ -347,12 +347,27 @@ static void wait_for_next_round(struct sim *s)
         ha_power_on(s, &s->hosts[i]);
 }
 
+/* A rolling update waits for its whole timeout before it gives up a drain that cannot advance. */
+static msec get_time_limit(const struct sim *s)
+{
+    const Skein__Roll *roll = state_roll(s->witness);
+    for (int vm = 0; !roll_is_over(roll) && vm < s->n_vms; vm++) {
+        int host = ha_running_on(s, vm);
+        const Skein__RollHost *h = host >= 0 ? roll_host(roll, s->hosts[host].name) : NULL;
+        if (h != NULL && h->stage == ROLL_STAGE(DRAINS) && !all_can_move(s, vm))
+            return LIMIT_MS + state_roll_terms(s->witness)->timeout;
+    }
+    return LIMIT_MS;
+}
+
 void all_come_to_rest(struct sim *s)
 {
     _cleanup_json_ json_t *attempts = json_object();
     int n_rested = 0, n_idle = 0, n_jumps = 0;
-    for (msec until = s->now + LIMIT_MS; !s->failed && s->now < until;) {
+    for (msec began = s->now, limit = LIMIT_MS; !s->failed && s->now - began < limit;) {
         wait_for_next_round(s);
+        if (limit == LIMIT_MS && s->now - began >= limit)
+            limit = get_time_limit(s);
         if (!all_has_stable_leader(s))
             continue;
         end_restrictions(s);
