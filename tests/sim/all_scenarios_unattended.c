@@ -86,6 +86,17 @@ static void drain_during_update(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "done"));
 }
 
+static void settling_outlasts_timeout(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s, s:i, s:i}", "type", "roll", "hosts", "hv4",
+                                    "program", "update", "timeout_seconds", 120, "settle_seconds",
+                                    180)));
+    EXPECT_WITHIN(s, 3 * MINUTE, s->all->hosts[HV4].updated[0] != '\0');
+    run_for(s, 3 * MINUTE - ALL_STEP_MS);
+    EXPECT(s, roll_host(state_roll(s->witness), "hv4")->stage == ROLL_STAGE(WORKS));
+    EXPECT_WITHIN(s, 2 * MINUTE, state_roll(s->witness)->state == ROLL_STATE(DONE));
+}
+
 /* Check T16 requires the warning. */
 static void two_voters_are_drained(struct sim *s)
 {
@@ -102,6 +113,7 @@ const struct all_scenario all_unattended_scenarios[] = {
     {"start-with-paused-vm", 4, "", "4", .play = start_with_paused_vm},
     {"start-outlasts-its-stage", 3, "ha", "1", .play = start_outlasts_its_stage},
     {"drain-during-update", 4, "rolls", "4", .play = drain_during_update},
+    {"settling-outlasts-timeout", 4, "rolls", "4", .play = settling_outlasts_timeout},
     {"two-voters-are-drained", 3, "", "12", .play = two_voters_are_drained},
     {0},
 };

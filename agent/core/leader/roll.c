@@ -106,6 +106,15 @@ static void ask(const struct rolling *v, const Skein__RollHost *h)
     effect_send(v->s, h->host, &frame);
 }
 
+/* Returns true if the host became healthy within the timeout, and has stayed so since then. */
+static bool is_settling(const struct rolling *v, const struct roll_watch *w)
+{
+    msec now = v->s->now.mono;
+    return w->answer == ANSWER(YES) && now - w->heard < HEARD_MS &&
+           w->well_since - w->began < v->terms->timeout &&
+           now - w->well_since < v->terms->settle + HEARD_MS;
+}
+
 /* Has it failed, or taken too long? Then the roll is stopped. */
 static bool gives_up(const struct rolling *v, Skein__RollHost *h, const struct roll_watch *w)
 {
@@ -120,7 +129,7 @@ static bool gives_up(const struct rolling *v, Skein__RollHost *h, const struct r
              w->answer == ANSWER(FAILED) ? "failed" : "refuses the roll", w->message);
     else if (now - MAX(w->heard, w->began) >= v->terms->away)
         stop(v, h, false, works ? "did not come back" : "does not answer", text);
-    else if (now - w->began >= v->terms->timeout)
+    else if (now - w->began >= v->terms->timeout && !is_settling(v, w))
         stop(v, h, false,
              works ? "did not become healthy in time"
                    : "did not report whether it needs the update",
