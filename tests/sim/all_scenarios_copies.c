@@ -49,6 +49,24 @@ static void second_copy_delays_drain(struct sim *s)
     EXPECT_WITHIN(s, 3 * MINUTE, all_count_vms(s, HV4) == 0);
 }
 
+static bool drain_names_both_hosts(const struct sim *s)
+{
+    const char *message = text_of(json_object_get(s->all->told, "drain hv3"), "message");
+    return has_progress(s, "drain hv3", "unmovable") && strstr(message, "both hv3 and hv4") != NULL;
+}
+
+/* The model has the VM on its other host, so the drain policy finds nothing to do. */
+static void second_copy_blocks_drain_of_its_host(struct sim *s)
+{
+    start_old_copy(s, HV3);
+    send_for_hosts(s, "drain", HV3);
+    for (msec until = s->now + 3 * MINUTE; s->now < until && !s->failed; step(s))
+        EXPECT(s, !has_progress(s, "drain hv3", "done"));
+    EXPECT(s, drain_names_both_hosts(s));
+    world_set(s, HV3, 0, (struct dom){0});
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv3", "done"));
+}
+
 static void second_copy_delays_approved_plan(struct sim *s)
 {
     request_migration(s, 0, HV1);
@@ -65,6 +83,8 @@ const struct all_scenario all_copy_scenarios[] = {
     {"second-copy-occupies-its-host", 4, "", "4", .play = second_copy_occupies_its_host},
     {"second-copy-is-reported", 4, "", "4", .play = second_copy_is_reported},
     {"second-copy-delays-drain", 4, "", "4", .play = second_copy_delays_drain},
+    {"second-copy-blocks-drain-of-its-host", 4, "", "4",
+     .play = second_copy_blocks_drain_of_its_host},
     {"second-copy-delays-approved-plan", 4, "", "4", .play = second_copy_delays_approved_plan},
     {0},
 };

@@ -204,6 +204,14 @@ static bool can_leave(const struct sim *s, int vm, int host)
            all_has_destination(s, &work, host);
 }
 
+static bool has_paused_copy(const struct sim *s, int host)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (s->doms[host][vm].paused_by_user && ha_running_on(s, vm) >= 0)
+            return true;
+    return false;
+}
+
 static bool can_no_vm_move(const struct sim *s, const struct told_work *work,
                            const struct progress *progress)
 {
@@ -216,7 +224,7 @@ static bool can_no_vm_move(const struct sim *s, const struct told_work *work,
     for (int vm = 0; vm < s->n_vms; vm++)
         if (is_restore ? can_return(s, vm, host) : can_leave(s, vm, host))
             return false;
-    return is_restore || all_count_vms(s, host) > 0;
+    return is_restore || all_count_vms(s, host) > 0 || has_paused_copy(s, host);
 }
 
 static bool has_vm_failed(const struct sim *s, const struct told_work *work _unused_,

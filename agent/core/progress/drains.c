@@ -3,6 +3,7 @@
 #include "agent/core/arbiter/scopes.h"
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/second_copy.h"
 #include "agent/core/needs/drains.h"
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/progress/arrivals.h"
@@ -142,8 +143,9 @@ static void describe_planning(const struct progress_context *c, const Skein__Hos
 
 struct remaining_vms {
     struct progress_names unplanned, refused, skipped;
-    const Skein__VmDetail *vm; /* the refused VM that decides the code */
-    const json_t *refusal;     /* of that VM */
+    const Skein__VmDetail *vm;           /* the refused VM that decides the code */
+    const json_t *refusal;               /* of that VM */
+    const struct view_host *second_host; /* another host on which that VM is active, or NULL */
 };
 
 static void sort_remaining_vms(const struct progress_context *c, const Skein__HostAdmin *order,
@@ -166,9 +168,21 @@ static void sort_remaining_vms(const struct progress_context *c, const Skein__Ho
                 get_refusal_code(refusal) < get_refusal_code(ret->refusal)) {
                 ret->vm = vm;
                 ret->refusal = refusal;
+                ret->second_host = second_copy_find_host(host, vm->uuid);
             }
         }
     }
+}
+
+/* The planner sees only one copy of a VM, so its refusal says nothing about the other copy. */
+static void describe_second_copy(const char *host, const struct remaining_vms *vms,
+                                 struct progress *ret)
+{
+    progress_set(ret, PROGRESS_UNMOVABLE, host,
+                 "%s must still leave %s, but %s is active on both %s and %s", vms->refused.text,
+                 host, vms->vm->name, host, vms->second_host->name);
+    ret->remedy = "keep HOST on, find out which copy is current, and stop the other copy with "
+                  "virsh destroy";
 }
 
 static void describe_refusal(const char *host, const struct remaining_vms *vms,
@@ -194,6 +208,8 @@ static void describe_remaining_vms(const struct progress_context *c, const Skein
     sort_remaining_vms(c, order, &vms);
     if (vms.unplanned.n > 0)
         describe_planning(c, order, &vms.unplanned, ret);
+    else if (vms.second_host != NULL)
+        describe_second_copy(host, &vms, ret);
     else if (vms.refusal != NULL)
         describe_refusal(host, &vms, ret);
     else if (n_counted > vms.skipped.n ||
