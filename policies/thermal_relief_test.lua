@@ -236,6 +236,17 @@ test("a host in standby is woken if no other host can take a VM", function()
     expect.move("vm1"):to("h3")
 end)
 
+test("a VM of a critical host returns to its previous host rather than wait for a wake-up", function()
+    local returned = { last_move = "2026-01-01T11:40:00Z", previous_host = "h2" }
+    local world = { hosts = { h2 = { temperature = { cpu_celsius = 48 } },
+                              h3 = { state = "standby", temperature = unknown, power = { can_wake = true } } },
+                    vms = { vm1 = returned, vm2 = returned, vm5 = unknown, vm6 = unknown } }
+    critical(world):run()
+    expect.move("vm1"):to("h2"):in_step(1)
+    critical(world):with{ hosts = { h2 = { state = "cordoned" } } }:run()
+    expect.wake("h3")
+end)
+
 test("a quick migration is preferred to a slow one", function()
     hot():params(limited{}):with{ vms = { vm2 = { memory_mib = 16384, dirty_mib_s = 2000, wset_mib = 16384 } } }:run()
     expect.moves(1)

@@ -176,6 +176,26 @@ static void relief_loses_its_destination(struct sim *s)
     s->days->hosts[HV1].extra_celsius = 0;
 }
 
+/* The VMs have just left the only other running host, and a wake-up would take minutes. */
+static void relief_after_restore(struct sim *s)
+{
+    int n_vms = all_count_vms(s, HV1);
+    send_for_hosts(s, "cordon", ALL_SPARE_VOTER);
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, 5 * MINUTE, has_progress(s, "drain hv1", "done"));
+    send_for_hosts(s, "restore", HV1);
+    EXPECT_WITHIN(s, 5 * MINUTE, all_count_vms(s, HV1) == n_vms && !has_open_plan(s));
+    send_for_hosts(s, "uncordon", ALL_SPARE_VOTER);
+    if (!s->hosts[ALL_SPARE_VOTER].asleep)
+        put_into_standby(s, ALL_SPARE_VOTER);
+
+    s->days->hosts[HV1].extra_celsius = FAILED_FAN_CELSIUS;
+    EXPECT_WITHIN(s, 5 * MINUTE, find_relief_action(s, PLAN_WAKE) || count_arrivals(s, HV3) > 0);
+    EXPECT(s, find_relief_action(s, PLAN_WAKE) == NULL);
+    EXPECT_WITHIN(s, MINUTE, all_count_vms(s, HV1) < n_vms);
+    s->days->hosts[HV1].extra_celsius = 0;
+}
+
 #define SLEEPER "standby api-1 sleeping-voter"
 
 const struct all_scenario all_voter_scenarios[] = {
@@ -204,5 +224,6 @@ const struct all_scenario all_voter_scenarios[] = {
      .play = relief_behind_refused_wake},
     {"relief-loses-its-destination", 3, SLEEPER " cooling", "111111111111",
      .play = relief_loses_its_destination},
+    {"relief-after-restore", 3, SLEEPER " cooling", "1111", .play = relief_after_restore},
     {0},
 };

@@ -62,6 +62,7 @@ struct evaluation {
     int n_limits, n_firm_limits;
     struct planner_verdict *excluded; /* [n_hosts], or NULL */
     bool emergency;                   /* comfort limits and no_return are left out */
+    bool allows_returns;              /* no_return alone is left out */
     const int *at_wanted;  /* the placement that the search asks about; NULL: the snapshot */
     int *at_shown;         /* [n_vms] the placement that Lua sees */
     int n_shown;           /* VMs that Lua sees away from their host */

@@ -214,6 +214,7 @@ bool evaluation_vm_is_compatible_with_host(const struct evaluation *e, int vm, i
 void evaluation_problem(struct evaluation *e, struct planner_problem *p)
 {
     const struct objective *o = &e->objective;
+    bool may_return = e->emergency || e->allows_returns;
     *p = (struct planner_problem){.model = e->model,
                                   .mode = o->goal,
                                   .now = e->now,
@@ -248,7 +249,7 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
                                   .urgent = o->urgent,
                                   .exchange = o->exchange,
                                   .empty_spares = o->empty_spares,
-                                  .no_return_ms = e->emergency ? 0 : o->no_return_s * 1000,
+                                  .no_return_ms = may_return ? 0 : o->no_return_s * 1000,
                                   .load_unit = o->unit[0] != '\0' ? o->unit : NULL,
                                   .weights = o->weights,
                                   .safety_pct = o->safety_pct,

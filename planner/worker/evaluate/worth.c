@@ -154,9 +154,49 @@ static void take_firm_refusals(const struct model *m, struct planner_result *kep
         memcpy(kept->reason, relaxed->reason, sizeof kept->reason);
 }
 
+/* Returns true if a VM leaves an urgent host only after its destination has woken. */
+static bool urgent_vm_waits_for_wake(const struct evaluation *e)
+{
+    const struct planner_result *r = e->result;
+    for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++)
+        if (is_move(a) && e->objective.urgent[a->from] &&
+            e->model->hosts[a->to].state == HOST_STANDBY)
+            return true;
+    return false;
+}
+
+/* A wake-up takes minutes and can fail. Other work can afford that to avoid ping-pong. */
+static bool prefers_return_to_wake(const struct evaluation *e)
+{
+    if (!text_is(e->policy.class, "thermal") || e->emergency)
+        return false;
+    for (const struct model_vm *vm = e->model->vms; vm < e->model->vms + e->model->n_vms; vm++) {
+        if (vm->previous_host == NULL || vm->host == MODEL_NONE || !e->objective.urgent[vm->host])
+            continue;
+        if (sat_sub(e->now, vm->last_move) < e->objective.no_return_s * 1000)
+            return true;
+    }
+    return false;
+}
+
+/* What a search for the urgent sources leaves out, besides the hourly bound. */
+enum concession {
+    CONCEDE_NOTHING,
+    CONCEDE_RETURNS,  /* no_return, to avoid a wake-up */
+    CONCEDE_EMERGENCY /* no_return and the comfort limits */
+};
+
+/* Compares e->result with an earlier result, which has left the given need. */
+static bool serves_better(const struct evaluation *e, enum concession concession, int64_t before)
+{
+    if (concession == CONCEDE_RETURNS && urgent_need(e) == before)
+        return !urgent_vm_waits_for_wake(e);
+    return urgent_need(e) < before;
+}
+
 /* Search for the urgent sources alone, without the hourly bound. The result replaces the earlier
  * one if it serves them better. Other sources wait for the next plan. */
-static int plan_urgent(struct evaluation *e, bool emergency, struct err *err)
+static int plan_urgent(struct evaluation *e, enum concession concession, struct err *err)
 {
     _cleanup_(freep) int64_t *need = xcalloc((size_t)e->model->n_hosts, sizeof *need);
     _cleanup_json_ json_t *approvals = json_deep_copy(e->approvals);
@@ -169,16 +209,17 @@ static int plan_urgent(struct evaluation *e, bool emergency, struct err *err)
     e->host_relief = relief != NULL ? need : NULL;
     e->allowance.left = INT64_MAX;
     e->none_moves = false;
-    e->emergency = emergency;
+    e->emergency = concession == CONCEDE_EMERGENCY;
+    e->allows_returns = concession == CONCEDE_RETURNS;
     for (int v = 0; v < e->model->n_vms; v++) {
         int host = e->model->vms[v].host;
         e->candidate[v] = e->candidate[v] && (e->objective.urgent[host] || !e->is_source[host]);
     }
     int rc = evaluation_search(e, err);
     e->host_relief = relief;
-    if (rc < 0 || urgent_need(e) < before)
+    if (rc < 0 || serves_better(e, concession, before))
         return rc;
-    if (emergency)
+    if (e->emergency)
         take_firm_refusals(e->model, earlier, e->result);
     planner_result_free(e->result);
     e->result = TAKE_PTR(earlier);
@@ -186,7 +227,7 @@ static int plan_urgent(struct evaluation *e, bool emergency, struct err *err)
     json_array_extend(e->approvals, approvals);
     e->allowance = allowance;
     e->limited = limited;
-    e->emergency = false;
+    e->emergency = e->allows_returns = false;
     return 0;
 }
 
@@ -196,9 +237,11 @@ int evaluation_plan(struct evaluation *e, struct err *err)
     if (rc < 0 || e->objective.urgent == NULL)
         return rc;
     if (urgent_need(e) > 0 && (e->none_moves || e->limited))
-        rc = plan_urgent(e, false, err);
+        rc = plan_urgent(e, CONCEDE_NOTHING, err);
     if (rc == 0 && urgent_need(e) > 0 &&
         (e->n_firm_limits < e->n_limits || e->objective.no_return_s > 0))
-        rc = plan_urgent(e, true, err);
+        rc = plan_urgent(e, CONCEDE_EMERGENCY, err);
+    if (rc == 0 && urgent_vm_waits_for_wake(e) && prefers_return_to_wake(e))
+        rc = plan_urgent(e, CONCEDE_RETURNS, err);
     return rc;
 }
