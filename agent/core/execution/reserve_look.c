@@ -1,7 +1,9 @@
 /* reserve_look.c - what this host's hypervisor sees of a VM, for others who ask. */
 #include <stdio.h>
 
+#include "agent/core/base/lost_image.h"
 #include "agent/core/execution/reserve_priv.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 
 static void look_drop(struct reserve *r, size_t i)
@@ -73,6 +75,11 @@ void reserve_look(struct reserve *r, struct step *s, const char *from, uint64_t 
     look_job(s, l, HV_LOOK);
 }
 
+static bool has_lost_image(const struct baseline *b)
+{
+    return texts_contain_n(b->lines, b->n, "run " LOST_IMAGE_SUBJECT "=" LOST_IMAGE_VALUE);
+}
+
 /* after: what it is like; NULL: its hypervisor did not say. */
 static void answer_seen(struct step *s, const struct look *l, const struct hv_seen *v,
                         const struct baseline *after)
@@ -98,6 +105,8 @@ static void answer_seen(struct step *s, const struct look *l, const struct hv_se
         err_set(&wrong_line, ERR_UNKNOWN, "%s", wrong.data);
     seen.changed_reason = changed.len > 0 ? changed_line.msg : NULL;
     seen.wrong_reason = wrong.len > 0 ? wrong_line.msg : NULL;
+    if (after != NULL && has_lost_image(after)) /* more urgent than any other difference */
+        seen.wrong_reason = (char *)LOST_IMAGE_REASON;
     reply.kind_case = SKEIN__REPLY__KIND_SEEN;
     reply.seen = &seen;
     effect_reply(s, l->from, l->request, &reply, NULL);

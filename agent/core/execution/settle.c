@@ -1,6 +1,7 @@
 /* execution/settle.c - what really happened? Both hosts are observed, in rounds, until what they
  * say agrees. Nothing is inferred from silence, from an error or from a success that was reported.
  */
+#include "agent/core/base/lost_image.h"
 #include "agent/core/execution/guest_check.h"
 #include "agent/core/execution/settle_priv.h"
 
@@ -42,6 +43,12 @@ static void moved(struct action *a, struct step *s)
     a->finished = true;
     if (!transfer_is_finished(a, s, true))
         return;
+    if (text_is(a->wrong, LOST_IMAGE_REASON) || text_is(a->outcome.cause, CAUSE_LOST_IMAGE)) {
+        action_needs_operator_for(a, s, CAUSE_LOST_IMAGE,
+                                  "the VM was migrated, but " LOST_IMAGE_REASON
+                                  " on the destination; do not shut the VM down");
+        return;
+    }
     if (a->wrong[0] != '\0') { /* what is left here is left: it may say what it was */
         action_needs_operator(
             a, s,

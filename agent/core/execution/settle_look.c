@@ -1,6 +1,7 @@
 /* settle_look.c - queries both hosts of a migration for its VM, and records the answers. */
 #include <stdio.h>
 
+#include "agent/core/base/lost_image.h"
 #include "agent/core/execution/settle_priv.h"
 
 /* ---- one round of looking ---- */
@@ -150,7 +151,9 @@ void settle_keep_evidence(struct action *a)
     describe(&b, a->record->from, &a->here);
     buf_adds(&b, "; ");
     describe(&b, a->record->to, &a->there);
-    if (a->wrong[0] != '\0')
+    if (text_is(a->wrong, LOST_IMAGE_REASON))
+        buf_addf(&b, "; %s", a->wrong);
+    else if (a->wrong[0] != '\0')
         buf_addf(&b, "; the definition has changed: %s", a->wrong);
     if (a->changed[0] != '\0')
         buf_addf(&b, "; changed by the migration: %s", a->changed);

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 
+#include "agent/core/base/lost_image.h"
 #include "planner/core/model/manager.h"
 #include "proto/base/cause.h"
 
@@ -26,6 +27,12 @@ static const struct entry {
      {"host-away", "the source host failed or became unreachable during the migration",
       "bring the host back, and Skein will determine the state of the VM; if the host cannot come "
       "back, make sure that it is powered off, then start the VM on another host"}},
+    {CAUSE_LOST_IMAGE,
+     ERR_OK,
+     {NULL},
+     {"lost-image", "a disk image on the destination was deleted or replaced during the migration",
+      "if the VM runs on the destination, do not shut it down, and save the open image with the "
+      "command that skein status shows; then find out what removed the file"}},
     {CAUSE_NO_POWER_DRIVER,
      ERR_OK,
      {NULL},

@@ -2,8 +2,8 @@
 # The original of a disk survives if a user deletes its copy during a migration or a pool move.
 #
 # needs: lab
-# duration: 120
-# covers: agent/io/libvirt/storage/disks_confirm agent/io/libvirt/storage/disk.c agent/io/libvirt/storage/open_images
+# duration: 150
+# covers: agent/io/libvirt/storage/disks_confirm agent/io/libvirt/storage/disk.c agent/io/libvirt/storage/open_images agent/core/base/lost_image
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; the hosts' shells expand their scripts
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
@@ -62,6 +62,8 @@ wait_until 60 has_data hv2 first
 on hv2 "rm first"
 lab link hv1 up
 wait_until 120 plan_ended "$(plan)" hv1
+check "the plan does not succeed" fails plan_is "$(plan)" SUCCEEDED hv1
+check "but needs an operator" prints NEEDS_OPERATOR skein_on hv1 plan show "$(plan)"
 check "the report names the deleted copy" prints "was deleted on hv2" skein_on hv1 report "$(plan)"
 check "the source keeps the original" is_whole hv1 first
 check "and lists it" wait_until 30 prints "was deleted during the migration" skein_on hv1 leftovers
@@ -69,3 +71,17 @@ check "the health shows the danger" wait_until 30 prints "a disk image of VM db 
 check "the remedy works" virsh_on hv2 blockcopy db vda "$IMAGES/saved" --transient-job --wait --pivot
 check "and saves the data" is_whole hv2 saved
 check "which ends the error" wait_until 60 fails prints SKEIN_VM_STATE_LOST skein_on hv1 status
+check "and the need for an operator" wait_until 60 fails prints SKEIN_NEEDS_OPERATOR skein_on hv1 status
+
+lab guest add web --host hv1 --memory 64 --disk none
+attach web fourth vda 16
+web_has_disk() { skein_on hv1 vms -o json | jq -e 'any(.vms[]; .name == "web" and .local_disk_mib > 0)'; }
+wait_until 30 web_has_disk
+lab link hv1 16mbit --net migration
+check "another live copy begins" start --copy-storage web hv2
+wait_until 60 has_data hv2 fourth
+on hv2 "qemu-img create -q -f qcow2 blank 256M; mv blank fourth"
+lab link hv1 up
+wait_until 120 plan_ended "$(plan)" hv1
+check "a replaced copy is no success either" fails plan_is "$(plan)" SUCCEEDED hv1
+check "and the plan says why" prints "was deleted or replaced" skein_on hv1 plan show "$(plan)"

@@ -2,10 +2,12 @@
 #include <stdio.h>
 
 #include "agent/core/base/hv_needs.h"
+#include "agent/core/base/lost_image.h"
 #include "agent/io/definition/xml.h"
 #include "agent/io/host/network/reach.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/migration/site_move.h"
+#include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/vm/media.h"
 #include "proto/base/sorted.h"
 
@@ -87,6 +89,13 @@ static void add_vanished_media(virDomainPtr dom, const char *text, struct baseli
         baseline_add(b, "run", BASELINE_VANISHED_MEDIUM, drives.items[i]);
 }
 
+static void add_lost_image(virDomainPtr dom, struct baseline *b)
+{
+    struct err why;
+    if (open_images_verify(dom, &why) == -ERR_CONFLICT)
+        baseline_add(b, "run", LOST_IMAGE_SUBJECT, LOST_IMAGE_VALUE);
+}
+
 int libvirt_baseline(struct hypervisor *hv, const struct hv_move *move, struct baseline *ret,
                      struct err *err)
 {
@@ -102,6 +111,7 @@ int libvirt_baseline(struct hypervisor *hv, const struct hv_move *move, struct b
     if (baseline_xml_read(text, ret, err) < 0)
         return -(int)err->code;
     if (virDomainIsActive(call.dom) == 1) {
+        add_lost_image(call.dom, ret);
         add_vanished_media(call.dom, text, ret);
         add_addresses(call.dom, ret);
         add_statistics(call.dom, ret);

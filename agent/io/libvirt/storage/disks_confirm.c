@@ -4,6 +4,7 @@
  * for an orphan and delete it. Neither QEMU nor libvirt notices that. */
 #include <stdio.h>
 
+#include "agent/core/base/lost_image.h"
 #include "agent/io/libvirt/host/host_file.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "proto/codec.h"
@@ -107,10 +108,11 @@ int disks_confirm_copies(struct libvirt *lv, virConnectPtr conn, const struct hv
         if (found > 0)
             continue;
         keep_originals(records, n, move);
-        return err_set(err, ERR_CONFLICT,
-                       "the copy of %s was deleted on %s during the migration, so the source keeps "
-                       "the original files",
-                       r->path, move->to);
+        return err_set_cause(
+            err, ERR_CONFLICT, CAUSE_LOST_IMAGE,
+            "the copy of %s was deleted on %s during the migration, so the source keeps "
+            "the original files",
+            r->path, move->to);
     }
     return 0;
 }

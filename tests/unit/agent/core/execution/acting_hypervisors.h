@@ -4,6 +4,7 @@
 #define SKEIN_TESTS_UNIT_AGENT_CORE_EXECUTION_ACTING_HYPERVISORS_H
 
 #include "agent/core/base/handover.h"
+#include "agent/core/base/lost_image.h"
 #include "tests/unit/agent/core/execution/acting_base.h"
 
 static inline void hv_later(struct world *w, int host, unsigned life, uint64_t job,
@@ -15,7 +16,7 @@ static inline void hv_later(struct world *w, int host, unsigned life, uint64_t j
     x->ready = true;
     x->result = (struct hv_result){.job = job, .kind = kind};
     if (code != ERR_OK)
-        err_set(&x->result.err, code, "%s", message);
+        err_set_cause(&x->result.err, code, or_empty(w->error_cause), "%s", message);
 }
 
 static inline struct migration *migration_of(struct world *w, int vm)
@@ -298,6 +299,8 @@ static inline void hv_baseline(struct world *w, struct hv_result *r)
     } else if (w->becomes != NULL) {
         baseline_add(&r->baseline, "def", "memory", "64 MiB");
         baseline_add(&r->baseline, w->becomes_kind, "card", w->becomes);
+        if (w->has_lost_image)
+            baseline_add(&r->baseline, "run", LOST_IMAGE_SUBJECT, LOST_IMAGE_VALUE);
     }
 }
 

@@ -280,6 +280,43 @@ static void what_is_not_compared_still_needs_an_operator(void **state)
     world_done(&w);
 }
 
+static void lost_image_needs_an_operator_until_it_is_saved(void **state _unused_)
+{
+    struct world w;
+    world_init(&w, 1);
+    w.becomes = "virtio";
+    w.becomes_kind = "def";
+    w.has_lost_image = true;
+    run(&w, 2000);
+    world_begin(&w);
+    run(&w, 60000);
+    const struct action *a = action_of(&w, 1);
+    assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
+    assert_string_equal(a->record->cause, CAUSE_LOST_IMAGE);
+    assert_non_null(strstr(a->record->message, "do not shut the VM down"));
+    w.has_lost_image = false;
+    run(&w, EXEC_WATCH_EVERY + 5000);
+    assert_int_equal(a->state, EXEC_DONE);
+    world_done(&w);
+}
+
+/* The source has noticed the deleted copy, but the destination cannot examine the VM. */
+static void lost_image_needs_no_confirmation(void **state _unused_)
+{
+    struct world w;
+    world_init(&w, 1);
+    w.becomes = "virtio";
+    w.becomes_kind = "def";
+    w.silent_on_cards = w.fate_forced = true;
+    w.force_fate = FATE_MOVES_SAYS_FAILED;
+    w.error_cause = CAUSE_LOST_IMAGE;
+    run(&w, 2000);
+    world_begin(&w);
+    run(&w, 60000);
+    assert_int_equal(action_of(&w, 1)->state, EXEC_NEEDS_OPERATOR);
+    world_done(&w);
+}
+
 /* Nobody knows whether it has them: it is asked again, and check_ends() sees that it has. */
 static void a_vm_gets_its_disks_back_before_its_move_ends(void **state)
 {
@@ -692,6 +729,8 @@ int main(void)
         cmocka_unit_test(zstd_keeps_the_bandwidth_limit_of_the_host),
         cmocka_unit_test(what_changed_by_the_move_is_told),
         cmocka_unit_test(what_is_not_compared_still_needs_an_operator),
+        cmocka_unit_test(lost_image_needs_an_operator_until_it_is_saved),
+        cmocka_unit_test(lost_image_needs_no_confirmation),
         cmocka_unit_test(a_vm_gets_its_disks_back_before_its_move_ends),
         cmocka_unit_test(cancel_works_in_every_state),
         cmocka_unit_test(a_migration_at_the_tls_budget_is_repeated_in_parallel),
