@@ -5,7 +5,7 @@
  *   ha_bmc.c        fence devices that work, lie or are dead
  *   ha_checks.c     the invariants, which replace those of witness.c
  *   ha_run.c        one seed: set-up, random faults, and the operator who cleans up
- *   ha_restore.c    backups, the loss of the voters' state, and the restore
+ *   ha_restore.c    backups, the loss of the voters' state, the restore and the recovery
  *   ha_shortage.c   seeds with too little capacity, and their invariants
  *   ha_scenarios.c  public incidents, as scripts of faults */
 #ifndef SKEIN_TESTS_SIM_HA_H
@@ -150,6 +150,8 @@ void ha_back_up(struct sim *s);
 void ha_lose_state(struct sim *s);
 bool ha_is_state_lost(const struct sim *s); /* and not restored yet */
 void ha_restore_backup(struct sim *s);      /* one attempt, if the state is lost */
+/* As skein recover for the same voters, from a log that has only the first n_entries. */
+void ha_recover_log(struct sim *s, size_t n_entries);
 
 /* ---- ha_shortage.c ---- */
 

@@ -1,6 +1,8 @@
-/* ha_restore.c - all voters lose their state, and the operator restores a backup. */
+/* ha_restore.c - all voters lose their state, and the operator restores a backup or recovers an
+ * outdated log. */
 #include "agent/core/state/backup.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/recovery.h"
 #include "proto/canon.h"
 #include "tests/sim/ha.h"
 
@@ -116,4 +118,46 @@ void ha_restore_backup(struct sim *s)
     people_command(s, json_pack("{s:s, s:s, s:i, s:i, s:b}", "type", "cluster-restore", "source",
                                 s->ha->backup, "offset", 0, "size", (int)strlen(s->ha->backup),
                                 "replace", true));
+}
+
+/* ---- the recovery ---- */
+
+static void replay_for_witness(struct sim *s)
+{
+    state_free(s->witness);
+    s->witness = state_new(&s->witness_conf);
+    for (size_t i = 0; i < s->agreement.n_log; i++) {
+        const struct log_entry *e = &s->agreement.log[i];
+        _cleanup_(skein_entry_freep) Skein__Entry *entry = NULL;
+        struct err err;
+        if (codec_entry(e->data, e->len, &entry, &err) == 0)
+            state_apply(s->witness, entry, i + 1, e->term, &err);
+    }
+}
+
+void ha_recover_log(struct sim *s, size_t n_entries)
+{
+    struct agreement *a = &s->agreement;
+    SIM_TRACE(s, "the voters recover %zu of %zu entries", n_entries, a->n_log);
+    REQUIRE(n_entries <= a->n_log);
+    for (int i = 0; i < s->n_hosts; i++)
+        agent_crash(s, &s->hosts[i], sim_between(s, 1000, 10000));
+    while (a->n_pending > 0)
+        free(a->pending[--a->n_pending].data);
+    while (a->n_log > n_entries)
+        free(a->log[--a->n_log].data);
+
+    struct log_entry mark = {.term = ++a->term};
+    mark.data = recovery_pack_entry((size_t)s->n_voters, SIM_WALL + s->now, &mark.len);
+    ARRAY_RESERVE(a->log, a->cap_log, a->n_log + 1);
+    a->log[a->n_log++] = mark;
+    a->leader = -1;
+    for (int i = 0; i < s->n_voters; i++) {
+        struct sim_host *h = &s->hosts[i];
+        free(TAKE_PTR(h->image));
+        h->image_at = 0;
+        h->on_disk = a->n_log;
+        h->disk_term = a->term;
+    }
+    replay_for_witness(s);
 }

@@ -470,6 +470,54 @@ static void restore_misses_migration(struct sim *s)
     expect(s, ha_running_on(s, 0) >= 0, "the VM starts from the definition in the backup");
 }
 
+/* VM 0 migrates twice, and the recovered log ends between the two migrations. The host that the log
+ * names is then fenced, while the VM runs on the last host, which has no agent. */
+static void recover_outdated_log(struct sim *s, bool was_confirmed_off)
+{
+    int silent = last_host(s), recorded = silent - 1;
+    s->people.order = false;
+    s->ha->hosts[silent].bmc = BMC_DEAD;
+    world_move_by_hand(s, 0, recorded);
+    sim_wait(s, MINUTE);
+    if (was_confirmed_off) {
+        ha_power_off(s, &s->hosts[silent], HA_FOR_GOOD);
+        for (msec until = s->now + MINUTE; s->now < until; sim_wait(s, 3000))
+            ha_confirm(s, silent);
+        expect(s, ha_is_proven_lost(ha_host(state_ha(s->witness), s->hosts[silent].name)),
+               "the host is confirmed to be off");
+    }
+    size_t surviving = s->agreement.n_log;
+    ha_power_on(s, &s->hosts[silent]);
+    sim_wait(s, 2 * MINUTE);
+    world_move_by_hand(s, 0, silent);
+    sim_wait(s, MINUTE);
+    expect(s, ha_running_on(s, 0) == silent, "the VM migrates");
+
+    agent_crash(s, &s->hosts[silent], 10 * MINUTE);
+    ha_power_off(s, &s->hosts[recorded], HA_FOR_GOOD);
+    ha_recover_log(s, surviving);
+    for (msec until = s->now + 3 * MINUTE; s->now < until; sim_wait(s, 3000))
+        ha_confirm(s, recorded);
+    expect(s, has_finding(s, "SKEIN_RESTORE_WAITS", silent), "the silent host is reported");
+    expect_restarts(s, recorded, 0);
+
+    s->hosts[silent].up_at = s->now;
+    expect_all_run(s, 2 * MINUTE, "the VMs restart when the last host has reported");
+    expect_restarts(s, recorded, 1);
+    expect(s, ha_running_on(s, 0) == silent && s->ha->vms[0].restarts == 0,
+           "the VM that has migrated keeps running");
+}
+
+static void recovery_misses_migration(struct sim *s)
+{
+    recover_outdated_log(s, false);
+}
+
+static void recovery_misses_return(struct sim *s)
+{
+    recover_outdated_log(s, true);
+}
+
 /* The leader's gossip reports a host as dead, while the host closes each loss with a statement. The
  * host then really fails. */
 static void gossip_disagrees(struct sim *s)
@@ -515,6 +563,8 @@ static const struct ha_scenario scenarios[] = {
     {"start-keeps-rules", 4, .play = start_keeps_rules, .voters = 3},
     {"fence-after-restore", 4, .play = fence_after_restore, .voters = 3},
     {"restore-misses-migration", 4, .play = restore_misses_migration, .voters = 3},
+    {"recovery-misses-migration", 5, .play = recovery_misses_migration, .voters = 3},
+    {"recovery-misses-return", 5, .play = recovery_misses_return, .voters = 3},
     {"gossip-disagrees", 4, .play = gossip_disagrees, .voters = 3},
 };
 

@@ -142,8 +142,9 @@ void api_add_cluster_state_findings(const struct api_context *c, json_t *health)
             continue;
         json_t *finding =
             health_finding(CHECK_RESTORE_WAITS, h->host,
-                           json_sprintf("%s has not reported its VMs since the restore, so "
-                                        "protected VMs that run on no other host cannot start",
+                           json_sprintf("%s has not reported its VMs since the restore or "
+                                        "recovery, so protected VMs that run on no other host "
+                                        "cannot start",
                                         h->host));
         if (host_record_phase(state_power(c->state, h->host)) == HOST_PHASE(STANDBY))
             json_object_set_new(finding, "remedy",

@@ -19,8 +19,8 @@ static int explain_crash(const Skein__VmRecord *vm, struct err *err)
         "skein ha restart %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid));
     if (ha_vm_is_missing(vm))
         return err_set(err, ERR_DENIED,
-                       "no host has run VM %s since the restore; it was on %s, or has been deleted "
-                       "since the backup; to start it, run: %s",
+                       "no host has run VM %s since the restore or recovery; it was on %s, or has "
+                       "been deleted; to start it, run: %s",
                        vm->name, vm->host, command.text);
     if (ha_vm_is_down_after_crash(vm))
         return err_set(err, ERR_DENIED,

@@ -249,7 +249,7 @@
     X(STATE_LOST, "error", "the cluster has lost its state",                                       \
       "restore a backup, such as one in /var/lib/skein-backups on a voter: skein cluster restore " \
       "FILE; without a backup, run: skein cluster restore --empty")                                \
-    X(RESTORE_WAITS, "error", "a host has not reported its VMs since a restore",                   \
+    X(RESTORE_WAITS, "error", "a host has not reported its VMs since a restore or recovery",       \
       "start the agent on @, or check that the host is powered off and run: skein ha confirm @")   \
     X(BACKUP_FAILS, "warning", "a voter cannot write its automatic backup",                        \
       "let the agent write to the directory that the message names, and check its free space")     \

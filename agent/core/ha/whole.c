@@ -7,10 +7,10 @@
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 
-/* A restore adds this to sequence numbers, to skip all statements signed since the backup. */
+/* Added to sequence numbers, to skip all statements that an outdated inventory has missed. */
 #define SEQUENCE_GAP ((uint64_t)1 << 32)
 
-/* ---- restore ---- */
+/* ---- restore and recovery ---- */
 
 static void expect_report(struct ha *ha, const char *host, uint64_t sequence)
 {
@@ -19,18 +19,24 @@ static void expect_report(struct ha *ha, const char *host, uint64_t sequence)
     HA_SET(h, unheard, ha->consent_vote != NULL);
 }
 
+static void distrust_vm(Skein__VmRecord *vm)
+{
+    /* Clear the list of former hosts. A listed host destroys its copy of the VM as obsolete, but
+     * the VM may have moved back to that host in the meantime. */
+    while (vm->n_former_hosts > 0)
+        free(vm->former_hosts[--vm->n_former_hosts]);
+    HA_SET(vm, unverified, 1);
+    for (size_t i = 0; i < vm->n_holders; i++)
+        HA_SET(vm->holders[i], runs, 0); /* the holder must report the VM again */
+}
+
 static void adopt_vm(struct ha *ha, const Skein__VmRecord *old)
 {
     Skein__VmRecord record = *old;
-    /* Clear the list of former hosts. A listed host destroys its copy of the VM as obsolete, but
-     * the VM may have moved back to that host since the backup. */
-    record.n_former_hosts = 0;
     record.n_interruptions = 0;
     HA_SET(&record, parking, HA_PARKING(NONE));
-    HA_SET(&record, unverified, 1);
     Skein__VmRecord *vm = (Skein__VmRecord *)codec_copy(&record.base);
-    for (size_t i = 0; i < vm->n_holders; i++)
-        HA_SET(vm->holders[i], runs, 0); /* the holder must report the VM again */
+    distrust_vm(vm);
     ha_insert_vm(ha, vm);
 }
 
@@ -55,6 +61,33 @@ void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *host
             expect_report(ha, backup->hosts[i]->host, backup->hosts[i]->sequence);
     for (size_t i = 0; i < json_array_size(hosts) && ha->n_hosts < HA_HOSTS_MAX; i++)
         expect_report(ha, json_string_value(json_array_get(hosts, i)), 0);
+    ha->protected_revision = now.index;
+    ha_force_host_resync(ha, now);
+}
+
+void ha_distrust_inventory(struct ha *ha, const json_t *hosts, struct ha_time now)
+{
+    if (ha->consent_vote == NULL)
+        return;
+    ha_use_vms(ha);
+    for (size_t i = 0; i < ha->vms.n; i++) {
+        Skein__VmRecord *vm = ha_edit(ha, ha->vms.items[i]->uuid, NULL, now);
+        distrust_vm(vm);
+        /* The definition on this host becomes obsolete only once the VM runs elsewhere. */
+        if (vm->protect && vm->state == HA_RECORD(INTERRUPTED))
+            ha_add_former_host(vm, vm->host);
+        ha_commit(ha, vm, now);
+    }
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const char *host = json_string_value(json_array_get(hosts, i));
+        if (ha_host(ha, host) == NULL && ha->n_hosts >= HA_HOSTS_MAX)
+            continue;
+        expect_report(ha, host, 0);
+        /* The host may have returned since its loss, so an earlier proof no longer counts. */
+        Skein__HostRecord *h = &ha_find_host(ha, host)->record;
+        HA_SET(h, loss, 0);
+        HA_SET(h, lost_at_ms, 0);
+    }
     ha->protected_revision = now.index;
     ha_force_host_resync(ha, now);
 }
@@ -106,7 +139,8 @@ int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__V
     if (host != NULL)
         return err_set(err, ERR_CONFLICT,
                        "VM %s may be running on %s, which has not reported since the cluster "
-                       "was restored; start its agent, or if that host is powered off, run: %s",
+                       "was restored or recovered; start its agent, or if that host is powered "
+                       "off, run: %s",
                        vm->name, host, SHELL("skein ha confirm %s", host));
     return 0;
 }

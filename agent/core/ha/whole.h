@@ -1,8 +1,9 @@
-/* whole.h - inventory changes that affect the whole cluster: a restore from a backup, and a planned
- * shutdown and start. Part of the replicated state, like ha.h.
+/* whole.h - inventory changes that affect the whole cluster: a restore from a backup, a recovery,
+ * and a planned shutdown and start. Part of the replicated state, like ha.h.
  *
- * A backup does not show where a VM runs now. A restored record is therefore unverified until a
- * host reports the VM as running. Each host is marked `unheard` until it has reported all its VMs.
+ * Neither a backup nor the log that survives for `skein recover` shows where a VM runs now. Their
+ * records are therefore unverified until a host reports the VM as running. Each host is marked
+ * `unheard` until it has reported all its VMs.
  * An unverified VM is not started while an `unheard` host may still be powered on.
  *
  * A host that is proven to be off never says which VMs it had. An unverified VM that its recorded
@@ -20,6 +21,9 @@
  * additional hosts on which a VM may be running. */
 void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *hosts,
                       struct ha_time now);
+/* After a recovery, marks every VM as unverified and the listed hosts as unheard, and ends the
+ * losses of those hosts. Does nothing if high availability is disabled. */
+void ha_distrust_inventory(struct ha *ha, const json_t *hosts, struct ha_time now);
 bool ha_awaits_host_report(const Skein__HostRecord *host);
 
 /* For a record under edit whose host does not have the VM. Returns false if the VM cannot be on a

@@ -1,4 +1,5 @@
 /* state/voters.c - the entry that names the next group of voters: the last of its log. */
+#include "agent/core/state/recovery.h"
 #include "agent/core/state/state_priv.h"
 
 /* How far a host's clock may be behind those of the voters, at the most that is borne anywhere: by
@@ -21,6 +22,8 @@ static const Skein__Permit *find_standing(const struct state *st)
 
 int state_apply_voters(struct state *st, const Skein__VoterGroup *m, struct err *err)
 {
+    if (recovery_is_marked_by(m))
+        return state_apply_recovery(st, err);
     struct voter_group next;
     const Skein__Permit *standing = find_standing(st);
     if (st->conf->group.number == 0)

@@ -36,7 +36,10 @@ CLI_COMMAND(
         "  4. Set raft.voters in every agent.conf. The voters may be the same as before.\n"
         "  5. On the chosen voter:       skein recover --out log.db --yes --reason \"...\"\n"
         "  6. On every other new voter:  skein recover --from log.db --yes --reason \"...\"\n"
-        "  7. Start all agents, and check the interrupted plans with skein plan list.\n\n"
+        "  7. Start all agents, and check the interrupted plans with skein plan list.\n"
+        "  8. With high availability, run skein ha confirm for each host that is powered off.\n\n"
+        "The surviving log may lack the last migrations. Protected VMs therefore restart only\n"
+        "after every host has reported or is confirmed to be off (SKEIN_RESTORE_WAITS).\n\n"
         "If no voter survives, start the agents and use skein cluster restore. If the voters then\n"
         "report that they cannot vote, stop all agents, delete the files\n"
         "/var/lib/skein/agent/consensus.db* on every host, and start the agents again.\n"),

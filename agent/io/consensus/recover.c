@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <uv.h>
 
+#include "agent/core/state/recovery.h"
 #include "agent/io/consensus/voter_groups_seams.h"
 #include "agent/io/store/store.h"
 #include "proto/base/sorted.h"
@@ -32,8 +33,10 @@ static const char warning[] =
     "   term, choose the one with the highest entry number.\n"
     " - This host's Raft log becomes the cluster's state, including uncommitted entries.\n"
     "   Entries that exist only on the failed voters are discarded.\n"
-    "   The log can therefore name the wrong host for a VM. With high availability, power off\n"
-    "   every host whose agent you cannot start, or a VM that it runs may start a second time.\n"
+    " - The log may name the wrong host for a VM. With high availability, VMs therefore restart\n"
+    "   only after every host has reported, or is confirmed to be off (skein ha confirm).\n"
+    "   With several new voters, this requires that all old and new voters run 0.7.0 or later.\n"
+    "   If they do not, power off every host whose agent you cannot start.\n"
     " - Never start a lost voter with its old state: remove its state directory first.\n"
     "   Otherwise, the old voters could elect a second leader (split brain).\n"
     " - Copy this host's log to the other new voters: use --out here, and --from on those hosts.\n"
@@ -220,12 +223,23 @@ static int hand_out(struct recover *r, uint64_t term, struct err *err)
     return rc;
 }
 
+/* Changes only the log in memory. The other new voters receive the entry with the log. */
+static void append_recovery_entry(struct recover *r, uint64_t term)
+{
+    struct store_raft_entry e = {
+        .index = last_index(&r->log) + 1, .term = term, .type = RAFT_COMMAND};
+    e.data = recovery_pack_entry(r->n_voters, r->conf->wall, &e.len);
+    ARRAY_PUSH(r->log.entries, r->log.n_entries, e);
+}
+
 /* The record first: nothing is changed without one. Where it ends between the two, the log is as it
  * was, and the next try leaves a second record. */
 static int apply(struct recover *r, FILE *to, struct err *err)
 {
     /* The same for all that take it from here: what was voted in the old term does not count. */
     uint64_t term = r->conf->from == NULL ? r->log.term + 1 : r->log.term;
+    if (r->conf->from == NULL)
+        append_recovery_entry(r, term);
     int rc = hand_out(r, term, err);
     if (rc < 0 || (rc = write_audit(r, term, err)) < 0)
         return rc;

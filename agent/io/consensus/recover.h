@@ -5,7 +5,10 @@
  * agreed on, and without what only the lost ones had. What is done is recorded in the audit; then
  * the log is given the voters of the configuration and a new term, in one transaction. Hosts that
  * vote anew are given the same log (out here, from there), so that no two of them could agree on
- * another one. Messages of voters with another list are not heard by them: see raft_io.h. */
+ * another one. Messages of voters with another list are not heard by them: see raft_io.h.
+ *
+ * The new term begins with an entry that marks the state as possibly outdated
+ * (agent/core/state/recovery.h). */
 #ifndef SKEIN_AGENT_IO_CONSENSUS_RECOVER_H
 #define SKEIN_AGENT_IO_CONSENSUS_RECOVER_H
 

@@ -8,6 +8,7 @@
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/fence.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/state/recovery.h"
 #include "agent/core/state/state_priv.h"
 #include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
@@ -449,6 +450,30 @@ static void the_history_has_old_and_new_values_but_no_secret(void **arg _unused_
                    "enforcement must should;");
 }
 
+static int recover(struct fixture *f, size_t n_voters)
+{
+    size_t len = 0;
+    Skein__Entry *entry = NULL;
+    _cleanup_(freep) uint8_t *bytes = recovery_pack_entry(n_voters, f->now, &len);
+    assert_ok(codec_entry(bytes, len, &entry, &f->err), &f->err);
+    return apply(f, entry);
+}
+
+static void a_recovery_waits_for_hosts_only_without_older_voters(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    Skein__HostStatement statement = SKEIN__HOST_STATEMENT__INIT;
+    CODEC_SET(&statement, sequence, 1);
+    assert_ok(command(&f, "{'type':'ha-enable', 'until_revoked':true}"), &f.err);
+    assert_ok(ha_apply_statement(f.st->ha, "hv2", &statement, state_ha_time(f.st), &f.err), &f.err);
+    assert_err(recover(&f, 3), &f.err, ERR_UNSUPPORTED, "0.7.0");
+    assert_false(ha_host(f.st->ha, "hv2")->unheard);
+    assert_ok(recover(&f, 1), &f.err);
+    assert_true(ha_host(f.st->ha, "hv2")->unheard);
+    f.st->records_stopped_vms = true; /* all voters have been upgraded */
+    assert_ok(recover(&f, 3), &f.err);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -465,6 +490,7 @@ int main(void)
         cmocka_unit_test(acknowledgements_are_restored_only_after_a_loss),
         cmocka_unit_test(a_revocation_outlasts_a_restore),
         cmocka_unit_test(a_refused_or_interrupted_restore_leaves_no_upload),
+        cmocka_unit_test(a_recovery_waits_for_hosts_only_without_older_voters),
         cmocka_unit_test(a_freeze_can_leave_ha_working),
         cmocka_unit_test(only_the_start_ends_a_shutdown),
     };

@@ -6,10 +6,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/core/state/recovery.h"
 #include "agent/io/consensus/recover.h"
 #include "agent/io/consensus/voter_groups_seams.h"
 #include "agent/io/store/store.h"
 #include "proto/base/util.h"
+#include "proto/codec.h"
 #include "tls/pki/file.h"
 
 #define NOW ((msec)1795000000000) /* November 2026 */
@@ -106,7 +108,7 @@ static void expect_log(struct store *s, void *arg)
     assert_memory_equal(l.snapshot.config, encoded.base, encoded.len);
     assert_int_equal(l.snapshot.len, 5);
     assert_memory_equal(l.snapshot.data, "state", 5);
-    assert_int_equal(l.n_entries, 4);
+    assert_int_equal(l.n_entries, 5);
     for (uint64_t i = 0; i < 4; i++) {
         const uint64_t value = 9 + i;
         assert_int_equal(l.entries[i].index, value);
@@ -114,6 +116,12 @@ static void expect_log(struct store *s, void *arg)
         assert_int_equal(l.entries[i].type, RAFT_COMMAND);
         assert_memory_equal(l.entries[i].data, &value, sizeof value);
     }
+    _cleanup_(skein_entry_freep) Skein__Entry *last = NULL;
+    assert_int_equal(l.entries[4].index, 13);
+    assert_int_equal(l.entries[4].term, 8);
+    assert_ok(codec_entry(l.entries[4].data, l.entries[4].len, &last, &err), &err);
+    assert_int_equal(last->kind_case, SKEIN__ENTRY__KIND_VOTERS);
+    assert_true(recovery_is_marked_by(last->voters));
     store_raft_state_done(&l);
     raft_configuration_close(&configuration);
     raft_free(encoded.base);
@@ -231,7 +239,7 @@ static void the_log_is_given_to_other_voters(void **state)
     struct recover_conf conf = conf_of(w);
     conf.out = w->out;
     assert_ok(run(w, &conf), &w->err);
-    says(w, "term 8, entry 12");
+    says(w, "term 8, entry 13");
     with(STORE_OF_CONSENSUS, w->dir, expect_log, w);
     audited(w->dir, 1);
     /* once is enough */
@@ -245,7 +253,7 @@ static void the_log_is_given_to_other_voters(void **state)
     w->config.state_dir = w->other;
     conf.from = w->out;
     assert_ok(run(w, &conf), &w->err);
-    says(w, "term 8, entry 12");
+    says(w, "term 8, entry 13");
     with(STORE_OF_CONSENSUS, w->other, expect_log, w);
     audited(w->other, 1);
 }
@@ -255,10 +263,10 @@ static void the_same_voters_can_recover_again(void **state)
     struct world *w = *state;
     struct recover_conf conf = conf_of(w);
     assert_ok(run(w, &conf), &w->err);
-    says(w, "term 8, entry 12");
+    says(w, "term 8, entry 13");
     conf.out = w->out;
     assert_ok(run(w, &conf), &w->err);
-    says(w, "term 9, entry 12");
+    says(w, "term 9, entry 14");
     audited(w->dir, 2);
 }
 
@@ -270,7 +278,7 @@ static void those_that_recover_are_the_newest_group(void **state)
     with(STORE_OF_CONSENSUS, w->dir, put_groups, NULL);
     conf.out = w->out;
     assert_ok(run(w, &conf), &w->err);
-    says(w, "term 8, entry 12");
+    says(w, "term 8, entry 13");
     with(STORE_OF_CONSENSUS, w->dir, expect_third_group, NULL);
     free(w->config.host);
     w->config.host = xstrdup("hv9");
@@ -278,7 +286,7 @@ static void those_that_recover_are_the_newest_group(void **state)
     conf.out = NULL;
     conf.from = w->out;
     assert_ok(run(w, &conf), &w->err);
-    says(w, "term 8, entry 12");
+    says(w, "term 8, entry 13");
     with(STORE_OF_CONSENSUS, w->other, expect_third_group, NULL);
 }
 
