@@ -25,6 +25,7 @@ installed() {
     if [ "$1" = desk ]; then
         apt_install desk "--no-install-recommends ./skein_*.deb"
     else
+        hide_pressure "$1"
         apt_install "$1" "--no-install-recommends ./skein_*.deb ./skein-agent_*.deb"
         apt_install "$1" "--no-install-recommends --download-only fence-agents ipmitool python3-requests"
     fi

@@ -16,16 +16,6 @@ IMAGES=/var/lib/libvirt/images
 as_ops() { on "$1" timeout --foreground 900 runuser -l ops -c "$2" </dev/null; } # MACHINE COMMAND
 skein() { as_ops desk "skein ${*@Q}"; }
 
-# All machines show this computer's pressure stall information, and Skein spreads no VMs to a host under pressure.
-hide_pressure() { # MACHINE
-    on "$1" sh -ec 'mkdir /opt/pressure
-        for resource in cpu memory io; do echo "some avg10=0.00 avg60=0.00 avg300=0.00 total=0" >/opt/pressure/$resource; done
-        for unit in skein-agent skein-hostd; do
-            mkdir -p /etc/systemd/system/$unit.service.d
-            printf "[Service]\nBindReadOnlyPaths=-/opt/pressure:/proc/pressure\n" >/etc/systemd/system/$unit.service.d/pressure.conf
-        done'
-}
-
 prepare() { # MACHINE: the packages, the account ops with sudo, and no login for root
     give "$1"
     if [ "$1" = desk ]; then

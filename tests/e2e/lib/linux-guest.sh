@@ -73,6 +73,7 @@ END
 
 prepare_host() {
     give "$1"
+    hide_pressure "$1"
     apt_install "$1" >/dev/null
     on "$1" virsh -q 'pool-define-as images dir --target /var/lib/libvirt/images; pool-start images; pool-autostart images'
     machines heat "$1" 30

@@ -25,6 +25,17 @@ suite_of() { machines status | awk -v host="$1" '$1 == host { print $3 }'; }
 give() { (cd "$PACKAGES/$(suite_of "$1")" && tar -cf - ./*.deb) | on "$1" tar -C /root -xf -; }
 apt_install() { machines net "$1" sh -c "cd /root; apt-get install -qq -y ${2:-./skein_*.deb ./skein-agent_*.deb}"; }
 
+# All machines show this computer's pressure stall information, and Skein's policies avoid a host under pressure.
+# Call this before the agent starts, so that other tests do not affect the placement.
+hide_pressure() { # MACHINE
+    on "$1" sh -ec 'mkdir /opt/pressure
+        for resource in cpu memory io; do echo "some avg10=0.00 avg60=0.00 avg300=0.00 total=0" >/opt/pressure/$resource; done
+        for unit in skein-agent skein-hostd; do
+            mkdir -p /etc/systemd/system/$unit.service.d
+            printf "[Service]\nBindReadOnlyPaths=-/opt/pressure:/proc/pressure\n" >/etc/systemd/system/$unit.service.d/pressure.conf
+        done'
+}
+
 together() {
     local host pid pids=() status=0
     for host in $1; do
