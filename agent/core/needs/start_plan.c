@@ -79,6 +79,15 @@ static int make_body(const struct model *m, const Skein__RequestRecord *request,
     return canon_dump(body, &ret->body, &ret->body_len, err);
 }
 
+/* A plan whose actions have all ended stays open until the hosts have reported its VMs. A plan that
+ * stays open for other actions no longer has a say in a VM whose start has ended. */
+static bool is_pending_start(const struct plan *p, const struct plan_item *i)
+{
+    if (i->move->type != PLAN_START)
+        return false;
+    return !plan_action_ended(plan_item_state(i)) || plan_step(p) == p->body->n_steps;
+}
+
 /* name is NULL for a defined VM. Each request for a new VM may have generated another UUID. */
 static int check_not_pending(const struct state *state, const char *uuid, const char *name,
                              struct err *err)
@@ -86,8 +95,8 @@ static int check_not_pending(const struct state *state, const char *uuid, const 
     FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         const struct plan_body *body = p->body;
         for (size_t k = 0; !plan_state_ended(p->state) && k < body->n_moves; k++) {
-            const struct plan_move *m = &body->moves[k];
-            if (m->type == PLAN_START &&
+            const struct plan_move *m = p->items[k].move;
+            if (is_pending_start(p, &p->items[k]) &&
                 (strcmp(m->uuid, uuid) == 0 || (name != NULL && strcmp(m->vm, name) == 0)))
                 return err_set(
                     err, ERR_EXISTS,
