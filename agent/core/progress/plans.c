@@ -238,7 +238,10 @@ void progress_of_wake(const struct progress_context *c, const char *host, struct
     const struct plan *p = state_find_wake_plan(c->state, host);
     const Skein__HostPower *record = state_power(c->state, host);
     enum host_condition condition = progress_judge_host(c, host);
-    bool is_awake = reports_is_awake(view_find(c->view, host), c->s, REPORTS_ANY_TIME);
+    const struct view_host *seen = view_find(c->view, host);
+    bool is_awake = reports_is_awake(seen, c->s, REPORTS_ANY_TIME);
+    /* An agent that resumes after a hang first repeats its last observation. */
+    msec recently = c->s->now.mono - c->s->conf->stale_after;
     bool is_down = condition == CONDITION_ASLEEP || condition == CONDITION_OFF;
 
     /* A running plan accepts only a report that is newer than its command. */
@@ -246,6 +249,9 @@ void progress_of_wake(const struct progress_context *c, const char *host, struct
         progress_of_plan(c, p, ret);
     else if (has_open_wake_request(c->state, host))
         progress_set(ret, PROGRESS_PLANNING, host, "the wake-up of %s is being planned", host);
+    else if (is_awake && !reports_is_awake(seen, c->s, recently))
+        progress_set(ret, PROGRESS_UNCONFIRMED, host,
+                     "%s has not confirmed yet that its hypervisor works", host);
     else if (is_awake)
         progress_set(ret, PROGRESS_DONE, host, "%s is awake", host);
     else if (is_down && record != NULL && record->wake_failure != NULL)
