@@ -107,6 +107,59 @@ static void two_voters_are_drained(struct sim *s)
     run_for(s, MINUTE);
 }
 
+/* ---- wake-ups and starts ---- */
+
+/* Check T16 forbids "awake". Each hang ends at another point between two runs of the checks. */
+static void hypervisor_fails_during_hang(struct sim *s)
+{
+    struct sim_host *host = &s->hosts[HV4];
+    for (msec offset = 0; offset < ALL_STEP_MS; offset += ALL_STEP_MS / 4) {
+        ha_hang(s, host, 30000 + offset);
+        host->hv_slow_until = host->libvirt_down_until = host->hung_until + 10000;
+        run_for(s, MINUTE);
+    }
+}
+
+/* Returns the newest plan's action for the VM if it is in this state, or NULL. */
+static const struct plan_move *find_action(const struct sim *s, int vm, Skein__ActionState state)
+{
+    struct plan *const *plans;
+    size_t n = state_plans(s->witness, &plans);
+    for (size_t k = 0; n > 0 && k < plans[n - 1]->body->n_moves; k++) {
+        const struct plan_item *i = &plans[n - 1]->items[k];
+        if (text_is(i->move->uuid, s->uuids[vm]) && plan_item_state(i) == state)
+            return i->move;
+    }
+    return NULL;
+}
+
+static const struct plan_move *await_action(struct sim *s, int vm, Skein__ActionState state)
+{
+    for (msec until = s->now + MINUTE; find_action(s, vm, state) == NULL && s->now < until;)
+        sim_wait(s, 1);
+    EXPECT(s, find_action(s, vm, state) != NULL);
+    return find_action(s, vm, state);
+}
+
+/* The restart of the first VM keeps the recovery plan open until its new host counts as lost. The
+ * finished restart of the second VM must not be the reason to refuse a start. */
+static void start_beside_open_recovery(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
+    run_for(s, MINUTE);
+    ha_confirm(s, HV4);
+    const struct plan_move *move = await_action(s, 0, ALL_ACTION(PERMITTED));
+    if (move == NULL)
+        return;
+    agent_crash(s, &s->hosts[sim_host_index(s, move->to)], MINUTE);
+    if ((move = await_action(s, 1, ALL_ACTION(SUCCEEDED))) == NULL)
+        return;
+    all_send(s, json_pack("{s:s, s:s, s:s, s:b}", "type", "migrate", "uuid", s->uuids[1], "to",
+                          move->to, "start", true));
+    EXPECT(s, s->all->answer != NULL && find_action(s, 0, ALL_ACTION(PERMITTED)) != NULL);
+    EXPECT(s, strstr(text_of(s->all->answer, "error.message"), "already starts") == NULL);
+}
+
 const struct all_scenario all_unattended_scenarios[] = {
     {"shutdown-during-migrations", 4, "", "42", .play = shutdown_during_migrations,
      .arrange = endless_migrations},
@@ -115,5 +168,7 @@ const struct all_scenario all_unattended_scenarios[] = {
     {"drain-during-update", 4, "rolls", "4", .play = drain_during_update},
     {"settling-outlasts-timeout", 4, "rolls", "4", .play = settling_outlasts_timeout},
     {"two-voters-are-drained", 3, "", "12", .play = two_voters_are_drained},
+    {"hypervisor-fails-during-hang", 4, "", "1", .play = hypervisor_fails_during_hang},
+    {"start-beside-open-recovery", 4, "ha", "44", .play = start_beside_open_recovery},
     {0},
 };
