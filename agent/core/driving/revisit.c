@@ -17,14 +17,18 @@ static bool has_current_vms(const struct step *s, const struct view_host *host)
     return reports_are_current(host, s) && view_was_heard_within(host, s->now, LEADER_SEEN_MS);
 }
 
+static bool is_asleep(const struct state *state, const char *host)
+{
+    return host_record_phase(state_power(state, host)) == HOST_PHASE(STANDBY);
+}
+
 /* Is this end of a move known not to have the VM? One that was forgotten has nothing; to a planner
  * that has just begun, hosts are only not known yet. */
 static bool is_clear(const struct driver *driver, const struct step *s, const struct view *view,
                      const struct state *state, const char *end, const char *uuid)
 {
     /* Only an empty host enters standby. */
-    bool is_asleep = host_record_phase(state_power(state, end)) == HOST_PHASE(STANDBY);
-    if (is_asleep || facts_host_is_off(view, state, end))
+    if (is_asleep(state, end) || facts_host_is_off(view, state, end))
         return true;
     const struct view_host *host = view_find(view, end);
     if (host == NULL)
@@ -49,17 +53,21 @@ static bool is_idle(const struct step *s, const struct view *view, const char *n
 }
 
 /* A source has no record of the migration if it was reinstalled or its journal was lost. It is
- * then idle, and has not reported an intact VM on the destination although it has had time to. */
+ * then idle, and has not reported an intact VM on the destination although it has had time to.
+ * A source in standby reports nothing either, although its last summary counts that action. */
 static bool source_may_report_arrival(const struct step *s, const struct view *view,
-                                      const struct plan_item *item, const Skein__VmDetail *vm)
+                                      const struct state *state, const struct plan_item *item,
+                                      const Skein__VmDetail *vm)
 {
     const struct view_host *source = view_find(view, item->move->from);
     if (source == NULL)
         return false;
     if (was_reported_by_source(item))
         return true;
-    bool is_intact = vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent;
-    return !is_intact || !is_idle(s, view, item->move->from);
+    bool is_intact =
+        vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent && vm->n_lost_items == 0;
+    bool is_finished = is_asleep(state, item->move->from) || is_idle(s, view, item->move->from);
+    return !is_intact || !is_finished;
 }
 
 /* The one host where the VM of a move that needed an operator runs now; NULL: not known, or its
@@ -76,7 +84,7 @@ static const char *runs_at_last(const struct driver *driver, const struct step *
         return NULL;
     bool at_source = strcmp(host->name, m->from) == 0, arrived = strcmp(host->name, m->to) == 0;
     if ((at_source && was_reported_by_source(item)) ||
-        (arrived && source_may_report_arrival(s, view, item, vm)))
+        (arrived && source_may_report_arrival(s, view, state, item, vm)))
         return NULL;
     return (at_source || is_clear(driver, s, view, state, m->from, m->uuid)) &&
                    (arrived || is_clear(driver, s, view, state, m->to, m->uuid))
