@@ -335,6 +335,26 @@ static void source_is_reinstalled(struct sim *s)
     EXPECT(s, !has_finding(s, "SKEIN_NEEDS_OPERATOR"));
 }
 
+/* The guest panics before the source sees it run, and is restarted while the source sleeps. */
+static void source_sleeps_before_outcome(struct sim *s)
+{
+    request_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV1) == 1);
+    agent_crash(s, &s->hosts[HV4], 13 * MINUTE);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV1);
+    ha_panic_vm(s, 0);
+    EXPECT_WITHIN(s, 12 * MINUTE, has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+    run_for(s, 6 * MINUTE);
+    send_for_host(s, "standby", HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, s->hosts[HV4].asleep && !has_open_plan(s));
+    EXPECT(s, has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+    struct dom destroyed = s->doms[HV1][0];
+    destroyed.state = SKEIN__VM_STATE__VM_STOPPED;
+    world_set(s, HV1, 0, destroyed);
+    ha_user_starts(s, HV1, 0);
+    EXPECT_WITHIN(s, 2 * MINUTE, !has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+}
+
 /* The source never begins the migration, so it has no outcome to report when it returns. */
 static void source_fails_before_offline_migration(struct sim *s)
 {
@@ -364,6 +384,24 @@ static void restore_waits_for_down_vm(struct sim *s)
     EXPECT_WITHIN(s, 4 * MINUTE, has_progress(s, "restore hv1", "unmovable"));
     request_offline_migration(s, 0, HV1);
     EXPECT_WITHIN(s, 2 * MINUTE, has_progress(s, "restore hv1", "done"));
+}
+
+/* The drained VM loses its definition while its host is off, so only the inventory knows it. */
+static void restore_names_missing_vm(struct sim *s)
+{
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && !has_open_plan(s));
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    memset(&s->doms[HV4][0], 0, sizeof s->doms[HV4][0]);
+    s->all->vms[0].is_deleted = true;
+    run_for(s, 3 * MINUTE);
+    send_for_hosts(s, "restore", HV1);
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "restore hv1", "unmovable"));
+    EXPECT(s,
+           all_send(s, json_pack("{s:s, s:[s]}", "type", "ha-acknowledge", "uuids", s->uuids[0])));
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "restore hv1", "done"));
 }
 
 /* A hold delays the return to hv4 until the return to hv1, which leaves hv4, awaits approval. */
@@ -684,6 +722,9 @@ static const struct all_scenario scenarios[] = {
      .arrange = slow_migrations},
     {"source-fails-before-offline-migration", 4, "", "4",
      .play = source_fails_before_offline_migration},
+    {"source-sleeps-before-outcome", 4, "standby", "4", .play = source_sleeps_before_outcome,
+     .arrange = slow_migrations},
+    {"restore-names-missing-vm", 4, "", "1", .play = restore_names_missing_vm},
     {"restore-waits-for-down-vm", 4, "", "1", .play = restore_waits_for_down_vm},
     {"return-waits-behind-another", 4, "", "14", .play = return_waits_behind_another},
     {"return-waits-for-claimed-vms", 5, "", "444", .play = return_waits_for_claimed_vms,

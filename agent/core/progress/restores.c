@@ -80,6 +80,14 @@ static const char *find_place(const struct progress_context *c, const char *uuid
     return record != NULL ? record->host : NULL;
 }
 
+/* The inventory keeps a VM that is down until a user gives it up, even if no host defines it. */
+static bool is_missing(const struct progress_context *c, const char *uuid)
+{
+    const Skein__VmRecord *record = ha_vm(state_ha(c->state), uuid);
+    return record != NULL && record->state == HA_RECORD(INTERRUPTED) &&
+           view_vm(c->view, uuid, NULL) == NULL;
+}
+
 /* A user or a restart can bring a VM back without a plan that ends its departure. */
 static bool has_returned(const struct progress_context *c, const Skein__HostAdmin *order,
                          const char *uuid, const char *place)
@@ -155,6 +163,7 @@ static void describe_returns(const struct progress_context *c, const char *host,
     const json_t *attempt = find_valid_attempt(c, order);
     struct progress_names away = {0}, held = {0};
     const char *source = NULL; /* a current one, if there is one */
+    size_t n_missing = 0;
     for (size_t i = 0; i < order->n_departures; i++) {
         const Skein__Departure *vm = order->departures[i];
         const char *place = find_place(c, vm->uuid);
@@ -165,6 +174,7 @@ static void describe_returns(const struct progress_context *c, const char *host,
             continue;
         }
         progress_add_name(&away, vm->vm);
+        n_missing += is_missing(c, vm->uuid);
         if (source == NULL || progress_judge_host(c, place) == CONDITION_CURRENT)
             source = place;
     }
@@ -179,6 +189,14 @@ static void describe_returns(const struct progress_context *c, const char *host,
         p = find_plan_claiming_departure(c, order);
     if (p != NULL) {
         progress_behind_plan(c, "restore", host, p, ret);
+        return;
+    }
+    if (n_missing == away.n && attempt != NULL) {
+        progress_set(ret, PROGRESS_UNMOVABLE, host,
+                     "%s is in service, but %s %s down, and no host reports a definition", host,
+                     away.text, away.n == 1 ? "is" : "are");
+        ret->remedy =
+            "start the VMs, or give them up with skein ha acknowledge; see: skein ha status";
         return;
     }
     if (!json_path_is_true(attempt, "is_refusal")) {
