@@ -195,9 +195,16 @@ static bool is_cluster_step_due(const struct sim *s, int vm, int host)
         return false;
     if (power->stage != POWER_STAGE(STARTING))
         return host >= 0 && all_is_well(s, host);
-    FOR_EACH_PLAN (p, s->witness)
-        if (p->state == ALL_PLAN(PAUSED) && all_find_open_action(s, p, vm) != NULL)
+    /* A protected VM starts with a recovery plan, which must satisfy the approval rules that match
+     * it (docs/how-to/approval-rules.md). */
+    FOR_EACH_PLAN (p, s->witness) {
+        if (!all_plan_is_open(p) || all_find_open_action(s, p, vm) == NULL)
+            continue;
+        if (p->state == ALL_PLAN(PAUSED))
             return false;
+        if (text_is(p->body->class, "recovery") && all_gates_delay(s, p, vm))
+            return false;
+    }
     int home = sim_host_index(s, record->host);
     bool is_stopped = host < 0 && record->n_holders == 0 &&
                       s->doms[home][vm].state == SKEIN__VM_STATE__VM_STOPPED;
