@@ -26,6 +26,21 @@ static void shutdown_during_migrations(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && ha_running_on(s, 1) == HV2);
 }
 
+/* The inventory learns only after the command that the first VM runs. */
+static void shutdown_during_vm_start(struct sim *s)
+{
+    ha_user_shuts_down(s, 0);
+    run_for(s, ALL_NOTICED_MS);
+    shut_cluster_down(s);
+    ha_user_starts(s, HV1, 0);
+    for (msec until = s->now + ALL_STEP_MS; ha_running_on(s, 0) < 0 && s->now < until;)
+        sim_wait(s, 1);
+    EXPECT(s, ha_running_on(s, 0) == HV1);
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "shutdown of the cluster", "done"));
+    start_cluster(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1);
+}
+
 static void set_state(struct sim *s, int host, int vm, Skein__VmState state)
 {
     struct dom dom = s->doms[host][vm];
@@ -163,6 +178,7 @@ static void start_beside_open_recovery(struct sim *s)
 const struct all_scenario all_unattended_scenarios[] = {
     {"shutdown-during-migrations", 4, "", "42", .play = shutdown_during_migrations,
      .arrange = endless_migrations},
+    {"shutdown-during-vm-start", 3, "", "1123", .play = shutdown_during_vm_start},
     {"start-with-paused-vm", 4, "", "4", .play = start_with_paused_vm},
     {"start-outlasts-its-stage", 3, "ha", "1", .play = start_outlasts_its_stage},
     {"drain-during-update", 4, "rolls", "4", .play = drain_during_update},

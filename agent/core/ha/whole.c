@@ -154,20 +154,22 @@ static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct
     ha_commit(ha, vm, now);
 }
 
+bool ha_vm_stops_with_cluster(const Skein__VmRecord *vm)
+{
+    if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* the VM's manager shuts it down */
+        return false;
+    bool is_restarting = vm->state == HA_RECORD(INTERRUPTED) && vm->protect && vm->n_holders > 0;
+    return vm->state == HA_RECORD(RUNNING) || is_restarting || vm->parking == HA_PARKING(START);
+}
+
 void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now)
 {
     Skein__VmRecord *const *vms = NULL;
     size_t n_vms = ha_vms(ha, &vms);
     for (size_t i = 0; i < n_vms; i++) {
         Skein__VmRecord *vm = vms[i];
-        if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* the VM's manager shuts it down */
-            continue;
         /* Keep the state STOP while the VM may be shutting down, so that a later start waits. */
-        if (vm->parking == HA_PARKING(STOP))
-            continue;
-        bool is_restarting =
-            vm->state == HA_RECORD(INTERRUPTED) && vm->protect && vm->n_holders > 0;
-        if (vm->state == HA_RECORD(RUNNING) || is_restarting || vm->parking == HA_PARKING(START))
+        if (vm->parking != HA_PARKING(STOP) && ha_vm_stops_with_cluster(vm))
             mark_vm(ha, vm->uuid, HA_PARKING(WAIT), now);
     }
 }
@@ -176,7 +178,10 @@ void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Pa
                                       struct ha_time now)
 {
     const Skein__VmRecord *vm = ha_vm(ha, uuid);
-    if (vm == NULL || vm->parking == HA_PARKING(NONE))
+    if (vm == NULL)
+        return;
+    bool joins_shutdown = mark == HA_PARKING(STOP) && ha_vm_stops_with_cluster(vm);
+    if (vm->parking == HA_PARKING(NONE) && !joins_shutdown)
         return;
     if (mark != HA_PARKING(START) || !vm->protect) {
         mark_vm(ha, uuid, mark, now);

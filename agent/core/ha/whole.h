@@ -35,11 +35,14 @@ bool ha_vm_is_missing(const Skein__VmRecord *vm);
 int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__VmRecord *vm,
                                              struct err *err);
 
+/* Returns true if the VM runs or is starting, and no other manager shuts it down. */
+bool ha_vm_stops_with_cluster(const Skein__VmRecord *vm);
 /* Marks the running VMs to be shut down and later started again. A stopped VM that an earlier
  * shutdown has marked stays marked. */
 void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now);
 /* Changes the shutdown mark of a marked VM. For a protected VM, HA_PARKING(START) instead clears
- * the mark and schedules an HA restart. */
+ * the mark and schedules an HA restart. HA_PARKING(STOP) also applies to an unmarked VM that has
+ * started since the shutdown began. */
 void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Parking mark,
                                       struct ha_time now);
 /* Records the VM as down if the cluster start has tried to start it, and it does not run. */
