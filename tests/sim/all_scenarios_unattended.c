@@ -63,6 +63,24 @@ static void start_with_paused_vm(struct sim *s)
     set_state(s, HV4, 0, SKEIN__VM_STATE__VM_RUNNING);
 }
 
+/* The start gate refuses virsh start until the cluster starts, so the cluster start must not take
+ * the host's last report for the present state. The rounds meet its reports at different times. */
+static void panicked_vm_is_destroyed_before_start(struct sim *s)
+{
+    for (msec offset = 0; offset < 1000 && !s->failed; offset += 250) {
+        int host = ha_running_on(s, 0);
+        ha_panic_vm(s, 0);
+        run_for(s, ALL_NOTICED_MS);
+        shut_cluster_down(s);
+        EXPECT_WITHIN(s, 2 * MINUTE, has_progress(s, "shutdown of the cluster", "done"));
+        sim_wait(s, offset);
+        set_state(s, host, 0, SKEIN__VM_STATE__VM_STOPPED);
+        start_cluster(s);
+        EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) >= 0);
+        run_for(s, ALL_NOTICED_MS);
+    }
+}
+
 static bool start_is_unfinished(struct sim *s)
 {
     _cleanup_json_ json_t *cluster = all_get(s, "/v1/cluster");
@@ -156,8 +174,9 @@ static const struct plan_move *await_action(struct sim *s, int vm, Skein__Action
     return find_action(s, vm, state);
 }
 
-/* The restart of the first VM keeps the recovery plan open until its new host counts as lost. The
- * finished restart of the second VM must not be the reason to refuse a start. */
+/* The restart of the first VM keeps the recovery plan open, because a domain's lock on its new host
+ * blocks the agent's queries until the user has the answer. The finished restart of the second VM
+ * must not be the reason to refuse a start. */
 static void start_beside_open_recovery(struct sim *s)
 {
     ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
@@ -166,13 +185,15 @@ static void start_beside_open_recovery(struct sim *s)
     const struct plan_move *move = await_action(s, 0, ALL_ACTION(PERMITTED));
     if (move == NULL)
         return;
-    agent_crash(s, &s->hosts[sim_host_index(s, move->to)], MINUTE);
+    struct ha_sim_host *blocked = &s->ha->hosts[sim_host_index(s, move->to)];
+    blocked->hooks++;
     if ((move = await_action(s, 1, ALL_ACTION(SUCCEEDED))) == NULL)
         return;
     all_send(s, json_pack("{s:s, s:s, s:s, s:b}", "type", "migrate", "uuid", s->uuids[1], "to",
                           move->to, "start", true));
     EXPECT(s, s->all->answer != NULL && find_action(s, 0, ALL_ACTION(PERMITTED)) != NULL);
     EXPECT(s, strstr(text_of(s->all->answer, "error.message"), "already starts") == NULL);
+    blocked->hooks--;
 }
 
 const struct all_scenario all_unattended_scenarios[] = {
@@ -180,6 +201,8 @@ const struct all_scenario all_unattended_scenarios[] = {
      .arrange = endless_migrations},
     {"shutdown-during-vm-start", 3, "", "1123", .play = shutdown_during_vm_start},
     {"start-with-paused-vm", 4, "", "4", .play = start_with_paused_vm},
+    {"panicked-vm-is-destroyed-before-start", 3, "ha", "1",
+     .play = panicked_vm_is_destroyed_before_start},
     {"start-outlasts-its-stage", 3, "ha", "1", .play = start_outlasts_its_stage},
     {"drain-during-update", 4, "rolls", "4", .play = drain_during_update},
     {"settling-outlasts-timeout", 4, "rolls", "4", .play = settling_outlasts_timeout},

@@ -122,12 +122,15 @@ static enum start_host judge_host(const struct round *r, const Skein__VmRecord *
 }
 
 /* A guest can finish its shutdown while its agent or libvirt is away, and a returning host is
- * reachable before it has listed its VMs again. */
+ * reachable before it has listed its VMs again. A VM that stopped just before the command, such as
+ * a panicked guest that a user destroyed, is still active in an older list. */
 static bool is_known_to_run(const struct round *r, const Skein__VmRecord *vm)
 {
     if (!is_seen_running(r, vm) || judge_host(r, vm) != START_HOST_READY)
         return false;
-    return reports_has_list_since_reconnection(view_find(r->view, vm->host));
+    const struct view_host *h = view_find(r->view, vm->host);
+    msec ordered_at = reports_since_wall(r->s, (msec)r->power->vote->at_ms);
+    return reports_has_list_since_reconnection(h) && reports_has_listed_vms(h, ordered_at);
 }
 
 /* A host that has just returned gets the whole time to start its VMs. */
