@@ -119,6 +119,20 @@ static void drain_during_update(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "done"));
 }
 
+/* A panicked guest does not hold up the drain, so it is still on the host during the update. */
+static void updated_host_dies_with_vm(struct sim *s)
+{
+    struct all_host *host = &s->all->hosts[HV4];
+    ha_panic_vm(s, 0);
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "roll", "hosts", "hv4", "program",
+                                    "update")));
+    EXPECT_WITHIN(s, 3 * MINUTE, host->updated[0] != '\0');
+    ha_power_off(s, &s->hosts[HV4], 3 * MINUTE);
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
+    EXPECT(s, !has_finding(s, "SKEIN_HOST_SILENT"));
+}
+
 static void settling_outlasts_timeout(struct sim *s)
 {
     EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s, s:i, s:i}", "type", "roll", "hosts", "hv4",
@@ -205,6 +219,7 @@ const struct all_scenario all_unattended_scenarios[] = {
      .play = panicked_vm_is_destroyed_before_start},
     {"start-outlasts-its-stage", 3, "ha", "1", .play = start_outlasts_its_stage},
     {"drain-during-update", 4, "rolls", "4", .play = drain_during_update},
+    {"updated-host-dies-with-vm", 4, "rolls", "4", .play = updated_host_dies_with_vm},
     {"settling-outlasts-timeout", 4, "rolls", "4", .play = settling_outlasts_timeout},
     {"two-voters-are-drained", 3, "", "12", .play = two_voters_are_drained},
     {"hypervisor-fails-during-hang", 4, "", "1", .play = hypervisor_fails_during_hang},

@@ -206,6 +206,11 @@ api_post api_release;
 void api_answer_reserved(struct api *api, struct api_context *c, const struct caller *caller,
                          json_t *answer);
 
+/* ---- api/status.c ---- */
+
+/* Returns true during the host's turn in a rolling update, when it may be unreachable. */
+bool api_host_is_being_updated(const struct api_context *c, const char *host);
+
 /* ---- api/roll.c ---- */
 
 json_t *api_roll(const struct api_context *c); /* JSON's null: there never was one */

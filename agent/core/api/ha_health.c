@@ -187,11 +187,14 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
     health_set_extent(health, n);
 }
 
-/* Maintenance mode excuses the silence of a host, but not that of the VMs that it was running. */
+/* Maintenance mode and a rolling update excuse the silence of a host, but not that of the VMs that
+ * it was running. */
 static void check_vms_in_maintenance(const struct api_context *c, const char *host, json_t *health)
 {
     const struct view_host *seen = view_find(c->view, host);
-    if (admin_host_state(state_admin(c->state), host) != SKEIN__HOST_STATE__HOST_MAINTENANCE)
+    bool is_in_maintenance =
+        admin_host_state(state_admin(c->state), host) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
+    if (!is_in_maintenance && !api_host_is_being_updated(c, host))
         return;
     if (seen == NULL || !remembered_host(seen, c->step->conf) ||
         has_finding(health, CHECK_VMS_DOWN, host))
@@ -208,9 +211,10 @@ static void check_vms_in_maintenance(const struct api_context *c, const char *ho
     }
     if (names.n == 0)
         return;
-    json_t *message = json_sprintf("%zu %s that ran on %s may be down, because the host is in "
-                                   "maintenance and unreachable: %s",
-                                   names.n, vms_word(names.n), host, names_text(&names));
+    json_t *message = json_sprintf(
+        "%zu %s that ran on %s may be down, because the host is %s and unreachable: %s", names.n,
+        vms_word(names.n), host, is_in_maintenance ? "in maintenance" : "being updated",
+        names_text(&names));
     json_t *finding = health_finding(CHECK_VMS_DOWN, host, message);
     dead_host_advise_for_down_vms(state_ha(c->state), finding, host);
     json_array_append_new(health, finding);

@@ -125,8 +125,7 @@ bool api_has_no_leader(const struct api_context *c)
            quorum_is_lost(c->view, c->step->conf, c->leader, c->step->now);
 }
 
-/* Its turn in a roll that watches it: it may be away. */
-static bool is_rolled(const struct api_context *c, const char *host)
+bool api_host_is_being_updated(const struct api_context *c, const char *host)
 {
     const Skein__RollHost *h = roll_host(state_roll(c->state), host);
     return h != NULL && h->stage == ROLL_STAGE(WORKS) && !h->failed &&
@@ -161,7 +160,7 @@ static json_t *voters_json(const struct api_context *c, json_t *health)
                                               "standby", sleeps ? json_true() : NULL, "maintenance",
                                               is_off_for_work ? json_true() : NULL));
         const struct group_voter *v = group_find(&conf->group, name);
-        if (sleeps || is_rolled(c, name))
+        if (sleeps || api_host_is_being_updated(c, name))
             continue;
         /* Without a quorum, switching this voter on is one of the remedies. */
         if (is_off_for_work && !quorum_is_lost(c->view, conf, c->leader, c->step->now))
@@ -219,7 +218,7 @@ static void check_host(const struct api_context *c, const struct view_host *host
 {
     const struct node_conf *conf = c->step->conf;
     const Skein__HostSummary *s = host->summary;
-    if (is_rolled(c, host->name))
+    if (api_host_is_being_updated(c, host->name))
         return;
     if (!reports_are_recent(host, c->step)) {
         check_silence(c, host, health);
