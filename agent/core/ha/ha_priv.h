@@ -78,6 +78,8 @@ const struct vm_set *ha_get_disk_bucket(const struct ha *ha, uint64_t key);
 void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at);
 void ha_drop_holder(Skein__VmRecord *vm, const char *host);
 void ha_add_former_host(Skein__VmRecord *vm, const char *host);
+/* Makes each holder report again whether it runs the VM. */
+void ha_doubt_holders(Skein__VmRecord *vm);
 /* The holder's copy has ended without a shutdown. */
 void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__ProofKind proof,
                   msec at);

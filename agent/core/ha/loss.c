@@ -48,13 +48,18 @@ void ha_add_former_host(Skein__VmRecord *vm, const char *host)
     ARRAY_PUSH(vm->former_hosts, vm->n_former_hosts, xstrdup(host));
 }
 
+void ha_doubt_holders(Skein__VmRecord *vm)
+{
+    for (size_t i = 0; i < vm->n_holders; i++)
+        HA_SET(vm->holders[i], runs, 0);
+}
+
 /* Marks the VM as interrupted. If the VM was migrating and has survived on the other host, that
  * host's next report ends the interruption. */
 static void set_interrupted(Skein__VmRecord *vm, msec at)
 {
     ha_set_state(vm, HA_RECORD(INTERRUPTED), at);
-    for (size_t i = 0; i < vm->n_holders; i++)
-        HA_SET(vm->holders[i], runs, 0);
+    ha_doubt_holders(vm);
 }
 
 /* Handles the loss of one of the VM's holders. A protected VM that is recorded as stopped is also

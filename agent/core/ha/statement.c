@@ -252,8 +252,7 @@ static void follow_migration(Skein__VmRecord *vm, const char *host, bool defined
         /* The VM has arrived and stopped, or the migration has failed. In the second case, the
          * source reports again that the VM runs. */
         replace_copy(&vm->host, host);
-        for (size_t i = 0; i < vm->n_holders; i++)
-            HA_SET(vm->holders[i], runs, 0);
+        ha_doubt_holders(vm);
     }
 }
 
@@ -282,6 +281,10 @@ static void report_inactive(struct ha *ha, Skein__VmRecord *vm, const char *host
     if (vm->state != HA_RECORD(RUNNING) || !is_involved)
         return;
     if (vm->n_holders > 0) {
+        /* The VM last ran here, so the other holders' reports are older than the crash. The source
+         * of an earlier migration may be unreachable. A holder that runs the VM reports again. */
+        if (now.records_lost_protection && crashed && has_run && text_is(vm->host, host))
+            ha_doubt_holders(vm);
         follow_migration(vm, host, defined, has_run);
         /* The other host's report would record a shutdown, which raises no finding. Entries without
          * with_disks must give the same result as on the voters of 0.5.0. */

@@ -1048,6 +1048,27 @@ static void a_crash_in_a_migration_is_recorded_without_restarts(void **arg)
     assert_int_equal(db1(f)->state, HA_RECORD(CRASHED));
 }
 
+static void an_unreachable_source_does_not_hide_a_crash(void **arg)
+{
+    struct fixture *f = *arg;
+    use_rules(f);
+    f->now.with_disks = f->now.records_lost_protection = true;
+    report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
+    report_vm(f, "hv2", DB2, HA_PRESENCE(RUNS), false);
+    report_vm(f, "hv2", DB2, HA_PRESENCE(CRASHED), false);
+    assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(CRASHED));
+    assert_false(ha_holder(ha_vm(f->ha, DB2), "hv1")->runs); /* hv1 is asked again */
+    report_vm(f, "hv1", DB2, HA_PRESENCE(ABSENT), false);
+    assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(CRASHED));
+    assert_string_equal(ha_vm(f->ha, DB2)->host, "hv2");
+
+    /* The crash of a source does not affect a VM that has arrived. */
+    report_vm(f, "hv2", DB2, HA_PRESENCE(RUNS), false);
+    report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
+    report_vm(f, "hv2", DB2, HA_PRESENCE(CRASHED), false);
+    assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(RUNNING));
+}
+
 static void a_vm_that_does_not_start_with_the_cluster_is_down(void **arg)
 {
     struct fixture *f = *arg;
@@ -1121,6 +1142,7 @@ int main(void)
         TEST(only_unused_records_are_packed),
         cmocka_unit_test(tags_select_vms),
         TEST(a_crash_in_a_migration_is_recorded_without_restarts),
+        TEST(an_unreachable_source_does_not_hide_a_crash),
         TEST(a_vm_that_does_not_start_with_the_cluster_is_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
