@@ -20,6 +20,17 @@ static msec cooldown_time(const struct needs *needs, const char *policy)
     return planning_is_drain_policy(needs->planning, policy) ? 0 : LEADER_COOLDOWN_MS;
 }
 
+static bool has_migrated_since(const struct state *state, const struct plan_item *item)
+{
+    FOR_EACH_PLAN (p, state)
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
+            if (i->move->type == PLAN_MIGRATE && plan_move_same_subject(i->move, item->move) &&
+                plan_item_state(i) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
+                i->report->ended_at_ms > item->report->ended_at_ms)
+                return true;
+    return false;
+}
+
 static bool moved_lately(const struct needs *needs, const struct step *s, const struct state *state,
                          const struct plan_body *body, const struct plan_move **ret)
 {
@@ -36,6 +47,8 @@ static bool moved_lately(const struct needs *needs, const struct step *s, const 
                 !term_is_recent(s, (msec)item->report->ended_at_ms,
                                 cooldown_time(needs, body->policy)))
                 continue;
+            if (is_first && has_migrated_since(state, item))
+                continue; /* only the VM's last migration counts */
             /* A successful wake-up has no cooldown, as the minimum uptime limits power cycles. */
             for (const struct plan_move *m = NULL;
                  (m = plan_body_next_of_subject(body, item->move, m)) != NULL;)
