@@ -195,6 +195,23 @@ static void drain_is_extended_during_window(struct sim *s)
     EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
 }
 
+static void close_window_and_pin_second_vm(struct sim *s)
+{
+    close_window_of_first_vm(s);
+    s->all->vms[1].kind = KIND_IMMOVABLE;
+}
+
+static void vm_becomes_movable_during_window(struct sim *s)
+{
+    send_for_hosts(s, "drain", HV4);
+    run_for(s, 30000);
+    EXPECT(s, has_open_plan(s));
+    s->all->vms[1].kind = KIND_SHARED_DISK; /* a user detaches its device */
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 1) != HV4);
+    EXPECT(s, ha_running_on(s, 0) == HV4);
+    EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
+}
+
 /* Only the inventory tells the new leader of the VM that the rule selects. */
 static void selected_vm_is_on_sleeper(struct sim *s)
 {
@@ -218,6 +235,25 @@ static void blocked_relief_is_reported(struct sim *s)
 {
     all_get_room(s, HV1)->rise = COOLING_LOSS;
     EXPECT_WITHIN(s, 25 * MINUTE, has_finding(s, "SKEIN_POLICY_BLOCKED"));
+}
+
+static int count_evacuations(const struct sim *s)
+{
+    int n = 0;
+    FOR_EACH_PLAN (p, s->witness)
+        n += p->body->emergency;
+    return n;
+}
+
+static void evacuated_vm_returns_to_hot_room(struct sim *s)
+{
+    s->all->longest_migration = 5000;
+    all_get_room(s, HV1)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 10 * MINUTE, all_count_vms(s, HV1) == 0 && !has_open_plan(s));
+    msec evacuated_at = s->now;
+    request_migration(s, 0, HV3);
+    EXPECT_WITHIN(s, 25000, ha_running_on(s, 0) == HV3);
+    EXPECT_WITHIN(s, evacuated_at + MINUTE - s->now, count_evacuations(s) == 2);
 }
 
 static void agents_restart_in_hot_room(struct sim *s)
@@ -282,6 +318,19 @@ static void shutdown_is_cancelled_without_hypervisor(struct sim *s)
     s->hosts[HV4].libvirt_down_until = s->now + 8 * MINUTE;
     send_about_newest_plan(s, ALL_ADMIN, "cancel");
     run_for(s, 3 * MINUTE); /* check T4 judges the plan */
+}
+
+/* The only destination boots so slowly that its wake-up fails. */
+static void fallback_waits_for_late_host(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    s->days->wake_ms = 4 * MINUTE;
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "shutdown")));
+    EXPECT_WITHIN(s, 4 * MINUTE, has_finding(s, "SKEIN_WAKE_FAILED"));
+    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV4);
 }
 
 static void destination_dies_during_drain(struct sim *s)
@@ -702,10 +751,14 @@ static const struct all_scenario scenarios[] = {
      .arrange = close_window_of_first_vm},
     {"drain-is-extended-during-window", 5, "", "455", .play = drain_is_extended_during_window,
      .arrange = close_window_of_first_vm},
+    {"vm-becomes-movable-during-window", 4, "", "44", .play = vm_becomes_movable_during_window,
+     .arrange = close_window_and_pin_second_vm},
     {"selected-vm-is-on-sleeper", 4, "standby", "41", .play = selected_vm_is_on_sleeper,
      .arrange = close_window_of_first_vm},
     {"blocked-relief-is-reported", 3, "cooling", "11", .play = blocked_relief_is_reported,
      .arrange = pin_vms},
+    {"evacuated-vm-returns-to-hot-room", 4, "cooling", "1",
+     .play = evacuated_vm_returns_to_hot_room},
     {"agents-restart-in-hot-room", 4, "cooling", "1234", .play = agents_restart_in_hot_room},
     {"hot-room-loses-its-hosts", 5, "cooling", "1234", .play = hot_room_loses_its_hosts},
     {"sleeper-in-hot-room", 4, "cooling standby", "111223333", .play = sleeper_in_hot_room},
@@ -713,6 +766,7 @@ static const struct all_scenario scenarios[] = {
      .arrange = slow_migrations},
     {"shutdown-is-cancelled-without-hypervisor", 4, "", "4",
      .play = shutdown_is_cancelled_without_hypervisor, .arrange = pin_vms},
+    {"fallback-waits-for-late-host", 4, "standby", "1", .play = fallback_waits_for_late_host},
     {"destination-dies-during-drain", 5, "ha", "4444", .play = destination_dies_during_drain,
      .arrange = slow_migrations},
     {"unsettled-migration-frees-its-slot", 5, "", "44", .play = unsettled_migration_frees_its_slot,

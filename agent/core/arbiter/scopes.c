@@ -51,6 +51,28 @@ static bool has_newer_drain(const struct arbiter *a, const struct plan *p,
            (msec)admin_host(admin, move->from)->since_ms > p->made_at;
 }
 
+/* Returns true if one of the plan's drained hosts runs a VM for which the plan has no action. */
+static bool leaves_vm_behind(const struct arbiter *a, const struct plan *p)
+{
+    _cleanup_json_ json_t *hosts = json_object();
+    _cleanup_json_ json_t *planned = json_object();
+    for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
+        if (plan_move_is_power(m) || !admin_drains(state_admin(a->state), m->from))
+            continue;
+        json_object_set_new(hosts, m->from, json_true());
+        json_object_set_new(planned, m->uuid, json_true());
+    }
+    FOR_EACH_VIEW_HOST (host, a->view) {
+        if (json_object_get(hosts, host->name) == NULL)
+            continue;
+        for (size_t i = 0; i < host->n_vms; i++)
+            if (host->vms[i]->state == SKEIN__VM_STATE__VM_RUNNING &&
+                json_object_get(planned, or_empty(host->vms[i]->uuid)) == NULL)
+                return true;
+    }
+    return false;
+}
+
 /* Returns true if the plan's drain or emergency may have VMs in other groups. */
 static bool may_leave_groups(const struct arbiter *a, const struct plan *p)
 {
@@ -62,7 +84,8 @@ static bool may_leave_groups(const struct arbiter *a, const struct plan *p)
     for (size_t i = 0; i < p->body->n_moves; i++)
         if (has_newer_drain(a, p, &p->body->moves[i]))
             return true;
-    return false;
+    /* A VM that has found no host may find one before the plan starts. */
+    return p->state == SKEIN__PLAN_STATE__PLAN_APPROVED && leaves_vm_behind(a, p);
 }
 
 /* The plan of a group with approval rules of its own may wait for days (approval_rules.h). It then

@@ -7,6 +7,7 @@
 #include "agent/core/state/automation.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/hosts.h"
+#include "planner/core/model/drain_fallback.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
@@ -172,6 +173,32 @@ void planning_add_host_power_info(const struct planning *planning, const struct 
         bool must_stay_off = state_check_power_on(state, h->name, NULL, &(struct err){0}) < 0;
         if (is_closed || must_stay_off || power_log_avoids_wake(power_log_get(&log, h->name), s))
             h->can_wake = TRI_NO;
+    }
+}
+
+static bool has_stopping_fallback(const struct fleet_model *fleet)
+{
+    FOR_EACH_FLEET_HOST (h, fleet)
+        if (h->state == HOST_DRAINING && drain_fallback_stops(h->drain_fallback))
+            return true;
+    FOR_EACH_FLEET_VM (vm, fleet)
+        if (drain_fallback_stops(vm->drain_fallback))
+            return true;
+    return false;
+}
+
+void planning_mark_late_hosts(const struct step *s, const struct state *state,
+                              struct fleet_model *fleet)
+{
+    if (!has_stopping_fallback(fleet))
+        return;
+    _cleanup_(power_log_done) struct power_log log;
+    power_log_init(&log, s, state);
+    FOR_EACH_FLEET_HOST (h, fleet) {
+        bool is_open = admin_host_state(state_admin(state), h->name) == SKEIN__HOST_STATE__HOST_UP;
+        if (h->state == HOST_STANDBY && is_open &&
+            power_log_wake_backs_off(power_log_get(&log, h->name), s))
+            h->state = HOST_OFFLINE;
     }
 }
 

@@ -14,6 +14,11 @@
 void planning_add_host_power_info(const struct planning *planning, const struct step *s,
                                   const struct state *state, struct fleet_model *fleet);
 
+/* A host whose wake-up has just failed may only be slow to boot. If a drain's fallback could stop a
+ * VM, this marks such hosts as offline, which the planner treats as a temporary obstacle. */
+void planning_mark_late_hosts(const struct step *s, const struct state *state,
+                              struct fleet_model *fleet);
+
 /* Keeps a policy from repeating a standby that has just failed. A user may still try it. */
 void planning_forbid_failed_standbys(const struct step *s, const struct state *state,
                                      struct fleet_model *fleet);

@@ -99,6 +99,8 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
         if (purpose->terms.without_wakes && h->state == HOST_STANDBY)
             h->can_wake = TRI_NO;
     departure_mark_fleet(s, view, state, fleet);
+    if (purpose->policy != NULL && planning_is_drain_policy(planning, purpose->policy))
+        planning_mark_late_hosts(s, state, fleet);
     if (purpose->policy != NULL)
         planning_forbid_failed_standbys(s, state, fleet);
     if (purpose->request != NULL &&
