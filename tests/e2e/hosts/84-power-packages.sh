@@ -80,6 +80,7 @@ check "with autostart, which is shut off" on "$parked" virsh 'autostart retired;
 check "night falls" set_night -1
 check "the status names the backup" wait_until 60 names_cause "$busy" "nightly backup"
 check "and the VM" wait_until 60 names_cause "$parked" "retired.*autostart"
+check "a user empties $busy" skein migrate --yes --wait=120 "web${busy#hv}" hv1
 check "a user's standby is refused too" prints "nightly backup" exits 1 skein host standby --yes --wait=60 "$busy"
 check "no host is off" are_off 0
 check "the backup ends" on "$busy" touch /run/copied
