@@ -1,5 +1,6 @@
 /* all_scenarios_unattended.c - scenarios for scripts that act on a result, for example by cutting
  * the power of a host. */
+#include "agent/core/state/hosts.h"
 #include "tests/sim/all_script.h"
 
 static void start_cluster(struct sim *s)
@@ -119,6 +120,25 @@ static void drain_during_update(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "done"));
 }
 
+/* The removal stops the agent, but neither the host nor its script. */
+static void host_is_removed_during_update(struct sim *s)
+{
+    struct all_host *host = &s->all->hosts[HV4];
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "roll", "hosts", "hv4", "program",
+                                    "update")));
+    EXPECT_WITHIN(s, 3 * MINUTE, host->updated[0] != '\0');
+    host->update_ends_at = s->now + 5 * MINUTE;
+    send_for_hosts(s, "maintenance", HV4);
+    run_for(s, ALL_NOTICED_MS);
+    host->removed_at = s->now;
+    agent_crash(s, &s->hosts[HV4], 0);
+    EXPECT_WITHIN(s, MINUTE, state_host_is_removed(s->witness, "hv4"));
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, has_progress(s, "drain hv4", "roll-stopped"));
+    EXPECT(s, all_try_command(s, "roll-cancel"));
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "done"));
+}
+
 /* A panicked guest does not hold up the drain, so it is still on the host during the update. */
 static void updated_host_dies_with_vm(struct sim *s)
 {
@@ -219,6 +239,8 @@ const struct all_scenario all_unattended_scenarios[] = {
      .play = panicked_vm_is_destroyed_before_start},
     {"start-outlasts-its-stage", 3, "ha", "1", .play = start_outlasts_its_stage},
     {"drain-during-update", 4, "rolls", "4", .play = drain_during_update},
+    {"host-is-removed-during-update", 4, "rolls removals", "1",
+     .play = host_is_removed_during_update},
     {"updated-host-dies-with-vm", 4, "rolls", "4", .play = updated_host_dies_with_vm},
     {"settling-outlasts-timeout", 4, "rolls", "4", .play = settling_outlasts_timeout},
     {"two-voters-are-drained", 3, "", "12", .play = two_voters_are_drained},

@@ -306,7 +306,10 @@ static void describe_update(const struct progress_context *c, const char *host,
                             struct progress *ret)
 {
     const Skein__RollHost *h = roll_host(state_roll(c->state), host);
-    if (h == NULL || h->stage != ROLL_STAGE(WORKS) || is_off(c, host))
+    if (h == NULL || h->stage != ROLL_STAGE(WORKS))
+        return;
+    /* A removed host counts as off, but a removal stops only its agent. */
+    if (is_off(c, host) && !state_host_is_removed(c->state, host))
         return;
     if (h->repeats) /* the script has ended with an error */
         return;
