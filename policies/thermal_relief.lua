@@ -97,7 +97,7 @@ local function urgency(c, host)
 end
 
 function P.trigger(c)
-    local running = c.hosts:where(function(h) return h.state == "up" or h.state == "cordoned" or h.state == "draining" end)
+    local running = c.hosts:where(zone.is_running)
     local hot = running:where(function(h)
         if not h.temp.cpu or state.of(h).state == "suspect" then return false end
         critical[h.name] = is_overheating(c, h)

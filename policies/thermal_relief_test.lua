@@ -349,6 +349,12 @@ test("a host with only a CPU sensor is relieved, unless `limit` allows its tempe
     expect.no_moves()
 end)
 
+test("a host in maintenance is relieved while it has VMs", function()
+    warm{ cpu_celsius = 86, cpu_max_celsius = 85, cpu_throttle_celsius = 100 }
+        :with{ hosts = { h1 = { state = "maintenance" } } }:params{ below_max = 0 }:run()
+    expect.moves(1)
+end)
+
 test("below_max = 0 relieves a host at its sensor's maximum", function()
     local world = warm{ cpu_celsius = 86, cpu_max_celsius = 85, cpu_throttle_celsius = 100 }
     world:run()
@@ -386,6 +392,13 @@ test("above a mere warning threshold, VMs leave but no host is powered down", fu
     failing{ hosts = { h1 = warned, h2 = warned } }:run()
     expect.moves(2)
     expect.actions(2)
+end)
+
+test("a host in maintenance is emptied too, but is not powered down", function()
+    failing{ hosts = { h1 = { state = "maintenance" } } }:run()
+    expect.moves(2)
+    expect.standby("h2")
+    expect.actions(3)
 end)
 
 test("the highest priority leaves first", function()

@@ -256,6 +256,20 @@ static void evacuated_vm_returns_to_hot_room(struct sim *s)
     EXPECT_WITHIN(s, evacuated_at + MINUTE - s->now, count_evacuations(s) == 2);
 }
 
+static void close_window_of_drains(struct sim *s)
+{
+    all_set_gates(s, json_pack("[{s:s, s:[s], s:[s]}]", "name", "night", "classes", "drain",
+                               "windows", "22:30-22:00"));
+}
+
+static void maintenance_waits_in_hot_room(struct sim *s)
+{
+    send_for_hosts(s, "maintenance", HV4);
+    all_get_room(s, HV4)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 10 * MINUTE, all_count_vms(s, HV4) == 0);
+    EXPECT(s, count_evacuations(s) > 0);
+}
+
 static void agents_restart_in_hot_room(struct sim *s)
 {
     struct all_room *room = all_get_room(s, HV1);
@@ -759,6 +773,8 @@ static const struct all_scenario scenarios[] = {
      .arrange = pin_vms},
     {"evacuated-vm-returns-to-hot-room", 4, "cooling", "1",
      .play = evacuated_vm_returns_to_hot_room},
+    {"maintenance-waits-in-hot-room", 4, "cooling", "44", .play = maintenance_waits_in_hot_room,
+     .arrange = close_window_of_drains},
     {"agents-restart-in-hot-room", 4, "cooling", "1234", .play = agents_restart_in_hot_room},
     {"hot-room-loses-its-hosts", 5, "cooling", "1234", .play = hot_room_loses_its_hosts},
     {"sleeper-in-hot-room", 4, "cooling standby", "111223333", .play = sleeper_in_hot_room},

@@ -1,5 +1,5 @@
 -- skein.thermal.zone: the response of thermal_relief to a rack or a room that loses its cooling.
--- Each public function returns a task, { reason, sources, objective }, or nil if it has nothing to do.
+-- evacuate, prepare and recover return a task, { reason, sources, objective }, or nil if there is nothing to do.
 
 local thermal = require("skein.thermal.state").of
 
@@ -16,8 +16,15 @@ local PROBE_AFTER <const> = 15 * 60
 local WAVE_LEAST <const>, WAVE_MOST <const> = 50, 500
 
 local function is_active(vm) return vm.state ~= "stopped" and vm.state ~= "crashed" end
-local function is_running(host) return host.state == "up" or host.state == "cordoned" or host.state == "draining" end
 local function has_vms(host) return host.vms:any(is_active) end
+
+-- A host in maintenance counts only until its drain has emptied it, because a user may then power it off.
+local function is_running(host)
+    if host.state == "maintenance" then return has_vms(host) end
+    return host.state == "up" or host.state == "cordoned" or host.state == "draining"
+end
+M.is_running = is_running
+
 local function is_hot(host) return thermal(host).hot_air or thermal(host).state == "failing" end
 local function is_failing(host) return is_running(host) and thermal(host).state == "failing" end
 local function inlet(host) return host.temp.inlet or 0 end
