@@ -3,6 +3,7 @@
 #include <getopt.h>
 #include <time.h>
 
+#include "planner/worker/api/policy.h"
 #include "tests/sim/all.h"
 
 static const char *const help =
@@ -268,6 +269,8 @@ int main(int argc, char **argv)
         fputs(help, stdout);
         return argc == 2 && strcmp(argv[1], "--help") == 0 ? 0 : 2;
     }
+    if (o.conf.days || o.scenario != NULL)
+        policy_compile_shipped(); /* as the worker does, and not again for each evaluation */
     double began = cpu_seconds();
     if (o.scenario != NULL)
         return run_scenarios(&o, &counts, argv[0]);
