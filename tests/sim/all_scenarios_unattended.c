@@ -153,6 +153,17 @@ static void updated_host_dies_with_vm(struct sim *s)
     EXPECT(s, !has_finding(s, "SKEIN_HOST_SILENT"));
 }
 
+/* The finding about the crashed VM must name the other VM too, which T8 checks. */
+static void host_with_crashed_vm_dies(struct sim *s)
+{
+    ha_kill_vm(s, 0);
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
+    ha_power_off(s, &s->hosts[HV4], 5 * MINUTE);
+    run_for(s, MINUTE);
+    send_for_hosts(s, "maintenance", HV4);
+    run_for(s, 2 * MINUTE);
+}
+
 static void settling_outlasts_timeout(struct sim *s)
 {
     EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s, s:i, s:i}", "type", "roll", "hosts", "hv4",
@@ -242,6 +253,7 @@ const struct all_scenario all_unattended_scenarios[] = {
     {"host-is-removed-during-update", 4, "rolls removals", "1",
      .play = host_is_removed_during_update},
     {"updated-host-dies-with-vm", 4, "rolls", "4", .play = updated_host_dies_with_vm},
+    {"host-with-crashed-vm-dies", 4, "", "44", .play = host_with_crashed_vm_dies},
     {"settling-outlasts-timeout", 4, "rolls", "4", .play = settling_outlasts_timeout},
     {"two-voters-are-drained", 3, "", "12", .play = two_voters_are_drained},
     {"hypervisor-fails-during-hang", 4, "", "1", .play = hypervisor_fails_during_hang},

@@ -46,13 +46,13 @@ static const char *vms_word(size_t n)
     return n == 1 ? "VM" : "VMs";
 }
 
-static bool has_finding(const json_t *health, enum check check, const char *host)
+static json_t *find_finding(const json_t *health, enum check check, const char *host)
 {
     JSON_EACH (finding, health)
         if (json_path_equals(finding, "code", health_check(check)->code) &&
             json_path_equals(finding, "about", host))
-            return true;
-    return false;
+            return finding;
+    return NULL;
 }
 
 /* ---- hosts ---- */
@@ -114,7 +114,7 @@ static void check_returned_host(const struct api_context *c, const Skein__HostRe
         return;
     if (ha_is_lost(h) ? ha_is_proven_lost(h) : !seems_rebooted(c, seen))
         return;
-    if (has_finding(health, CHECK_HOST_SILENT, host))
+    if (find_finding(health, CHECK_HOST_SILENT, host) != NULL)
         return;
     api_add_finding(health, CHECK_HOST_SILENT, host,
                     json_sprintf("%s: reachable again, but has not reported its VMs yet", host));
@@ -188,7 +188,7 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
 }
 
 /* Maintenance mode and a rolling update excuse the silence of a host, but not that of the VMs that
- * it was running. */
+ * it was running. They join the host's finding if other VMs are already known to be down. */
 static void check_vms_in_maintenance(const struct api_context *c, const char *host, json_t *health)
 {
     const struct view_host *seen = view_find(c->view, host);
@@ -196,8 +196,7 @@ static void check_vms_in_maintenance(const struct api_context *c, const char *ho
         admin_host_state(state_admin(c->state), host) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
     if (!is_in_maintenance && !api_host_is_being_updated(c, host))
         return;
-    if (seen == NULL || !remembered_host(seen, c->step->conf) ||
-        has_finding(health, CHECK_VMS_DOWN, host))
+    if (seen == NULL || !remembered_host(seen, c->step->conf))
         return;
     _cleanup_(names_done) struct names names = {0};
     Skein__VmRecord *const *vms = NULL;
@@ -215,10 +214,19 @@ static void check_vms_in_maintenance(const struct api_context *c, const char *ho
         "%zu %s that ran on %s may be down, because the host is %s and unreachable: %s", names.n,
         vms_word(names.n), host, is_in_maintenance ? "in maintenance" : "being updated",
         names_text(&names));
-    json_t *finding = health_finding(CHECK_VMS_DOWN, host, message);
+    json_t *finding = find_finding(health, CHECK_VMS_DOWN, host);
+    if (finding == NULL) {
+        finding = health_finding(CHECK_VMS_DOWN, host, message);
+        json_array_append_new(health, finding);
+    } else {
+        json_object_set_new(
+            finding, "message",
+            json_sprintf("%s; %s", text_of(finding, "message"), json_string_value(message)));
+        json_decref(message);
+    }
+    json_int_t n_down = json_integer_value(json_object_get(finding, "extent"));
+    json_object_set_new(finding, "extent", json_integer(n_down + (json_int_t)names.n));
     dead_host_advise_for_down_vms(state_ha(c->state), finding, host);
-    json_array_append_new(health, finding);
-    health_set_extent(health, names.n);
 }
 
 /* Reports one host's panicked and I/O-paused VMs, except those that are awaiting a restart. */
