@@ -163,6 +163,38 @@ static void relief_behind_refused_wake(struct sim *s)
     relieve_behind_wake(s, DAYS_BMC_REFUSES);
 }
 
+static void switch_consolidation(struct sim *s, const char *to)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:s}", "type", "policy-switch", "policy",
+                                    s->days->names[0], "to", to)));
+}
+
+/* hv3 can take only a part of the excess, so the full relief needs the host that is booting. */
+static void manual_relief_beside_wake(struct sim *s)
+{
+    Skein__Vote *const *orders;
+    _cleanup_(freep) struct order *order = xcalloc(1, sizeof *order);
+    struct err err;
+    measure_slow_boot(s);
+    for (size_t i = state_orders(s->witness, &orders); i-- > 0;) {
+        if (state_read_order(orders[i], order, &err) < 0 ||
+            !text_is(order->policy, s->days->names[0]))
+            continue;
+        EXPECT(s, all_send(
+                      s, json_pack("{s:s, s:s}", "type", "order-remove", "order", orders[i]->key)));
+        break;
+    }
+
+    int n_vms = all_count_vms(s, HV1);
+    switch_consolidation(s, "off"); /* so that the leader's own wake plan comes first */
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->days->demand[vm] = 2400;
+    EXPECT_WITHIN(s, 2 * MINUTE, s->days->hosts[ALL_SPARE_VOTER].is_booting);
+    switch_consolidation(s, "on");
+    EXPECT_WITHIN(s, 150000, all_count_vms(s, HV1) < n_vms);
+    EXPECT(s, s->hosts[ALL_SPARE_VOTER].asleep);
+}
+
 /* The plan waits for the hypervisor once, and not in each of its steps. */
 static void relief_loses_its_destination(struct sim *s)
 {
@@ -222,6 +254,7 @@ const struct all_scenario all_voter_scenarios[] = {
      .play = relief_behind_ignored_wake},
     {"relief-behind-refused-wake", 3, SLEEPER " cooling", "1111",
      .play = relief_behind_refused_wake},
+    {"manual-relief-beside-wake", 3, SLEEPER, "111113", .play = manual_relief_beside_wake},
     {"relief-loses-its-destination", 3, SLEEPER " cooling", "111111111111",
      .play = relief_loses_its_destination},
     {"relief-after-restore", 3, SLEEPER " cooling", "1111", .play = relief_after_restore},

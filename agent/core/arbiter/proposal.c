@@ -91,8 +91,17 @@ static bool is_running_and_empty(const struct arbiter *a, const char *name)
            reports_judge(host, a->state, a->s) != CONDITION_ASLEEP;
 }
 
+static bool has_waiting_plan(const struct arbiter *a, const char *policy)
+{
+    FOR_EACH_PLAN (p, a->state)
+        if (plan_state_waits(p->state) && text_is(p->body->policy, policy))
+            return true;
+    return false;
+}
+
 /* A boot takes minutes. An automatic relief uses the running hosts in the meantime if another plan
- * is already waking its host, or if one of its destinations is running and empty. */
+ * is already waking its host, or if one of its destinations is running and empty. A relief that
+ * needs approval does so only in the first case, and does not replace a plan under review. */
 static bool should_avoid_wakes(const struct arbiter *a, const struct plan_body *body,
                                struct claim claim)
 {
@@ -105,6 +114,8 @@ static bool should_avoid_wakes(const struct arbiter *a, const struct plan_body *
             continue;
         bool leaves_host_idle =
             saturation_is_confirmed(source, a->s) && is_running_and_empty(a, m->to);
+        if (is_being_woken && !has_waiting_plan(a, body->policy))
+            return true;
         if (is_being_woken || leaves_host_idle)
             return is_automatic(a, body->policy);
     }
