@@ -121,6 +121,22 @@ static bool has_troubled_action(const struct sim *s, const struct told_work *wor
     return false;
 }
 
+/* A host does not enter standby until it has concluded its own migrations, for which it must hear
+ * from their destinations. */
+static bool is_source_hindered(const struct sim *s, const struct told_work *work,
+                               const struct progress *progress)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
+        const struct plan_move *m = at.item->move;
+        if (m->type != PLAN_MIGRATE || !plan_item_live(at.item) || !has_unwell_end(s, m))
+            continue;
+        FOR_EACH_ITEM (item, work->plan)
+            if (item->move->type == PLAN_STANDBY && text_is(item->move->to, m->from))
+                return true;
+    }
+    return has_troubled_action(s, work, progress);
+}
+
 static bool is_used_by_other_plan(const struct sim *s, const struct plan *own, const char *host)
 {
     FOR_EACH_PLAN (p, s->witness) {
@@ -313,7 +329,7 @@ static cause_check *const checks[PROGRESS_CODE_COUNT] = {
     [PROGRESS_CLAIMED] = shares_subject,
     [PROGRESS_CONCURRENCY] = has_other_action,
     [PROGRESS_VALIDATION] = has_unsafe_action,
-    [PROGRESS_SOURCE] = has_troubled_action,
+    [PROGRESS_SOURCE] = is_source_hindered,
     [PROGRESS_RETRY] = has_troubled_action,
     [PROGRESS_APPROVAL] = lacks_approval,
     [PROGRESS_PAUSED] = is_paused,
