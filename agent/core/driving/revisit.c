@@ -43,21 +43,24 @@ static bool was_reported_by_source(const struct plan_item *item)
     return text_is(item->report->reporter, item->move->from) && is_nonempty(item->report->evidence);
 }
 
-/* Returns true if the host has been connected for a while, and has no action in progress. */
-static bool is_idle(const struct step *s, const struct view *view, const char *name)
+/* Returns true if the host has no action in progress, and has had time to report those that have
+ * ended. That takes both a link and a leader, and the leader's own host has no link. */
+static bool is_idle(const struct driver *driver, const struct step *s, const struct view *view,
+                    const char *name)
 {
     const struct view_host *host = view_find(view, name);
     if (host == NULL || host->summary == NULL || host->summary->in_flight > 0)
         return false;
-    return view_time_since(host, VIEW_LINK_CHANGED, s->now) >= LEADER_HELD_UP_MS;
+    return s->now.mono - driver->term->began >= LEADER_HELD_UP_MS &&
+           view_time_since(host, VIEW_LINK_CHANGED, s->now) >= LEADER_HELD_UP_MS;
 }
 
 /* A source has no record of the migration if it was reinstalled or its journal was lost. It is
  * then idle, and has not reported an intact VM on the destination although it has had time to.
  * A source in standby reports nothing either, although its last summary counts that action. */
-static bool source_may_report_arrival(const struct step *s, const struct view *view,
-                                      const struct state *state, const struct plan_item *item,
-                                      const Skein__VmDetail *vm)
+static bool source_may_report_arrival(const struct driver *driver, const struct step *s,
+                                      const struct view *view, const struct state *state,
+                                      const struct plan_item *item, const Skein__VmDetail *vm)
 {
     const struct view_host *source = view_find(view, item->move->from);
     if (source == NULL)
@@ -66,7 +69,8 @@ static bool source_may_report_arrival(const struct step *s, const struct view *v
         return true;
     bool is_intact =
         vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent && vm->n_lost_items == 0;
-    bool is_finished = is_asleep(state, item->move->from) || is_idle(s, view, item->move->from);
+    bool is_finished =
+        is_asleep(state, item->move->from) || is_idle(driver, s, view, item->move->from);
     return !is_intact || !is_finished;
 }
 
@@ -84,7 +88,7 @@ static const char *runs_at_last(const struct driver *driver, const struct step *
         return NULL;
     bool at_source = strcmp(host->name, m->from) == 0, arrived = strcmp(host->name, m->to) == 0;
     if ((at_source && was_reported_by_source(item)) ||
-        (arrived && source_may_report_arrival(s, view, state, item, vm)))
+        (arrived && source_may_report_arrival(driver, s, view, state, item, vm)))
         return NULL;
     return (at_source || is_clear(driver, s, view, state, m->from, m->uuid)) &&
                    (arrived || is_clear(driver, s, view, state, m->to, m->uuid))
@@ -147,7 +151,7 @@ static bool fail_if_shut_off_on_source(const struct drive *v)
     if (m->type != PLAN_MIGRATE || was_reported_by_source(v->i))
         return false;
     /* The VM of an offline migration is also shut off while its source is still copying it. */
-    if (m->how.mode == MIGRATE_OFFLINE && !is_idle(v->s, v->view, m->from))
+    if (m->how.mode == MIGRATE_OFFLINE && !is_idle(v->driver, v->s, v->view, m->from))
         return false;
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     bool is_shut_off = vm != NULL && vm->state == SKEIN__VM_STATE__VM_STOPPED &&
@@ -166,7 +170,8 @@ static bool end_if_forgotten(const struct drive *v)
     const struct plan_move *m = v->i->move;
     if ((m->type != PLAN_COPY_STORAGE && !plan_move_stops(m)) || was_reported_by_source(v->i))
         return false;
-    if (!has_current_vms(v->s, view_find(v->view, m->from)) || !is_idle(v->s, v->view, m->from))
+    if (!has_current_vms(v->s, view_find(v->view, m->from)) ||
+        !is_idle(v->driver, v->s, v->view, m->from))
         return false;
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     if (plan_move_stops(m) && vm != NULL && vm->state == SKEIN__VM_STATE__VM_STOPPED) {

@@ -370,6 +370,26 @@ static void a_late_success_is_believed(void **state)
     assert_int_equal(plan_item_state(first_item(&w)), A(SUCCEEDED));
 }
 
+/* The source returns while there is no leader to report to, and then becomes the leader. */
+static void a_new_leader_waits_for_its_own_report(void **state _unused_)
+{
+    WITH_WORLD(3);
+    run_to_start(&w);
+    w.host_up[0] = w.host_up[2] = false;
+    elect(&w, 1);
+    world_run(&w, 14 * MINUTE);
+    assert_int_equal(plan_item_state(first_item(&w)), A(NEEDS_OPERATOR));
+    elect(&w, -1);
+    w.host_up[0] = w.host_up[2] = true;
+    world_run(&w, 3 * MINUTE);
+    w.journals[0].next_report = w.now + 25000;
+    elect(&w, 0);
+    world_run(&w, 20000);
+    assert_int_equal(plan_item_state(first_item(&w)), A(NEEDS_OPERATOR));
+    world_run(&w, 10000);
+    assert_int_equal(plan_item_state(first_item(&w)), A(SUCCEEDED));
+}
+
 static void an_arrival_succeeds_if_the_source_has_lost_its_journal(void **state _unused_)
 {
     WITH_WORLD(3);
@@ -424,6 +444,7 @@ int main(void)
         cmocka_unit_test(an_abandoned_migration_fails_if_the_vm_is_shut_off_on_the_source),
         cmocka_unit_test(what_the_source_gave_up_is_left_to_it),
         cmocka_unit_test(a_late_success_is_believed),
+        cmocka_unit_test(a_new_leader_waits_for_its_own_report),
         cmocka_unit_test(an_arrival_succeeds_if_the_source_has_lost_its_journal),
         cmocka_unit_test(a_planner_that_is_the_source_ends_it_too),
     };
