@@ -149,6 +149,28 @@ static bool is_used_by_other_plan(const struct sim *s, const struct plan *own, c
     return false;
 }
 
+static bool is_host_migrating(const struct sim *s, int host)
+{
+    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)
+        if (m->active && (m->from == host || m->to == host))
+            return true;
+    return false;
+}
+
+/* A migration that a rule forbids is not cancelled while its destination has other migrations. */
+static bool has_forbidden_migration(const struct sim *s, const struct plan *p)
+{
+    FOR_EACH_ITEM (item, p) {
+        const struct plan_move *m = item->move;
+        if (m->type != PLAN_MIGRATE || plan_item_state(item) != ALL_ACTION(PENDING))
+            continue;
+        int to = sim_host_index(s, m->to);
+        if (is_host_migrating(s, to) && !all_rules_allow(s, sim_vm_index(s, m->uuid), to))
+            return true;
+    }
+    return false;
+}
+
 /* A standby or a wake-up also waits for the other plans that use its host. */
 static bool has_unsafe_action(const struct sim *s, const struct told_work *work,
                               const struct progress *progress)
@@ -156,7 +178,7 @@ static bool has_unsafe_action(const struct sim *s, const struct told_work *work,
     FOR_EACH_ITEM (item, work->plan)
         if (plan_move_is_power(item->move) && is_used_by_other_plan(s, work->plan, item->move->to))
             return true;
-    return has_troubled_action(s, work, progress);
+    return has_forbidden_migration(s, work->plan) || has_troubled_action(s, work, progress);
 }
 
 static bool lacks_approval(const struct sim *s _unused_, const struct told_work *work,
