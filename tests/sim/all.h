@@ -180,6 +180,7 @@ struct all_host {
     msec well_at;               /* when it had last been without a fault for a while */
     msec ready_at;              /* when its hypervisor last responded */
     msec asleep_at;             /* when it last was */
+    msec vote_needed_at;        /* when it last was a voter that had to be awake */
     bool was_seen_awake;        /* it has been well since its last standby */
     msec removed_at;            /* 0: it is a member */
     bool is_joining;            /* it has not been well since it was added */
@@ -199,6 +200,7 @@ struct all_vm {
     bool is_parked;      /* it ran when the cluster was shut down */
     unsigned n_failures; /* in a row */
     msec failed_at;
+    msec disk_moving_at;        /* when its disk was last being moved; 0: no move matters */
     msec ran_at[ALL_HOSTS_MAX]; /* when it last started or stopped running there */
     msec lone_plan_ms, plan_ms, drain_ms, evacuation_ms, restart_ms, cluster_ms, finding_ms;
     msec fallback_ms, selection_ms;
@@ -339,6 +341,7 @@ void all_run_roll_task(struct sim *s, struct sim_host *h, const struct effect *e
 bool all_is_spare_voter(const struct sim *s, int host);
 void all_let_reserve_sleep(struct sim *s); /* before the agents start */
 bool all_is_voter_wake_forbidden(const struct sim *s);
+void all_note_needed_voters(struct sim *s); /* sets all_host.vote_needed_at */
 void all_check_quorum(struct sim *s);
 
 /* ---- all_faults.c ---- */

@@ -1,12 +1,12 @@
 /* all_progress.c - invariant P: approved, feasible work starts within a minute, unless a user's
  * restriction or work of at least equal priority holds something that it needs.
  * all_excuses.c decides what is feasible, and what may delay it. */
-#include "agent/core/state/disk_moves.h"
 #include "tests/sim/all.h"
 
 #define HOURLY_MOVES 10 /* the lowest default of limits.moves_per_hour */
 #define DETECTION_MS (2 * ALL_MINUTE_MS)
-#define SATURATION_MS 90000 /* until a host must begin to boot, or a policy must plan */
+#define DEFINITION_MS ALL_MINUTE_MS /* until a host has reported the new path of a disk */
+#define SATURATION_MS 90000         /* until a host must begin to boot, or a policy must plan */
 #define FIT_MILLICORES (DAYS_HOST_MILLICORES * 85 / 100)
 
 /* ---- the verdict ---- */
@@ -168,6 +168,30 @@ static bool is_evacuation_due(const struct sim *s, int vm, int host)
            all_has_destination(s, &work, host);
 }
 
+/* A disk move lasts from its permit until its outcome is known. */
+static void note_disk_move(struct sim *s, int vm)
+{
+    struct all_vm *v = &s->all->vms[vm];
+    if (v->disk_moving_at == 0)
+        return;
+    FOR_EACH_PLAN (p, s->witness) {
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+            if (i->move->type != PLAN_COPY_STORAGE || !text_is(i->move->uuid, s->uuids[vm]))
+                continue;
+            if (plan_item_live(i) || plan_item_state(i) == ALL_ACTION(NEEDS_OPERATOR))
+                v->disk_moving_at = s->now;
+        }
+    }
+}
+
+/* Only the host knows which image such a VM has used last, so the restart waits for the host or for
+ * a user (docs/how-to/failed-host.md). */
+static bool has_failed_during_disk_move(const struct sim *s, int vm, int host)
+{
+    msec moving_at = s->all->vms[vm].disk_moving_at;
+    return moving_at != 0 && s->all->hosts[host].well_at - moving_at <= DEFINITION_MS;
+}
+
 static bool is_restart_due(const struct sim *s, int vm)
 {
     struct err err;
@@ -179,9 +203,9 @@ static bool is_restart_due(const struct sim *s, int vm)
     /* Check T13 judges the protection, and H9 and H10 judge the limits of restarts. */
     if (ha_check_restart(ha, record, &err) < 0)
         return false;
-    if (disk_move_check_restart(s->witness, record, &err) < 0) /* see all_scenarios_disks.c */
-        return false;
     int host = sim_host_index(s, record->host);
+    if (has_failed_during_disk_move(s, vm, host))
+        return false;
     if (all_gates_close_host(s, work.class, vm, host) || all_is_held_up(s, &work))
         return false;
     return all_has_destination(s, &work, host);
@@ -368,6 +392,7 @@ void all_check_progress(struct sim *s)
     for (int vm = 0; vm < s->n_vms; vm++) {
         struct all_vm *v = &s->all->vms[vm];
         int host = ha_running_on(s, vm);
+        note_disk_move(s, vm);
         check_plans(s, vm);
         judge(s, P_DRAIN, vm, &v->drain_ms, host >= 0 && is_drain_due(s, vm, host));
         judge(s, P_FALLBACK, vm, &v->fallback_ms, host >= 0 && is_fallback_due(s, vm, host));

@@ -3,6 +3,7 @@
 #include "tests/sim/all.h"
 
 #define MARGIN_MS (2 * ALL_MINUTE_MS) /* beyond the time that the voter takes to wake */
+#define RESERVE_POLICY "night_consolidation"
 
 bool all_is_spare_voter(const struct sim *s, int host)
 {
@@ -13,8 +14,8 @@ void all_let_reserve_sleep(struct sim *s)
 {
     static json_t *params;
     if (params == NULL)
-        params = json_pack("[{s:s, s:{s:s}}]", "name", "night_consolidation", "params", "reserve",
-                           "standby");
+        params =
+            json_pack("[{s:s, s:{s:s}}]", "name", RESERVE_POLICY, "params", "reserve", "standby");
     for (int i = 0; i < s->n_hosts; i++)
         s->hosts[i].conf.policy_params = params;
 }
@@ -50,8 +51,54 @@ bool all_is_voter_wake_forbidden(const struct sim *s)
            0;
 }
 
+/* The votes leave a room that has lost its cooling, if a host elsewhere can take them. */
+static bool may_vote_move(const struct sim *s, int voter)
+{
+    for (int i = 0; s->replaces && i < s->n_hosts; i++)
+        if (!all_is_voter(s, i) && !all_is_removed(s, i) &&
+            all_get_room(s, i) != all_get_room(s, voter))
+            return !all_room_is_cool(all_get_room(s, voter));
+    return false;
+}
+
+static bool may_leave(const struct sim *s, int voter)
+{
+    return !all_is_well(s, voter) || admin_drains(state_admin(s->witness), s->hosts[voter].name) ||
+           !all_room_is_cool(all_get_room(s, voter));
+}
+
+static bool is_reserve_policy_active(const struct sim *s)
+{
+    Skein__PolicyRecord *const *records;
+    for (size_t i = 0, n = library_records(state_library(s->witness), &records); i < n; i++)
+        if (text_is(records[i]->name, RESERVE_POLICY))
+            return records[i]->active != NULL && records[i]->switched_to == NULL;
+    return false;
+}
+
+/* The events of docs/concepts/power.md, "The sleeping voter". */
+static bool is_voter_needed(const struct sim *s, int sleeper)
+{
+    int voters[SIM_HOSTS_MAX];
+    size_t n = electors_list(s, voters);
+    for (size_t i = 0; i < n; i++)
+        if (voters[i] != sleeper && may_leave(s, voters[i]))
+            return true;
+    if (n % 2 == 0 || may_vote_move(s, sleeper) || !roll_is_over(state_roll(s->witness)))
+        return true;
+    return s->days->hosts[sleeper].bmc != DAYS_BMC_WORKS || !is_reserve_policy_active(s);
+}
+
+void all_note_needed_voters(struct sim *s)
+{
+    for (int i = 0; s->all->has[WITH_SLEEPING_VOTER] && i < s->n_hosts; i++)
+        if (all_is_voter(s, i) && is_voter_needed(s, i))
+            s->all->hosts[i].vote_needed_at = s->now;
+}
+
 void all_check_quorum(struct sim *s)
 {
+    all_note_needed_voters(s);
     struct all_sim *all = s->all;
     bool has_quorum = all_has_quorum(s);
     if (has_quorum)

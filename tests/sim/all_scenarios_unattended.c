@@ -102,6 +102,38 @@ static void start_outlasts_its_stage(struct sim *s)
     EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) >= 0 && !start_is_unfinished(s));
 }
 
+static void give_second_vm_local_disk(struct sim *s)
+{
+    s->all->vms[1].kind = KIND_LOCAL_DISK;
+}
+
+/* These are the fields by which skein ha disable selects the VMs for its warning. */
+static bool is_listed_as_protected_and_down(struct sim *s, int vm)
+{
+    _cleanup_json_ json_t *ha = all_get(s, "/v1/ha");
+    const json_t *entry = json_find_object_by_string(json_at(ha, "vms"), "uuid", s->uuids[vm]);
+    return json_path_is_true(entry, "protected") && json_path_equals(entry, "availability", "down");
+}
+
+/* The freeze delays the first VM, and the absent host of the second VM keeps the start open. */
+static void ha_is_disabled_during_start(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, has_progress(s, "shutdown of the cluster", "done"));
+    ha_power_off(s, &s->hosts[HV4], 8 * MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 60)));
+    start_cluster(s);
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, is_listed_as_protected_and_down(s, 0));
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "ha-disable")));
+    run_for(s, 3 * MINUTE);
+    EXPECT(s, state_get_cluster_shutdown_or_start(s->witness) != NULL);
+    EXPECT(s, ha_running_on(s, 0) < 0 && has_finding(s, "SKEIN_VMS_DOWN"));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:s, s:b}", "type", "migrate", "uuid", s->uuids[0],
+                                    "to", "hv1", "start", true)));
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV1);
+}
+
 /* ---- drains ---- */
 
 static void drain_during_update(struct sim *s)
@@ -249,6 +281,8 @@ const struct all_scenario all_unattended_scenarios[] = {
     {"panicked-vm-is-destroyed-before-start", 3, "ha", "1",
      .play = panicked_vm_is_destroyed_before_start},
     {"start-outlasts-its-stage", 3, "ha", "1", .play = start_outlasts_its_stage},
+    {"ha-is-disabled-during-start", 4, "ha", "14", .play = ha_is_disabled_during_start,
+     .arrange = give_second_vm_local_disk},
     {"drain-during-update", 4, "rolls", "4", .play = drain_during_update},
     {"host-is-removed-during-update", 4, "rolls removals", "1",
      .play = host_is_removed_during_update},

@@ -68,11 +68,17 @@ void all_check_cancellations(struct sim *s)
 
 /* ---- results ---- */
 
+/* Returns the time of the oldest facts on which the plan can rest. */
+static msec get_planning_time(const struct sim *s, const struct plan *p)
+{
+    return p->made_at - SIM_WALL - s->skipped - ALL_NOTICED_MS;
+}
+
 /* A result can be committed late, so any time since the plan was made counts. */
 static bool has_taken_place(const struct sim *s, const struct plan *p, const struct plan_move *m)
 {
     int host = sim_host_index(s, m->to);
-    msec made_at = p->made_at - SIM_WALL - s->skipped - ALL_NOTICED_MS;
+    msec made_at = get_planning_time(s, p);
     if (m->type == PLAN_WAKE) /* a host that has power may still be unable to run a VM */
         return s->hosts[host].libvirt_down_until <= s->now ||
                s->all->hosts[host].ready_at >= made_at;
@@ -115,6 +121,8 @@ static void note_permit(struct sim *s, const struct plan *p, const struct plan_m
     /* The class "start" ends the shutdown of the fallback "restart". */
     if (m->type == PLAN_START && list_has_word("user start", ' ', p->body->class))
         vm->start_requested = true;
+    if (m->type == PLAN_COPY_STORAGE)
+        s->all->vms[sim_vm_index(s, m->uuid)].disk_moving_at = s->now;
 }
 
 static void check_new_action(struct sim *s, const struct plan *p, const struct plan_move *m)
@@ -140,11 +148,12 @@ static void check_fallback(struct sim *s, const struct plan *p, const struct pla
 }
 
 /* Heat is not among the things that keep a needed voter off (docs/concepts/power.md, "The sleeping
- * voter"). A voter that wakes for any other reason, such as load, is judged like every host. */
+ * voter"). A voter that the quorum does not need is judged like every host. */
 static bool wakes_needed_voter(const struct sim *s, const struct plan *p, const struct plan_move *m)
 {
-    return text_is(p->body->class, "wake") && all_is_voter(s, sim_host_index(s, m->to)) &&
-           strstr(or_empty(m->reason), "voter") != NULL;
+    msec needed_at = s->all->hosts[sim_host_index(s, m->to)].vote_needed_at;
+    return text_is(p->body->class, "wake") && needed_at != 0 &&
+           needed_at >= get_planning_time(s, p);
 }
 
 static void check_heat(struct sim *s, const struct plan *p, const struct plan_move *m)
@@ -199,14 +208,24 @@ static void note_started_vms(struct sim *s)
 }
 
 /* A cluster start hands the protected VMs over to high availability, so a user who disables that
- * ends their start too. Check T8 takes over. */
+ * ends their start too. skein ha disable warns of the VMs that are recorded as down, and only those
+ * are excused. Check T8 takes over. */
 static void note_ha_disabled(struct sim *s)
 {
     for (int vm = 0; vm < s->n_vms; vm++) {
         const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
-        if (record != NULL && record->protect && record->parking == HA_PARKING(NONE))
+        if (record != NULL && record->state == HA_RECORD(INTERRUPTED) &&
+            record->parking == HA_PARKING(NONE))
             s->all->vms[vm].is_parked = false;
     }
+}
+
+/* A user who requests the restart accepts the old image of a disk that was being moved. */
+static void note_restart_request(struct sim *s, const char *about)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (strstr(about, s->uuids[vm]) != NULL)
+            s->all->vms[vm].disk_moving_at = 0;
 }
 
 /* `about` names a VM, or a host for all VMs that are down there. */
@@ -251,6 +270,10 @@ void all_check_committed(struct sim *s, const struct state_change *change)
         note_acknowledgement(s, change->about);
     if (change->kind == STATE_HA && change->ha == HA_DISABLE)
         note_ha_disabled(s);
+    if (change->kind == STATE_HA && change->ha == HA_RESTART)
+        note_restart_request(s, change->about);
+    if (change->kind == STATE_PLAN_NEW)
+        all_note_needed_voters(s);
     if (change->kind == STATE_ROLL_STEP)
         check_roll(s, state_roll(s->witness));
     const struct plan *p = change->plan[0] != '\0' ? state_plan(s->witness, change->plan) : NULL;

@@ -242,7 +242,9 @@ static void warn_of_abandoned_vms(const json_t *ha)
     if (n > 0)
         fprintf(stderr,
                 "warning: disabling high availability gives up the restart of the VMs that are "
-                "down or unreachable, even if you enable it again: %s\n",
+                "down or unreachable, even if you enable it again: %s\n"
+                "These VMs stay down, even if skein cluster start is starting them. List them "
+                "with skein ha status, and once their host is up, run: skein vm start VM\n",
                 names.data);
 }
 
@@ -261,7 +263,9 @@ static CLI_COMMAND(
     cmd_disable, struct sign_args, sign, (.name = "ha disable", .formats = CLI_JSON),
     "usage: skein ha disable\n\n"
     "Stop restarting VMs, and remove the start gate from all hosts. Running VMs are not affected,\n"
-    "and the cluster keeps its inventory of VMs. Requires the admin role.\n\n",
+    "and the cluster keeps its inventory of VMs. Requires the admin role.\n\n"
+    "Protected VMs that are down stay down, including those that skein cluster start is still\n"
+    "starting. The command names these VMs first. Start each of them with skein vm start.\n\n",
     SIGNED_BY(sign), EXAMPLES("  skein ha disable --reason \"moving to another data centre\"\n"))
 {
     if (ha_warn_before_disabling(cli, err) < 0)

@@ -73,7 +73,7 @@ sim power "$lost" off
 echo 'ha: {enabled: no}' >"$SIM_FOLDER/off.yaml"
 warns_of() { # VMS COMMAND...
     local output
-    output=$("${@:2}" 2>&1) && [[ $output == *"gives up the restart"*"enable it again: $1"* ]]
+    output=$("${@:2}" 2>&1) && [[ $output == *"gives up the restart"*"enable it again: $1"*"run: skein vm start VM"* ]]
 }
 check "a file that disables it warns of the lost VMs" wait_until 60 warns_of "$db, $web" skein config apply --dry-run "$SIM_FOLDER/off.yaml"
 check "the leader's host is confirmed to be off" wait_until 60 admin ha confirm --yes "$lost"
