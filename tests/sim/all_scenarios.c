@@ -347,6 +347,19 @@ static void fallback_waits_for_late_host(struct sim *s)
     EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV4);
 }
 
+/* The only destination never wakes. Its first back-off lasts 15 minutes, and its second 30. */
+static void fallback_gives_up_on_dead_host(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    s->days->hosts[HV4].bmc = DAYS_BMC_REFUSES;
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "shutdown")));
+    EXPECT_WITHIN(s, 30 * MINUTE, all_count_vms(s, HV1) == 0);
+    s->days->hosts[HV4].bmc = DAYS_BMC_WORKS;
+}
+
 static void destination_dies_during_drain(struct sim *s)
 {
     send_for_hosts(s, "cordon", HV1);
@@ -783,6 +796,7 @@ static const struct all_scenario scenarios[] = {
     {"shutdown-is-cancelled-without-hypervisor", 4, "", "4",
      .play = shutdown_is_cancelled_without_hypervisor, .arrange = pin_vms},
     {"fallback-waits-for-late-host", 4, "standby", "1", .play = fallback_waits_for_late_host},
+    {"fallback-gives-up-on-dead-host", 4, "standby", "1", .play = fallback_gives_up_on_dead_host},
     {"destination-dies-during-drain", 5, "ha", "4444", .play = destination_dies_during_drain,
      .arrange = slow_migrations},
     {"unsettled-migration-frees-its-slot", 5, "", "44", .play = unsettled_migration_frees_its_slot,

@@ -196,8 +196,9 @@ void planning_mark_late_hosts(const struct step *s, const struct state *state,
     power_log_init(&log, s, state);
     FOR_EACH_FLEET_HOST (h, fleet) {
         bool is_open = admin_host_state(state_admin(state), h->name) == SKEIN__HOST_STATE__HOST_UP;
-        if (h->state == HOST_STANDBY && is_open &&
-            power_log_wake_backs_off(power_log_get(&log, h->name), s))
+        const struct power_log_entry *entry = power_log_get(&log, h->name);
+        bool may_be_late = entry->wakes.count == 1 && power_log_wake_backs_off(entry, s);
+        if (h->state == HOST_STANDBY && is_open && may_be_late)
             h->state = HOST_OFFLINE;
     }
 }

@@ -15,7 +15,8 @@ void planning_add_host_power_info(const struct planning *planning, const struct 
                                   const struct state *state, struct fleet_model *fleet);
 
 /* A host whose wake-up has just failed may only be slow to boot. If a drain's fallback could stop a
- * VM, this marks such hosts as offline, which the planner treats as a temporary obstacle. */
+ * VM, this marks such hosts as offline, which the planner treats as a temporary obstacle.
+ * A second failure in a row is final, or a dead BMC would delay the fallback forever. */
 void planning_mark_late_hosts(const struct step *s, const struct state *state,
                               struct fleet_model *fleet);
 
