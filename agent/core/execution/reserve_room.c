@@ -3,6 +3,9 @@
 #include "agent/core/base/memory.h"
 #include "agent/core/execution/reserve_priv.h"
 #include "agent/core/fleet/reports.h"
+#include "planner/core/model/arrival_memory.h"
+#include "planner/core/model/metrics.h"
+#include "proto/base/texts.h"
 
 bool reserve_takes_room(const Skein__VmDetail *vm)
 {
@@ -125,6 +128,46 @@ static int sum_taken(const struct reserve *r, const struct room *room, const str
     return 0;
 }
 
+/* Returns the physical memory that the hold's VM will take here, beyond what it has taken. */
+static int64_t get_outstanding_mib(const struct room *room, const struct hold *h)
+{
+    int64_t mib = need_of_hold(h, 0).memory_mib;
+    if (mib > 0 && h->vm != NULL)
+        mib = arrival_memory_mib(sat_signed(memory_resident_mib(h->vm)),
+                                 METRIC_GET(h->vm, memory_growth_mib), mib);
+    const Skein__VmDetail *here = reserve_find_vm(room->vms, room->n_vms, h->record->uuid);
+    if (here == NULL || !reserve_takes_room(here))
+        return mib;
+    if (here->state != SKEIN__VM_STATE__VM_INCOMING)
+        return 0;
+    return MAX(sat_sub(mib, sat_signed(here->memory_used_mib)), 0);
+}
+
+/* HV_ADMIT compares one VM with the available memory, and does not know the other reservations.
+ * Without overcommit, the capacity already covers them. */
+static int check_physical_memory(const struct reserve *r, const struct room *room,
+                                 const struct hold *self, struct err *err)
+{
+    const Skein__HostSummary *s = room->summary;
+    if (s->memory_overcommit_milli <= 1000 || !s->has_memory_used_mib)
+        return 0;
+    /* A guest that boots takes its memory gradually, and a manager admits its own VMs. */
+    if (texts_equal(self->record->from, self->record->to) || self->vm->carried)
+        return 0;
+    int64_t others_mib = 0, needed_mib = get_outstanding_mib(room, self);
+    for (size_t i = 0; i < r->n; i++)
+        if (r->holds[i] != self)
+            others_mib = sat_add(others_mib, get_outstanding_mib(room, r->holds[i]));
+    int64_t available_mib = sat_signed(s->memory_total_mib - s->memory_used_mib);
+    if (needed_mib == 0 || others_mib == 0 || sat_add(needed_mib, others_mib) <= available_mib)
+        return 0;
+    return err_set(err, ERR_CAPACITY,
+                   "%s uses %lld MiB of memory on arrival, but other arriving VMs need %lld of the "
+                   "%lld MiB that are available",
+                   self->record->vm, (long long)needed_mib, (long long)others_mib,
+                   (long long)available_mib);
+}
+
 /* Cores are promised twice, but not to one VM; unless the host that it leaves has no more. */
 static bool is_too_wide(const Skein__VmDetail *vm, int64_t vcpus, uint32_t cores)
 {
@@ -163,5 +206,5 @@ int reserve_check_room(const struct reserve *r, const struct room *room, const s
                        "%s needs %lld huge pages of %u KiB, but only %lld are free",
                        self->record->vm, (long long)need.pages, page_kib,
                        (long long)MAX(offer.pages - taken.pages, 0));
-    return 0;
+    return check_physical_memory(r, room, self, err);
 }

@@ -229,6 +229,50 @@ static void a_definition_takes_no_room(void **state)
     assert_int_equal(reserve_check_room(&none, &room, &hold, &err), 0);
 }
 
+static void concurrent_arrivals_share_the_available_memory(void **state _unused_)
+{
+    struct err err;
+    Skein__JournalRecord first = SKEIN__JOURNAL_RECORD__INIT, second = first;
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    first.vm = first.uuid = (char *)"web1";
+    second.vm = second.uuid = (char *)"web2";
+    first.from = second.from = (char *)"hv1";
+    first.to = second.to = (char *)"hv2";
+    CODEC_SET(&vm, vcpus, 1);
+    CODEC_SET(&vm, memory_mib, 4096);
+    CODEC_SET(&vm, memory_used_mib, 3000);
+    CODEC_SET(&summary, cores, 4);
+    CODEC_SET(&summary, memory_overcommit_milli, 2000);
+    CODEC_SET(&summary, memory_total_mib, 8192);
+    CODEC_SET(&summary, memory_used_mib, 8192 - 6000);
+    struct hold other = {.record = &first, .vm = &vm}, self = {.record = &second, .vm = &vm};
+    const struct reserve r = {.holds = (struct hold *[]){&other, &self}, .n = 2};
+    struct room room = {.summary = &summary};
+    assert_ok(reserve_check_room(&r, &room, &self, &err), &err);
+    summary.memory_used_mib++;
+    assert_err(reserve_check_room(&r, &room, &self, &err), &err, ERR_CAPACITY,
+               "other arriving VMs need 3000 of the 5999 MiB");
+
+    /* The memory that has already arrived is part of the host's use, and counts only once. */
+    Skein__VmDetail incoming = vm;
+    incoming.uuid = first.uuid;
+    incoming.memory_used_mib = 1000;
+    CODEC_SET(&incoming, state, SKEIN__VM_STATE__VM_INCOMING);
+    room.vms = (Skein__VmDetail *[]){&incoming};
+    room.n_vms = 1;
+    summary.memory_used_mib = 8192 - 5000;
+    assert_ok(reserve_check_room(&r, &room, &self, &err), &err);
+    summary.memory_used_mib++;
+    assert_err(reserve_check_room(&r, &room, &self, &err), &err, ERR_CAPACITY, "need 2000 of");
+
+    second.from = second.to; /* a start */
+    assert_ok(reserve_check_room(&r, &room, &self, &err), &err);
+    second.from = first.from;
+    incoming.state = SKEIN__VM_STATE__VM_RUNNING;
+    assert_ok(reserve_check_room(&r, &room, &self, &err), &err);
+}
+
 static void a_wide_vm_comes_only_from_a_host_as_small(void **state)
 {
     (void)state;
@@ -335,6 +379,7 @@ int main(void)
         cmocka_unit_test(the_firewall_opens_for_it_alone),
         cmocka_unit_test(no_room_is_said_in_numbers),
         cmocka_unit_test(a_definition_takes_no_room),
+        cmocka_unit_test(concurrent_arrivals_share_the_available_memory),
         cmocka_unit_test(a_wide_vm_comes_only_from_a_host_as_small),
         cmocka_unit_test(what_comes_by_hand_counts),
         cmocka_unit_test(the_hosts_overcommit_counts),
