@@ -1,6 +1,7 @@
 /* revisit.c - ends the actions that needed an operator, once their outcome is known. */
 #include <stdio.h>
 
+#include "agent/core/base/lost_image.h"
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/facts.h"
 #include "agent/core/fleet/reports.h"
@@ -144,6 +145,18 @@ static bool end_if_deletion_is_confirmed(const struct drive *v)
     return true;
 }
 
+/* The destination may be unable to verify that the image was saved, so a user can decide. */
+static bool end_if_lost_image_is_accepted(const struct drive *v)
+{
+    const char *user = find_late_canceller(v->p);
+    if (user == NULL || !text_is(v->i->report->cause, CAUSE_LOST_IMAGE))
+        return false;
+    _cleanup_(freep) char *why = xasprintf("%s has acknowledged the lost disk image", user);
+    driver_found(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, ERR_CANCELLED, why,
+                 "the destination has not verified the VM's images");
+    return true;
+}
+
 /* A source that never began the migration reports nothing. */
 static bool fail_if_shut_off_on_source(const struct drive *v)
 {
@@ -205,7 +218,7 @@ void driver_revisit(struct driver *driver, struct step *s, const struct view *vi
         if (plan_item_state(item) != NEEDS_OPERATOR || facts_settle_late(&v) ||
             end_if_deleted(&v) || end_if_deletion_is_confirmed(&v) ||
             fail_if_shut_off_on_source(&v) || skip_if_migrated_by_another_plan(&v) ||
-            end_if_forgotten(&v))
+            end_if_forgotten(&v) || end_if_lost_image_is_accepted(&v))
             continue;
         const char *host = runs_at_last(driver, s, view, state, item);
         if (host == NULL)

@@ -77,7 +77,7 @@ void reserve_look(struct reserve *r, struct step *s, const char *from, uint64_t 
 
 static bool has_lost_image(const struct baseline *b)
 {
-    return texts_contain_n(b->lines, b->n, "run " LOST_IMAGE_SUBJECT "=" LOST_IMAGE_VALUE);
+    return texts_contain_n(b->lines, b->n, LOST_IMAGE_LINE);
 }
 
 /* after: what it is like; NULL: its hypervisor did not say. */

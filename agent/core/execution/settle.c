@@ -506,6 +506,14 @@ static bool is_on(const struct action *a, const struct glance *g, const struct h
            (g->seen.persistent || !a->record->persistent) && compared;
 }
 
+/* A destination that cannot examine the images reports nothing wrong, which proves nothing. */
+static bool may_run_on_lost_image(const struct action *a)
+{
+    if (!text_is(a->record->cause, CAUSE_LOST_IMAGE))
+        return false;
+    return !a->there.told || !starts_with(a->changed, LOST_IMAGE_REPAIRED);
+}
+
 /* The destination may be in standby or gone for good. The VM has to be able to leave this host all
  * the same, and no finding would tell an operator what prevents that. */
 static void end_if_closed_by_leader(struct action *a, struct step *s)
@@ -542,6 +550,8 @@ void settle_watch(struct action *a, struct step *s)
     }
     bool known = a->here.known && !here->job && !there->job;
     bool moved = known && is_on(a, &a->there, here) && settle_has_kept_definition(a);
+    if (moved && may_run_on_lost_image(a))
+        return;
     bool idle = known && !a->migrating && !carry_is_pending(a, s);
     if (!moved && !(idle && is_on(a, &a->here, there) && has_its_disks(a, s)))
         return;

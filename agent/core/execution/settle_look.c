@@ -29,6 +29,13 @@ uint64_t settle_ask_there(const struct action *a, struct step *s)
         look.before = a->record->before;
         look.n_before = a->record->n_before;
     }
+    char *lines[BASELINE_LINES_MAX] = {(char *)LOST_IMAGE_LINE};
+    if (text_is(a->record->cause, CAUSE_LOST_IMAGE)) {
+        look.n_before = MIN(a->record->n_before + 1, ARRAY_SIZE(lines));
+        for (size_t i = 1; i < look.n_before; i++)
+            lines[i] = a->record->before[i - 1];
+        look.before = lines;
+    }
     Skein__Request request = SKEIN__REQUEST__INIT;
     request.kind_case = SKEIN__REQUEST__KIND_LOOK;
     request.look = &look;

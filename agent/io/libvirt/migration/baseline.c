@@ -89,10 +89,13 @@ static void add_vanished_media(virDomainPtr dom, const char *text, struct baseli
         baseline_add(b, "run", BASELINE_VANISHED_MEDIUM, drives.items[i]);
 }
 
-static void add_lost_image(virDomainPtr dom, struct baseline *b)
+static void add_image_state(virDomainPtr dom, struct baseline *b)
 {
     struct err why;
-    if (open_images_verify(dom, &why) == -ERR_CONFLICT)
+    int rc = open_images_verify(dom, &why);
+    if (rc > 0)
+        baseline_add(b, "run", LOST_IMAGE_SUBJECT, LOST_IMAGE_VERIFIED);
+    else if (rc == -ERR_CONFLICT)
         baseline_add(b, "run", LOST_IMAGE_SUBJECT, LOST_IMAGE_VALUE);
 }
 
@@ -111,7 +114,7 @@ int libvirt_baseline(struct hypervisor *hv, const struct hv_move *move, struct b
     if (baseline_xml_read(text, ret, err) < 0)
         return -(int)err->code;
     if (virDomainIsActive(call.dom) == 1) {
-        add_lost_image(call.dom, ret);
+        add_image_state(call.dom, ret);
         add_vanished_media(call.dom, text, ret);
         add_addresses(call.dom, ret);
         add_statistics(call.dom, ret);

@@ -152,7 +152,8 @@ static void mark_incomplete(Skein__VmDetail *vm, const char *target)
         CODEC_SET(disk, incomplete, true);
 }
 
-static void describe_chain(struct holder *h, const struct disk_chain *chain, bool is_read_only,
+/* Returns true if all layers are known to be unchanged. */
+static bool describe_chain(struct holder *h, const struct disk_chain *chain, bool is_read_only,
                            Skein__VmDetail *vm)
 {
     enum image_state state = IMAGE_UNCHANGED;
@@ -162,7 +163,7 @@ static void describe_chain(struct holder *h, const struct disk_chain *chain, boo
         file = i == 0 ? "the file" : "a backing file";
     }
     if (state == IMAGE_UNCHANGED)
-        return;
+        return true;
     if (state == IMAGE_HUNG)
         mark_incomplete(vm, chain->target);
     else if (state == IMAGE_UNKNOWN)
@@ -174,6 +175,7 @@ static void describe_chain(struct holder *h, const struct disk_chain *chain, boo
                         chain->target);
     else
         add_lost(vm, file, chain->target);
+    return false;
 }
 
 /* Returns the first disk that has an image with a path, or NULL. */
@@ -186,39 +188,48 @@ static const char *find_disk_with_path(const struct disk_chains *chains)
     return NULL;
 }
 
-void open_images_describe_process(pid_t pid, const char *mounts, const struct disk_chains *chains,
+bool open_images_describe_process(pid_t pid, const char *mounts, const struct disk_chains *chains,
                                   struct domain_xml *d)
 {
     struct holder h = {.pid = pid, .mounts = mounts};
     if (qemu_process_list_files(pid, &h.files, &h.why) < 0) {
         add_unknown(d->vm, or_empty(find_disk_with_path(chains)), h.why.msg);
-        return;
+        return false;
     }
+    bool is_verified = true;
     for (const struct domain_disk *disk = d->disks; disk < d->disks + d->n_disks; disk++) {
         const struct disk_chain *chain =
             disk->target != NULL ? disk_chains_find(chains, disk->target) : NULL;
-        if (chain != NULL)
-            describe_chain(&h, chain, disk->readonly || disk->medium, d->vm);
+        if (chain == NULL)
+            continue;
+        bool is_read_only = disk->readonly || disk->medium;
+        bool is_unchanged = describe_chain(&h, chain, is_read_only, d->vm);
+        if (!is_unchanged && !is_read_only)
+            is_verified = false;
     }
     open_files_done(&h.files);
+    return is_verified;
 }
 
-void open_images_describe(virDomainPtr dom, const char *mounts, const struct disk_chains *chains,
+bool open_images_describe(virDomainPtr dom, const char *mounts, const struct disk_chains *chains,
                           struct domain_xml *d)
 {
     int state;
     const char *first = find_disk_with_path(chains);
-    if (first == NULL || !text_is(virConnectGetType(virDomainGetConnect(dom)), "QEMU") ||
+    if (first == NULL)
+        return true;
+    if (!text_is(virConnectGetType(virDomainGetConnect(dom)), "QEMU") ||
         virDomainGetState(dom, &state, NULL, 0) < 0)
-        return;
+        return false;
     if (state != VIR_DOMAIN_RUNNING && state != VIR_DOMAIN_PAUSED)
-        return;
+        return false;
     pid_t pid;
     struct err why;
-    if (qemu_process_find(virDomainGetName(dom), d->vm->uuid, &pid, &why) < 0)
+    if (qemu_process_find(virDomainGetName(dom), d->vm->uuid, &pid, &why) < 0) {
         add_unknown(d->vm, first, why.msg);
-    else
-        open_images_describe_process(pid, mounts, chains, d);
+        return false;
+    }
+    return open_images_describe_process(pid, mounts, chains, d);
 }
 
 static const char *find_blocker(const Skein__VmDetail *vm, const char *symptom)
@@ -246,10 +257,10 @@ int open_images_verify(virDomainPtr dom, struct err *err)
     if (domain_xml_parse(text, &d, err) < 0 ||
         disks_read_chains(virDomainGetConnect(dom), or_empty(mounts), text, &chains, err) < 0)
         return -(int)err->code;
-    open_images_describe(dom, or_empty(mounts), &chains, &d);
+    bool is_verified = open_images_describe(dom, or_empty(mounts), &chains, &d);
     const char *blocker = find_blocker(d.vm, SYMPTOM);
     if (blocker == NULL)
-        return 0;
+        return is_verified ? 1 : 0;
     struct blocker b;
     blocker_read(blocker, d.vm->name, &b);
     return err_set(err, ERR_CONFLICT, "VM %s: %s; %s", d.vm->name, b.said, b.remedy);

@@ -22,18 +22,19 @@
 #include "agent/io/definition/xml_disk.h"
 
 /* Adds a blocker to d->vm for each disk with a deleted, replaced or unknown image. pid is the VM's
- * QEMU process, and mounts is the mount table (host/probe.h). */
-void open_images_describe_process(pid_t pid, const char *mounts, const struct disk_chains *chains,
+ * QEMU process, and mounts is the mount table (host/probe.h). Returns true if the images of all
+ * writable disks are known to be unchanged. */
+bool open_images_describe_process(pid_t pid, const char *mounts, const struct disk_chains *chains,
                                   struct domain_xml *d);
-/* The same for a domain. Does nothing unless a QEMU process runs it. */
-void open_images_describe(virDomainPtr dom, const char *mounts, const struct disk_chains *chains,
+/* The same for a domain. Adds nothing unless a QEMU process runs it. */
+bool open_images_describe(virDomainPtr dom, const char *mounts, const struct disk_chains *chains,
                           struct domain_xml *d);
 
 /* Returns true if the VM has one of those blockers. */
 bool open_images_have_blocker(const Skein__VmDetail *vm);
 
-/* Examines the files now. Returns ERR_CONFLICT if only QEMU may still have a writable disk's data.
- */
+/* Examines the files now. Returns ERR_CONFLICT if only QEMU may still have a writable disk's data,
+ * 1 if the images of all writable disks are known to be unchanged, and 0 if that is unknown. */
 int open_images_verify(virDomainPtr dom, struct err *err);
 
 /* Returns true if the path is known to lead to no file, or to one that the VM's QEMU has not open.

@@ -162,6 +162,7 @@ struct world {
     const char *becomes_kind;   /* "def", "set" */
     bool silent_on_cards;       /* ... but this is not told now */
     bool has_lost_image;        /* it runs on a deleted or replaced file */
+    bool has_verified_image;    /* with neither flag, its host cannot tell */
     const char *error_cause;    /* of a failed migration call, or NULL */
     unsigned resumes_lost;      /* so often a VM is not resumed at first: no answer in time */
     unsigned deadline_s;        /* of each move; 0: none */

@@ -301,6 +301,8 @@ static inline void hv_baseline(struct world *w, struct hv_result *r)
         baseline_add(&r->baseline, w->becomes_kind, "card", w->becomes);
         if (w->has_lost_image)
             baseline_add(&r->baseline, "run", LOST_IMAGE_SUBJECT, LOST_IMAGE_VALUE);
+        else if (w->has_verified_image)
+            baseline_add(&r->baseline, "run", LOST_IMAGE_SUBJECT, LOST_IMAGE_VERIFIED);
     }
 }
 

@@ -294,7 +294,10 @@ static void lost_image_needs_an_operator_until_it_is_saved(void **state _unused_
     assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
     assert_string_equal(a->record->cause, CAUSE_LOST_IMAGE);
     assert_non_null(strstr(a->record->message, "do not shut the VM down"));
-    w.has_lost_image = false;
+    w.has_lost_image = false; /* the image's file system hangs */
+    run(&w, EXEC_WATCH_EVERY + 5000);
+    assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
+    w.has_verified_image = true;
     run(&w, EXEC_WATCH_EVERY + 5000);
     assert_int_equal(a->state, EXEC_DONE);
     world_done(&w);
@@ -314,6 +317,12 @@ static void lost_image_needs_no_confirmation(void **state _unused_)
     world_begin(&w);
     run(&w, 60000);
     assert_int_equal(action_of(&w, 1)->state, EXEC_NEEDS_OPERATOR);
+    w.silent_on_cards = false; /* like 0.6.0, it compares the definition but not the images */
+    run(&w, EXEC_WATCH_EVERY + 5000);
+    assert_int_equal(action_of(&w, 1)->state, EXEC_NEEDS_OPERATOR);
+    w.has_verified_image = true;
+    run(&w, EXEC_WATCH_EVERY + 5000);
+    assert_int_equal(action_of(&w, 1)->state, EXEC_DONE);
     world_done(&w);
 }
 

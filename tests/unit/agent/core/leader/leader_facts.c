@@ -1,6 +1,7 @@
 /* Facts end actions without a timeout, and a plan that stands still is reported. */
 #include "tests/unit/agent/core/arbiter/arbiter_fixture.h"
 
+#include "agent/core/base/lost_image.h"
 #include "agent/core/state/backoff.h"
 
 static const struct test_move moves[] = {{0, 1, "hv2", "hv4"}, {1, 3, "hv2", "hv4"}};
@@ -127,6 +128,24 @@ a_missing_vm_needs_an_operator_until_both_hosts_confirm_its_deletion(void **stat
         world_run(&w, MINUTE);
         assert_int_equal(plan_item_state(&p->items[0]), A(NEEDS_OPERATOR));
     }
+}
+
+static void a_user_can_acknowledge_a_lost_image(void **state _unused_)
+{
+    WITH_CLUSTER(6);
+    const struct plan *p = start_endless_migration(&w);
+    w.vm_moves_to[1] = -1;
+    w.vm_at[1] = 3;
+    Skein__Entry *entry = test_report(wall(&w), p->body->id, "s1-0", A(NEEDS_OPERATOR));
+    replace_copy(&entry->report->reporter, p->items[0].move->from);
+    replace_copy(&entry->report->evidence, LOST_IMAGE_REASON);
+    replace_copy(&entry->report->cause, CAUSE_LOST_IMAGE);
+    assert_int_equal(apply_entry(&w, entry), ERR_OK);
+    world_run(&w, MINUTE);
+    assert_int_equal(plan_item_state(&p->items[0]), A(NEEDS_OPERATOR));
+    command_plan(&w, "cancel", p);
+    world_run(&w, MINUTE);
+    assert_int_equal(plan_item_state(&p->items[0]), A(CANCELLED));
 }
 
 static void another_plan_ends_a_migration_that_needs_an_operator(void **state _unused_)
@@ -289,6 +308,7 @@ int main(void)
         cmocka_unit_test(a_restart_from_the_destination_does_not_prove_an_arrival),
         cmocka_unit_test(a_restarted_leader_waits_for_hosts_that_gossip_has_not_named),
         cmocka_unit_test(a_missing_vm_needs_an_operator_until_both_hosts_confirm_its_deletion),
+        cmocka_unit_test(a_user_can_acknowledge_a_lost_image),
         cmocka_unit_test(another_plan_ends_a_migration_that_needs_an_operator),
         cmocka_unit_test(a_vm_that_another_plan_took_from_a_silent_source_is_skipped),
         cmocka_unit_test(a_plan_waits_only_once_for_an_unreachable_host),

@@ -68,7 +68,10 @@ static void expect_with(const struct fixture *f, const char *more, const char *e
         f->disk, f->base, more);
     assert_int_equal(domain_xml_parse(xml, &d, &err), 0);
     assert_int_equal(disk_chains_parse(xml, &chains, &err), 0);
-    open_images_describe_process(f->pid, "/dev/root / ext4 rw 0 0\n", &chains, &d);
+    bool is_verified =
+        open_images_describe_process(f->pid, "/dev/root / ext4 rw 0 0\n", &chains, &d);
+    assert_int_equal(is_verified,
+                     expected == NULL || strstr(d.vm->blockers[0], "was reading") != NULL);
     assert_int_equal(d.vm->n_blockers, expected != NULL);
     assert_int_equal(open_images_have_blocker(d.vm), expected != NULL);
     if (expected != NULL)
