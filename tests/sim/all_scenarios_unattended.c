@@ -152,6 +152,45 @@ static void drain_during_update(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "done"));
 }
 
+static void start_long_update(struct sim *s)
+{
+    struct all_host *host = &s->all->hosts[HV4];
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "roll", "hosts", "hv4", "program",
+                                    "update")));
+    EXPECT_WITHIN(s, 3 * MINUTE, host->updated[0] != '\0');
+    host->update_ends_at = s->now + 2 * MINUTE;
+}
+
+static bool resume_update(struct sim *s, bool skip)
+{
+    return all_send(s, json_pack("{s:s, s:s, s:b}", "type", "roll-resume", "roll",
+                                 state_roll(s->witness)->id, "skip", skip));
+}
+
+/* A retry cannot succeed, and accepting it would make the next cancellation wait for the host. */
+static void restore_during_cancelled_update(struct sim *s)
+{
+    start_long_update(s);
+    EXPECT(s, all_try_command(s, "roll-cancel"));
+    send_for_hosts(s, "restore", HV4);
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_ROLL_STOPPED"));
+    EXPECT(s, !resume_update(s, false));
+    EXPECT(s, all_try_command(s, "roll-cancel"));
+    run_for(s, MINUTE);
+    EXPECT(s, roll_is_over(state_roll(s->witness)) && !has_finding(s, "SKEIN_ROLL_STOPPED"));
+}
+
+static void drained_host_is_skipped(struct sim *s)
+{
+    start_long_update(s);
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_ROLL_STOPPED"));
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, !resume_update(s, false));
+    EXPECT(s, resume_update(s, true));
+    EXPECT_WITHIN(s, MINUTE, roll_is_over(state_roll(s->witness)));
+}
+
 /* The removal stops the agent, but neither the host nor its script. */
 static void host_is_removed_during_update(struct sim *s)
 {
@@ -284,6 +323,8 @@ const struct all_scenario all_unattended_scenarios[] = {
     {"ha-is-disabled-during-start", 4, "ha", "14", .play = ha_is_disabled_during_start,
      .arrange = give_second_vm_local_disk},
     {"drain-during-update", 4, "rolls", "4", .play = drain_during_update},
+    {"restore-during-cancelled-update", 4, "rolls", "4", .play = restore_during_cancelled_update},
+    {"drained-host-is-skipped", 4, "rolls", "4", .play = drained_host_is_skipped},
     {"host-is-removed-during-update", 4, "rolls removals", "1",
      .play = host_is_removed_during_update},
     {"updated-host-dies-with-vm", 4, "rolls", "4", .play = updated_host_dies_with_vm},

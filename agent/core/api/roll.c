@@ -3,6 +3,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/progress.h"
+#include "agent/core/leader/leader_progress.h"
 #include "agent/core/state/hosts.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -51,9 +52,26 @@ json_t *api_show_roll(const struct api_context *c)
     return json_pack("{s:o}", "roll", roll);
 }
 
+/* Refuses a retry that would stop again at once. The leader checks this before it proposes the
+ * command, because voters of every version must apply a logged command in the same way. */
+static int check_retry(const struct api_context *c, const struct roll_command *roll,
+                       struct err *err)
+{
+    const char *host = leader_find_roll_host_to_skip(c->state);
+    if (host == NULL || strcmp(state_roll(c->state)->id, roll->id) != 0)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "the update of %s cannot be retried, because the rolling update no longer "
+                   "holds the host drained; check that its script has ended, and run skein roll "
+                   "resume --skip or skein roll cancel",
+                   host);
+}
+
 int api_check_roll(const struct api_context *c, const struct roll_command *roll, struct err *err)
 {
     char name[HV_NAME_MAX];
+    if (roll->verb == ROLL_RESUME && !roll->skip && check_retry(c, roll, err) < 0)
+        return -(int)err->code;
     for (const char *at = roll->terms.hosts; *at != '\0'; at = strchr(at, ' ') + 1) {
         snprintf(name, sizeof name, "%.*s", (int)strcspn(at, " "), at);
         if (view_find(c->view, name) == NULL &&

@@ -22,6 +22,9 @@ static inline struct progress_context leader_get_progress_context(const struct l
 
 /* ---- roll_progress.c ---- */
 
+/* Returns a failed host that a retry cannot help, because the rolling update no longer holds it
+ * drained, or NULL. */
+const char *leader_find_roll_host_to_skip(const struct state *state);
 void leader_get_roll_progress(const struct leader *d, const struct progress_context *c,
                               struct progress *ret);
 

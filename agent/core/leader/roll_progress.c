@@ -112,6 +112,18 @@ static bool describe_hold(const struct progress_context *c, struct progress *ret
     return true;
 }
 
+const char *leader_find_roll_host_to_skip(const struct state *state)
+{
+    const Skein__Roll *roll = state_roll(state);
+    for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++) {
+        const Skein__RollHost *h = roll->hosts[i];
+        if (h->failed && h->stage == ROLL_STAGE(WORKS) &&
+            !admin_is_taken(state_admin(state), h->host, roll->id))
+            return h->host;
+    }
+    return NULL;
+}
+
 void leader_get_roll_progress(const struct leader *d, const struct progress_context *c,
                               struct progress *ret)
 {
@@ -127,6 +139,8 @@ void leader_get_roll_progress(const struct leader *d, const struct progress_cont
     if (roll->state == ROLL_STATE(STOPPED)) {
         progress_set(ret, PROGRESS_ROLL_STOPPED, NULL, "the rolling update has stopped: %s",
                      roll->reason);
+        if (leader_find_roll_host_to_skip(c->state) != NULL)
+            ret->remedy = "check that the script has ended, and run: skein roll resume --skip";
         return;
     }
 
