@@ -160,6 +160,23 @@ static json_t *list_verdicts(struct sim *s)
     return verdicts;
 }
 
+/* A freeze does not keep a rule's timed suspension from ending, which changes its findings. */
+static void drop_resumed_rules(const struct sim *s, json_t *verdicts, msec since_wall)
+{
+    Skein__Rule *const *rules;
+    for (size_t i = rulebook_rules(state_rulebook(s->witness), &rules); i-- > 0;) {
+        static const char *const codes[] = {"SKEIN_RULE_VIOLATED", "SKEIN_RULE_BLOCKS_DRAINS",
+                                            "SKEIN_PLACEMENT_RULE_UNMATCHED"};
+        msec until = (msec)rules[i]->suspended_until_ms;
+        if (until < since_wall || until > all_wall(s))
+            continue;
+        for (size_t k = 0; k < ARRAY_SIZE(codes); k++) {
+            _cleanup_(freep) char *text = xasprintf("%s %s", codes[k], rules[i]->name);
+            json_object_del(verdicts, text);
+        }
+    }
+}
+
 static void require_subset(struct sim *s, json_t *part, const json_t *whole, const char *when)
 {
     JSON_EACH_MEMBER (verdict, value, part)
@@ -187,6 +204,7 @@ void all_check_restart(struct sim *s)
         return;
     if (all_percent(s, 50))
         fail_one_host(s);
+    msec began = all_wall(s);
     _cleanup_json_ json_t *before = list_verdicts(s);
     bool loses_caches = all_percent(s, 50);
     SIM_TRACE(s, "all agents restart %s their lists of hosts", loses_caches ? "without" : "with");
@@ -196,6 +214,8 @@ void all_check_restart(struct sim *s)
             json_decref(TAKE_PTR(s->all->hosts[i].known_hosts));
     }
     _cleanup_json_ json_t *after = list_verdicts(s);
+    drop_resumed_rules(s, before, began);
+    drop_resumed_rules(s, after, began);
     require_subset(s, before, after, "before");
     require_subset(s, after, before, "after");
 }
