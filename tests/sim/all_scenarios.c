@@ -719,18 +719,33 @@ static void vm_moves_offline_during_start(struct sim *s)
 }
 
 /* The silent source of a migration stays a holder, so the VM cannot start on its new host. */
-static void start_waits_for_former_host(struct sim *s)
+static void start_beside_former_host(struct sim *s, msec silence)
 {
     request_migration(s, 0, HV1);
     EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV1) == 1);
-    agent_crash(s, &s->hosts[HV4], 16 * MINUTE);
+    agent_crash(s, &s->hosts[HV4], silence);
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1 && !has_open_plan(s));
     shut_cluster_down(s);
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) < 0);
     run_for(s, ALL_NOTICED_MS);
     EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
     EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_START_WAITS"));
+}
+
+static void start_waits_for_former_host(struct sim *s)
+{
+    start_beside_former_host(s, 16 * MINUTE);
     EXPECT_WITHIN(s, 17 * MINUTE, ha_running_on(s, 0) == HV1);
+}
+
+/* Maintenance mode ends the wait, but the VM must not count as started. */
+static void start_gives_up_former_host(struct sim *s)
+{
+    start_beside_former_host(s, 6 * MINUTE);
+    send_for_hosts(s, "maintenance", HV4);
+    run_for(s, ALL_NOTICED_MS);
+    _cleanup_json_ json_t *cluster = all_get(s, "/v1/cluster");
+    EXPECT(s, json_path_equals(cluster, "progress.code", "incomplete"));
 }
 
 static void protection_begins_during_start(struct sim *s)
@@ -831,6 +846,8 @@ static const struct all_scenario scenarios[] = {
     {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
     {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
     {"start-waits-for-former-host", 4, "", "4", .play = start_waits_for_former_host,
+     .arrange = slow_migrations},
+    {"start-gives-up-former-host", 4, "", "4", .play = start_gives_up_former_host,
      .arrange = slow_migrations},
     {"protection-begins-during-start", 4, "", "4412", .play = protection_begins_during_start},
     {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},

@@ -192,10 +192,21 @@ void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Pa
         ha_request_restart(ha, uuid, now);
 }
 
+/* The VM has stopped on its host, and is recorded as running only because the other host of a
+ * migration has not released it. That host's next report would record a shutdown by a user. */
+static bool is_only_held_elsewhere(const Skein__VmRecord *vm)
+{
+    return vm->state == HA_RECORD(RUNNING) && vm->n_holders > 0 && ha_holder(vm, vm->host) == NULL;
+}
+
 void ha_record_failed_cluster_start(struct ha *ha, const char *uuid, struct ha_time now)
 {
     const Skein__VmRecord *vm = ha_vm(ha, uuid);
-    if (vm != NULL && vm->parking == HA_PARKING(START) && vm->n_holders == 0)
+    if (vm == NULL || vm->parking == HA_PARKING(NONE))
+        return;
+    bool has_failed = vm->parking == HA_PARKING(START) && vm->n_holders == 0;
+    /* The voters before 0.7.0 only clear the mark of a VM that has a holder. */
+    if (has_failed || (now.records_lost_protection && is_only_held_elsewhere(vm)))
         ha_request_restart(ha, uuid, now);
 }
 

@@ -45,7 +45,7 @@ void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now);
  * started since the shutdown began. */
 void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Parking mark,
                                       struct ha_time now);
-/* Records the VM as down if the cluster start has tried to start it, and it does not run. */
+/* Records the VM as down if it has failed to start, or a migration's other host still holds it. */
 void ha_record_failed_cluster_start(struct ha *ha, const char *uuid, struct ha_time now);
 /* Makes every host fetch its VM records from the leader again. */
 void ha_force_host_resync(struct ha *ha, struct ha_time now);
