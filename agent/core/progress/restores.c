@@ -9,12 +9,11 @@
 #include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
 
-/* Returns an open plan of this kind that brings VMs to the host, or NULL. */
-static const struct plan *find_plan(const struct state *state, enum work_kind kind,
-                                    const char *host)
+/* Returns an open plan that returns VMs to the host, or NULL. */
+static const struct plan *find_return_plan(const struct state *state, const char *host)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
-        if (!plan_state_ended(p->state) && work_kind_of(p->body) == kind &&
+        if (!plan_state_ended(p->state) && work_kind_of(p->body) == WORK_RESTORE &&
             FIND_BY_TEXT(p->body->moves, p->body->n_moves, to, host) != NULL)
             return p;
     return NULL;
@@ -143,7 +142,7 @@ static void describe_completion(const struct progress_context *c, const char *ho
 static void describe_returns(const struct progress_context *c, const char *host,
                              struct progress *ret)
 {
-    const struct plan *p = find_plan(c->state, WORK_RESTORE, host);
+    const struct plan *p = find_return_plan(c->state, host);
     if (p != NULL) {
         progress_of_plan(c, p, ret);
         return;
@@ -223,17 +222,31 @@ static bool awaits_start(const struct progress_context *c, const Skein__StoppedV
     return vm == NULL || reports_has_active_vm(on, c->s, record->uuid, since) != TRI_YES;
 }
 
+/* Returns the open start plan, or NULL. The leader makes only one at a time. */
+static const struct plan *find_start_plan(const struct state *state)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (!plan_state_ended(p->state) && work_kind_of(p->body) == WORK_START)
+            return p;
+    return NULL;
+}
+
 /* Returns false if no VM waits for its start. */
 static bool describe_starts(const struct progress_context *c, const char *host,
                             struct progress *ret)
 {
     Skein__StoppedVm *const *records;
     const Skein__StoppedVm *first = NULL, *failed = NULL;
+    const struct plan *p = find_start_plan(c->state);
+    bool is_planned = false;
     struct progress_names vms = {0};
     for (size_t i = 0, n = stopped_vms_list(c->state, &records); i < n; i++) {
         if (!awaits_start(c, records[i], host))
             continue;
         progress_add_name(&vms, records[i]->vm);
+        if (p != NULL && !is_planned)
+            is_planned =
+                FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, records[i]->uuid) != NULL;
         if (first == NULL)
             first = records[i];
         if (records[i]->failed_starts > 0)
@@ -242,8 +255,7 @@ static bool describe_starts(const struct progress_context *c, const char *host,
     if (first == NULL)
         return false;
 
-    const struct plan *p = find_plan(c->state, WORK_START, first->host);
-    if (p != NULL)
+    if (is_planned)
         progress_of_plan(c, p, ret);
     else if (progress_check_host(c, first->host, ret))
         return true;
@@ -253,6 +265,8 @@ static bool describe_starts(const struct progress_context *c, const char *host,
     else if (c->needs->start_obstacle != NULL)
         progress_set(ret, PROGRESS_START_FAILED, host, "%s cannot start: %s", vms.text,
                      c->needs->start_obstacle);
+    else if (p != NULL)
+        progress_behind_plan(c, "restore", host, p, ret);
     else
         progress_set(ret, PROGRESS_PLANNING, host, "the start of %s is being planned", vms.text);
     return true;
