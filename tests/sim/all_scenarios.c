@@ -334,6 +334,28 @@ static void shutdown_is_cancelled_without_hypervisor(struct sim *s)
     run_for(s, 3 * MINUTE); /* check T4 judges the plan */
 }
 
+/* A new rule keeps the stopped VM off its own host, so the start plan never mentions that host
+ * as a destination. */
+static void restore_follows_start_elsewhere(struct sim *s)
+{
+    for (int host = HV1; host <= HV3; host++)
+        send_for_hosts(s, "cordon", host);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv4",
+                                    "fallback", "restart")));
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) < 0 && !has_open_plan(s));
+    send_for_hosts(s, "restore", HV1);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s]}}", "type", "rule-add", "rule",
+                                    "name", "sample", "type", "not-on", "vms", s->uuids[0], "hosts",
+                                    "hv4")));
+    run_for(s, ALL_NOTICED_MS);
+    send_for_hosts(s, "restore", HV4);
+    for (msec until = s->now + MINUTE; !has_open_plan(s) && s->now < until;)
+        sim_wait(s, 1);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 120)));
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "restore hv4", "frozen"));
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV1);
+}
+
 /* The only destination boots so slowly that its wake-up fails. */
 static void fallback_waits_for_late_host(struct sim *s)
 {
@@ -429,6 +451,19 @@ static void source_sleeps_before_outcome(struct sim *s)
     world_set(s, HV1, 0, destroyed);
     ha_user_starts(s, HV1, 0);
     EXPECT_WITHIN(s, 2 * MINUTE, !has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+}
+
+/* The host never receives the permit, so it has no outcome to report when it returns. */
+static void host_fails_before_start(struct sim *s)
+{
+    ha_user_shuts_down(s, 0);
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:s, s:b}", "type", "migrate", "uuid", s->uuids[0],
+                                    "to", "hv4", "start", true)));
+    agent_crash(s, &s->hosts[HV4], 13 * MINUTE);
+    EXPECT_WITHIN(s, 12 * MINUTE, has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+    EXPECT_WITHIN(s, 8 * MINUTE, !has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+    EXPECT(s, ha_running_on(s, 0) < 0);
 }
 
 /* The source never begins the migration, so it has no outcome to report when it returns. */
@@ -823,6 +858,8 @@ static const struct all_scenario scenarios[] = {
      .play = source_fails_before_offline_migration},
     {"source-sleeps-before-outcome", 4, "standby", "4", .play = source_sleeps_before_outcome,
      .arrange = slow_migrations},
+    {"host-fails-before-start", 4, "", "4", .play = host_fails_before_start},
+    {"restore-follows-start-elsewhere", 4, "", "4", .play = restore_follows_start_elsewhere},
     {"restore-names-missing-vm", 4, "", "1", .play = restore_names_missing_vm},
     {"restore-waits-for-down-vm", 4, "", "1", .play = restore_waits_for_down_vm},
     {"return-waits-behind-another", 4, "", "14", .play = return_waits_behind_another},

@@ -177,11 +177,11 @@ static bool fail_if_shut_off_on_source(const struct drive *v)
     return true;
 }
 
-/* A source that never began the disk move or shutdown, or has lost its journal, reports nothing. */
+/* A host that never began its start, stop or disk move, or lost its journal, reports nothing. */
 static bool end_if_forgotten(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
-    if ((m->type != PLAN_COPY_STORAGE && !plan_move_stops(m)) || was_reported_by_source(v->i))
+    if (!plan_move_is_in_place(m) || was_reported_by_source(v->i))
         return false;
     if (!has_current_vms(v->s, view_find(v->view, m->from)) ||
         !is_idle(v->driver, v->s, v->view, m->from))
@@ -189,6 +189,12 @@ static bool end_if_forgotten(const struct drive *v)
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     if (plan_move_stops(m) && vm != NULL && vm->state == SKEIN__VM_STATE__VM_STOPPED) {
         driver_found(v, SUCCEEDED, ERR_OK, "", "the VM is shut off");
+        return true;
+    }
+    if (m->type == PLAN_START && vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED) {
+        if (!driver_vm_is_live(vm))
+            return false; /* QEMU may still be starting */
+        driver_found(v, SUCCEEDED, ERR_OK, "", "the VM is running");
         return true;
     }
     _cleanup_(freep) char *why = xasprintf("%s has no record of the action", m->from);
