@@ -281,6 +281,24 @@ static void agents_restart_in_hot_room(struct sim *s)
     EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
 }
 
+static void shift_all_clocks(struct sim *s, msec step_ms)
+{
+    for (int i = 0; i < s->n_hosts; i++)
+        s->hosts[i].skew += step_ms;
+}
+
+/* A time server is briefly wrong before the room fails. */
+static void room_heats_after_clock_step(struct sim *s)
+{
+    struct all_room *room = all_get_room(s, HV1);
+    shift_all_clocks(s, 30 * MINUTE);
+    sim_wait(s, 5000);
+    shift_all_clocks(s, -30 * MINUTE);
+    room->rise = 1000;
+    EXPECT_WITHIN(s, 20 * MINUTE, room->celsius >= 35000);
+    EXPECT(s, count_evacuations(s) > 0);
+}
+
 static void hot_room_loses_its_hosts(struct sim *s)
 {
     all_get_room(s, HV2)->rise = COOLING_LOSS;
@@ -839,6 +857,7 @@ static const struct all_scenario scenarios[] = {
     {"maintenance-waits-in-hot-room", 4, "cooling", "44", .play = maintenance_waits_in_hot_room,
      .arrange = close_window_of_drains},
     {"agents-restart-in-hot-room", 4, "cooling", "1234", .play = agents_restart_in_hot_room},
+    {"room-heats-after-clock-step", 4, "cooling", "1234", .play = room_heats_after_clock_step},
     {"hot-room-loses-its-hosts", 5, "cooling", "1234", .play = hot_room_loses_its_hosts},
     {"sleeper-in-hot-room", 4, "cooling standby", "111223333", .play = sleeper_in_hot_room},
     {"drain-with-silent-hypervisor", 4, "", "111444", .play = drain_with_silent_hypervisor,

@@ -37,6 +37,7 @@ struct table {
 
 struct history {
     struct table hosts, vms;
+    int64_t newest; /* no series has reached a later minute */
 };
 
 struct history *history_new(void)
@@ -96,6 +97,18 @@ static void series_reset(struct series *s, int64_t size, int64_t minute)
         s->means[i] = UNKNOWN;
     s->minute = minute;
     s->sum = s->count = 0;
+}
+
+/* Renumbers the minutes, so that the minute under way is not later than `minute`. */
+static void series_rewind(struct series *s, int64_t size, int64_t minute)
+{
+    if (s->minute <= minute)
+        return;
+    int32_t means[HISTORY_OF_HOST];
+    memcpy(means, s->means, (size_t)size * sizeof *means);
+    for (int64_t i = 0; i < size; i++)
+        s->means[(minute + i) % size] = means[(s->minute + i) % size];
+    s->minute = minute;
 }
 
 /* A clock that was set back by more than the whole history begins anew; by less, its measurements
@@ -160,6 +173,33 @@ static int64_t minute_of(msec wall)
     return MAX(wall, (msec)0) / HISTORY_EVERY;
 }
 
+/* Reading a series advances it, as adding to it does. */
+static int64_t reach_minute(struct history *h, msec wall)
+{
+    h->newest = MAX(h->newest, minute_of(wall));
+    return minute_of(wall);
+}
+
+static void table_rewind(struct table *t, msec wall)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        struct track *track = &t->tracks[i];
+        track->heard = MIN(track->heard, wall);
+        for (size_t k = 0; k < t->n_series; k++)
+            series_rewind(&track->series[k], t->size, minute_of(wall));
+    }
+}
+
+void history_follow_clock(struct history *h, msec wall)
+{
+    /* A small correction across the start of a minute only lengthens that minute. */
+    if (minute_of(wall) >= h->newest - 1)
+        return;
+    table_rewind(&h->hosts, wall);
+    table_rewind(&h->vms, wall);
+    h->newest = minute_of(wall);
+}
+
 static void add(struct table *t, struct track *track, size_t which, bool known, int64_t value,
                 msec wall)
 {
@@ -177,7 +217,7 @@ static void add_metric(struct table *t, struct track *track, size_t which, int64
 void history_host(struct history *h, const Skein__HostSummary *s, msec wall)
 {
     struct table *t = &h->hosts;
-    struct track *track = track_get(t, s->host, minute_of(wall));
+    struct track *track = track_get(t, s->host, reach_minute(h, wall));
     bool util = s->has_used_millicores && s->has_cores && s->cores > 0;
     size_t series = 0;
     add(t, track, series++, util, util ? 100 * (int64_t)s->used_millicores / s->cores : 0, wall);
@@ -190,7 +230,7 @@ void history_host(struct history *h, const Skein__HostSummary *s, msec wall)
 
 void history_vm(struct history *h, const char *uuid, int64_t used_millicores, msec wall)
 {
-    struct track *track = track_get(&h->vms, uuid, minute_of(wall));
+    struct track *track = track_get(&h->vms, uuid, reach_minute(h, wall));
     add(&h->vms, track, 0, true, used_millicores, wall);
 }
 
@@ -203,7 +243,7 @@ size_t history_read_host(struct history *h, const char *host, const char *name, 
         return 0;
     for (size_t k = 0; k < t->n_series; k++)
         if (strcmp(t->names[k], name) == 0)
-            return series_values(&t->tracks[at].series[k], t->size, minute_of(wall), ret);
+            return series_values(&t->tracks[at].series[k], t->size, reach_minute(h, wall), ret);
     return 0;
 }
 
@@ -272,7 +312,7 @@ static json_t *table_json(struct table *t, int64_t until)
 
 json_t *history_json(struct history *h, msec wall)
 {
-    int64_t until = minute_of(wall);
+    int64_t until = reach_minute(h, wall);
     history_expire(h, wall);
     return json_pack("{s:i, s:s, s:o, s:o}", "every_s", HISTORY_EVERY / 1000, "until",
                      TIME_TEXT(until * HISTORY_EVERY), "hosts", table_json(&h->hosts, until), "vms",
@@ -362,7 +402,7 @@ static void write_table(struct table *t, int64_t until, struct buf *out)
 void history_write(struct history *h, msec wall, const json_t *day, const json_t *week,
                    struct buf *out)
 {
-    int64_t until = minute_of(wall);
+    int64_t until = reach_minute(h, wall);
     history_expire(h, wall);
     buf_adds(out, "{");
     if (day != NULL) {

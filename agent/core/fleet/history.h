@@ -20,6 +20,10 @@ struct history;
 struct history *history_new(void);
 void history_free(struct history *h);
 
+/* If the clock was set back, moves the samples back with it, so that the history continues.
+ * A step forward leaves a gap, because it looks like a suspension of the machine. */
+void history_follow_clock(struct history *h, msec wall);
+
 void history_host(struct history *h, const Skein__HostSummary *summary, msec wall);
 void history_vm(struct history *h, const char *uuid, int64_t used_millicores, msec wall);
 

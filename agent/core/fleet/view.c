@@ -304,12 +304,14 @@ void view_summary(struct view *view, const Skein__HostSummary *summary, struct m
 {
     struct moment then = {
         .mono = MAX(now.mono - age, (msec)1), .wall = now.wall - age, .clock = now.clock};
+    history_follow_clock(view->history, moment_world(&now));
     if (is_nonempty(summary->host))
         summary_take(view, view_get_entry(view, summary->host), summary, then, false);
 }
 
 void view_own_summary(struct view *view, const Skein__HostSummary *summary, struct moment now)
 {
+    history_follow_clock(view->history, moment_world(&now));
     summary_take(view, view_get_entry(view, summary->host), summary, now, true);
 }
 
@@ -398,6 +400,7 @@ void view_detail(struct view *view, const Skein__HostDetail *detail, struct mome
         return;
     struct entry *e = view_get_entry(view, summary->host);
     msec counted = e->evidence.counted_mono;
+    history_follow_clock(view->history, moment_world(&now));
     summary_take(view, e, summary, now, own);
     if (detail->partial) /* the summary does not show that it lacks a VM */
         e->evidence.counted_mono = counted;

@@ -76,6 +76,22 @@ static void a_clock_that_is_set_does_no_harm(void **state)
     history_free(h);
 }
 
+static void history_continues_after_clock_is_set_back(void **state)
+{
+    (void)state;
+    for (msec step = 2; step < 200; step += 13) {
+        struct history *h = history_new();
+        msec wall = NOON - step * HISTORY_EVERY;
+        hear(h, "hv1", 20000, NOON - 60000);
+        hear(h, "hv1", 22000, NOON);
+        history_follow_clock(h, wall);
+        hear(h, "hv1", 30000, wall + 60000);
+        is(h, wall + 120000, "hosts",
+           "{\"hv1\":{\"cpu.util\":[25,25,25],\"temp.inlet\":[20,22,30]}}");
+        history_free(h);
+    }
+}
+
 static void hosts_are_told_apart(void **state)
 {
     (void)state;
@@ -103,6 +119,7 @@ int main(void)
         cmocka_unit_test(minutes_are_averaged_and_holes_are_null),
         cmocka_unit_test(the_ring_holds_its_time),
         cmocka_unit_test(a_clock_that_is_set_does_no_harm),
+        cmocka_unit_test(history_continues_after_clock_is_set_back),
         cmocka_unit_test(hosts_are_told_apart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
