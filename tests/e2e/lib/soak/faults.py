@@ -6,6 +6,8 @@ from cluster import Cluster, Condition, Kind, NotApplicable
 from machines import Host
 from verdicts import log, wait_for
 
+WARM_AIR, HOT_AIR = "33", "39"  # Celsius; the limit is 42
+
 
 def pick_victim(cluster: Cluster) -> Host:
     """Prefer a host that has something to lose: one end of a migration, or the leader."""
@@ -135,16 +137,17 @@ def load_spike(cluster: Cluster) -> None:
     set_vms_of_host(cluster, "load", "4", "auto")
 
 
-def overheat_room(cluster: Cluster, room: str) -> Condition:
-    """Set the air directly, because a room without cooling needs longer than a round to get hot."""
-    def set_air(celsius: str) -> None:
-        for host in cluster.machines.hosts.values():
-            if host.room == room:
-                cluster.machines.control(f"heat {host.name} {celsius} --inlet")
+def set_air(cluster: Cluster, room: str, celsius: str) -> None:
+    for host in cluster.machines.hosts.values():
+        if host.room == room:
+            cluster.machines.control(f"heat {host.name} {celsius} --inlet")
 
-    set_air("39")
+
+def overheat_room(cluster: Cluster, room: str, celsius: str = HOT_AIR) -> Condition:
+    """Set the air directly, because a room without cooling needs longer than a round to get hot."""
+    set_air(cluster, room, celsius)
     cluster.hot_rooms.add(room)
-    return cluster.begin(Kind.DISTURBANCE, "hot air", [room], lambda: set_air("auto"))
+    return cluster.begin(Kind.DISTURBANCE, "hot air", [room], lambda: set_air(cluster, room, "auto"))
 
 
 def cooling_failure(cluster: Cluster) -> None:

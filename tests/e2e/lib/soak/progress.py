@@ -3,11 +3,12 @@ import json
 import time
 
 from cluster import OPEN_STATES, Cluster, Kind, NotApplicable
-from faults import overheat_room
-from machines import Host
+from faults import HOT_AIR, WARM_AIR, overheat_room, set_air
+from machines import SPEED, Host
 from verdicts import PROGRESS, log
 
 STALL_SECONDS = 60
+WARMING_SECONDS = 90 / SPEED  # longer than one sample of the history
 WITHOUT_LEADER = {"SKEIN_NO_PLANNER", "SKEIN_PLANNER_SILENT", "NO_STATUS"}
 AFTER_FAILURES = {"SKEIN_BREAKER_OPEN", "SKEIN_BACKING_OFF"}  # these may delay anything but an emergency
 
@@ -79,7 +80,10 @@ def probe_evacuation(cluster: Cluster) -> None:
     feasible = [room for room, hosts in rooms.items()
                 if sum(host.power == "on" for host in hosts) > 1 and movable_vms(cluster, hosts)]
     room = pick_source(cluster, [host for room in feasible for host in rooms[room]]).room
-    failure = overheat_room(cluster, room)
+    # Air below its limit is hot only if it has risen, and the leader's history may have begun a moment ago.
+    failure = overheat_room(cluster, room, WARM_AIR)
+    time.sleep(WARMING_SECONDS)
+    set_air(cluster, room, HOT_AIR)
     watch(cluster, f"the evacuation of {room}", rooms[room], WITHOUT_LEADER)
     cluster.end(failure)
 
