@@ -99,6 +99,20 @@ static void down_vm_leaves_removed_host(struct sim *s)
     EXPECT(s, all_is_removed(s, HV4) && has_finding(s, "SKEIN_VMS_DOWN"));
 }
 
+/* The destination receives the VM's record while its latest list of VMs still lacks the VM. */
+static void crashed_vm_arrives_unlisted(struct sim *s)
+{
+    ha_kill_vm(s, 0);
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
+    request_offline_migration(s, 0, HV1);
+    all_approve_plans(s, 100);
+    for (msec until = s->now + MINUTE; !s->doms[HV1][0].present && s->now < until;)
+        sim_wait(s, 1);
+    s->hosts[HV1].libvirt_down_until = s->now + ALL_NOTICED_MS;
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, !s->doms[HV4][0].present && has_finding(s, "SKEIN_VMS_DOWN"));
+}
+
 /* The agent of the destination dies before it reports the incoming VM. */
 static void migrate_to_unreachable_host(struct sim *s)
 {
@@ -837,6 +851,7 @@ static const struct all_scenario scenarios[] = {
     {"drill-fails-without-quorum", 3, "ha", "1", .play = drill_fails_without_quorum,
      .arrange = add_fence_devices},
     {"down-vm-leaves-removed-host", 4, "", "4", .play = down_vm_leaves_removed_host},
+    {"crashed-vm-arrives-unlisted", 4, "", "4", .play = crashed_vm_arrives_unlisted},
     {"unreported-arrival-loses-power", 4, "", "1", .play = unreported_arrival_loses_power},
     {"unreported-arrival-survives", 4, "", "1", .play = unreported_arrival_survives},
     {"host-reboots-under-new-leader", 4, "", "4", .play = host_reboots_under_new_leader},

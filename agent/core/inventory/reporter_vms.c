@@ -480,9 +480,27 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
         add_report(m, &report);
 }
 
-static void report_absent(const struct reporter *r, const struct step *s,
-                          const Skein__VmRecord *record, Skein__HostStatement *m)
+/* The record of a VM that is down or waits for a cluster start follows an offline migration as soon
+ * as the source reports (state/inventory.c). An observation that began before the record arrived
+ * may lack the VM, and its report would delete the record. */
+static bool may_have_just_arrived(struct reporter *r, const struct step *s,
+                                  const Skein__VmRecord *record)
 {
+    bool is_wanted = record->state != HA_RECORD(STOPPED) || record->parking != HA_PARKING(NONE);
+    if (!is_wanted || record->n_holders > 0 || !text_is(record->host, s->conf->host))
+        return false;
+    const struct local_vm *known = reporter_vms_find(r, record->uuid);
+    if (known != NULL)
+        return r->observed <= known->doubted_in;
+    find_or_add(r, record->uuid)->doubted_in = r->begun;
+    return true;
+}
+
+static void report_absent(struct reporter *r, const struct step *s, const Skein__VmRecord *record,
+                          Skein__HostStatement *m)
+{
+    if (may_have_just_arrived(r, s, record))
+        return;
     const struct local_vm *vm = reporter_vms_find(r, record->uuid);
     Skein__VmReport report = SKEIN__VM_REPORT__INIT;
     report.uuid = record->uuid;
