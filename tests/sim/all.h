@@ -198,6 +198,7 @@ struct all_vm {
     bool is_deleted;     /* or unborn */
     bool is_given_up;    /* a user has accepted that it is down */
     bool is_parked;      /* it ran when the cluster was shut down */
+    bool is_left_out;    /* a forced shutdown has ended while its host was away */
     unsigned n_failures; /* in a row */
     msec failed_at;
     msec disk_moving_at;        /* when its disk was last being moved; 0: no move matters */

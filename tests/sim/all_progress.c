@@ -217,6 +217,9 @@ static bool is_cluster_step_due(const struct sim *s, int vm, int host)
     const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
     if (power == NULL || record == NULL || !s->all->vms[vm].is_parked)
         return false;
+    /* The command has failed and named the VM's host (docs/how-to/shut-down-cluster.md). */
+    if (power->stage == POWER_STAGE(DOWN) && s->all->vms[vm].is_left_out)
+        return false;
     if (power->stage != POWER_STAGE(STARTING))
         return host >= 0 && all_is_well(s, host);
     /* A protected VM starts with a recovery plan, which must satisfy the approval rules that match

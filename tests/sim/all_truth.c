@@ -190,6 +190,7 @@ static void check_cluster_stage(struct sim *s, const char *stage)
         } else if (text_is(stage, "cluster.down")) {
             all_require(s, T_CLUSTER, host < 0 || is_left_out_by_force(s, host),
                         "the cluster is down, but %s runs on hv%d", s->vm_names[vm], host + 1);
+            v->is_left_out = host >= 0;
         } else if (text_is(stage, "cluster.started")) {
             v->is_parked = false; /* check T8 takes over */
         }
