@@ -101,8 +101,8 @@ static bool has_short_history(const struct thermal_host *h)
     return thermal_range_of(&h->inlet_past, THERMAL_SAMPLES).n < THERMAL_SETTLE_MINUTES;
 }
 
-/* Returns the first reading of a short history, as far as the rise between the next two confirms
- * it, or else the present reading. */
+/* Returns the first reading of a short history, as far as the next two confirm it by rising from
+ * it or by staying as low. Returns the present reading if the history is long. */
 static milli find_start_of_rise(const struct thermal_host *h, size_t n_samples, milli reading)
 {
     milli first[] = {reading, reading, reading};
@@ -116,7 +116,8 @@ static milli find_start_of_rise(const struct thermal_host *h, size_t n_samples, 
     if (reading >= h->inlet_limits.critical - AIR_NEAR_LIMIT)
         return first[0];
     bool rises = first[0] < first[1] && first[1] < first[2];
-    return rises ? MAX(first[0], first[1] - (first[2] - first[1])) : reading;
+    milli confirmed = rises ? first[1] - (first[2] - first[1]) : MAX(first[1], first[2]);
+    return MAX(first[0], confirmed);
 }
 
 /* Returns the baseline from the first n_samples of the history, and the reading that follows them.

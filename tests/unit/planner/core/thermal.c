@@ -288,6 +288,21 @@ static void a_rise_is_seen_soon_after_all_agents_have_restarted(void **state _un
     assert_short_history(34000, 35700, 37400, THERMAL_FAILING);
 }
 
+/* The hosts of room a reported for three minutes, and were then off while their air warmed. */
+static void three_steady_readings_are_the_baseline_of_a_short_history(void **state _unused_)
+{
+    for (size_t i = 0; i < ROOM_B; i++) {
+        hosts[i].inlet = 36400;
+        hosts[i].inlet_past = (struct thermal_series){.n = 11, .values = {22000, 22100, 21900}};
+        for (size_t k = 3; k < hosts[i].inlet_past.n; k++)
+            hosts[i].inlet_past.values[k] = THERMAL_NO_SAMPLE;
+    }
+    assert_int_equal(verdict_of(0).air, THERMAL_AIR_HOT);
+    for (size_t i = 0; i < ROOM_B; i++)
+        hosts[i].inlet_past.values[1] = 36400;
+    assert_int_equal(verdict_of(0).state, THERMAL_OK);
+}
+
 static void a_frozen_sensor_is_doubted_until_the_room_is_cool(void **state _unused_)
 {
     const struct thermal_host cool = hosts[0];
@@ -451,6 +466,7 @@ int main(void)
         cmocka_unit_test_setup(two_stuck_sensors_do_not_confirm_each_other, set_up),
         cmocka_unit_test_setup(a_low_reading_is_doubted_and_sets_no_baseline, set_up),
         cmocka_unit_test_setup(a_rise_is_seen_soon_after_all_agents_have_restarted, set_up),
+        cmocka_unit_test_setup(three_steady_readings_are_the_baseline_of_a_short_history, set_up),
         cmocka_unit_test_setup(a_frozen_sensor_is_doubted_until_the_room_is_cool, set_up),
         cmocka_unit_test_setup(stray_slashes_do_not_divide_a_zone, set_up),
         cmocka_unit_test_setup(a_last_reading_expires_and_can_be_overruled, set_up),
