@@ -429,6 +429,20 @@ static void destination_dies_during_drain(struct sim *s)
     EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
 }
 
+/* The next leader never receives a list of VMs that shows the arrival. */
+static void hypervisor_fails_after_arrival(struct sim *s)
+{
+    request_migration(s, 0, HV5);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV5 && !has_open_plan(s));
+    s->hosts[HV5].libvirt_down_until = s->now + 5 * MINUTE;
+    agent_crash(s, &s->hosts[HV5], 5000);
+    agent_crash(s, &s->hosts[s->agreement.leader], 5000);
+    run_for(s, ALL_NOTICED_MS);
+    send_for_hosts(s, "drain", HV5);
+    run_for(s, 3 * MINUTE);
+    EXPECT_WITHIN(s, 5 * MINUTE, all_count_vms(s, HV5) == 0);
+}
+
 /* The source cannot learn how the first migration has ended, but it sends no more data for it. */
 static void unsettled_migration_frees_its_slot(struct sim *s)
 {
@@ -883,6 +897,7 @@ static const struct all_scenario scenarios[] = {
     {"fallback-gives-up-on-dead-host", 4, "standby", "1", .play = fallback_gives_up_on_dead_host},
     {"destination-dies-during-drain", 5, "ha", "4444", .play = destination_dies_during_drain,
      .arrange = slow_migrations},
+    {"hypervisor-fails-after-arrival", 5, "", "4", .play = hypervisor_fails_after_arrival},
     {"unsettled-migration-frees-its-slot", 5, "", "44", .play = unsettled_migration_frees_its_slot,
      .arrange = slow_migrations},
     {"return-to-failed-host", 4, "", "4444", .play = return_to_failed_host},

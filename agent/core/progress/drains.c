@@ -295,6 +295,10 @@ static bool describe_arrivals(const struct progress_context *c, const char *host
         progress_add_name(&vms, text_of(vm, "vm"));
     if (vms.n == 0)
         return false;
+    /* The VMs may have arrived long ago, and only the host's hypervisor can confirm that. */
+    const struct view_host *destination = view_find(c->view, host);
+    if (destination != NULL && reports_hypervisor_is_down(destination, c->s))
+        return progress_check_host(c, host, ret);
     size_t n = n_listed + vms.n;
     progress_set(ret, PROGRESS_RUNNING, host, "%zu VM%s left, %zu still arriving on %s: %s", n,
                  n == 1 ? "" : "s", vms.n, host, vms.text);
