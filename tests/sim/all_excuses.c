@@ -251,10 +251,25 @@ bool all_can_move(const struct sim *s, int vm)
     return s->all->vms[vm].kind == KIND_SHARED_DISK;
 }
 
+/* docs/development/mechanisms.md, "Standby and wake": the host has disconnected from the other
+ * agents, and returns to service once it has reported that the standby failed. */
+static bool is_entering_standby(const struct sim *s, int host)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
+        const struct plan_move *m = at.item->move;
+        if (m->type == PLAN_STANDBY && text_is(m->to, s->hosts[host].name) &&
+            plan_item_state(at.item) == ALL_ACTION(RUNNING))
+            return true;
+    }
+    return false;
+}
+
 bool all_may_migrate(const struct sim *s, const struct all_work *work)
 {
     int vm = work->vm, host = ha_running_on(s, vm);
     if (host < 0 || !all_is_well(s, host) || s->migrations[vm].active)
+        return false;
+    if (is_entering_standby(s, host))
         return false;
     if (all_is_frozen(s) || admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s)) != NULL)
         return false;
