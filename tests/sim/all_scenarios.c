@@ -414,6 +414,25 @@ static void fallback_gives_up_on_dead_host(struct sim *s)
     s->days->hosts[HV4].bmc = DAYS_BMC_WORKS;
 }
 
+/* The drain begins while a user's second attempt to wake the only destination is in progress. */
+static void fallback_waits_for_retried_wake(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    s->days->hosts[HV4].bmc = DAYS_BMC_REFUSES;
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    send_for_host(s, "wake", HV4);
+    EXPECT_WITHIN(s, 10 * MINUTE, has_finding(s, "SKEIN_WAKE_FAILED") && !has_open_plan(s));
+    run_for(s, 16 * MINUTE);
+    s->days->hosts[HV4].bmc = DAYS_BMC_WORKS;
+    s->days->wake_ms = 90000;
+    send_for_host(s, "wake", HV4);
+    run_for(s, 10000);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "shutdown")));
+    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV4);
+}
+
 static void destination_dies_during_drain(struct sim *s)
 {
     send_for_hosts(s, "cordon", HV1);
@@ -895,6 +914,7 @@ static const struct all_scenario scenarios[] = {
      .play = shutdown_is_cancelled_without_hypervisor, .arrange = pin_vms},
     {"fallback-waits-for-late-host", 4, "standby", "1", .play = fallback_waits_for_late_host},
     {"fallback-gives-up-on-dead-host", 4, "standby", "1", .play = fallback_gives_up_on_dead_host},
+    {"fallback-waits-for-retried-wake", 4, "standby", "1", .play = fallback_waits_for_retried_wake},
     {"destination-dies-during-drain", 5, "ha", "4444", .play = destination_dies_during_drain,
      .arrange = slow_migrations},
     {"hypervisor-fails-after-arrival", 5, "", "4", .play = hypervisor_fails_after_arrival},

@@ -197,7 +197,7 @@ void planning_mark_late_hosts(const struct step *s, const struct state *state,
     FOR_EACH_FLEET_HOST (h, fleet) {
         bool is_open = admin_host_state(state_admin(state), h->name) == SKEIN__HOST_STATE__HOST_UP;
         const struct power_log_entry *entry = power_log_get(&log, h->name);
-        bool may_be_late = entry->wakes.count == 1 && power_log_wake_backs_off(entry, s);
+        bool may_be_late = entry->wakes.count <= 1 && power_log_avoids_wake(entry, s);
         if (h->state == HOST_STANDBY && is_open && may_be_late)
             h->state = HOST_OFFLINE;
     }
