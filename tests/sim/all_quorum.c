@@ -63,8 +63,7 @@ static bool may_vote_move(const struct sim *s, int voter)
 
 static bool may_leave(const struct sim *s, int voter)
 {
-    return !all_is_well(s, voter) || admin_drains(state_admin(s->witness), s->hosts[voter].name) ||
-           !all_room_is_cool(all_get_room(s, voter));
+    return !all_is_well(s, voter) || admin_drains(state_admin(s->witness), s->hosts[voter].name);
 }
 
 static bool is_reserve_policy_active(const struct sim *s)
