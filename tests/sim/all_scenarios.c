@@ -339,6 +339,24 @@ static void sleeper_in_hot_room(struct sim *s)
     EXPECT(s, s->hosts[HV4].asleep && !s->days->hosts[HV4].is_booting);
 }
 
+/* The destination's room fails while a freeze delays the plan that would wake it. */
+static void planned_wake_meets_hot_room(struct sim *s)
+{
+    struct all_room *room = all_get_room(s, HV4);
+    put_into_standby(s, HV4);
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    send_for_hosts(s, "drain", HV1);
+    for (msec until = s->now + MINUTE; !has_open_plan(s) && s->now < until;)
+        sim_wait(s, 1);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 420)));
+    room->rise = COOLING_LOSS;
+    run_for(s, 410000);
+    EXPECT(s, all_room_is_hot(room) && has_open_plan(s));
+    run_for(s, MINUTE);
+    EXPECT(s, s->hosts[HV4].asleep && !s->days->hosts[HV4].is_booting);
+}
+
 /* ---- migrations whose hosts fail ---- */
 
 static void drain_with_silent_hypervisor(struct sim *s)
@@ -908,6 +926,7 @@ static const struct all_scenario scenarios[] = {
     {"room-heats-after-clock-step", 4, "cooling", "1234", .play = room_heats_after_clock_step},
     {"hot-room-loses-its-hosts", 5, "cooling", "1234", .play = hot_room_loses_its_hosts},
     {"sleeper-in-hot-room", 4, "cooling standby", "111223333", .play = sleeper_in_hot_room},
+    {"planned-wake-meets-hot-room", 4, "cooling standby", "1", .play = planned_wake_meets_hot_room},
     {"drain-with-silent-hypervisor", 4, "", "111444", .play = drain_with_silent_hypervisor,
      .arrange = slow_migrations},
     {"shutdown-is-cancelled-without-hypervisor", 4, "", "4",

@@ -10,15 +10,18 @@
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/idle_guards.h"
 #include "agent/core/fleet/second_copy.h"
+#include "agent/core/model/fleet.h"
 #include "agent/core/model/judge.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_pause.h"
+#include "agent/core/planning/voter_safety.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/stopped_vms.h"
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
 #include "planner/core/model/blocker.h"
+#include "planner/core/model/fitness.h"
 #include "proto/plan_classes.h"
 #include "proto/refusals.h"
 
@@ -210,6 +213,31 @@ static int check_other_plans(const struct drive *v, struct err *err)
     return 0;
 }
 
+/* A wake-up without migrations is a policy's explicit request, for example to measure the air. */
+static bool wakes_hot_destination(const struct drive *v)
+{
+    const struct plan_body *body = v->p->body;
+    const char *host = v->i->move->to;
+    if (v->i->move->type != PLAN_WAKE || !verdicts_avoid_hot_air(body) ||
+        !voter_safety_is_in_hot_air(view_find(v->view, host)))
+        return false;
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
+        if (m->type == PLAN_MIGRATE && text_is(m->to, host))
+            return true;
+    return false;
+}
+
+/* The host would only heat its zone, because the migrations to it would be refused. */
+static bool hot_air_allows_wake(const struct drive *v)
+{
+    if (v->s->now.mono < v->run->next_validation)
+        return false;
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        fleet_build(v->view, v->state, v->s, 0);
+    return !fitness_has_cool_host(fleet->hosts, fleet->n_hosts) ||
+           hold_back(v, RECHECK_REFUSED, "the host to wake is losing its cooling (HOT_INLET)");
+}
+
 static int check_departure(const struct drive *v, struct err *err)
 {
     _cleanup_(departures_done) struct departures departures =
@@ -274,6 +302,8 @@ bool driver_validate(const struct drive *v)
         return false;
     if ((disturbs_backup(v) && check_jobs(v, &why) < 0) || check_other_plans(v, &why) < 0)
         return hold_back_after_check(v, &why);
+    if (wakes_hot_destination(v) && !hot_air_allows_wake(v))
+        return false;
     if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY) {
         v->run->invalid.code = ERR_OK;
         return true;

@@ -269,6 +269,11 @@ static bool answer_is_current(const struct validation *x, const struct step *s, 
 
 /* ---- rules and N+1 ---- */
 
+bool verdicts_avoid_hot_air(const struct plan_body *body)
+{
+    return work_of(body)->approval == APPROVAL_USER && work_kind_of(body) != WORK_EMERGENCY;
+}
+
 /* The verdicts of the plan's actions, in their order; to be freed. */
 static struct recheck_action *recheck(const struct driver *driver, const struct step *s,
                                       const struct view *view, const struct state *state,
@@ -287,8 +292,7 @@ static struct recheck_action *recheck(const struct driver *driver, const struct 
     reservations_put(driver->planning->reservations, view, s->now.mono, fleet->terms);
     for (size_t i = 0; i < p->body->n_moves; i++)
         list[i].veto = json_string_value(json_object_get(vetoes, p->body->moves[i].id));
-    enum work_approval approval = work_of(p->body)->approval;
-    if (approval == APPROVAL_USER && work_kind_of(p->body) != WORK_EMERGENCY)
+    if (verdicts_avoid_hot_air(p->body))
         fleet_veto_hot_destinations(fleet, list, p->body->n_moves);
     fleet_recheck(fleet, options, list, n);
     return list;

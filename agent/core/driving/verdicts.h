@@ -17,6 +17,9 @@ bool verdicts_get(const struct drive *v, enum recheck_verdict *ret, struct err *
 /* Returns true while the plan waits for a task or a worker, so that other checks can wait too. */
 bool verdicts_are_awaited(const struct drive *v);
 
+/* Returns true if the plan must not migrate VMs into hot air while a cool host is running. */
+bool verdicts_avoid_hot_air(const struct plan_body *body);
+
 /* Judges the plan's actions at once, with the policy's last answer. The caller frees the array. */
 struct recheck_action *verdicts_compute(const struct driver *driver, const struct step *s,
                                         const struct view *view, const struct state *state,
