@@ -20,7 +20,4 @@
 /* The destination's whole answer in VmSeen.wrong_reason. */
 #define LOST_IMAGE_REASON "a disk image was deleted or replaced"
 
-/* The cause (proto/base/cause.h) of the source's error, and of the action's outcome. */
-#define CAUSE_LOST_IMAGE "lost-image"
-
 #endif

@@ -1,7 +1,6 @@
 /* revisit.c - ends the actions that needed an operator, once their outcome is known. */
 #include <stdio.h>
 
-#include "agent/core/base/lost_image.h"
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/facts.h"
 #include "agent/core/fleet/reports.h"

@@ -2,7 +2,6 @@
 
 #include <ctype.h>
 
-#include "agent/core/base/lost_image.h"
 #include "planner/core/model/manager.h"
 #include "proto/base/cause.h"
 

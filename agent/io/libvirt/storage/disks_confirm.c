@@ -4,7 +4,6 @@
  * for an orphan and delete it. Neither QEMU nor libvirt notices that. */
 #include <stdio.h>
 
-#include "agent/core/base/lost_image.h"
 #include "agent/io/libvirt/host/host_file.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "proto/codec.h"
