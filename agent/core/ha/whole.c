@@ -26,8 +26,7 @@ static void distrust_vm(Skein__VmRecord *vm)
     while (vm->n_former_hosts > 0)
         free(vm->former_hosts[--vm->n_former_hosts]);
     HA_SET(vm, unverified, 1);
-    for (size_t i = 0; i < vm->n_holders; i++)
-        HA_SET(vm->holders[i], runs, 0); /* the holder must report the VM again */
+    ha_doubt_holders(vm);
 }
 
 static void adopt_vm(struct ha *ha, const Skein__VmRecord *old)
