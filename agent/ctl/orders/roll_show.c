@@ -114,6 +114,17 @@ static const struct table_column host_columns[] = {
     {"", .cell = message_cell, .wrap = true},
 };
 
+/* The leader's remedy names --skip if it would refuse a retry. */
+static void print_ways_to_continue(FILE *to, const json_t *roll)
+{
+    const char *remedy = text_of(json_at(roll, "progress"), "remedy");
+    if (strstr(remedy, "--skip") != NULL)
+        fprintf(to, "to continue, %s", remedy);
+    else
+        fputs("to retry: skein roll resume; to skip the host: skein roll resume --skip", to);
+    fputs("; to give up: skein roll cancel\n", to);
+}
+
 void roll_print(FILE *to, const json_t *roll)
 {
     _cleanup_(freep) char *windows = json_join(json_object_get(roll, "windows"), ", ");
@@ -124,9 +135,7 @@ void roll_print(FILE *to, const json_t *roll)
             (long long)number_at(roll, "moves"));
     table_print_all(to, host_columns, ARRAY_SIZE(host_columns), json_at(roll, "hosts"), false);
     if (json_path_equals(roll, "state", "stopped"))
-        fputs("to retry: skein roll resume; to skip the host: skein roll resume --skip; to give "
-              "up: skein roll cancel\n",
-              to);
+        print_ways_to_continue(to, roll);
     else
         progress_print_obstacle(to, json_at(roll, "progress"));
 }
