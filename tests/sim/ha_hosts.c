@@ -239,7 +239,6 @@ void ha_kill_vm(struct sim *s, int vm)
         return;
     SIM_TRACE(s, "%s: the process of %s is killed", s->hosts[host].name, s->vm_names[vm]);
     s->counts->vm_crashes++;
-    s->ha->vms[vm].is_stopping = false; /* the next boot has not received the request */
     struct dom dead = stopped;
     dead.crashed = true;
     world_set(s, host, vm, dead);

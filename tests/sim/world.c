@@ -41,6 +41,8 @@ void world_set(struct sim *s, int host, int vm, struct dom dom)
         return;
     if (s->all != NULL)
         all_note_domain(s, host, vm, &dom);
+    bool has_stopped = d->present && d->state == SKEIN__VM_STATE__VM_RUNNING &&
+                       dom.state == SKEIN__VM_STATE__VM_STOPPED;
     *d = dom;
     SIM_TRACE(s, "%s on %s: %s%s%s", s->vm_names[vm], s->hosts[host].name, state_word(d),
               d->persistent ? ", defined" : "", d->job ? ", with a job" : "");
@@ -52,6 +54,8 @@ void world_set(struct sim *s, int host, int vm, struct dom dom)
                                   .job = d->job});
     if (s->ha != NULL)
         ha_check_domain(s, host, vm);
+    if (s->ha != NULL && has_stopped) /* the next boot has not received a request to shut down */
+        s->ha->vms[vm].is_stopping = false;
     struct sim_host *h = &s->hosts[host]; /* libvirt's event, which may be lost */
     if (h->node != NULL && h->libvirt_down_until <= s->now &&
         !sim_chance(s, s->faults ? 30000 : 0)) {
