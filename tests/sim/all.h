@@ -415,6 +415,7 @@ bool all_can_move(const struct sim *s, int vm); /* in a drain or an evacuation *
 bool all_may_migrate(const struct sim *s, const struct all_work *work);
 bool all_is_in_site_drain(const struct sim *s, int host);
 bool all_can_take(const struct sim *s, const struct all_work *work, int host);
+bool all_roll_keeps_reserve(const struct sim *s);
 bool all_has_destination(const struct sim *s, const struct all_work *work, int source);
 
 /* ---- the invariants ---- */

@@ -326,6 +326,13 @@ bool all_can_take(const struct sim *s, const struct all_work *work, int host)
     return all_rules_allow(s, work->vm, host) && has_capacity(s, work, host);
 }
 
+/* The reserve of skein roll start --n-plus leaves fewer destinations, by the planner's own
+ * calculation (docs/how-to/rolling-updates.md). */
+bool all_roll_keeps_reserve(const struct sim *s)
+{
+    return !roll_is_over(state_roll(s->witness)) && state_roll_terms(s->witness)->n_plus > 0;
+}
+
 bool all_has_destination(const struct sim *s, const struct all_work *work, int source)
 {
     for (int i = 0; i < s->n_hosts; i++)

@@ -115,6 +115,8 @@ static bool is_drain_due(const struct sim *s, int vm, int host)
     const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
     if (!is_draining(s, host) || !all_can_move(s, vm))
         return false;
+    if (all_roll_keeps_reserve(s) && roll_host(state_roll(s->witness), s->hosts[host].name) != NULL)
+        return false;
     return all_may_migrate(s, &work) && all_has_destination(s, &work, host);
 }
 

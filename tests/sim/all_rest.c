@@ -354,7 +354,8 @@ static msec get_time_limit(const struct sim *s)
     for (int vm = 0; !roll_is_over(roll) && vm < s->n_vms; vm++) {
         int host = ha_running_on(s, vm);
         const Skein__RollHost *h = host >= 0 ? roll_host(roll, s->hosts[host].name) : NULL;
-        if (h != NULL && h->stage == ROLL_STAGE(DRAINS) && !all_can_move(s, vm))
+        bool may_stay = !all_can_move(s, vm) || all_roll_keeps_reserve(s);
+        if (h != NULL && h->stage == ROLL_STAGE(DRAINS) && may_stay)
             return LIMIT_MS + state_roll_terms(s->witness)->timeout;
     }
     return LIMIT_MS;

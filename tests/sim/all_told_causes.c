@@ -255,9 +255,7 @@ static bool can_no_vm_move(const struct sim *s, const struct told_work *work,
 {
     int host = sim_host_index(s, progress->host);
     bool is_restore = text_is(work->kind, "restore");
-    /* A rolling update keeps a reserve of hosts, which leaves fewer destinations. */
-    const Skein__Roll *roll = state_roll(s->witness);
-    if (!is_restore && !roll_is_over(roll) && state_roll_terms(s->witness)->n_plus > 0)
+    if (!is_restore && all_roll_keeps_reserve(s))
         return all_count_vms(s, host) > 0;
     for (int vm = 0; vm < s->n_vms; vm++)
         if (is_restore ? can_return(s, vm, host) : can_leave(s, vm, host))

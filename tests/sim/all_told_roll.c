@@ -69,8 +69,7 @@ static bool can_be_updated(const struct sim *s, int host)
 bool all_roll_is_hindered(const struct sim *s)
 {
     const Skein__Roll *roll = state_roll(s->witness);
-    /* The reserve of --n-plus is the planner's own calculation. */
-    if (roll_is_over(roll) || state_roll_terms(s->witness)->n_plus > 0)
+    if (roll_is_over(roll) || all_roll_keeps_reserve(s))
         return true;
     /* The hosts that are being drained come first. */
     bool is_draining = roll_count(roll, ROLL_STAGE(DRAINS)) > 0;
