@@ -211,6 +211,7 @@ static void send_detail(struct node *node, struct step *s)
 static void tell(struct node *node, struct step *s)
 {
     node->look_at = s->now.mono + LOOK_EVERY_MS;
+    view_set_own_domain(node->view, s->conf);
     view_apply_failure_domains(node->view, s->conf->settings);
     tell_everybody(node, s);
     /* What was important a moment ago may be followed by more, which is paced. */

@@ -324,6 +324,24 @@ static void hot_room_loses_its_hosts(struct sim *s)
     EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
 }
 
+/* A host reports no temperatures while its hypervisor is down. */
+static void hot_room_loses_its_hypervisor(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    all_get_room(s, HV2)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 8 * MINUTE, has_finding(s, "SKEIN_COOLING_FAILURE"));
+    run_for(s, 2 * MINUTE);
+    s->hosts[HV2].libvirt_down_until = s->now + 8 * MINUTE;
+    run_for(s, ALL_NOTICED_MS);
+    all_overload_running_hosts(s);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
+    restart_all_agents(s);
+    run_for(s, 3 * MINUTE);
+    EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
+    EXPECT(s, s->hosts[HV4].asleep && !s->days->hosts[HV4].is_booting);
+}
+
 /* The host enters standby in air that has begun to warm, and a new leader then needs capacity. */
 static void sleeper_in_hot_room(struct sim *s)
 {
@@ -925,6 +943,8 @@ static const struct all_scenario scenarios[] = {
     {"agents-restart-in-hot-room", 4, "cooling", "1234", .play = agents_restart_in_hot_room},
     {"room-heats-after-clock-step", 4, "cooling", "1234", .play = room_heats_after_clock_step},
     {"hot-room-loses-its-hosts", 5, "cooling", "1234", .play = hot_room_loses_its_hosts},
+    {"hot-room-loses-its-hypervisor", 4, "cooling standby", "111223333",
+     .play = hot_room_loses_its_hypervisor},
     {"sleeper-in-hot-room", 4, "cooling standby", "111223333", .play = sleeper_in_hot_room},
     {"planned-wake-meets-hot-room", 4, "cooling standby", "1", .play = planned_wake_meets_hot_room},
     {"drain-with-silent-hypervisor", 4, "", "111444", .play = drain_with_silent_hypervisor,

@@ -44,7 +44,7 @@ static void add_to_incident(struct incident *incident, const struct view_host *h
         buf_adds(&incident->zone, or_empty(t->zone));
     widen_zone(&incident->zone, t->zone);
     incident->evacuation_minutes = t->evacuation_minutes;
-    incident->n_unreachable += t->air.was_hot_when_lost;
+    incident->n_unreachable += t->presence == THERMAL_ABSENT;
     if (t->presence != THERMAL_RUNNING)
         return;
     incident->n_vms += host->summary->vms;
@@ -203,7 +203,8 @@ static void check_host(const struct settings *settings, const struct view_host *
     if (is_in_incident(t) && has_incident)
         return;
     if (t->air.was_hot_when_lost) {
-        add_host_finding(health, CHECK_HOT_INLET, host, "unreachable",
+        add_host_finding(health, CHECK_HOT_INLET, host,
+                         t->presence == THERMAL_ABSENT ? "unreachable" : "not measured",
                          "its inlet air was hot when it last reported");
     } else if (t->verdict.state == THERMAL_OVERHEATING) {
         add_host_finding(health, CHECK_HOT_CPU, host, state, t->reason);

@@ -482,6 +482,13 @@ void view_member(struct view *view, const char *host, const struct view_member *
     view_set_entry_domain(e, member->failure_domain);
 }
 
+void view_set_own_domain(struct view *view, const struct node_conf *conf)
+{
+    const Skein__HostCapability *configured = conf->own->capability;
+    if (configured != NULL && view_find(view, conf->host) != NULL)
+        view_set_entry_domain(view_get_entry(view, conf->host), configured->failure_domain);
+}
+
 void view_apply_failure_domains(struct view *view, const struct settings *settings)
 {
     msec version = settings_changed_at(settings);

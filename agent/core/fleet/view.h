@@ -53,6 +53,8 @@ struct view_host;
 /* Lets the hosts' signed failure domains replace the reported ones. Cheap if nothing has changed.
  */
 void view_apply_failure_domains(struct view *view, const struct settings *settings);
+/* Gives this host its configured failure domain, which holds even before it has a capability. */
+void view_set_own_domain(struct view *view, const struct node_conf *conf);
 /* Returns the signed failure domain, or else the last reported one, or NULL. */
 const char *view_get_failure_domain(const struct view_host *host);
 

@@ -1,5 +1,6 @@
 #include "agent/core/model/fleet_thermal.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/hosts.h"
 #include "agent/core/state/state.h"
@@ -17,6 +18,8 @@ static enum thermal_presence presence_of(const struct view_host *host, const str
         return THERMAL_IN_STANDBY;
     if (host_state == HOST_OFFLINE || host->summary == NULL || host->summary->witness)
         return THERMAL_ABSENT;
+    if (reports_get_hypervisor_state(host->summary) == TRI_NO)
+        return THERMAL_UNOBSERVED;
     return THERMAL_RUNNING;
 }
 

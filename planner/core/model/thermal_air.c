@@ -55,7 +55,7 @@ milli thermal_evacuation_minutes(const struct thermal_host *hosts, size_t n)
     milli sum = 0, longest = 0;
     int64_t n_cool = 0;
     for (const struct thermal_host *h = hosts; h < hosts + n; h++) {
-        n_cool += h->presence != THERMAL_ABSENT && h->verdict.air != THERMAL_AIR_HOT;
+        n_cool += !thermal_is_lost(h) && h->verdict.air != THERMAL_AIR_HOT;
         if (h->presence != THERMAL_RUNNING || h->verdict.air != THERMAL_AIR_HOT)
             continue;
         int64_t mbps = h->migration_mbps > 0 ? h->migration_mbps : DEFAULT_MBPS;
@@ -188,10 +188,11 @@ static void judge_zones(struct thermal_host *hosts, size_t n)
         }
     thermal_weigh_evidence(&zones, hosts, n);
     for (size_t i = 0; i < n; i++) {
-        if (hosts[i].presence == THERMAL_ABSENT)
-            judge_lost_host(&hosts[i], zones.of_host[i]);
-        else if (!thermal_measures(&hosts[i]))
-            judge_by_neighbours(&hosts[i], zones.of_host[i]);
+        struct thermal_host *h = &hosts[i];
+        if (h->presence != THERMAL_ABSENT && !thermal_measures(h))
+            judge_by_neighbours(h, zones.of_host[i]);
+        if (thermal_is_lost(h) && h->verdict.air != THERMAL_AIR_HOT)
+            judge_lost_host(h, zones.of_host[i]);
     }
     for (size_t i = 0; i < n; i++)
         if (hosts[i].presence == THERMAL_RUNNING && hosts[i].verdict.state == THERMAL_OK)

@@ -27,6 +27,8 @@ struct thermal_series {
 enum thermal_presence {
     THERMAL_RUNNING,
     THERMAL_IN_STANDBY, /* its readings are from before the standby */
+    THERMAL_UNOBSERVED, /* it runs, but reports no readings while its hypervisor is not responding
+                         */
     THERMAL_ABSENT
 };
 
@@ -46,7 +48,7 @@ struct thermal_air {
     bool is_hot, is_rising;
     bool is_gradual;        /* it has warmed over minutes, whereas a broken sensor jumps */
     bool is_doubted;        /* the reading is not used */
-    bool was_hot_when_lost; /* the host is unreachable, and no neighbour shows that it has cooled */
+    bool was_hot_when_lost; /* its readings have ended, and no neighbour shows that it has cooled */
 };
 
 /* What an assessment passes to the next, because the evidence can disappear. Start with {0}. */

@@ -51,7 +51,7 @@ static bool meets(const struct thermal_host *h, const struct requirement *r)
 /* Returns the response that the host's reading would justify if it were confirmed. */
 static enum thermal_action claimed_action(const struct thermal_host *h)
 {
-    if (!h->air.is_hot || h->air.is_doubted || h->presence == THERMAL_ABSENT)
+    if (!h->air.is_hot || h->air.is_doubted || thermal_is_lost(h))
         return THERMAL_MIGRATE;
     for (size_t i = 0; i < ARRAY_SIZE(requirements); i++)
         if (meets(h, &requirements[i]))

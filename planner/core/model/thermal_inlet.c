@@ -194,9 +194,9 @@ static milli latest_reading(const struct thermal_host *h)
 {
     if (h->ignores_inlet)
         return QUANTITY_UNKNOWN;
-    if (h->presence != THERMAL_IN_STANDBY)
+    if (h->presence == THERMAL_RUNNING)
         return h->inlet;
-    if (h->reading_age > LAST_READING_LIFETIME_MS)
+    if (h->presence == THERMAL_IN_STANDBY && h->reading_age > LAST_READING_LIFETIME_MS)
         return QUANTITY_UNKNOWN;
     for (size_t i = h->inlet_past.n; h->inlet == QUANTITY_UNKNOWN && i > 0; i--)
         if (h->inlet_past.values[i - 1] != THERMAL_NO_SAMPLE)
@@ -227,9 +227,14 @@ bool thermal_measures(const struct thermal_host *h)
            !h->air.is_doubted;
 }
 
+bool thermal_is_lost(const struct thermal_host *h)
+{
+    return h->presence == THERMAL_ABSENT || h->presence == THERMAL_UNOBSERVED;
+}
+
 bool thermal_was_lost_in_hot_air(const struct thermal_host *h)
 {
-    if (h->presence != THERMAL_ABSENT || h->ignores_inlet)
+    if (!thermal_is_lost(h) || h->ignores_inlet)
         return false;
     /* A history that includes the rise is better than the record, as it exposes a broken sensor. */
     struct thermal_range hour = thermal_range_of(&h->inlet_past, THERMAL_SAMPLES);
@@ -239,7 +244,7 @@ bool thermal_was_lost_in_hot_air(const struct thermal_host *h)
 
 bool thermal_was_lost_in_rising_air(const struct thermal_host *h)
 {
-    if (h->presence != THERMAL_ABSENT || !h->air.is_rising)
+    if (!thermal_is_lost(h) || !h->air.is_rising)
         return false;
     return thermal_range_of(&h->inlet_past, THERMAL_SAMPLES).n > 0;
 }

@@ -34,6 +34,7 @@ milli thermal_util_percent(const struct thermal_host *host);
 void thermal_read_inlet(struct thermal_host *host); /* sets host->air */
 void thermal_set_baseline(struct thermal_host *host, milli baseline);
 bool thermal_measures(const struct thermal_host *host); /* it runs, and its reading is used */
+bool thermal_is_lost(const struct thermal_host *h);     /* its readings have ended unexpectedly */
 bool thermal_was_lost_in_hot_air(const struct thermal_host *h); /* within the hour */
 /* Likewise, but the rise may be small, or the jump of a broken sensor. */
 bool thermal_was_lost_in_rising_air(const struct thermal_host *h);
