@@ -42,7 +42,10 @@ static bool send_to_leader(struct sim *s, uint64_t token, const Skein__ApiCall *
 static bool request(struct sim *s, const char *path, const char *body)
 {
     struct all_sim *all = s->all;
-    const Skein__ApiCall call = make_call(path, body);
+    _cleanup_(freep) char *route = xstrdup(path);
+    char *query = route;
+    Skein__ApiCall call = make_call(strsep(&query, "?"), body);
+    call.query = query;
     json_decref(TAKE_PTR(all->answer));
     all->status = 0;
     all->awaited = ++s->people.nonce;

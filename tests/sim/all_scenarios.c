@@ -884,6 +884,20 @@ static void start_gives_up_former_host(struct sim *s)
     EXPECT(s, json_path_equals(cluster, "progress.code", "incomplete"));
 }
 
+/* The host has missed the shutdown, so its VM is still recorded as running. */
+static void start_gives_up_failed_host(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], 6 * MINUTE);
+    shut_cluster_down(s);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_START_WAITS"));
+    send_for_hosts(s, "maintenance", HV4);
+    run_for(s, ALL_NOTICED_MS);
+    _cleanup_json_ json_t *answer = all_get(s, "/v1/progress?kind=start");
+    EXPECT(s, json_path_equals(answer, "progress.code", "incomplete"));
+}
+
 static void protection_begins_during_start(struct sim *s)
 {
     shut_cluster_down(s);
@@ -994,6 +1008,7 @@ static const struct all_scenario scenarios[] = {
      .arrange = slow_migrations},
     {"start-gives-up-former-host", 4, "", "4", .play = start_gives_up_former_host,
      .arrange = slow_migrations},
+    {"start-gives-up-failed-host", 4, "", "4", .play = start_gives_up_failed_host},
     {"protection-begins-during-start", 4, "", "4412", .play = protection_begins_during_start},
     {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},
     {0},

@@ -105,10 +105,17 @@ static bool is_paused_by_fault(const struct progress_context *c, const Skein__Vm
     return seen != NULL && seen->state == SKEIN__VM_STATE__VM_PAUSED && !seen->paused_by_user;
 }
 
+/* The start does not wait for a silent host in maintenance, where the VM may have stopped. */
+static bool is_on_written_off_host(const struct progress_context *c, const Skein__VmRecord *vm)
+{
+    return vm->state == HA_RECORD(RUNNING) &&
+           start_hosts_judge(c->view, c->state, c->s, vm->host) == START_HOST_WRITTEN_OFF;
+}
+
 /* A protected VM that is down is restarted, whether or not the shutdown has stopped it. */
 static void describe_start(const struct progress_context *c, struct progress *ret)
 {
-    struct progress_names starting = {0}, down = {0}, crashed = {0}, paused = {0};
+    struct progress_names starting = {0}, down = {0}, unknown = {0}, crashed = {0}, paused = {0};
     const char *absent_host = NULL;
     bool can_start_any = false;
     Skein__VmRecord *const *records;
@@ -117,6 +124,8 @@ static void describe_start(const struct progress_context *c, struct progress *re
         if (vm->parking == HA_PARKING(NONE) && !(is_down(vm) && vm->protect)) {
             if (is_down(vm))
                 progress_add_name(&down, vm->name);
+            else if (is_on_written_off_host(c, vm))
+                progress_add_name(&unknown, vm->name);
             else if (shutdown_proof_has_crashed(c->view, vm->host, vm->uuid))
                 progress_add_name(&crashed, vm->name);
             else if (is_paused_by_fault(c, vm))
@@ -143,6 +152,12 @@ static void describe_start(const struct progress_context *c, struct progress *re
                      "the cluster has started, but unprotected VMs are still down (%zu): %s",
                      down.n, down.text);
         ret->remedy = "start them with skein vm start, or run: skein ha acknowledge";
+    } else if (unknown.n > 0) {
+        progress_set(ret, PROGRESS_INCOMPLETE, NULL,
+                     "the cluster has started, but VMs on hosts that do not report may be down "
+                     "(%zu): %s",
+                     unknown.n, unknown.text);
+        ret->remedy = "bring their hosts back; skein status names the hosts";
     } else if (crashed.n > 0) {
         progress_set(ret, PROGRESS_INCOMPLETE, NULL,
                      "the cluster has started, but VMs are stopped by a kernel panic (%zu): %s",
