@@ -237,144 +237,6 @@ static void selected_vm_is_on_sleeper(struct sim *s)
     EXPECT(s, s->hosts[HV4].asleep && !has_finding(s, "SKEIN_APPROVAL_RULE_UNMATCHED"));
 }
 
-/* ---- cooling ---- */
-
-static void pin_vms(struct sim *s)
-{
-    for (int vm = 0; vm < s->n_vms; vm++)
-        s->all->vms[vm].kind = KIND_IMMOVABLE;
-}
-
-static void blocked_relief_is_reported(struct sim *s)
-{
-    all_get_room(s, HV1)->rise = COOLING_LOSS;
-    EXPECT_WITHIN(s, 25 * MINUTE, has_finding(s, "SKEIN_POLICY_BLOCKED"));
-}
-
-static int count_evacuations(const struct sim *s)
-{
-    int n = 0;
-    FOR_EACH_PLAN (p, s->witness)
-        n += p->body->emergency;
-    return n;
-}
-
-static void evacuated_vm_returns_to_hot_room(struct sim *s)
-{
-    s->all->longest_migration = 5000;
-    all_get_room(s, HV1)->rise = COOLING_LOSS;
-    EXPECT_WITHIN(s, 10 * MINUTE, all_count_vms(s, HV1) == 0 && !has_open_plan(s));
-    msec evacuated_at = s->now;
-    request_migration(s, 0, HV3);
-    EXPECT_WITHIN(s, 25000, ha_running_on(s, 0) == HV3);
-    EXPECT_WITHIN(s, evacuated_at + MINUTE - s->now, count_evacuations(s) == 2);
-}
-
-static void close_window_of_drains(struct sim *s)
-{
-    all_set_gates(s, json_pack("[{s:s, s:[s], s:[s]}]", "name", "night", "classes", "drain",
-                               "windows", "22:30-22:00"));
-}
-
-static void maintenance_waits_in_hot_room(struct sim *s)
-{
-    send_for_hosts(s, "maintenance", HV4);
-    all_get_room(s, HV4)->rise = COOLING_LOSS;
-    EXPECT_WITHIN(s, 10 * MINUTE, all_count_vms(s, HV4) == 0);
-    EXPECT(s, count_evacuations(s) > 0);
-}
-
-static void agents_restart_in_hot_room(struct sim *s)
-{
-    struct all_room *room = all_get_room(s, HV1);
-    room->rise = 2000;
-    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 600)));
-    for (int i = 0; i < s->n_hosts; i++) /* nobody sees the first part of the rise */
-        agent_crash(s, &s->hosts[i], 5 * MINUTE);
-    EXPECT_WITHIN(s, 10 * MINUTE, room->celsius >= 38000);
-    EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
-}
-
-static void shift_all_clocks(struct sim *s, msec step_ms)
-{
-    for (int i = 0; i < s->n_hosts; i++)
-        s->hosts[i].skew += step_ms;
-}
-
-/* A time server is briefly wrong before the room fails. */
-static void room_heats_after_clock_step(struct sim *s)
-{
-    struct all_room *room = all_get_room(s, HV1);
-    shift_all_clocks(s, 30 * MINUTE);
-    sim_wait(s, 5000);
-    shift_all_clocks(s, -30 * MINUTE);
-    room->rise = 1000;
-    EXPECT_WITHIN(s, 20 * MINUTE, room->celsius >= 35000);
-    EXPECT(s, count_evacuations(s) > 0);
-}
-
-static void hot_room_loses_its_hosts(struct sim *s)
-{
-    all_get_room(s, HV2)->rise = COOLING_LOSS;
-    EXPECT_WITHIN(s, 8 * MINUTE, has_finding(s, "SKEIN_COOLING_FAILURE"));
-    run_for(s, 2 * MINUTE);
-    ha_power_off(s, &s->hosts[HV2], HA_FOR_GOOD);
-    ha_power_off(s, &s->hosts[HV4], HA_FOR_GOOD);
-    run_for(s, 3 * MINUTE);
-    EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
-}
-
-/* A host reports no temperatures while its hypervisor is down. */
-static void hot_room_loses_its_hypervisor(struct sim *s)
-{
-    put_into_standby(s, HV4);
-    all_get_room(s, HV2)->rise = COOLING_LOSS;
-    EXPECT_WITHIN(s, 8 * MINUTE, has_finding(s, "SKEIN_COOLING_FAILURE"));
-    run_for(s, 2 * MINUTE);
-    s->hosts[HV2].libvirt_down_until = s->now + 8 * MINUTE;
-    run_for(s, ALL_NOTICED_MS);
-    all_overload_running_hosts(s);
-    run_for(s, 2 * MINUTE);
-    EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
-    restart_all_agents(s);
-    run_for(s, 3 * MINUTE);
-    EXPECT(s, has_finding(s, "SKEIN_COOLING_FAILURE"));
-    EXPECT(s, s->hosts[HV4].asleep && !s->days->hosts[HV4].is_booting);
-}
-
-/* The host enters standby in air that has begun to warm, and a new leader then needs capacity. */
-static void sleeper_in_hot_room(struct sim *s)
-{
-    struct all_room *room = all_get_room(s, HV4);
-    room->rise = COOLING_LOSS;
-    EXPECT_WITHIN(s, 3 * MINUTE, room->celsius >= 27500);
-    put_into_standby(s, HV4);
-    EXPECT_WITHIN(s, 6 * MINUTE, all_room_is_hot(room) && all_count_vms(s, HV2) == 0);
-    all_overload_running_hosts(s);
-    run_for(s, 2 * MINUTE);
-    restart_all_agents(s);
-    run_for(s, 3 * MINUTE);
-    EXPECT(s, s->hosts[HV4].asleep && !s->days->hosts[HV4].is_booting);
-}
-
-/* The destination's room fails while a freeze delays the plan that would wake it. */
-static void planned_wake_meets_hot_room(struct sim *s)
-{
-    struct all_room *room = all_get_room(s, HV4);
-    put_into_standby(s, HV4);
-    send_for_hosts(s, "cordon", HV2);
-    send_for_hosts(s, "cordon", HV3);
-    send_for_hosts(s, "drain", HV1);
-    for (msec until = s->now + MINUTE; !has_open_plan(s) && s->now < until;)
-        sim_wait(s, 1);
-    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 420)));
-    room->rise = COOLING_LOSS;
-    run_for(s, 410000);
-    EXPECT(s, all_room_is_hot(room) && has_open_plan(s));
-    run_for(s, MINUTE);
-    EXPECT(s, s->hosts[HV4].asleep && !s->days->hosts[HV4].is_booting);
-}
-
 /* ---- migrations whose hosts fail ---- */
 
 static void drain_with_silent_hypervisor(struct sim *s)
@@ -815,113 +677,6 @@ static void agents_restart_under_load(struct sim *s)
     EXPECT_WITHIN(s, 3 * MINUTE, s->days->hosts[HV4].is_booting || s->days->hosts[HV5].is_booting);
 }
 
-/* ---- the whole cluster ---- */
-
-static void start_with_returning_host(struct sim *s)
-{
-    shut_cluster_down(s);
-    run_for(s, ALL_STEP_MS);
-    ha_power_off(s, &s->hosts[HV4], 2 * MINUTE);
-    run_for(s, MINUTE);
-    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
-    EXPECT_WITHIN(s, 4 * MINUTE, ha_first_down(s) < 0);
-}
-
-/* The guests shut down while their host cannot list them. */
-static void start_with_silent_hypervisor(struct sim *s)
-{
-    shut_cluster_down(s);
-    for (msec until = s->now + MINUTE; !s->ha->vms[0].is_stopping && s->now < until;)
-        sim_wait(s, 10);
-    s->hosts[HV4].libvirt_down_until = s->now + 2 * MINUTE;
-    run_for(s, MINUTE);
-    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
-    EXPECT_WITHIN(s, 4 * MINUTE, ha_first_down(s) < 0);
-}
-
-/* The VM cannot start on its host, so a user moves it while the cluster start still waits. */
-static void vm_moves_offline_during_start(struct sim *s)
-{
-    shut_cluster_down(s);
-    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
-    run_for(s, ALL_NOTICED_MS);
-    s->faults = true;
-    s->ha->start_failures = 100000;
-    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
-    request_offline_migration(s, 0, HV1);
-    EXPECT_WITHIN(s, 2 * MINUTE, !s->doms[HV4][0].present);
-    s->faults = false;
-    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1);
-}
-
-/* The silent source of a migration stays a holder, so the VM cannot start on its new host. */
-static void start_beside_former_host(struct sim *s, msec silence)
-{
-    request_migration(s, 0, HV1);
-    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV1) == 1);
-    agent_crash(s, &s->hosts[HV4], silence);
-    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1 && !has_open_plan(s));
-    shut_cluster_down(s);
-    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) < 0);
-    run_for(s, ALL_NOTICED_MS);
-    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
-    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_START_WAITS"));
-}
-
-static void start_waits_for_former_host(struct sim *s)
-{
-    start_beside_former_host(s, 16 * MINUTE);
-    EXPECT_WITHIN(s, 17 * MINUTE, ha_running_on(s, 0) == HV1);
-}
-
-/* Maintenance mode ends the wait, but the VM must not count as started. */
-static void start_gives_up_former_host(struct sim *s)
-{
-    start_beside_former_host(s, 6 * MINUTE);
-    send_for_hosts(s, "maintenance", HV4);
-    run_for(s, ALL_NOTICED_MS);
-    _cleanup_json_ json_t *cluster = all_get(s, "/v1/cluster");
-    EXPECT(s, json_path_equals(cluster, "progress.code", "incomplete"));
-}
-
-/* The host has missed the shutdown, so its VM is still recorded as running. */
-static void start_gives_up_failed_host(struct sim *s)
-{
-    ha_power_off(s, &s->hosts[HV4], 6 * MINUTE);
-    shut_cluster_down(s);
-    run_for(s, 2 * MINUTE);
-    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
-    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_START_WAITS"));
-    send_for_hosts(s, "maintenance", HV4);
-    run_for(s, ALL_NOTICED_MS);
-    _cleanup_json_ json_t *answer = all_get(s, "/v1/progress?kind=start");
-    EXPECT(s, json_path_equals(answer, "progress.code", "incomplete"));
-}
-
-static void protection_begins_during_start(struct sim *s)
-{
-    shut_cluster_down(s);
-    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
-    s->hosts[HV4].libvirt_down_until = s->now + 90000;
-    run_for(s, 30000);
-    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
-    run_for(s, 30000);
-    EXPECT(s, all_try_command(s, "ha-enable"));
-    EXPECT_WITHIN(s, 3 * MINUTE, ha_first_down(s) < 0);
-}
-
-/* The new leader has never heard the protocol version of the voter that is down. */
-static void commands_while_voter_is_down(struct sim *s)
-{
-    ha_power_off(s, &s->hosts[HV1], HA_FOR_GOOD);
-    restart_all_agents(s);
-    for (int i = 0; i < s->n_hosts; i++)
-        json_decref(TAKE_PTR(s->all->hosts[i].known_hosts));
-    run_for(s, MINUTE);
-    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:s, s:i}", "type", "alarm-acknowledge", "code",
-                                    "SKEIN_HOST_SILENT", "about", "hv1", "seconds", 60)));
-}
-
 static const struct all_scenario scenarios[] = {
     {"evacuation-beside-retired-hosts", 6, "cooling", "111123",
      .play = evacuation_beside_retired_hosts, .arrange = retire_last_three},
@@ -948,19 +703,6 @@ static const struct all_scenario scenarios[] = {
      .arrange = close_window_and_pin_second_vm},
     {"selected-vm-is-on-sleeper", 4, "standby", "41", .play = selected_vm_is_on_sleeper,
      .arrange = close_window_of_first_vm},
-    {"blocked-relief-is-reported", 3, "cooling", "11", .play = blocked_relief_is_reported,
-     .arrange = pin_vms},
-    {"evacuated-vm-returns-to-hot-room", 4, "cooling", "1",
-     .play = evacuated_vm_returns_to_hot_room},
-    {"maintenance-waits-in-hot-room", 4, "cooling", "44", .play = maintenance_waits_in_hot_room,
-     .arrange = close_window_of_drains},
-    {"agents-restart-in-hot-room", 4, "cooling", "1234", .play = agents_restart_in_hot_room},
-    {"room-heats-after-clock-step", 4, "cooling", "1234", .play = room_heats_after_clock_step},
-    {"hot-room-loses-its-hosts", 5, "cooling", "1234", .play = hot_room_loses_its_hosts},
-    {"hot-room-loses-its-hypervisor", 4, "cooling standby", "111223333",
-     .play = hot_room_loses_its_hypervisor},
-    {"sleeper-in-hot-room", 4, "cooling standby", "111223333", .play = sleeper_in_hot_room},
-    {"planned-wake-meets-hot-room", 4, "cooling standby", "1", .play = planned_wake_meets_hot_room},
     {"drain-with-silent-hypervisor", 4, "", "111444", .play = drain_with_silent_hypervisor,
      .arrange = slow_migrations},
     {"shutdown-is-cancelled-without-hypervisor", 4, "", "4",
@@ -1001,24 +743,14 @@ static const struct all_scenario scenarios[] = {
     {"waker-enters-standby", 5, "standby", "123", .play = waker_enters_standby},
     {"host-fails-before-standby", 4, "standby", "123", .play = host_fails_before_standby},
     {"agents-restart-under-load", 5, "standby", "111222333", .play = agents_restart_under_load},
-    {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
-    {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
-    {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
-    {"start-waits-for-former-host", 4, "", "4", .play = start_waits_for_former_host,
-     .arrange = slow_migrations},
-    {"start-gives-up-former-host", 4, "", "4", .play = start_gives_up_former_host,
-     .arrange = slow_migrations},
-    {"start-gives-up-failed-host", 4, "", "4", .play = start_gives_up_failed_host},
-    {"protection-begins-during-start", 4, "", "4412", .play = protection_begins_during_start},
-    {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},
     {0},
 };
 
 const struct all_scenario *all_scenario_at(size_t i)
 {
-    static const struct all_scenario *const lists[] = {all_voter_scenarios,      all_disk_scenarios,
-                                                       all_unattended_scenarios, all_copy_scenarios,
-                                                       all_policy_scenarios,     scenarios};
+    static const struct all_scenario *const lists[] = {
+        all_voter_scenarios,  all_disk_scenarios,    all_unattended_scenarios, all_copy_scenarios,
+        all_policy_scenarios, all_cooling_scenarios, all_cluster_scenarios,    scenarios};
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
         for (const struct all_scenario *scenario = lists[k]; scenario->name != NULL; scenario++)
             if (i-- == 0)

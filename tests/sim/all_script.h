@@ -11,7 +11,8 @@
 
 /* The lists of all_scenarios_*.c, each of which ends with an entry without a name. */
 extern const struct all_scenario all_voter_scenarios[], all_disk_scenarios[],
-    all_unattended_scenarios[], all_copy_scenarios[], all_policy_scenarios[];
+    all_unattended_scenarios[], all_copy_scenarios[], all_policy_scenarios[],
+    all_cooling_scenarios[], all_cluster_scenarios[];
 
 #define MINUTE ALL_MINUTE_MS
 #define COOLING_LOSS 2500 /* millicelsius per minute */
@@ -133,6 +134,12 @@ static inline void shut_cluster_down(struct sim *s)
 {
     EXPECT(s,
            all_send(s, json_pack("{s:s, s:i}", "type", "cluster-shutdown", "timeout_seconds", 60)));
+}
+
+static inline void pin_vms(struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->all->vms[vm].kind = KIND_IMMOVABLE;
 }
 
 static inline void slow_migrations(struct sim *s)

@@ -1,0 +1,121 @@
+/* all_scenarios_cluster.c - the shutdown and the start of the whole cluster. See all_script.h. */
+#include "tests/sim/all_script.h"
+
+static void start_with_returning_host(struct sim *s)
+{
+    shut_cluster_down(s);
+    run_for(s, ALL_STEP_MS);
+    ha_power_off(s, &s->hosts[HV4], 2 * MINUTE);
+    run_for(s, MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_first_down(s) < 0);
+}
+
+/* The guests shut down while their host cannot list them. */
+static void start_with_silent_hypervisor(struct sim *s)
+{
+    shut_cluster_down(s);
+    for (msec until = s->now + MINUTE; !s->ha->vms[0].is_stopping && s->now < until;)
+        sim_wait(s, 10);
+    s->hosts[HV4].libvirt_down_until = s->now + 2 * MINUTE;
+    run_for(s, MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_first_down(s) < 0);
+}
+
+/* The VM cannot start on its host, so a user moves it while the cluster start still waits. */
+static void vm_moves_offline_during_start(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
+    run_for(s, ALL_NOTICED_MS);
+    s->faults = true;
+    s->ha->start_failures = 100000;
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    request_offline_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, 2 * MINUTE, !s->doms[HV4][0].present);
+    s->faults = false;
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1);
+}
+
+/* The silent source of a migration stays a holder, so the VM cannot start on its new host. */
+static void start_beside_former_host(struct sim *s, msec silence)
+{
+    request_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV1) == 1);
+    agent_crash(s, &s->hosts[HV4], silence);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1 && !has_open_plan(s));
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) < 0);
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_START_WAITS"));
+}
+
+static void start_waits_for_former_host(struct sim *s)
+{
+    start_beside_former_host(s, 16 * MINUTE);
+    EXPECT_WITHIN(s, 17 * MINUTE, ha_running_on(s, 0) == HV1);
+}
+
+/* Maintenance mode ends the wait, but the VM must not count as started. */
+static void start_gives_up_former_host(struct sim *s)
+{
+    start_beside_former_host(s, 6 * MINUTE);
+    send_for_hosts(s, "maintenance", HV4);
+    run_for(s, ALL_NOTICED_MS);
+    _cleanup_json_ json_t *cluster = all_get(s, "/v1/cluster");
+    EXPECT(s, json_path_equals(cluster, "progress.code", "incomplete"));
+}
+
+/* The host has missed the shutdown, so its VM is still recorded as running. */
+static void start_gives_up_failed_host(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], 6 * MINUTE);
+    shut_cluster_down(s);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_START_WAITS"));
+    send_for_hosts(s, "maintenance", HV4);
+    run_for(s, ALL_NOTICED_MS);
+    _cleanup_json_ json_t *answer = all_get(s, "/v1/progress?kind=start");
+    EXPECT(s, json_path_equals(answer, "progress.code", "incomplete"));
+}
+
+static void protection_begins_during_start(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
+    s->hosts[HV4].libvirt_down_until = s->now + 90000;
+    run_for(s, 30000);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    run_for(s, 30000);
+    EXPECT(s, all_try_command(s, "ha-enable"));
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_first_down(s) < 0);
+}
+
+/* The new leader has never heard the protocol version of the voter that is down. */
+static void commands_while_voter_is_down(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV1], HA_FOR_GOOD);
+    restart_all_agents(s);
+    for (int i = 0; i < s->n_hosts; i++)
+        json_decref(TAKE_PTR(s->all->hosts[i].known_hosts));
+    run_for(s, MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:s, s:i}", "type", "alarm-acknowledge", "code",
+                                    "SKEIN_HOST_SILENT", "about", "hv1", "seconds", 60)));
+}
+
+const struct all_scenario all_cluster_scenarios[] = {
+    {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
+    {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
+    {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
+    {"start-waits-for-former-host", 4, "", "4", .play = start_waits_for_former_host,
+     .arrange = slow_migrations},
+    {"start-gives-up-former-host", 4, "", "4", .play = start_gives_up_former_host,
+     .arrange = slow_migrations},
+    {"start-gives-up-failed-host", 4, "", "4", .play = start_gives_up_failed_host},
+    {"protection-begins-during-start", 4, "", "4412", .play = protection_begins_during_start},
+    {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},
+    {0},
+};
