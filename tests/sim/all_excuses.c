@@ -144,10 +144,11 @@ static bool are_all_slots_taken(const struct sim *s, enum all_priority priority)
     unsigned n = 0;
     bool has_equal_work = false;
     for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
-        if (at.item->move->type != PLAN_MIGRATE || !is_at_work(s, at.item))
+        if (at.item->move->type != PLAN_MIGRATE)
             continue;
-        n++;
-        has_equal_work |= all_get_priority(at.plan->body) >= priority;
+        bool works = is_at_work(s, at.item);
+        n += works || plan_item_state(at.item) == ALL_ACTION(UNKNOWN);
+        has_equal_work |= works && all_get_priority(at.plan->body) >= priority;
     }
     return has_equal_work && n >= s->hosts[0].conf.limit_total;
 }

@@ -115,6 +115,8 @@ static void stop_libvirt(struct sim *s)
     struct sim_host *h = draw_victim(s);
     msec until = s->now + draw_duration(s);
     SIM_TRACE(s, "%s: libvirt stops for %lld ms", h->name, (long long)(until - s->now));
+    if (h->libvirt_down_until <= s->now) /* it may have returned since the last step */
+        s->all->hosts[h->index].ready_at = s->now;
     h->libvirt_down_until = MAX(h->libvirt_down_until, until);
 }
 

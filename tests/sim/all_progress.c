@@ -159,7 +159,8 @@ static bool is_evacuation_due(const struct sim *s, int vm, int host)
     if (!all_room_is_hot(all_get_room(s, host)) || !all_can_move(s, vm))
         return false;
     /* Restarted agents need a few readings to see a rise. Check T8 limits that time. */
-    if (all_get_room(s, host)->reported_at == 0 && s->now - s->all->leaderless_at < DETECTION_MS)
+    msec measured_since = MAX(s->all->leaderless_at, s->all->hosts[host].unwell_at);
+    if (all_get_room(s, host)->reported_at == 0 && s->now - measured_since < DETECTION_MS)
         return false;
     /* Other work that empties the room serves the evacuation. */
     for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)

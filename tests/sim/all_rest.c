@@ -135,6 +135,13 @@ static void drain_and_drill(struct sim *s, const char *name, const char *type)
         all_approve_plans(s, 100);
         all_wait(s);
     }
+    /* The same applies to the VMs that fit on no other host. */
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
+        int host = sim_host_index(s, name);
+        if (ha_running_on(s, vm) == host && !all_has_destination(s, &work, host))
+            ha_user_shuts_down(s, vm);
+    }
     sim_wait(s, ALL_NOTICED_MS);
     all_send(s, json_pack("{s:s, s:s}", "type", type, "host", name));
     all_finish_drills(s);
