@@ -26,6 +26,21 @@ static void evacuated_vm_returns_to_hot_room(struct sim *s)
     EXPECT_WITHIN(s, evacuated_at + MINUTE - s->now, count_evacuations(s) == 2);
 }
 
+/* The evacuation stays open for the standby of a neighbour that has failed. */
+static void evacuation_repeats_aborted_migration(struct sim *s)
+{
+    struct all_room *room = all_get_room(s, HV2);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "policy-pause")));
+    room->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 10 * MINUTE, room->celsius >= 38000);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "policy-resume")));
+    EXPECT_WITHIN(s, MINUTE, s->migrations[0].active);
+    ha_power_off(s, &s->hosts[HV4], 10 * MINUTE);
+    world_abort_migration(s, 0);
+    EXPECT_WITHIN(s, 3 * MINUTE, all_count_vms(s, HV2) == 0);
+    EXPECT(s, count_evacuations(s) == 2);
+}
+
 static void close_window_of_drains(struct sim *s)
 {
     all_set_gates(s, json_pack("[{s:s, s:[s], s:[s]}]", "name", "night", "classes", "drain",
@@ -136,6 +151,8 @@ const struct all_scenario all_cooling_scenarios[] = {
      .arrange = pin_vms},
     {"evacuated-vm-returns-to-hot-room", 4, "cooling", "1",
      .play = evacuated_vm_returns_to_hot_room},
+    {"evacuation-repeats-aborted-migration", 4, "cooling standby", "22",
+     .play = evacuation_repeats_aborted_migration, .arrange = slow_migrations},
     {"maintenance-waits-in-hot-room", 4, "cooling", "44", .play = maintenance_waits_in_hot_room,
      .arrange = close_window_of_drains},
     {"agents-restart-in-hot-room", 4, "cooling", "1234", .play = agents_restart_in_hot_room},

@@ -48,8 +48,7 @@ static bool is_unstarted(const struct plan_item *item)
     return plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_PENDING;
 }
 
-/* The source may still list a VM that has just left it. */
-static bool awaits_source_report(const struct arbiter *a, const struct plan_item *item)
+bool claims_awaits_source_report(const struct arbiter *a, const struct plan_item *item)
 {
     const struct plan_move *m = item->move;
     if (m->type != PLAN_MIGRATE || plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
@@ -123,7 +122,7 @@ struct claim claims_find_against_action(const struct arbiter *a, const struct pl
         if (other == p || !plan_state_running(other->state))
             continue;
         FOR_EACH_ITEM_OF_SUBJECT (item, other, move) {
-            bool is_under_way = plan_item_live(item) || awaits_source_report(a, item);
+            bool is_under_way = plan_item_live(item) || claims_awaits_source_report(a, item);
             if (is_under_way || (is_unstarted(item) && precedes(a, other, is_older, p)))
                 return (struct claim){other, move};
         }

@@ -21,6 +21,8 @@
 
 /* Returns true if every open migration of the plan's current step needs an unreachable host. */
 bool claims_plan_awaits_hosts(const struct arbiter *a, const struct plan *p);
+/* Returns true if the migration has just succeeded, and its source still lists the VM. */
+bool claims_awaits_source_report(const struct arbiter *a, const struct plan_item *item);
 /* Finds a claim that keeps a plan from being stored or started. A less urgent migration that is
  * already running delays only the action for its VM, so it does not count here. */
 struct claim claims_find_against_plan(const struct arbiter *a, const struct plan_body *body);

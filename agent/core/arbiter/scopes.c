@@ -97,13 +97,24 @@ static bool occupies_only_its_vms(const struct arbiter *a, const struct plan *p)
     return p->state != SKEIN__PLAN_STATE__PLAN_PAUSED && approval_rules_single_out(a->state, p);
 }
 
-static void keep_remaining_vms(const struct plan *p, struct fleet_model *fleet)
+/* A restart or a user has moved the VM while its migration was waiting, so that can never run. */
+static bool has_left_source(const struct arbiter *a, const struct plan_item *item)
+{
+    const struct view_host *host = NULL;
+    if (item->move->type != PLAN_MIGRATE || plan_item_live(item))
+        return false;
+    return view_vm(a->view, item->move->uuid, &host) != NULL &&
+           !text_is(host->name, item->move->from);
+}
+
+static void keep_remaining_vms(const struct arbiter *a, const struct plan *p,
+                               struct fleet_model *fleet)
 {
     json_t *uuids = json_array();
     for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
         if (plan_move_is_power(item->move) || plan_action_ended(plan_item_state(item)))
             continue;
-        if (!json_list_contains(uuids, item->move->uuid))
+        if (!has_left_source(a, item) && !json_list_contains(uuids, item->move->uuid))
             json_array_append_new(uuids, json_string(item->move->uuid));
     }
     claims_keep_vms(fleet, p, uuids);
@@ -236,9 +247,13 @@ static json_t *list_relieved_hosts(const struct arbiter *a, const struct plan *p
         return hosts; /* a new plan can use other destinations */
     if (occupies_only_its_vms(a, p))
         return hosts;
-    for (size_t i = 0; i < body->n_moves; i++)
-        if (body->moves[i].type != PLAN_WAKE)
-            json_object_set_new(hosts, body->moves[i].from, json_true());
+    for (const struct plan_item *item = p->items; item < p->items + body->n_moves; item++) {
+        /* In an emergency, a VM whose migration has failed must not wait for the other hosts. */
+        bool is_over =
+            plan_action_ended(plan_item_state(item)) && !claims_awaits_source_report(a, item);
+        if (item->move->type != PLAN_WAKE && !(body->emergency && is_over))
+            json_object_set_new(hosts, item->move->from, json_true());
+    }
     return hosts;
 }
 
@@ -342,7 +357,7 @@ void scopes_mark_fleet(const struct arbiter *a, const char *policy, unsigned pri
         if (!is_approved_plan_of(p, policy) || arbiter_get_priority(a, p->body) > priority)
             continue;
         if (occupies_only_its_vms(a, p))
-            keep_remaining_vms(p, fleet);
+            keep_remaining_vms(a, p, fleet);
         if (get_scope(a, p->body) == SCOPE_HOSTS)
             hide_relieved_hosts(a, p, fleet);
     }
