@@ -209,6 +209,28 @@ static void drain_is_extended_during_window(struct sim *s)
     EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
 }
 
+/* The waiting plan can no longer migrate the VM, so it must not keep the VM from another drain. */
+static void vm_moves_during_window(struct sim *s)
+{
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
+    run_for(s, ALL_NOTICED_MS);
+    request_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV1);
+    send_for_hosts(s, "drain", HV1);
+    run_for(s, 40000);
+    EXPECT(s, has_progress(s, "drain hv1", "window"));
+}
+
+static void close_drain_window_of_two_vms(struct sim *s)
+{
+    s->ha->vms[0].is_gold = s->ha->vms[1].is_gold = true;
+    s->all->vms[2].kind = KIND_IMMOVABLE; /* so that the plan occupies only its own VMs */
+    all_set_gates(s,
+                  json_pack("[{s:s, s:[s], s:{s:s}, s:[s]}]", "name", "night", "classes", "drain",
+                            "tags", ALL_VM_TAG, ALL_VM_TAG_VALUE, "windows", "22:10-21:59"));
+}
+
 static void close_window_and_pin_second_vm(struct sim *s)
 {
     close_window_of_first_vm(s);
@@ -429,6 +451,26 @@ static void host_fails_before_start(struct sim *s)
     EXPECT(s, ha_running_on(s, 0) < 0);
 }
 
+static bool is_plan_unconfirmed(const struct sim *s)
+{
+    JSON_EACH_MEMBER (work, told, s->all->told)
+        if (starts_with(work, "plan ") && has_progress(s, work, "unconfirmed"))
+            return true;
+    return false;
+}
+
+/* The leader waits for the source's report, although the migration has never begun. */
+static void source_forgets_its_permit(struct sim *s)
+{
+    request_migration(s, 0, HV5);
+    EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
+    agent_crash(s, &s->hosts[HV5], 25000);
+    run_for(s, 2 * ALL_STEP_MS);
+    agent_crash(s, &s->hosts[HV4], 25000);
+    EXPECT_WITHIN(s, 2 * MINUTE, is_plan_unconfirmed(s));
+    EXPECT(s, ha_running_on(s, 0) == HV4);
+}
+
 /* The source never begins the migration, so it has no outcome to report when it returns. */
 static void source_fails_before_offline_migration(struct sim *s)
 {
@@ -476,6 +518,26 @@ static void restore_names_missing_vm(struct sim *s)
     EXPECT(s,
            all_send(s, json_pack("{s:s, s:[s]}", "type", "ha-acknowledge", "uuids", s->uuids[0])));
     EXPECT_WITHIN(s, MINUTE, has_progress(s, "restore hv1", "done"));
+}
+
+/* The failed host's last list still shows the VM as running. */
+static void restore_names_deleted_vm(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], 10 * MINUTE);
+    run_for(s, ALL_NOTICED_MS);
+    ha_confirm(s, HV4);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) >= 0 && !has_open_plan(s));
+    int host = ha_running_on(s, 0);
+    s->all->vms[0].kind = KIND_IMMOVABLE;
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts",
+                                    s->hosts[host].name, "fallback", "restart")));
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) < 0 && !has_open_plan(s));
+    world_set(s, host, 0, (struct dom){0});
+    s->all->vms[0].is_deleted = true;
+    send_for_hosts(s, "restore", host);
+    _cleanup_(freep) char *restore = xasprintf("restore %s", s->hosts[host].name);
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, restore, "start-failed"));
 }
 
 /* A hold delays the return to hv4 until the return to hv1, which leaves hv4, awaits approval. */
@@ -699,6 +761,8 @@ static const struct all_scenario scenarios[] = {
      .arrange = close_window_of_first_vm},
     {"drain-is-extended-during-window", 5, "", "455", .play = drain_is_extended_during_window,
      .arrange = close_window_of_first_vm},
+    {"vm-moves-during-window", 4, "", "444", .play = vm_moves_during_window,
+     .arrange = close_drain_window_of_two_vms},
     {"vm-becomes-movable-during-window", 4, "", "44", .play = vm_becomes_movable_during_window,
      .arrange = close_window_and_pin_second_vm},
     {"selected-vm-is-on-sleeper", 4, "standby", "41", .play = selected_vm_is_on_sleeper,
@@ -722,9 +786,11 @@ static const struct all_scenario scenarios[] = {
      .play = source_fails_before_offline_migration},
     {"source-sleeps-before-outcome", 4, "standby", "4", .play = source_sleeps_before_outcome,
      .arrange = slow_migrations},
+    {"source-forgets-its-permit", 5, "", "4", .play = source_forgets_its_permit},
     {"host-fails-before-start", 4, "", "4", .play = host_fails_before_start},
     {"restore-follows-start-elsewhere", 4, "", "4", .play = restore_follows_start_elsewhere},
     {"restore-names-missing-vm", 4, "", "1", .play = restore_names_missing_vm},
+    {"restore-names-deleted-vm", 4, "ha", "4", .play = restore_names_deleted_vm},
     {"restore-waits-for-down-vm", 4, "", "1", .play = restore_waits_for_down_vm},
     {"return-waits-behind-another", 4, "", "14", .play = return_waits_behind_another},
     {"return-waits-for-claimed-vms", 5, "", "444", .play = return_waits_for_claimed_vms,

@@ -338,6 +338,16 @@ static bool is_roll_stopped(const struct sim *s, const struct told_work *work _u
 }
 
 /* The other codes, such as "planning" and "starting", name no cause. */
+/* The leader waits for a source's report before it decides the outcome of an action itself. */
+static bool is_report_awaited(const struct sim *s, const struct told_work *work,
+                              const struct progress *progress)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);)
+        if (at.plan == work->plan && plan_item_state(at.item) == ALL_ACTION(UNKNOWN))
+            return true;
+    return is_host_unwell(s, work, progress);
+}
+
 static cause_check *const checks[PROGRESS_CODE_COUNT] = {
     [PROGRESS_RUNNING] = is_at_work,
     [PROGRESS_UPDATING] = is_being_updated,
@@ -356,7 +366,7 @@ static cause_check *const checks[PROGRESS_CODE_COUNT] = {
     [PROGRESS_HOST_AWAY] = is_host_unwell,
     [PROGRESS_HOST_SILENT] = is_host_unwell,
     [PROGRESS_BOOTING] = is_host_unwell,
-    [PROGRESS_UNCONFIRMED] = is_host_unwell,
+    [PROGRESS_UNCONFIRMED] = is_report_awaited,
     [PROGRESS_VOTER_WAKING] = is_host_unwell,
     [PROGRESS_UNMOVABLE] = can_no_vm_move,
     [PROGRESS_BACK_OFF] = has_vm_failed,

@@ -56,7 +56,8 @@ static bool awaits_start(const struct needs_pass *pass, const Skein__StoppedVm *
     if (!stopped_vm_is_due(pass->state, record))
         return false;
     const Skein__VmDetail *vm = view_vm(pass->view, record->uuid, &host);
-    if (vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED)
+    /* The last list of a failed host can still show the VM from before its restart elsewhere. */
+    if (vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED && view_reachable(host))
         return false;
     return pass->s->now.wall >= stopped_vm_get_retry_time(pass->state, record);
 }

@@ -59,7 +59,7 @@ static const char *find_absent_host(const struct progress_context *c, const stru
 
 /* The first action of each sort, or NULL. */
 struct open_actions {
-    const struct plan_item *running, *stranded, *permitted, *returned;
+    const struct plan_item *running, *stranded, *unknown, *permitted, *returned;
     size_t n_running;
 };
 
@@ -80,6 +80,8 @@ static struct open_actions sort_open_actions(const struct progress_context *c, c
             note_action(&open.stranded, item);
         } else if (plan_item_state(item) == ACTION(PERMITTED)) {
             note_action(&open.permitted, item);
+        } else if (plan_item_state(item) == ACTION(UNKNOWN)) {
+            note_action(&open.unknown, item);
         } else if (plan_item_live(item)) {
             note_action(&open.running, item);
             open.n_running++;
@@ -106,6 +108,14 @@ static void describe_action(const struct plan *p, const struct plan_move *m, siz
     else
         progress_set_for_plan(ret, PROGRESS_RUNNING, p, "the %s of %s is running on %s%s",
                               plan_action_type_name(m->type), m->vm, m->to, others);
+}
+
+static void describe_unknown_outcome(const struct plan *p, const struct plan_move *m,
+                                     struct progress *ret)
+{
+    progress_set_for_plan(ret, PROGRESS_UNCONFIRMED, p,
+                          "the outcome of the action for %s is not known yet", m->vm);
+    snprintf(ret->host, sizeof ret->host, "%s", m->from);
 }
 
 static void describe_stranded(const struct progress_context *c, const struct plan *p,
@@ -175,6 +185,10 @@ static void describe_approved(const struct progress_context *c, const struct pla
     const struct open_actions open = sort_open_actions(c, p);
     if (open.running != NULL) {
         describe_action(p, open.running->move, open.n_running - 1, ret);
+        return;
+    }
+    if (open.unknown != NULL) {
+        describe_unknown_outcome(p, open.unknown->move, ret);
         return;
     }
 
