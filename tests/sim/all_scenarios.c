@@ -603,7 +603,7 @@ static void return_ignores_other_claims(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 1);
 }
 
-/* An action is not validated while it waits for a slot, so its last verdict becomes outdated. */
+/* The progress must not repeat the refusal once the action only waits for a slot. */
 static void rule_ends_while_slot_is_taken(struct sim *s)
 {
     EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
@@ -618,6 +618,22 @@ static void rule_ends_while_slot_is_taken(struct sim *s)
     EXPECT(s, all_send(s, json_pack("{s:s, s:s}", "type", "rule-remove", "rule", "sample")));
     run_for(s, 2 * ALL_STEP_MS);
     EXPECT(s, has_progress(s, plan, "concurrency"));
+}
+
+/* Other work takes the only slot while the rule refuses the first migration. */
+static void refusal_ends_while_slot_is_taken(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                    "limits.total", "1")));
+    request_migration(s, 0, HV1);
+    _cleanup_(freep) char *id = xstrdup(text_of(s->all->answer, "plan"));
+    request_migration(s, 1, HV2);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s]}}", "type", "rule-add", "rule",
+                                    "name", "sample", "type", "not-on", "vms", s->uuids[0], "hosts",
+                                    "hv1")));
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV2) == 1);
+    EXPECT_WITHIN(s, 20000, plan_state_ended(state_plan(s->witness, id)->state));
+    EXPECT(s, count_arrivals(s, HV2) == 1);
 }
 
 /* The deleted VM stays in the host's list of departures, while the rejected one leaves it. */
@@ -798,6 +814,8 @@ static const struct all_scenario scenarios[] = {
     {"return-ignores-other-claims", 5, "", "1114", .play = return_ignores_other_claims,
      .arrange = soak_large_plans},
     {"rule-ends-while-slot-is-taken", 4, "", "44", .play = rule_ends_while_slot_is_taken,
+     .arrange = slow_migrations},
+    {"refusal-ends-while-slot-is-taken", 4, "", "44", .play = refusal_ends_while_slot_is_taken,
      .arrange = slow_migrations},
     {"return-is-rejected-beside-deleted-vm", 4, "", "44",
      .play = return_is_rejected_beside_deleted_vm},

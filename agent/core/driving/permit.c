@@ -490,6 +490,8 @@ void driver_drive_pending(const struct drive *v)
     v->run->is_ready = v->run->limit == NULL;
     if (v->run->is_ready)
         permit_if_valid(v);
+    else if (v->run->invalid.code != ERR_OK) /* its cancellation must not wait for a slot */
+        (void)driver_validate(v);
 }
 
 /* It did not start and cannot any more: try again, or give it up. */
