@@ -700,6 +700,23 @@ static void wake_is_requested_twice(struct sim *s)
     EXPECT_WITHIN(s, 3 * MINUTE, !has_open_plan(s)); /* check T3 judges both results */
 }
 
+/* The plan of another drain still claims a VM that has left by hand, and waits for a boot. */
+static void drain_waits_for_earlier_plan(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    s->days->wake_ms = 2 * MINUTE;
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, MINUTE, s->days->hosts[HV4].is_booting);
+    struct dom running = s->doms[HV1][0];
+    world_set(s, HV1, 0, (struct dom){0});
+    world_set(s, HV2, 0, running);
+    send_for_hosts(s, "drain", HV2);
+    run_for(s, 40000);
+    EXPECT(s, has_progress(s, "drain hv2", "claimed"));
+}
+
 static void waker_fails(struct sim *s)
 {
     int waker = -1;
@@ -823,6 +840,7 @@ static const struct all_scenario scenarios[] = {
      .arrange = slow_migrations},
     {"roll-names-witness", 3, "witness rolls", "12", .play = roll_names_witness},
     {"wake-is-requested-twice", 4, "standby", "123", .play = wake_is_requested_twice},
+    {"drain-waits-for-earlier-plan", 4, "standby", "11", .play = drain_waits_for_earlier_plan},
     {"waker-fails", 4, "standby", "123", .play = waker_fails},
     {"waker-enters-standby", 5, "standby", "123", .play = waker_enters_standby},
     {"host-fails-before-standby", 4, "standby", "123", .play = host_fails_before_standby},

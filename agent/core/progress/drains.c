@@ -185,12 +185,25 @@ static void describe_second_copy(const char *host, const struct remaining_vms *v
                   "virsh destroy";
 }
 
-static void describe_refusal(const char *host, const struct remaining_vms *vms,
-                             struct progress *ret)
+/* Returns the open plan that the refusal names, or NULL. */
+static const struct plan *find_claiming_plan(const struct state *state, const char *reason)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (!plan_state_ended(p->state) && strstr(reason, p->body->id) != NULL)
+            return p;
+    return NULL;
+}
+
+static void describe_refusal(const struct progress_context *c, const char *host,
+                             const struct remaining_vms *vms, struct progress *ret)
 {
     enum progress_code code = get_refusal_code(vms->refusal);
     const char *reason = text_of(vms->refusal, "message");
-    if (code == PROGRESS_RUNNING)
+    const struct plan *claimant =
+        code == PROGRESS_RUNNING ? find_claiming_plan(c->state, reason) : NULL;
+    if (claimant != NULL)
+        progress_behind_plan(c, "drain", host, claimant, ret);
+    else if (code == PROGRESS_RUNNING)
         progress_set(ret, code, host, "%s is migrating outside this drain", vms->vm->name);
     else if (vms->refused.n == 1)
         progress_set(ret, code, host, "1 VM cannot move for now: %s (%s)", vms->vm->name, reason);
@@ -211,7 +224,7 @@ static void describe_remaining_vms(const struct progress_context *c, const Skein
     else if (vms.second_host != NULL)
         describe_second_copy(host, &vms, ret);
     else if (vms.refusal != NULL)
-        describe_refusal(host, &vms, ret);
+        describe_refusal(c, host, &vms, ret);
     else if (n_counted > vms.skipped.n ||
              !occupancy_has_report_since(view_find(c->view, host), c->s, (msec)order->since_ms))
         progress_set(ret, PROGRESS_UNCONFIRMED, host, "%s has not confirmed its VMs yet", host);

@@ -27,8 +27,7 @@ struct thermal_series {
 enum thermal_presence {
     THERMAL_RUNNING,
     THERMAL_IN_STANDBY, /* its readings are from before the standby */
-    THERMAL_UNOBSERVED, /* it runs, but reports no readings while its hypervisor is not responding
-                         */
+    THERMAL_UNOBSERVED, /* it reports no readings, because its hypervisor is down */
     THERMAL_ABSENT
 };
 
