@@ -6,8 +6,10 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/wait_loop.h"
+#include "proto/base/fd.h"
 #include "proto/base/process.h"
 #include "proto/base/util.h"
+#include "proto/frame.h"
 
 #define CONNECT_INTERVAL_MS 20
 #define PAUSE_MAX_S 30u /* between two tries */
@@ -64,9 +66,12 @@ static void *keep_open(void *unused _unused_)
     return NULL;
 }
 
+/* The socket file appears before ssh listens on it, so only a connection proves readiness. */
 static int look_for_socket(struct wait_loop *loop _unused_, struct err *err)
 {
-    if (access(here, F_OK) == 0)
+    struct err refusal;
+    _cleanup_(closep) int fd = frame_connect(here, &refusal);
+    if (fd >= 0)
         return WAIT_DONE;
     if (process_ended(running, NULL))
         return wait_failed(err, ERR_UNAVAILABLE, "cannot connect to %.100s with ssh", destination);
