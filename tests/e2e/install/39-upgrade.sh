@@ -21,7 +21,10 @@ remembered() {
     skein rule list -o json | jq -S '[.rules[] | {name, type, vms}]'
     skein hosts -o json | jq -S '[.hosts[] | {name, state}]'
 }
-same_as() { remembered | diff "$1" -; } # FILE
+# A rule stores UUIDs, and a new leader learns the VMs' names from the hosts.
+same_as() { # FILE
+    wait_until 20 guests_known 12 && remembered | diff "$1" -
+}
 
 check "three hosts of the released version" sim_of_own --build "$old" --hosts 3 --guests 12 --seed 5 --speed 20 --evaluate 1
 EYE=hv1
