@@ -63,8 +63,10 @@ on() { # HOST ARGUMENTS...: skein with that host's agent
     if [ -n "${SKEIN_SIM-}" ]; then sim skein "$host" "$@"; else lab exec "$host" skein "$@"; fi
 }
 
+# A new leader also waits for the hosts without VMs before it plans.
 fleet_ready() {
     on "${ASK:-hv3}" status -o json | jq -e '.planner.host != null' >/dev/null &&
+        on "${ASK:-hv3}" hosts -o json | jq -e 'all(.hosts[]; .hypervisor_ok)' >/dev/null &&
         [ "$(on "${ASK:-hv3}" vms -o json | jq '[.vms[] | select(.state == "running")] | length')" = "${GUESTS:-2}" ]
 }
 

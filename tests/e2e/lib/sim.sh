@@ -35,7 +35,10 @@ sim_of_own() {
     sim up "$@"
     hosts_named | tail -n 1 >"$WORK/eye" # through whose agent we look: of six hosts and more it does not vote
     wait_until 60 planner_known
+    # A new leader plans nothing until every host has reported or 12 s have passed, and a request times out after 10 s.
+    within 15 hosts_have_reported || note "some hosts have not reported to the leader"
 }
+hosts_have_reported() { skein hosts -o json | jq -e 'all(.hosts[]; .state != "up" or .witness or .hypervisor_ok != false)'; }
 
 # When something failed, the agents' last words are worth more than silence.
 sim_logs() {
