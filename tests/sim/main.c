@@ -1,6 +1,8 @@
 /* The simulation as a program. See --help. */
+#include <ctype.h>
 #include <errno.h>
 #include <getopt.h>
+#include <limits.h>
 #include <time.h>
 
 #include "planner/worker/api/policy.h"
@@ -25,11 +27,11 @@ static const char *const help =
     "  --keep-going    list every seed that fails, instead of stopping at the first\n"
     "  --scenario NAME play a written incident or regression test; \"incidents\",\n"
     "                  \"regressions\" and \"all\" play each one of these\n"
-    "  --quiet         no faults\n"
+    "  --quiet         inject no faults\n"
     "  --virtual N     seconds of faults (10 to 120, by the seed)\n"
     "  --trace         print what happens\n"
     "  --twice[=N]     run each seed, or the first N, twice and compare the results\n"
-    "  --need-variety  fail unless everything that may happen did\n"
+    "  --need-variety  fail unless every kind of event has occurred at least once\n"
     "\n"
     "Exit status: 0 nothing is broken, 1 something is, 2 wrong usage.\n";
 
@@ -46,7 +48,7 @@ static int read_number(const char *text, uint64_t *ret)
     char *end;
     errno = 0;
     *ret = strtoull(text, &end, 10);
-    return errno != 0 || end == text || *end != '\0' ? -1 : 0;
+    return errno != 0 || !isdigit((unsigned char)text[0]) || *end != '\0' ? -1 : 0;
 }
 
 static bool are_checks(const char *list)
@@ -59,7 +61,28 @@ static bool are_checks(const char *list)
     return true;
 }
 
-static int read_options(int argc, char **argv, struct options *o)
+static int check_options(const struct options *o, struct err *err)
+{
+    bool is_all = o->conf.report != NULL;
+    int least_hosts = is_all ? 2 : 3, most_hosts = is_all ? ALL_HOSTS_MAX : SIM_HOSTS_MAX;
+    if (o->conf.hosts != 0 && (o->conf.hosts < least_hosts || o->conf.hosts > most_hosts))
+        return err_set(err, ERR_INVALID, "--hosts must be %d to %d", least_hosts, most_hosts);
+    if (o->n == 0)
+        return err_set(err, ERR_INVALID, "--seeds must be at least 1");
+    if (o->conf.checks == NULL)
+        return 0;
+    if (!is_all && o->scenario == NULL)
+        return err_set(err, ERR_INVALID, "--check requires --all or --scenario");
+    if (!are_checks(o->conf.checks))
+        return err_set(
+            err, ERR_INVALID,
+            "--check: \"%s\" contains an unknown check; the report of --all lists the checks",
+            o->conf.checks);
+    return 0;
+}
+
+/* Fails without an error code for --help, and for a mistake that getopt has already reported. */
+static int read_options(int argc, char **argv, struct options *o, struct err *err)
 {
     static const struct option options[] = {
         {"seed", required_argument, NULL, 's'},
@@ -85,7 +108,7 @@ static int read_options(int argc, char **argv, struct options *o)
 
     *o = (struct options){.from = 1, .n = 100};
     uint64_t number = 0;
-    for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+    for (int c, index = 0; (c = getopt_long(argc, argv, "", options, &index)) != -1;) {
         if (c == 'b')
             continue;
         if (c == 'A') {
@@ -97,7 +120,8 @@ static int read_options(int argc, char **argv, struct options *o)
         else if (c == 'k')
             o->conf.checks = optarg;
         else if (optarg != NULL && read_number(optarg, &number) < 0)
-            return -1;
+            return err_set(err, ERR_INVALID, "--%s requires a whole number, not \"%s\"",
+                           options[index].name, optarg);
         if (c == 's' || c == 'f')
             o->from = number;
         if (c == 's') {
@@ -108,7 +132,7 @@ static int read_options(int argc, char **argv, struct options *o)
         } else if (c == '2') {
             o->twice = optarg != NULL ? number : UINT64_MAX;
         } else if (c == 'h') {
-            o->conf.hosts = (int)MIN(number, (uint64_t)SIM_HOSTS_MAX);
+            o->conf.hosts = (int)MIN(number, (uint64_t)INT_MAX);
         } else if (c == 'v') {
             o->conf.chaos = (msec)number * 1000;
         }
@@ -122,10 +146,9 @@ static int read_options(int argc, char **argv, struct options *o)
         if (c == '?')
             return -1;
     }
-    if (o->conf.checks != NULL && !are_checks(o->conf.checks))
-        return -1;
-    int least_hosts = o->conf.report != NULL ? 2 : 3;
-    return optind < argc || (o->conf.hosts != 0 && o->conf.hosts < least_hosts) ? -1 : 0;
+    if (optind < argc)
+        return err_set(err, ERR_INVALID, "unexpected argument \"%s\"", argv[optind]);
+    return check_options(o, err);
 }
 
 static double cpu_seconds(void)
@@ -257,7 +280,7 @@ static int run_scenarios(struct options *o, struct sim_counts *counts, const cha
     }
     if (n_played > 0)
         return n_failed > 0;
-    fprintf(stderr, "there is no scenario \"%s\"; see tests/sim/*_scenarios.c\n", o->scenario);
+    fprintf(stderr, "there is no scenario \"%s\"; see tests/sim/*_scenarios*.c\n", o->scenario);
     return 2;
 }
 
@@ -265,8 +288,12 @@ int main(int argc, char **argv)
 {
     struct options o;
     struct sim_counts counts = {0};
-    if (read_options(argc, argv, &o) < 0) {
-        fputs(help, stdout);
+    struct err err = {0};
+    if (read_options(argc, argv, &o, &err) < 0) {
+        if (err.code != ERR_OK)
+            fprintf(stderr, "simulate: %s; see --help\n", err.msg);
+        else
+            fputs(help, stdout);
         return argc == 2 && strcmp(argv[1], "--help") == 0 ? 0 : 2;
     }
     if (o.conf.days || o.scenario != NULL)
