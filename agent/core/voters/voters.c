@@ -107,12 +107,17 @@ static uint64_t crowding(const struct choice *c, const struct voters_host *add,
 
 /* ---- who comes, who goes ---- */
 
+static bool costs_less_awake(const struct voters_host *a, const struct voters_host *b)
+{
+    return a->awake_cost < SIMILAR_COST * b->awake_cost;
+}
+
 bool voters_is_cheaper(const struct voters_host *a, const struct voters_host *b)
 {
     /* A vote costs no power on a host that stays awake anyway. */
     if (!a->may_sleep || !b->may_sleep)
         return b->may_sleep;
-    return a->awake_cost < SIMILAR_COST * b->awake_cost;
+    return costs_less_awake(a, b);
 }
 
 /* The voters wake the other hosts, so they need their BMCs. Then power counts, and then age. */
@@ -122,6 +127,9 @@ static bool is_better_voter(const struct voters_host *a, const struct voters_hos
         return b->lacks_bmcs;
     if (voters_is_cheaper(a, b) || voters_is_cheaper(b, a))
         return voters_is_cheaper(a, b);
+    /* A user's preference also decides between two hosts that stay awake anyway. */
+    if (costs_less_awake(a, b) || costs_less_awake(b, a))
+        return costs_less_awake(a, b);
     return a->settled != b->settled ? a->settled > b->settled : strcmp(a->name, b->name) < 0;
 }
 

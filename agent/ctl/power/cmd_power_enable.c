@@ -464,7 +464,8 @@ static bool are_voters_ready(const struct enabling *e)
         if (!json_path_is_true(voter, "up") && !json_path_is_true(voter, "standby"))
             return false;
     return json_array_size(json_at(status, "voters")) == (size_t)e->voters &&
-           text_at(status, "planner.host") != NULL && power_votes_have_moved(status, e->preferred);
+           text_at(status, "planner.host") != NULL &&
+           power_votes_have_moved(status, e->model, e->preferred);
 }
 
 struct voters_watch {

@@ -44,11 +44,16 @@ int power_votes_prefer(const struct steps *s, const struct model *m, const json_
     return 0;
 }
 
-bool power_votes_have_moved(const json_t *status, const json_t *hosts)
+bool power_votes_have_moved(const json_t *status, const struct model *m, const json_t *hosts)
 {
-    JSON_EACH (host, hosts)
-        if (json_find_object_by_string(json_at(status, "voters"), "host",
-                                       json_string_value(host)) == NULL)
+    if (json_array_size(hosts) == 0)
+        return true;
+    JSON_EACH (voter, json_at(status, "voters")) {
+        int h = model_find_host(m, text_of(voter, "host"));
+        if (h == MODEL_NONE || json_list_contains(hosts, m->hosts[h].name))
+            continue;
+        if (installed_host_may_sleep(&m->hosts[h]))
             return false;
+    }
     return true;
 }

@@ -16,7 +16,8 @@ json_t *power_votes_choose(const struct model *m, const struct installation *how
 int power_votes_prefer(const struct steps *s, const struct model *m, const json_t *hosts,
                        struct err *err);
 
-/* Returns true if all these hosts are voters in the response of /v1/status. */
-bool power_votes_have_moved(const json_t *status, const json_t *hosts);
+/* Returns true if each voter in the response of /v1/status is one of these hosts, or stays awake
+ * anyway. The leader has the last word, and may prefer a host of the second kind. */
+bool power_votes_have_moved(const json_t *status, const struct model *m, const json_t *hosts);
 
 #endif

@@ -176,6 +176,16 @@ static void only_a_pair_may_shrink_below_three(void **state _unused_)
                "cannot shrink");
 }
 
+static void a_preference_decides_between_hosts_that_stay_awake(void **state _unused_)
+{
+    struct fixture f;
+    make(&f, "----", 4);
+    host(&f, 'b')->awake_cost = host(&f, 'd')->awake_cost = 0;
+    host(&f, 'c')->awake_cost = 1;
+    host(&f, 'd')->settled = MINUTE;
+    expect(&f, "-c");
+}
+
 static void a_host_that_may_sleep_gives_up_its_vote_first(void **state _unused_)
 {
     struct fixture f;
@@ -420,6 +430,7 @@ int main(void)
         cmocka_unit_test(a_host_that_stays_awake_takes_the_vote_of_its_room),
         cmocka_unit_test(the_only_voter_hands_over_before_its_maintenance),
         cmocka_unit_test(only_a_pair_may_shrink_below_three),
+        cmocka_unit_test(a_preference_decides_between_hosts_that_stay_awake),
         cmocka_unit_test(a_host_that_may_sleep_gives_up_its_vote_first),
         cmocka_unit_test(the_votes_stay_with_the_bmcs),
         cmocka_unit_test(where_all_is_well_nothing_changes),
