@@ -4,6 +4,8 @@
 #include "agent/core/state/hosts.h"
 #include "proto/codec.h"
 
+#define EARLY_LIST_MS 1000
+
 /* ---- the list of VMs ---- */
 
 bool reports_leader_lacks_list(const struct view_host *host)
@@ -41,8 +43,9 @@ void reports_set_leading(struct view *view, const struct step *s, bool leads)
 
     /* The hosts keep sending their lists to a leader that is elected again at once. */
     bool resumes = view->has_led && s->now.mono - view->led_until <= s->conf->stale_after;
+    /* A host can learn of the election, and send its list, just before the winner learns of it. */
     if (leads && !has_led && !resumes)
-        view->lists_valid_since = s->now.mono;
+        view->lists_valid_since = s->now.mono - EARLY_LIST_MS;
     view->has_led = view->has_led || leads;
     view->is_follower = !leads;
 }

@@ -197,6 +197,17 @@ static void a_list_outlasts_only_a_short_gap_in_the_leadership(void **state)
     }
 }
 
+static void a_list_may_arrive_just_before_the_leadership(void **state)
+{
+    struct fixture *f = *state;
+    reports_set_leading(f->view, &f->s, false);
+    advance(f, 60000);
+    send_running_vm(f);
+    advance(f, 10);
+    reports_set_leading(f->view, &f->s, true);
+    assert_int_equal(condition(f), CONDITION_CURRENT);
+}
+
 static void a_clock_that_was_set_back_accepts_a_recent_report(void **state)
 {
     struct fixture *f = *state;
@@ -216,6 +227,7 @@ int main(void)
         TEST(a_report_dates_from_the_start_of_its_poll),
         TEST(a_partial_list_proves_no_absence),
         TEST(a_list_outlasts_only_a_short_gap_in_the_leadership),
+        TEST(a_list_may_arrive_just_before_the_leadership),
         TEST(a_clock_that_was_set_back_accepts_a_recent_report),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
