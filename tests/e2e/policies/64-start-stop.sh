@@ -33,7 +33,9 @@ check "the power fails" skein tag hv1 hv2 battery=1 $(as operator)
 check "the tagged VM shuts down" wait_until 60 guest_is batch hv1 "shut off"
 check "the other VM keeps running" beats_on web
 check "the power returns" skein tag hv1 hv2 battery=0 $(as operator)
-check "the tagged VM starts again" wait_until 60 guest_is batch hv1
+# The lab's hosts report the load of this machine, and a VM avoids its own host if that is overloaded.
+runs_once() { guest_is "$1" hv1 || guest_is "$1" hv2; }
+check "the tagged VM starts again" wait_until 90 runs_once batch
 
 virsh_on hv1 dumpxml --inactive web | sed -e '/<uuid>/d' -e '/<disk/,/<\/disk>/d' -e 's/\bweb\b/fresh/g' | put_file fresh.xml
 check "a VM is shut off" virsh_on hv1 destroy web
