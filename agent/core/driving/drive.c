@@ -359,8 +359,10 @@ static bool outcome_cannot_be_awaited(const struct drive *v)
         return false;
     if (v->p->state != SKEIN__PLAN_STATE__PLAN_CANCELLING)
         return m->type == PLAN_MIGRATE && driver_outcome_holds_up_plan(v);
+    /* Without the source, only a VM that is arriving or running can settle the outcome. */
+    bool is_arriving = v->run->to.known && v->run->to.job;
     if (source_silent(v))
-        return !v->run->to.known && driver_holds_up_others(v);
+        return !is_arriving && agreement(v) == UNDECIDED && driver_holds_up_others(v);
     msec idle = v->s->now.mono - MAX(v->run->permit_since, v->run->progress_at);
     return idle >= CANCELLATION_MS && !is_within(v->s->now.wall, v->p->changed_at, CANCELLATION_MS);
 }
