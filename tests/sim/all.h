@@ -205,6 +205,7 @@ struct all_vm {
     msec ran_at[ALL_HOSTS_MAX]; /* when it last started or stopped running there */
     msec lone_plan_ms, plan_ms, drain_ms, evacuation_ms, restart_ms, cluster_ms, finding_ms;
     msec fallback_ms, selection_ms;
+    msec stuck_at; /* when it last had a stopping fallback and could not migrate; 0: never */
 };
 
 struct all_room {
@@ -429,6 +430,7 @@ void all_check_migration(struct sim *s, const struct migration *m);
 void all_check_order(struct sim *s, const struct hv_move *move); /* to migrate a VM */
 void all_check_wake(struct sim *s, int waker, int host);
 void all_check_cancellations(struct sim *s);
+void all_note_stuck_vms(struct sim *s);
 void all_check_listings(struct sim *s, msec elapsed); /* sends requests */
 void all_check_drains(struct sim *s);                 /* sends requests */
 void all_check_told(struct sim *s);

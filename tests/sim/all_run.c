@@ -74,6 +74,7 @@ static void check_step(struct sim *s, struct later *l)
     all_check_progress(s);
     all_check_quorum(s);
     all_check_cancellations(s);
+    all_note_stuck_vms(s);
     all_check_told(s);
     all_note_overlaps(s);
     l->again = ALL_STEP_MS;

@@ -308,51 +308,6 @@ static void restore_follows_start_elsewhere(struct sim *s)
     EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV1);
 }
 
-/* The only destination boots so slowly that its wake-up fails. */
-static void fallback_waits_for_late_host(struct sim *s)
-{
-    put_into_standby(s, HV4);
-    s->days->wake_ms = 4 * MINUTE;
-    send_for_hosts(s, "cordon", HV2);
-    send_for_hosts(s, "cordon", HV3);
-    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
-                                    "fallback", "shutdown")));
-    EXPECT_WITHIN(s, 4 * MINUTE, has_finding(s, "SKEIN_WAKE_FAILED"));
-    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV4);
-}
-
-/* The only destination never wakes. Its first back-off lasts 15 minutes, and its second 30. */
-static void fallback_gives_up_on_dead_host(struct sim *s)
-{
-    put_into_standby(s, HV4);
-    s->days->hosts[HV4].bmc = DAYS_BMC_REFUSES;
-    send_for_hosts(s, "cordon", HV2);
-    send_for_hosts(s, "cordon", HV3);
-    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
-                                    "fallback", "shutdown")));
-    EXPECT_WITHIN(s, 30 * MINUTE, all_count_vms(s, HV1) == 0);
-    s->days->hosts[HV4].bmc = DAYS_BMC_WORKS;
-}
-
-/* The drain begins while a user's second attempt to wake the only destination is in progress. */
-static void fallback_waits_for_retried_wake(struct sim *s)
-{
-    put_into_standby(s, HV4);
-    s->days->hosts[HV4].bmc = DAYS_BMC_REFUSES;
-    send_for_hosts(s, "cordon", HV2);
-    send_for_hosts(s, "cordon", HV3);
-    send_for_host(s, "wake", HV4);
-    EXPECT_WITHIN(s, 10 * MINUTE, has_finding(s, "SKEIN_WAKE_FAILED") && !has_open_plan(s));
-    run_for(s, 16 * MINUTE);
-    s->days->hosts[HV4].bmc = DAYS_BMC_WORKS;
-    s->days->wake_ms = 90000;
-    send_for_host(s, "wake", HV4);
-    run_for(s, 10000);
-    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
-                                    "fallback", "shutdown")));
-    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV4);
-}
-
 static void destination_dies_during_drain(struct sim *s)
 {
     send_for_hosts(s, "cordon", HV1);
@@ -366,6 +321,20 @@ static void destination_dies_during_drain(struct sim *s)
     ha_confirm(s, HV5);
     send_for_hosts(s, "uncordon", HV1);
     EXPECT_WITHIN(s, 8 * MINUTE, all_count_vms(s, HV4) == 0);
+}
+
+/* The VM is shut off on its destination, which says nothing about the end of the migration. */
+static void cancellation_ends_without_source(struct sim *s)
+{
+    request_migration(s, 0, HV5);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
+    while (ha_running_on(s, 0) != HV5 && !s->failed)
+        sim_wait(s, 1);
+    ha_power_off(s, &s->hosts[HV4], 20 * MINUTE);
+    ha_power_off(s, &s->hosts[HV5], 5000);
+    run_for(s, 2 * MINUTE);
+    send_about_newest_plan(s, "dora", "cancel");
+    EXPECT_WITHIN(s, MINUTE, !has_open_plan(s));
 }
 
 /* The next leader never receives a list of VMs that shows the arrival. */
@@ -804,10 +773,9 @@ static const struct all_scenario scenarios[] = {
      .arrange = slow_migrations},
     {"shutdown-is-cancelled-without-hypervisor", 4, "", "4",
      .play = shutdown_is_cancelled_without_hypervisor, .arrange = pin_vms},
-    {"fallback-waits-for-late-host", 4, "standby", "1", .play = fallback_waits_for_late_host},
-    {"fallback-gives-up-on-dead-host", 4, "standby", "1", .play = fallback_gives_up_on_dead_host},
-    {"fallback-waits-for-retried-wake", 4, "standby", "1", .play = fallback_waits_for_retried_wake},
     {"destination-dies-during-drain", 5, "ha", "4444", .play = destination_dies_during_drain,
+     .arrange = slow_migrations},
+    {"cancellation-ends-without-source", 5, "", "4", .play = cancellation_ends_without_source,
      .arrange = slow_migrations},
     {"hypervisor-fails-after-arrival", 5, "", "4", .play = hypervisor_fails_after_arrival},
     {"unsettled-migration-frees-its-slot", 5, "", "44", .play = unsettled_migration_frees_its_slot,
@@ -851,8 +819,9 @@ static const struct all_scenario scenarios[] = {
 const struct all_scenario *all_scenario_at(size_t i)
 {
     static const struct all_scenario *const lists[] = {
-        all_voter_scenarios,  all_disk_scenarios,    all_unattended_scenarios, all_copy_scenarios,
-        all_policy_scenarios, all_cooling_scenarios, all_cluster_scenarios,    scenarios};
+        all_voter_scenarios,   all_disk_scenarios,     all_unattended_scenarios,
+        all_copy_scenarios,    all_policy_scenarios,   all_cooling_scenarios,
+        all_cluster_scenarios, all_fallback_scenarios, scenarios};
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
         for (const struct all_scenario *scenario = lists[k]; scenario->name != NULL; scenario++)
             if (i-- == 0)

@@ -125,17 +125,36 @@ static void note_permit(struct sim *s, const struct plan *p, const struct plan_m
         s->all->vms[sim_vm_index(s, m->uuid)].disk_moving_at = s->now;
 }
 
+static bool could_migrate(const struct sim *s, int vm, int host)
+{
+    const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
+    return all_can_move(s, vm) && all_has_destination(s, &work, host);
+}
+
+void all_note_stuck_vms(struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        int host = ha_running_on(s, vm);
+        if (host >= 0 && all_fallback_stops(s, host, vm) && !could_migrate(s, vm, host))
+            s->all->vms[vm].stuck_at = s->now;
+    }
+}
+
+/* A destination that has appeared a moment ago cannot be in the snapshot of the decision. */
+static void check_stop_is_needed(struct sim *s, const struct plan *p, const struct plan_move *m)
+{
+    int vm = sim_vm_index(s, m->uuid);
+    bool was_just_stuck = s->now - s->all->vms[vm].stuck_at <= ALL_NOTICED_MS;
+    all_require(s, T_FALLBACK, was_just_stuck || !could_migrate(s, vm, sim_host_index(s, m->from)),
+                "plan %s stops %s, which could migrate", p->body->id, m->vm);
+}
+
 static void check_new_action(struct sim *s, const struct plan *p, const struct plan_move *m)
 {
     SIM_TRACE(s, "committed: %s plan %s/%s, step %u: %s from %s to %s: %s", p->body->class,
               p->body->id, m->id, m->step, m->vm, m->from, m->to, or_empty(m->reason));
-    if (!plan_move_stops(m) || !text_is(p->body->class, "drain"))
-        return;
-    const struct all_work work = {sim_vm_index(s, m->uuid), "drain", PRIORITY_PROTECT, NULL};
-    int host = sim_host_index(s, m->from);
-    bool could_migrate = all_can_move(s, work.vm) && all_has_destination(s, &work, host);
-    all_require(s, T_FALLBACK, !could_migrate, "plan %s stops %s, which could migrate", p->body->id,
-                m->vm);
+    if (plan_move_stops(m) && text_is(p->body->class, "drain"))
+        check_stop_is_needed(s, p, m);
 }
 
 static void check_fallback(struct sim *s, const struct plan *p, const struct plan_move *m)
@@ -145,6 +164,7 @@ static void check_fallback(struct sim *s, const struct plan *p, const struct pla
     all_require(s, T_FALLBACK,
                 all_fallback_stops(s, sim_host_index(s, m->from), sim_vm_index(s, m->uuid)),
                 "plan %s stops %s without a fallback that says so", p->body->id, m->vm);
+    check_stop_is_needed(s, p, m);
 }
 
 /* Heat is not among the things that keep a needed voter off (docs/concepts/power.md, "The sleeping

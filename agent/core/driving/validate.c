@@ -265,6 +265,19 @@ static bool policy_and_rules_allow(const struct drive *v)
     return verdict == RECHECK_ALLOWED || hold_back(v, verdict, why.msg);
 }
 
+/* A destination may have appeared while the plan waited for its approval or its migrations. */
+static bool is_fallback_still_needed(const struct drive *v)
+{
+    struct err why;
+    if (v->s->now.mono < v->run->next_validation || driver_action_busy(v) ||
+        !term_knows_fleet(v->driver->term, v->s, v->view) || !verdicts_check_fallback(v, &why))
+        return false;
+    if (why.code != ERR_OK)
+        return hold_back(v, RECHECK_REFUSED, why.msg);
+    v->run->invalid_since = 0;
+    return true;
+}
+
 bool driver_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -303,6 +316,8 @@ bool driver_validate(const struct drive *v)
     if ((disturbs_backup(v) && check_jobs(v, &why) < 0) || check_other_plans(v, &why) < 0)
         return hold_back_after_check(v, &why);
     if (wakes_hot_destination(v) && !hot_air_allows_wake(v))
+        return false;
+    if (verdicts_is_fallback(v->p->body, m) && !is_fallback_still_needed(v))
         return false;
     if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY) {
         v->run->invalid.code = ERR_OK;

@@ -185,6 +185,28 @@ static bool is_filtered_action(const struct plan_move *move)
     return move->type == PLAN_MIGRATE && move->how.mode != MIGRATE_OFFLINE;
 }
 
+bool verdicts_is_fallback(const struct plan_body *body, const struct plan_move *move)
+{
+    return plan_move_stops(move) && work_kind_of(body) == WORK_DRAIN;
+}
+
+/* Returns the fallbacks of the current step as JSON text (fallback_verdicts.h), or NULL if it has
+ * none. They have a step of their own. The caller frees the text. */
+static char *fallbacks_text(const struct plan *p)
+{
+    unsigned step = plan_step(p);
+    _cleanup_json_ json_t *list = json_array();
+    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
+        const struct plan_move *m = item->move;
+        if (m->step != step || plan_action_ended(plan_item_state(item)))
+            continue;
+        if (verdicts_is_fallback(p->body, m))
+            json_array_append_new(list, json_pack("{s:s, s:s}", "vm", m->uuid, "action", m->id));
+    }
+    _cleanup_json_ json_t *request = json_pack("{s:O}", "fallbacks", list);
+    return json_array_size(list) > 0 ? json_dumps(request, JSON_COMPACT) : NULL;
+}
+
 /* Returns the plan's moves as JSON text (planner/worker/evaluate/handlers.h). Caller frees it. */
 static char *moves_text(const struct driver *driver, const struct state *state,
                         const struct plan *p)
@@ -214,9 +236,13 @@ static json_t *read_vetoes(const struct plan *p, const json_t *refusals)
         struct err line;
         if (m == NULL)
             continue;
-        err_set(&line, ERR_POLICY, "policy %s no longer allows moving VM %s to %s: %s (%s)",
-                p->body->policy, m->vm, m->to, text_or(o, "message", "refused"),
-                text_or(o, "code", "POLICY"));
+        if (verdicts_is_fallback(p->body, m))
+            err_set(&line, ERR_POLICY, "the drain no longer needs to stop VM %s, because %s", m->vm,
+                    text_of(o, "message"));
+        else
+            err_set(&line, ERR_POLICY, "policy %s no longer allows moving VM %s to %s: %s (%s)",
+                    p->body->policy, m->vm, m->to, text_or(o, "message", "refused"),
+                    text_or(o, "code", "POLICY"));
         json_object_set_new(vetoes, action, json_string(line.msg));
     }
     return vetoes;
@@ -255,7 +281,9 @@ static void ask_policy(struct driver *driver, struct step *s, const struct view 
     const char *source = policy_text(driver, state, p->body, &e->source_len);
     e->policy = xstrdup(p->body->policy);
     e->source = xmemdup(source, e->source_len);
-    e->validate = moves_text(driver, state, p);
+    e->validate = fallbacks_text(p);
+    if (e->validate == NULL)
+        e->validate = moves_text(driver, state, p);
     x->q.asked = s->now.mono;
     x->q.token = jobs_ask_worker(&driver->term->jobs, s, e, LEADER_EVALUATION_MS,
                                  (struct job_recipient){take_vetoes, driver});
@@ -265,6 +293,27 @@ static bool answer_is_current(const struct validation *x, const struct step *s, 
 {
     return x->answered != 0 && x->q.token == 0 && s->now.mono - x->answered <= ANSWER_FRESH_MS &&
            x->ended == n_ended;
+}
+
+bool verdicts_check_fallback(const struct drive *v, struct err *ret)
+{
+    *ret = (struct err){0};
+    if (!has_policy(v->driver, v->state, v->p))
+        return true;
+    struct validation *x = validation_of(v->driver, v->p);
+    if (!answer_is_current(x, v->s, v->pass->n_ended)) {
+        ask_policy(v->driver, v->s, v->view, v->state, v->p, x);
+        return false;
+    }
+    const char *veto = json_string_value(json_object_get(x->vetoes, v->i->move->id));
+    if (x->vetoes == NULL) {
+        *ret = x->failure;
+        err_wrap(ret, "policy %s could not validate stopping VM %s", v->p->body->policy,
+                 v->i->move->vm);
+    } else if (veto != NULL) {
+        err_set(ret, ERR_CONFLICT, "%s", veto);
+    }
+    return true;
 }
 
 /* ---- rules and N+1 ---- */

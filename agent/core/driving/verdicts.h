@@ -14,6 +14,14 @@
  * current verdict, requests one and returns false. */
 bool verdicts_get(const struct drive *v, enum recheck_verdict *ret, struct err *ret_why);
 
+/* Returns true if the action stops a VM that a drain could not migrate. */
+bool verdicts_is_fallback(const struct plan_body *body, const struct plan_move *move);
+
+/* Returns true with the policy's answer to whether the fallback is still needed: *ret has the code
+ * ERR_OK, or says why the VM must keep running. If there is no current answer, requests one and
+ * returns false. */
+bool verdicts_check_fallback(const struct drive *v, struct err *ret);
+
 /* Returns true while the plan waits for a task or a worker, so that other checks can wait too. */
 bool verdicts_are_awaited(const struct drive *v);
 

@@ -23,7 +23,8 @@ task_handler testing_run;
  * starts. A move without "action" is under way and is not judged. "later": it is not in the first
  * open step. Each move is judged as if the allowed moves before it had arrived. A move with "alone"
  * is only a candidate, and does not count for later ones. *ret is {"pairs":
- * [{"action", "code", "message"}]}, of the refused. restart_tag_rules.h describes further items. */
+ * [{"action", "code", "message"}]}, of the refused. restart_tag_rules.h describes further items,
+ * and fallback_verdicts.h the validation of a drain's fallbacks. */
 task_handler policy_validate;
 
 /* req->moves is {"request", "reserved", "policies": [{"name", "source"}]}; see

@@ -5,6 +5,7 @@
 #include "planner/core/constraints/lower.h"
 #include "planner/core/plan/rule_changes.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
+#include "planner/worker/evaluate/fallback_verdicts.h"
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/need.h"
 #include "planner/worker/evaluate/restart_tag_rules.h"
@@ -131,6 +132,8 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
     int rc = canon_parse(req->moves, strlen(req->moves), "moves", &list, err), n = 0;
     if (json_object_get(list, "restarts") != NULL)
         return restart_verdicts_run(req, json_object_get(list, "restarts"), NULL, ret, err);
+    if (json_object_get(list, "fallbacks") != NULL)
+        return fallback_verdicts_run(req, clock, json_object_get(list, "fallbacks"), ret, err);
     if (rc < 0 || (rc = evaluation_load(&e, err)) < 0)
         return rc;
     int first_tag_rule = e.model->n_rules;

@@ -1,0 +1,37 @@
+#include "planner/worker/evaluate/fallback_verdicts.h"
+
+#include "planner/worker/evaluate/evaluate.h"
+#include "proto/base/util.h"
+#include "proto/json_read.h"
+
+/* Returns a new string that says why the VM can keep running, or NULL. */
+static json_t *describe_alternative(const struct evaluation *e, int vm)
+{
+    const struct planner_result *r = e->result;
+    const struct planner_action *own = FIND_BY_VALUE(r->actions, r->n_actions, vm, vm);
+    if (own != NULL && own->type == PLAN_MIGRATE)
+        return json_sprintf("it can now migrate to %s", e->model->hosts[own->to].name);
+    const struct planner_action *wake = FIND_BY_VALUE(r->actions, r->n_actions, type, PLAN_WAKE);
+    if (own == NULL && wake != NULL)
+        return json_sprintf("%s can now be woken", e->model->hosts[wake->to].name);
+    return NULL;
+}
+
+int fallback_verdicts_run(const struct worker_request *req, struct sandbox_clock *clock,
+                          const json_t *fallbacks, json_t **ret, struct err *err)
+{
+    _cleanup_(evaluation_done) struct evaluation e = {
+        .req = req, .clock = clock, .is_preview = true};
+    if (evaluation_run(&e, err) < 0)
+        return -(int)err->code;
+    json_t *refused = json_array();
+    JSON_EACH (item, fallbacks) {
+        int vm = model_find_vm(e.model, text_of(item, "vm"));
+        json_t *message = vm >= 0 ? describe_alternative(&e, vm) : NULL;
+        if (message != NULL)
+            json_array_append_new(refused, json_pack("{s:s, s:o}", "action",
+                                                     text_of(item, "action"), "message", message));
+    }
+    *ret = json_pack("{s:o}", "pairs", refused);
+    return 0;
+}

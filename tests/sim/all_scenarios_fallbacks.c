@@ -1,0 +1,75 @@
+/* all_scenarios_fallbacks.c - a drain's fallback stops only the VMs that cannot migrate. */
+#include "proto/json_read.h"
+#include "tests/sim/all_script.h"
+
+/* The only destination boots so slowly that its wake-up fails. */
+static void fallback_waits_for_late_host(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    s->days->wake_ms = 4 * MINUTE;
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "shutdown")));
+    EXPECT_WITHIN(s, 4 * MINUTE, has_finding(s, "SKEIN_WAKE_FAILED"));
+    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV4);
+}
+
+/* The only destination never wakes. Its first back-off lasts 15 minutes, and its second 30. */
+static void fallback_gives_up_on_dead_host(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    s->days->hosts[HV4].bmc = DAYS_BMC_REFUSES;
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "shutdown")));
+    EXPECT_WITHIN(s, 30 * MINUTE, all_count_vms(s, HV1) == 0);
+    s->days->hosts[HV4].bmc = DAYS_BMC_WORKS;
+}
+
+/* The drain begins while a user's second attempt to wake the only destination is in progress. */
+static void fallback_waits_for_retried_wake(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    s->days->hosts[HV4].bmc = DAYS_BMC_REFUSES;
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    send_for_host(s, "wake", HV4);
+    EXPECT_WITHIN(s, 10 * MINUTE, has_finding(s, "SKEIN_WAKE_FAILED") && !has_open_plan(s));
+    run_for(s, 16 * MINUTE);
+    s->days->hosts[HV4].bmc = DAYS_BMC_WORKS;
+    s->days->wake_ms = 90000;
+    send_for_host(s, "wake", HV4);
+    run_for(s, 10000);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "shutdown")));
+    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV4);
+}
+
+/* The approved plan waits for its window, in which hv2 can take the VM. */
+static void fallback_yields_to_new_destination(struct sim *s)
+{
+    for (int host = HV1; host <= HV3; host++)
+        send_for_hosts(s, "cordon", host);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv4",
+                                    "fallback", "shutdown")));
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "window"));
+    send_for_hosts(s, "uncordon", HV2);
+    EXPECT_WITHIN(s, 10 * MINUTE, ha_running_on(s, 0) != HV4);
+    EXPECT(s, ha_running_on(s, 0) == HV2);
+}
+
+static void open_window_later(struct sim *s)
+{
+    all_set_gates(s, json_pack("[{s:s, s:[s]}]", "name", "night", "windows", "22:06-21:59"));
+}
+
+const struct all_scenario all_fallback_scenarios[] = {
+    {"fallback-waits-for-late-host", 4, "standby", "1", .play = fallback_waits_for_late_host},
+    {"fallback-gives-up-on-dead-host", 4, "standby", "1", .play = fallback_gives_up_on_dead_host},
+    {"fallback-waits-for-retried-wake", 4, "standby", "1", .play = fallback_waits_for_retried_wake},
+    {"fallback-yields-to-new-destination", 4, "", "4", .play = fallback_yields_to_new_destination,
+     .arrange = open_window_later},
+    {0},
+};
