@@ -38,6 +38,23 @@ static void vm_moves_offline_during_start(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1);
 }
 
+/* Some of the starts get their permit before the source reports that the VM is gone. */
+static void down_vms_fail_to_start_elsewhere(struct sim *s)
+{
+    s->faults = true;
+    s->ha->start_failures = 100000;
+    for (int vm = 0; vm < s->n_vms; vm++)
+        ha_kill_vm(s, vm);
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
+    for (int vm = 0; vm < s->n_vms; vm++)
+        EXPECT(s, all_send_as(s, "cora",
+                              json_pack("{s:s, s:s, s:s, s:b}", "type", "migrate", "uuid",
+                                        s->uuids[vm], "to", "hv1", "start", true)));
+    EXPECT_WITHIN(s, 5 * MINUTE, !has_open_plan(s));
+    s->faults = false;
+    run_for(s, 2 * MINUTE); /* invariant T8 requires a finding for each VM */
+}
+
 /* The silent source of a migration stays a holder, so the VM cannot start on its new host. */
 static void start_beside_former_host(struct sim *s, msec silence)
 {
@@ -110,6 +127,7 @@ const struct all_scenario all_cluster_scenarios[] = {
     {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
     {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
     {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
+    {"down-vms-fail-to-start-elsewhere", 4, "", "444444", .play = down_vms_fail_to_start_elsewhere},
     {"start-waits-for-former-host", 4, "", "4", .play = start_waits_for_former_host,
      .arrange = slow_migrations},
     {"start-gives-up-former-host", 4, "", "4", .play = start_gives_up_former_host,

@@ -65,6 +65,13 @@ static void note_vm_failure(struct state *st, const char *host, uint64_t boot,
         timeline_add_event(st->timeline, &e, st->last.at);
 }
 
+/* A start can get its permit before the source of the preceding migration has reported. */
+static bool is_unfinished_start(const struct plan_item *i)
+{
+    return i->move->type == PLAN_START &&
+           plan_item_state(i) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
+}
+
 /* Returns the VM's latest action if it is a migration from its recorded host that has not failed.
  * If the VM is down, the migration must have begun afterwards. Returns NULL otherwise. */
 static const struct plan_move *find_migration(const struct state *st, const Skein__VmRecord *vm)
@@ -72,7 +79,7 @@ static const struct plan_move *find_migration(const struct state *st, const Skei
     const struct plan_item *latest = NULL;
     FOR_EACH_PLAN (p, st)
         for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
-            if (i->permit == NULL || !text_is(i->move->uuid, vm->uuid))
+            if (i->permit == NULL || !text_is(i->move->uuid, vm->uuid) || is_unfinished_start(i))
                 continue;
             if (latest == NULL || i->permit->issued_at_ms >= latest->permit->issued_at_ms)
                 latest = i;
