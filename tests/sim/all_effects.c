@@ -52,6 +52,16 @@ static bool has_gate_effect(const struct sim *s, int verb, const json_t *command
     }
 }
 
+/* An empty ID matches every freeze. Only skein cluster start ends the freeze of a shutdown. */
+static bool has_freeze(const struct admin *admin, const char *id)
+{
+    Skein__Freeze *const *freezes;
+    for (size_t i = admin_freezes(admin, &freezes); i-- > 0;)
+        if (!freezes[i]->shutdown && starts_with(freezes[i]->id, id))
+            return true;
+    return false;
+}
+
 static bool has_admin_effect_on(const struct sim *s, int verb, const json_t *command,
                                 const char *host)
 {
@@ -70,9 +80,8 @@ static bool has_admin_effect_on(const struct sim *s, int verb, const json_t *com
         return admin_drains(admin, host);
     case ADMIN_FREEZE:
         return all_is_frozen(s);
-    case ADMIN_UNFREEZE: /* other freezes, and that of a shutdown, may remain */
-        return !all_is_frozen(s) || is_nonempty(text_at(command, "freeze")) ||
-               state_cluster_is_shut_down(s->witness);
+    case ADMIN_UNFREEZE:
+        return !has_freeze(admin, text_of(command, "freeze"));
     case ADMIN_HOLD:
     case ADMIN_RELEASE:
     case ADMIN_RELEASE_ALL:
@@ -158,9 +167,12 @@ static bool has_ha_effect(struct sim *s, int verb, const json_t *command)
         return state_fence_drill(s->witness) != NULL;
     case HA_CONFIRM:
         return !ha_is_lost(host) || ha_is_proven_lost(host);
-    case HA_RESTART:
+    case HA_RESTART: /* the VM awaits its restart, or already runs */
+        return vm != NULL &&
+               (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(RUNNING));
     case HA_ACKNOWLEDGE:
-        return vm == NULL || vm->state != HA_RECORD(CRASHED);
+        return vm == NULL ||
+               (vm->state != HA_RECORD(CRASHED) && vm->state != HA_RECORD(INTERRUPTED));
     default:
         return true;
     }

@@ -67,7 +67,10 @@ static void check_host(struct sim *s, int index, const json_t *hosts, const json
                     text_or(listed, "phase", "none"));
 
     bool is_member = !all_is_removed(s, index) && !host->is_joining;
-    bool has_failed = s->ha->hosts[index].off && host->was_seen_awake && all_is_open(s, index) &&
+    /* docs/reference/health-codes.md: SKEIN_HOST_SILENT omits a host in maintenance mode. */
+    bool is_worked_on =
+        admin_host_state(state_admin(s->witness), h->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
+    bool has_failed = s->ha->hosts[index].off && host->was_seen_awake && !is_worked_on &&
                       !state_cluster_is_shut_down(s->witness);
     if (all_watch(&host->finding_ms, is_member && has_failed && !is_reported, elapsed, REPORTED_MS))
         all_require(s, T_HEALTH, false, "%s has failed, but no finding names it", h->name);
@@ -81,7 +84,7 @@ static void check_room(struct sim *s, struct all_room *room, const json_t *healt
         n_measuring += all_get_room(s, i) == room && all_is_well(s, i) && !all_is_witness(s, i);
     if (is_reported && room->rise > 0 && room->reported_at == 0)
         room->reported_at = s->now;
-    bool is_evident = all_room_is_hot(room) && (n_measuring > 1 || room->reported_at != 0);
+    bool is_evident = all_room_is_hot(room) && (n_measuring > 0 || room->reported_at != 0);
     bool is_hidden = is_evident && !is_reported && !has_finding_with(health, "code", "HOT_INLET");
     if (all_watch(&room->finding_ms, is_hidden, elapsed, REPORTED_MS))
         all_require(s, T_HEALTH, false,
@@ -195,7 +198,9 @@ static void check_empty_host(struct sim *s, const json_t *drain)
     if (!all_is_well(s, host))
         return;
     for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++) {
-        bool arrives = m->active && !m->aborted && !m->by_hand && m->to == host;
+        /* Skein learns of a migration by virsh only from the hosts' reports. */
+        bool is_known = !m->by_hand || s->now - m->began >= ALL_NOTICED_MS;
+        bool arrives = m->active && !m->aborted && is_known && m->to == host;
         all_require(s, T_EMPTY, !arrives, "%s is reported as empty while %s migrates to it",
                     s->hosts[host].name, s->vm_names[m->vm]);
     }
