@@ -158,9 +158,26 @@ static bool makes_room_for_selected_vm(const struct sim *s, const struct gate_ru
 
 /* ---- what a rule demands ---- */
 
-static bool is_closed(const struct sim *s, const struct gate_rule *rule)
+static bool is_open_at(const struct gate_rule *rule, msec wall)
 {
-    return !window_open(rule->windows, rule->n_windows, all_wall(s));
+    return window_open(rule->windows, rule->n_windows, wall);
+}
+
+static bool has_begun_in_window(const struct gate_rule *rule, const struct plan *p)
+{
+    for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
+        if (i->permit != NULL && is_open_at(rule, (msec)i->permit->issued_at_ms))
+            return true;
+    return false;
+}
+
+/* A plan that has begun may overrun its window. `p` may be NULL. */
+static bool is_closed(const struct sim *s, const struct gate_rule *rule, const struct plan *p)
+{
+    if (is_open_at(rule, all_wall(s)))
+        return false;
+    bool may_overrun = p != NULL && has_begun_in_window(rule, p);
+    return !may_overrun || !is_open_at(rule, all_wall(s) - rule->overrun);
 }
 
 static bool is_in_notice_period(const struct sim *s, const struct gate_rule *rule,
@@ -192,10 +209,10 @@ static bool delays_plan(const struct sim *s, const struct gate_rule *rule, const
 {
     if (!selects_class(rule, p->body->class) || !selects_plan(s, rule, p))
         return false;
-    bool may_be_split = p->body->emergency || list_has_word("drain recovery", ' ', p->body->class);
-    if (p->body->n_moves < rule->min_actions && !may_be_split)
+    if (p->body->n_moves < rule->min_actions)
         return false;
-    return is_closed(s, rule) || is_in_notice_period(s, rule, p) || awaits_canary(s, rule, p, item);
+    return is_closed(s, rule, p) || is_in_notice_period(s, rule, p) ||
+           awaits_canary(s, rule, p, item);
 }
 
 /* ---- the verdicts ---- */
@@ -218,12 +235,23 @@ bool all_gates_delay(const struct sim *s, const struct plan *p, int vm)
     return false;
 }
 
+static const struct plan *find_ongoing_plan(const struct sim *s, const char *class, int vm)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        if (p->state == ALL_PLAN(ONGOING) && text_is(p->body->class, class) &&
+            all_find_open_action(s, p, vm) != NULL)
+            return p;
+    return NULL;
+}
+
 bool all_gates_close_host(const struct sim *s, const char *class, int vm, int host)
 {
     FOR_EACH_GATE_RULE (rule, s) {
-        if (rule->min_actions > 1 || !selects_class(rule, class) || !is_closed(s, rule))
+        if (rule->min_actions > 1 || !selects_class(rule, class) || is_open_at(rule, all_wall(s)))
             continue;
-        if (selects_vm(s, rule, vm) && selects_host(s, rule, host))
+        if (!selects_vm(s, rule, vm) || !selects_host(s, rule, host))
+            continue;
+        if (is_closed(s, rule, find_ongoing_plan(s, class, vm)))
             return true;
     }
     return false;
