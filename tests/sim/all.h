@@ -155,11 +155,14 @@ enum all_vm_kind {
     KIND_IMMOVABLE,  /* it has a device of its host */
 };
 
-/* A coarser form of docs/reference/plan-classes.md, kept independent of the product's table. */
+/* The levels of docs/reference/plan-classes.md, kept independent of the product's table. */
 enum all_priority {
     PRIORITY_OPTIMISE,
+    PRIORITY_RELIEF,
     PRIORITY_REQUEST,
-    PRIORITY_PROTECT,
+    PRIORITY_THERMAL,
+    PRIORITY_PROTECT, /* a drain */
+    PRIORITY_SAFETY,
     PRIORITY_EMERGENCY,
 };
 
@@ -300,6 +303,8 @@ bool all_gates_close_host(const struct sim *s, const char *class, int vm, int ho
 json_t *all_draw_rule(struct sim *s, const char *name);
 void all_copy_rules(struct sim *s); /* from the replicated state, for the next functions */
 bool all_rules_allow(const struct sim *s, int vm, int host);
+/* Returns true if the rules let the VM migrate together with the VMs that are set in `ret`. */
+bool all_rules_allow_group(const struct sim *s, int vm, bool ret[SIM_VMS_MAX]);
 bool all_rules_select(const struct sim *s, int vm);
 bool all_rule_can_be_repaired(const struct sim *s, const json_t *rule);
 

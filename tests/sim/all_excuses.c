@@ -4,10 +4,14 @@
  * host is therefore no excuse. Each excuse names the page that documents it, and applies only to
  * the VMs that it concerns. In doubt, work counts as infeasible. */
 #include "agent/core/sites/sites.h"
+#include "proto/base/cause.h"
+#include "proto/base/quantity.h"
 #include "tests/sim/all.h"
 
-#define ROOMY_VMS 8 /* a host with at most this many VMs has memory and vCPUs for another */
+#define ROOMY_VMS 8    /* a host with at most this many VMs is fit for another */
+#define CROWDED_VMS 10 /* and with this many, it still has the memory and the vCPUs */
 #define ROOMY_MILLICORES (DAYS_HOST_MILLICORES * 60 / 100)
+#define UNKNOWN_SLOT_MS (10 * ALL_MINUTE_MS)
 #define BREAKER_AFTER 5
 #define BREAKER_WINDOW_MS (15 * ALL_MINUTE_MS)
 #define BACKOFF_DOUBLINGS 6u /* from a minute to an hour */
@@ -18,9 +22,16 @@ enum all_priority all_get_priority(const struct plan_body *body)
 {
     if (body->emergency || list_has_word("recovery make-room wake", ' ', body->class))
         return PRIORITY_EMERGENCY;
-    if (list_has_word("safety drain thermal", ' ', body->class))
+    if (text_is(body->class, "safety"))
+        return PRIORITY_SAFETY;
+    if (text_is(body->class, "drain"))
         return PRIORITY_PROTECT;
-    return text_is(body->class, "optimise") ? PRIORITY_OPTIMISE : PRIORITY_REQUEST;
+    if (text_is(body->class, "thermal"))
+        return PRIORITY_THERMAL;
+    if (!text_is(body->class, "optimise"))
+        return PRIORITY_REQUEST;
+    bool relieves = (body->urgent || body->has_wake) && !body->has_standby;
+    return relieves || body->vm_power ? PRIORITY_RELIEF : PRIORITY_OPTIMISE;
 }
 
 bool all_plan_is_open(const struct plan *p)
@@ -77,15 +88,18 @@ static bool share_drain(const struct sim *s, const char *host, const char *other
     return texts_equal(a->drain, b->drain);
 }
 
-/* A drain or an evacuation also stands for the VMs that have arrived since it was planned. */
+/* A drain or an evacuation also stands for the other VMs of its hosts. */
 static bool concerns(const struct sim *s, const struct plan *p, int vm)
 {
     int host = ha_running_on(s, vm);
-    for (size_t i = 0; text_is(p->body->class, "drain") && i < p->body->n_moves; i++)
-        if (host >= 0 && share_drain(s, s->hosts[host].name, p->body->moves[i].from))
+    for (size_t i = 0; host >= 0 && i < p->body->n_moves; i++) {
+        const char *source = p->body->moves[i].from;
+        if (text_is(p->body->class, "drain") && share_drain(s, s->hosts[host].name, source))
             return true;
-    bool is_evacuated = p->body->emergency && host >= 0 && all_get_room(s, host)->rise > 0;
-    return is_evacuated || all_find_open_action(s, p, vm) != NULL;
+        if (p->body->emergency && text_is(s->hosts[host].name, source))
+            return true;
+    }
+    return all_find_open_action(s, p, vm) != NULL;
 }
 
 static bool is_own_plan(const struct plan *p, const struct all_work *work)
@@ -93,64 +107,119 @@ static bool is_own_plan(const struct plan *p, const struct all_work *work)
     return work->plan != NULL ? p == work->plan : text_is(p->body->class, work->class);
 }
 
-/* Does the action hold a migration slot, a VM or a host that `wanted` needs? */
-static bool competes(const struct sim *s, const struct plan *p, const struct plan_move *wanted)
+static bool is_claimed(const struct sim *s, const struct plan *own, const struct plan_move *wanted,
+                       enum all_priority priority)
 {
-    for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
-        const struct plan_move *m = i->move;
-        if (plan_action_ended(plan_item_state(i)))
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
+        if (at.plan == own || plan_action_ended(plan_item_state(at.item)))
             continue;
-        if (plan_move_same_subject(m, wanted) && has_action_at_work(s, p))
-            return true;
-        if (is_at_work(s, i) && (text_is(m->from, wanted->from) || text_is(m->to, wanted->to)))
-            return true;
-    }
-    return false;
-}
-
-static bool has_competitor(const struct sim *s, const struct plan *own, enum all_priority priority)
-{
-    FOR_EACH_PLAN (p, s->witness) {
-        if (!plan_state_running(p->state) || all_get_priority(p->body) < priority)
+        if (!plan_move_same_subject(at.item->move, wanted))
             continue;
-        for (const struct plan_item *i = own->items; i < own->items + own->body->n_moves; i++)
-            if (!plan_action_ended(plan_item_state(i)) && competes(s, p, i->move))
-                return true;
+        if (all_get_priority(at.plan->body) >= priority && has_action_at_work(s, at.plan))
+            return true;
     }
     return false;
 }
 
 /* A migration with an unknown outcome may still be running, so it keeps its slots for a while. */
-static bool awaits_unknown_migration(const struct sim *s, const struct plan *own)
+static bool may_still_run(const struct sim *s, const struct plan_item *i)
 {
-    unsigned n_unknown = 0;
-    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
-        const struct plan_move *unknown = at.item->move;
-        if (unknown->type != PLAN_MIGRATE || plan_item_state(at.item) != ALL_ACTION(UNKNOWN))
-            continue;
-        n_unknown++;
-        for (const struct plan_item *i = own->items; i < own->items + own->body->n_moves; i++) {
-            bool shares_host =
-                text_is(i->move->from, unknown->from) || text_is(i->move->to, unknown->to);
-            if (shares_host && plan_item_state(i) == ALL_ACTION(PENDING))
-                return true;
-        }
-    }
-    return n_unknown >= s->hosts[0].conf.limit_total;
+    if (plan_item_state(i) != ALL_ACTION(UNKNOWN))
+        return false;
+    msec known_at = MIN(s->all->hosts[sim_host_index(s, i->move->from)].well_at,
+                        s->all->hosts[sim_host_index(s, i->move->to)].well_at);
+    return s->now - MAX(known_at, s->all->leaderless_at) < UNKNOWN_SLOT_MS;
 }
 
-static bool are_all_slots_taken(const struct sim *s, enum all_priority priority)
+/* The migrations that count against one limit. */
+struct slots {
+    unsigned n_taken;
+    bool may_stay_taken; /* less urgent work must give up its slot after one migration */
+};
+
+static void take_slot(struct slots *slots, bool may_keep)
 {
-    unsigned n = 0;
-    bool has_equal_work = false;
+    slots->n_taken++;
+    slots->may_stay_taken |= may_keep;
+}
+
+static bool are_full(struct slots slots, unsigned limit)
+{
+    return slots.may_stay_taken && slots.n_taken >= limit;
+}
+
+static bool crosses_sites(const struct sim *s, const struct plan_move *m)
+{
+    return all_is_remote(s, sim_host_index(s, m->from)) !=
+           all_is_remote(s, sim_host_index(s, m->to));
+}
+
+/* docs/reference/configuration.md, "limits.total" */
+static bool lacks_slot(const struct sim *s, const struct plan_move *wanted,
+                       enum all_priority priority)
+{
+    struct slots total = {0}, out = {0}, in = {0}, drain = {0}, link = {0};
     for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
-        if (at.item->move->type != PLAN_MIGRATE)
+        const struct plan_move *m = at.item->move;
+        if (m->type != PLAN_MIGRATE)
             continue;
-        bool works = is_at_work(s, at.item);
-        n += works || plan_item_state(at.item) == ALL_ACTION(UNKNOWN);
-        has_equal_work |= works && all_get_priority(at.plan->body) >= priority;
+        bool is_unknown = may_still_run(s, at.item);
+        if (!is_unknown && !is_at_work(s, at.item))
+            continue;
+        bool may_keep = is_unknown || all_get_priority(at.plan->body) >= priority;
+        take_slot(&total, may_keep);
+        if (text_is(m->from, wanted->from))
+            take_slot(&out, may_keep);
+        if (text_is(m->to, wanted->to))
+            take_slot(&in, may_keep);
+        if (share_drain(s, m->from, wanted->from))
+            take_slot(&drain, may_keep);
+        if (crosses_sites(s, m) && crosses_sites(s, wanted))
+            take_slot(&link, may_keep);
     }
-    return has_equal_work && n >= s->hosts[0].conf.limit_total;
+    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++) {
+        out.n_taken += m->active && m->by_hand && m->from == sim_host_index(s, wanted->from);
+        in.n_taken += m->active && m->by_hand && m->to == sim_host_index(s, wanted->to);
+    }
+    const Skein__HostAdmin *order = admin_host(state_admin(s->witness), wanted->from);
+    if (order != NULL && order->has_concurrency && are_full(drain, order->concurrency))
+        return true;
+    if (are_full(link, 1)) /* one migration may use up the budget of a link */
+        return true;
+    const struct node_conf *conf = &s->hosts[0].conf;
+    return are_full(total, conf->limit_total) || are_full(out, conf->limit_outflow) ||
+           are_full(in, conf->limit_inflow);
+}
+
+/* docs/concepts/validation.md, "What happens to a refused action" */
+static bool awaits_validation(const struct sim *s, const struct plan_move *wanted)
+{
+    int to = sim_host_index(s, wanted->to);
+    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)
+        if (m->active && (m->from == to || m->to == to))
+            return !all_rules_allow(s, sim_vm_index(s, wanted->uuid), to);
+    return false;
+}
+
+/* An action waits for the earlier steps of its plan, but not for the other actions of its step. A
+ * VM that is not in the plan waits for all of it. */
+static bool is_delayed_in_plan(const struct sim *s, const struct plan *p,
+                               const struct all_work *work)
+{
+    const struct plan_item *own = all_find_open_action(s, p, work->vm);
+    for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+        if (plan_action_ended(plan_item_state(i)))
+            continue;
+        if (own != NULL && i != own && i->move->step >= own->move->step)
+            continue;
+        if (is_at_work(s, i) || is_claimed(s, p, i->move, work->priority))
+            return true;
+        if (i->move->type != PLAN_MIGRATE || plan_item_live(i))
+            continue;
+        if (lacks_slot(s, i->move, work->priority) || awaits_validation(s, i->move))
+            return true;
+    }
+    return false;
 }
 
 bool all_is_held_up(const struct sim *s, const struct all_work *work)
@@ -166,11 +235,10 @@ bool all_is_held_up(const struct sim *s, const struct all_work *work)
                 return true;
             continue;
         }
-        if (all_gates_delay(s, p, work->vm) || has_action_at_work(s, p))
+        if (all_gates_delay(s, p, work->vm) || is_delayed_in_plan(s, p, work))
             return true;
-        if (has_competitor(s, p, work->priority) || are_all_slots_taken(s, work->priority))
-            return true;
-        if (awaits_unknown_migration(s, p))
+        /* Other work is planned around the VMs that a running plan has yet to migrate. */
+        if (!is_own_plan(p, work) && has_action_at_work(s, p))
             return true;
     }
     return false;
@@ -196,32 +264,109 @@ static bool has_unknown_place(const struct sim *s, int vm)
     return false;
 }
 
-static bool is_backing_off(const struct sim *s, const struct all_work *work)
+static msec get_end(const struct plan_item *i)
 {
-    const struct all_vm *v = &s->all->vms[work->vm];
-    if (v->n_failures == 0)
-        return false;
-    /* The backoff does not grow during a cooling failure. */
-    unsigned doublings = work->priority == PRIORITY_EMERGENCY ? 0 : v->n_failures - 1;
-    return s->now - v->failed_at < ALL_MINUTE_MS << MIN(doublings, BACKOFF_DOUBLINGS);
+    return (msec)i->report->ended_at_ms;
 }
 
-/* The product counts failures with a common cause once, so its breaker can open later than this. */
-static bool may_breaker_be_open(const struct sim *s)
+/* Returns the number of the VM's migrations that have ended in this state after `since`. */
+static unsigned count_results(const struct sim *s, int vm, Skein__ActionState state, msec since,
+                              msec *ret_last)
 {
-    unsigned n_failed = 0, n_succeeded = 0;
+    unsigned n = 0;
+    *ret_last = since;
+    FOR_EACH_PLAN (p, s->witness) {
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+            if (plan_item_state(i) != state || i->move->type == PLAN_START)
+                continue;
+            if (!text_is(i->move->uuid, s->uuids[vm]) || get_end(i) <= since)
+                continue;
+            if (text_is(i->report->cause, CAUSE_HOST_AWAY))
+                continue;
+            n++;
+            *ret_last = MAX(*ret_last, get_end(i));
+        }
+    }
+    return n;
+}
+
+/* The backoff keeps a policy from planning. It stops neither a request nor an existing plan. */
+static bool is_backing_off(const struct sim *s, const struct all_work *work)
+{
+    if (work->plan != NULL || s->all->vms[work->vm].failed_at == 0)
+        return false;
+    msec moved_at, failed_at;
+    count_results(s, work->vm, ALL_ACTION(SUCCEEDED), 0, &moved_at);
+    unsigned n_failures = count_results(s, work->vm, ALL_ACTION(FAILED), moved_at, &failed_at);
+    const Skein__Hold *release =
+        admin_find_last_hold_release(state_admin(s->witness), s->uuids[work->vm], all_wall(s));
+    if (n_failures == 0 || (release != NULL && (msec)release->since_ms >= failed_at))
+        return false;
+    /* The backoff does not grow during a cooling failure. */
+    unsigned doublings = work->priority == PRIORITY_EMERGENCY ? 0 : n_failures - 1;
+    return all_wall(s) - failed_at < ALL_MINUTE_MS << MIN(doublings, BACKOFF_DOUBLINGS);
+}
+
+static msec get_breaker_reset(const struct sim *s)
+{
+    struct err err;
+    msec at;
+    const char *text = settings_get(state_settings(s->witness), BREAKER_RESET_KEY);
+    if (text == NULL || quantity_parse_time(text, (struct time_rules){0}, &at, &err) < 0)
+        return 0;
+    return at;
+}
+
+static int by_end(const void *a, const void *b)
+{
+    return (get_end(a) > get_end(b)) - (get_end(a) < get_end(b));
+}
+
+static bool fail_together(const struct plan_item *first, const struct plan_item *second)
+{
+    const struct plan_move *a = first->move, *b = second->move;
+    if (get_end(first) <= (msec)second->report->started_at_ms)
+        return false;
+    return text_is(a->from, b->from) || text_is(a->from, b->to) || text_is(a->to, b->from) ||
+           text_is(a->to, b->to);
+}
+
+/* Migrations that fail together on one host count once. Reorders the list. */
+static size_t count_separate_failures(struct plan_item *failures, size_t n)
+{
+    size_t n_separate = 0;
+    ARRAY_SORT(failures, n, by_end);
+    for (size_t i = 0; i < n; i++) {
+        bool is_separate = true;
+        for (size_t k = 0; k < n_separate; k++)
+            is_separate &= !fail_together(&failures[k], &failures[i]);
+        if (is_separate)
+            failures[n_separate++] = failures[i];
+    }
+    return n_separate;
+}
+
+/* docs/reference/health-codes.md, SKEIN_BREAKER_OPEN */
+static bool is_breaker_open(const struct sim *s)
+{
+    _cleanup_(freep) struct plan_item *failures = NULL;
+    size_t n_failed = 0, capacity = 0, n_others = 0;
+    msec since = MAX(all_wall(s) - BREAKER_WINDOW_MS, get_breaker_reset(s));
     FOR_EACH_PLAN (p, s->witness) {
         for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
             Skein__ActionState state = plan_item_state(i);
             if (!plan_action_ended(state) || plan_move_is_power(i->move))
                 continue;
-            if (all_wall(s) - (msec)i->report->ended_at_ms > BREAKER_WINDOW_MS)
+            if (i->move->type == PLAN_START || i->report->started_at_ms == 0 || get_end(i) <= since)
                 continue;
-            n_failed += state == ALL_ACTION(FAILED) || state == ALL_ACTION(NEEDS_OPERATOR);
-            n_succeeded += state == ALL_ACTION(SUCCEEDED) && i->move->type == PLAN_MIGRATE;
+            if (state == ALL_ACTION(FAILED) || state == ALL_ACTION(NEEDS_OPERATOR))
+                ARRAY_APPEND(failures, n_failed, capacity, *i);
+            else
+                n_others++;
         }
     }
-    return n_failed >= BREAKER_AFTER && n_failed >= n_succeeded;
+    n_failed = count_separate_failures(failures, n_failed);
+    return n_failed >= BREAKER_AFTER && n_failed >= n_others;
 }
 
 static bool obeys_breaker(const struct all_work *work)
@@ -252,7 +397,7 @@ bool all_can_move(const struct sim *s, int vm)
     return s->all->vms[vm].kind == KIND_SHARED_DISK;
 }
 
-/* docs/development/mechanisms.md, "Standby and wake": the host has disconnected from the other
+/* docs/concepts/power.md, "Failures": the host has disconnected from the other
  * agents, and returns to service once it has reported that the standby failed. */
 static bool is_entering_standby(const struct sim *s, int host)
 {
@@ -265,6 +410,18 @@ static bool is_entering_standby(const struct sim *s, int host)
     return false;
 }
 
+/* docs/reference/plan-classes.md: some kinds of work obey only a hold that is newer than the plan.
+ */
+static bool is_held(const struct sim *s, const struct all_work *work)
+{
+    const Skein__Hold *hold = admin_hold(state_admin(s->witness), s->uuids[work->vm], all_wall(s));
+    if (hold == NULL)
+        return false;
+    if (!list_has_word("safety drain user", ' ', work->class))
+        return true;
+    return work->plan != NULL && (msec)hold->since_ms > work->plan->made_at;
+}
+
 bool all_may_migrate(const struct sim *s, const struct all_work *work)
 {
     int vm = work->vm, host = ha_running_on(s, vm);
@@ -272,11 +429,11 @@ bool all_may_migrate(const struct sim *s, const struct all_work *work)
         return false;
     if (is_entering_standby(s, host))
         return false;
-    if (all_is_frozen(s) || admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s)) != NULL)
+    if (all_is_frozen(s) || is_held(s, work))
         return false;
     if (all_gates_close_host(s, work->class, vm, host) || has_unknown_place(s, vm))
         return false;
-    if (is_backing_off(s, work) || (obeys_breaker(work) && may_breaker_be_open(s)))
+    if (is_backing_off(s, work) || (obeys_breaker(work) && is_breaker_open(s)))
         return false;
     return !all_is_held_up(s, work);
 }
@@ -289,9 +446,21 @@ bool all_is_in_site_drain(const struct sim *s, int host)
     return json_object_size(drains) > 0;
 }
 
-static bool has_capacity(const struct sim *s, const struct all_work *work, int host)
+static bool is_restart(const struct all_work *work)
 {
-    int n_vms = all_count_vms(s, host);
+    return text_is(work->class, "recovery");
+}
+
+/* A user has named the destination. */
+static bool is_request(const struct all_work *work)
+{
+    return work->plan != NULL && list_has_word("user rollback", ' ', work->class);
+}
+
+static bool has_capacity(const struct sim *s, const struct all_work *work, int host,
+                         int n_companions)
+{
+    int n_vms = all_count_vms(s, host) + n_companions;
     milli demand = days_get_demand(s, host) + s->days->demand[work->vm];
     /* Open plans reserve capacity against work that is not more urgent. */
     FOR_EACH_PLAN (p, s->witness) {
@@ -309,22 +478,95 @@ static bool has_capacity(const struct sim *s, const struct all_work *work, int h
         }
     }
     /* Necessary work also uses a busy host (docs/concepts/placement.md, "Fit destinations"). */
-    bool ignores_load =
-        work->priority == PRIORITY_EMERGENCY || list_has_word("drain user", ' ', work->class);
-    return n_vms <= ROOMY_VMS && (ignores_load || demand <= ROOMY_MILLICORES);
+    if (work->priority >= PRIORITY_PROTECT || is_request(work))
+        return n_vms <= CROWDED_VMS;
+    return n_vms <= ROOMY_VMS && demand <= ROOMY_MILLICORES;
+}
+
+/* docs/concepts/placement.md, "Fit destinations" */
+static bool is_cool_enough(const struct sim *s, const struct all_work *work, int host)
+{
+    if (is_restart(work) || is_request(work))
+        return true;
+    struct all_room room = *all_get_room(s, host);
+    if (work->priority >= PRIORITY_PROTECT) /* a strained host is the last choice */
+        room.settling_ms = 0;
+    return all_room_is_cool(&room);
+}
+
+/* A migration replaces an old definition (docs/reference/vm-inventory.md). */
+static bool has_copy_in_the_way(const struct sim *s, int vm, int host)
+{
+    const struct dom *dom = &s->doms[host][vm];
+    return dom->present && (dom->state != SKEIN__VM_STATE__VM_STOPPED || ha_running_on(s, vm) < 0);
+}
+
+/* Judges everything but the host's power, its capacity and the placement rules. */
+static bool is_suitable(const struct sim *s, const struct all_work *work, int host)
+{
+    if (all_is_witness(s, host) || !all_is_open(s, host) || has_copy_in_the_way(s, work->vm, host))
+        return false;
+    /* A site that is being drained is closed to policies (docs/concepts/sites.md). */
+    if (!is_request(work) && !is_restart(work) && all_is_in_site_drain(s, host))
+        return false;
+    return is_cool_enough(s, work, host) && !all_gates_close_host(s, work->class, work->vm, host);
+}
+
+static bool fits(const struct sim *s, const struct all_work *work, int host)
+{
+    return is_suitable(s, work, host) && all_rules_allow(s, work->vm, host) &&
+           has_capacity(s, work, host, 0);
 }
 
 bool all_can_take(const struct sim *s, const struct all_work *work, int host)
 {
-    if (all_is_witness(s, host) || s->doms[host][work->vm].present)
+    return all_is_well(s, host) && fits(s, work, host);
+}
+
+/* A drain migrates the VMs of an affinity rule together (docs/how-to/placement-rules.md). */
+static bool can_take_group(const struct sim *s, const struct all_work *work, int host)
+{
+    bool is_member[SIM_VMS_MAX];
+    if (!text_is(work->class, "drain") || !all_rules_allow_group(s, work->vm, is_member))
         return false;
-    if (!all_is_well(s, host) || !all_room_is_cool(all_get_room(s, host)))
+    int n_companions = 0;
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const struct all_work part = {vm, work->class, work->priority, NULL};
+        if (!is_member[vm])
+            continue;
+        if (!all_can_move(s, vm) || !all_may_migrate(s, &part) || !is_suitable(s, &part, host))
+            return false;
+        n_companions += vm != work->vm;
+    }
+    return all_is_well(s, host) && has_capacity(s, work, host, n_companions);
+}
+
+static bool has_unfinished_wake(const struct sim *s, int host)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
+            if (i->move->type == PLAN_WAKE && text_is(i->move->to, s->hosts[host].name) &&
+                plan_item_state(i) != ALL_ACTION(SUCCEEDED))
+                return true;
+    return false;
+}
+
+/* Drains and restarts wake the hosts that they need (docs/concepts/power.md). Check P10 judges what
+ * follows a wake-up that is slow or has failed. */
+static bool can_wake_for(const struct sim *s, const struct all_work *work, int host)
+{
+    if (!s->hosts[host].asleep || !list_has_word("drain recovery", ' ', work->class))
         return false;
-    if (!all_is_open(s, host) || all_is_in_site_drain(s, host))
+    const Skein__HostPower *record = state_power(s->witness, s->hosts[host].name);
+    if (record == NULL || !record->asleep || record->proof_ms == 0 || all_is_removed(s, host))
         return false;
-    if (all_gates_close_host(s, work->class, work->vm, host))
+    if (s->days->hosts[host].bmc != DAYS_BMC_WORKS || all_is_frozen(s))
         return false;
-    return all_rules_allow(s, work->vm, host) && has_capacity(s, work, host);
+    for (int i = 0; i < s->n_hosts; i++)
+        if (s->days->hosts[i].is_booting)
+            return false;
+    return all_room_is_cool(all_get_room(s, host)) && fits(s, work, host) &&
+           !has_unfinished_wake(s, host);
 }
 
 /* The reserve of skein roll start --n-plus leaves fewer destinations, by the planner's own
@@ -336,8 +578,11 @@ bool all_roll_keeps_reserve(const struct sim *s)
 
 bool all_has_destination(const struct sim *s, const struct all_work *work, int source)
 {
-    for (int i = 0; i < s->n_hosts; i++)
-        if (all_is_remote(s, i) == all_is_remote(s, source) && all_can_take(s, work, i))
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (all_is_remote(s, i) != all_is_remote(s, source))
+            continue;
+        if (all_can_take(s, work, i) || can_take_group(s, work, i) || can_wake_for(s, work, i))
             return true;
+    }
     return false;
 }

@@ -4,6 +4,8 @@
  * cannot tell that a rule allows a migration, the migration counts as forbidden. */
 #include "tests/sim/all.h"
 
+#define REPAIR_VMS 10 /* that a host certainly has capacity for */
+
 /* ---- drawing ---- */
 
 static void put(json_t *rule, const char *key, json_t *value)
@@ -128,22 +130,79 @@ static bool has_other_member(const struct sim *s, const json_t *rule, int vm, in
     return false;
 }
 
+/* Returns true if the rule keeps its VMs apart from this one, which it does not select. */
+static bool excludes(const struct sim *s, const json_t *rule, int vm)
+{
+    if (json_path_equals(rule, "type", "separate"))
+        return s->ha->vms[vm].is_gold;
+    return json_path_equals(rule, "type", "exclusive");
+}
+
+static bool has_excluded_vm(const struct sim *s, const json_t *rule, int host)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (!selects_vm(s, rule, vm) && excludes(s, rule, vm) && may_be_on(s, vm, host))
+            return true;
+    return false;
+}
+
+/* A migrating VM counts on both the source and the destination. */
+static int count_used_hosts(const struct sim *s, const json_t *rule, int vm, int destination)
+{
+    int n = 0;
+    for (int i = 0; i < s->n_hosts; i++)
+        n += i == destination || may_be_on(s, vm, i) || has_other_member(s, rule, vm, i);
+    return n;
+}
+
+/* Returns the host on which the VM runs and will stay, or -1. */
+static int get_settled_host(const struct sim *s, int vm)
+{
+    int host = ha_running_on(s, vm);
+    for (int i = 0; i < s->n_hosts; i++)
+        if (i != host && may_be_on(s, vm, i))
+            return -1;
+    return host >= 0 && all_is_well(s, host) ? host : -1;
+}
+
+static bool has_member_in_other_room(const struct sim *s, const json_t *rule, int vm, int host)
+{
+    for (int other = 0; other < s->n_vms; other++) {
+        int place = other != vm && selects_vm(s, rule, other) ? get_settled_host(s, other) : -1;
+        if (place >= 0 && all_get_room(s, place) != all_get_room(s, host))
+            return true;
+    }
+    return false;
+}
+
+static bool are_other_members_on(const struct sim *s, const json_t *rule, int vm, int host)
+{
+    for (int other = 0; other < s->n_vms; other++)
+        if (other != vm && selects_vm(s, rule, other) && get_settled_host(s, other) != host)
+            return false;
+    return true;
+}
+
 static bool allows(const struct sim *s, const json_t *rule, int vm, int host)
 {
     const char *type = text_of(rule, "type");
-    if (!selects_vm(s, rule, vm)) {
-        bool is_second_group = text_is(type, "separate") && s->ha->vms[vm].is_gold;
-        if (is_second_group || text_is(type, "exclusive"))
-            return !has_other_member(s, rule, vm, host);
-        return true;
-    }
+    if (!selects_vm(s, rule, vm))
+        return !excludes(s, rule, vm) || !has_other_member(s, rule, vm, host);
     if (text_is(type, "anti-affinity"))
         return !has_other_member(s, rule, vm, host);
     if (text_is(type, "run-on"))
         return selects_host(s, rule, host);
     if (text_is(type, "not-on"))
         return !selects_host(s, rule, host);
-    return false;
+    if (text_is(type, "keep")) /* it allows a restart */
+        return ha_running_on(s, vm) < 0;
+    if (text_is(type, "at-most"))
+        return count_used_hosts(s, rule, vm, host) <= json_integer_value(json_at(rule, "maximum"));
+    if (text_is(type, "spread"))
+        return has_member_in_other_room(s, rule, vm, host);
+    if (list_has_word("exclusive separate", ' ', type))
+        return !has_excluded_vm(s, rule, host);
+    return are_other_members_on(s, rule, vm, host); /* affinity and depends-on */
 }
 
 bool all_rules_allow(const struct sim *s, int vm, int host)
@@ -151,6 +210,19 @@ bool all_rules_allow(const struct sim *s, int vm, int host)
     JSON_EACH (rule, s->all->rules)
         if (!allows(s, rule, vm, host))
             return false;
+    return true;
+}
+
+bool all_rules_allow_group(const struct sim *s, int vm, bool ret[SIM_VMS_MAX])
+{
+    const json_t *rule = json_array_get(s->all->rules, 0);
+    if (json_array_size(s->all->rules) != 1 || !json_path_equals(rule, "type", "affinity"))
+        return false;
+    int host = ha_running_on(s, vm);
+    if (host < 0 || !selects_vm(s, rule, vm) || !are_other_members_on(s, rule, vm, host))
+        return false;
+    for (int other = 0; other < s->n_vms; other++)
+        ret[other] = selects_vm(s, rule, other);
     return true;
 }
 
@@ -162,10 +234,44 @@ bool all_rules_select(const struct sim *s, int vm)
     return false;
 }
 
+/* ---- repairing ---- */
+
+/* Returns true if some host may run all of the rule's VMs, and no other VM has to make room. */
+static bool has_host_for_all(const struct sim *s, const json_t *rule)
+{
+    const char *type = text_of(rule, "type");
+    for (int host = 0; host < s->n_hosts; host++) {
+        if (!all_serves(s, host))
+            continue;
+        if (list_has_word("run-on not-on", ' ', type) &&
+            selects_host(s, rule, host) != text_is(type, "run-on"))
+            continue;
+        int n_vms = 0;
+        for (int vm = 0; vm < s->n_vms; vm++)
+            n_vms += selects_vm(s, rule, vm) || ha_running_on(s, vm) == host;
+        if (n_vms <= REPAIR_VMS && !has_excluded_vm(s, rule, host))
+            return true;
+    }
+    return false;
+}
+
+static int count_serving_rooms(const struct sim *s)
+{
+    int n = 0;
+    for (const struct all_room *room = s->all->rooms; room < s->all->rooms + ALL_ROOMS; room++) {
+        bool serves = false;
+        for (int host = 0; host < s->n_hosts; host++)
+            serves |= all_serves(s, host) && all_get_room(s, host) == room;
+        n += serves;
+    }
+    return n;
+}
+
+/* docs/how-to/placement-rules.md, "Repair existing violations". Several rules may contradict each
+ * other, and a policy does not cross sites. */
 bool all_rule_can_be_repaired(const struct sim *s, const json_t *rule)
 {
-    if (!json_path_equals(rule, "type", "anti-affinity") || json_at(rule, "scope") != NULL)
-        return false;
+    const char *type = text_of(rule, "type");
     if (json_array_size(s->all->rules) > 1 || s->all->has[WITH_SITES])
         return false;
     int n_members = 0;
@@ -176,5 +282,14 @@ bool all_rule_can_be_repaired(const struct sim *s, const json_t *rule)
             return false;
         n_members++;
     }
-    return n_members <= all_count_serving_hosts(s);
+    if (text_is(type, "anti-affinity") && json_at(rule, "scope") == NULL)
+        return n_members <= all_count_serving_hosts(s);
+    /* A rule may keep a drain from finishing, and the user then suspends it. */
+    if (!roll_is_over(state_roll(s->witness)))
+        return false;
+    if (text_is(type, "anti-affinity"))
+        return n_members <= count_serving_rooms(s);
+    if (text_is(type, "spread"))
+        return count_serving_rooms(s) == ALL_ROOMS;
+    return text_is(type, "keep") || has_host_for_all(s, rule);
 }
