@@ -9,6 +9,7 @@
 #include "agent/core/node_priv.h"
 #include "agent/core/progress/drains.h"
 #include "agent/core/state/stopped_vms.h"
+#include "agent/core/state/timeline.h"
 #include "proto/json_write.h"
 
 struct judgement {
@@ -40,6 +41,24 @@ static bool is_gone(const struct sim *s, int vm)
     return v->is_deleted || (v->is_given_up && ha_vm(state_ha(s->witness), s->uuids[vm]) == NULL);
 }
 
+/* Returns a number that changes whenever the work completes a step. */
+static json_int_t count_steps(const struct sim *s, const struct told_work *work)
+{
+    const Skein__Roll *roll = state_roll(s->witness);
+    json_int_t n = 0;
+    if (work->plan != NULL) {
+        n = work->plan->made_at;
+        for (size_t i = 0; i < work->plan->body->n_moves; i++)
+            n += plan_action_ended(plan_item_state(&work->plan->items[i]));
+    } else if (work->host >= 0) {
+        n = all_count_vms(s, work->host);
+    } else if (text_is(work->kind, "roll")) {
+        for (size_t i = 0; i < roll->n_hosts; i++)
+            n += roll->hosts[i]->stage;
+    }
+    return n;
+}
+
 /* Checks the cause, and returns the memory of the work for this step. */
 static json_t *watch(struct judgement *j, const char *kind, const char *name, int host,
                      const struct progress *progress)
@@ -59,14 +78,17 @@ static json_t *watch(struct judgement *j, const char *kind, const char *name, in
         return memory;
     const struct told_work work = {
         kind, host, progress->plan[0] != '\0' ? state_plan(s->witness, progress->plan) : NULL};
-    bool is_stale = progress->plan[0] != '\0' && work.plan == NULL;
-    bool is_false = !is_stale && all_has_stable_leader(s) && !all_is_true_cause(s, &work, progress);
+    bool names_unknown_plan = progress->plan[0] != '\0' && work.plan == NULL;
+    bool is_false =
+        all_has_stable_leader(s) && (names_unknown_plan || !all_is_true_cause(s, &work, progress));
     /* Work that makes progress passes through many short waits. */
+    json_int_t n_steps = count_steps(s, &work);
     msec false_ms = 0;
-    if (json_path_equals(before, "message", progress->message))
+    if (json_integer_at_path(before, "steps") == n_steps)
         false_ms = json_integer_at_path(before, "false_ms");
     bool has_lasted = all_watch(&false_ms, is_false, ALL_STEP_MS, ALL_MINUTE_MS);
     json_put_integer(memory, "false_ms", false_ms);
+    json_put_integer(memory, "steps", n_steps);
     json_put_string(memory, "message", progress->message);
     all_require(s, T_CAUSE, !has_lasted, "the %s has named no true cause for a minute: %s: %s", key,
                 text_of(told, "code"), progress->message);
@@ -146,7 +168,9 @@ static void check_drain(struct judgement *j, int host, const Skein__HostAdmin *o
         return;
     for (int vm = 0; vm < s->n_vms; vm++) {
         const struct migration *m = &s->migrations[vm];
-        bool arrives = m->active && !m->aborted && !m->by_hand && m->to == host;
+        /* The leader learns of a virsh migration from the destination's report. */
+        bool is_unreported = m->by_hand && s->now - m->began < ALL_NOTICED_MS;
+        bool arrives = m->active && !m->aborted && !is_unreported && m->to == host;
         all_require(s, T_SUCCESS, !arrives, "%s while %s migrates to it", progress.message,
                     s->vm_names[vm]);
         if (ha_running_on(s, vm) != host || !could_be_known(s, vm, host, order, &progress))
@@ -201,6 +225,15 @@ static void check_holds(struct sim *s, const Skein__HostAdmin *order,
     all_require(s, T_SUCCESS, has_hold, "%s, but no such VM is held", progress->message);
 }
 
+static bool was_restored_since(const struct sim *s, int host, msec since)
+{
+    Skein__TimelineRecord *const *records;
+    for (size_t i = timeline_records(state_timeline(s->witness), &records); i-- > 0;)
+        if (text_is(records[i]->host, s->hosts[host].name) && text_is(records[i]->event, "restore"))
+            return to_sim_time(s, records[i]->at_ms) >= since;
+    return false;
+}
+
 static void check_restore(struct judgement *j, int host, const Skein__HostAdmin *order)
 {
     struct sim *s = j->s;
@@ -215,7 +248,10 @@ static void check_restore(struct judgement *j, int host, const Skein__HostAdmin 
     }
     const json_t *owed = json_at(memory, "before");
     msec since = json_integer_at_path(owed, "since");
-    if (s->all->host_command_at >= since) /* such as skein restore --no-return */
+    if (owed == NULL)
+        return;
+    /* docs/how-to/drain-host.md: skein restore --no-return leaves the VMs on their new hosts. */
+    if (was_restored_since(s, host, since - ALL_STEP_MS))
         return;
     since = MIN(since, s->all->hosts[host].well_at) - ALL_NOTICED_MS; /* a result can be late */
     JSON_EACH (item, json_at(owed, "returns")) {
@@ -276,7 +312,8 @@ static void check_plan(struct judgement *j, const struct plan *p)
         if (m->type != PLAN_MIGRATE || plan_item_state(i) == ALL_ACTION(SKIPPED))
             continue;
         int vm = sim_vm_index(s, m->uuid), host = sim_host_index(s, m->to);
-        bool is_there = m->how.mode == MIGRATE_OFFLINE || has_run_since(s, vm, host, since);
+        bool is_defined = m->how.mode == MIGRATE_OFFLINE && s->doms[host][vm].present;
+        bool is_there = is_defined || has_run_since(s, vm, host, since);
         all_require(s, T_SUCCESS, is_there, "%s, but %s has not run on %s", progress.message, m->vm,
                     m->to);
     }

@@ -2,7 +2,11 @@
 #include "agent/core/state/stopped_vms.h"
 #include "tests/sim/all_told.h"
 
-#define FAILURES_COUNT_MS (15 * ALL_MINUTE_MS)
+#define HOUR_MS (60 * ALL_MINUTE_MS)
+#define BREAKER_AFTER 5
+#define BREAKER_WINDOW_MS (15 * ALL_MINUTE_MS)
+#define BACKOFF_DOUBLINGS 6u  /* from a minute to an hour */
+#define LEAST_HOURLY_MOVES 20 /* the default of limits.moves_per_hour in a small cluster */
 
 typedef bool cause_check(const struct sim *s, const struct told_work *work,
                          const struct progress *progress);
@@ -13,6 +17,21 @@ typedef bool cause_check(const struct sim *s, const struct told_work *work,
 static bool has_unwell_end(const struct sim *s, const struct plan_move *m)
 {
     return !all_is_well(s, sim_host_index(s, m->from)) || !all_is_well(s, sim_host_index(s, m->to));
+}
+
+static bool has_ended_as(const struct sim *s, const struct plan_item *item,
+                         Skein__ActionState state, msec period)
+{
+    return plan_item_state(item) == state &&
+           all_wall(s) - (msec)item->report->ended_at_ms <= period;
+}
+
+static bool is_host_migrating(const struct sim *s, int host)
+{
+    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)
+        if (m->active && (m->from == host || m->to == host))
+            return true;
+    return false;
 }
 
 /* ---- plans ---- */
@@ -54,43 +73,91 @@ static bool is_delayed_by_rule(const struct sim *s, const struct told_work *work
     return false;
 }
 
-static unsigned count_results(const struct sim *s, Skein__ActionState state, msec period)
+/* docs/reference/health-codes.md, SKEIN_BREAKER_OPEN */
+static bool is_breaker_open(const struct sim *s, const struct told_work *work,
+                            const struct progress *progress _unused_)
 {
-    unsigned n = 0;
+    if (work->plan != NULL && list_has_word("user rollback recovery", ' ', work->plan->body->class))
+        return false;
+    unsigned n_failed = 0, n_succeeded = 0;
     FOR_EACH_PLAN (p, s->witness)
-        FOR_EACH_ITEM (item, p)
-            n += plan_item_state(item) == state &&
-                 all_wall(s) - (msec)item->report->ended_at_ms <= period;
-    return n;
+        FOR_EACH_ITEM (item, p) {
+            if (plan_move_is_power(item->move) || item->move->type == PLAN_START)
+                continue;
+            n_failed += has_ended_as(s, item, ALL_ACTION(FAILED), BREAKER_WINDOW_MS) ||
+                        has_ended_as(s, item, ALL_ACTION(NEEDS_OPERATOR), BREAKER_WINDOW_MS);
+            n_succeeded += has_ended_as(s, item, ALL_ACTION(SUCCEEDED), BREAKER_WINDOW_MS);
+        }
+    /* A reset also dismisses the earlier successes. */
+    bool was_reset = settings_get(state_settings(s->witness), "breaker.reset_at") != NULL;
+    return n_failed >= BREAKER_AFTER && (n_failed >= n_succeeded || was_reset);
 }
 
-static bool have_actions_failed(const struct sim *s, const struct told_work *work _unused_,
-                                const struct progress *progress _unused_)
+/* docs/reference/configuration.md, limits.moves_per_hour */
+static bool exceeds_hourly_limit(const struct sim *s, const struct told_work *work,
+                                 const struct progress *progress _unused_)
 {
-    unsigned n_failed = count_results(s, ALL_ACTION(FAILED), FAILURES_COUNT_MS);
-    return n_failed + count_results(s, ALL_ACTION(NEEDS_OPERATOR), FAILURES_COUNT_MS) > 1;
+    if (work->plan == NULL || !list_has_word("optimise thermal", ' ', work->plan->body->class))
+        return false;
+    bool is_thermal = text_is(work->plan->body->class, "thermal");
+    unsigned n = 0, limit = s->hosts[0].conf.limit_per_hour;
+    FOR_EACH_PLAN (p, s->witness) {
+        if (is_thermal && !text_is(p->body->class, "thermal"))
+            continue;
+        bool is_counted = p == work->plan || plan_state_running(p->state);
+        FOR_EACH_ITEM (item, p) {
+            bool is_to_come = is_counted && !plan_action_ended(plan_item_state(item));
+            if (item->move->type == PLAN_MIGRATE)
+                n += is_to_come || has_ended_as(s, item, ALL_ACTION(SUCCEEDED), HOUR_MS);
+        }
+    }
+    return n > (limit > 0 ? limit : LEAST_HOURLY_MOVES);
 }
 
-static bool have_vms_moved(const struct sim *s, const struct told_work *work _unused_,
-                           const struct progress *progress _unused_)
+static bool is_departure(const struct sim *s, int host, const char *uuid)
 {
-    return count_results(s, ALL_ACTION(SUCCEEDED), 60 * ALL_MINUTE_MS) > 0;
+    const Skein__HostAdmin *order = admin_host(state_admin(s->witness), s->hosts[host].name);
+    return order != NULL &&
+           FIND_POINTER_BY_TEXT(order->departures, order->n_departures, uuid, uuid) != NULL;
 }
 
-static bool has_rival_plan(const struct sim *s, const struct told_work *work)
+/* Returns true if the plan involves the host, or a VM that is to return to it. */
+static bool involves_host(const struct sim *s, const struct plan *p, int host)
 {
-    enum all_priority own = text_is(work->kind, "restore") ? PRIORITY_REQUEST : PRIORITY_PROTECT;
-    FOR_EACH_PLAN (p, s->witness)
-        if (all_plan_is_open(p) && all_get_priority(p->body) >= own)
+    const char *name = s->hosts[host].name;
+    FOR_EACH_ITEM (item, p) {
+        const struct plan_move *m = item->move;
+        if (text_is(m->from, name) || text_is(m->to, name))
             return true;
+        if (!plan_move_is_power(m) && is_departure(s, host, m->uuid))
+            return true;
+    }
+    return false;
+}
+
+/* docs/concepts/plans.md, "Competing plans": work without a plan waits for plans of at least its
+ * priority that involve its host. */
+static bool has_rival_plan(const struct sim *s, const struct told_work *work, int host)
+{
+    bool is_restore = text_is(work->kind, "restore");
+    enum all_priority own = is_restore ? PRIORITY_REQUEST : PRIORITY_PROTECT;
+    FOR_EACH_PLAN (p, s->witness) {
+        if (!all_plan_is_open(p) || all_get_priority(p->body) < own)
+            continue;
+        /* Drains can share their plans, and so do the starts after a drain. */
+        if (text_is(p->body->class, is_restore ? "start" : "drain"))
+            return true;
+        if (host >= 0 && involves_host(s, p, host))
+            return true;
+    }
     return false;
 }
 
 static bool shares_subject(const struct sim *s, const struct told_work *work,
-                           const struct progress *progress _unused_)
+                           const struct progress *progress)
 {
-    if (work->plan == NULL) /* work without a plan waits for plans of at least its priority */
-        return has_rival_plan(s, work);
+    if (work->plan == NULL)
+        return has_rival_plan(s, work, sim_host_index(s, progress->host));
     for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
         if (at.plan == work->plan || plan_action_ended(plan_item_state(at.item)))
             continue;
@@ -101,12 +168,56 @@ static bool shares_subject(const struct sim *s, const struct told_work *work,
     return false;
 }
 
-static bool has_other_action(const struct sim *s, const struct told_work *work _unused_,
-                             const struct progress *progress _unused_)
+/* docs/reference/configuration.md, limits.total */
+static bool lacks_slot(const struct sim *s, const struct plan_move *wanted)
 {
-    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);)
-        if (plan_item_live(at.item))
+    unsigned n_total = 0, n_out = 0, n_in = 0;
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
+        const struct plan_move *m = at.item->move;
+        if (m->type != wanted->type || !plan_item_live(at.item))
+            continue;
+        n_total++;
+        n_out += text_is(m->from, wanted->from);
+        n_in += text_is(m->to, wanted->to);
+    }
+    if (wanted->type != PLAN_MIGRATE)
+        return wanted->type == PLAN_START && n_in > 0;
+
+    /* A drain can have a limit of its own, and a step adapts its limit to the source's link. */
+    const Skein__HostAdmin *drain = admin_host(state_admin(s->witness), wanted->from);
+    if (drain != NULL && drain->has_concurrency && n_total >= drain->concurrency)
+        return true;
+    if (wanted->how.concurrent > 0 && (n_out > 0 || n_total >= wanted->how.concurrent))
+        return true;
+    const struct node_conf *conf = &s->hosts[0].conf;
+    return n_total >= conf->limit_total || n_out >= conf->limit_outflow ||
+           n_in >= conf->limit_inflow;
+}
+
+/* docs/concepts/plans.md, "Competing plans": urgent work gets the next slot on its hosts. */
+static bool yields_slot(const struct sim *s, const struct plan *own, const struct plan_move *wanted)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
+        const struct plan_move *m = at.item->move;
+        if (at.plan == own || all_get_priority(at.plan->body) < all_get_priority(own->body))
+            continue;
+        if (plan_item_state(at.item) != ALL_ACTION(PENDING))
+            continue;
+        if ((text_is(m->from, wanted->from) || text_is(m->to, wanted->to)) && lacks_slot(s, m))
             return true;
+    }
+    return false;
+}
+
+static bool has_reached_limit(const struct sim *s, const struct told_work *work,
+                              const struct progress *progress _unused_)
+{
+    FOR_EACH_ITEM (item, work->plan) {
+        if (item->move->step != plan_step(work->plan) || plan_action_ended(plan_item_state(item)))
+            continue;
+        if (lacks_slot(s, item->move) || yields_slot(s, work->plan, item->move))
+            return true;
+    }
     return false;
 }
 
@@ -121,18 +232,30 @@ static bool has_troubled_action(const struct sim *s, const struct told_work *wor
     return false;
 }
 
-/* A host does not enter standby until it has concluded its own migrations, for which it must hear
- * from their destinations. */
+/* The source follows its migration until it hears from the destination, even if the leader has
+ * given up. */
+static bool is_unconcluded(const struct sim *s, const struct plan_item *item, const char *host)
+{
+    const struct plan_move *m = item->move;
+    if (m->type == PLAN_WAKE)
+        return plan_item_live(item) && item->report != NULL &&
+               text_is(item->report->reporter, host);
+    if (m->type != PLAN_MIGRATE || !text_is(m->from, host) || !has_unwell_end(s, m))
+        return false;
+    return plan_item_live(item) || plan_item_state(item) == ALL_ACTION(NEEDS_OPERATOR);
+}
+
+/* docs/concepts/power.md, "When hosts stay up": a standby waits for the host's own actions. */
 static bool is_source_hindered(const struct sim *s, const struct told_work *work,
                                const struct progress *progress)
 {
-    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
-        const struct plan_move *m = at.item->move;
-        if (m->type != PLAN_MIGRATE || !plan_item_live(at.item) || !has_unwell_end(s, m))
+    FOR_EACH_ITEM (standby, work->plan) {
+        if (standby->move->type != PLAN_STANDBY)
             continue;
-        FOR_EACH_ITEM (item, work->plan)
-            if (item->move->type == PLAN_STANDBY && text_is(item->move->to, m->from))
-                return true;
+        FOR_EACH_PLAN (p, s->witness)
+            FOR_EACH_ITEM (item, p)
+                if (is_unconcluded(s, item, standby->move->to))
+                    return true;
     }
     return has_troubled_action(s, work, progress);
 }
@@ -149,23 +272,25 @@ static bool is_used_by_other_plan(const struct sim *s, const struct plan *own, c
     return false;
 }
 
-static bool is_host_migrating(const struct sim *s, int host)
+static bool is_forbidden(const struct sim *s, const struct plan_move *m)
 {
-    for (const struct migration *m = s->migrations; m < s->migrations + s->n_vms; m++)
-        if (m->active && (m->from == host || m->to == host))
-            return true;
-    return false;
+    int vm = sim_vm_index(s, m->uuid), to = sim_host_index(s, m->to);
+    if (s->all->vms[vm].is_deleted)
+        return true;
+    if (m->type != PLAN_MIGRATE)
+        return false;
+    return !all_rules_allow(s, vm, to) || !all_room_is_cool(all_get_room(s, to));
 }
 
-/* A migration that a rule forbids is not cancelled while its destination has other migrations. */
-static bool has_forbidden_migration(const struct sim *s, const struct plan *p)
+/* docs/concepts/validation.md, "What happens to a refused action": it is not cancelled while its
+ * destination has other migrations. */
+static bool has_forbidden_action(const struct sim *s, const struct plan *p)
 {
     FOR_EACH_ITEM (item, p) {
         const struct plan_move *m = item->move;
-        if (m->type != PLAN_MIGRATE || plan_item_state(item) != ALL_ACTION(PENDING))
+        if (plan_move_is_power(m) || plan_item_state(item) != ALL_ACTION(PENDING))
             continue;
-        int to = sim_host_index(s, m->to);
-        if (is_host_migrating(s, to) && !all_rules_allow(s, sim_vm_index(s, m->uuid), to))
+        if (is_host_migrating(s, sim_host_index(s, m->to)) && is_forbidden(s, m))
             return true;
     }
     return false;
@@ -178,7 +303,7 @@ static bool has_unsafe_action(const struct sim *s, const struct told_work *work,
     FOR_EACH_ITEM (item, work->plan)
         if (plan_move_is_power(item->move) && is_used_by_other_plan(s, work->plan, item->move->to))
             return true;
-    return has_forbidden_migration(s, work->plan) || has_troubled_action(s, work, progress);
+    return has_forbidden_action(s, work->plan) || has_troubled_action(s, work, progress);
 }
 
 static bool lacks_approval(const struct sim *s _unused_, const struct told_work *work,
@@ -211,24 +336,22 @@ static bool is_host_unwell(const struct sim *s, const struct told_work *work _un
 
 bool all_may_be_held(const struct sim *s, int vm)
 {
-    /* A user's migration holds its VM for a while. */
-    FOR_EACH_PLAN (p, s->witness)
-        if (text_is(p->body->class, "user") &&
-            FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, s->uuids[vm]) != NULL)
-            return true;
+    /* docs/concepts/policies.md: a VM that a user has migrated stays for an hour. */
+    FOR_EACH_PLAN (p, s->witness) {
+        if (!text_is(p->body->class, "user"))
+            continue;
+        FOR_EACH_ITEM (item, p)
+            if (item->move->type == PLAN_MIGRATE && text_is(item->move->uuid, s->uuids[vm]) &&
+                has_ended_as(s, item, ALL_ACTION(SUCCEEDED), HOUR_MS + ALL_NOTICED_MS))
+                return true;
+    }
     return admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s) - ALL_STEP_MS) != NULL;
 }
 
 static bool can_return(const struct sim *s, int vm, int host)
 {
-    const Skein__HostAdmin *order = admin_host(state_admin(s->witness), s->hosts[host].name);
     const struct all_work work = {vm, "restore", PRIORITY_REQUEST, NULL};
-    if (order == NULL ||
-        FIND_POINTER_BY_TEXT(order->departures, order->n_departures, uuid, s->uuids[vm]) == NULL)
-        return false;
-    if (s->all->has[WITH_API_2]) /* the policy "home" can refuse a return */
-        return false;
-    if (all_may_be_held(s, vm))
+    if (!is_departure(s, host, s->uuids[vm]) || all_may_be_held(s, vm))
         return false;
     return s->all->vms[vm].kind == KIND_SHARED_DISK && all_may_migrate(s, &work) &&
            all_is_remote(s, host) == all_is_remote(s, ha_running_on(s, vm)) &&
@@ -255,7 +378,7 @@ static bool can_no_vm_move(const struct sim *s, const struct told_work *work,
 {
     int host = sim_host_index(s, progress->host);
     bool is_restore = text_is(work->kind, "restore");
-    if (!is_restore && all_roll_keeps_reserve(s))
+    if (!is_restore && all_roll_may_lack_reserve(s, host))
         return all_count_vms(s, host) > 0;
     for (int vm = 0; vm < s->n_vms; vm++)
         if (is_restore ? can_return(s, vm, host) : can_leave(s, vm, host))
@@ -263,13 +386,17 @@ static bool can_no_vm_move(const struct sim *s, const struct told_work *work,
     return is_restore || all_count_vms(s, host) > 0 || has_paused_copy(s, host);
 }
 
-static bool has_vm_failed(const struct sim *s, const struct told_work *work _unused_,
-                          const struct progress *progress)
+/* docs/reference/health-codes.md, SKEIN_BACKING_OFF */
+static bool has_vm_in_backoff(const struct sim *s, const struct told_work *work _unused_,
+                              const struct progress *progress)
 {
-    for (int vm = 0; vm < s->n_vms; vm++)
-        if (s->all->vms[vm].n_failures > 0 &&
-            ha_running_on(s, vm) == sim_host_index(s, progress->host))
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const struct all_vm *v = &s->all->vms[vm];
+        if (v->n_failures == 0 || ha_running_on(s, vm) != sim_host_index(s, progress->host))
+            continue;
+        if (s->now - v->failed_at < ALL_MINUTE_MS << MIN(v->n_failures - 1, BACKOFF_DOUBLINGS))
             return true;
+    }
     return false;
 }
 
@@ -337,7 +464,6 @@ static bool is_roll_stopped(const struct sim *s, const struct told_work *work _u
     return state_roll(s->witness)->state == ROLL_STATE(STOPPED);
 }
 
-/* The other codes, such as "planning" and "starting", name no cause. */
 /* The leader waits for a source's report before it decides the outcome of an action itself. */
 static bool is_report_awaited(const struct sim *s, const struct told_work *work,
                               const struct progress *progress)
@@ -348,16 +474,17 @@ static bool is_report_awaited(const struct sim *s, const struct told_work *work,
     return is_host_unwell(s, work, progress);
 }
 
+/* The other codes, such as "planning" and "starting", name no cause. */
 static cause_check *const checks[PROGRESS_CODE_COUNT] = {
     [PROGRESS_RUNNING] = is_at_work,
     [PROGRESS_UPDATING] = is_being_updated,
     [PROGRESS_FROZEN] = is_frozen,
     [PROGRESS_WINDOW] = is_delayed_by_rule,
     [PROGRESS_CANARY] = is_delayed_by_rule,
-    [PROGRESS_BREAKER] = have_actions_failed,
-    [PROGRESS_HOURLY_LIMIT] = have_vms_moved,
+    [PROGRESS_BREAKER] = is_breaker_open,
+    [PROGRESS_HOURLY_LIMIT] = exceeds_hourly_limit,
     [PROGRESS_CLAIMED] = shares_subject,
-    [PROGRESS_CONCURRENCY] = has_other_action,
+    [PROGRESS_CONCURRENCY] = has_reached_limit,
     [PROGRESS_VALIDATION] = has_unsafe_action,
     [PROGRESS_SOURCE] = is_source_hindered,
     [PROGRESS_RETRY] = has_troubled_action,
@@ -369,7 +496,7 @@ static cause_check *const checks[PROGRESS_CODE_COUNT] = {
     [PROGRESS_UNCONFIRMED] = is_report_awaited,
     [PROGRESS_VOTER_WAKING] = is_host_unwell,
     [PROGRESS_UNMOVABLE] = can_no_vm_move,
-    [PROGRESS_BACK_OFF] = has_vm_failed,
+    [PROGRESS_BACK_OFF] = has_vm_in_backoff,
     [PROGRESS_START_FAILED] = is_stopped_vm_down,
     [PROGRESS_PLANNING_FAILED] = is_drain_policy_off,
     [PROGRESS_GUESTS] = has_lagging_guest,

@@ -2,27 +2,38 @@
  * stop (docs/how-to/rolling-updates.md). In doubt, a host counts as one that cannot be updated. */
 #include "tests/sim/all_told.h"
 
-#define LIGHT_LOAD_PCT 60 /* the other hosts can clearly carry this load */
-#define FEW_VMS 8         /* one host has memory and vCPUs for this many */
+#define BEARABLE_LOAD_PCT 95 /* of the remaining CPUs; the margin covers the measurement */
+#define FEW_VMS 8            /* one host has memory and vCPUs for this many */
 
 static bool was_unwell_lately(const struct sim *s, int host)
 {
     return s->now - s->all->hosts[host].unwell_at <= ALL_NOTICED_MS + 2 * ALL_STEP_MS;
 }
 
-/* The host may be needed for the quorum, or to wake another host (planning/departure.h). */
+static bool stays_up(const struct sim *s, int host)
+{
+    return !all_is_removed(s, host) && !was_unwell_lately(s, host) &&
+           !admin_drains(state_admin(s->witness), s->hosts[host].name);
+}
+
+/* docs/how-to/power-management.md, "What keeps a host up": the host may be needed for the quorum,
+ * or be the last one that can wake another host. */
 static bool may_have_duty(const struct sim *s, int host)
 {
     int n_voters = 0, n_other_voters = 0;
+    bool has_sleeper = false, has_other_waker = false;
     for (int i = 0; i < s->n_hosts; i++) {
         n_voters += all_is_voter(s, i);
         if (i == host || all_is_removed(s, i))
             continue;
-        if (s->hosts[i].asleep)
-            return true;
-        n_other_voters += all_is_voter(s, i) && !was_unwell_lately(s, i) &&
-                          !admin_drains(state_admin(s->witness), s->hosts[i].name);
+        has_sleeper |= s->hosts[i].asleep;
+        if (!stays_up(s, i))
+            continue;
+        n_other_voters += all_is_voter(s, i);
+        has_other_waker |= text_is(s->hosts[i].own_capability.power, "command");
     }
+    if (has_sleeper && !has_other_waker)
+        return true;
     return all_is_voter(s, host) && 2 * n_other_voters <= n_voters;
 }
 
@@ -34,7 +45,7 @@ static bool can_others_carry_load(const struct sim *s, int host)
         if (i != host && all_serves(s, i) && all_is_well(s, i) && all_is_open(s, i))
             supply += DAYS_HOST_MILLICORES;
     }
-    return demand * 100 <= supply * LIGHT_LOAD_PCT;
+    return demand * 100 <= supply * BEARABLE_LOAD_PCT;
 }
 
 /* Returns true if the VMs fit on the destination together, and each of them may migrate now. */
@@ -44,11 +55,14 @@ static bool can_take_all_vms(const struct sim *s, int destination, int source)
         return false;
     if (all_count_vms(s, destination) + all_count_vms(s, source) > FEW_VMS)
         return false;
+    int n_ruled = 0;
     for (int vm = 0; vm < s->n_vms; vm++) {
         const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
         if (ha_running_on(s, vm) != source)
             continue;
-        if (!all_can_move(s, vm) || all_rules_select(s, vm))
+        /* all_can_take() judges the rules for one migration, not for several together. */
+        n_ruled += all_rules_select(s, vm);
+        if (!all_can_move(s, vm) || n_ruled > 1)
             return false;
         if (!all_may_migrate(s, &work) || !all_can_take(s, &work, destination))
             return false;
@@ -56,8 +70,38 @@ static bool can_take_all_vms(const struct sim *s, int destination, int source)
     return true;
 }
 
+/* Returns true if any host of the site can restart the VM. */
+static bool can_restart_anywhere(const struct sim *s, int vm, int site_host)
+{
+    int host = ha_running_on(s, vm);
+    return s->all->vms[vm].kind == KIND_SHARED_DISK && !all_rules_select(s, vm) &&
+           all_is_remote(s, host) == all_is_remote(s, site_host);
+}
+
+bool all_roll_may_lack_reserve(const struct sim *s, int host)
+{
+    if (roll_is_over(state_roll(s->witness)) || state_roll_terms(s->witness)->n_plus == 0)
+        return false;
+    int n_vms = 0, n_survivors = -(int)state_roll_terms(s->witness)->n_plus;
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        if (ha_running_on(s, vm) < 0)
+            continue;
+        if (!can_restart_anywhere(s, vm, host))
+            return true;
+        n_vms++;
+    }
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (i == host || !all_serves(s, i) || all_is_remote(s, i) != all_is_remote(s, host))
+            continue;
+        n_survivors += stays_up(s, i) && all_is_open(s, i) && all_room_is_cool(all_get_room(s, i));
+    }
+    return n_vms > n_survivors * FEW_VMS;
+}
+
 static bool can_be_updated(const struct sim *s, int host)
 {
+    if (all_roll_may_lack_reserve(s, host))
+        return false;
     if (was_unwell_lately(s, host) || may_have_duty(s, host) || !can_others_carry_load(s, host))
         return false;
     for (int i = 0; i < s->n_hosts; i++)
@@ -69,7 +113,7 @@ static bool can_be_updated(const struct sim *s, int host)
 bool all_roll_is_hindered(const struct sim *s)
 {
     const Skein__Roll *roll = state_roll(s->witness);
-    if (roll_is_over(roll) || all_roll_keeps_reserve(s))
+    if (roll_is_over(roll))
         return true;
     /* The hosts that are being drained come first. */
     bool is_draining = roll_count(roll, ROLL_STAGE(DRAINS)) > 0;
