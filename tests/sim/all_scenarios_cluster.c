@@ -111,6 +111,53 @@ static void protection_begins_during_start(struct sim *s)
     EXPECT_WITHIN(s, 3 * MINUTE, ha_first_down(s) < 0);
 }
 
+/* High availability cannot protect a VM with a local disk. */
+static void leave_second_vm_unprotected(struct sim *s)
+{
+    s->all->vms[1].kind = KIND_LOCAL_DISK;
+}
+
+static void complete_shutdown(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, has_progress(s, "shutdown of the cluster", "done"));
+}
+
+static void freeze_delays_only_protected_vms(struct sim *s)
+{
+    complete_shutdown(s);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 180)));
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, ha_running_on(s, 0) < 0 && ha_running_on(s, 1) == HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
+}
+
+static void start_on_closed_host(struct sim *s, const char *order, bool keeps_protected_vm)
+{
+    complete_shutdown(s);
+    send_for_hosts(s, order, HV4);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) >= 0);
+    EXPECT(s, (ha_running_on(s, 0) == HV4) == keeps_protected_vm);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 1) == HV4);
+}
+
+static void start_on_cordoned_host(struct sim *s)
+{
+    start_on_closed_host(s, "cordon", true);
+}
+
+static void start_on_drained_host(struct sim *s)
+{
+    start_on_closed_host(s, "drain", false);
+}
+
+static void start_on_host_in_maintenance(struct sim *s)
+{
+    start_on_closed_host(s, "maintenance", false);
+}
+
 /* The new leader has never heard the protocol version of the voter that is down. */
 static void commands_while_voter_is_down(struct sim *s)
 {
@@ -134,6 +181,14 @@ const struct all_scenario all_cluster_scenarios[] = {
      .arrange = slow_migrations},
     {"start-gives-up-failed-host", 4, "", "4", .play = start_gives_up_failed_host},
     {"protection-begins-during-start", 4, "", "4412", .play = protection_begins_during_start},
+    {"freeze-delays-only-protected-vms", 4, "ha", "44", .play = freeze_delays_only_protected_vms,
+     .arrange = leave_second_vm_unprotected},
+    {"start-on-cordoned-host", 4, "ha", "44", .play = start_on_cordoned_host,
+     .arrange = leave_second_vm_unprotected},
+    {"start-on-drained-host", 4, "ha", "44", .play = start_on_drained_host,
+     .arrange = leave_second_vm_unprotected},
+    {"start-on-host-in-maintenance", 4, "ha", "44", .play = start_on_host_in_maintenance,
+     .arrange = leave_second_vm_unprotected},
     {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},
     {0},
 };
