@@ -433,17 +433,21 @@ static bool has_cpu_for(const struct sim *s, int vm)
     return false;
 }
 
-/* A VM that a user has migrated also stays, for an hour (docs/concepts/policies.md). */
+/* A VM that a user has migrated also stays, for an hour or until a release
+ * (docs/concepts/policies.md). */
 static bool is_held(const struct sim *s, int vm, int host)
 {
     if (admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s)) != NULL)
         return true;
+    const Skein__Hold *release =
+        admin_find_last_hold_release(state_admin(s->witness), s->uuids[vm], all_wall(s));
+    msec period = release != NULL ? MIN(all_wall(s) - (msec)release->since_ms, HOUR_MS) : HOUR_MS;
     FOR_EACH_PLAN (p, s->witness) {
         if (!text_is(p->body->class, "user"))
             continue;
         for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
             if (text_is(i->move->uuid, s->uuids[vm]) && text_is(i->move->to, s->hosts[host].name) &&
-                !text_is(i->move->from, i->move->to) && has_succeeded_within(s, i, HOUR_MS))
+                !text_is(i->move->from, i->move->to) && has_succeeded_within(s, i, period))
                 return true;
     }
     return false;

@@ -312,6 +312,26 @@ static void start_beside_open_recovery(struct sim *s)
     blocked->hooks--;
 }
 
+/* ---- wake-ups ---- */
+
+/* No policy could move either VM to the woken host until its hold ends. */
+static void no_host_wakes_for_held_vms(struct sim *s)
+{
+    put_into_standby(s, HV4);
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        request_migration(s, vm, HV1);
+        EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, vm) == HV1 && !has_open_plan(s));
+        s->days->demand[vm] = DAYS_HOST_MILLICORES / 2;
+    }
+    send_for_hosts(s, "cordon", HV2);
+    send_for_hosts(s, "cordon", HV3);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, s->hosts[HV4].asleep && !s->days->hosts[HV4].is_booting);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:i}", "type", "release-all", "uuid", s->uuids[0],
+                                    "seconds", 1800)));
+    EXPECT_WITHIN(s, MINUTE, s->days->hosts[HV4].is_booting);
+}
+
 const struct all_scenario all_unattended_scenarios[] = {
     {"shutdown-during-migrations", 4, "", "42", .play = shutdown_during_migrations,
      .arrange = endless_migrations},
@@ -333,5 +353,6 @@ const struct all_scenario all_unattended_scenarios[] = {
     {"two-voters-are-drained", 3, "", "12", .play = two_voters_are_drained},
     {"hypervisor-fails-during-hang", 4, "", "1", .play = hypervisor_fails_during_hang},
     {"start-beside-open-recovery", 4, "ha", "44", .play = start_beside_open_recovery},
+    {"no-host-wakes-for-held-vms", 4, "standby", "23", .play = no_host_wakes_for_held_vms},
     {0},
 };
