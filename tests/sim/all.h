@@ -14,6 +14,7 @@
  *   all_members.c    draws their optional members from the product's schema
  *   all_bursts.c     scripts that fill the queues, and invariant P for their reserves
  *   all_progress.c   invariant P: approved, feasible work starts within a minute
+ *   all_progress_load.c  invariant P for saturated hosts, and the hourly limit
  *   all_quorum.c     the sleeping voter, and invariant P for the quorum
  *   all_excuses.c    what is feasible, and what may delay it
  *   all_effects.c    invariant T for the replicated state: a successful command has had its effect
@@ -423,6 +424,11 @@ bool all_is_in_site_drain(const struct sim *s, int host);
 bool all_can_take(const struct sim *s, const struct all_work *work, int host);
 bool all_roll_keeps_reserve(const struct sim *s);
 bool all_has_destination(const struct sim *s, const struct all_work *work, int source);
+
+/* ---- all_progress_load.c ---- */
+
+bool all_exceeds_hourly_limit(const struct sim *s, const struct plan *p);
+void all_check_load(struct sim *s);
 
 /* ---- the invariants ---- */
 
