@@ -195,7 +195,7 @@ static bool keeps_cooldown(const struct sim *s, int vm)
 
 static bool can_relieve(const struct sim *s, int vm, int host)
 {
-    const struct all_work work = {vm, "optimise", PRIORITY_OPTIMISE, NULL};
+    const struct all_work work = {vm, "optimise", PRIORITY_RELIEF, NULL};
     if (s->all->vms[vm].kind != KIND_SHARED_DISK || keeps_cooldown(s, vm) || is_held(s, vm, host))
         return false;
     if (!all_may_migrate(s, &work))
