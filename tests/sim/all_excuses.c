@@ -8,8 +8,7 @@
 #include "proto/base/quantity.h"
 #include "tests/sim/all.h"
 
-#define ROOMY_VMS 8    /* a host with at most this many VMs is fit for another */
-#define CROWDED_VMS 10 /* and with this many, it still has the memory and the vCPUs */
+#define ROOMY_VMS 8 /* a host with more VMs has no physical memory for another */
 #define ROOMY_MILLICORES (DAYS_HOST_MILLICORES * 60 / 100)
 #define UNKNOWN_SLOT_MS (10 * ALL_MINUTE_MS)
 #define BREAKER_AFTER 5
@@ -478,9 +477,8 @@ static bool has_capacity(const struct sim *s, const struct all_work *work, int h
         }
     }
     /* Necessary work also uses a busy host (docs/concepts/placement.md, "Fit destinations"). */
-    if (work->priority >= PRIORITY_PROTECT || is_request(work))
-        return n_vms <= CROWDED_VMS;
-    return n_vms <= ROOMY_VMS && demand <= ROOMY_MILLICORES;
+    bool ignores_load = work->priority >= PRIORITY_PROTECT || is_request(work);
+    return n_vms <= ROOMY_VMS && (ignores_load || demand <= ROOMY_MILLICORES);
 }
 
 /* docs/concepts/placement.md, "Fit destinations" */

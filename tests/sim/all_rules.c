@@ -4,7 +4,7 @@
  * cannot tell that a rule allows a migration, the migration counts as forbidden. */
 #include "tests/sim/all.h"
 
-#define REPAIR_VMS 10 /* that a host certainly has capacity for */
+#define REPAIR_VMS 9 /* that a host has physical memory for */
 
 /* ---- drawing ---- */
 
