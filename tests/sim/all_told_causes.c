@@ -1,4 +1,5 @@
 /* all_told_causes.c - whether the cause that work names for its wait is true. */
+#include "agent/core/orders/tags.h"
 #include "agent/core/state/stopped_vms.h"
 #include "tests/sim/all_told.h"
 
@@ -348,10 +349,20 @@ bool all_may_be_held(const struct sim *s, int vm)
     return admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s) - ALL_STEP_MS) != NULL;
 }
 
+/* docs/how-to/write-policies.md: a return costs a VM no point of a prefer hook. */
+static bool is_on_preferred_host(const struct sim *s, int vm)
+{
+    const char *home = tags_get(state_settings(s->witness), TAG_VM, s->uuids[vm], "home");
+    int host = ha_running_on(s, vm);
+    return s->all->has[WITH_API_2] && host >= 0 && text_is(home, s->hosts[host].name);
+}
+
 static bool can_return(const struct sim *s, int vm, int host)
 {
     const struct all_work work = {vm, "restore", PRIORITY_REQUEST, NULL};
     if (!is_departure(s, host, s->uuids[vm]) || all_may_be_held(s, vm))
+        return false;
+    if (is_on_preferred_host(s, vm))
         return false;
     return s->all->vms[vm].kind == KIND_SHARED_DISK && all_may_migrate(s, &work) &&
            all_is_remote(s, host) == all_is_remote(s, ha_running_on(s, vm)) &&
