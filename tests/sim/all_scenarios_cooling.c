@@ -146,6 +146,22 @@ static void planned_wake_meets_hot_room(struct sim *s)
     EXPECT(s, s->hosts[HV4].asleep && !s->days->hosts[HV4].is_booting);
 }
 
+static void shorten_migrations(struct sim *s)
+{
+    s->all->longest_migration = 8000;
+}
+
+/* The destination refuses each permit. The later steps must not wait for all attempts. */
+static void evacuation_loses_one_destination(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                    "limits.outflow_per_host", "1")));
+    all_get_room(s, HV1)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 10 * MINUTE, all_count_vms(s, HV4) > 0);
+    s->hosts[HV4].libvirt_down_until = s->now + 5 * MINUTE;
+    run_for(s, 3 * MINUTE); /* check P2 judges the plan */
+}
+
 const struct all_scenario all_cooling_scenarios[] = {
     {"blocked-relief-is-reported", 3, "cooling", "11", .play = blocked_relief_is_reported,
      .arrange = pin_vms},
@@ -162,5 +178,7 @@ const struct all_scenario all_cooling_scenarios[] = {
      .play = hot_room_loses_its_hypervisor},
     {"sleeper-in-hot-room", 4, "cooling standby", "111223333", .play = sleeper_in_hot_room},
     {"planned-wake-meets-hot-room", 4, "cooling standby", "1", .play = planned_wake_meets_hot_room},
+    {"evacuation-loses-one-destination", 4, "cooling", "111111333333",
+     .play = evacuation_loses_one_destination, .arrange = shorten_migrations},
     {0},
 };

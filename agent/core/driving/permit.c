@@ -520,6 +520,11 @@ void driver_retry(const struct drive *v)
                            "the source never started the action");
         return;
     }
+    struct err outage;
+    if (check_hypervisor_can_be_awaited(v, &outage) < 0) {
+        driver_found(v, CANCELLED, outage.code, outage.msg, "the source never started the action");
+        return;
+    }
     struct admission admission;
     admission_decide_action(&v->pass->arbiter, v->p, &v->pass->admission, v->i, &admission);
     if (admission.verdict == ADMISSION_GO) {
