@@ -53,6 +53,9 @@ static bool can_take_all_vms(const struct sim *s, int destination, int source)
 {
     if (all_is_remote(s, destination) != all_is_remote(s, source))
         return false;
+    /* docs/reference/thermal.md: past heat keeps a host closed for a while. */
+    if (!all_room_is_cool(all_get_room(s, destination)))
+        return false;
     if (all_count_vms(s, destination) + all_count_vms(s, source) > FEW_VMS)
         return false;
     int n_ruled = 0;
