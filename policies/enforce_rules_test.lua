@@ -53,6 +53,15 @@ test("a should rule does not undo a recent move, but a must rule does", function
     expect.move("vm3"):to("h1")
 end)
 
+test("an exclusive rule also undoes a recent move of an unrelated VM", function()
+    given("three-hosts"):at("2026-11-22T12:00:00Z"):with{
+        hosts = { h3 = { state = "cordoned" } },
+        vms = { vm2 = { last_move = "2026-11-22T11:00:00Z", previous_host = "h2" } },
+        rules = { { name = "alone", type = "exclusive", vms = { "vm1" } } },
+    }:run()
+    expect.move("vm2"):to("h2")
+end)
+
 test("a hot, overloaded or pressured host is used only for a must rule that leaves no choice", function()
     for _, strained in ipairs{ { temperature = { cpu_celsius = 92, cpu_max_celsius = 90 } }, { cpu = { used_cores = 15.5 } }, { pressure = { memory = 45 } } } do
         local function apart(enforcement, h3)

@@ -208,11 +208,25 @@ void lower_groups_harden(struct lower *l)
 
 /* ---- precedence ---- */
 
+static bool has_member_on(const struct model *m, const struct model_rule *r, int host)
+{
+    for (int i = 0; i < r->n_vms; i++)
+        if (m->vms[r->vms[i]].host == host)
+            return true;
+    return false;
+}
+
 static bool has_must_rule(const struct model *m, int vm)
 {
-    for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++)
-        if (r->must && ARRAY_CONTAINS(r->vms, r->n_vms, vm))
+    for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
+        if (!r->must)
+            continue;
+        if (ARRAY_CONTAINS(r->vms, r->n_vms, vm))
             return true;
+        /* An exclusive rule also binds the other VMs on its hosts. */
+        if (r->type == RULE_EXCLUSIVE && has_member_on(m, r, m->vms[vm].host))
+            return true;
+    }
     return false;
 }
 
