@@ -487,7 +487,7 @@ static bool is_cool_enough(const struct sim *s, const struct all_work *work, int
     if (is_restart(work) || is_request(work))
         return true;
     struct all_room room = *all_get_room(s, host);
-    if (work->priority >= PRIORITY_PROTECT) /* a strained host is the last choice */
+    if (work->priority == PRIORITY_EMERGENCY) /* it does not wait until past heat has settled */
         room.settling_ms = 0;
     return all_room_is_cool(&room);
 }
