@@ -363,8 +363,9 @@ static void a_drain_waits_for_the_hosts_own_word(void **state)
 {
     (void)state;
     WITH_WORLD(45);
-    order(&w, "drain", "hv1");
     w.views_frozen = true;
+    world_run(&w, 1000); /* a newer list would count for the next leader */
+    order(&w, "drain", "hv1");
     world_run(&w, 500);
     elect(&w, 1);
     const struct leader *d = w.voters[1].d;
