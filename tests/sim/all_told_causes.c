@@ -6,8 +6,7 @@
 #define HOUR_MS (60 * ALL_MINUTE_MS)
 #define BREAKER_AFTER 5
 #define BREAKER_WINDOW_MS (15 * ALL_MINUTE_MS)
-#define BACKOFF_DOUBLINGS 6u  /* from a minute to an hour */
-#define LEAST_HOURLY_MOVES 20 /* the default of limits.moves_per_hour in a small cluster */
+#define BACKOFF_DOUBLINGS 6u /* from a minute to an hour */
 
 typedef bool cause_check(const struct sim *s, const struct told_work *work,
                          const struct progress *progress);
@@ -94,25 +93,10 @@ static bool is_breaker_open(const struct sim *s, const struct told_work *work,
     return n_failed >= BREAKER_AFTER && (n_failed >= n_succeeded || was_reset);
 }
 
-/* docs/reference/configuration.md, limits.moves_per_hour */
 static bool exceeds_hourly_limit(const struct sim *s, const struct told_work *work,
                                  const struct progress *progress _unused_)
 {
-    if (work->plan == NULL || !list_has_word("optimise thermal", ' ', work->plan->body->class))
-        return false;
-    bool is_thermal = text_is(work->plan->body->class, "thermal");
-    unsigned n = 0, limit = s->hosts[0].conf.limit_per_hour;
-    FOR_EACH_PLAN (p, s->witness) {
-        if (is_thermal && !text_is(p->body->class, "thermal"))
-            continue;
-        bool is_counted = p == work->plan || plan_state_running(p->state);
-        FOR_EACH_ITEM (item, p) {
-            bool is_to_come = is_counted && !plan_action_ended(plan_item_state(item));
-            if (item->move->type == PLAN_MIGRATE)
-                n += is_to_come || has_ended_as(s, item, ALL_ACTION(SUCCEEDED), HOUR_MS);
-        }
-    }
-    return n > (limit > 0 ? limit : LEAST_HOURLY_MOVES);
+    return work->plan != NULL && all_exceeds_hourly_limit(s, work->plan);
 }
 
 static bool is_departure(const struct sim *s, int host, const char *uuid)
