@@ -192,6 +192,7 @@ struct all_host {
     char updated[ROLL_ID_SIZE]; /* the rolling update whose program it last ran */
     msec update_ends_at;
     size_t most_applied; /* the newest log entry that any of its agents has applied */
+    msec unsaturated_at; /* when it last had CPU time to spare */
     msec relief_ms, voter_ms, listing_ms, finding_ms;
 };
 

@@ -11,6 +11,8 @@
 #define WAKE_RETRY_MS (5 * ALL_MINUTE_MS) /* after a failure, if no other host can help */
 #define LATE_PERCENT 125                  /* of the measured wake time */
 #define RELIEF_COOLDOWN_MS (5 * ALL_MINUTE_MS)
+#define PRESSED_MILLICORES (DAYS_HOST_MILLICORES * 100 / 90) /* a CPU pressure of 10 % */
+#define CONSOLIDATION_WAIT_MS (2 * ALL_MINUTE_MS)
 #define RESTLESS_MOVES 5 /* within a day */
 
 /* ---- the hourly limit ---- */
@@ -227,11 +229,23 @@ static bool precedes_relief(const struct sim *s, const struct plan *p, int host)
     return is_approved && p->body->urgent;
 }
 
+/* Without CPU pressure, consolidation waits for two minutes (docs/reference/shipped-policies.md).
+ */
+static bool is_overloaded(const struct sim *s, int host, const char *policy)
+{
+    milli demand = days_get_demand(s, host);
+    if (demand < DAYS_HOST_MILLICORES)
+        return false;
+    if (demand > PRESSED_MILLICORES || !text_is(policy, "consolidation"))
+        return true;
+    return s->now - s->all->hosts[host].unsaturated_at >= CONSOLIDATION_WAIT_MS;
+}
+
 static bool is_relief_due(const struct sim *s, int host)
 {
     struct err err;
     const char *policy = s->days->names[0];
-    if (days_get_demand(s, host) < DAYS_HOST_MILLICORES || !all_is_open(s, host))
+    if (!is_overloaded(s, host, policy) || !all_is_open(s, host))
         return false;
     if (library_check_policy_may_run_plan(state_library(s->witness), policy, "optimise", &err) < 0)
         return false;
@@ -248,6 +262,8 @@ static bool is_relief_due(const struct sim *s, int host)
 
 static void check_relief(struct sim *s, int host)
 {
+    if (days_get_demand(s, host) < DAYS_HOST_MILLICORES)
+        s->all->hosts[host].unsaturated_at = s->now;
     bool is_due = is_relief_due(s, host) && all_has_stable_leader(s);
     msec limit = SATURATION_MS + s->all->policy_delay;
     s->all->judged[P_RELIEF] |= is_due;
