@@ -153,14 +153,23 @@ static bool shares_subject(const struct sim *s, const struct told_work *work,
     return false;
 }
 
+static bool crosses_sites(const struct sim *s, const struct plan_move *m)
+{
+    return all_is_remote(s, sim_host_index(s, m->from)) !=
+           all_is_remote(s, sim_host_index(s, m->to));
+}
+
 /* docs/reference/configuration.md, limits.total */
 static bool lacks_slot(const struct sim *s, const struct plan_move *wanted)
 {
     unsigned n_total = 0, n_out = 0, n_in = 0;
     for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
         const struct plan_move *m = at.item->move;
-        if (m->type != wanted->type || !plan_item_live(at.item))
+        if (m == wanted || m->type != wanted->type || !plan_item_live(at.item))
             continue;
+        /* docs/concepts/sites.md, "Links": one migration can use the link's whole budget. */
+        if (m->type == PLAN_MIGRATE && crosses_sites(s, m) && crosses_sites(s, wanted))
+            return true;
         n_total++;
         n_out += text_is(m->from, wanted->from);
         n_in += text_is(m->to, wanted->to);
@@ -230,7 +239,8 @@ static bool is_unconcluded(const struct sim *s, const struct plan_item *item, co
     return plan_item_live(item) || plan_item_state(item) == ALL_ACTION(NEEDS_OPERATOR);
 }
 
-/* docs/concepts/power.md, "When hosts stay up": a standby waits for the host's own actions. */
+/* docs/concepts/power.md, "When hosts stay up": a standby waits for the host's own actions. The
+ * hosts also enforce the limits on concurrent migrations, even after the leader's permit. */
 static bool is_source_hindered(const struct sim *s, const struct told_work *work,
                                const struct progress *progress)
 {
@@ -242,7 +252,7 @@ static bool is_source_hindered(const struct sim *s, const struct told_work *work
                 if (is_unconcluded(s, item, standby->move->to))
                     return true;
     }
-    return has_troubled_action(s, work, progress);
+    return has_reached_limit(s, work, progress) || has_troubled_action(s, work, progress);
 }
 
 static bool is_used_by_other_plan(const struct sim *s, const struct plan *own, const char *host)
