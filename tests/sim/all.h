@@ -247,8 +247,7 @@ struct all_sim {
     msec quorum_ms;
     msec leaderless_at, listed_at, frozen_since, ha_frozen_since, cancel_ms, wake_ms;
 
-    json_t *told;         /* owned, or NULL; what all_told.c remembers of each piece of work */
-    msec host_command_at; /* when a user last gave an order about hosts */
+    json_t *told; /* owned, or NULL; what all_told.c remembers of each piece of work */
 
     uint64_t awaited; /* the token of the open request */
     unsigned status;  /* of its answer; 0: none */

@@ -225,11 +225,12 @@ static void check_holds(struct sim *s, const Skein__HostAdmin *order,
     all_require(s, T_SUCCESS, has_hold, "%s, but no such VM is held", progress->message);
 }
 
-static bool was_restored_since(const struct sim *s, int host, msec since)
+static bool was_reopened_since(const struct sim *s, int host, msec since)
 {
     Skein__TimelineRecord *const *records;
     for (size_t i = timeline_records(state_timeline(s->witness), &records); i-- > 0;)
-        if (text_is(records[i]->host, s->hosts[host].name) && text_is(records[i]->event, "restore"))
+        if (text_is(records[i]->host, s->hosts[host].name) &&
+            list_has_word("restore uncordon", ' ', records[i]->event))
             return to_sim_time(s, records[i]->at_ms) >= since;
     return false;
 }
@@ -250,8 +251,8 @@ static void check_restore(struct judgement *j, int host, const Skein__HostAdmin 
     msec since = json_integer_at_path(owed, "since");
     if (owed == NULL)
         return;
-    /* docs/how-to/drain-host.md: skein restore --no-return leaves the VMs on their new hosts. */
-    if (was_restored_since(s, host, since - ALL_STEP_MS))
+    /* docs/how-to/drain-host.md: --no-return and an uncordon leave the VMs on their new hosts. */
+    if (was_reopened_since(s, host, since - ALL_STEP_MS))
         return;
     since = MIN(since, s->all->hosts[host].well_at) - ALL_NOTICED_MS; /* a result can be late */
     JSON_EACH (item, json_at(owed, "returns")) {

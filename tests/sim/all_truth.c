@@ -283,8 +283,6 @@ void all_check_committed(struct sim *s, const struct state_change *change)
     for (int i = 0; i < s->n_hosts; i++)
         keep_since(s, &s->all->hosts[i].closed_since, !all_is_open(s, i));
     note_started_vms(s);
-    if (change->kind == STATE_ADMIN && change->admin <= ADMIN_RESTORE)
-        s->all->host_command_at = s->now;
     if (change->kind == STATE_CLUSTER)
         check_cluster_stage(s, change->stage);
     if (change->kind == STATE_HA && change->ha == HA_ACKNOWLEDGE)
