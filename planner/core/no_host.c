@@ -63,7 +63,7 @@ static bool may_accept_when_back(const struct solve *x, int vm, int host, enum f
 {
     const struct model *m = x->l->m;
     bool is_offline = code == FIT_HOST_STATE && m->hosts[host].state == HOST_OFFLINE;
-    if (!is_offline || lower_place_rule(x->l, vm, host) != MODEL_NONE)
+    if (!is_offline)
         return false;
     bool copies = copy_rule_allows_disk_copy(x->p, vm);
     struct fit_at at = {0};
@@ -93,6 +93,9 @@ static bool host_may_do(struct solve *x, const int *vms, int n, int host)
 {
     bool refused = false;
     for (int i = 0; i < n; i++) {
+        /* Only the first refusal is explained, and a temporary one may hide the rule. */
+        if (lower_place_rule(x->l, vms[i], host) != MODEL_NONE)
+            return false;
         char code[64];
         struct fit_refusal why;
         enum fit_code c = lower_explain(x->l, x->s, vms[i], host, code, &why);
@@ -155,6 +158,9 @@ static bool members_may_move(const struct solve *x, int vm, const int *rules, in
 {
     for (int i = 0; i < n; i++) {
         const struct model_rule *r = &x->l->m->rules[rules[i]];
+        /* These rules bind each VM on its own, wherever the others are. */
+        if (r->type == RULE_RUN_ON || r->type == RULE_NOT_ON || r->type == RULE_KEEP)
+            continue;
         for (int k = 0; k < r->n_vms; k++) {
             enum fit_code code = x->l->movable[r->vms[k]];
             if (r->vms[k] != vm && code != FIT_OK && code != FIT_NOT_CANDIDATE &&

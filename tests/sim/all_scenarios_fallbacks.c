@@ -60,6 +60,33 @@ static void fallback_yields_to_new_destination(struct sim *s)
     EXPECT(s, ha_running_on(s, 0) == HV2);
 }
 
+/* Hot air is a temporary obstacle, but the rule forbids hv2 in any case. */
+static void fallback_ignores_forbidden_host(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s]}}", "type", "rule-add", "rule",
+                                    "name", "sample", "type", "run-on", "vms", s->uuids[0], "hosts",
+                                    "hv1")));
+    all_get_room(s, HV2)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 10 * MINUTE, all_room_is_hot(all_get_room(s, HV2)));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "restart")));
+    EXPECT_WITHIN(s, MINUTE, all_count_vms(s, HV1) == 0);
+}
+
+/* Where the other VMs of a run-on rule are, and whether they can move, changes nothing for a VM. */
+static void fallback_ignores_other_pinned_vm(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s, s], s:[s]}}", "type", "rule-add",
+                                    "rule", "name", "sample", "type", "run-on", "vms", s->uuids[0],
+                                    s->uuids[1], "hosts", "hv1")));
+    ha_user_shuts_down(s, 1);
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_count_vms(s, HV1) == 1);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "restart")));
+    EXPECT_WITHIN(s, MINUTE, all_count_vms(s, HV1) == 0);
+}
+
 static void open_window_later(struct sim *s)
 {
     all_set_gates(s, json_pack("[{s:s, s:[s]}]", "name", "night", "windows", "22:06-21:59"));
@@ -71,5 +98,7 @@ const struct all_scenario all_fallback_scenarios[] = {
     {"fallback-waits-for-retried-wake", 4, "standby", "1", .play = fallback_waits_for_retried_wake},
     {"fallback-yields-to-new-destination", 4, "", "4", .play = fallback_yields_to_new_destination,
      .arrange = open_window_later},
+    {"fallback-ignores-forbidden-host", 3, "", "1", .play = fallback_ignores_forbidden_host},
+    {"fallback-ignores-other-pinned-vm", 3, "", "11", .play = fallback_ignores_other_pinned_vm},
     {0},
 };
