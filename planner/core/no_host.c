@@ -87,14 +87,26 @@ static bool is_incompatible_for_good(const struct solve *x, int vm, int host)
     return c != FIT_OK && refusal_get(c)->lasts == FINAL && !may_end_by_itself(x, vm, host, c);
 }
 
+/* Only a host's first refusal is explained, and a temporary one may hide these final ones. They do
+ * not depend on what the host reports, which may be incomplete. */
+static bool is_refused_in_any_state(const struct solve *x, int vm, int host)
+{
+    const struct model *m = x->l->m;
+    const struct model_vm *v = &m->vms[vm];
+    if (lower_place_rule(x->l, vm, host) != MODEL_NONE)
+        return true;
+    if (v->host == MODEL_NONE || v->host == host)
+        return false;
+    return fit_has_local_disk(v, &m->hosts[v->host]) && !copy_rule_allows_disk_copy(x->p, vm);
+}
+
 /* A host is out of the question where one of the block is refused there for good, or where they
  * have no room together. */
 static bool host_may_do(struct solve *x, const int *vms, int n, int host)
 {
     bool refused = false;
     for (int i = 0; i < n; i++) {
-        /* Only the first refusal is explained, and a temporary one may hide the rule. */
-        if (lower_place_rule(x->l, vms[i], host) != MODEL_NONE)
+        if (is_refused_in_any_state(x, vms[i], host))
             return false;
         char code[64];
         struct fit_refusal why;

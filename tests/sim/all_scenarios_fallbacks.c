@@ -87,6 +87,21 @@ static void fallback_ignores_other_pinned_vm(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, all_count_vms(s, HV1) == 0);
 }
 
+/* The disk may not be copied, whatever hv2 reports when its hypervisor responds again. */
+static void fallback_ignores_silent_hypervisor(struct sim *s)
+{
+    s->hosts[HV2].libvirt_down_until = s->now + 4 * MINUTE;
+    run_for(s, MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "restart")));
+    EXPECT_WITHIN(s, MINUTE, all_count_vms(s, HV1) == 0);
+}
+
+static void give_vm_local_disk(struct sim *s)
+{
+    s->all->vms[0].kind = KIND_LOCAL_DISK;
+}
+
 static void open_window_later(struct sim *s)
 {
     all_set_gates(s, json_pack("[{s:s, s:[s]}]", "name", "night", "windows", "22:06-21:59"));
@@ -100,5 +115,7 @@ const struct all_scenario all_fallback_scenarios[] = {
      .arrange = open_window_later},
     {"fallback-ignores-forbidden-host", 3, "", "1", .play = fallback_ignores_forbidden_host},
     {"fallback-ignores-other-pinned-vm", 3, "", "11", .play = fallback_ignores_other_pinned_vm},
+    {"fallback-ignores-silent-hypervisor", 3, "", "1", .play = fallback_ignores_silent_hypervisor,
+     .arrange = give_vm_local_disk},
     {0},
 };
