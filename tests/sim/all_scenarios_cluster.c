@@ -170,6 +170,27 @@ static void commands_while_voter_is_down(struct sim *s)
                                     "SKEIN_HOST_SILENT", "about", "hv1", "seconds", 60)));
 }
 
+static void run_package_manager(struct sim *s)
+{
+    s->hosts[HV4].own_capability.own_work = "a package manager is running";
+}
+
+static bool is_updated(const struct sim *s, int host)
+{
+    return s->all->hosts[host].updated[0] != '\0';
+}
+
+/* hv4 has the fewest VMs, so it is the planner's first choice. */
+static void update_passes_over_busy_host(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s, s], s:s}", "type", "roll", "hosts", "hv4", "hv5",
+                                    "program", "update")));
+    EXPECT_WITHIN(s, 2 * MINUTE, is_updated(s, HV5));
+    EXPECT(s, !is_updated(s, HV4));
+    s->hosts[HV4].own_capability.own_work = NULL;
+    EXPECT_WITHIN(s, 5 * MINUTE, is_updated(s, HV4));
+}
+
 const struct all_scenario all_cluster_scenarios[] = {
     {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
     {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
@@ -190,5 +211,7 @@ const struct all_scenario all_cluster_scenarios[] = {
     {"start-on-host-in-maintenance", 4, "ha", "44", .play = start_on_host_in_maintenance,
      .arrange = leave_second_vm_unprotected},
     {"commands-while-voter-is-down", 3, "", "23", .play = commands_while_voter_is_down},
+    {"update-passes-over-busy-host", 5, "", "5", .play = update_passes_over_busy_host,
+     .arrange = run_package_manager},
     {0},
 };

@@ -16,10 +16,20 @@ static bool stays_up(const struct sim *s, int host)
            !admin_drains(state_admin(s->witness), s->hosts[host].name);
 }
 
-/* docs/how-to/power-management.md, "What keeps a host up": the host may be needed for the quorum,
- * or be the last one that can wake another host. */
+static bool has_parked_vm(const struct sim *s, int host)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (s->all->vms[vm].is_parked && s->doms[host][vm].present)
+            return true;
+    return false;
+}
+
+/* docs/how-to/power-management.md, "What keeps a host up": the host may be needed for a cluster
+ * start or the quorum, or be the last one that can wake another host. */
 static bool may_have_duty(const struct sim *s, int host)
 {
+    if (has_parked_vm(s, host))
+        return true;
     int n_voters = 0, n_other_voters = 0;
     bool has_sleeper = false, has_other_waker = false;
     for (int i = 0; i < s->n_hosts; i++) {

@@ -34,6 +34,7 @@ struct leader_roll {
     uint64_t token;           /* identifies the pending request to choose the next hosts; 0: none */
     msec stuck_since;         /* mono: no host can be next; 0: not so */
     char waits[400];          /* why none is */
+    bool seeks_other_host;    /* the planner has chosen a host that must stay up */
 };
 
 struct leader {

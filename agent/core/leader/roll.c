@@ -333,6 +333,13 @@ static const json_t *find_backup(const json_t *blocked)
     return NULL;
 }
 
+static int check_may_go_down(const struct departures *departures, const char *host, struct err *err)
+{
+    if (departure_check(departures, host, DEPARTURE_UPDATE, err) < 0)
+        return -(int)err->code;
+    return departure_check_load(departures, host, DEPARTURE_UPDATE, err);
+}
+
 static void begin_wave(const struct rolling *v, const json_t *wave, const char *failure)
 {
     const json_t *hosts = json_object_get(wave, "hosts");
@@ -347,15 +354,23 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
         char *host = v->roll->hosts[i]->host;
         if (v->roll->hosts[i]->stage != ROLL_STAGE(WAITS) || !json_list_contains(hosts, host))
             continue;
-        if (departure_check(&departures, host, DEPARTURE_UPDATE, &duty) < 0 ||
-            departure_check_load(&departures, host, DEPARTURE_UPDATE, &duty) < 0) {
+        if (check_may_go_down(&departures, host, &duty) < 0) {
             needed = host;
             continue;
         }
         names[step.n_hosts++] = host;
         departures_add(&departures, host);
     }
+    struct leader_roll *r = &v->d->roll;
+    bool was_second_choice = r->seeks_other_host;
+    r->seeks_other_host = false;
+    /* The first choice decides why the update waits, and for how long. */
+    if (step.n_hosts == 0 && was_second_choice) {
+        r->wave_at = v->s->now.mono + WAVE_AGAIN_MS;
+        return;
+    }
     if (step.n_hosts == 0 && needed != NULL) {
+        r->seeks_other_host = true;
         _cleanup_json_ json_t *blocked = json_pack("{s:s, s:s, s:s}", "host", needed, "code",
                                                    err_name(duty.code), "message", duty.msg);
         be_stuck(v, blocked, failure, duty.code == ERR_UNAVAILABLE ? v->terms->timeout : STUCK_MS);
@@ -391,6 +406,21 @@ static void take_wave(void *owner, const struct job_reply *reply)
     d->roll.look_at = v.s->now.mono + LOOK_MS; /* wait for the voters to apply the step */
 }
 
+/* The planner does not know the hosts' duties, and would choose the same host again. */
+static json_t *list_hosts_without_duty(const struct rolling *v)
+{
+    _cleanup_(departures_done) struct departures departures =
+        departures_open(v->s, v->view, v->state);
+    json_t *names = json_array();
+    for (size_t i = 0; i < v->roll->n_hosts; i++) {
+        const Skein__RollHost *h = v->roll->hosts[i];
+        struct err duty;
+        if (h->stage == ROLL_STAGE(WAITS) && check_may_go_down(&departures, h->host, &duty) == 0)
+            json_array_append_new(names, json_string(h->host));
+    }
+    return names;
+}
+
 /* Asks the worker to choose the next hosts to update. */
 static void ask_for_wave(const struct rolling *v)
 {
@@ -399,9 +429,12 @@ static void ask_for_wave(const struct rolling *v)
     struct err err;
     if (r->token != 0)
         return;
+    _cleanup_json_ json_t *others = r->seeks_other_host ? list_hosts_without_duty(v) : NULL;
+    r->seeks_other_host = json_array_size(others) > 0;
+    json_t *waiting =
+        r->seeks_other_host ? json_incref(others) : planning_list_hosts_awaiting_update(v->roll);
     _cleanup_json_ json_t *request =
-        json_pack("{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting",
-                  planning_list_hosts_awaiting_update(v->roll), "parallel",
+        json_pack("{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting", waiting, "parallel",
                   (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
     add_fallbacks(request, &v->terms->fallbacks);
     if (planning_build_job(v->d->planning, v->s, v->view, v->state, request, &e, &err) < 0) {
