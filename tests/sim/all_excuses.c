@@ -63,6 +63,9 @@ static bool is_at_work(const struct sim *s, const struct plan_item *i)
         return follows_wake(s, i);
     if (plan_move_is_power(i->move)) /* only a timeout can tell a slow boot from a failed one */
         return true;
+    /* QEMU continues without the agents and without libvirt. */
+    if (i->move->type == PLAN_MIGRATE && s->migrations[sim_vm_index(s, i->move->uuid)].active)
+        return true;
     return all_is_well(s, sim_host_index(s, i->move->from)) &&
            all_is_well(s, sim_host_index(s, i->move->to));
 }
