@@ -181,6 +181,18 @@ static void host_reboots_without_hypervisor(struct sim *s)
     EXPECT_WITHIN(s, 30000, has_finding(s, "SKEIN_HYPERVISOR_SILENT"));
 }
 
+/* The drain's only action has an unknown outcome, and its plan does not include the second VM. */
+static void drain_outlasts_unknown_outcome(struct sim *s)
+{
+    ha_user_shuts_down(s, 1);
+    run_for(s, MINUTE);
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, MINUTE, s->migrations[0].active);
+    s->hosts[s->migrations[0].to].libvirt_down_until = s->now + 8 * MINUTE;
+    all_start_vm(s, 1);
+    EXPECT_WITHIN(s, 4 * MINUTE, all_count_vms(s, HV4) == 0);
+}
+
 /* ---- approval rules ---- */
 
 static void close_window_of_first_vm(struct sim *s)
@@ -759,6 +771,8 @@ static const struct all_scenario scenarios[] = {
     {"host-reboots-under-new-leader", 4, "", "4", .play = host_reboots_under_new_leader},
     {"dead-host-enters-maintenance", 4, "", "4", .play = dead_host_enters_maintenance},
     {"host-reboots-without-hypervisor", 4, "", "4", .play = host_reboots_without_hypervisor},
+    {"drain-outlasts-unknown-outcome", 4, "drains", "44", .play = drain_outlasts_unknown_outcome,
+     .arrange = slow_migrations},
     {"window-delays-one-drain", 5, "", "4455", .play = window_delays_one_drain,
      .arrange = close_window_of_first_vm},
     {"drain-is-extended-during-window", 5, "", "455", .play = drain_is_extended_during_window,

@@ -316,6 +316,25 @@ static bool occupies_needed_slot(const struct drive *v)
     return false;
 }
 
+/* A VM that has arrived or started on a draining host gets its plan only after this one. */
+static bool delays_rest_of_drain(const struct drive *v)
+{
+    const char *source = v->i->move->from;
+    if (work_of(v->p->body)->scope != SCOPE_DRAIN || !facts_hypervisor_works(v, source))
+        return false;
+    if (!admin_drains(state_admin(v->state), source))
+        return false;
+    const struct view_host *host = view_find(v->view, source);
+    for (size_t i = 0; host != NULL && i < host->n_vms; i++) {
+        const Skein__VmDetail *vm = host->vms[i];
+        const struct plan_move subject = {.type = PLAN_MIGRATE, .uuid = vm->uuid};
+        bool can_migrate = vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->n_blockers == 0;
+        if (can_migrate && plan_body_next_of_subject(v->p->body, &subject, NULL) == NULL)
+            return true;
+    }
+    return false;
+}
+
 bool driver_outcome_holds_up_plan(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -327,7 +346,9 @@ bool driver_outcome_holds_up_plan(const struct drive *v)
     bool is_recent =
         is_within(v->s->now.wall, (msec)v->i->report->ended_at_ms, SHORT_PATIENCE_MS) ||
         v->s->now.mono - v->run->progress_at < SHORT_PATIENCE_MS;
-    return !is_recent && (delays_later_step(v) || occupies_needed_slot(v));
+    if (is_recent)
+        return false;
+    return delays_later_step(v) || occupies_needed_slot(v) || delays_rest_of_drain(v);
 }
 
 bool driver_holds_up_others(const struct drive *v)
