@@ -225,6 +225,9 @@ bool all_gates_delay(const struct sim *s, const struct plan *p, int vm)
             continue;
         if (!is_judged_by_vm(s, p->body))
             return true;
+        /* A fallback gets no plan of its own, but belongs to the drain's last plan. */
+        if (item != NULL && plan_move_stops(item->move) && text_is(p->body->class, "drain"))
+            return true;
         if (item != NULL && selects_move(s, rule, item->move))
             return true;
         if (item != NULL && makes_room_for_selected_vm(s, rule, p, item->move))
