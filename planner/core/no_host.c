@@ -6,8 +6,8 @@
 #include "planner/core/constraints/conflict.h"
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/lower_classes.h"
+#include "planner/core/model/drain_fallback.h"
 #include "planner/core/solve.h"
-#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 struct planner_refusal *solve_refuse(struct solve *x, int vm, int host, const char *code)
@@ -125,7 +125,7 @@ static bool has_stopping_fallback(const struct model *m, int vm)
     const struct model_vm *v = &m->vms[vm];
     const char *ordered =
         v->drain_fallback != NULL ? v->drain_fallback : m->hosts[v->host].drain_fallback;
-    return text_is(ordered, "shutdown") || text_is(ordered, "suspend");
+    return drain_fallback_stops(ordered);
 }
 
 /* Returns true if another VM of the block may soon release this one: its obstacle is temporary,
