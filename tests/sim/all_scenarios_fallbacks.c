@@ -97,6 +97,40 @@ static void fallback_ignores_silent_hypervisor(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, all_count_vms(s, HV1) == 0);
 }
 
+/* Once the VM with the device is shut off, the rule no longer keeps its partner on the host. */
+static void fallback_releases_partner(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s, s]}}", "type", "rule-add", "rule",
+                                    "name", "sample", "type", "affinity", "vms", s->uuids[0],
+                                    s->uuids[1])));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "restart")));
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV1) == 0);
+    EXPECT(s, ha_running_on(s, 1) >= 0);
+}
+
+/* The policy's only answer is the plan for hv2, which nobody approves for now. */
+static void drain_names_waiting_fallback(struct sim *s)
+{
+    send_for_hosts(s, "drain", HV1);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv2",
+                                    "fallback", "shutdown")));
+    for (msec until = s->now + 2 * MINUTE; s->now < until && !s->failed;)
+        all_wait(s);
+    EXPECT(s, has_progress(s, "drain hv2", "approval") && has_progress(s, "drain hv1", "claimed"));
+}
+
+static void pin_vms_and_require_approvers(struct sim *s)
+{
+    pin_vms(s);
+    all_set_gates(s, json_pack("[{s:s, s:i}]", "name", "review", "approvers", 2));
+}
+
+static void pin_first_vm(struct sim *s)
+{
+    s->all->vms[0].kind = KIND_IMMOVABLE;
+}
+
 static void give_vm_local_disk(struct sim *s)
 {
     s->all->vms[0].kind = KIND_LOCAL_DISK;
@@ -117,5 +151,9 @@ const struct all_scenario all_fallback_scenarios[] = {
     {"fallback-ignores-other-pinned-vm", 3, "", "11", .play = fallback_ignores_other_pinned_vm},
     {"fallback-ignores-silent-hypervisor", 3, "", "1", .play = fallback_ignores_silent_hypervisor,
      .arrange = give_vm_local_disk},
+    {"fallback-releases-partner", 3, "", "11", .play = fallback_releases_partner,
+     .arrange = pin_first_vm},
+    {"drain-names-waiting-fallback", 3, "", "12", .play = drain_names_waiting_fallback,
+     .arrange = pin_vms_and_require_approvers},
     {0},
 };

@@ -135,6 +135,12 @@ static void describe_planning(const struct progress_context *c, const Skein__Hos
         progress_set(ret, PROGRESS_CLAIMED, host, "the drain of %s waits: %s", host, e->q.outcome);
         return;
     }
+    /* The policy has one waiting plan at a time, and that one has nothing for this host. */
+    const struct plan *waiting = needs_find_waiting(c->state, e->policy);
+    if (has_answered && waiting != NULL) {
+        progress_behind_plan(c, "drain", host, waiting, ret);
+        return;
+    }
     if (obstacle == NULL && has_answered && c->needs->drains.refused == NULL)
         obstacle = e->q.outcome; /* such as the limit on open plans */
     progress_set(ret, PROGRESS_PLANNING, host, "%s must still leave %s; planning%s%s", vms->text,
