@@ -419,6 +419,8 @@ const struct plan_item *all_find_open_action(const struct sim *s, const struct p
 /* Returns true if the work's own approval, or work of at least equal priority, delays it. */
 bool all_is_held_up(const struct sim *s, const struct all_work *work);
 bool all_can_move(const struct sim *s, int vm); /* in a drain or an evacuation */
+bool all_is_backing_off(const struct sim *s, const struct all_work *work);
+bool all_is_breaker_open(const struct sim *s);
 bool all_may_migrate(const struct sim *s, const struct all_work *work);
 bool all_is_in_site_drain(const struct sim *s, int host);
 bool all_can_take(const struct sim *s, const struct all_work *work, int host);

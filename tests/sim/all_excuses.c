@@ -293,7 +293,7 @@ static unsigned count_results(const struct sim *s, int vm, Skein__ActionState st
 }
 
 /* The backoff keeps a policy from planning. It stops neither a request nor an existing plan. */
-static bool is_backing_off(const struct sim *s, const struct all_work *work)
+bool all_is_backing_off(const struct sim *s, const struct all_work *work)
 {
     if (work->plan != NULL || s->all->vms[work->vm].failed_at == 0)
         return false;
@@ -349,7 +349,7 @@ static size_t count_separate_failures(struct plan_item *failures, size_t n)
 }
 
 /* docs/reference/health-codes.md, SKEIN_BREAKER_OPEN */
-static bool is_breaker_open(const struct sim *s)
+bool all_is_breaker_open(const struct sim *s)
 {
     _cleanup_(freep) struct plan_item *failures = NULL;
     size_t n_failed = 0, capacity = 0, n_others = 0;
@@ -435,7 +435,7 @@ bool all_may_migrate(const struct sim *s, const struct all_work *work)
         return false;
     if (all_gates_close_host(s, work->class, vm, host) || has_unknown_place(s, vm))
         return false;
-    if (is_backing_off(s, work) || (obeys_breaker(work) && is_breaker_open(s)))
+    if (all_is_backing_off(s, work) || (obeys_breaker(work) && all_is_breaker_open(s)))
         return false;
     return !all_is_held_up(s, work);
 }

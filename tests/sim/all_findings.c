@@ -176,7 +176,9 @@ static int find_known_vm(const struct sim *s, int host)
     for (int vm = 0; vm < s->n_vms; vm++) {
         bool is_known =
             s->all->hosts[host].well_at - s->all->vms[vm].ran_at[host] >= ALL_NOTICED_MS;
-        if (is_known && ha_running_on(s, vm) == host)
+        /* docs/how-to/drain-host.md: a user has declared that the VM is down. */
+        bool is_given_up = s->all->vms[vm].is_given_up && !all_is_well(s, host);
+        if (is_known && !is_given_up && ha_running_on(s, vm) == host)
             return vm;
     }
     return -1;

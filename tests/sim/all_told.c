@@ -175,6 +175,9 @@ static void check_drain(struct judgement *j, int host, const Skein__HostAdmin *o
                     s->vm_names[vm]);
         if (ha_running_on(s, vm) != host || !could_be_known(s, vm, host, order, &progress))
             continue;
+        /* docs/how-to/drain-host.md: a user has declared that the VM is down. */
+        if (s->all->vms[vm].is_given_up && !all_is_well(s, host))
+            continue;
         const char *own = admin_fallback_of(order, s->uuids[vm]);
         bool is_skipped = progress.code == PROGRESS_SKIPPED &&
                           text_is(own != NULL ? own : order->fallback, "skip");

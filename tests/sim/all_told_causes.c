@@ -4,9 +4,6 @@
 #include "tests/sim/all_told.h"
 
 #define HOUR_MS (60 * ALL_MINUTE_MS)
-#define BREAKER_AFTER 5
-#define BREAKER_WINDOW_MS (15 * ALL_MINUTE_MS)
-#define BACKOFF_DOUBLINGS 6u /* from a minute to an hour */
 
 typedef bool cause_check(const struct sim *s, const struct told_work *work,
                          const struct progress *progress);
@@ -79,18 +76,7 @@ static bool is_breaker_open(const struct sim *s, const struct told_work *work,
 {
     if (work->plan != NULL && list_has_word("user rollback recovery", ' ', work->plan->body->class))
         return false;
-    unsigned n_failed = 0, n_succeeded = 0;
-    FOR_EACH_PLAN (p, s->witness)
-        FOR_EACH_ITEM (item, p) {
-            if (plan_move_is_power(item->move) || item->move->type == PLAN_START)
-                continue;
-            n_failed += has_ended_as(s, item, ALL_ACTION(FAILED), BREAKER_WINDOW_MS) ||
-                        has_ended_as(s, item, ALL_ACTION(NEEDS_OPERATOR), BREAKER_WINDOW_MS);
-            n_succeeded += has_ended_as(s, item, ALL_ACTION(SUCCEEDED), BREAKER_WINDOW_MS);
-        }
-    /* A reset also dismisses the earlier successes. */
-    bool was_reset = settings_get(state_settings(s->witness), "breaker.reset_at") != NULL;
-    return n_failed >= BREAKER_AFTER && (n_failed >= n_succeeded || was_reset);
+    return all_is_breaker_open(s);
 }
 
 static bool exceeds_hourly_limit(const struct sim *s, const struct told_work *work,
@@ -396,10 +382,9 @@ static bool has_vm_in_backoff(const struct sim *s, const struct told_work *work 
                               const struct progress *progress)
 {
     for (int vm = 0; vm < s->n_vms; vm++) {
-        const struct all_vm *v = &s->all->vms[vm];
-        if (v->n_failures == 0 || ha_running_on(s, vm) != sim_host_index(s, progress->host))
-            continue;
-        if (s->now - v->failed_at < ALL_MINUTE_MS << MIN(v->n_failures - 1, BACKOFF_DOUBLINGS))
+        const struct all_work drain = {vm, "drain", PRIORITY_PROTECT, NULL};
+        bool is_on_host = ha_running_on(s, vm) == sim_host_index(s, progress->host);
+        if (is_on_host && all_is_backing_off(s, &drain))
             return true;
     }
     return false;
