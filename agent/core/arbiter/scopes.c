@@ -20,6 +20,14 @@ const struct plan *scopes_find_approved_plan(const struct state *state, const ch
     return NULL;
 }
 
+const struct plan *scopes_find_waiting_plan(const struct state *state, const char *policy)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (plan_state_waits(p->state) && strcmp(p->body->policy, policy) == 0)
+            return p;
+    return NULL;
+}
+
 static bool has_action(const struct plan_body *body, enum plan_action_type type)
 {
     for (size_t i = 0; i < body->n_moves; i++)

@@ -12,6 +12,9 @@
 
 /* Returns the newest plan of the policy that is approved and has not ended, or NULL. */
 const struct plan *scopes_find_approved_plan(const struct state *state, const char *policy);
+
+/* Returns the policy's newest plan that is not approved yet, or NULL. */
+const struct plan *scopes_find_waiting_plan(const struct state *state, const char *policy);
 /* Returns true if the plan is approved, has not started, and shuts VMs down for its policy. Such a
  * plan may wait for long, so its policy is still evaluated, and can withdraw it. */
 bool scopes_plan_awaits_shutdown(const struct plan *p);

@@ -198,7 +198,7 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
 {
     const struct plan_move *moved = NULL;
     const struct arbiter a = planning_get_arbiter(needs->planning, s, view, state);
-    const struct plan *waiting = needs_find_waiting(state, body->policy);
+    const struct plan *waiting = scopes_find_waiting_plan(state, body->policy);
     _cleanup_(freep) char *text = NULL;
     struct err why;
     enum proposal_verdict verdict = proposal_judge(&a, body, &e->q.terms, &why);
@@ -251,7 +251,7 @@ static void hear_nothing(struct needs *needs, struct step *s, const struct state
     if (e->q.outcome == NULL || strcmp(e->q.outcome, why) != 0)
         effect_trace(s, "duty: %s: %s", e->policy, why);
     question_set_outcome(&e->q, s, why);
-    const struct plan *waiting = needs_find_waiting(state, e->policy);
+    const struct plan *waiting = scopes_find_waiting_plan(state, e->policy);
     if (waiting == NULL || !contradicted(needs, e, s, state, waiting))
         return;
     _cleanup_(freep) char *reason = xasprintf("the plan is not needed any more: %s", why);
@@ -281,7 +281,7 @@ static void hear_body(struct needs *needs, struct step *s, const struct view *vi
 {
     struct err err;
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
-    const struct plan *waiting = needs_find_waiting(state, e->policy);
+    const struct plan *waiting = scopes_find_waiting_plan(state, e->policy);
     if (needs_body_read(s, &e->q, e->policy, e->digest, waiting, answer, &body, &err) < 0) {
         needs_body_refused(needs, s, &e->q, e->policy, &err);
         planning_policy_failed(s, e, state, err.msg);
@@ -502,7 +502,7 @@ static bool repeats_waiting_plan(const struct state *state, const struct evaluat
     struct err err;
     if (e == NULL || e->in_shadow)
         return false;
-    const struct plan *waiting = needs_find_waiting(state, e->policy);
+    const struct plan *waiting = scopes_find_waiting_plan(state, e->policy);
     return waiting != NULL &&
            plan_body_parse((const uint8_t *)answer->body, answer->body_len, &body, &err) == 0 &&
            plan_body_same_moves(waiting->body, body);

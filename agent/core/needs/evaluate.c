@@ -114,14 +114,6 @@ static const struct plan *settling(const struct needs *needs, const struct step 
     return NULL;
 }
 
-const struct plan *needs_find_waiting(const struct state *state, const char *policy)
-{
-    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
-        if (plan_state_waits(p->state) && strcmp(p->body->policy, policy) == 0)
-            return p;
-    return NULL;
-}
-
 /* A version that is new here starts with a clean record, and what the one before it proposed does
  * not stand any more: an approval or a standing order is for one version's plans. */
 static void take_version(struct needs *needs, struct step *s, struct evaluator *e,
@@ -139,7 +131,7 @@ static void take_version(struct needs *needs, struct step *s, struct evaluator *
     e->omitted_until = 0;
     e->wanted = 0;
     e->proven = false;
-    const struct plan *waiting = e->in_shadow ? NULL : needs_find_waiting(state, e->policy);
+    const struct plan *waiting = e->in_shadow ? NULL : scopes_find_waiting_plan(state, e->policy);
     if (waiting == NULL || strcmp(waiting->body->policy_digest, digest) == 0)
         return;
     _cleanup_(freep) char *reason =

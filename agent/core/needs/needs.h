@@ -119,8 +119,6 @@ void needs_check_plan_in_task(struct needs *needs, struct step *s, const struct 
 /* ---- evaluate.c ---- */
 
 void needs_evaluators_reset(struct needs *needs, struct step *s);
-/* The plan of this policy that waits for approval, or NULL. */
-const struct plan *needs_find_waiting(const struct state *state, const char *policy);
 void needs_state_policies(struct needs_pass *pass);
 
 /* ---- recover.c ---- */

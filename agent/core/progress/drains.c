@@ -136,7 +136,7 @@ static void describe_planning(const struct progress_context *c, const Skein__Hos
         return;
     }
     /* The policy has one waiting plan at a time, and that one has nothing for this host. */
-    const struct plan *waiting = needs_find_waiting(c->state, e->policy);
+    const struct plan *waiting = scopes_find_waiting_plan(c->state, e->policy);
     if (has_answered && waiting != NULL) {
         progress_behind_plan(c, "drain", host, waiting, ret);
         return;

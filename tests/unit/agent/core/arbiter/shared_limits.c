@@ -1,6 +1,7 @@
 /* Each row of plan/shared_limits.c is filled with routine work. More routine work must then be
  * refused, and urgent work must pass. The rows of the API are tested in api/api_reserves.c
  * and api/alerts.c. */
+#include "agent/core/arbiter/scopes.h"
 #include "tests/unit/agent/core/arbiter/arbiter_fixture.h"
 
 #include "agent/core/plan/shared_limits.h"
@@ -118,8 +119,8 @@ static void test_requests(void)
     assert_int_equal(sign(&w, true, test_request(0, "hv3")), ERR_LIMIT);
     assert_int_equal(sign(&w, true, host_command("drain", "hv2")), ERR_OK);
     want(&w, 1, &(struct test_move){0, 1, "hv2", "hv4"}, 1);
-    RUN_UNTIL(&w, 10000, needs_find_waiting(leaders_state(&w), "alpha") != NULL);
-    assert_non_null(needs_find_waiting(leaders_state(&w), "alpha"));
+    RUN_UNTIL(&w, 10000, scopes_find_waiting_plan(leaders_state(&w), "alpha") != NULL);
+    assert_non_null(scopes_find_waiting_plan(leaders_state(&w), "alpha"));
 }
 
 static json_t *standing_order(const char *class)
