@@ -5,6 +5,7 @@
  *   all_layout.c     draws the hosts and the VMs
  *   all_gates.c      draws approval rules, and judges which VMs they delay
  *   all_rules.c      draws placement rules, and judges where they let a VM go
+ *   all_placement.c  searches for migrations of several VMs that the rules allow
  *   all_settings.c   draws and applies cluster settings
  *   all_world.c      rooms, update programs, and what the agents' shells would do
  *   all_faults.c     the faults, and their end
@@ -304,10 +305,10 @@ bool all_gates_close_host(const struct sim *s, const char *class, int vm, int ho
 json_t *all_draw_rule(struct sim *s, const char *name);
 void all_copy_rules(struct sim *s); /* from the replicated state, for the next functions */
 bool all_rules_allow(const struct sim *s, int vm, int host);
-/* Returns true if the rules let the VM migrate together with the VMs that are set in `ret`. */
-bool all_rules_allow_group(const struct sim *s, int vm, bool ret[SIM_VMS_MAX]);
 bool all_rules_select(const struct sim *s, int vm);
-bool all_rule_can_be_repaired(const struct sim *s, const json_t *rule);
+/* These two judge a cluster without open plans, all of whose serving hosts accept VMs. */
+bool all_rule_can_be_repaired(const struct sim *s, size_t index); /* or it holds already */
+bool all_rules_block_drain(const struct sim *s, int host);
 
 /* ---- all_settings.c ---- */
 
@@ -424,7 +425,11 @@ bool all_is_breaker_open(const struct sim *s);
 bool all_may_migrate(const struct sim *s, const struct all_work *work);
 bool all_is_in_site_drain(const struct sim *s, int host);
 bool all_can_take(const struct sim *s, const struct all_work *work, int host);
-bool all_roll_keeps_reserve(const struct sim *s);
+/* Returns true if the work's plan can migrate the VM there together with its affinity group. */
+bool all_can_take_group(const struct sim *s, const struct all_work *work, int host);
+bool all_can_empty(const struct sim *s, int host); /* by a drain that begins now */
+/* Returns true unless the reserve of skein roll start --n-plus clearly remains without the host. */
+bool all_roll_may_lack_reserve(const struct sim *s, int host);
 bool all_has_destination(const struct sim *s, const struct all_work *work, int source);
 
 /* ---- all_progress_load.c ---- */

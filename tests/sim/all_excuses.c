@@ -6,11 +6,13 @@
 #include "agent/core/sites/sites.h"
 #include "proto/base/cause.h"
 #include "proto/base/quantity.h"
-#include "tests/sim/all.h"
+#include "tests/sim/all_placement.h"
+#include "tests/sim/all_told.h"
 
-#define ROOMY_VMS 8 /* a host with more VMs has no physical memory for another */
+#define RESERVE_VMS 8 /* for each host that survives; the margin covers the measurement */
 #define ROOMY_MILLICORES (DAYS_HOST_MILLICORES * 60 / 100)
 #define UNKNOWN_SLOT_MS (10 * ALL_MINUTE_MS)
+#define MAKE_ROOM_BACKOFF_MS (10 * ALL_MINUTE_MS)
 #define BREAKER_AFTER 5
 #define BREAKER_WINDOW_MS (15 * ALL_MINUTE_MS)
 #define BACKOFF_DOUBLINGS 6u /* from a minute to an hour */
@@ -156,7 +158,9 @@ static bool crosses_sites(const struct sim *s, const struct plan_move *m)
            all_is_remote(s, sim_host_index(s, m->to));
 }
 
-/* docs/reference/configuration.md, "limits.total" */
+/* docs/reference/configuration.md, "limits.total". A drain may exceed the limits only if they are
+ * not set, and the simulated hosts set them. Its --concurrency is only a further upper limit
+ * (docs/reference/cli.md, "skein drain"). */
 static bool lacks_slot(const struct sim *s, const struct plan_move *wanted,
                        enum all_priority priority)
 {
@@ -459,10 +463,9 @@ static bool is_request(const struct all_work *work)
     return work->plan != NULL && list_has_word("user rollback", ' ', work->class);
 }
 
-static bool has_capacity(const struct sim *s, const struct all_work *work, int host,
-                         int n_companions)
+static bool has_capacity(const struct sim *s, const struct all_work *work, int host)
 {
-    int n_vms = all_count_vms(s, host) + n_companions;
+    int n_vms = all_count_vms(s, host);
     milli demand = days_get_demand(s, host) + s->days->demand[work->vm];
     /* Open plans reserve capacity against work that is not more urgent. */
     FOR_EACH_PLAN (p, s->witness) {
@@ -475,13 +478,16 @@ static bool has_capacity(const struct sim *s, const struct all_work *work, int h
             int vm = sim_vm_index(s, i->move->uuid);
             if (vm == work->vm || !text_is(i->move->to, s->hosts[host].name))
                 continue;
+            /* A restart ignores a mere reservation (docs/concepts/placement.md, "Reservations"). */
+            if (is_restart(work) && text_is(p->body->class, "thermal") && !plan_item_live(i))
+                continue;
             n_vms++;
             demand += s->days->demand[vm];
         }
     }
     /* Necessary work also uses a busy host (docs/concepts/placement.md, "Fit destinations"). */
     bool ignores_load = work->priority >= PRIORITY_PROTECT || is_request(work);
-    return n_vms <= ROOMY_VMS && (ignores_load || demand <= ROOMY_MILLICORES);
+    return n_vms < ALL_VMS_PER_HOST && (ignores_load || demand <= ROOMY_MILLICORES);
 }
 
 /* docs/concepts/placement.md, "Fit destinations" */
@@ -516,30 +522,12 @@ static bool is_suitable(const struct sim *s, const struct all_work *work, int ho
 static bool fits(const struct sim *s, const struct all_work *work, int host)
 {
     return is_suitable(s, work, host) && all_rules_allow(s, work->vm, host) &&
-           has_capacity(s, work, host, 0);
+           has_capacity(s, work, host);
 }
 
 bool all_can_take(const struct sim *s, const struct all_work *work, int host)
 {
     return all_is_well(s, host) && fits(s, work, host);
-}
-
-/* A drain migrates the VMs of an affinity rule together (docs/how-to/placement-rules.md). */
-static bool can_take_group(const struct sim *s, const struct all_work *work, int host)
-{
-    bool is_member[SIM_VMS_MAX];
-    if (!text_is(work->class, "drain") || !all_rules_allow_group(s, work->vm, is_member))
-        return false;
-    int n_companions = 0;
-    for (int vm = 0; vm < s->n_vms; vm++) {
-        const struct all_work part = {vm, work->class, work->priority, NULL};
-        if (!is_member[vm])
-            continue;
-        if (!all_can_move(s, vm) || !all_may_migrate(s, &part) || !is_suitable(s, &part, host))
-            return false;
-        n_companions += vm != work->vm;
-    }
-    return all_is_well(s, host) && has_capacity(s, work, host, n_companions);
 }
 
 static bool has_unfinished_wake(const struct sim *s, int host)
@@ -566,24 +554,169 @@ static bool can_wake_for(const struct sim *s, const struct all_work *work, int h
     for (int i = 0; i < s->n_hosts; i++)
         if (s->days->hosts[i].is_booting)
             return false;
-    return all_room_is_cool(all_get_room(s, host)) && fits(s, work, host) &&
-           !has_unfinished_wake(s, host);
+    return all_room_is_cool(all_get_room(s, host)) && !has_unfinished_wake(s, host);
 }
 
-/* The reserve of skein roll start --n-plus leaves fewer destinations, by the planner's own
- * calculation (docs/how-to/rolling-updates.md). */
-bool all_roll_keeps_reserve(const struct sim *s)
+static bool is_available(const struct sim *s, const struct all_work *work, int source, int host)
 {
-    return !roll_is_over(state_roll(s->witness)) && state_roll_terms(s->witness)->n_plus > 0;
+    if (all_is_remote(s, host) != all_is_remote(s, source))
+        return false;
+    return all_is_well(s, host) || can_wake_for(s, work, host);
+}
+
+/* ---- several VMs together ---- */
+
+/* Judges everything but the placement rules. */
+static uint64_t list_destinations(const struct sim *s, const struct all_work *work, int source)
+{
+    uint64_t hosts = 0;
+    for (int i = 0; i < s->n_hosts; i++)
+        if (is_available(s, work, source, i) && is_suitable(s, work, i) && has_capacity(s, work, i))
+            hosts |= ALL_BIT(i);
+    return hosts;
+}
+
+/* docs/concepts/policies.md, "Manual placement". No plan has a result for a virsh migration. */
+static bool was_moved_by_hand(const struct sim *s, int vm)
+{
+    msec age = s->now - s->vm_moved_at[vm], last;
+    if (s->vm_moved_at[vm] == 0 || age > DAYS_HOUR_MS)
+        return false;
+    msec since = all_wall(s) - age - ALL_NOTICED_MS;
+    return count_results(s, vm, ALL_ACTION(SUCCEEDED), since, &last) == 0;
+}
+
+static bool has_open_plan_of(const struct sim *s, const char *classes)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        if (all_plan_is_open(p) && list_has_word(classes, ' ', p->body->class))
+            return true;
+    return false;
+}
+
+/* Drains and restarts move other VMs to make room, unless those are held. An evacuation does not
+ * (docs/reference/shipped-policies.md, docs/concepts/high-availability.md). */
+static bool may_make_room(const struct sim *s, const struct all_work *work, int vm)
+{
+    if (!list_has_word("drain recovery", ' ', work->class))
+        return false;
+    /* An open plan may be making room already. */
+    if (has_open_plan_of(s, is_restart(work) ? "recovery make-room" : "drain"))
+        return false;
+    if (all_may_be_held(s, vm) || was_moved_by_hand(s, vm))
+        return false;
+    if (!is_restart(work))
+        return true;
+    msec failed_at = s->all->vms[vm].failed_at;
+    if (failed_at != 0 && s->now - failed_at < MAKE_ROOM_BACKOFF_MS)
+        return false;
+    return s->all->vms[vm].kind == KIND_SHARED_DISK;
+}
+
+/* For the running VMs. Those on the source may move as part of the work itself. */
+static void offer_destinations(const struct sim *s, const struct all_work *work, int source,
+                               struct all_problem *p)
+{
+    const char *class = is_restart(work) ? "make-room" : work->class;
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const struct all_work part = {vm, class, work->priority, NULL};
+        int host = ha_running_on(s, vm);
+        if (host < 0 || (p->unsettled & ALL_BIT(vm)) || !all_can_move(s, vm))
+            continue;
+        if ((host != source || is_restart(work)) && !may_make_room(s, work, vm))
+            continue;
+        if (!all_may_migrate(s, &part))
+            continue;
+        p->destinations[vm] = list_destinations(s, &part, host);
+        for (int i = 0; is_restart(work) && i < s->n_hosts; i++)
+            if (!all_room_is_cool(all_get_room(s, i)))
+                p->destinations[vm] &= ~ALL_BIT(i);
+    }
+}
+
+/* The VMs have the same size, so moving other VMs helps only if rules are in the way. */
+static bool fits_with_other_moves(const struct sim *s, const struct all_work *work, int source)
+{
+    struct all_problem p;
+    if (json_array_size(s->all->rules) == 0 || !all_read_problem(s, 0, &p))
+        return false;
+    p.homeless = ALL_BIT(work->vm);
+    uint64_t hosts = list_destinations(s, work, source);
+    if (hosts == 0 || (p.unsettled & p.homeless))
+        return false;
+    offer_destinations(s, work, source, &p);
+    p.destinations[work->vm] = hosts;
+    return all_solve(&p, NULL);
 }
 
 bool all_has_destination(const struct sim *s, const struct all_work *work, int source)
 {
-    for (int i = 0; i < s->n_hosts; i++) {
-        if (all_is_remote(s, i) != all_is_remote(s, source))
-            continue;
-        if (all_can_take(s, work, i) || can_take_group(s, work, i) || can_wake_for(s, work, i))
+    for (int i = 0; i < s->n_hosts; i++)
+        if (is_available(s, work, source, i) && fits(s, work, i))
             return true;
+    return fits_with_other_moves(s, work, source);
+}
+
+bool all_can_take_group(const struct sim *s, const struct all_work *work, int host)
+{
+    if (!all_rules_select(s, work->vm) || !all_is_well(s, host))
+        return false;
+    uint64_t planned = 0;
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const struct all_work part = {vm, work->class, work->priority, work->plan};
+        const struct plan_item *i = all_find_open_action(s, work->plan, vm);
+        if (i == NULL || !text_is(i->move->to, s->hosts[host].name))
+            continue;
+        if (all_may_migrate(s, &part) && is_suitable(s, &part, host) &&
+            has_capacity(s, &part, host))
+            planned |= ALL_BIT(vm);
     }
-    return false;
+    struct all_problem p;
+    if (!all_read_problem(s, planned, &p))
+        return false;
+    for (int vm = 0; vm < s->n_vms; vm++)
+        p.destinations[vm] = planned & ALL_BIT(vm) ? ALL_BIT(host) : 0;
+    p.homeless = ALL_BIT(work->vm);
+    return all_solve(&p, NULL);
+}
+
+bool all_can_empty(const struct sim *s, int host)
+{
+    const struct all_work work = {.class = "drain", .priority = PRIORITY_PROTECT};
+    struct all_problem p;
+    if (!all_read_problem(s, 0, &p))
+        return false;
+    offer_destinations(s, &work, host, &p);
+    for (int vm = 0; vm < s->n_vms; vm++)
+        p.destinations[vm] &= ~ALL_BIT(host);
+    p.homeless = p.start.on[host];
+    return all_solve(&p, NULL);
+}
+
+/* docs/reference/cli.md, "skein roll start". Only the capacity of the VMs' own site counts
+ * (docs/concepts/sites.md). */
+bool all_roll_may_lack_reserve(const struct sim *s, int host)
+{
+    const Skein__Roll *roll = state_roll(s->witness);
+    if (roll_is_over(roll) || roll_host(roll, s->hosts[host].name) == NULL)
+        return false;
+    int n_failures = (int)state_roll_terms(s->witness)->n_plus, n_vms = 0;
+    if (n_failures == 0)
+        return false;
+    uint64_t hosts = 0;
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (all_is_witness(s, i) || all_is_remote(s, i) != all_is_remote(s, host))
+            continue;
+        n_vms += all_count_vms(s, i);
+        if (i != host && all_is_well(s, i) && all_is_open(s, i) &&
+            all_room_is_cool(all_get_room(s, i)))
+            hosts |= ALL_BIT(i);
+    }
+    int n_survivors = all_count_bits(hosts) - n_failures;
+    if (n_survivors <= 0 || n_vms > n_survivors * RESERVE_VMS)
+        return true;
+    if (json_array_size(s->all->rules) == 0)
+        return false;
+    struct all_problem p;
+    return !all_read_problem(s, 0, &p) || !all_keeps_reserve(&p, host, hosts, n_failures);
 }

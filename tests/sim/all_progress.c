@@ -3,7 +3,6 @@
  * all_excuses.c decides what is feasible, and what may delay it. */
 #include "tests/sim/all.h"
 
-#define VMS_PER_HOST 8 /* a host has memory and vCPUs for at least this many */
 #define DETECTION_MS (2 * ALL_MINUTE_MS)
 #define DEFINITION_MS ALL_MINUTE_MS /* until a host has reported the new path of a disk */
 
@@ -31,6 +30,7 @@ static void judge(struct sim *s, enum all_check check, int vm, msec *clock, bool
     s->all->judged[check] |= is_due;
     if (!all_watch(clock, is_due && all_has_stable_leader(s), ALL_STEP_MS, limit))
         return;
+    /* The check has failed. The rest only describes the failure, and excuses nothing. */
     _cleanup_(buf_done) struct buf text = {0};
     buf_addf(&text, "%s has waited for %lld s", s->vm_names[vm], (long long)limit / 1000);
     _cleanup_json_ json_t *status = days_get_status(s);
@@ -54,8 +54,11 @@ static bool has_due_migration(const struct sim *s, const struct plan *p, int vm)
     if (i == NULL || i->move->type != PLAN_MIGRATE || all_exceeds_hourly_limit(s, p))
         return false;
     const struct all_work work = {vm, p->body->class, all_get_priority(p->body), p};
-    return ha_running_on(s, vm) == sim_host_index(s, i->move->from) &&
-           all_can_take(s, &work, sim_host_index(s, i->move->to)) && all_may_migrate(s, &work);
+    int to = sim_host_index(s, i->move->to);
+    if (ha_running_on(s, vm) != sim_host_index(s, i->move->from))
+        return false;
+    return (all_can_take(s, &work, to) || all_can_take_group(s, &work, to)) &&
+           all_may_migrate(s, &work);
 }
 
 static void check_plans(struct sim *s, int vm)
@@ -95,29 +98,10 @@ static bool is_draining(const struct sim *s, int host)
            is_policy_allowed(s, ADMIN_DRAIN_POLICY, "drain");
 }
 
-/* skein roll start --n-plus delays a drain only if the other hosts lack that reserve
- * (docs/how-to/rolling-updates.md). With placement rules, only the planner can tell. */
-static bool may_lack_reserve(const struct sim *s, int host)
-{
-    const Skein__Roll *roll = state_roll(s->witness);
-    if (!all_roll_keeps_reserve(s) || roll_host(roll, s->hosts[host].name) == NULL)
-        return false;
-    if (json_array_size(s->all->rules) > 0)
-        return true;
-    int n_left = -(int)state_roll_terms(s->witness)->n_plus, n_vms = 0;
-    for (int i = 0; i < s->n_hosts; i++) {
-        n_vms += all_count_vms(s, i);
-        if (all_is_witness(s, i) || all_is_remote(s, i) != all_is_remote(s, host))
-            continue;
-        n_left += all_is_well(s, i) && all_is_open(s, i) && all_room_is_cool(all_get_room(s, i));
-    }
-    return n_vms > n_left * VMS_PER_HOST;
-}
-
 static bool is_drain_due(const struct sim *s, int vm, int host)
 {
     const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
-    if (!is_draining(s, host) || !all_can_move(s, vm) || may_lack_reserve(s, host))
+    if (!is_draining(s, host) || !all_can_move(s, vm) || all_roll_may_lack_reserve(s, host))
         return false;
     return all_may_migrate(s, &work) && all_has_destination(s, &work, host);
 }

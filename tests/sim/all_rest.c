@@ -249,14 +249,31 @@ static bool follow_remedy(struct sim *s, const char *text, json_t *attempts)
 
 /* ---- rest ---- */
 
-/* Users can write rules that no placement satisfies. */
-static void remove_doubtful_rules(struct sim *s)
+static bool blocks_roll(const struct sim *s)
 {
-    _cleanup_json_ json_t *rules = json_incref(s->all->rules);
-    JSON_EACH (rule, rules)
-        if (!all_rule_can_be_repaired(s, rule))
-            all_send(s,
-                     json_pack("{s:s, s:s}", "type", "rule-remove", "rule", text_of(rule, "name")));
+    const Skein__Roll *roll = state_roll(s->witness);
+    for (size_t i = 0; !roll_is_over(roll) && i < roll->n_hosts; i++)
+        if (roll->hosts[i]->stage == ROLL_STAGE(DRAINS) &&
+            all_rules_block_drain(s, sim_host_index(s, roll->hosts[i]->host)))
+            return true;
+    return false;
+}
+
+/* Users can write rules that no migration repairs, or that keep a drain from finishing
+ * (docs/how-to/placement-rules.md). They remove one such rule at a time, once no plan is open. */
+static void remove_impossible_rule(struct sim *s)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        if (all_plan_is_open(p))
+            return;
+    all_copy_rules(s);
+    for (size_t i = 0; i < json_array_size(s->all->rules); i++) {
+        if (all_rule_can_be_repaired(s, i) && !blocks_roll(s))
+            continue;
+        const char *name = text_of(json_array_get(s->all->rules, i), "name");
+        all_send(s, json_pack("{s:s, s:s}", "type", "rule-remove", "rule", name));
+        return;
+    }
 }
 
 static void end_restrictions(struct sim *s)
@@ -266,7 +283,7 @@ static void end_restrictions(struct sim *s)
         while (all_try_command(s, types[i]) && !s->failed)
             continue;
     all_withdraw_burst(s);
-    remove_doubtful_rules(s);
+    remove_impossible_rule(s);
     const Skein__Roll *roll = state_roll(s->witness);
     if (roll != NULL && roll->state == ROLL_STATE(PAUSED))
         all_try_command(s, "roll-resume");
@@ -361,8 +378,9 @@ static msec get_time_limit(const struct sim *s)
     for (int vm = 0; !roll_is_over(roll) && vm < s->n_vms; vm++) {
         int host = ha_running_on(s, vm);
         const Skein__RollHost *h = host >= 0 ? roll_host(roll, s->hosts[host].name) : NULL;
-        bool may_stay = !all_can_move(s, vm) || all_roll_keeps_reserve(s);
-        if (h != NULL && h->stage == ROLL_STAGE(DRAINS) && may_stay)
+        if (h == NULL || h->stage != ROLL_STAGE(DRAINS))
+            continue;
+        if (!all_can_move(s, vm) || all_roll_may_lack_reserve(s, host))
             return LIMIT_MS + state_roll_terms(s->witness)->timeout;
     }
     return LIMIT_MS;

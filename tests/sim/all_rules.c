@@ -2,9 +2,7 @@
  *
  * The judgement follows docs/reference/file-formats.md, and uses none of the planner's code. If it
  * cannot tell that a rule allows a migration, the migration counts as forbidden. */
-#include "tests/sim/all.h"
-
-#define REPAIR_VMS 9 /* that a host has physical memory for */
+#include "tests/sim/all_placement.h"
 
 /* ---- drawing ---- */
 
@@ -213,19 +211,6 @@ bool all_rules_allow(const struct sim *s, int vm, int host)
     return true;
 }
 
-bool all_rules_allow_group(const struct sim *s, int vm, bool ret[SIM_VMS_MAX])
-{
-    const json_t *rule = json_array_get(s->all->rules, 0);
-    if (json_array_size(s->all->rules) != 1 || !json_path_equals(rule, "type", "affinity"))
-        return false;
-    int host = ha_running_on(s, vm);
-    if (host < 0 || !selects_vm(s, rule, vm) || !are_other_members_on(s, rule, vm, host))
-        return false;
-    for (int other = 0; other < s->n_vms; other++)
-        ret[other] = selects_vm(s, rule, other);
-    return true;
-}
-
 bool all_rules_select(const struct sim *s, int vm)
 {
     JSON_EACH (rule, s->all->rules)
@@ -234,62 +219,134 @@ bool all_rules_select(const struct sim *s, int vm)
     return false;
 }
 
-/* ---- repairing ---- */
+/* ---- several VMs together ---- */
 
-/* Returns true if some host may run all of the rule's VMs, and no other VM has to make room. */
-static bool has_host_for_all(const struct sim *s, const json_t *rule)
+static struct all_rule read_rule(const struct sim *s, const json_t *json)
 {
-    const char *type = text_of(rule, "type");
-    for (int host = 0; host < s->n_hosts; host++) {
-        if (!all_serves(s, host))
-            continue;
-        if (list_has_word("run-on not-on", ' ', type) &&
-            selects_host(s, rule, host) != text_is(type, "run-on"))
-            continue;
-        int n_vms = 0;
-        for (int vm = 0; vm < s->n_vms; vm++)
-            n_vms += selects_vm(s, rule, vm) || ha_running_on(s, vm) == host;
-        if (n_vms <= REPAIR_VMS && !has_excluded_vm(s, rule, host))
-            return true;
+    const char *type = text_of(json, "type");
+    struct all_rule rule = {.type = ALL_RULE_APART,
+                            .spans_room = json_path_equals(json, "scope", "failure_domain")};
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        if (selects_vm(s, json, vm))
+            rule.vms |= ALL_BIT(vm);
+        else if (excludes(s, json, vm))
+            rule.rivals |= ALL_BIT(vm);
     }
+    if (text_is(type, "anti-affinity")) {
+        rule.rivals = rule.vms;
+    } else if (list_has_word("run-on not-on", ' ', type)) {
+        rule.type = ALL_RULE_HOSTS;
+        for (int i = 0; i < s->n_hosts; i++)
+            if (selects_host(s, json, i) == text_is(type, "run-on"))
+                rule.hosts |= ALL_BIT(i);
+    } else if (list_has_word("affinity depends-on", ' ', type)) {
+        rule.type = ALL_RULE_TOGETHER;
+        rule.limit = 1;
+        rule.forms_group = text_is(type, "affinity");
+    } else if (text_is(type, "at-most")) {
+        rule.type = ALL_RULE_AT_MOST;
+        rule.limit = (int)json_integer_at_path(json, "maximum");
+    } else if (text_is(type, "spread")) {
+        rule.type = ALL_RULE_SPREAD;
+        rule.limit = (int)json_integer_at_path(json, "minimum");
+    } else if (text_is(type, "keep")) {
+        rule.type = ALL_RULE_KEEP;
+    }
+    return rule;
+}
+
+static bool is_in_open_plan(const struct sim *s, int vm)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        if (all_plan_is_open(p) && all_find_open_action(s, p, vm) != NULL)
+            return true;
     return false;
 }
 
-static int count_serving_rooms(const struct sim *s)
+/* Returns true if the leader can know that the VM runs on one host, or on none. */
+static bool has_known_place(const struct sim *s, int vm)
 {
-    int n = 0;
-    for (const struct all_room *room = s->all->rooms; room < s->all->rooms + ALL_ROOMS; room++) {
-        bool serves = false;
-        for (int host = 0; host < s->n_hosts; host++)
-            serves |= all_serves(s, host) && all_get_room(s, host) == room;
-        n += serves;
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+    int host = ha_running_on(s, vm);
+    if (s->migrations[vm].active || (host >= 0 && !all_is_well(s, host)))
+        return false;
+    if (host < 0 && record != NULL && record->state == HA_RECORD(INTERRUPTED))
+        return true;
+    for (int i = 0; i < s->n_hosts; i++) {
+        const struct dom *dom = &s->doms[i][vm];
+        if (i == host || !dom->present)
+            continue;
+        if (dom->state != SKEIN__VM_STATE__VM_STOPPED)
+            return false;
+        /* The host has not reported that the VM has stopped. */
+        msec stopped_at = s->all->vms[vm].ran_at[i];
+        if (stopped_at != 0 && s->all->hosts[i].well_at < stopped_at + ALL_NOTICED_MS)
+            return false;
     }
-    return n;
+    return true;
 }
 
-/* docs/how-to/placement-rules.md, "Repair existing violations". Several rules may contradict each
- * other, and a policy does not cross sites. */
-bool all_rule_can_be_repaired(const struct sim *s, const json_t *rule)
+bool all_read_problem(const struct sim *s, uint64_t planned, struct all_problem *ret)
 {
-    const char *type = text_of(rule, "type");
-    if (json_array_size(s->all->rules) > 1 || s->all->has[WITH_SITES])
-        return false;
-    int n_members = 0;
+    *ret = (struct all_problem){.n_hosts = s->n_hosts, .n_vms = s->n_vms};
     for (int vm = 0; vm < s->n_vms; vm++) {
-        if (!selects_vm(s, rule, vm))
+        int host = ha_running_on(s, vm);
+        if (host >= 0)
+            ret->start.on[host] |= ALL_BIT(vm);
+        if (has_known_place(s, vm) && ((planned & ALL_BIT(vm)) || !is_in_open_plan(s, vm)))
             continue;
-        if (s->all->vms[vm].kind != KIND_SHARED_DISK)
-            return false;
-        n_members++;
+        ret->unsettled |= ALL_BIT(vm);
+        for (int i = 0; i < s->n_hosts; i++)
+            ret->n_arriving[i] += i != host && may_be_on(s, vm, i);
     }
-    if (text_is(type, "anti-affinity") && json_at(rule, "scope") == NULL)
-        return n_members <= all_count_serving_hosts(s);
-    /* A rule may keep a drain from finishing, and the user then suspends it. */
-    if (!roll_is_over(state_roll(s->witness)))
+    JSON_EACH (json, s->all->rules) {
+        struct all_rule rule = read_rule(s, json);
+        bool links_vms = rule.type != ALL_RULE_HOSTS && rule.type != ALL_RULE_KEEP;
+        if (ret->n_rules == ALL_RULES_MAX)
+            return false;
+        if (links_vms && ((rule.vms | rule.rivals) & ret->unsettled))
+            return false;
+        ret->rules[ret->n_rules++] = rule;
+    }
+    return true;
+}
+
+/* ---- hosts that the way to rest leaves in service ---- */
+
+/* A policy does not cross sites (docs/concepts/sites.md). */
+static void offer_serving_hosts(const struct sim *s, struct all_problem *p, int closed_host)
+{
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        int host = ha_running_on(s, vm);
+        if (host < 0 || (p->unsettled & ALL_BIT(vm)))
+            continue;
+        bool can_move =
+            closed_host >= 0 ? all_can_move(s, vm) : s->all->vms[vm].kind == KIND_SHARED_DISK;
+        for (int i = 0; can_move && i < s->n_hosts; i++)
+            if (i != closed_host && all_serves(s, i) &&
+                all_is_remote(s, i) == all_is_remote(s, host))
+                p->destinations[vm] |= ALL_BIT(i);
+    }
+}
+
+bool all_rule_can_be_repaired(const struct sim *s, size_t index)
+{
+    struct all_problem p;
+    if (!all_read_problem(s, 0, &p))
         return false;
-    if (text_is(type, "anti-affinity"))
-        return n_members <= count_serving_rooms(s);
-    if (text_is(type, "spread"))
-        return count_serving_rooms(s) == ALL_ROOMS;
-    return text_is(type, "keep") || has_host_for_all(s, rule);
+    offer_serving_hosts(s, &p, -1);
+    p.broken = &p.rules[index];
+    return all_solve(&p, NULL);
+}
+
+bool all_rules_block_drain(const struct sim *s, int host)
+{
+    struct all_problem p;
+    if (!all_read_problem(s, 0, &p))
+        return true;
+    offer_serving_hosts(s, &p, host);
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (ha_running_on(s, vm) == host && p.destinations[vm] != 0)
+            p.homeless |= ALL_BIT(vm);
+    return !all_solve(&p, NULL);
 }

@@ -19,8 +19,6 @@ bool all_may_be_held(const struct sim *s, int vm);
 
 /* ---- all_told_roll.c ---- */
 
-/* Returns true unless the reserve of skein roll start --n-plus clearly remains without the host. */
-bool all_roll_may_lack_reserve(const struct sim *s, int host);
 /* Returns true unless the open rolling update could clearly go on with one of its hosts. */
 bool all_roll_is_hindered(const struct sim *s);
 /* Judges the reason of a rolling update that has just stopped. `hindered_at` is the last time at

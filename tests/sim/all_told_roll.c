@@ -3,7 +3,6 @@
 #include "tests/sim/all_told.h"
 
 #define BEARABLE_LOAD_PCT 95 /* of the remaining CPUs; the margin covers the measurement */
-#define FEW_VMS 8            /* one host has memory and vCPUs for this many */
 
 static bool was_unwell_lately(const struct sim *s, int host)
 {
@@ -58,69 +57,13 @@ static bool can_others_carry_load(const struct sim *s, int host)
     return demand * 100 <= supply * BEARABLE_LOAD_PCT;
 }
 
-/* Returns true if the VMs fit on the destination together, and each of them may migrate now. */
-static bool can_take_all_vms(const struct sim *s, int destination, int source)
-{
-    if (all_is_remote(s, destination) != all_is_remote(s, source))
-        return false;
-    /* docs/reference/thermal.md: past heat keeps a host closed for a while. */
-    if (!all_room_is_cool(all_get_room(s, destination)))
-        return false;
-    if (all_count_vms(s, destination) + all_count_vms(s, source) > FEW_VMS)
-        return false;
-    int n_ruled = 0;
-    for (int vm = 0; vm < s->n_vms; vm++) {
-        const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
-        if (ha_running_on(s, vm) != source)
-            continue;
-        /* all_can_take() judges the rules for one migration, not for several together. */
-        n_ruled += all_rules_select(s, vm);
-        if (!all_can_move(s, vm) || n_ruled > 1)
-            return false;
-        if (!all_may_migrate(s, &work) || !all_can_take(s, &work, destination))
-            return false;
-    }
-    return true;
-}
-
-/* Returns true if any host of the site can restart the VM. */
-static bool can_restart_anywhere(const struct sim *s, int vm, int site_host)
-{
-    int host = ha_running_on(s, vm);
-    return s->all->vms[vm].kind == KIND_SHARED_DISK && !all_rules_select(s, vm) &&
-           all_is_remote(s, host) == all_is_remote(s, site_host);
-}
-
-bool all_roll_may_lack_reserve(const struct sim *s, int host)
-{
-    if (roll_is_over(state_roll(s->witness)) || state_roll_terms(s->witness)->n_plus == 0)
-        return false;
-    int n_vms = 0, n_survivors = -(int)state_roll_terms(s->witness)->n_plus;
-    for (int vm = 0; vm < s->n_vms; vm++) {
-        if (ha_running_on(s, vm) < 0)
-            continue;
-        if (!can_restart_anywhere(s, vm, host))
-            return true;
-        n_vms++;
-    }
-    for (int i = 0; i < s->n_hosts; i++) {
-        if (i == host || !all_serves(s, i) || all_is_remote(s, i) != all_is_remote(s, host))
-            continue;
-        n_survivors += stays_up(s, i) && all_is_open(s, i) && all_room_is_cool(all_get_room(s, i));
-    }
-    return n_vms > n_survivors * FEW_VMS;
-}
-
 static bool can_be_updated(const struct sim *s, int host)
 {
     if (all_roll_may_lack_reserve(s, host))
         return false;
     if (was_unwell_lately(s, host) || may_have_duty(s, host) || !can_others_carry_load(s, host))
         return false;
-    for (int i = 0; i < s->n_hosts; i++)
-        if (i != host && can_take_all_vms(s, i, host))
-            return true;
-    return false;
+    return all_can_empty(s, host);
 }
 
 bool all_roll_is_hindered(const struct sim *s)

@@ -1,0 +1,93 @@
+/* all_scenarios_rules.c - work that must move several VMs to respect the placement rules. */
+#include "tests/sim/all_script.h"
+
+static void add_pair_rule(struct sim *s, const char *type, int first, int second)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s, s]}}", "type", "rule-add", "rule",
+                                    "name", type, "type", type, "vms", s->uuids[first],
+                                    s->uuids[second])));
+}
+
+static void add_host_rule(struct sim *s, const char *type, int vm, int host)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s]}}", "type", "rule-add", "rule",
+                                    "name", type, "type", type, "vms", s->uuids[vm], "hosts",
+                                    s->hosts[host].name)));
+}
+
+static void lose_host(struct sim *s, int host)
+{
+    ha_power_off(s, &s->hosts[host], 10 * MINUTE);
+    run_for(s, ALL_NOTICED_MS);
+    ha_confirm(s, host);
+}
+
+/* vm1 can leave hv1 only for hv2, where vm2 is in the way. */
+static void block_only_destination(struct sim *s)
+{
+    add_pair_rule(s, "anti-affinity", 0, 1);
+    add_host_rule(s, "not-on", 0, HV3);
+}
+
+static void drain_makes_room(struct sim *s)
+{
+    block_only_destination(s);
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV2);
+}
+
+static void restart_makes_room(struct sim *s)
+{
+    block_only_destination(s);
+    lose_host(s, HV1);
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV2);
+}
+
+/* The second rule moves vm1, and its partner follows. */
+static void repair_moves_group(struct sim *s)
+{
+    add_pair_rule(s, "affinity", 0, 1);
+    add_host_rule(s, "run-on", 0, HV2);
+    EXPECT_WITHIN(s, 3 * MINUTE, all_count_vms(s, HV2) == 2);
+}
+
+static void evacuation_moves_group(struct sim *s)
+{
+    add_pair_rule(s, "affinity", 0, 1);
+    add_pair_rule(s, "anti-affinity", 1, 2);
+    all_get_room(s, HV1)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 10 * MINUTE, all_count_vms(s, HV4) == 2);
+}
+
+static void restart_keeps_group(struct sim *s)
+{
+    add_pair_rule(s, "affinity", 0, 1);
+    add_pair_rule(s, "anti-affinity", 1, 2);
+    lose_host(s, HV1);
+    EXPECT_WITHIN(s, 3 * MINUTE, all_count_vms(s, HV3) == 2);
+}
+
+static void roll_keeps_reserve_with_rules(struct sim *s)
+{
+    add_pair_rule(s, "affinity", 0, 1);
+    add_pair_rule(s, "anti-affinity", 1, 2);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s, s:i}", "type", "roll", "hosts", "hv1",
+                                    "program", "update", "n_plus", 1)));
+    EXPECT_WITHIN(s, 4 * MINUTE, s->all->hosts[HV1].updated[0] != '\0');
+}
+
+static void pin_last_vm(struct sim *s)
+{
+    s->all->vms[s->n_vms - 1].kind = KIND_IMMOVABLE;
+}
+
+const struct all_scenario all_rule_scenarios[] = {
+    {"drain-makes-room", 3, "", "12", .play = drain_makes_room},
+    {"restart-makes-room", 3, "ha", "12", .play = restart_makes_room},
+    {"repair-moves-group", 3, "rules", "11", .play = repair_moves_group},
+    {"evacuation-moves-group", 4, "cooling", "112", .play = evacuation_moves_group},
+    {"restart-keeps-group", 3, "ha", "112", .play = restart_keeps_group},
+    {"roll-keeps-reserve-with-rules", 4, "rolls", "1123", .play = roll_keeps_reserve_with_rules,
+     .arrange = pin_last_vm},
+    {0},
+};
