@@ -138,7 +138,7 @@ static uint64_t get_group(const struct all_problem *p, const struct all_placemen
     uint64_t group = ALL_BIT(vm);
     for (int pass = 0; host >= 0 && pass < p->n_rules; pass++)
         for (const struct all_rule *rule = p->rules; rule < p->rules + p->n_rules; rule++)
-            if (rule->forms_group && (rule->vms & group))
+            if (rule->type == ALL_RULE_TOGETHER && (rule->vms & group))
                 group |= rule->vms & at->on[host];
     return group;
 }

@@ -29,8 +29,7 @@ struct all_rule {
     uint64_t rivals; /* the VMs that must stay apart from `vms` */
     uint64_t hosts;  /* on which `vms` may run */
     bool spans_room;
-    bool forms_group; /* its VMs migrate together */
-    int limit;        /* the maximum of hosts, or the minimum of rooms */
+    int limit; /* the maximum of hosts, or the minimum of rooms */
 };
 
 struct all_placement {

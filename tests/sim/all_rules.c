@@ -242,7 +242,6 @@ static struct all_rule read_rule(const struct sim *s, const json_t *json)
     } else if (list_has_word("affinity depends-on", ' ', type)) {
         rule.type = ALL_RULE_TOGETHER;
         rule.limit = 1;
-        rule.forms_group = text_is(type, "affinity");
     } else if (text_is(type, "at-most")) {
         rule.type = ALL_RULE_AT_MOST;
         rule.limit = (int)json_integer_at_path(json, "maximum");

@@ -36,6 +36,14 @@ static void drain_makes_room(struct sim *s)
     EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV2);
 }
 
+/* The rule must hold only after each step, so one step can migrate both VMs. */
+static void drain_moves_dependent_vms(struct sim *s)
+{
+    add_pair_rule(s, "depends-on", 0, 1);
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, 3 * MINUTE, all_count_vms(s, HV1) == 0);
+}
+
 static void restart_makes_room(struct sim *s)
 {
     block_only_destination(s);
@@ -83,6 +91,7 @@ static void pin_last_vm(struct sim *s)
 
 const struct all_scenario all_rule_scenarios[] = {
     {"drain-makes-room", 3, "", "12", .play = drain_makes_room},
+    {"drain-moves-dependent-vms", 3, "", "11", .play = drain_moves_dependent_vms},
     {"restart-makes-room", 3, "ha", "12", .play = restart_makes_room},
     {"repair-moves-group", 3, "rules", "11", .play = repair_moves_group},
     {"evacuation-moves-group", 4, "cooling", "112", .play = evacuation_moves_group},
