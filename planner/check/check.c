@@ -556,6 +556,22 @@ static int group_of(int *group, int v)
     return v;
 }
 
+static bool move_alike(const struct checker *c, int a, int b)
+{
+    return c->to[a] >= 0 && c->to[a] == c->to[b] && c->w.vms[a].at == c->w.vms[b].at;
+}
+
+/* The first VM of a depends-on rule needs only one of the others. */
+static void join_dependent_vm(const struct checker *c, const struct w_rule *r, int *group)
+{
+    for (int k = 1; k < r->n_vms; k++) {
+        if (move_alike(c, r->vms[0], r->vms[k])) {
+            group[group_of(group, r->vms[0])] = group_of(group, r->vms[k]);
+            return;
+        }
+    }
+}
+
 /* VMs of a must-affinity group that move between the same hosts count as one: all are numbered by
  * one of them. */
 static void find_groups(const struct checker *c, int *group)
@@ -565,12 +581,14 @@ static void find_groups(const struct checker *c, int *group)
         group[v] = v;
     for (int i = 0; i < w->n_rules; i++) {
         const struct w_rule *r = &w->rules[i];
+        if (r->must && strcmp(r->type, "depends-on") == 0)
+            join_dependent_vm(c, r, group);
         if (!world_moves_as_one(r))
             continue;
         for (int k = 0; k < r->n_vms; k++)
             for (int j = 0; j < k; j++) {
                 int a = r->vms[k], b = r->vms[j];
-                if (c->to[a] >= 0 && c->to[a] == c->to[b] && w->vms[a].at == w->vms[b].at)
+                if (move_alike(c, a, b))
                     group[group_of(group, a)] = group_of(group, b);
             }
     }

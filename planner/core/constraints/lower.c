@@ -532,6 +532,24 @@ static void find_movable(struct lower *l)
     }
 }
 
+/* Returns the VM with which the first VM of a depends-on rule has to move, or MODEL_NONE. If one of
+ * the other VMs is on another host, the first VM can go there alone. */
+static int find_companion(const struct instance *in, const struct inst_rule *r)
+{
+    if (r->kind != INST_BESIDE || !r->hard || in->sets[r->set].n != 1)
+        return MODEL_NONE;
+    const struct inst_set *others = &in->sets[r->other];
+    int host = in->initial[in->sets[r->set].members[0]], companion = MODEL_NONE;
+    for (int k = 0; k < others->n; k++) {
+        int vm = others->members[k];
+        if (host < 0 || in->initial[vm] != host)
+            return MODEL_NONE;
+        if (companion == MODEL_NONE && !in->fixed[vm])
+            companion = vm;
+    }
+    return in->fixed[in->sets[r->set].members[0]] ? MODEL_NONE : companion;
+}
+
 /* Must-affinity on a host that holds now: its VMs move in one step, as one. */
 static void find_blocks(struct lower *l)
 {
@@ -547,6 +565,10 @@ static void find_blocks(struct lower *l)
                         lower_vm_set_is_on_one_host(set, in->initial);
         for (int k = 1; together && k < set->n; k++)
             l->block[union_find_root(l->block, set->members[k])] =
+                union_find_root(l->block, set->members[0]);
+        int companion = l->m->rules[r->origin].must ? find_companion(in, r) : MODEL_NONE;
+        if (companion != MODEL_NONE)
+            l->block[union_find_root(l->block, companion)] =
                 union_find_root(l->block, set->members[0]);
     }
     l->block_first = arena_array(&l->arena, n + 2, sizeof(int));
