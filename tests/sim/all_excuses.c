@@ -197,6 +197,23 @@ static bool lacks_slot(const struct sim *s, const struct plan_move *wanted,
            are_full(in, conf->limit_inflow);
 }
 
+/* docs/concepts/plans.md, "Competing plans": urgent work gets the next slot on its hosts. */
+static bool yields_slot(const struct sim *s, const struct plan_move *wanted,
+                        enum all_priority priority)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
+        const struct plan_move *m = at.item->move;
+        if (m->type != PLAN_MIGRATE || plan_item_state(at.item) != ALL_ACTION(PENDING))
+            continue;
+        if (all_get_priority(at.plan->body) <= priority || m->step != plan_step(at.plan))
+            continue;
+        bool shares_host = text_is(m->from, wanted->from) || text_is(m->to, wanted->to);
+        if (shares_host && lacks_slot(s, m, priority))
+            return true;
+    }
+    return false;
+}
+
 /* docs/concepts/validation.md, "What happens to a refused action" */
 static bool awaits_validation(const struct sim *s, const struct plan_move *wanted)
 {
@@ -222,7 +239,8 @@ static bool is_delayed_in_plan(const struct sim *s, const struct plan *p,
             return true;
         if (i->move->type != PLAN_MIGRATE || plan_item_live(i))
             continue;
-        if (lacks_slot(s, i->move, work->priority) || awaits_validation(s, i->move))
+        if (lacks_slot(s, i->move, work->priority) || yields_slot(s, i->move, work->priority) ||
+            awaits_validation(s, i->move))
             return true;
     }
     return false;

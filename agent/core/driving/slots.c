@@ -180,17 +180,30 @@ static bool is_wanted_by_urgent_work(const struct drive *v, const json_t *hosts,
     return priority != NULL && json_integer_value(priority) < v->pass->priority;
 }
 
+static void claim_host(const struct drive *v, json_t *hosts, const char *host)
+{
+    if (json_object_get(hosts, host) == NULL) /* more urgent plans have had their turn */
+        json_object_set_new(hosts, host, json_integer(v->pass->priority));
+}
+
 /* A drain may have higher limits than a more urgent plan. It would then take every slot that
- * becomes free, and the urgent plan would never get below its own limit. */
+ * becomes free, and the urgent plan would never get below its own limit. A migration needs a slot
+ * on both hosts at once, so it also claims the last free slot of the host that is not full. */
 void slots_claim_next(const struct drive *v, const char *limit)
 {
-    const struct plan_move *m = v->i->move;
-    if (limit == OUTFLOW_LIMIT)
-        json_object_set_new(v->driver->full_sources, m->from, json_integer(v->pass->priority));
-    else if (limit == INFLOW_LIMIT)
-        json_object_set_new(v->driver->full_destinations, m->to, json_integer(v->pass->priority));
-    else if (limit == TOTAL_LIMIT)
+    if (limit == TOTAL_LIMIT)
         v->driver->slot_priority = MIN(v->driver->slot_priority, v->pass->priority);
+    if (limit != OUTFLOW_LIMIT && limit != INFLOW_LIMIT)
+        return;
+    const struct node_conf *c = v->driver->term->conf;
+    const struct plan_move *m = v->i->move;
+    struct places n = count_places(v);
+    if (limit == OUTFLOW_LIMIT ||
+        n.out + 1 >= concurrency_effective_limit(c, c->limit_outflow, &m->how))
+        claim_host(v, v->driver->full_sources, m->from);
+    if (limit == INFLOW_LIMIT ||
+        n.in + 1 >= concurrency_effective_limit(c, c->limit_inflow, &m->how))
+        claim_host(v, v->driver->full_destinations, m->to);
 }
 
 const char *slots_find_limit(const struct drive *v)
