@@ -247,6 +247,17 @@ static bool follow_remedy(struct sim *s, const char *text, json_t *attempts)
     return false;
 }
 
+/* The remedy says to fix the cause. That is a rule if the finding names one. */
+static bool remove_rule_against_start(struct sim *s, const json_t *finding)
+{
+    char name[WORD_SIZE];
+    const char *cause = strstr(text_of(finding, "message"), ": rule ");
+    if (!json_path_equals(finding, "code", "SKEIN_VM_NOT_STARTED") || cause == NULL)
+        return false;
+    return sscanf(cause, ": rule %79s", name) == 1 &&
+           all_send(s, json_pack("{s:s, s:s}", "type", "rule-remove", "rule", name));
+}
+
 /* ---- rest ---- */
 
 static bool blocks_roll(const struct sim *s)
@@ -400,8 +411,10 @@ void all_come_to_rest(struct sim *s)
         _cleanup_json_ json_t *findings = list_findings(s);
         _cleanup_(freep) char *work = find_work(s);
         bool is_busy = work != NULL;
-        JSON_EACH (finding, findings)
+        JSON_EACH (finding, findings) {
             is_busy |= follow_remedy(s, text_of(finding, "remedy"), attempts);
+            is_busy |= remove_rule_against_start(s, finding);
+        }
         bool is_rested = !is_busy && json_array_size(findings) == 0 && !has_approved_plan(s, 0);
         n_rested = is_rested ? n_rested + 1 : 0;
         n_idle = is_busy || is_rested ? 0 : n_idle + 1;
