@@ -2,7 +2,7 @@
 # A host to which a VM is migrating is not empty: maintenance is refused, and a drain, skein vacate and a removal wait for the VM.
 #
 # needs: simulated
-# duration: 30
+# duration: 35
 # covers: agent/core/progress/arrivals.c agent/core/api/maintenance.c agent/ctl/removal/cmd_host_remove.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
@@ -35,7 +35,8 @@ check "a restore of a host that is in service only waits" prints "hv1 is in serv
 check "but not for an unknown host" prints NOT_FOUND exits 1 skein restore --wait=20 hv9 $(as operator)
 check "maintenance is refused" prints "VM web is on its way to hv2" exits 1 skein maintenance hv2 $(as operator)
 check "a removal would migrate the VM" prints "migrate its running VMs: web" remove --dry-run
-check "skein vacate does not succeed" prints "1 VMs remain on hv2" exits 1 sim skein hv2 vacate --timeout 2s
+# The timeout includes the seconds in which the request reaches the leader.
+check "skein vacate does not succeed" prints "1 VMs remain on hv2" exits 1 sim skein hv2 vacate --timeout 8s
 check "a drain does not end" prints "1 VM left, 1 still arriving" exits 1 skein drain --wait=1 hv2 $(as operator)
 check "the VM is still migrating" guest_moves web
 
