@@ -131,15 +131,19 @@ static int find_host(const struct all_placement *at, int vm)
     return -1;
 }
 
-/* The VMs that rules keep on one host migrate together (docs/how-to/placement-rules.md). */
+/* The VMs that rules keep on one host migrate together, but those of a violated rule migrate one
+ * by one (docs/how-to/placement-rules.md). */
 static uint64_t get_group(const struct all_problem *p, const struct all_placement *at, int vm)
 {
     int host = find_host(at, vm);
     uint64_t group = ALL_BIT(vm);
     for (int pass = 0; host >= 0 && pass < p->n_rules; pass++)
-        for (const struct all_rule *rule = p->rules; rule < p->rules + p->n_rules; rule++)
-            if (rule->type == ALL_RULE_TOGETHER && (rule->vms & group))
+        for (const struct all_rule *rule = p->rules; rule < p->rules + p->n_rules; rule++) {
+            if (rule->type != ALL_RULE_TOGETHER || !(rule->vms & group))
+                continue;
+            if (measure_violation(rule, at) == 0)
                 group |= rule->vms & at->on[host];
+        }
     return group;
 }
 
