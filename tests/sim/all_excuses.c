@@ -711,30 +711,42 @@ bool all_can_empty(const struct sim *s, int host)
     return all_solve(&p, NULL);
 }
 
-/* docs/reference/cli.md, "skein roll start". Only the capacity of the VMs' own site counts
- * (docs/concepts/sites.md). */
-bool all_roll_may_lack_reserve(const struct sim *s, int host)
+/* Only the capacity of the VMs' own site counts (docs/concepts/sites.md). */
+static bool may_site_lack_reserve(const struct sim *s, bool is_remote, int host)
 {
-    const Skein__Roll *roll = state_roll(s->witness);
-    if (roll_is_over(roll) || roll_host(roll, s->hosts[host].name) == NULL)
-        return false;
     int n_failures = (int)state_roll_terms(s->witness)->n_plus, n_vms = 0;
-    if (n_failures == 0)
-        return false;
     uint64_t hosts = 0;
     for (int i = 0; i < s->n_hosts; i++) {
-        if (all_is_witness(s, i) || all_is_remote(s, i) != all_is_remote(s, host))
+        if (all_is_witness(s, i) || all_is_remote(s, i) != is_remote)
             continue;
         n_vms += all_count_vms(s, i);
         if (i != host && all_is_well(s, i) && all_is_open(s, i) &&
             all_room_is_cool(all_get_room(s, i)))
             hosts |= ALL_BIT(i);
     }
+    bool is_own_site = all_is_remote(s, host) == is_remote;
+    if (!is_own_site && n_vms == 0)
+        return false;
     int n_survivors = all_count_bits(hosts) - n_failures;
     if (n_survivors <= 0 || n_vms > n_survivors * RESERVE_VMS)
         return true;
     if (json_array_size(s->all->rules) == 0)
         return false;
     struct all_problem p;
-    return !all_read_problem(s, 0, &p) || !all_keeps_reserve(&p, host, hosts, n_failures);
+    if (!all_read_problem(s, 0, &p))
+        return true;
+    if (!is_own_site)
+        p.start.on[host] = 0; /* its VMs stay in their site */
+    return !all_keeps_reserve(&p, host, hosts, n_failures);
+}
+
+/* docs/reference/cli.md, "skein roll start": the whole cluster must keep the reserve. */
+bool all_roll_may_lack_reserve(const struct sim *s, int host)
+{
+    const Skein__Roll *roll = state_roll(s->witness);
+    if (roll_is_over(roll) || roll_host(roll, s->hosts[host].name) == NULL)
+        return false;
+    if (state_roll_terms(s->witness)->n_plus == 0)
+        return false;
+    return may_site_lack_reserve(s, false, host) || may_site_lack_reserve(s, true, host);
 }
