@@ -322,7 +322,7 @@ static void offer_serving_hosts(const struct sim *s, struct all_problem *p, int 
         bool can_move =
             closed_host >= 0 ? all_can_move(s, vm) : s->all->vms[vm].kind == KIND_SHARED_DISK;
         for (int i = 0; can_move && i < s->n_hosts; i++)
-            if (i != closed_host && all_serves(s, i) &&
+            if (i != closed_host && all_serves(s, i) && !all_is_removed(s, i) &&
                 all_is_remote(s, i) == all_is_remote(s, host))
                 p->destinations[vm] |= ALL_BIT(i);
     }
