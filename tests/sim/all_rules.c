@@ -328,9 +328,22 @@ static void offer_serving_hosts(const struct sim *s, struct all_problem *p, int 
     }
 }
 
+/* No migration brings a VM together with one that is not running. */
+static bool depends_on_stopped_vm(const struct sim *s, const json_t *rule)
+{
+    if (!json_path_equals(rule, "type", "depends-on"))
+        return false;
+    const json_t *vms = json_object_get(rule, "vms");
+    int dependent = sim_vm_index(s, json_string_value(json_array_get(vms, 0)));
+    int other = sim_vm_index(s, json_string_value(json_array_get(vms, 1)));
+    return ha_running_on(s, dependent) >= 0 && ha_running_on(s, other) < 0;
+}
+
 bool all_rule_can_be_repaired(const struct sim *s, size_t index)
 {
     struct all_problem p;
+    if (depends_on_stopped_vm(s, json_array_get(s->all->rules, index)))
+        return false;
     if (!all_read_problem(s, 0, &p))
         return false;
     offer_serving_hosts(s, &p, -1);
