@@ -532,22 +532,26 @@ static void find_movable(struct lower *l)
     }
 }
 
-/* Returns the VM with which the first VM of a depends-on rule has to move, or MODEL_NONE. If one of
- * the other VMs is on another host, the first VM can go there alone. */
+/* Returns the only VM that the first VM of a depends-on rule depends on, if the two share a host
+ * and can both move. Otherwise returns MODEL_NONE, because a choice of VMs is left to the search.
+ */
 static int find_companion(const struct instance *in, const struct inst_rule *r)
 {
-    if (r->kind != INST_BESIDE || !r->hard || in->sets[r->set].n != 1)
+    if (r->kind != INST_BESIDE || !r->hard || in->sets[r->set].n != 1 || in->sets[r->other].n != 1)
         return MODEL_NONE;
-    const struct inst_set *others = &in->sets[r->other];
-    int host = in->initial[in->sets[r->set].members[0]], companion = MODEL_NONE;
-    for (int k = 0; k < others->n; k++) {
-        int vm = others->members[k];
-        if (host < 0 || in->initial[vm] != host)
-            return MODEL_NONE;
-        if (companion == MODEL_NONE && !in->fixed[vm])
-            companion = vm;
-    }
-    return in->fixed[in->sets[r->set].members[0]] ? MODEL_NONE : companion;
+    if (in->sets[r->set].scope != 0) /* the two may be on different hosts of one domain */
+        return MODEL_NONE;
+    int dependent = in->sets[r->set].members[0], other = in->sets[r->other].members[0];
+    if (in->initial[dependent] < 0 || in->initial[dependent] != in->initial[other])
+        return MODEL_NONE;
+    return in->fixed[dependent] || in->fixed[other] ? MODEL_NONE : other;
+}
+
+/* A block counts as one migration. If the limits allow two, the search moves a dependent pair in
+ * one step without a block, and finds better placements. */
+static bool may_two_move_at_once(const struct model *m)
+{
+    return m->limits.inflow_per_host > 1 && m->limits.outflow_per_host > 1 && m->limits.total > 1;
 }
 
 /* Must-affinity on a host that holds now: its VMs move in one step, as one. */
@@ -566,7 +570,8 @@ static void find_blocks(struct lower *l)
         for (int k = 1; together && k < set->n; k++)
             l->block[union_find_root(l->block, set->members[k])] =
                 union_find_root(l->block, set->members[0]);
-        int companion = l->m->rules[r->origin].must ? find_companion(in, r) : MODEL_NONE;
+        bool needs_block = l->m->rules[r->origin].must && !may_two_move_at_once(l->m);
+        int companion = needs_block ? find_companion(in, r) : MODEL_NONE;
         if (companion != MODEL_NONE)
             l->block[union_find_root(l->block, companion)] =
                 union_find_root(l->block, set->members[0]);

@@ -121,7 +121,7 @@ static void a_vm_leaves_with_the_one_it_depends_on(void **state)
     c.inflow = 1;
     _cleanup_(scene_done) struct scene y =
         plan(&c, (struct planner_problem){.mode = PLANNER_DRAIN});
-    assert_true(y.on[0] == 2 && y.r->proven && y.r->n_refusals > 0);
+    assert_true(y.on[0] == 0 && y.r->n_steps == 1 && y.r->n_refusals == 0);
 }
 
 static void two_make_way_for_one(void **state)
