@@ -1,4 +1,5 @@
-/* all_scenarios_voter.c - scenarios with a voter in standby. See all_script.h. */
+/* all_scenarios_voter.c - scenarios with a voter in standby, or on its way there. See all_script.h.
+ */
 #include "agent/core/planning/power_log.h"
 #include "tests/sim/all_script.h"
 
@@ -230,6 +231,22 @@ static void relief_after_restore(struct sim *s)
 
 #define SLEEPER "standby api-1 sleeping-voter"
 
+/* hv4 is to take the vote of hv3, which leads because the other two voters are drained. */
+static void vote_waits_for_drained_voters(struct sim *s)
+{
+    send_for_hosts(s, "drain", HV1);
+    send_for_hosts(s, "drain", HV2);
+    EXPECT_WITHIN(s, MINUTE, s->agreement.leader == HV3 && all_has_stable_leader(s));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:s}}", "type", "config-set", "values",
+                                    "tag.host.hv1/standby", "never", "tag.host.hv2/standby",
+                                    "never", "tag.host.hv4/voter", "preferred")));
+    uint64_t term = s->all->term;
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, s->all->term == term);
+    send_for_hosts(s, "restore", HV2);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_is_voter(s, HV4) && !all_is_voter(s, HV3));
+}
+
 const struct all_scenario all_voter_scenarios[] = {
     {"leader-fails-beside-sleeper", 3, SLEEPER " ha", "1133", .play = leader_fails_beside_sleeper},
     {"follower-fails-beside-sleeper", 3, SLEEPER " ha", "1133",
@@ -258,5 +275,7 @@ const struct all_scenario all_voter_scenarios[] = {
     {"relief-loses-its-destination", 3, SLEEPER " cooling", "111111111111",
      .play = relief_loses_its_destination},
     {"relief-after-restore", 3, SLEEPER " cooling", "1111", .play = relief_after_restore},
+    {"vote-waits-for-drained-voters", 4, "standby voters", "3",
+     .play = vote_waits_for_drained_voters},
     {0},
 };

@@ -130,6 +130,13 @@ void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
 
 /* ---- leader/yield.c ---- */
 
+struct voters_host;
+
+/* Sets should_not_lead for each voter that would have a reason to hand over. */
+void leader_mark_unfit_leaders(const struct leader *d, const struct step *s,
+                               const struct view *view, const struct state *state,
+                               struct voters_host *hosts, size_t n);
+
 /* Hands over to this voter, so that the leader's own vote can move. Does nothing if `to` is NULL.
  */
 void leader_yield_vote(struct leader *d, struct step *s, const char *to);

@@ -242,6 +242,7 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
         if (view_find(view, g->voters[i].host) == NULL)
             hosts[n++] = describe(d, s, view, state, NULL, g->voters[i].host);
     mark_missing_bmcs(view, state, hosts, n);
+    leader_mark_unfit_leaders(d, s, view, state, hosts, n);
     _cleanup_json_ json_t *sites = sites_read(state_settings(state));
     for (size_t i = 0; i < n; i++)
         hosts[i].site = sites_find(sites, hosts[i].name, hosts[i].domain);

@@ -388,9 +388,11 @@ const char *voters_find_next_leader(const struct voters_conf *conf, const struct
         return NULL;
     if (find_cheaper(&c, leader) == NULL)
         return NULL;
-    /* The next leader must be one that keeps its vote, or it would hand over again. */
-    for (size_t i = 0; i < c.voters; i++)
-        if (c.seats[i] != leader && find_cheaper(&c, c.seats[i]) == NULL)
-            return c.seats[i]->name;
+    /* The next leader must keep its vote and its role, or it would hand over again. */
+    for (size_t i = 0; i < c.voters; i++) {
+        const struct voters_host *next = c.seats[i];
+        if (next != leader && !next->should_not_lead && find_cheaper(&c, next) == NULL)
+            return next->name;
+    }
     return NULL;
 }

@@ -23,11 +23,12 @@ struct voters_host {
     const char *site;   /* NULL: none */
     const char *domain; /* of failure; NULL: not known, which is one of its own */
     bool votes;
-    bool self;          /* the planner: never replaced before it has handed over */
-    bool there;         /* it is heard of now */
-    msec away;          /* for so long it is not; 0 where it is there */
-    bool leaves;        /* people empty it, or it goes to sleep */
-    bool loses_cooling; /* it leaves because its room is failing */
+    bool self;            /* the planner: never replaced before it has handed over */
+    bool there;           /* it is heard of now */
+    msec away;            /* for so long it is not; 0 where it is there */
+    bool leaves;          /* people empty it, or it goes to sleep */
+    bool loses_cooling;   /* it leaves because its room is failing */
+    bool should_not_lead; /* as the leader it would hand over, for example because it is drained */
     bool fit;       /* may become a voter: takes guests, is not suspected, can follow a change */
     bool witness;   /* it runs no VMs */
     bool may_sleep; /* it could enter standby if it were not a voter */

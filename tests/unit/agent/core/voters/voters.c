@@ -137,6 +137,8 @@ static void the_votes_move_to_the_hosts_that_cost_the_least(void **state _unused
     assert_null(voters_find_next_leader(&three, f.hosts, f.n));
     host(&f, 'f')->lacks_bmcs = false;
     assert_string_equal(voters_find_next_leader(&three, f.hosts, f.n), "d");
+    host(&f, 'd')->should_not_lead = true;
+    assert_string_equal(voters_find_next_leader(&three, f.hosts, f.n), "e");
 }
 
 static void failure_domains_outrank_the_cost_of_a_voter(void **state _unused_)
