@@ -3,6 +3,7 @@
 #include "tests/sim/all.h"
 
 #define VERDICT_MS 46000 /* for an election, the first reports and the correction of a record */
+#define ELECTION_LIMIT_MS (10 * ALL_MINUTE_MS)
 
 /* ---- retirement ---- */
 
@@ -21,6 +22,23 @@ bool all_stays_off(const struct sim *s, int host)
     return service == SERVICE_OFF || service == SERVICE_MAINTENANCE_OFF;
 }
 
+static void keep_running(struct sim *s, int host)
+{
+    enum all_service *service = &s->all->hosts[host].service;
+    *service = *service == SERVICE_OFF ? SERVICE_NORMAL : SERVICE_MAINTENANCE;
+}
+
+/* Until a failure is noticed, the leader can give a vote to a host that has just lost power. */
+static void restore_quorum(struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (has_quorum_without(s, -1) || !all_is_voter(s, i) || !all_stays_off(s, i))
+            continue;
+        keep_running(s, i);
+        all_press_power_button(s, i);
+    }
+}
+
 void all_retire_hosts(struct sim *s)
 {
     json_t *names = json_array();
@@ -31,16 +49,20 @@ void all_retire_hosts(struct sim *s)
     if (json_array_size(names) > 0 && all_send(s, json_incref(command)))
         sim_wait(s, ALL_NOTICED_MS); /* other hosts take over their votes */
     for (int i = 0; i < s->n_hosts; i++) {
-        struct all_host *host = &s->all->hosts[i];
         if (!all_stays_off(s, i))
             continue;
         if (has_quorum_without(s, i))
             ha_power_off(s, &s->hosts[i], HA_FOR_GOOD);
         else
-            host->service = host->service == SERVICE_OFF ? SERVICE_NORMAL : SERVICE_MAINTENANCE;
+            keep_running(s, i);
     }
-    while (!all_has_stable_leader(s) && !s->failed && all_count_serving_hosts(s) < s->n_hosts)
+    if (all_count_serving_hosts(s) == s->n_hosts)
+        return;
+    for (msec until = s->now + ELECTION_LIMIT_MS; !all_has_stable_leader(s) && !s->failed;) {
+        restore_quorum(s);
         sim_wait(s, ALL_STEP_MS);
+        all_require(s, R_REST, s->now < until, "there is no stable leader after the retirement");
+    }
 }
 
 /* ---- what users do ---- */
