@@ -325,12 +325,17 @@ static void ask_unplaceable(struct evaluation *e)
             hook_unplaceable(&e->hooks, &r->refusals[i]);
 }
 
+bool evaluation_is_refusal_temporary(const struct planner_refusal *r)
+{
+    return r->passes || !refusal_is_final(fit_code_name(r->why.code));
+}
+
 /* What its host's drain orders of a VM that finds no place; PLAN_MIGRATE: nothing. */
 static enum plan_action_type fallback_of(const struct evaluation *e,
                                          const struct planner_refusal *r)
 {
     if (strcmp(e->policy.class, "drain") != 0 || r->vm == MODEL_NONE || r->host != MODEL_NONE ||
-        !e->candidate[r->vm] || r->passes || !refusal_is_final(fit_code_name(r->why.code)))
+        !e->candidate[r->vm] || evaluation_is_refusal_temporary(r))
         return PLAN_MIGRATE;
     const struct model_vm *vm = &e->model->vms[r->vm];
     const struct model_host *host = vm->host != MODEL_NONE ? &e->model->hosts[vm->host] : NULL;

@@ -129,6 +129,9 @@ json_t *evaluation_health(struct evaluation *e);
 int evaluation_sandbox(const struct worker_request *req, struct sandbox_clock *clock, uint64_t seed,
                        struct sandbox_coverage *coverage, struct sandbox **ret, struct err *err);
 
+/* Returns true if the obstacle may end without an operator's help. No fallback applies then. */
+bool evaluation_is_refusal_temporary(const struct planner_refusal *r);
+
 /* Adds the policy's refusals and explanations to the result of a finished evaluation. */
 void evaluation_add_refusals_and_explanations(struct evaluation *e);
 /* Calls evaluation_add_refusals_and_explanations(), and returns the plan's body as a new reference.

@@ -4,17 +4,34 @@
 #include "proto/base/util.h"
 #include "proto/json_read.h"
 
-/* Returns a new string that says why the VM can keep running, or NULL. */
+/* Returns the refusal that sums up all hosts, or NULL. */
+static const struct planner_refusal *find_refusal(const struct planner_result *r, int vm)
+{
+    for (const struct planner_refusal *x = r->refusals; x < r->refusals + r->n_refusals; x++)
+        if (x->vm == vm && x->host == MODEL_NONE)
+            return x;
+    return NULL;
+}
+
+/* Returns a new string that says why the VM can keep running, or NULL. If the policy says nothing
+ * about the VM, for example because its trigger has not fired, the approved stop stands. */
 static json_t *describe_alternative(const struct evaluation *e, int vm)
 {
     const struct planner_result *r = e->result;
     const struct planner_action *own = FIND_BY_VALUE(r->actions, r->n_actions, vm, vm);
     if (own != NULL && own->type == PLAN_MIGRATE)
         return json_sprintf("it can now migrate to %s", e->model->hosts[own->to].name);
+    if (own != NULL || e->model->vms[vm].state != VM_RUNNING)
+        return NULL;
     const struct planner_action *wake = FIND_BY_VALUE(r->actions, r->n_actions, type, PLAN_WAKE);
-    if (own == NULL && wake != NULL)
+    if (wake != NULL)
         return json_sprintf("%s can now be woken", e->model->hosts[wake->to].name);
-    return NULL;
+    const struct planner_refusal *refusal = find_refusal(r, vm);
+    if (refusal == NULL || !evaluation_is_refusal_temporary(refusal))
+        return NULL;
+    _cleanup_(freep) char *text =
+        xasprintf("its obstacle is now temporary (%s)", refusal->why.message);
+    return clean_json(text);
 }
 
 int fallback_verdicts_run(const struct worker_request *req, struct sandbox_clock *clock,
