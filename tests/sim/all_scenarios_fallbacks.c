@@ -47,17 +47,44 @@ static void fallback_waits_for_retried_wake(struct sim *s)
     EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV4);
 }
 
-/* The approved plan waits for its window, in which hv2 can take the VM. */
-static void fallback_yields_to_new_destination(struct sim *s)
+/* No host accepts the VM of hv4, so a plan to stop it is approved, and waits for its window. */
+static void approve_fallback(struct sim *s)
 {
-    for (int host = HV1; host <= HV3; host++)
-        send_for_hosts(s, "cordon", host);
+    for (int host = 0; host < s->n_hosts; host++)
+        if (host != HV4)
+            send_for_hosts(s, "cordon", host);
     EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv4",
                                     "fallback", "shutdown")));
     EXPECT_WITHIN(s, MINUTE, has_progress(s, "drain hv4", "window"));
-    send_for_hosts(s, "uncordon", HV2);
-    EXPECT_WITHIN(s, 10 * MINUTE, ha_running_on(s, 0) != HV4);
-    EXPECT(s, ha_running_on(s, 0) == HV2);
+}
+
+static void expect_migration_after_uncordon(struct sim *s, int host)
+{
+    send_for_hosts(s, "uncordon", host);
+    EXPECT_WITHIN(s, 15 * MINUTE, ha_running_on(s, 0) != HV4);
+    EXPECT(s, ha_running_on(s, 0) == host);
+}
+
+static void fallback_yields_to_new_destination(struct sim *s)
+{
+    approve_fallback(s);
+    expect_migration_after_uncordon(s, HV2);
+}
+
+/* hv2 returns only after the window has opened. */
+static void fallback_yields_to_offline_host(struct sim *s)
+{
+    approve_fallback(s);
+    ha_power_off(s, &s->hosts[HV2], 8 * MINUTE);
+    run_for(s, ALL_NOTICED_MS);
+    expect_migration_after_uncordon(s, HV2);
+}
+
+static void fallback_yields_to_sleeping_host(struct sim *s)
+{
+    put_into_standby(s, HV5);
+    approve_fallback(s);
+    expect_migration_after_uncordon(s, HV5);
 }
 
 /* Hot air is a temporary obstacle, but the rule forbids hv2 in any case. */
@@ -120,6 +147,23 @@ static void drain_names_waiting_fallback(struct sim *s)
     EXPECT(s, has_progress(s, "drain hv2", "approval") && has_progress(s, "drain hv1", "claimed"));
 }
 
+/* One VM is on hold, and a rule keeps the other VM from starting. */
+static void restore_names_each_obstacle(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv1",
+                                    "fallback", "restart")));
+    EXPECT_WITHIN(s, 2 * MINUTE, has_progress(s, "drain hv1", "done"));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:i}", "type", "hold", "uuid", s->uuids[0],
+                                    "seconds", 600)));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s]}}", "type", "rule-add", "rule",
+                                    "name", "sample", "type", "not-on", "vms", s->uuids[1], "hosts",
+                                    "hv1")));
+    send_for_hosts(s, "restore", HV1);
+    EXPECT_WITHIN(s, MINUTE, has_progress(s, "restore hv1", "start-failed"));
+    const char *message = text_of(json_object_get(s->all->told, "restore hv1"), "message");
+    EXPECT(s, strstr(message, "vm1 is held") != NULL && strstr(message, "rule sample") != NULL);
+}
+
 static void pin_vms_and_require_approvers(struct sim *s)
 {
     pin_vms(s);
@@ -141,12 +185,23 @@ static void open_window_later(struct sim *s)
     all_set_gates(s, json_pack("[{s:s, s:[s]}]", "name", "night", "windows", "22:06-21:59"));
 }
 
+/* The standby does not wait for the window. */
+static void open_drain_window_later(struct sim *s)
+{
+    all_set_gates(s, json_pack("[{s:s, s:[s], s:[s]}]", "name", "night", "classes", "drain",
+                               "windows", "22:10-21:59"));
+}
+
 const struct all_scenario all_fallback_scenarios[] = {
     {"fallback-waits-for-late-host", 4, "standby", "1", .play = fallback_waits_for_late_host},
     {"fallback-gives-up-on-dead-host", 4, "standby", "1", .play = fallback_gives_up_on_dead_host},
     {"fallback-waits-for-retried-wake", 4, "standby", "1", .play = fallback_waits_for_retried_wake},
     {"fallback-yields-to-new-destination", 4, "", "4", .play = fallback_yields_to_new_destination,
      .arrange = open_window_later},
+    {"fallback-yields-to-offline-host", 4, "", "4", .play = fallback_yields_to_offline_host,
+     .arrange = open_window_later},
+    {"fallback-yields-to-sleeping-host", 5, "standby", "4",
+     .play = fallback_yields_to_sleeping_host, .arrange = open_drain_window_later},
     {"fallback-ignores-forbidden-host", 3, "", "1", .play = fallback_ignores_forbidden_host},
     {"fallback-ignores-other-pinned-vm", 3, "", "11", .play = fallback_ignores_other_pinned_vm},
     {"fallback-ignores-silent-hypervisor", 3, "", "1", .play = fallback_ignores_silent_hypervisor,
@@ -155,5 +210,7 @@ const struct all_scenario all_fallback_scenarios[] = {
      .arrange = pin_first_vm},
     {"drain-names-waiting-fallback", 3, "", "12", .play = drain_names_waiting_fallback,
      .arrange = pin_vms_and_require_approvers},
+    {"restore-names-each-obstacle", 3, "", "11", .play = restore_names_each_obstacle,
+     .arrange = pin_vms},
     {0},
 };
