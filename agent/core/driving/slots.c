@@ -11,6 +11,7 @@
 /* Migrations that count against the limits: those with a committed or proposed permit. */
 struct places {
     unsigned total, out, in;
+    unsigned own;       /* migrations of the same plan */
     unsigned ending;    /* outgoing migrations that will end before a new one can send data */
     unsigned preparing; /* outgoing migrations in the first half of their preparation */
 };
@@ -48,6 +49,7 @@ static struct places count_places(const struct drive *v)
         if (item->move->type != PLAN_MIGRATE)
             continue;
         n.total++;
+        n.own += p == v->p;
         if (strcmp(item->move->from, m->from) == 0) {
             const Skein__Progress *progress =
                 driver_progress_of(v->driver, p->body->id, item->move->id);
@@ -57,9 +59,12 @@ static struct places count_places(const struct drive *v)
         }
         n.in += strcmp(item->move->to, m->to) == 0 && !driver_shares_shaper(item->move, m);
     }
+    char own_prefix[LEADER_KEY_SIZE];
+    term_action_key(own_prefix, v->p->body->id, "");
     for (size_t i = 0; i < v->driver->term->n_proposals; i++) {
         const struct proposal *p = &v->driver->term->proposals[i];
         n.total += p->out[0] != '\0';
+        n.own += p->out[0] != '\0' && starts_with(p->key, own_prefix);
         n.out += strcmp(p->out, m->from) == 0;
         n.preparing += strcmp(p->out, m->from) == 0;
         n.in += strcmp(p->in, m->to) == 0;
@@ -123,8 +128,10 @@ static bool drain_has_room(const struct drive *v)
     if (v->pass->priority < work_get(WORK_DRAIN)->priority)
         return true;
     unsigned live = 0;
-    for (size_t i = 0; i < v->pass->n_live; i++)
-        live += same_drain(v, v->pass->live[i].item->move->from, drain);
+    for (size_t i = 0; i < v->pass->n_live; i++) {
+        const struct plan_move *m = v->pass->live[i].item->move;
+        live += m->type == PLAN_MIGRATE && same_drain(v, m->from, drain);
+    }
     for (size_t i = 0; i < v->driver->term->n_proposals; i++)
         live += v->driver->term->proposals[i].out[0] != '\0' &&
                 same_drain(v, v->driver->term->proposals[i].out, drain);
@@ -161,7 +168,7 @@ static bool rolling_step_has_room(const struct drive *v, struct places n)
     const struct view_host *from = view_find(v->view, v->i->move->from);
     unsigned cores = from != NULL && from->summary != NULL ? from->summary->cores : 0;
     unsigned batch = n.out > n.preparing ? (cores + 1) / 2 : cores;
-    if (n.total >= slots)
+    if (n.own >= slots) /* other plans count only against the cluster's limit */
         return false;
     bool is_link_full = n.out >= LINK_SHARING_MAX || n.out - n.ending >= MIGRATION_COPYING(slots);
     bool is_cpu_busy = cores > 0 && n.preparing >= batch;
@@ -206,6 +213,21 @@ void slots_claim_next(const struct drive *v, const char *limit)
         claim_host(v, v->driver->full_destinations, m->to);
 }
 
+/* The voters cannot change while a permit is valid. Starts, wake-ups and the power actions of an
+ * emergency are too urgent to wait for that. */
+static bool awaits_voter_change(const struct drive *v)
+{
+    const struct term *term = v->driver->term;
+    if (term->permits_held_for_group != term->conf->group.number)
+        return false;
+    if (v->s->now.mono >= term->permits_held_until)
+        return false;
+    enum plan_action_type type = v->i->move->type;
+    if (type == PLAN_MIGRATE)
+        return true;
+    return type != PLAN_START && type != PLAN_WAKE && !v->p->body->emergency;
+}
+
 const char *slots_find_limit(const struct drive *v)
 {
     if (v->i->move->type == PLAN_START && !start_has_room(v))
@@ -213,6 +235,8 @@ const char *slots_find_limit(const struct drive *v)
     if (v->i->move->type == PLAN_START &&
         v->pass->n_unconfirmed_starts >= v->pass->unconfirmed_starts_max)
         return "the limit of starts that the voters handle at a time";
+    if (awaits_voter_change(v))
+        return "the replacement of a voter";
     if (v->i->move->type != PLAN_MIGRATE) /* no link is taken */
         return NULL;
     const struct node_conf *c = v->driver->term->conf;
@@ -221,9 +245,6 @@ const char *slots_find_limit(const struct drive *v)
         is_wanted_by_urgent_work(v, v->driver->full_sources, v->i->move->from) ||
         is_wanted_by_urgent_work(v, v->driver->full_destinations, v->i->move->to))
         return "a more urgent plan, which gets the next migration slot";
-    if (v->driver->term->permits_held_for_group == c->group.number &&
-        v->s->now.mono < v->driver->term->permits_held_until)
-        return "the replacement of a voter";
     struct places n = count_places(v);
     if (!drain_has_room(v) || (how->concurrent > 0 && !rolling_step_has_room(v, n)))
         return "the concurrency of its drain or step";
