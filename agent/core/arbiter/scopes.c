@@ -44,10 +44,21 @@ static enum work_scope get_scope(const struct arbiter *a, const struct plan_body
     /* Only the drain policy answers drain commands. */
     if (!text_is(a->drain_policy, body->policy))
         return SCOPE_POLICY;
-    /* A host that is woken ahead of the migrations may serve any drain. */
-    if (has_action(body, PLAN_WAKE) && !has_action(body, PLAN_MIGRATE))
-        return SCOPE_POLICY;
     return scope;
+}
+
+static bool only_wakes_hosts(const struct plan_body *body)
+{
+    return has_action(body, PLAN_WAKE) && !has_action(body, PLAN_MIGRATE);
+}
+
+/* Returns the ID of the command that drains the host, or NULL if the host is not being drained. */
+static const char *find_drain(const struct arbiter *a, const char *host)
+{
+    const struct admin *admin = state_admin(a->state);
+    if (!admin_drains(admin, host))
+        return NULL;
+    return or_empty(admin_host(admin, host)->drain);
 }
 
 /* Returns true if the action's source is being drained by a command that is newer than the plan. */
@@ -59,19 +70,21 @@ static bool has_newer_drain(const struct arbiter *a, const struct plan *p,
            (msec)admin_host(admin, move->from)->since_ms > p->made_at;
 }
 
-/* Returns true if one of the plan's drained hosts runs a VM for which the plan has no action. */
+/* Returns true if a host of the plan's drains runs a VM for which the plan has no action. */
 static bool leaves_vm_behind(const struct arbiter *a, const struct plan *p)
 {
-    _cleanup_json_ json_t *hosts = json_object();
+    _cleanup_json_ json_t *drains = json_object();
     _cleanup_json_ json_t *planned = json_object();
     for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
-        if (plan_move_is_power(m) || !admin_drains(state_admin(a->state), m->from))
+        const char *drain = find_drain(a, m->from);
+        if (plan_move_is_power(m) || drain == NULL)
             continue;
-        json_object_set_new(hosts, m->from, json_true());
+        json_object_set_new(drains, drain, json_true());
         json_object_set_new(planned, m->uuid, json_true());
     }
     FOR_EACH_VIEW_HOST (host, a->view) {
-        if (json_object_get(hosts, host->name) == NULL)
+        const char *drain = find_drain(a, host->name);
+        if (drain == NULL || json_object_get(drains, drain) == NULL)
             continue;
         for (size_t i = 0; i < host->n_vms; i++)
             if (host->vms[i]->state == SKEIN__VM_STATE__VM_RUNNING &&
@@ -129,15 +142,6 @@ static void keep_remaining_vms(const struct arbiter *a, const struct plan *p,
 }
 
 /* ---- drains ---- */
-
-/* Returns the ID of the command that drains the host, or NULL if the host is not being drained. */
-static const char *find_drain(const struct arbiter *a, const char *host)
-{
-    const struct admin *admin = state_admin(a->state);
-    if (!admin_drains(admin, host))
-        return NULL;
-    return or_empty(admin_host(admin, host)->drain);
-}
 
 /* Returns the drain that the action serves, or NULL. A host that the plan woke, or on which it has
  * made room, may have been drained since. */
@@ -336,6 +340,9 @@ static bool shares_scope(const struct arbiter *a, const struct plan *p,
     enum work_scope scope = get_scope(a, p->body);
     if (scope != get_scope(a, body))
         return true;
+    /* A host that is woken ahead of the migrations may serve any drain, so no second one is. */
+    if (scope == SCOPE_DRAIN && only_wakes_hosts(p->body))
+        return only_wakes_hosts(body);
     if (scope == SCOPE_DRAIN)
         return shares_drain(a, p, body);
     /* A plan that only stops or starts hosts or VMs depends on the outcome of the open plan. */
