@@ -25,7 +25,8 @@
 #include "proto/plan_classes.h"
 #include "proto/refusals.h"
 
-#define RETRY_MS 1000 /* between two validations of an action that must wait */
+#define RETRY_MS 1000       /* between two validations of an action that must wait */
+#define NEXT_ACTION_MS 5000 /* from the end of one step to the validation of the next */
 
 /* ---- before a permit ---- */
 
@@ -42,6 +43,24 @@ static bool destination_is_migrating(const struct drive *v)
     return false;
 }
 
+/* Returns true if the plan has only just given up another migration to this destination. A policy
+ * plans again after that, so its remaining migrations need not repeat the wait one by one. */
+static bool follows_cancellation(const struct drive *v)
+{
+    if (v->i->move->type != PLAN_MIGRATE || !is_nonempty(v->p->body->policy))
+        return false;
+    for (const struct plan_item *o = v->p->items; o < v->i; o++) {
+        if (plan_item_state(o) != SKEIN__ACTION_STATE__ACTION_CANCELLED)
+            continue;
+        if (!text_is(o->report->cause, CAUSE_NO_LONGER_VALID) ||
+            !text_is(o->move->to, v->i->move->to))
+            continue;
+        if (is_within(v->s->now.wall, (msec)o->report->ended_at_ms, NEXT_ACTION_MS))
+            return true;
+    }
+    return false;
+}
+
 /* The action waits. It is cancelled when it has been refused for LEADER_INVALID_MS. Always
  * returns false, as the result of driver_validate(). */
 static bool hold_back(const struct drive *v, enum recheck_verdict verdict, const char *why)
@@ -53,9 +72,11 @@ static bool hold_back(const struct drive *v, enum recheck_verdict verdict, const
                      "reason", why);
     err_set(&r->invalid, ERR_CONFLICT, "%s", why);
     r->next_validation = now + RETRY_MS;
-    if (r->invalid_since == 0 || verdict == RECHECK_WAIT || destination_is_migrating(v))
+    bool must_wait = verdict == RECHECK_WAIT || destination_is_migrating(v);
+    bool has_waited = r->invalid_since == 0 && !must_wait && follows_cancellation(v);
+    if (r->invalid_since == 0 || must_wait)
         r->invalid_since = now;
-    if (now - r->invalid_since >= LEADER_INVALID_MS)
+    if (has_waited || now - r->invalid_since >= LEADER_INVALID_MS)
         driver_found_cause(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, ERR_CONFLICT,
                            CAUSE_NO_LONGER_VALID, r->invalid.msg, "");
     else if (plan_item_live(v->i)) /* its permit expired unused: free its place in the limits */
