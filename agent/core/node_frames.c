@@ -380,7 +380,7 @@ void node_frame_received(struct node *node, struct step *s, const char *from,
     case SKEIN__FRAME__KIND_ROLL_ASK:
         if (strcmp(from, node->leader) == 0)
             roll_asked(s, node->view, node->state,
-                       exec_active(node->exec) + reserve_count(node->reserve), from,
+                       exec_count_in_progress(node->exec, s) + reserve_count(node->reserve), from,
                        frame->roll_ask);
         break;
     case SKEIN__FRAME__KIND_FENCE:

@@ -356,6 +356,7 @@ bool power_reply(struct exec *e, struct action *a, struct step *s, const char *f
                  const Skein__Reply *reply);
 void power_note_leader_query(struct action *a, const struct step *s,
                              const Skein__StartAction *query);
+bool action_is_in_progress(const struct action *a, const struct step *s);
 bool power_is_sleeping(const struct action *a); /* it tells everybody that it sleeps */
 
 /* execution/start.c */

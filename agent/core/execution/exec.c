@@ -691,6 +691,14 @@ bool exec_waits(const struct exec *e)
     return false;
 }
 
+size_t exec_count_in_progress(const struct exec *e, const struct step *s)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < e->n; i++)
+        n += action_is_in_progress(e->actions[i], s);
+    return n;
+}
+
 size_t exec_active(const struct exec *e)
 {
     size_t n = 0;

@@ -106,5 +106,7 @@ void exec_arrivals(struct exec *e, size_t n);
 
 bool exec_waits(const struct exec *e);    /* for exec_tick: something is not told or not ended */
 size_t exec_active(const struct exec *e); /* moves leaving now */
+/* Unlike exec_active(), this omits the wake-ups that the leader has given up. */
+size_t exec_count_in_progress(const struct exec *e, const struct step *s);
 
 #endif

@@ -38,7 +38,7 @@ static bool may_repeat_wake(const struct action *a, const struct step *s)
 }
 
 /* A wake-up that the leader has given up only waits for its timeout, so it blocks nothing. */
-static bool is_in_progress(const struct action *a, const struct step *s)
+bool action_is_in_progress(const struct action *a, const struct step *s)
 {
     if (action_is_terminal(a))
         return false;
@@ -47,7 +47,7 @@ static bool is_in_progress(const struct action *a, const struct step *s)
 
 static bool is_waking(const struct action *a, const struct step *s, const char *host)
 {
-    return a->type == PLAN_WAKE && strcmp(a->record->to, host) == 0 && is_in_progress(a, s);
+    return a->type == PLAN_WAKE && strcmp(a->record->to, host) == 0 && action_is_in_progress(a, s);
 }
 
 bool power_is_sleeping(const struct action *a)
@@ -86,7 +86,7 @@ static int check_standby(const struct exec *e, const struct step *s, struct err 
     if (e->arrivals > 0)
         return err_set(err, ERR_LIMIT, "%zu VMs are arriving", e->arrivals);
     for (size_t i = 0; i < e->n; i++)
-        if (is_in_progress(e->actions[i], s))
+        if (action_is_in_progress(e->actions[i], s))
             return err_set(err, ERR_LIMIT, "action %s/%s is still in progress on this host",
                            e->actions[i]->record->plan, e->actions[i]->record->action);
     return 0;
