@@ -38,6 +38,21 @@ static void vm_moves_offline_during_start(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1);
 }
 
+/* The destination of a failed migration stays a holder until after the offline migration. */
+static void vm_moves_offline_beside_former_host(struct sim *s)
+{
+    request_migration(s, 0, HV5);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
+    run_for(s, 2 * ALL_STEP_MS);
+    ha_power_off(s, &s->hosts[HV5], 5 * MINUTE);
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) < 0 && !has_open_plan(s));
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    request_offline_migration(s, 0, HV1);
+    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV1);
+}
+
 /* Some of the starts get their permit before the source reports that the VM is gone. */
 static void down_vms_fail_to_start_elsewhere(struct sim *s)
 {
@@ -195,6 +210,8 @@ const struct all_scenario all_cluster_scenarios[] = {
     {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
     {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
     {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
+    {"vm-moves-offline-beside-former-host", 5, "", "4", .play = vm_moves_offline_beside_former_host,
+     .arrange = slow_migrations},
     {"down-vms-fail-to-start-elsewhere", 4, "", "444444", .play = down_vms_fail_to_start_elsewhere},
     {"start-waits-for-former-host", 4, "", "4", .play = start_waits_for_former_host,
      .arrange = slow_migrations},

@@ -143,9 +143,10 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
         if (record->state == HA_RECORD(RUNNING)) /* a report that was under way */
             s->ha->vms[vm].shutdown_noticed = false;
         if (change->kind == STATE_INVENTORY && strcmp(change->about, record->host) == 0)
-            SIM_TRACE(s, "committed: %s is %s on %s, with %zu holders%s", record->name,
+            SIM_TRACE(s, "committed: %s is %s on %s, with %zu holders%s%s", record->name,
                       ha_state_name(record->state), record->host, record->n_holders,
-                      record->protect ? "" : ", unprotected");
+                      record->protect ? "" : ", unprotected",
+                      record->parking != HA_PARKING(NONE) ? ", parked" : "");
     }
 }
 

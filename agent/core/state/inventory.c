@@ -84,9 +84,14 @@ static const struct plan_move *find_migration(const struct state *st, const Skei
             if (latest == NULL || i->permit->issued_at_ms >= latest->permit->issued_at_ms)
                 latest = i;
         }
-    if (latest == NULL || latest->permit->issued_at_ms < vm->down_since_ms)
+    if (latest == NULL)
         return NULL;
     const struct plan_move *m = latest->move;
+    /* A VM that has stopped with the cluster is recorded as down only once its last holder has
+     * reported, which can be long after an offline migration. */
+    bool is_parked = m->how.mode == MIGRATE_OFFLINE && state_vm_starts_with_cluster(st, vm);
+    if (!is_parked && latest->permit->issued_at_ms < vm->down_since_ms)
+        return NULL;
     if (m->type != PLAN_MIGRATE || !text_is(m->from, vm->host))
         return NULL;
     bool has_succeeded = plan_item_state(latest) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
