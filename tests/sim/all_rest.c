@@ -87,6 +87,21 @@ static void confirm_deletions(struct sim *s, const char *plan)
         all_send_about_plan(s, ALL_ADMIN, "cancel", plan);
 }
 
+static void start_vms_of_plan(struct sim *s, const char *plan)
+{
+    const struct plan *p = state_plan(s->witness, plan);
+    for (size_t i = 0; p != NULL && i < p->body->n_moves; i++) {
+        const struct plan_move *m = p->items[i].move;
+        if (plan_item_state(&p->items[i]) != ALL_ACTION(NEEDS_OPERATOR) || m->type != PLAN_MIGRATE)
+            continue;
+        int vm = sim_vm_index(s, m->uuid), n_copies = 0;
+        for (int host = 0; host < s->n_hosts; host++)
+            n_copies += s->doms[host][vm].present;
+        if (n_copies == 1 && !s->all->vms[vm].is_deleted)
+            all_start_vm(s, vm);
+    }
+}
+
 static void make_automatic(struct sim *s, const char *policy)
 {
     all_send(s, all_make_order(s, policy));
@@ -207,6 +222,8 @@ static const struct remedy {
     {"skein cluster start", .act = start_cluster},
     {"skein roll cancel", .act = cancel_roll},
     {"deleted the VM, run: skein plan cancel", .act = confirm_deletions},
+    {"start it there; if you have deleted the VM, run: skein plan cancel",
+     .act = start_vms_of_plan},
     {"skein ha confirm", .act = confirm_removed_host},
     {"start the VMs", .act = start_vms},
     {"skein ha acknowledge --host", .act = acknowledge_vms},
@@ -382,14 +399,15 @@ static void wait_for_next_round(struct sim *s)
         ha_power_on(s, &s->hosts[i]);
 }
 
-/* A rolling update waits for its whole timeout before it gives up a drain that cannot advance. */
+/* A rolling update waits for its whole timeout before it gives up a drain that cannot advance, or a
+ * host on which a user has started such a VM since. */
 static msec get_time_limit(const struct sim *s)
 {
     const Skein__Roll *roll = state_roll(s->witness);
     for (int vm = 0; !roll_is_over(roll) && vm < s->n_vms; vm++) {
         int host = ha_running_on(s, vm);
         const Skein__RollHost *h = host >= 0 ? roll_host(roll, s->hosts[host].name) : NULL;
-        if (h == NULL || h->stage != ROLL_STAGE(DRAINS))
+        if (h == NULL || (h->stage != ROLL_STAGE(DRAINS) && h->stage != ROLL_STAGE(WORKS)))
             continue;
         if (!all_can_move(s, vm) || all_roll_may_lack_reserve(s, host))
             return LIMIT_MS + state_roll_terms(s->witness)->timeout;

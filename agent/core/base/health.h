@@ -195,7 +195,8 @@
     X(EDIT_NOT_APPLIED, "warning", "an edit of a VM during its migration was not applied",         \
       "repeat the edit on the VM's host with virsh edit, then delete the saved definition: rm @")  \
     X(NEEDS_OPERATOR, "error", "a migration needs operator attention",                             \
-      "for details, run: skein report @; if you have deleted the VM, run: skein plan cancel @")    \
+      "for details, run: skein report @; if the VM is shut off and exists on only one host, "      \
+      "start it there; if you have deleted the VM, run: skein plan cancel @")                      \
     X(PLANNING_STOPPED, "error", "the leader makes no plans",                                      \
       "check the hypervisors and the network between the voters; for details, run: skein doctor")  \
     X(POLICY_FAILS, "warning", "a policy is failing",                                              \
