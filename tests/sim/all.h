@@ -416,6 +416,7 @@ void all_withdraw_burst(struct sim *s);                            /* sends requ
 
 enum all_priority all_get_priority(const struct plan_body *body);
 bool all_plan_is_open(const struct plan *p);
+bool all_was_turned_down(const struct plan *p); /* by a user */
 const struct plan_item *all_find_open_action(const struct sim *s, const struct plan *p, int vm);
 /* Returns true if the work's own approval, or work of at least equal priority, delays it. */
 bool all_is_held_up(const struct sim *s, const struct all_work *work);

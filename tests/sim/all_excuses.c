@@ -40,6 +40,14 @@ bool all_plan_is_open(const struct plan *p)
     return !plan_state_ended(p->state) && p->state != ALL_PLAN(RECOMMENDED);
 }
 
+bool all_was_turned_down(const struct plan *p)
+{
+    for (size_t i = 0; i < p->n_votes; i++)
+        if (list_has_word("reject cancel", ' ', p->votes[i]->verdict))
+            return true;
+    return false;
+}
+
 const struct plan_item *all_find_open_action(const struct sim *s, const struct plan *p, int vm)
 {
     for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)

@@ -54,6 +54,15 @@ static bool is_listed_truly(const struct sim *s, int index, const json_t *listed
     return all_is_powered(s, index) || (text_is(state, "offline") && !text_is(phase, "on"));
 }
 
+/* docs/reference/health-codes.md, SKEIN_HOST_SILENT */
+static bool is_worked_on(const struct sim *s, const char *host)
+{
+    const Skein__RollHost *update = roll_host(state_roll(s->witness), host);
+    if (update != NULL && update->stage == ROLL_STAGE(WORKS) && !update->failed)
+        return true;
+    return admin_host_state(state_admin(s->witness), host) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
+}
+
 static void check_host(struct sim *s, int index, const json_t *hosts, const json_t *health,
                        msec elapsed)
 {
@@ -67,11 +76,8 @@ static void check_host(struct sim *s, int index, const json_t *hosts, const json
                     text_or(listed, "phase", "none"));
 
     bool is_member = !all_is_removed(s, index) && !host->is_joining;
-    /* docs/reference/health-codes.md: SKEIN_HOST_SILENT omits a host in maintenance mode. */
-    bool is_worked_on =
-        admin_host_state(state_admin(s->witness), h->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
-    bool has_failed = s->ha->hosts[index].off && host->was_seen_awake && !is_worked_on &&
-                      !state_cluster_is_shut_down(s->witness);
+    bool has_failed = s->ha->hosts[index].off && host->was_seen_awake &&
+                      !is_worked_on(s, h->name) && !state_cluster_is_shut_down(s->witness);
     if (all_watch(&host->finding_ms, is_member && has_failed && !is_reported, elapsed, REPORTED_MS))
         all_require(s, T_HEALTH, false, "%s has failed, but no finding names it", h->name);
 }

@@ -76,7 +76,7 @@ static void check_plans(struct sim *s, int vm)
     judge(s, P_PLAN, vm, &s->all->vms[vm].plan_ms, is_due);
 }
 
-/* A rejected or cancelled plan is no excuse, because the policy proposes a new one
+/* A rejected or cancelled plan only restarts the clock, because the policy proposes a new one
  * (docs/reference/cli.md, "skein plan cancel"). */
 static bool is_policy_allowed(const struct sim *s, const char *policy, const char *class)
 {
@@ -84,6 +84,8 @@ static bool is_policy_allowed(const struct sim *s, const char *policy, const cha
         if (!text_is(p->body->policy, policy))
             continue;
         if (p->state == ALL_PLAN(PENDING_APPROVAL))
+            return false;
+        if (all_was_turned_down(p) && all_wall(s) - p->changed_at <= 2 * ALL_STEP_MS)
             return false;
         break;
     }

@@ -52,19 +52,11 @@ bool all_exceeds_hourly_limit(const struct sim *s, const struct plan *p)
 
 /* ---- wake-ups ---- */
 
-static bool was_turned_down(const struct plan *p)
-{
-    for (size_t i = 0; i < p->n_votes; i++)
-        if (list_has_word("reject cancel", ' ', p->votes[i]->verdict))
-            return true;
-    return false;
-}
-
 /* docs/concepts/power.md: a user's cancellation lasts for an hour, and a failed attempt is repeated
  * after five minutes at the earliest. */
 static bool delays_next_wake(const struct sim *s, const struct plan *p, const struct plan_item *i)
 {
-    if (text_is(p->body->class, "wake") && was_turned_down(p))
+    if (text_is(p->body->class, "wake") && all_was_turned_down(p))
         return all_wall(s) - p->changed_at < HOUR_MS;
     if (!plan_action_ended(plan_item_state(i)))
         return plan_item_live(i);

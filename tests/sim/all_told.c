@@ -336,6 +336,10 @@ static void check_roll_stop(struct judgement *j, const Skein__Roll *roll,
     json_put_integer(j->now, "hindered_at", hindered_at);
     if (progress->code != PROGRESS_ROLL_STOPPED || state_roll(s->witness)->state != roll->state)
         return;
+    /* A cancellation changes the time of a stopped update again. */
+    json_put_flag(j->now, "is_stop_judged", true);
+    if (json_path_is_true(j->before, "is_stop_judged"))
+        return;
     if (s->now - to_sim_time(s, roll->changed_ms) <= 2 * ALL_STEP_MS)
         all_require(s, T_CAUSE, all_is_true_roll_stop(s, hindered_at), "%s, which is not true",
                     progress->message);

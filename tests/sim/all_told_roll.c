@@ -128,6 +128,8 @@ bool all_is_true_roll_stop(const struct sim *s, msec hindered_at)
     if (says(roll, "could not be drained"))
         return had_vm_lately(s, host) || was_unwell_lately(s, host) || may_have_duty(s, host);
     if (says(roll, "did not become healthy")) {
+        if (had_vm_lately(s, host)) /* the program does not begin then */
+            return true;
         msec busy_at = MAX(s->all->hosts[host].unwell_at, s->all->hosts[host].update_ends_at);
         return s->now - busy_at <= state_roll_terms(s->witness)->settle + ALL_NOTICED_MS;
     }

@@ -49,12 +49,28 @@ void all_check_wake(struct sim *s, int waker, int host)
                 "%s wakes %s, which has been removed", s->hosts[waker].name, s->hosts[host].name);
 }
 
+/* docs/concepts/failures.md: a start or a stop cannot be aborted. */
+static bool awaits_silent_hypervisor(const struct sim *s, const struct plan *p)
+{
+    for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+        if (i->move->type != PLAN_START && !plan_move_stops(i->move))
+            continue;
+        bool is_silent = s->hosts[sim_host_index(s, i->move->to)].libvirt_down_until > s->now;
+        if (is_silent && plan_item_state(i) == ALL_ACTION(RUNNING))
+            return true;
+    }
+    return false;
+}
+
 void all_check_cancellations(struct sim *s)
 {
     const struct plan *oldest = NULL;
-    FOR_EACH_PLAN_NEWEST_FIRST (p, s->witness)
-        if (p->state == ALL_PLAN(CANCELLING) && all_wall(s) - p->changed_at > s->all->cancel_ms)
+    FOR_EACH_PLAN_NEWEST_FIRST (p, s->witness) {
+        if (p->state != ALL_PLAN(CANCELLING) || awaits_silent_hypervisor(s, p))
+            continue;
+        if (all_wall(s) - p->changed_at > s->all->cancel_ms)
             oldest = p;
+    }
     bool is_due = oldest != NULL && all_has_stable_leader(s);
     s->all->judged[T_CANCEL] |= is_due;
     if (!all_watch(&s->all->cancel_ms, is_due, ALL_STEP_MS, REPORTED_MS) || oldest == NULL)
@@ -192,12 +208,16 @@ static void check_heat(struct sim *s, const struct plan *p, const struct plan_mo
                 (long long)room->celsius / 1000);
 }
 
-/* A forced shutdown ends without a host that is away (docs/how-to/shut-down-cluster.md). Check T16
- * requires that it is then not reported as a success. */
+/* A forced shutdown ends at its timeout, even if a host has been away for part of that time
+ * (docs/how-to/shut-down-cluster.md). Check T16 requires that it is then not reported as a success.
+ */
 static bool is_left_out_by_force(const struct sim *s, int host)
 {
     const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(s->witness);
-    return power != NULL && power->force && !all_is_well(s, host);
+    if (power == NULL || !power->force)
+        return false;
+    msec age = all_wall(s) - (msec)power->vote->at_ms;
+    return !all_is_well(s, host) || s->now - s->all->hosts[host].unwell_at <= age;
 }
 
 static void check_cluster_stage(struct sim *s, const char *stage)

@@ -279,8 +279,12 @@ static Skein__RollAnswer run_update(struct sim *s, struct sim_host *h, const str
     struct all_host *host = &s->all->hosts[h->index];
     if (text_is(host->updated, task->roll) && s->now >= host->update_ends_at)
         return SKEIN__ROLL_ANSWER__ANSWER_YES;
-    if (text_is(host->updated, task->roll) || task->not_now.code != ERR_OK)
+    if (text_is(host->updated, task->roll))
         return SKEIN__ROLL_ANSWER__ANSWER_NOT_YET;
+    if (task->not_now.code != ERR_OK) {
+        SIM_TRACE(s, "%s cannot begin its update: %s", h->name, task->not_now.msg);
+        return SKEIN__ROLL_ANSWER__ANSWER_NOT_YET;
+    }
     SIM_TRACE(s, "%s runs its update", h->name);
     for (int vm = 0; vm < s->n_vms; vm++) {
         /* The agent cannot know of a VM that a user has only just started. */
