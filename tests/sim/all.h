@@ -17,7 +17,9 @@
  *   all_progress.c   invariant P: approved, feasible work starts within a minute
  *   all_progress_load.c  invariant P for saturated hosts, and the hourly limit
  *   all_quorum.c     the sleeping voter, and invariant P for the quorum
- *   all_excuses.c    what is feasible, and what may delay it
+ *   all_feasible.c   what work is feasible
+ *   all_excuses.c    what may delay it
+ *   all_slots.c      the limits on concurrent migrations
  *   all_effects.c    invariant T for the replicated state: a successful command has had its effect
  *   all_truth.c      invariant T for the machines
  *   all_findings.c   invariant T for the listings and the health
@@ -418,12 +420,29 @@ enum all_priority all_get_priority(const struct plan_body *body);
 bool all_plan_is_open(const struct plan *p);
 bool all_was_turned_down(const struct plan *p); /* by a user */
 const struct plan_item *all_find_open_action(const struct sim *s, const struct plan *p, int vm);
+bool all_is_at_work(const struct sim *s, const struct plan_item *i);
+bool all_share_drain(const struct sim *s, const char *host, const char *other);
+/* Returns the number of the VM's migrations that have ended in this state after `since`. */
+unsigned all_count_results(const struct sim *s, int vm, Skein__ActionState state, msec since,
+                           msec *ret_last);
 /* Returns true if the work's own approval, or work of at least equal priority, delays it. */
 bool all_is_held_up(const struct sim *s, const struct all_work *work);
-bool all_can_move(const struct sim *s, int vm); /* in a drain or an evacuation */
 bool all_is_backing_off(const struct sim *s, const struct all_work *work);
 bool all_is_breaker_open(const struct sim *s);
 bool all_may_migrate(const struct sim *s, const struct all_work *work);
+
+/* ---- all_slots.c ---- */
+
+/* Returns true if the slots are taken by migrations that are entitled to them. */
+bool all_may_wait_for_slot(const struct sim *s, const struct plan_move *wanted,
+                           enum all_priority priority);
+/* Returns true if the slots are taken at all. */
+bool all_has_reached_limit(const struct sim *s, const struct plan *p,
+                           const struct plan_move *wanted);
+
+/* ---- all_feasible.c ---- */
+
+bool all_can_move(const struct sim *s, int vm); /* in a drain or an evacuation */
 bool all_is_in_site_drain(const struct sim *s, int host);
 bool all_can_take(const struct sim *s, const struct all_work *work, int host);
 /* Returns true if the work's plan can migrate the VM there together with its affinity group. */

@@ -1,6 +1,6 @@
 /* all_progress.c - invariant P: approved, feasible work starts within a minute, unless a user's
  * restriction or work of at least equal priority holds something that it needs.
- * all_excuses.c decides what is feasible, and what may delay it. */
+ * all_feasible.c decides what is feasible, and all_excuses.c what may delay it. */
 #include "tests/sim/all.h"
 
 #define DETECTION_MS (2 * ALL_MINUTE_MS)

@@ -139,63 +139,13 @@ static bool shares_subject(const struct sim *s, const struct told_work *work,
     return false;
 }
 
-static bool crosses_sites(const struct sim *s, const struct plan_move *m)
-{
-    return all_is_remote(s, sim_host_index(s, m->from)) !=
-           all_is_remote(s, sim_host_index(s, m->to));
-}
-
-/* docs/reference/configuration.md, limits.total */
-static bool lacks_slot(const struct sim *s, const struct plan_move *wanted)
-{
-    unsigned n_total = 0, n_out = 0, n_in = 0;
-    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
-        const struct plan_move *m = at.item->move;
-        if (m == wanted || m->type != wanted->type || !plan_item_live(at.item))
-            continue;
-        /* docs/concepts/sites.md, "Links": one migration can use the link's whole budget. */
-        if (m->type == PLAN_MIGRATE && crosses_sites(s, m) && crosses_sites(s, wanted))
-            return true;
-        n_total++;
-        n_out += text_is(m->from, wanted->from);
-        n_in += text_is(m->to, wanted->to);
-    }
-    if (wanted->type != PLAN_MIGRATE)
-        return wanted->type == PLAN_START && n_in > 0;
-
-    /* A drain can have a limit of its own, and a step adapts its limit to the source's link. */
-    const Skein__HostAdmin *drain = admin_host(state_admin(s->witness), wanted->from);
-    if (drain != NULL && drain->has_concurrency && n_total >= drain->concurrency)
-        return true;
-    if (wanted->how.concurrent > 0 && (n_out > 0 || n_total >= wanted->how.concurrent))
-        return true;
-    const struct node_conf *conf = &s->hosts[0].conf;
-    return n_total >= conf->limit_total || n_out >= conf->limit_outflow ||
-           n_in >= conf->limit_inflow;
-}
-
-/* docs/concepts/plans.md, "Competing plans": urgent work gets the next slot on its hosts. */
-static bool yields_slot(const struct sim *s, const struct plan *own, const struct plan_move *wanted)
-{
-    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
-        const struct plan_move *m = at.item->move;
-        if (at.plan == own || all_get_priority(at.plan->body) < all_get_priority(own->body))
-            continue;
-        if (plan_item_state(at.item) != ALL_ACTION(PENDING))
-            continue;
-        if ((text_is(m->from, wanted->from) || text_is(m->to, wanted->to)) && lacks_slot(s, m))
-            return true;
-    }
-    return false;
-}
-
 static bool has_reached_limit(const struct sim *s, const struct told_work *work,
                               const struct progress *progress _unused_)
 {
     FOR_EACH_ITEM (item, work->plan) {
         if (item->move->step != plan_step(work->plan) || plan_action_ended(plan_item_state(item)))
             continue;
-        if (lacks_slot(s, item->move) || yields_slot(s, work->plan, item->move))
+        if (all_has_reached_limit(s, work->plan, item->move))
             return true;
     }
     return false;
