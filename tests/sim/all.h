@@ -143,6 +143,7 @@ struct all_report {
     unsigned filled[SHARED_LIMITS];                          /* seeds in which the row was full */
     const struct command_member *members[ALL_MEMBERS_MAX];   /* that some command has had */
     size_t n_members;
+    unsigned n_incomplete; /* seeds in which a search for a placement has given up */
 };
 
 /* A retired host is out of service from the set-up on, as in a hardware refresh. */
@@ -256,6 +257,7 @@ struct all_sim {
     unsigned status;  /* of its answer; 0: none */
     json_t *answer;   /* owned */
 
+    bool has_search_given_up; /* see all_placement.h */
     bool judged[ALL_CHECK_COUNT];
     bool overlapped[ALL_FEATURE_COUNT][ALL_FEATURE_COUNT];
 };
@@ -443,11 +445,16 @@ bool all_has_reached_limit(const struct sim *s, const struct plan *p,
 /* ---- all_feasible.c ---- */
 
 bool all_can_move(const struct sim *s, int vm); /* in a drain or an evacuation */
+bool all_can_move_as(const struct sim *s, int vm, const char *class);
+/* Returns true if no waiting would let a drain migrate the VM. */
+bool all_must_stay(const struct sim *s, int vm, int host);
 bool all_is_in_site_drain(const struct sim *s, int host);
 bool all_can_take(const struct sim *s, const struct all_work *work, int host);
 /* Returns true if the work's plan can migrate the VM there together with its affinity group. */
 bool all_can_take_group(const struct sim *s, const struct all_work *work, int host);
-bool all_can_empty(const struct sim *s, int host); /* by a drain that begins now */
+/* The same for work without a plan. `vms` has one bit for each VM of the group. */
+bool all_can_take_all(const struct sim *s, const struct all_work *work, uint64_t vms, int host);
+bool all_can_empty(const struct sim *s, int host); /* by the open rolling update */
 /* Returns true unless the reserve of skein roll start --n-plus clearly remains without the host. */
 bool all_roll_may_lack_reserve(const struct sim *s, int host);
 bool all_has_destination(const struct sim *s, const struct all_work *work, int source);
@@ -459,6 +466,7 @@ void all_check_load(struct sim *s);
 
 /* ---- the invariants ---- */
 
+bool all_awaits_restart(const struct sim *s, int vm);
 void all_check_progress(struct sim *s);
 void all_check_refusal(struct sim *s, const json_t *command, const json_t *answer);
 void all_check_reserve(struct sim *s, const json_t *command, const json_t *answer);

@@ -137,6 +137,16 @@ static bool awaits_validation(const struct sim *s, const struct plan_move *wante
     return false;
 }
 
+/* docs/concepts/failures.md, "Hosts that do not report" */
+static bool is_unknown_in_room(const struct sim *s, const struct plan_move *earlier,
+                               const struct plan_move *wanted)
+{
+    int source = sim_host_index(s, earlier->from);
+    if (earlier->type != PLAN_MIGRATE || s->all->hosts[source].well_at > s->all->leaderless_at)
+        return false;
+    return all_get_room(s, source) == all_get_room(s, sim_host_index(s, wanted->to));
+}
+
 /* An action waits for the earlier steps of its plan, but not for the other actions of its step. A
  * VM that is not in the plan waits for all of it. */
 static bool is_delayed_in_plan(const struct sim *s, const struct plan *p,
@@ -149,6 +159,8 @@ static bool is_delayed_in_plan(const struct sim *s, const struct plan *p,
         if (own != NULL && i != own && i->move->step >= own->move->step)
             continue;
         if (all_is_at_work(s, i) || is_claimed(s, p, i->move, work->priority))
+            return true;
+        if (own != NULL && i != own && is_unknown_in_room(s, i->move, own->move))
             return true;
         if (i->move->type != PLAN_MIGRATE || plan_item_live(i))
             continue;

@@ -6,8 +6,8 @@
 #include "tests/sim/all_placement.h"
 #include "tests/sim/all_told.h"
 
-#define RESERVE_VMS 8 /* for each host that survives; the margin covers the measurement */
-#define ROOMY_MILLICORES (DAYS_HOST_MILLICORES * 60 / 100)
+/* A host is fit up to 80 %. The margin covers the measurement. */
+#define ROOMY_MILLICORES (DAYS_HOST_MILLICORES * 75 / 100)
 #define MAKE_ROOM_BACKOFF_MS (10 * ALL_MINUTE_MS)
 
 /* ---- the VM and its destination ---- */
@@ -21,14 +21,56 @@ static bool has_second_copy(const struct sim *s, int vm)
     return false;
 }
 
-bool all_can_move(const struct sim *s, int vm)
+/* docs/how-to/storage.md, "Local disks" */
+static bool may_copy_disk(const struct sim *s, const char *class)
 {
     const char *rule = settings_get(state_settings(s->witness), "storage.local");
+    if (text_is(class, "restore"))
+        return !text_is(rule, "stay");
+    if (text_is(class, "drain"))
+        return text_is(rule, "drain") || text_is(rule, "always");
+    return text_is(rule, "always");
+}
+
+bool all_can_move_as(const struct sim *s, int vm, const char *class)
+{
     if (has_second_copy(s, vm))
         return false;
     if (s->all->vms[vm].kind == KIND_LOCAL_DISK)
-        return text_is(rule, "drain") || text_is(rule, "always");
+        return may_copy_disk(s, class);
     return s->all->vms[vm].kind == KIND_SHARED_DISK;
+}
+
+bool all_can_move(const struct sim *s, int vm)
+{
+    return all_can_move_as(s, vm, "drain");
+}
+
+/* docs/how-to/stop-skein.md: a keep rule, or a run-on rule with only this host. */
+static bool is_pinned(const struct sim *s, int vm, int host)
+{
+    JSON_EACH (rule, s->all->rules) {
+        const json_t *vms = json_at(rule, "vms"), *hosts = json_at(rule, "hosts");
+        if (vms != NULL ? !json_list_contains(vms, s->uuids[vm]) : !s->ha->vms[vm].is_gold)
+            continue;
+        if (json_path_equals(rule, "type", "keep"))
+            return true;
+        if (json_path_equals(rule, "type", "run-on") && json_array_size(hosts) == 1 &&
+            json_list_contains(hosts, s->hosts[host].name))
+            return true;
+    }
+    return false;
+}
+
+/* A site drain may always copy disks (docs/how-to/storage.md). */
+bool all_must_stay(const struct sim *s, int vm, int host)
+{
+    const char *copies = settings_get(state_settings(s->witness), "storage.local");
+    if (s->all->vms[vm].kind == KIND_IMMOVABLE || is_pinned(s, vm, host))
+        return true;
+    if (s->all->vms[vm].kind != KIND_LOCAL_DISK || all_is_in_site_drain(s, host))
+        return false;
+    return copies == NULL || text_is(copies, "stay");
 }
 
 bool all_is_in_site_drain(const struct sim *s, int host)
@@ -50,10 +92,15 @@ static bool is_request(const struct all_work *work)
     return work->plan != NULL && list_has_word("user rollback", ' ', work->class);
 }
 
-static bool has_capacity(const struct sim *s, const struct all_work *work, int host)
+struct load {
+    int n_vms;
+    milli demand;
+};
+
+/* Returns the host's load without the work's own VM. */
+static struct load project_load(const struct sim *s, const struct all_work *work, int host)
 {
-    int n_vms = all_count_vms(s, host);
-    milli demand = days_get_demand(s, host) + s->days->demand[work->vm];
+    struct load load = {all_count_vms(s, host), days_get_demand(s, host)};
     /* Open plans reserve capacity against work that is not more urgent. */
     FOR_EACH_PLAN (p, s->witness) {
         if (!all_plan_is_open(p) || all_get_priority(p->body) < work->priority)
@@ -68,13 +115,25 @@ static bool has_capacity(const struct sim *s, const struct all_work *work, int h
             /* A restart ignores a mere reservation (docs/concepts/placement.md, "Reservations"). */
             if (is_restart(work) && text_is(p->body->class, "thermal") && !plan_item_live(i))
                 continue;
-            n_vms++;
-            demand += s->days->demand[vm];
+            load.n_vms++;
+            load.demand += s->days->demand[vm];
         }
     }
-    /* Necessary work also uses a busy host (docs/concepts/placement.md, "Fit destinations"). */
-    bool ignores_load = work->priority >= PRIORITY_PROTECT || is_request(work);
-    return n_vms < ALL_VMS_PER_HOST && (ignores_load || demand <= ROOMY_MILLICORES);
+    return load;
+}
+
+/* Necessary work also uses a busy host (docs/concepts/placement.md, "Fit destinations"). */
+static bool has_cpu(const struct sim *s, const struct all_work *work, int host, milli added)
+{
+    if (work->priority >= PRIORITY_PROTECT || is_request(work))
+        return true;
+    return project_load(s, work, host).demand + added <= ROOMY_MILLICORES;
+}
+
+static bool has_capacity(const struct sim *s, const struct all_work *work, int host)
+{
+    return project_load(s, work, host).n_vms < ALL_VMS_PER_HOST &&
+           has_cpu(s, work, host, s->days->demand[work->vm]);
 }
 
 /* docs/concepts/placement.md, "Fit destinations" */
@@ -153,12 +212,13 @@ static bool is_available(const struct sim *s, const struct all_work *work, int s
 
 /* ---- several VMs together ---- */
 
-/* Judges everything but the placement rules. */
+/* Judges everything but the placement rules and the memory, which other VMs can free. */
 static uint64_t list_destinations(const struct sim *s, const struct all_work *work, int source)
 {
     uint64_t hosts = 0;
     for (int i = 0; i < s->n_hosts; i++)
-        if (is_available(s, work, source, i) && is_suitable(s, work, i) && has_capacity(s, work, i))
+        if (is_available(s, work, source, i) && is_suitable(s, work, i) &&
+            has_cpu(s, work, i, s->days->demand[work->vm]))
             hosts |= ALL_BIT(i);
     return hosts;
 }
@@ -221,6 +281,32 @@ static void offer_destinations(const struct sim *s, const struct all_work *work,
     }
 }
 
+/* docs/concepts/high-availability.md: the VMs of an affinity rule restart together, and a VM waits
+ * for the one that it depends on. Returns false if that one is not going to run. */
+static bool add_companions(const struct sim *s, const struct all_work *work, int source,
+                           struct all_problem *p)
+{
+    for (int pass = 0; pass < p->n_rules; pass++) {
+        for (const struct all_rule *rule = p->rules; rule < p->rules + p->n_rules; rule++) {
+            uint64_t leading = rule->dependent != 0 ? rule->dependent : rule->vms;
+            if (rule->type != ALL_RULE_TOGETHER || !(leading & p->homeless))
+                continue;
+            for (int vm = 0; vm < s->n_vms; vm++) {
+                if (!(rule->vms & ~p->homeless & ALL_BIT(vm)) || ha_running_on(s, vm) >= 0)
+                    continue;
+                const struct all_work part = {vm, work->class, work->priority, NULL};
+                if (all_awaits_restart(s, vm)) {
+                    p->homeless |= ALL_BIT(vm);
+                    p->destinations[vm] = list_destinations(s, &part, source);
+                } else if (rule->dependent != 0) {
+                    return false;
+                }
+            }
+        }
+    }
+    return true;
+}
+
 /* The VMs have the same size, so moving other VMs helps only if rules are in the way. */
 static bool fits_with_other_moves(const struct sim *s, const struct all_work *work, int source)
 {
@@ -233,6 +319,8 @@ static bool fits_with_other_moves(const struct sim *s, const struct all_work *wo
         return false;
     offer_destinations(s, work, source, &p);
     p.destinations[work->vm] = hosts;
+    if (is_restart(work) && !add_companions(s, work, source, &p))
+        return false;
     return all_solve(&p, NULL);
 }
 
@@ -267,6 +355,36 @@ bool all_can_take_group(const struct sim *s, const struct all_work *work, int ho
     return all_solve(&p, NULL);
 }
 
+bool all_can_take_all(const struct sim *s, const struct all_work *work, uint64_t vms, int host)
+{
+    struct all_problem p;
+    milli demand = 0;
+    if (!all_is_well(s, host) || !all_read_problem(s, 0, &p) || (p.unsettled & vms))
+        return false;
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const struct all_work part = {vm, work->class, work->priority, NULL};
+        if (!(vms & ALL_BIT(vm)) || !is_suitable(s, &part, host))
+            continue;
+        p.destinations[vm] = ALL_BIT(host);
+        demand += s->days->demand[vm];
+    }
+    p.homeless = vms;
+    return has_cpu(s, work, host, demand) && all_solve(&p, NULL);
+}
+
+/* docs/how-to/rolling-updates.md, "Preview the rolling update" */
+static bool is_stopped_for_update(const struct sim *s, int vm, int host)
+{
+    const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
+    const struct fallbacks *fallbacks = &state_roll_terms(s->witness)->fallbacks;
+    const char *fallback = fallbacks->all;
+    for (size_t i = 0; i < fallbacks->n; i++)
+        if (text_is(fallbacks->vms[i].uuid, s->uuids[vm]))
+            fallback = fallbacks->vms[i].what;
+    return list_has_word("restart shutdown suspend", ' ', fallback) && all_must_stay(s, vm, host) &&
+           all_may_migrate(s, &work);
+}
+
 bool all_can_empty(const struct sim *s, int host)
 {
     const struct all_work work = {.class = "drain", .priority = PRIORITY_PROTECT};
@@ -274,30 +392,36 @@ bool all_can_empty(const struct sim *s, int host)
     if (!all_read_problem(s, 0, &p))
         return false;
     offer_destinations(s, &work, host, &p);
-    for (int vm = 0; vm < s->n_vms; vm++)
-        p.destinations[vm] &= ~ALL_BIT(host);
     p.homeless = p.start.on[host];
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        p.destinations[vm] &= ~ALL_BIT(host);
+        /* Such a VM stops only after the migrations, so the rules still count it. */
+        if ((p.homeless & ALL_BIT(vm)) && is_stopped_for_update(s, vm, host))
+            p.homeless &= ~ALL_BIT(vm);
+    }
     return all_solve(&p, NULL);
 }
 
 /* Only the capacity of the VMs' own site counts (docs/concepts/sites.md). */
 static bool may_site_lack_reserve(const struct sim *s, bool is_remote, int host)
 {
+    const struct all_work work = {.class = "drain", .priority = PRIORITY_PROTECT};
     int n_failures = (int)state_roll_terms(s->witness)->n_plus, n_vms = 0;
     uint64_t hosts = 0;
     for (int i = 0; i < s->n_hosts; i++) {
         if (all_is_witness(s, i) || all_is_remote(s, i) != is_remote)
             continue;
         n_vms += all_count_vms(s, i);
-        if (i != host && all_is_well(s, i) && all_is_open(s, i) &&
-            all_room_is_cool(all_get_room(s, i)))
+        if (i == host || !all_is_open(s, i) || !all_room_is_cool(all_get_room(s, i)))
+            continue;
+        if (all_is_well(s, i) || can_wake_for(s, &work, i))
             hosts |= ALL_BIT(i);
     }
     bool is_own_site = all_is_remote(s, host) == is_remote;
     if (!is_own_site && n_vms == 0)
         return false;
     int n_survivors = all_count_bits(hosts) - n_failures;
-    if (n_survivors <= 0 || n_vms > n_survivors * RESERVE_VMS)
+    if (n_survivors <= 0 || n_vms > n_survivors * ALL_VMS_PER_HOST)
         return true;
     if (json_array_size(s->all->rules) == 0)
         return false;

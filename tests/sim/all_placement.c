@@ -1,7 +1,7 @@
 /* all_placement.c - see all_placement.h. It uses none of the planner's code. */
 #include "tests/sim/all_placement.h"
 
-#define MOVES_MAX 4000 /* that one search examines */
+#define MOVES_MAX 200000 /* that one search examines */
 
 /* ---- rules ---- */
 
@@ -133,7 +133,7 @@ static int find_host(const struct all_placement *at, int vm)
 
 /* The VMs that rules keep on one host migrate together, but those of a violated rule migrate one
  * by one (docs/how-to/placement-rules.md). */
-static uint64_t get_group(const struct all_problem *p, const struct all_placement *at, int vm)
+uint64_t all_get_group(const struct all_problem *p, const struct all_placement *at, int vm)
 {
     int host = find_host(at, vm);
     uint64_t group = ALL_BIT(vm);
@@ -161,6 +161,7 @@ static uint64_t get_common_destinations(const struct all_problem *p, uint64_t vm
 struct search {
     const struct all_problem *p;
     int n_moves_left;
+    bool could_go_deeper; /* with more moves that make room */
     struct all_placement result;
 };
 
@@ -170,8 +171,49 @@ static int measure_distance(const struct all_problem *p, const struct all_placem
     return n_homeless + (p->broken != NULL ? measure_violation(p->broken, at) : 0);
 }
 
-/* Every step comes closer to the goal, except for one that makes room. */
-static bool extend(struct search *x, const struct all_placement *at, bool may_make_room)
+static bool are_alike(const struct all_problem *p, int a, int b)
+{
+    uint64_t both = ALL_BIT(a) | ALL_BIT(b);
+    if (p->destinations[a] != p->destinations[b] || all_count_bits(p->homeless & both) == 1)
+        return false;
+    for (const struct all_rule *rule = p->rules; rule < p->rules + p->n_rules; rule++)
+        if (all_count_bits(rule->vms & both) == 1 || all_count_bits(rule->rivals & both) == 1)
+            return false;
+    return true;
+}
+
+/* It makes no difference which of two such VMs of one host moves first. */
+static bool has_earlier_twin(const struct all_problem *p, const struct all_placement *at, int vm,
+                             int host)
+{
+    for (int other = 0; host >= 0 && other < vm; other++)
+        if ((at->on[host] & ~at->placed & ALL_BIT(other)) && are_alike(p, other, vm))
+            return true;
+    return false;
+}
+
+static uint64_t list_linked_vms(const struct all_problem *p)
+{
+    uint64_t vms = 0;
+    for (const struct all_rule *rule = p->rules; rule < p->rules + p->n_rules; rule++)
+        if (rule->type != ALL_RULE_KEEP)
+            vms |= rule->vms | rule->rivals;
+    return vms;
+}
+
+/* A VM without rules is in the way only on a host that the other VMs could fill. */
+static bool may_be_in_the_way(const struct all_problem *p, const struct all_placement *at, int vm,
+                              int host)
+{
+    uint64_t linked = list_linked_vms(p);
+    if (linked & ALL_BIT(vm))
+        return true;
+    uint64_t wanted = at->on[host] | linked | p->homeless;
+    return all_count_bits(wanted) + p->n_arriving[host] > ALL_VMS_PER_HOST;
+}
+
+/* Every step comes closer to the goal, except for those that make room. */
+static bool extend(struct search *x, const struct all_placement *at, int n_room_moves)
 {
     const struct all_problem *p = x->p;
     int distance = measure_distance(p, at);
@@ -180,11 +222,13 @@ static bool extend(struct search *x, const struct all_placement *at, bool may_ma
         return true;
     }
     for (int vm = 0; vm < p->n_vms; vm++) {
-        struct move m = {.vms = get_group(p, at, vm), .from = find_host(at, vm)};
+        struct move m = {.vms = all_get_group(p, at, vm), .from = find_host(at, vm)};
         bool is_homeless = m.vms & p->homeless;
         if ((m.vms & at->placed) || (m.from < 0 && !is_homeless))
             continue;
-        if (!is_homeless && p->broken == NULL && !may_make_room)
+        if (!is_homeless && !may_be_in_the_way(p, at, vm, m.from))
+            continue;
+        if (has_earlier_twin(p, at, vm, m.from))
             continue;
         uint64_t hosts = get_common_destinations(p, m.vms);
         for (m.to = 0; m.to < p->n_hosts && x->n_moves_left > 0; m.to++) {
@@ -195,27 +239,49 @@ static bool extend(struct search *x, const struct all_placement *at, bool may_ma
             if (!apply(p, at, m, &next))
                 continue;
             bool is_closer = measure_distance(p, &next) < distance;
-            if ((is_closer || may_make_room) && extend(x, &next, may_make_room && is_closer))
+            if (!is_closer && n_room_moves == 0)
+                x->could_go_deeper = true;
+            else if (extend(x, &next, n_room_moves - !is_closer))
                 return true;
         }
     }
     return false;
 }
 
+/* Returns true if the VM can go nowhere, whatever the other VMs do. */
+static bool is_tied(const struct all_problem *p, int vm)
+{
+    uint64_t hosts = p->destinations[vm];
+    int host = find_host(&p->start, vm);
+    for (const struct all_rule *rule = p->rules; rule < p->rules + p->n_rules; rule++) {
+        if (!(rule->vms & ALL_BIT(vm)))
+            continue;
+        if (rule->type == ALL_RULE_KEEP && host >= 0)
+            return true;
+        if (rule->type == ALL_RULE_HOSTS)
+            hosts &= rule->hosts;
+    }
+    return (host >= 0 ? hosts & ~ALL_BIT(host) : hosts) == 0;
+}
+
 bool all_solve(const struct all_problem *p, struct all_placement *ret)
 {
     for (int vm = 0; vm < p->n_vms; vm++)
-        if ((p->homeless & ALL_BIT(vm)) && p->destinations[vm] == 0)
+        if ((p->homeless & ALL_BIT(vm)) && is_tied(p, vm))
             return false;
-    /* A repair makes no room (docs/how-to/placement-rules.md). */
-    for (int may_make_room = 0; may_make_room <= (p->broken == NULL); may_make_room++) {
-        struct search x = {.p = p, .n_moves_left = MOVES_MAX};
-        if (!extend(&x, &p->start, may_make_room))
-            continue;
-        if (ret != NULL)
-            *ret = x.result;
-        return true;
+    struct search x = {.p = p, .n_moves_left = MOVES_MAX};
+    for (int n_room_moves = 0; x.n_moves_left > 0; n_room_moves++) {
+        x.could_go_deeper = false;
+        if (extend(&x, &p->start, n_room_moves)) {
+            if (ret != NULL)
+                *ret = x.result;
+            return true;
+        }
+        /* A repair makes no room (docs/how-to/placement-rules.md). */
+        if (!x.could_go_deeper || p->broken != NULL)
+            break;
     }
+    *p->has_given_up |= x.n_moves_left <= 0;
     return false;
 }
 

@@ -1,8 +1,9 @@
-/* all_placement.h - a bounded search for migrations and starts that respect the must rules.
+/* all_placement.h - a search for migrations and starts that respect the must rules.
  *
  * All VMs have the same size, so a placement is one set of VMs for each host. The search finds only
- * sequences that docs/reference/file-formats.md allows. It moves each VM at most once, and at most
- * one VM or group only to make room. If it finds nothing, the work counts as infeasible. */
+ * sequences that docs/reference/file-formats.md allows, and that move each VM at most once. If it
+ * finds nothing, the work counts as infeasible. The report counts the seeds in which a search has
+ * given up before it had tried every sequence. */
 #ifndef SKEIN_TESTS_SIM_ALL_PLACEMENT_H
 #define SKEIN_TESTS_SIM_ALL_PLACEMENT_H
 
@@ -26,8 +27,9 @@ enum all_rule_type {
 struct all_rule {
     enum all_rule_type type;
     uint64_t vms;
-    uint64_t rivals; /* the VMs that must stay apart from `vms` */
-    uint64_t hosts;  /* on which `vms` may run */
+    uint64_t rivals;    /* the VMs that must stay apart from `vms` */
+    uint64_t hosts;     /* on which `vms` may run */
+    uint64_t dependent; /* the first VM of a depends-on rule */
     bool spans_room;
     int limit; /* the maximum of hosts, or the minimum of rooms */
 };
@@ -43,6 +45,7 @@ struct all_problem {
     struct all_placement start;
     uint64_t unsettled;            /* VMs that may be elsewhere, or soon will be */
     int n_arriving[ALL_HOSTS_MAX]; /* unsettled VMs that take capacity there as well */
+    bool *has_given_up;
 
     /* The caller sets these. */
     uint64_t destinations[SIM_VMS_MAX];
@@ -53,6 +56,8 @@ struct all_problem {
 /* Describes the world (all_rules.c). Returns false if a rule concerns an unsettled VM. The open
  * actions of the VMs in `planned` are ignored. */
 bool all_read_problem(const struct sim *s, uint64_t planned, struct all_problem *ret);
+/* Returns the VMs that migrate together with this one, including it. */
+uint64_t all_get_group(const struct all_problem *p, const struct all_placement *at, int vm);
 bool all_solve(const struct all_problem *p, struct all_placement *ret); /* `ret` may be NULL */
 /* Returns true if the source can be emptied so that any `n_failures` of `hosts` may then fail. */
 bool all_keeps_reserve(const struct all_problem *p, int source, uint64_t hosts, int n_failures);

@@ -128,44 +128,16 @@ static bool has_fallback_ended(const struct sim *s, int vm, int host)
     return false;
 }
 
-/* docs/how-to/stop-skein.md: a keep rule, or a run-on rule with only this host. */
-static bool is_pinned(const struct sim *s, int vm, int host)
-{
-    JSON_EACH (rule, s->all->rules) {
-        const json_t *vms = json_at(rule, "vms"), *hosts = json_at(rule, "hosts");
-        if (vms != NULL ? !json_list_contains(vms, s->uuids[vm]) : !s->ha->vms[vm].is_gold)
-            continue;
-        if (json_path_equals(rule, "type", "keep"))
-            return true;
-        if (json_path_equals(rule, "type", "run-on") && json_array_size(hosts) == 1 &&
-            json_list_contains(hosts, s->hosts[host].name))
-            return true;
-    }
-    return false;
-}
-
-/* Returns true if no waiting would let a drain migrate the VM. A site drain may always copy disks
- * (docs/how-to/storage.md). */
-static bool must_stay(const struct sim *s, int vm, int host)
-{
-    const char *copies = settings_get(state_settings(s->witness), "storage.local");
-    if (s->all->vms[vm].kind == KIND_IMMOVABLE || is_pinned(s, vm, host))
-        return true;
-    if (s->all->vms[vm].kind != KIND_LOCAL_DISK || all_is_in_site_drain(s, host))
-        return false;
-    return copies == NULL || text_is(copies, "stay");
-}
-
 /* The fallback applies after all migrations have finished. */
 static bool is_fallback_due(const struct sim *s, int vm, int host)
 {
     const struct all_work work = {vm, "drain", PRIORITY_PROTECT, NULL};
-    if (!is_draining(s, host) || !must_stay(s, vm, host))
+    if (!is_draining(s, host) || !all_must_stay(s, vm, host))
         return false;
     if (!all_fallback_stops(s, host, vm) || has_fallback_ended(s, vm, host))
         return false;
     for (int other = 0; other < s->n_vms; other++)
-        if (ha_running_on(s, other) == host && !must_stay(s, other, host))
+        if (ha_running_on(s, other) == host && !all_must_stay(s, other, host))
             return false;
     return all_may_migrate(s, &work);
 }
@@ -207,18 +179,23 @@ static bool has_failed_during_disk_move(const struct sim *s, int vm, int host)
     return moving_at != 0 && s->all->hosts[host].well_at - moving_at <= DEFINITION_MS;
 }
 
-static bool is_restart_due(const struct sim *s, int vm)
+bool all_awaits_restart(const struct sim *s, int vm)
 {
     struct err err;
     const struct ha *ha = state_ha(s->witness);
     const Skein__VmRecord *record = ha_vm(ha, s->uuids[vm]);
-    const struct all_work work = {vm, "recovery", PRIORITY_EMERGENCY, NULL};
-    if (record == NULL || record->state != HA_RECORD(INTERRUPTED) || all_is_ha_frozen(s))
+    if (record == NULL || record->state != HA_RECORD(INTERRUPTED))
         return false;
     /* Check T13 judges the protection, and H9 and H10 judge the limits of restarts. */
-    if (ha_check_restart(ha, record, &err) < 0)
+    return ha_check_restart(ha, record, &err) == 0;
+}
+
+static bool is_restart_due(const struct sim *s, int vm)
+{
+    const struct all_work work = {vm, "recovery", PRIORITY_EMERGENCY, NULL};
+    if (!all_awaits_restart(s, vm) || all_is_ha_frozen(s))
         return false;
-    int host = sim_host_index(s, record->host);
+    int host = sim_host_index(s, ha_vm(state_ha(s->witness), s->uuids[vm])->host);
     if (has_failed_during_disk_move(s, vm, host))
         return false;
     if (all_gates_close_host(s, work.class, vm, host) || all_is_held_up(s, &work))

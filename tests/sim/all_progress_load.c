@@ -1,7 +1,7 @@
 /* all_progress_load.c - invariant P for saturated hosts: a host in standby wakes, and the policy
  * proposes a relief. */
 #include "agent/core/state/hosts.h"
-#include "tests/sim/all.h"
+#include "tests/sim/all_placement.h"
 
 #define HOUR_MS (60 * ALL_MINUTE_MS)
 #define HOURLY_MOVES 20     /* the default of limits.moves_per_hour for up to 20 VMs */
@@ -146,8 +146,7 @@ static bool needs_host(const struct sim *s, int host, int sleeper)
             return false;
         if (is_held(s, vm, host)) /* no host wakes for it (docs/concepts/power.md) */
             continue;
-        has_movable_vm |=
-            s->all->vms[vm].kind == KIND_SHARED_DISK && all_rules_allow(s, vm, sleeper);
+        has_movable_vm |= all_can_move_as(s, vm, "optimise") && all_rules_allow(s, vm, sleeper);
     }
     return has_movable_vm;
 }
@@ -187,18 +186,36 @@ static bool keeps_cooldown(const struct sim *s, int vm)
     return n_moves >= RESTLESS_MOVES;
 }
 
+static bool may_leave(const struct sim *s, int vm, int host)
+{
+    const struct all_work work = {vm, "optimise", PRIORITY_RELIEF, NULL};
+    if (!all_can_move_as(s, vm, work.class) || keeps_cooldown(s, vm) || is_held(s, vm, host))
+        return false;
+    return all_may_migrate(s, &work);
+}
+
 static bool can_relieve(const struct sim *s, int vm, int host)
 {
     const struct all_work work = {vm, "optimise", PRIORITY_RELIEF, NULL};
-    if (s->all->vms[vm].kind != KIND_SHARED_DISK || keeps_cooldown(s, vm) || is_held(s, vm, host))
+    struct all_problem p;
+    uint64_t group = ALL_BIT(vm), former_hosts = 0;
+    if (all_rules_select(s, vm) && all_read_problem(s, 0, &p))
+        group = all_get_group(&p, &p.start, vm);
+    if (get_hourly_allowance(s, work.class) < all_count_bits(group))
         return false;
-    if (!all_may_migrate(s, &work))
-        return false;
+    for (int member = 0; member < s->n_vms; member++) {
+        if (!(group & ALL_BIT(member)))
+            continue;
+        if (!may_leave(s, member, host))
+            return false;
+        for (int i = 0; i < s->n_hosts; i++)
+            former_hosts |= s->all->vms[member].ran_at[i] != 0 ? ALL_BIT(i) : 0;
+    }
     for (int i = 0; i < s->n_hosts; i++) {
         /* No VM returns to a host that it has left (docs/reference/shipped-policies.md). */
-        if (s->all->vms[vm].ran_at[i] != 0 || all_is_remote(s, i) != all_is_remote(s, host))
+        if ((former_hosts & ALL_BIT(i)) || all_is_remote(s, i) != all_is_remote(s, host))
             continue;
-        if (all_can_take(s, &work, i))
+        if (group == ALL_BIT(vm) ? all_can_take(s, &work, i) : all_can_take_all(s, &work, group, i))
             return true;
     }
     return false;
@@ -240,8 +257,6 @@ static bool is_relief_due(const struct sim *s, int host)
     if (!is_overloaded(s, host, policy) || !all_is_open(s, host))
         return false;
     if (library_check_policy_may_run_plan(state_library(s->witness), policy, "optimise", &err) < 0)
-        return false;
-    if (get_hourly_allowance(s, "optimise") <= 0)
         return false;
     FOR_EACH_PLAN (p, s->witness)
         if (all_plan_is_open(p) && text_is(p->body->policy, policy) && precedes_relief(s, p, host))

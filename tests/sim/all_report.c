@@ -125,6 +125,7 @@ void all_add_to_report(const struct sim *s)
     struct all_report *report = s->conf.report;
     for (int i = 0; i < ALL_CHECK_COUNT; i++)
         report->judged[i] += s->all->judged[i];
+    report->n_incomplete += s->all->has_search_given_up;
     for (int i = 0; i < SHARED_LIMITS; i++)
         report->filled[i] += s->all->was_full[i];
     for (int a = 0; a < ALL_FEATURE_COUNT; a++)
@@ -201,6 +202,7 @@ static bool print_overlaps(const struct all_report *report)
 bool all_print_report(const struct all_report *report)
 {
     print_checks(report);
+    printf("Seeds in which a search for a placement gave up: %u\n", report->n_incomplete);
     print_commands(report);
     all_print_exempt_settings();
     bool were_all_full = print_queues(report);

@@ -242,6 +242,9 @@ static struct all_rule read_rule(const struct sim *s, const json_t *json)
     } else if (list_has_word("affinity depends-on", ' ', type)) {
         rule.type = ALL_RULE_TOGETHER;
         rule.limit = 1;
+        const char *first = json_string_value(json_array_get(json_at(json, "vms"), 0));
+        if (text_is(type, "depends-on"))
+            rule.dependent = ALL_BIT(sim_vm_index(s, first));
     } else if (text_is(type, "at-most")) {
         rule.type = ALL_RULE_AT_MOST;
         rule.limit = (int)json_integer_at_path(json, "maximum");
@@ -287,7 +290,8 @@ static bool has_known_place(const struct sim *s, int vm)
 
 bool all_read_problem(const struct sim *s, uint64_t planned, struct all_problem *ret)
 {
-    *ret = (struct all_problem){.n_hosts = s->n_hosts, .n_vms = s->n_vms};
+    *ret = (struct all_problem){
+        .n_hosts = s->n_hosts, .n_vms = s->n_vms, .has_given_up = &s->all->has_search_given_up};
     for (int vm = 0; vm < s->n_vms; vm++) {
         int host = ha_running_on(s, vm);
         if (host >= 0)
@@ -319,8 +323,7 @@ static void offer_serving_hosts(const struct sim *s, struct all_problem *p, int 
         int host = ha_running_on(s, vm);
         if (host < 0 || (p->unsettled & ALL_BIT(vm)))
             continue;
-        bool can_move =
-            closed_host >= 0 ? all_can_move(s, vm) : s->all->vms[vm].kind == KIND_SHARED_DISK;
+        bool can_move = all_can_move_as(s, vm, closed_host >= 0 ? "drain" : "safety");
         for (int i = 0; can_move && i < s->n_hosts; i++)
             if (i != closed_host && all_serves(s, i) && !all_is_removed(s, i) &&
                 all_is_remote(s, i) == all_is_remote(s, host))

@@ -51,6 +51,52 @@ static void restart_makes_room(struct sim *s)
     EXPECT_WITHIN(s, 3 * MINUTE, ha_running_on(s, 0) == HV2);
 }
 
+/* vm1 needs a host of its own, so all VMs of hv2 or hv3 must leave that host. */
+static void reserve_host_for_first_vm(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s]}}", "type", "rule-add", "rule",
+                                    "name", "alone", "type", "exclusive", "vms", s->uuids[0])));
+}
+
+static void drain_clears_host(struct sim *s)
+{
+    reserve_host_for_first_vm(s);
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, 4 * MINUTE, all_count_vms(s, HV1) == 0);
+}
+
+static void restart_clears_host(struct sim *s)
+{
+    reserve_host_for_first_vm(s);
+    lose_host(s, HV1);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) >= 0);
+}
+
+/* vm1 can go only to hv2, whose VM can go only to hv3, whose VM must leave first. */
+static void drain_moves_chain(struct sim *s)
+{
+    block_only_destination(s);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s, s]}}", "type", "rule-add", "rule",
+                                    "name", "second", "type", "anti-affinity", "vms", s->uuids[1],
+                                    s->uuids[2])));
+    send_for_hosts(s, "cordon", HV4);
+    send_for_hosts(s, "drain", HV1);
+    run_for(s, MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s, s], s:[s]}}", "type", "rule-add",
+                                    "rule", "name", "third", "type", "not-on", "vms", s->uuids[0],
+                                    s->uuids[1], "hosts", "hv4")));
+    send_for_hosts(s, "uncordon", HV4);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) == HV2);
+}
+
+/* The only host that the rule allows is full. */
+static void drain_frees_memory(struct sim *s)
+{
+    add_host_rule(s, "not-on", 0, HV3);
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) == HV2);
+}
+
 /* The second rule moves vm1, and its partner follows. */
 static void repair_moves_group(struct sim *s)
 {
@@ -93,6 +139,14 @@ const struct all_scenario all_rule_scenarios[] = {
     {"drain-makes-room", 3, "", "12", .play = drain_makes_room},
     {"drain-moves-dependent-vms", 3, "", "11", .play = drain_moves_dependent_vms},
     {"restart-makes-room", 3, "ha", "12", .play = restart_makes_room},
+    {"drain-clears-host", 3, "", "12233", .play = drain_clears_host},
+    {"drain-clears-host-of-three", 3, "", "1222333", .play = drain_clears_host},
+    {"drain-clears-host-of-four", 3, "", "122223333", .play = drain_clears_host},
+    {"restart-clears-host", 3, "ha", "12233", .play = restart_clears_host},
+    {"restart-clears-host-of-three", 3, "ha", "1222333", .play = restart_clears_host},
+    {"restart-clears-host-of-four", 3, "ha", "122223333", .play = restart_clears_host},
+    {"drain-moves-chain", 4, "", "123", .play = drain_moves_chain},
+    {"drain-frees-memory", 3, "", "1222222222222", .play = drain_frees_memory},
     {"repair-moves-group", 3, "rules", "11", .play = repair_moves_group},
     {"evacuation-moves-group", 4, "cooling", "112", .play = evacuation_moves_group},
     {"restart-keeps-group", 3, "ha", "112", .play = restart_keeps_group},

@@ -106,6 +106,17 @@ static bool involves_host(const struct sim *s, const struct plan *p, int host)
     return false;
 }
 
+/* The hosts of one command share their plans, and so do all drains that await approval. */
+static bool may_be_shared_with(const struct sim *s, const struct plan *p, int host)
+{
+    if (p->state == ALL_PLAN(PENDING_APPROVAL))
+        return true;
+    FOR_EACH_ITEM (item, p)
+        if (all_share_drain(s, s->hosts[host].name, item->move->from))
+            return true;
+    return false;
+}
+
 /* docs/concepts/plans.md, "Competing plans": work without a plan waits for plans of at least its
  * priority that involve its host. */
 static bool has_rival_plan(const struct sim *s, const struct told_work *work, int host)
@@ -115,10 +126,14 @@ static bool has_rival_plan(const struct sim *s, const struct told_work *work, in
     FOR_EACH_PLAN (p, s->witness) {
         if (!all_plan_is_open(p) || all_get_priority(p->body) < own)
             continue;
-        /* Drains can share their plans, and so do the starts after a drain. */
-        if (text_is(p->body->class, is_restore ? "start" : "drain"))
+        /* The VMs that drains have stopped start with one plan at a time. */
+        if (is_restore && text_is(p->body->class, "start"))
             return true;
-        if (host >= 0 && involves_host(s, p, host))
+        if (host < 0)
+            continue;
+        if (!is_restore && text_is(p->body->class, "drain") && may_be_shared_with(s, p, host))
+            return true;
+        if (involves_host(s, p, host))
             return true;
     }
     return false;
@@ -294,7 +309,7 @@ static bool can_return(const struct sim *s, int vm, int host)
         return false;
     if (is_on_preferred_host(s, vm))
         return false;
-    return s->all->vms[vm].kind == KIND_SHARED_DISK && all_may_migrate(s, &work) &&
+    return all_can_move_as(s, vm, work.class) && all_may_migrate(s, &work) &&
            all_is_remote(s, host) == all_is_remote(s, ha_running_on(s, vm)) &&
            all_can_take(s, &work, host);
 }

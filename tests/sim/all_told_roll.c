@@ -15,19 +15,27 @@ static bool stays_up(const struct sim *s, int host)
            !admin_drains(state_admin(s->witness), s->hosts[host].name);
 }
 
-static bool has_parked_vm(const struct sim *s, int host)
+/* Returns true if a VM of the host waits for a cluster start, or is shut off and on hold. */
+static bool has_waiting_vm(const struct sim *s, int host)
 {
-    for (int vm = 0; vm < s->n_vms; vm++)
-        if (s->all->vms[vm].is_parked && s->doms[host][vm].present)
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const struct dom *dom = &s->doms[host][vm];
+        if (!dom->present)
+            continue;
+        if (s->all->vms[vm].is_parked)
             return true;
+        if (dom->state == SKEIN__VM_STATE__VM_STOPPED &&
+            admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s)) != NULL)
+            return true;
+    }
     return false;
 }
 
-/* docs/how-to/power-management.md, "What keeps a host up": the host may be needed for a cluster
- * start or the quorum, or be the last one that can wake another host. */
+/* docs/how-to/power-management.md, "What keeps a host up": the host may be needed for a VM
+ * or the quorum, or be the last one that can wake another host. */
 static bool may_have_duty(const struct sim *s, int host)
 {
-    if (has_parked_vm(s, host))
+    if (has_waiting_vm(s, host))
         return true;
     int n_voters = 0, n_other_voters = 0;
     bool has_sleeper = false, has_other_waker = false;
