@@ -171,7 +171,7 @@ static bool print_queues(const struct all_report *report)
     for (enum shared_limit limit = 0; limit < SHARED_LIMITS; limit++) {
         const char *exemption = all_find_queue_exemption(limit);
         printf("%4u  %s%s%s\n", report->filled[limit], shared_limit_get(limit)->content,
-               exemption != NULL ? " are exempt: " : "", or_empty(exemption));
+               exemption != NULL ? "; exempt, because " : "", or_empty(exemption));
         were_all_full &= report->filled[limit] > 0 || exemption != NULL;
     }
     return were_all_full;
@@ -186,7 +186,8 @@ static bool can_overlap(enum all_feature a, enum all_feature b)
 static bool print_overlaps(const struct all_report *report)
 {
     int n_pairs = 0, n_overlapped = 0;
-    puts("\nSeeds in which two features were at work at the same time:");
+    puts("\nSeeds in which two features were at work at the same time (the columns are in the "
+         "order of the rows):");
     for (int a = 0; a < ALL_FEATURE_COUNT; a++) {
         for (int b = 0; b < a; b++) {
             printf("%4u ", report->overlaps[a][b]);
@@ -195,7 +196,7 @@ static bool print_overlaps(const struct all_report *report)
         }
         printf(" %s (%u)\n", feature_names[a], report->overlaps[a][a]);
     }
-    printf("%d of %d pairs have overlapped\n", n_overlapped, n_pairs);
+    printf("%d of %d possible pairs have overlapped\n", n_overlapped, n_pairs);
     return n_overlapped == n_pairs;
 }
 

@@ -12,7 +12,7 @@ static const char *const help =
     "usage: simulate [OPTION]...\n"
     "Runs a cluster in virtual time under faults, seed by seed, and checks the invariants.\n"
     "\n"
-    "  --seed N        one seed alone\n"
+    "  --seed N        one seed alone; short for --from N --seeds 1\n"
     "  --from N        the first seed (1)\n"
     "  --seeds N       how many (100)\n"
     "  --hosts N       hosts of the cluster (3 to 6, or 2 to 9 with --all, by the seed)\n"
@@ -26,12 +26,14 @@ static const char *const help =
     "                  invariants; \"none\" selects no check\n"
     "  --keep-going    list every seed that fails, instead of stopping at the first\n"
     "  --scenario NAME play a written incident or regression test; \"incidents\",\n"
-    "                  \"regressions\" and \"all\" play each one of these\n"
+    "                  \"regressions\" and \"all\" play each one of these, and \"list\" names "
+    "them\n"
     "  --quiet         inject no faults\n"
-    "  --virtual N     seconds of faults (10 to 120, by the seed)\n"
+    "  --virtual N     seconds of faults (up to 120, by the seed, or 840 with --all)\n"
     "  --trace         print what happens\n"
     "  --twice[=N]     run each seed, or the first N, twice and compare the results\n"
-    "  --need-variety  fail unless every kind of event has occurred at least once\n"
+    "  --need-variety  fail unless every kind of event has occurred at least once; with --all,\n"
+    "                  unless every pair of features has overlapped and every queue was full\n"
     "\n"
     "Exit status: 0 nothing is broken, 1 something is, 2 wrong usage.\n";
 
@@ -69,6 +71,10 @@ static int check_options(const struct options *o, struct err *err)
         return err_set(err, ERR_INVALID, "--hosts must be %d to %d", least_hosts, most_hosts);
     if (o->n == 0)
         return err_set(err, ERR_INVALID, "--seeds must be at least 1");
+    if (o->cover && !is_all)
+        return err_set(err, ERR_INVALID, "--cover requires --all");
+    if (o->conf.hosts != 0 && o->scenario != NULL)
+        return err_set(err, ERR_INVALID, "--hosts does not apply to a scenario");
     if (o->conf.checks == NULL)
         return 0;
     if (!is_all && o->scenario == NULL)
@@ -186,8 +192,12 @@ static int run_one(struct options *o, struct sim_counts *counts, const char *pro
     uint64_t hash = 0, again = 0;
     bool twice = o->conf.seed - o->from < o->twice;
     int rc = sim_run(&o->conf, counts, &hash, &err);
-    if (rc == 0 && twice)
-        rc = sim_run(&o->conf, counts, &again, &err);
+    if (rc == 0 && twice) {
+        const struct all_report report = o->report; /* a seed counts only once */
+        struct sim_counts ignored = {0};
+        rc = sim_run(&o->conf, &ignored, &again, &err);
+        o->report = report;
+    }
     if (rc == 0 && twice && hash != again)
         rc = err_set(&err, ERR_CONFLICT, "invariant 15 is broken: the second run went otherwise");
     if (rc < 0) {
@@ -205,8 +215,12 @@ static int print_counts(const struct sim_counts *c, uint64_t seeds, double cpu,
     printf("%llu seeds, %.1f s of CPU, %.1f virtual hours, %.0f virtual seconds a second of CPU\n",
            (unsigned long long)seeds, cpu, (double)c->virtual_ms / 3.6e6,
            (double)c->virtual_ms / 1000 / cpu);
-    if (conf->report != NULL)
-        return all_print_report(conf->report) || !variety ? 0 : -1;
+    if (conf->report != NULL) {
+        if (all_print_report(conf->report) || !variety)
+            return 0;
+        puts("--need-variety: some features have never overlapped, or some queue was never full");
+        return -1;
+    }
 #define X(name)                                                                                    \
     printf("%s %llu  ", #name, (unsigned long long)c->name);                                       \
     if (variety && c->name == 0) {                                                                 \
@@ -270,6 +284,11 @@ static int run_scenarios(struct options *o, struct sim_counts *counts, const cha
     unsigned n_played = 0, n_failed = 0;
     for (size_t i = 0; (name = select_scenario(o, i)) != NULL; i++) {
         const char *group = o->conf.scenario != NULL ? "incidents" : "regressions";
+        if (text_is(o->scenario, "list")) {
+            printf("%-12s %s\n", group, name);
+            n_played++;
+            continue;
+        }
         if (!text_is(o->scenario, "all") && !text_is(o->scenario, group) &&
             !text_is(o->scenario, name))
             continue;
@@ -280,7 +299,7 @@ static int run_scenarios(struct options *o, struct sim_counts *counts, const cha
     }
     if (n_played > 0)
         return n_failed > 0;
-    fprintf(stderr, "there is no scenario \"%s\"; see tests/sim/*_scenarios*.c\n", o->scenario);
+    fprintf(stderr, "there is no scenario \"%s\"; see --scenario list\n", o->scenario);
     return 2;
 }
 
@@ -294,7 +313,7 @@ int main(int argc, char **argv)
             fprintf(stderr, "simulate: %s; see --help\n", err.msg);
         else
             fputs(help, stdout);
-        return argc == 2 && strcmp(argv[1], "--help") == 0 ? 0 : 2;
+        return err.code == ERR_OK && text_is(argv[optind - 1], "--help") ? 0 : 2;
     }
     if (o.conf.days || o.scenario != NULL)
         policy_compile_shipped(); /* as the worker does, and not again for each evaluation */
