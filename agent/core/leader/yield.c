@@ -32,9 +32,13 @@ struct handover {
 
 /* ---- the reasons ---- */
 
-/* How far its clock is off this host's, by what it last told this planner; false: not known. */
+/* Gets the offset of a host's clock from this host's clock. Returns false if it is not known. */
 static bool offset_of(const struct handover *x, const char *name, msec *ret)
 {
+    if (text_is(name, x->d->conf->host)) {
+        *ret = 0;
+        return true;
+    }
     const struct view_host *h = view_find(x->view, name);
     if (!reports_are_recent(h, x->s) || !h->summary->has_clock_offset_ms ||
         h->summary->planner == NULL || strcmp(h->summary->planner, x->d->conf->host) != 0)
@@ -62,10 +66,8 @@ static bool is_majority_clock(const struct handover *x, msec offset)
 /* Returns true if most voters agree with the clock of `other`, and the clock of `name` does not. */
 static bool has_better_clock(const struct handover *x, const char *other, const char *name)
 {
-    msec own = 0, offset;
-    if (!text_is(name, x->d->conf->host) && !offset_of(x, name, &own))
-        return false;
-    if (!offset_of(x, other, &offset))
+    msec own, offset;
+    if (!offset_of(x, name, &own) || !offset_of(x, other, &offset))
         return false;
     return !do_clocks_agree(x, own, offset) && is_majority_clock(x, offset);
 }

@@ -43,7 +43,8 @@ struct term {
     bool uses_reserves;       /* all voters support them; see plan/shared_limits.h */
     bool records_stopped_vms; /* likewise; see state/stopped_vms.h */
     msec began;               /* mono: leads since then */
-    /* mono: no migration gets a permit until then, unless this voter group has been replaced */
+    /* mono: only urgent actions get a permit until then, unless this voter group has been replaced
+     */
     msec permits_held_until;
     uint64_t permits_held_for_group;
     struct jobs jobs;

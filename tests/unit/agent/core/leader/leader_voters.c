@@ -4,6 +4,7 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/state/stopped_vms.h"
+#include "agent/core/voters/voters.h"
 #include "proto/canon.h"
 
 static void an_emptied_planner_hands_over(void **state)
@@ -93,6 +94,17 @@ static void a_planner_whose_clock_is_off_hands_over(void **state)
     elect(&w, 1);
     world_run(&w, 20000);
     assert_int_equal(w.n_yielded, 1);
+}
+
+static void a_voter_with_a_wrong_clock_should_not_lead(void **state _unused_)
+{
+    WITH_WORLD(42);
+    struct voters_host hosts[] = {{.name = "hv2", .votes = true}, {.name = "hv3", .votes = true}};
+    w.ahead[1] = -600000;
+    world_run(&w, 20000);
+    WITH_STEP(&w, 0, leader_mark_unfit_leaders(me->d, s, me->view, me->st, hosts, 2));
+    assert_true(hosts[0].should_not_lead);
+    assert_false(hosts[1].should_not_lead);
 }
 
 /* Known from an earlier life, and off since: more than there are. */
@@ -290,6 +302,7 @@ int main(void)
         cmocka_unit_test(a_restored_host_is_needed_before_its_plan_exists),
         cmocka_unit_test(nobody_is_asked_to_plan_who_is_away_or_emptied),
         cmocka_unit_test(a_planner_whose_clock_is_off_hands_over),
+        cmocka_unit_test(a_voter_with_a_wrong_clock_should_not_lead),
         cmocka_unit_test(hosts_that_stay_away_stop_no_planning),
         cmocka_unit_test(a_lost_voter_is_replaced),
         cmocka_unit_test(an_older_host_gets_no_vote_after_the_upgrade),
