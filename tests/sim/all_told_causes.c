@@ -106,15 +106,19 @@ static bool involves_host(const struct sim *s, const struct plan *p, int host)
     return false;
 }
 
-/* The hosts of one command share their plans, and so do all drains that await approval. */
+/* The hosts of one command share their plans, and so do all drains that await approval. A host that
+ * is woken ahead of any migrations may serve every drain. */
 static bool may_be_shared_with(const struct sim *s, const struct plan *p, int host)
 {
     if (p->state == ALL_PLAN(PENDING_APPROVAL))
         return true;
-    FOR_EACH_ITEM (item, p)
+    bool only_wakes = true;
+    FOR_EACH_ITEM (item, p) {
         if (all_share_drain(s, s->hosts[host].name, item->move->from))
             return true;
-    return false;
+        only_wakes &= item->move->type == PLAN_WAKE;
+    }
+    return only_wakes;
 }
 
 /* docs/concepts/plans.md, "Competing plans": work without a plan waits for plans of at least its

@@ -47,9 +47,13 @@ static enum work_scope get_scope(const struct arbiter *a, const struct plan_body
     return scope;
 }
 
-static bool only_wakes_hosts(const struct plan_body *body)
+/* A host that is woken ahead of any migrations may serve every drain. It therefore makes further
+ * wake-ups unnecessary, and other wake-ups may make it unnecessary. */
+static bool may_duplicate_wake(const struct plan_body *a, const struct plan_body *b)
 {
-    return has_action(body, PLAN_WAKE) && !has_action(body, PLAN_MIGRATE);
+    if (!has_action(a, PLAN_WAKE) || !has_action(b, PLAN_WAKE))
+        return false;
+    return !has_action(a, PLAN_MIGRATE) || !has_action(b, PLAN_MIGRATE);
 }
 
 /* Returns the ID of the command that drains the host, or NULL if the host is not being drained. */
@@ -340,11 +344,8 @@ static bool shares_scope(const struct arbiter *a, const struct plan *p,
     enum work_scope scope = get_scope(a, p->body);
     if (scope != get_scope(a, body))
         return true;
-    /* A host that is woken ahead of the migrations may serve any drain, so no second one is. */
-    if (scope == SCOPE_DRAIN && only_wakes_hosts(p->body))
-        return only_wakes_hosts(body);
     if (scope == SCOPE_DRAIN)
-        return shares_drain(a, p, body);
+        return may_duplicate_wake(p->body, body) || shares_drain(a, p, body);
     /* A plan that only stops or starts hosts or VMs depends on the outcome of the open plan. */
     if (scope == SCOPE_HOSTS && has_action(body, PLAN_MIGRATE))
         return uses_relieved_host(a, p, body);
