@@ -72,6 +72,17 @@ static bool is_unfinished_start(const struct plan_item *i)
            plan_item_state(i) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
 }
 
+/* A VM that has stopped with the cluster is recorded as down only once its last holder has
+ * reported, which can be long after an offline migration. */
+static uint64_t get_earliest_departure(const struct state *st, const Skein__VmRecord *vm,
+                                       const struct plan_move *m)
+{
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(st);
+    if (m->how.mode != MIGRATE_OFFLINE || power == NULL || !state_vm_starts_with_cluster(st, vm))
+        return vm->down_since_ms;
+    return MIN(vm->down_since_ms, power->vote->at_ms);
+}
+
 /* Returns the VM's latest action if it is a migration from its recorded host that has not failed.
  * If the VM is down, the migration must have begun afterwards. Returns NULL otherwise. */
 static const struct plan_move *find_migration(const struct state *st, const Skein__VmRecord *vm)
@@ -87,10 +98,7 @@ static const struct plan_move *find_migration(const struct state *st, const Skei
     if (latest == NULL)
         return NULL;
     const struct plan_move *m = latest->move;
-    /* A VM that has stopped with the cluster is recorded as down only once its last holder has
-     * reported, which can be long after an offline migration. */
-    bool is_parked = m->how.mode == MIGRATE_OFFLINE && state_vm_starts_with_cluster(st, vm);
-    if (!is_parked && latest->permit->issued_at_ms < vm->down_since_ms)
+    if (latest->permit->issued_at_ms < get_earliest_departure(st, vm, m))
         return NULL;
     if (m->type != PLAN_MIGRATE || !text_is(m->from, vm->host))
         return NULL;
