@@ -1,6 +1,7 @@
 #include "planner/worker/evaluate/fallback_verdicts.h"
 
 #include "planner/worker/evaluate/evaluate.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/json_read.h"
 
@@ -26,6 +27,9 @@ static json_t *describe_alternative(const struct evaluation *e, int vm)
     const struct planner_action *wake = FIND_BY_VALUE(r->actions, r->n_actions, type, PLAN_WAKE);
     if (wake != NULL)
         return json_sprintf("%s can now be woken", e->model->hosts[wake->to].name);
+    /* An unfinished search calls every obstacle temporary. */
+    if (!text_is(r->stopped_by, "done"))
+        return NULL;
     const struct planner_refusal *refusal = find_refusal(r, vm);
     if (refusal == NULL || !evaluation_is_refusal_temporary(refusal))
         return NULL;
