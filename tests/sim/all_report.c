@@ -72,6 +72,7 @@ static void find_active_hosts(const struct sim *s, bool active[ALL_FEATURE_COUNT
         active[WITH_RETIRED] |= all_is_retired(s, i);
         active[WITH_REMOVALS] |= all_is_removed(s, i);
         active[WITH_VOTERS] |= !electors_know(s, h); /* it has missed a change of voters */
+        active[WITH_VOTERS] |= all_is_voter(s, i) && s->ha->hosts[i].off; /* it is to be replaced */
         active[WITH_LOAD] |= days_get_demand(s, i) >= DAYS_HOST_MILLICORES;
         active[WITH_HOST_FAULTS] |= s->ha->hosts[i].off || h->hung_until > s->now;
         active[WITH_AGENT_FAULTS] |=
