@@ -213,7 +213,7 @@ static void check_host(const struct settings *settings, const struct view_host *
     } else if (t->verdict.air == THERMAL_AIR_HOT || t->verdict.cause == THERMAL_BY_INLET) {
         add_host_finding(health, CHECK_HOT_INLET, host, state, t->reason);
         health_set_extent(health, (size_t)MAX(t->air.celsius, (milli)0) / 1000);
-        if (t->verdict.cause == THERMAL_BY_LAST_READING)
+        if (t->presence == THERMAL_IN_STANDBY || t->verdict.cause == THERMAL_BY_LAST_READING)
             suggest_wake(health, host->name);
     }
 }
