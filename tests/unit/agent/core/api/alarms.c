@@ -3,6 +3,7 @@
 #include "agent/core/api/thermal_health.h"
 #include "agent/core/api/unobservable.h"
 #include "agent/core/base/health.h"
+#include "agent/core/fleet/view_thermal.h"
 #include "proto/json_read.h"
 #include "tests/unit/agent/core/api/api_fixture.h"
 
@@ -321,6 +322,23 @@ static void a_missing_reading_resolves_nothing(void **state _unused_)
     world_free(w);
 }
 
+/* The sensor of hv2 had lagged behind its neighbours, and only a wake-up ends that doubt. */
+static void a_strained_host_in_standby_is_to_be_woken(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    json_decref(heat_room(w, 35));
+    view_thermal_clear(view_find(w->view, "hv3"));
+    struct view_thermal *thermal = view_thermal_of(view_find(w->view, "hv2"), false);
+    thermal->presence = THERMAL_IN_STANDBY;
+    thermal->verdict.cause = THERMAL_BY_ZONE;
+
+    _cleanup_json_ json_t *health = json_array();
+    api_check_thermal(&w->c, health);
+    const json_t *finding = json_find_object_by_string(health, "code", "SKEIN_HOT_INLET");
+    assert_non_null(strstr(text_of(finding, "remedy"), "skein host wake hv2"));
+    world_free(w);
+}
+
 static void a_sensor_that_disappears_resolves_nothing(void **state _unused_)
 {
     struct world *w = world_new("hv1");
@@ -361,6 +379,7 @@ int main(void)
         cmocka_unit_test(an_acknowledgement_ends_in_three_ways),
         cmocka_unit_test(a_cooling_failure_returns_if_any_figure_gets_worse),
         cmocka_unit_test(a_missing_reading_resolves_nothing),
+        cmocka_unit_test(a_strained_host_in_standby_is_to_be_woken),
         cmocka_unit_test(a_sensor_that_disappears_resolves_nothing),
         cmocka_unit_test(a_new_leader_resolves_nothing_before_its_timers_have_run),
     };
