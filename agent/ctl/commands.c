@@ -31,7 +31,6 @@ int cmd_vm_tag(int argc, char **argv);
 int cmd_vm_holds(int argc, char **argv);
 int cmd_vm_release(int argc, char **argv);
 int cmd_host_show(int argc, char **argv);
-int cmd_host_tag(int argc, char **argv);
 int cmd_host_remove(int argc, char **argv);
 
 static CLI_PLAIN_COMMAND(cmd_version, (.name = "version", .formats = CLI_JSON),
@@ -219,22 +218,7 @@ static const struct command commands[] = {
     {"roster", "Manage users and approval rules", cmd_roster},
     {"order", "Approve a policy's plans automatically for a limited time", cmd_order},
     {"audit", "List, verify and export the audit log", cmd_audit},
-    {"vms", UNLISTED, cmd_vms},
-    {"place", UNLISTED, cmd_place},
-    {"start", UNLISTED, cmd_start},
-    {"hold", UNLISTED, cmd_hold},
-    {"except", UNLISTED, cmd_except},
-    {"tune", UNLISTED, cmd_tune},
-    {"tag", UNLISTED, cmd_tag},
-    {"hosts", UNLISTED, cmd_hosts},
-    {"cordon", UNLISTED, cmd_cordon},
-    {"uncordon", UNLISTED, cmd_uncordon},
-    {"maintenance", UNLISTED, cmd_maintenance},
-    {"drill", UNLISTED, cmd_drill},
-    {"wake", UNLISTED, cmd_host_wake},
-    {"approve", UNLISTED, cmd_plan_approve},
-    {"backup", UNLISTED, cmd_cluster_backup},
-    {"explain", UNLISTED, cmd_why},
+    {"place", UNLISTED, cmd_place}, /* copies of the Ansible lookup plugin run this name */
 };
 
 /* The output of skein help: at most 20 commands that a new user needs (tests/lint/help.sh). */
@@ -297,8 +281,40 @@ static const char footer[] =
     "  -o FORMAT       the output format: table, wide, name or json\n"
     "\n" EXIT_STATUS;
 
+/* Suggests the whole command for a verb without its noun, such as skein cordon. Returns true if it
+ * has printed a suggestion. */
+static bool suggest_noun(const char *verb)
+{
+    static const struct noun {
+        const char *name;
+        const struct command *verbs;
+        size_t n_verbs;
+    } nouns[] = {
+        {"vm", vm_commands, ARRAY_SIZE(vm_commands)},
+        {"host", host_commands, ARRAY_SIZE(host_commands)},
+        {"plan", plan_commands, ARRAY_SIZE(plan_commands)},
+    };
+
+    size_t found = 0;
+    for (const struct noun *noun = nouns; noun < nouns + ARRAY_SIZE(nouns); noun++) {
+        if (commands_find(noun->verbs, noun->n_verbs, verb) == NULL)
+            continue;
+        if (found == 0)
+            fprintf(stderr, "skein: unknown command \"%s\"; did you mean ", verb);
+        fprintf(stderr, "%s\"%s %s\"", found > 0 ? " or " : "", noun->name, verb);
+        found++;
+    }
+    if (found > 0)
+        fputs("?\n", stderr);
+    return found > 0;
+}
+
 static int dispatch(int argc, char **argv)
 {
+    int word = cli_leading(argc, argv) + 1;
+    bool is_unknown = word < argc && !commands_accept(commands, ARRAY_SIZE(commands), argv[word]);
+    if (is_unknown && suggest_noun(argv[word]))
+        return 2;
     return commands_run("skein", commands, ARRAY_SIZE(commands), footer, argc, argv);
 }
 

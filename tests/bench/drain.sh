@@ -89,7 +89,7 @@ add_guest() { # NUMBER
 }
 
 # The agents average the CPU usage over about 10 s. Until the boot has left that average, the source counts as busy.
-guests_have_booted() { skein_on hv2 vms -o json | jq -e '[.vms[].cpu_used_cores] | all(. != null) and add < 0.9' >/dev/null; }
+guests_have_booted() { skein_on hv2 vm list -o json | jq -e '[.vms[].cpu_used_cores] | all(. != null) and add < 0.9' >/dev/null; }
 
 add_guests() { # every scenario has an even number of guests
     local i
@@ -155,7 +155,7 @@ finish_skein() {
     skein_on hv1 report "$plan" -o json >"$WORK/report"
     sed -i 2d "$WORK/times"
     date -d "$(jq -r '[.moves[].ended_at] | max' "$WORK/report")" +%s.%N >>"$WORK/times"
-    skein_on hv1 cordon hv1 $(as operator) >/dev/null
+    skein_on hv1 host cordon hv1 $(as operator) >/dev/null
 }
 
 # ---- measuring ----

@@ -92,7 +92,7 @@ tag_vms() {
     local names n=0
     while read -ra names; do
         n=$((n + 1))
-        await as admin tag --yes "${names[@]}" "group=g$n"
+        await as admin vm tag --yes "${names[@]}" "group=g$n"
     done < <(jq -r '.vms[].name' "$work/fleet.json" | xargs -n 10000)
 }
 

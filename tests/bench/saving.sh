@@ -62,7 +62,7 @@ sim up "${fleet[@]}" --voters 3 --power >/dev/null
 
 # Only a host that has passed a wake test can enter standby. Its VMs return afterwards.
 retry skein config set energy.price "0.30 EUR"
-mapfile -t spare < <(skein hosts -o json | jq -r '.hosts[] | select(.voter | not).name')
+mapfile -t spare < <(skein host list -o json | jq -r '.hosts[] | select(.voter | not).name')
 retry skein drain --yes "${spare[@]}"
 for host in "${spare[@]}"; do
     retry approve_and skein host drill "$host"

@@ -24,7 +24,7 @@ static const struct synonym {
     {"remove", "off", true},
 };
 
-static const struct command *find_command(const struct command *table, size_t n, const char *word)
+const struct command *commands_find(const struct command *table, size_t n, const char *word)
 {
     for (size_t i = 0; i < n; i++)
         if (table[i].name != NULL && strcmp(word, table[i].name) == 0)
@@ -35,9 +35,17 @@ static const struct command *find_command(const struct command *table, size_t n,
 static const struct synonym *find_synonym(const struct command *table, size_t n, const char *word)
 {
     for (const struct synonym *s = synonyms; s < synonyms + ARRAY_SIZE(synonyms); s++)
-        if (strcmp(word, s->word) == 0 && find_command(table, n, s->command) != NULL)
+        if (strcmp(word, s->word) == 0 && commands_find(table, n, s->command) != NULL)
             return s;
     return NULL;
+}
+
+bool commands_accept(const struct command *table, size_t n, const char *word)
+{
+    if (commands_find(table, n, word) != NULL)
+        return true;
+    const struct synonym *synonym = find_synonym(table, n, word);
+    return synonym != NULL && !synonym->is_guess;
 }
 
 /* Returns true for a command that the help and the suggestions teach. */
@@ -125,10 +133,10 @@ int commands_run(const char *prefix, const struct command *table, size_t n, cons
         print_help(stdout, prefix, table, n, footer);
         return 0;
     }
-    const struct command *command = find_command(table, n, word);
+    const struct command *command = commands_find(table, n, word);
     const struct synonym *synonym = find_synonym(table, n, word);
     if (command == NULL && synonym != NULL && !synonym->is_guess) {
-        command = find_command(table, n, synonym->command);
+        command = commands_find(table, n, synonym->command);
         argv[1] = (char *)command->name;
     }
     if (command != NULL)

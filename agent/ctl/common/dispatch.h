@@ -3,6 +3,7 @@
 #ifndef SKEIN_AGENT_CTL_COMMON_DISPATCH_H
 #define SKEIN_AGENT_CTL_COMMON_DISPATCH_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* A word and what it does. run gets its own word as argv[0] and returns the exit status: 0 done,
@@ -21,6 +22,12 @@ struct command {
  */
 int commands_run(const char *prefix, const struct command *table, size_t n, const char *footer,
                  int argc, char **argv);
+
+/* Returns the row with this name, or NULL. */
+const struct command *commands_find(const struct command *table, size_t n, const char *word);
+
+/* Returns true if commands_run() runs a command for this name or synonym. */
+bool commands_accept(const struct command *table, size_t n, const char *word);
 
 int cmd_status(int argc, char **argv);
 int cmd_health_check(int argc, char **argv);
@@ -69,7 +76,7 @@ int cmd_tune(int argc, char **argv);
 int cmd_report(int argc, char **argv);
 int cmd_support_bundle(int argc, char **argv);
 int cmd_order(int argc, char **argv);
-int cmd_tag(int argc, char **argv);
+int cmd_host_tag(int argc, char **argv);
 int cmd_rule(int argc, char **argv);
 int cmd_config(int argc, char **argv);
 int cmd_token(int argc, char **argv);

@@ -1,4 +1,4 @@
-/* tag_catalog.h - the hosts, VMs and tags that skein tag needs, fetched in a few requests. */
+/* tag_catalog.h - the hosts, VMs and tags that the tag commands need, fetched in a few requests. */
 #ifndef SKEIN_AGENT_CTL_COMMON_TAG_CATALOG_H
 #define SKEIN_AGENT_CTL_COMMON_TAG_CATALOG_H
 

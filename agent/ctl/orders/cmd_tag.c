@@ -1,4 +1,4 @@
-/* skein tag: list, set and remove the tags of hosts and VMs. */
+/* skein host tag and skein vm tag: list, set and remove the tags of hosts and VMs. */
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
@@ -48,7 +48,7 @@ static const struct table_column columns[] = {
     {"SOURCE", .cell = source_cell},
 };
 
-/* Prints the tags of the subjects, or all tags. `kind` is "vm/", "host/", or "" for both.
+/* Prints the tags of the subjects, or all tags. `kind` is "vm/" or "host/".
  * changed is a JSON boolean after a command that sets tags, and otherwise NULL. */
 static int list_tags(const struct cli *cli, struct tag_catalog *catalog, const char *kind,
                      const json_t *subjects, json_t *changed, struct err *err)
@@ -130,7 +130,7 @@ static bool find_gone(const json_t *rows, const char *kind, struct subject_ref *
     return false;
 }
 
-/* Resolves the operands to hosts and VMs. `kind` is "vm/", "host/", or "" for both. */
+/* Resolves the operands to hosts and VMs. `kind` is "vm/" or "host/". */
 static int find_subjects(const struct cli *cli, const char *kind, struct tag_catalog *catalog,
                          json_t *subjects, struct err *err)
 {
@@ -151,7 +151,7 @@ static int find_subjects(const struct cli *cli, const char *kind, struct tag_cat
         has_all_tags = true;
         int rc = subject_find(cli, word, &subject, err);
         if (rc == -ERR_NOT_FOUND && !find_gone(catalog->rows, kind, &subject))
-            return cli->n_operands > 1 ? err_wrap(err, "expected HOST|VM... KEY=VALUE...") : rc;
+            return cli->n_operands > 1 ? err_wrap(err, "expected NAME... KEY=VALUE...") : rc;
         if (rc < 0 && rc != -ERR_NOT_FOUND)
             return rc;
         json_array_append_new(subjects, json_pack("{s:s, s:s, s:b}", "id", subject.id, "name",
@@ -315,21 +315,6 @@ static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err
     "this command replaces such a tag with the same key.\n\n"
 #define TAG_OPTIONS(a)                                                                             \
     OPTION("--remove KEY", (a).removals, "remove this tag (repeatable)"), SIGNING_OPTIONS((a).sign)
-
-CLI_COMMAND(
-    cmd_tag, struct tag_args, a, (.name = "tag", .formats = CLI_JSON, .max = OPERANDS_MAX),
-    "usage: skein tag [-o table|json] [HOST|VM]...\n"
-    "       skein tag [--remove KEY]... HOST|VM... [KEY=VALUE]...\n\n"
-    "List, set or remove the tags of hosts and VMs. If a host and a VM have the same name, write\n"
-    "host/NAME or vm/NAME.\n" TAG_HELP,
-    TAG_OPTIONS(a),
-    EXAMPLES("  skein tag\n"
-             "  skein tag hv3 gpu=a100 room=b\n"
-             "  skein tag db1 db2 licence=oracle\n"
-             "  skein tag hv3 --remove room\n"))
-{
-    return run(cli, &a, "", err);
-}
 
 CLI_COMMAND(cmd_vm_tag, struct tag_args, a,
             (.name = "vm tag", .formats = CLI_JSON, .max = OPERANDS_MAX),

@@ -1,4 +1,4 @@
-/* local_hold.h - skein hold --local: a hold that a script on the VM's host sets without a key.
+/* local_hold.h - skein vm hold --local: a hold that a script on the VM's host sets, with no key.
  *
  * The hold is stored as domain metadata (proto/local_hold.h), so it needs neither the agent nor a
  * quorum. libvirt refuses to change metadata during a migration. A successful call therefore also

@@ -1,4 +1,4 @@
-/* placement.h - what `skein place`, `skein start` and `skein migrate` share to choose a host. */
+/* placement.h - how skein vm place, skein vm start and skein migrate choose a host. */
 #ifndef SKEIN_AGENT_CTL_PLAN_PLACEMENT_H
 #define SKEIN_AGENT_CTL_PLAN_PLACEMENT_H
 

@@ -37,7 +37,7 @@ int power_votes_prefer(const struct steps *s, const struct model *m, const json_
         if (is_chosen == (model_tag(&h->tags, TAG_VOTER) != NULL))
             continue;
         const char *change = is_chosen ? TAG_VOTER "=" TAG_VOTER_PREFERRED : "--remove=" TAG_VOTER;
-        if (!steps_run(s, cmd_tag,
+        if (!steps_run(s, cmd_host_tag,
                        json_pack("[s, o, s]", "tag", json_sprintf("host/%s", h->name), change)))
             return err_set(err, ERR_UNAVAILABLE, "cannot change the tags of %s", h->name);
     }

@@ -31,7 +31,7 @@ static int request_vms(struct wait_loop *loop, struct err *err _unused_)
 {
     struct vm_listing *l = loop->arg;
     _cleanup_json_ json_t *answer =
-        fleet_query_first_host(l->ssh, l->fleet, "skein vms -o json " HOST_SOCKET);
+        fleet_query_first_host(l->ssh, l->fleet, "skein vm list -o json " HOST_SOCKET);
     json_decref(l->vms);
     l->vms = json_incref(json_object_get(answer, "vms"));
     return json_array_size(l->vms) >= l->expected ? WAIT_DONE : WAIT_PENDING;

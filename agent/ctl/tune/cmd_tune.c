@@ -432,7 +432,7 @@ CLI_COMMAND(
         "hv3\n"))
 {
     struct programme p;
-    a.sign.reason = "skein tune";
+    a.sign.reason = "skein vm tune";
     int rc;
     if ((rc = programme_read(cli, &a, &p)) != 0 ||
         (!a.dry_run && (rc = sign_check(cli, &a.sign)) != 0))

@@ -18,7 +18,7 @@ drill_create() {
 
 drill_agents_see_vms() {
     drill_skein status -o json | jq -e .planner.host &&
-        drill_skein vms -o json | jq -e --arg node "$node" --argjson vms "$vms" \
+        drill_skein vm list -o json | jq -e --arg node "$node" --argjson vms "$vms" \
             '($vms | map("default/\(.name)")) - [.vms[] | select(.host == $node and .state == "running") | .name] == []'
 }
 

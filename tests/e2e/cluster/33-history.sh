@@ -33,7 +33,7 @@ report_at() { EYE=$1 skein report --month -o csv --rows days; }
 check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --speed 20 --policies thermal_relief \
     --agent-config "$SIM_FOLDER/agents"
 check "the VM is known" wait_until 60 guests_known 1
-hot=$(skein hosts -o json | jq -r 'first(.hosts[] | select(.voter | not)).name')
+hot=$(skein host list -o json | jq -r 'first(.hosts[] | select(.voter | not)).name')
 echo "$hot" >"$WORK/eye"
 check "the policies are paused" skein policy pause --yes $(as admin)
 sim ctl heat "$hot" 97 >/dev/null
@@ -51,7 +51,7 @@ check "a night that has just ended is defined" skein config set summary.night \
     "$(date -ud '-3 hours' +%R)-$(date -ud '-1 minute' +%R)" $(as admin)
 check "its summary is requested" skein config set summary.send yes $(as admin)
 check "and arrives" wait_until 20 summaries_sent 1
-target=$(skein hosts -o json | jq -r 'first(.hosts[] | select(.voter and .name != "hv1" and (.planner | not))).name')
+target=$(skein host list -o json | jq -r 'first(.hosts[] | select(.voter and .name != "hv1" and (.planner | not))).name')
 check "the VM migrates" skein plan approve --yes --wait=60 "$(skein migrate web1 "$target" $(as operator))" $(as approver)
 check "the alarm ends" wait_until 60 alarm_records '["alarm", "alarm-end"]'
 
@@ -73,7 +73,7 @@ check "a voter and another host give the same report" wait_until 10 eval 'diff <
 check "the metrics have the saving" prints "skein_energy_saved_joules_total 0" get "$target" /metrics
 check "the new leader has not repeated the summary" summaries_sent 1
 
-mapfile -t voters < <(skein hosts -o json | jq -r --arg off "$leader" '.hosts[] | select(.voter and .name != $off).name')
+mapfile -t voters < <(skein host list -o json | jq -r --arg off "$leader" '.hosts[] | select(.voter and .name != $off).name')
 hosts=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}/hosts
 archive=$hosts/$target/state/history.db
 sim agent stop "$target" >/dev/null # commits the last minute

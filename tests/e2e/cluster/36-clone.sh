@@ -9,7 +9,7 @@ set -eu
 
 check "a cluster comes up" sim_of_own --hosts 4 --guests 12
 hosts=$SIM_FOLDER/clusters/test/hosts net=$(cat "$SIM_FOLDER/clusters/test/net")
-state_of() { skein hosts -o json | jq -re --arg h "$1" '.hosts[] | select(.name == $h) | .state'; }
+state_of() { skein host list -o json | jq -re --arg h "$1" '.hosts[] | select(.name == $h) | .state'; }
 is_in() { [ "$(state_of "$1")" = "$2" ]; }
 export EYE=hv1
 check "hv4 is up" wait_until 20 is_in hv4 up

@@ -12,7 +12,7 @@ set -eu
 check "a cluster comes up" sim_of_own --hosts 4 --guests 4
 CLUSTER=$SIM_FOLDER/clusters/test
 export EYE=hv1
-host() { skein hosts -o json | jq -e --arg h "$1" "[.hosts[] | select(.name == \$h)][0] | $2"; }
+host() { skein host list -o json | jq -e --arg h "$1" "[.hosts[] | select(.name == \$h)][0] | $2"; }
 check "hv4 is up" wait_until 20 host hv4 '.state == "up"'
 sim agent stop hv4
 gone=$SECONDS

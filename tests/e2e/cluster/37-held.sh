@@ -12,7 +12,7 @@ HOLD_S=20 # much longer than anybody is waited for who says nothing
 check "a cluster comes up" sim_of_own --hosts 6 --guests 6
 STATE=$SIM_FOLDER/clusters/test
 all_up() { # but HOST...
-    skein hosts -o json | jq -e --arg dead " $* " '[.hosts[] | select(.state != "up") | .name as $n | select($dead | contains(" \($n) ") | not) | $n] |
+    skein host list -o json | jq -e --arg dead " $* " '[.hosts[] | select(.state != "up") | .name as $n | select($dead | contains(" \($n) ") | not) | $n] |
         if . == [] then true else ., false end'
 }
 check "all hosts are there" wait_until 20 all_up
@@ -43,7 +43,7 @@ wait "${held[@]}" || :
 sim agent start "$dead"
 check "all hosts are there again" wait_until 30 all_up
 # shellcheck disable=SC2046
-check "what is ordered is written" wait_until 20 skein cordon hv6 $(as operator)
+check "what is ordered is written" wait_until 20 skein host cordon hv6 $(as operator)
 for host in hv1 hv2 hv3 hv4 hv5; do
     check "the audit of $host is intact" eval 'EYE=$host skein audit verify'
 done

@@ -12,12 +12,12 @@ check "a cluster comes up" sim_of_own --hosts 6 --guests 12
 STATE=$SIM_FOLDER/clusters/test EYE=hv6 PEOPLE=$SIM_FOLDER/clusters/test/people
 SKEIN=${SKEIN_BUILD:-$REPO/build}/bin/skein
 recover() { as_user "$SKEIN" recover -c "$STATE/hosts/$1/agent.conf" "${@:2}"; }
-state_is() { skein hosts -o json | jq -e --arg h "$1" --arg s "$2" '.hosts[] | select(.name == $h) | .state == $s'; }
+state_is() { skein host list -o json | jq -e --arg h "$1" --arg s "$2" '.hosts[] | select(.name == $h) | .state == $s'; }
 cordoned() { state_is "$1" cordoned; }
 uncordoned() { state_is "$1" up; }
 
 # shellcheck disable=SC2046
-check "something is ordered" skein cordon hv6 $(as operator)
+check "something is ordered" skein host cordon hv6 $(as operator)
 check "and known" wait_until 20 cordoned hv6
 
 # ---- hv1 to hv3 are lost
@@ -46,7 +46,7 @@ check "a planner is elected" wait_until 30 planner_known
 check "one of the new voters" eval '[[ $(planner_now) =~ ^hv[456]$ ]]'
 check "what was agreed on is still there" wait_until 20 cordoned hv6
 # shellcheck disable=SC2046
-check "and what is agreed on now" wait_until 20 skein uncordon hv6 $(as operator)
+check "and what is agreed on now" wait_until 20 skein host uncordon hv6 $(as operator)
 check "holds" wait_until 20 uncordoned hv6
 for h in hv4 hv5 hv6; do
     check "the audit of $h says so" eval 'EYE=$h skein audit list --limit 1000 -o json | grep "voters.recovered" | has "fire in room 1"'

@@ -18,7 +18,7 @@ STATE=$SIM_FOLDER/clusters/test
 yielded() { sim log "$1" | has "planner.yielded.*$2"; } # HOST WHY
 voters() { skein status -o json | jq -r '[.voters[].host] | join(" ")'; }
 voters_are() { [ "$(voters)" = "$1" ]; }
-state_is() { skein hosts -o json | jq -e --arg h "$1" --arg s "$2" '.hosts[] | select(.name == $h) | .state == $s'; }
+state_is() { skein host list -o json | jq -e --arg h "$1" --arg s "$2" '.hosts[] | select(.name == $h) | .state == $s'; }
 
 # ---- from fixed voters to these
 sed -i 's/replace_after_s = 0;/replace_after_s = 12; wanted = 3;/' "$STATE"/hosts/hv*/agent.conf
@@ -47,7 +47,7 @@ sim agent start "$second"
 check "the drain is taken back" wait_until 20 skein restore "$first" $(as operator)
 
 # ---- gone for good
-check "something is ordered" skein cordon hv5 $(as operator)
+check "something is ordered" skein host cordon hv5 $(as operator)
 planner=$(planner_now)
 lost=hv1
 [ "$planner" != hv1 ] || lost=hv2

@@ -10,7 +10,7 @@ set -eu
 
 check "a cluster starts" sim_of_own --hosts 3 --guests 3 --voters 3 --https --policies thermal_relief
 echo hv1 >"$WORK/eye"
-url_of_hv1() { skein hosts -o json | jq -re '.hosts[] | select(.name == "hv1").api_url'; }
+url_of_hv1() { skein host list -o json | jq -re '.hosts[] | select(.name == "hv1").api_url'; }
 check "hv1 reports its API address" wait_until 20 url_of_hv1
 url=$(url_of_hv1)
 

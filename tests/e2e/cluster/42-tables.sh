@@ -19,7 +19,7 @@ tags_number() { skein vm tag -o json | jq -e --argjson n "$1" '[.tags[] | select
 # The leader's view is shown while there is a leader, so only the host's files prove an arrival.
 is_stored() { grep -qaF "$1" "$CLUSTER"/hosts/hv2/state/cluster-settings*; }
 restart_without_voter() { sim agent stop hv1 hv2 && sim agent start hv2; } >/dev/null
-room_is() { skein hosts -o json | jq -e --argjson room "$1" '.hosts[] | select(.name == "hv2") | .tags.room == $room'; }
+room_is() { skein host list -o json | jq -e --argjson room "$1" '.hosts[] | select(.name == "hv2") | .tags.room == $room'; }
 
 check "one command sets 4,200 tags" skein vm tag "${VMS[@]}" key{1..210}=value
 check "the list has all of them" tags_number 4200

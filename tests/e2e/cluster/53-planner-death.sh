@@ -52,7 +52,7 @@ planner_becomes() {
 all_linked() {
     local host
     for host in hv1 hv2 hv3; do
-        skein_on "$host" hosts -o json | jq -e --arg h "$host" 'all(.hosts[]; .name == $h or .linked)' >/dev/null || return 1
+        skein_on "$host" host list -o json | jq -e --arg h "$host" 'all(.hosts[]; .name == $h or .linked)' >/dev/null || return 1
     done
 }
 

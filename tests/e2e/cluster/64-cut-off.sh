@@ -24,7 +24,7 @@ cast() {
 all_linked() {
     local host
     for host in "${hosts[@]}"; do
-        skein_on "$host" hosts -o json | jq -e --arg h "$host" 'all(.hosts[]; .name == $h or .linked)' >/dev/null || return 1
+        skein_on "$host" host list -o json | jq -e --arg h "$host" 'all(.hosts[]; .name == $h or .linked)' >/dev/null || return 1
     done
 }
 now_ms() { echo $(($(date +%s%N) / 1000000)); }

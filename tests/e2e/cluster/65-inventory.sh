@@ -53,7 +53,7 @@ lab kill "$dead" power --silent
 names_vms() {
     wait_until 10 finding_says SKEIN_HOST_SILENT "it was running 2 VMs: db[12], db[12]"
     wait_until 10 planner_other_than "$dead" "$alive"
-    skein_on "$alive" vms >"$WORK/vms"
+    skein_on "$alive" vm list >"$WORK/vms"
     grep -E "^db1 +$dead +unknown" "$WORK/vms"
     grep -E "^old1 +$dead +stopped" "$WORK/vms"
     prints "$dead: 2 VMs" skein_on "$alive" drain --dry-run "$dead"

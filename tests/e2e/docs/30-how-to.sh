@@ -56,12 +56,12 @@ follow stop-skein fails listed rule web1
 follow drain-host went_and_returned db1 8
 follow history prints "drain of hv1" skein history db1
 check "history: the monthly report lists the migrations" grep -q web1 "$SIM_FOLDER/moves.csv"
-follow tags prints gpu=a100 skein hosts -o wide
+follow tags prints gpu=a100 skein host list -o wide
 follow placement-rules listed rule db-apart
 follow cluster-settings prints 10 skein config get limits.total
 follow troubleshooting test -s "$SIM_FOLDER/bundle/post-mortem.md"
 follow tune-migration
-follow san-storage prints db1 skein except --list
+follow san-storage prints db1 skein vm except --list
 
 cp "$REPO"/policies/examples/*.lua "$SIM_FOLDER"
 mkdir "$SIM_FOLDER/week"
@@ -88,7 +88,7 @@ follow manage-users fails in_roster bob
 check "a user is added" terminal 'skein user add eve'
 follow stolen-key fails in_roster eve
 sim agent stop hv4
-unreachable() { skein hosts -o json | jq -e '.hosts[] | select(.name == "hv4") | .alive | not'; }
+unreachable() { skein host list -o json | jq -e '.hosts[] | select(.name == "hv4") | .alive | not'; }
 check "a host dies" wait_until 30 unreachable
 SERIAL=$(serial_of "$cluster/hosts/hv4/pki/skein/host.pem")
 follow add-remove-hosts eval 'openssl crl -noout -text -in "$cluster/hosts/hv2/pki/skein/crl.pem" | has "$SERIAL"'

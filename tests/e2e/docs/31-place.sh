@@ -53,7 +53,7 @@ group() { terminal "skein place --like web1 --name g --count 2 -o json $1" | jq 
 keeps_reservation() { id=$(group "--reserve 10m") && [ "$(group "")" = "$id" ]; }
 check "a repeated request keeps its reservation" keeps_reservation
 check "a group is released by its name" prints "for g-2 on" terminal 'skein place --release g'
-check "an operator cannot define a VM" is_refused_with DENIED terminal "skein start --xml imported.xml $(as operator)"
+check "an operator cannot define a VM" is_refused_with DENIED terminal "skein vm start --xml imported.xml $(as operator)"
 check "and the refused start holds no capacity" prints "No capacity is reserved" terminal 'skein place --list'
 check "a snapshot can be piped" prints "Best host" terminal 'skein status --save - | skein place --snapshot - --like web1'
 inert() { terminal "skein rule add $1 inert 2>&1 && skein rule remove inert"; }
@@ -72,14 +72,14 @@ chmod a+r "$SIM_FOLDER/night.lua"
 at_time() { terminal "skein place --snapshot fleet.json --like web1 --policy night.lua -o name $1"; }
 check "a policy sees the snapshot's time" prints hv3 at_time ""
 check "or the time of --at" prints hv2 at_time "--at 2026-11-23T02:00:00Z"
-check "a start that would break the rule is refused" exits 1 terminal 'skein start db2 --host hv1'
+check "a start that would break the rule is refused" exits 1 terminal 'skein vm start db2 --host hv1'
 check "a shut-off VM starts" step "skein vm start db2"
 check "on another host than db1" runs_away_from db2 hv1
-check "a running VM is not started again" wait_until 10 is_refused_with "is not shut off" terminal 'skein start db2 --host hv1'
+check "a running VM is not started again" wait_until 10 is_refused_with "is not shut off" terminal 'skein vm start db2 --host hv1'
 sed 's|<name>.*</name>|<name>twice</name>|' "$SIM_FOLDER/imported.xml" >"$SIM_FOLDER/twice.xml"
 chmod a+r "$SIM_FOLDER/twice.xml"
-check "a start waits for approval" terminal 'skein start --xml twice.xml -o json | jq -er .plan >pending'
-check "a second start of that VM is refused" is_refused_with "already starts VM twice" terminal 'skein start --xml twice.xml'
+check "a start waits for approval" terminal 'skein vm start --xml twice.xml -o json | jq -er .plan >pending'
+check "a second start of that VM is refused" is_refused_with "already starts VM twice" terminal 'skein vm start --xml twice.xml'
 check "the plan holds the reservation" is_refused_with "holds this reservation" terminal 'skein place --release twice'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "until it is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'

@@ -95,7 +95,7 @@ power_cycle() {
     for host in hv1 hv2 hv3 hv4; do sim power "$host" on; done
     sim ctl speed 60 # a simulated boot takes minutes
 }
-booted() { skein hosts -o json | jq -e '[.hosts[] | select(.state == "up" and .hypervisor_ok)] | length == 4'; }
+booted() { skein host list -o json | jq -e '[.hosts[] | select(.state == "up" and .hypervisor_ok)] | length == 4'; }
 check "shutdown: the cluster goes down" prints "The cluster is down" step "skein cluster shutdown"
 check "shutdown: no VM runs" runs
 check "shutdown: a host that cannot power off says why" wait_until 20 prints "only if power.driver" skein audit list
@@ -113,7 +113,7 @@ check "shutdown: the cluster is healthy" wait_until 60 healthy
 
 guide backup-skein
 check "backup: the cluster has some state" wait_until 20 terminal "skein config set limits.total 7 sites.ams.hosts hv1,hv2
-    skein tag web1 'note=two words'; skein tag hv4 gpu=a100; skein rule add --type anti-affinity --vms db1,web1 db-apart"
+    skein vm tag web1 'note=two words'; skein host tag hv4 gpu=a100; skein rule add --type anti-affinity --vms db1,web1 db-apart"
 check "backup: the state is saved, and the host files are listed" prints /etc/pki/skein step "skein cluster backup"
 check "backup: a directory gets the default name" terminal "mkdir saved; skein cluster backup saved/; ls saved/*.json"
 check "backup: a voter has an automatic backup" wait_until 20 terminal \
@@ -144,7 +144,7 @@ check "restore: an edited backup is refused" prints "signature of the backup" te
     ((status > 0 && status < 126))'
 check "restore: the backup is restored" wait_until 20 step "skein cluster restore"
 check "restore: with its values" wait_until 20 terminal "test \$(skein config get limits.total) = 7; skein rule list | grep db-apart
-    skein config get sites.ams.hosts | grep hv2; skein tag web1 | grep 'two words'; skein tag hv4 | grep a100"
+    skein config get sites.ams.hosts | grep hv2; skein vm tag web1 | grep 'two words'; skein host tag hv4 | grep a100"
 check "restore: the VMs are protected" wait_until 30 all_protected
 check "restore: the cluster is healthy" wait_until 60 healthy
 

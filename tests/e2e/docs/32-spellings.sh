@@ -110,6 +110,6 @@ check "a trace of more than one day is reported" says 'only the first day' polic
 
 mkdir config && printf '\xff\xfea\0' >config/current
 unset SKEIN_SOCKET
-SKEIN_CONFIG=$PWD/config check "an unreadable current context is not ignored" says 'UTF-16' hosts
+SKEIN_CONFIG=$PWD/config check "an unreadable current context is not ignored" says 'UTF-16' host list
 # shellcheck disable=SC2046
 check "too many hosts give the limit" says 'at most 256' roll start --dry-run $(seq -f h%g 257)

@@ -49,7 +49,7 @@ lab exec hv1 qemu-img create -q -f qcow2 /srv/shared/base.qcow2 16M
 wait_until 20 admin host drill --yes hv4
 wait_until 60 approved_until has_succeeded
 wait_until 20 host_is hv4 up
-for host in hv1 hv2 hv4; do admin cordon --yes "$host"; done
+for host in hv1 hv2 hv4; do admin host cordon --yes "$host"; done
 
 open_pages docs/33-other-tools.sh how-to/other-tools.md
 check "the playbook creates a VM" prints "changed=3" step "ansible-playbook"
@@ -60,7 +60,7 @@ lab exec hv3 qemu-io -c "write -q -P 7 1M 4k" /srv/shared/web1.qcow2
 virsh_on hv3 start web1
 wait_until 10 is_on hv3 running
 
-admin uncordon --yes hv4
+admin host uncordon --yes hv4
 admin drain --yes hv3
 check "a drain moves the VM" wait_until 60 approved_until is_on hv4 running
 check "the tools follow it" tools_change_nothing
@@ -69,7 +69,7 @@ check "and the lookup skein_host" prints '"hv4"' terminal "ansible localhost --p
 check "every block has run" all_steps_run
 
 admin restore --yes --no-return hv3
-for host in hv1 hv2; do admin uncordon --yes "$host"; done
+for host in hv1 hv2; do admin host uncordon --yes "$host"; done
 virsh_on hv4 destroy web1
 admin config set --yes limits.min_up_s 1
 admin power enable --yes --zone UTC --from "$(date -ud '-1 hour' +%H:%M)" --to "$(date -ud '+6 hours' +%H:%M)"

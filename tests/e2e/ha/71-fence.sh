@@ -59,7 +59,7 @@ check "an unused tag causes a warning" eval 'admin_on hv3 ha enable --tag teir=g
 admin_on hv3 ha enable --fences-per-hour 3 >/dev/null
 check "the VM is protected" wait_until 10 settled hv3
 check "the status names the fenced hosts" wait_until 10 prints "Fenced automatically: hv1, hv2" lab exec hv3 skein ha status
-check "the witness is no destination" shows hv3 '[.hosts[] | select(.witness) | .name] == ["hv3"]' hosts
+check "the witness is no destination" shows hv3 '[.hosts[] | select(.witness) | .name] == ["hv3"]' host list
 check "a host with a running VM is not drilled" eval 'fails admin_on hv3 fence drill hv2 && power_offs_are hv2 1'
 
 # ---- failures ----

@@ -96,7 +96,7 @@ check "an operator starts the stopped VM" step "skein ha restart off1"
 check "it runs" wait_until 10 booted 2 off1
 counted_once() {
     admin status -o json | jq -e '.vms == 5' &&
-        admin hosts -o json | jq -e '.hosts[] | select(.name == "hv3") | .vms == 0'
+        admin host list -o json | jq -e '.hosts[] | select(.name == "hv3") | .vms == 0'
 }
 check "the restarted VMs no longer count on the failed host" wait_until 10 counted_once
 

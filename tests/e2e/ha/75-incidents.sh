@@ -17,7 +17,7 @@ export SKEIN_LAB_QEMU_ROOT=1 # post-copy needs the machine's sysctl vm.unprivile
 confirm() { wait_until 10 admin ha confirm "$1" --yes; }
 is_off() { ! lab exec "$1" true 2>/dev/null; }
 is_recorded() { vm_has "$1" '.availability != "down" or (.protected | not)'; }
-host_is() { skein_on "$ASK" hosts -o json | jq -e --arg host "$1" --arg state "$2" '.hosts[] | select(.name == $host) | .state == $state'; }
+host_is() { skein_on "$ASK" host list -o json | jq -e --arg host "$1" --arg state "$2" '.hosts[] | select(.name == $host) | .state == $state'; }
 no_loss() { skein_on "$ASK" ha status -o json | jq -e 'all(.hosts[]; .loss == null and .reachable)'; }
 
 approve_next() {
@@ -100,13 +100,13 @@ too_little_capacity() {
     witnessed high1 hv3 --meta priority=90 --tag size=large
     wait_until 10 are_protected low1 high1
     admin rule add --type anti-affinity --select size=large apart
-    admin cordon hv2
+    admin host cordon hv2
     fail_host hv3
     confirm hv3
     check "incident 21: the VM with the higher priority starts" wait_until 10 booted 2 high1
     check "incident 21: the other VM waits" eval 'wait_until 5 audited hv1 ha.restart_waits low1 || audited hv2 ha.restart_waits low1'
     check "incident 21: it breaks no rule" booted 1 low1
-    admin uncordon hv2
+    admin host uncordon hv2
     check "incident 21: it starts when another host can take it" eval 'wait_until 10 booted 2 low1 && guest_is low1 hv2'
 }
 
@@ -174,7 +174,7 @@ standby_host() {
     wait_until 10 admin ha enable --yes
     witnessed wakes1 hv3
     wait_until 10 are_protected wakes1
-    wait_until 20 admin drill hv4 --yes
+    wait_until 20 admin host drill hv4 --yes
     approve_next
     wait_until 30 plan_is "$(cat "$WORK/plan")" SUCCEEDED hv1
     cat >"$WORK/rest.lua" <<'END'

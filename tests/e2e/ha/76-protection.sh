@@ -34,12 +34,12 @@ check "a drain warns" prints "after this drain, db cannot be restarted if hv3 fa
 check "a placement warns" prints "after this placement, " said skein place --vcpus 1 --memory-mib 34000 --dry-run
 check "a small placement does not" omits warning said skein place --vcpus 1 --memory-mib 64 --dry-run
 check "a rule warns" prints "with this rule, db cannot be restarted" said admin rule add --yes --type run-on --vms db --hosts hv3 licence
-check "app is to start after a misspelt VM" admin tag --yes app ha.after=dB
+check "app is to start after a misspelt VM" admin vm tag --yes app ha.after=dB
 check "the shortfall is a finding with its remedy" wait_until 30 finding SKEIN_HA_SHORTFALL '.about == "hv3" and (.remedy | test("licence"))'
 check "and shows in the list" prints "at risk" skein ha status db
 check "the misspelling is a finding" wait_until 30 finding SKEIN_START_ORDER
 check "the rule is removed" admin rule remove --yes licence
-check "the tag is corrected" admin tag --yes app ha.after=db,test1
+check "the tag is corrected" admin vm tag --yes app ha.after=db,test1
 check "both findings end" wait_until 30 eval '! finding SKEIN_HA_SHORTFALL && ! finding SKEIN_START_ORDER'
 check "a host is out of service for a wake test" admin host cordon --reason "wake test for power saving" hv1
 check "the shortfall's remedy is to wait" wait_until 30 finding SKEIN_HA_SHORTFALL '(.remedy | startswith("wait for the wake test of hv1"))'

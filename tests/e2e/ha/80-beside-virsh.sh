@@ -160,7 +160,7 @@ run_next_remedy() {
 
 run_remedies() { wait_until 20 run_next_remedy; }
 
-all_hosts_are_up() { admin hosts -o json | jq -e '[.hosts[] | select(.state == "up" and .hypervisor_ok)] | length == 3'; }
+all_hosts_are_up() { admin host list -o json | jq -e '[.hosts[] | select(.state == "up" and .hypervisor_ok)] | length == 3'; }
 has_forgotten() { virsh_on "$1" list --all --uuid | lacks "$uuid"; }
 
 fail_its_host() {

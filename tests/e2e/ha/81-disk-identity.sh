@@ -104,7 +104,7 @@ carry_out() {
     skein_on hv1 plan approve --key "$PEOPLE/approver.key" --yes --wait=120 "$(jq -er .plan "$WORK/request")"
 }
 
-have_pools() { admin hosts -o json | jq -e 'all(.hosts[]; any(.storage[]; .name == "kernels"))'; }
+have_pools() { admin host list -o json | jq -e 'all(.hosts[]; any(.storage[]; .name == "kernels"))'; }
 wait_until 30 have_pools
 
 create_volumes live

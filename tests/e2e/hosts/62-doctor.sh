@@ -279,10 +279,10 @@ moves_to() { # HOST OPTIONS...: unlocked, by an approved plan
     wait_until 60 plan_ended "$plan" hv3 && guest_is unlocked "$1"
 }
 # shellcheck disable=SC2046
-excepted() { skein_on hv3 except unlocked --without "$1" --for 1h --reason "test lab" "${@:3}" $(as "$2"); }
+excepted() { skein_on hv3 vm except unlocked --without "$1" --for 1h --reason "test lab" "${@:3}" $(as "$2"); }
 check "an operator cannot except it" fails excepted disk-lock operator
 check "an admin can" wait_until 20 excepted disk-lock admin # until all voters are known to know of it
-check "which is in the list" prints "test lab" skein_on hv3 except --list
+check "which is in the list" prints "test lab" skein_on hv3 vm except --list
 check "the doctor knows" eval 'wait_until 10 fails finds NO_DISK_LOCK unlocked hv2'
 check "the guest moves without a lock" moves_to hv2
 check "not without TLS" fails ask_for unlocked hv1 hv3 --no-tls

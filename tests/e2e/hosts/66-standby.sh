@@ -14,9 +14,9 @@ packet='power = { driver = "suspend"; mac = "52:54:77:00:00:0@N@"; segment = "la
 
 sleeps() { lab status -o json | jq -e '.hosts[3].asleep' >/dev/null; }
 stands_still() { [ "$(lab exec hv4 sh -c 'cut -d" " -f3 "/proc/$(cat /run/agent.pid)/stat"')" = T ]; }
-seen_as() { skein_on hv1 hosts -o json | jq -e --arg s "$1" '.hosts[] | select(.name == "hv4") | .state == $s' >/dev/null; }
+seen_as() { skein_on hv1 host list -o json | jq -e --arg s "$1" '.hosts[] | select(.name == "hv4") | .state == $s' >/dev/null; }
 all_up() {
-    skein_on hv1 hosts -o json | jq -e '[.hosts[] | select(.state == "up" and (.linked or .name == "hv1"))] | length == 4' >/dev/null &&
+    skein_on hv1 host list -o json | jq -e '[.hosts[] | select(.state == "up" and (.linked or .name == "hv1"))] | length == 4' >/dev/null &&
         has_planner hv1
 }
 orders() { cat "${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB/log/power"; }
@@ -25,7 +25,7 @@ approve() {
     skein_on hv1 plan approve "$(cat "$WORK/plan")" --yes $(as approver)
 }
 # shellcheck disable=SC2046
-drill_asked() { skein_on hv1 drill $(as operator) hv4 >"$WORK/plan"; }
+drill_asked() { skein_on hv1 host drill $(as operator) hv4 >"$WORK/plan"; }
 drilled() { # a plan that puts hv4 to sleep and wakes it, or wakes it only
     wait_until 10 drill_asked || return 1
     approve

@@ -12,9 +12,9 @@ set -eu
 . "$(dirname "$0")/../lib/mesh.sh"
 
 sleeps() { lab status -o json | jq -e '.hosts[3].asleep' >/dev/null; }
-seen_as() { skein_on hv1 hosts -o json | jq -e --arg s "$1" '.hosts[] | select(.name == "hv4") | .state == $s' >/dev/null; }
+seen_as() { skein_on hv1 host list -o json | jq -e --arg s "$1" '.hosts[] | select(.name == "hv4") | .state == $s' >/dev/null; }
 # shellcheck disable=SC2046
-drill_asked() { skein_on hv1 drill $(as operator) hv4 >"$WORK/plan"; }
+drill_asked() { skein_on hv1 host drill $(as operator) hv4 >"$WORK/plan"; }
 # shellcheck disable=SC2046
 automatic() { skein_on hv1 policy auto $(as admin) --param "windows=$1" --param last_start=0s night_consolidation; }
 # hv4 is not asked, because its standby would also freeze the virsh that asks.
@@ -29,7 +29,7 @@ lab agent start --agent-config "$WORK/agent.extra"
 check "a wake test is requested" wait_until 30 drill_asked
 # shellcheck disable=SC2046
 check "and hv4 passes it" skein_on hv1 plan approve "$(cat "$WORK/plan")" --yes --wait=90 $(as approver)
-vcpus=$(skein_on hv1 hosts -o json | jq '.hosts[0].cpu.cores | floor')
+vcpus=$(skein_on hv1 host list -o json | jq '.hosts[0].cpu.cores | floor')
 guest() { lab guest add "$1" --host "$2" --memory 64 --vcpus "$vcpus"; }
 guest db hv1
 guest web hv4

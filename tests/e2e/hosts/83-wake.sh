@@ -28,7 +28,7 @@ echo hv1 >"$WORK/eye" # the agent of a host in standby does not answer
 check "the guests are known" wait_until 60 guests_known 1
 
 sleepers=(hv2 hv4 hv6 hv7)
-asleep() { [ "$(skein hosts -o json | jq -r '[.hosts[] | select(.state == "standby") | .name] | join(" ")')" = "$1" ]; }
+asleep() { [ "$(skein host list -o json | jq -r '[.hosts[] | select(.state == "standby") | .name] | join(" ")')" = "$1" ]; }
 ask() { skein "$@" $(as operator) >"$WORK/plan"; }
 approve() { skein plan approve --yes "$@" $(as approver) "$(cat "$WORK/plan")"; }
 on_each() { # COMMAND...: requests and approves a plan for each host that is no voter
@@ -58,7 +58,7 @@ check "the plan runs" approve --wait=120
 check "and has woken hv2, which has the definition" wait_until 10 asleep "hv4 hv6 hv7"
 check "the VM runs" guest_on report hv1
 
-is_booting() { skein hosts -o json | jq -e --arg host "$1" '.hosts[] | select(.name == $host) | .phase == "booting" and .linked'; }
+is_booting() { skein host list -o json | jq -e --arg host "$1" '.hosts[] | select(.name == $host) | .phase == "booting" and .linked'; }
 sim ctl speed 0.01 # the agent returns at once, but its hypervisor takes minutes
 check "a wake-up of hv4 is approved" eval 'ask host wake hv4 && approve'
 check "hv4 is booting" wait_until 30 is_booting hv4

@@ -70,7 +70,7 @@ set_night() { skein power enable --yes --zone UTC --from "$(hours_from_now "$1")
 check "it is day" set_night +3
 check "and all hosts run" skein host wake --all --yes --wait=300
 
-read -r busy parked < <(skein hosts -o json | jq -r '[.hosts[] | select(.voter | not).name] | join(" ")')
+read -r busy parked < <(skein host list -o json | jq -r '[.hosts[] | select(.voter | not).name] | join(" ")')
 is_shut_off() { on "$parked" virsh domstate retired | has "shut off"; }
 names_cause() { sleep 2 && skein power status | has "$1.*$2"; }
 check "a backup starts on $busy" on "$busy" systemd-run systemd-inhibit --who=backup --why="nightly backup" \
@@ -99,7 +99,7 @@ check "no BMC has cut the power" lacks off "$WORK/switched"
 : >"$WORK/switched"
 
 # No host can run two of these guests, so the N+1 reserve needs one more host than there are guests.
-large_mib=$(skein hosts -o json | jq '[.hosts[].memory.total_mib] | max * 0.51 | floor')
+large_mib=$(skein host list -o json | jq '[.hosts[].memory.total_mib] | max * 0.51 | floor')
 load_running_hosts() {
     local host
     for host in $(machines_that_are on); do
@@ -111,7 +111,7 @@ check "and a host wakes" wait_until 100 in_standby 1
 check "the load grows" load_running_hosts
 check "and the other host wakes" wait_until 100 in_standby 0
 check "one through IPMI and one through Redfish" test "$(sort -u "$WORK/switched" | xargs)" = "ipmi on redfish on"
-check "all guests run" wait_until 10 shows '[.vms[] | select(.state == "running")] | length == 6' vms
+check "all guests run" wait_until 10 shows '[.vms[] | select(.state == "running")] | length == 6' vm list
 check "the backup has finished" on "$busy" test -e /root/backup-finished
 check "the shut-off VM is still off" is_shut_off
 

@@ -38,7 +38,7 @@ check "the wake tests pass, although the leader dies" enable_across_election
 check "the policy is switched off" skein policy off --yes night_consolidation $(as admin)
 check "standby is requested" on_each standby
 check "and recorded" wait_until 60 phases "standby standby standby"
-check "with no migration in progress" eval 'skein hosts -o json | jq -e "all(.hosts[]; .in_flight == 0)"'
+check "with no migration in progress" eval 'skein host list -o json | jq -e "all(.hosts[]; .in_flight == 0)"'
 check "uninstalling warns of them" prints "stay off without the voters: hv2, hv4, hv6" eval 'skein setup --undo --dry-run || true'
 
 sim power hv2 wake

@@ -95,7 +95,7 @@ for host in $HOSTS; do
     check "doctor finds nothing on $host" wait_until 5 clean "$host"
 done
 # The status allows a new agent time for its first listing, which waits until libvirt has probed QEMU.
-have_listed_vms() { on "$1" skein hosts -o json | jq -e '[.hosts[].vms | numbers] | length == 3'; }
+have_listed_vms() { on "$1" skein host list -o json | jq -e '[.hosts[].vms | numbers] | length == 3'; }
 for host in $HOSTS; do check "$host has the first listing of every host" wait_until 90 have_listed_vms "$host"; done
 page "skein doctor" >/dev/null || : # fails where there is no KVM
 check "a guest moves by a command" page "skein migrate"
@@ -107,7 +107,7 @@ bundle() {
 }
 check "a support bundle has the journal" bundle
 
-known() { on hv2 skein vms | has "^$1 .*running"; } # one that starts is paused for a moment
+known() { on hv2 skein vm list | has "^$1 .*running"; } # one that starts is paused for a moment
 waits() { on hv1 skein plan list | has PENDING_APPROVAL; }
 for vm in mail1 mail2; do check "a guest more runs on hv3" machines guest hv3 $vm; done
 check "which all know" wait_until 15 known mail2
@@ -192,7 +192,7 @@ check "nothing runs there" empty hv1
 on hv1 systemctl reboot || :
 sleep 2
 check "it is rebooted" machines up hv1
-check "its agent is there again" wait_until 20 on hv1 skein hosts
+check "its agent is there again" wait_until 20 on hv1 skein host list
 check "and takes VMs again" page "skein restore"
 check "what left comes home" own "skein plan approve PLAN $anna --yes --wait"
 check "and runs there" runs hv1 db1

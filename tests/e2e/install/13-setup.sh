@@ -146,7 +146,7 @@ for host in hv4 hv1; do check "the guest moves to $host by one command" moves $h
 check "a second guest is shut off on hv1" eval 'machines guest hv1 off1 && on hv1 virsh destroy off1'
 renews() { on "$1" sh -c "skein cert rotate --from $2:7444 && systemctl reload skein-agent"; } # HOST ISSUER
 check "hv3 and hv4 have certificates from that issuer" eval 'renews hv3 192.0.2.1 && renews hv4 192.0.2.1'
-check "the cluster knows the shut-off guest" wait_until 20 desk 'skein vms | grep off1'
+check "the cluster knows the shut-off guest" wait_until 20 desk 'skein vm list | grep off1'
 check "one command removes hv1" prints "removed host hv1" step "skein host remove"
 check "and leaves no ssh connection open" within 5 fails desk 'grep -qa "skein-ssh-.*[m]ux" /proc/[0-9]*/cmdline'
 check "all documented commands were run" all_steps_run

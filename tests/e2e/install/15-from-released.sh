@@ -78,9 +78,9 @@ remembered() {
     on hv1 skein plan list -o json | jq -S '[.plans[] | select(.class == "user") | {id, state}]'
     on hv1 skein rule list -o json | jq -S '[.rules[] | {name, type, vms}]'
     on hv1 skein policy list -o json | jq -S '[.policies[] | {name, digest: .active.digest}]'
-    on hv1 skein vms -o json | jq -S '[.vms[] | {name, host, state}] | sort'
+    on hv1 skein vm list -o json | jq -S '[.vms[] | {name, host, state}] | sort'
 }
-shown() { remembered | tee "$WORK/before" | has '"apart"' && [ "$(grep -c '"running"' "$WORK/before")" = 2 ] && on hv1 skein vms | has "^web1 .*hv2"; }
+shown() { remembered | tee "$WORK/before" | has '"apart"' && [ "$(grep -c '"running"' "$WORK/before")" = 2 ] && on hv1 skein vm list | has "^web1 .*hv2"; }
 check "the cluster says so" wait_until 40 shown
 
 # ---- upgraded

@@ -114,7 +114,7 @@ check "the doctor finds a closed port" prints FIREWALL_CLOSED on hv1 sh -c 'skei
 check "and setup opens it" prints "(runtime): open TCP ports 16514" desk 'skein setup --yes hv1 hv2'
 
 on hv1 bash -c 'systemctl restart virt{network,storage,secret,nwfilter}d; virsh -q pool-create-as spare dir --target /srv'
-sees_pool() { desk 'skein hosts -o json' | jq -e '.hosts[] | select(.name == "hv1") | any(.storage[]; .name == "spare")'; }
+sees_pool() { desk 'skein host list -o json' | jq -e '.hosts[] | select(.name == "hv1") | any(.storage[]; .name == "spare")'; }
 check "the agent reconnects after the storage daemon restarts" wait_until 30 sees_pool
 check "and the guest migrates back" moves hv1
 on hv1 virsh -q pool-destroy spare

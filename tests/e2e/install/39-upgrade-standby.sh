@@ -23,7 +23,7 @@ upgrade() {
     done
 }
 switch() { wait_until 30 skein host "$1" --yes --wait=120 "$2" $(as admin); }
-has_wake_proofs() { skein hosts -o json | jq -e '[.hosts[].power.last_wake_proof | values] | length == 3'; }
+has_wake_proofs() { skein host list -o json | jq -e '[.hosts[].power.last_wake_proof | values] | length == 3'; }
 
 check "a cluster of the released version comes up" start_cluster --build "$old"
 check "the admin needs no approver" allow_self_approval

@@ -19,7 +19,7 @@ released
 remembered() {
     skein plan list -o json | jq -S '[.plans[] | {id, state, class}]'
     skein rule list -o json | jq -S '[.rules[] | {name, type, vms}]'
-    skein hosts -o json | jq -S '[.hosts[] | {name, state}]'
+    skein host list -o json | jq -S '[.hosts[] | {name, state}]'
 }
 # A rule stores UUIDs, and a new leader learns the VMs' names from the hosts.
 same_as() { # FILE

@@ -30,7 +30,7 @@ has_power() { [ -e "$(lab_state)/hosts/$1/init" ]; }
 
 # settled HOST: every host is up, no loss is open, and every VM is running and protected.
 settled() {
-    shows "$1" 'all(.hosts[]; .state == "up" and .hypervisor_ok)' hosts
+    shows "$1" 'all(.hosts[]; .state == "up" and .hypervisor_ok)' host list
     shows "$1" 'all(.hosts[]; .loss == null) and (.vms | length) > 0 and all(.vms[]; .protected and .availability == "running")' \
         ha status
 }

@@ -28,7 +28,7 @@ XML
 }
 
 is_listed() { # VM HOST
-    skein_on hv1 vms -o json | jq -e --arg vm "$1" --arg h "$2" 'any(.vms[]; .name == $vm and .host == $h and .state == "running")'
+    skein_on hv1 vm list -o json | jq -e --arg vm "$1" --arg h "$2" 'any(.vms[]; .name == $vm and .host == $h and .state == "running")'
 }
 
 # request ARGUMENT...: of skein migrate. The plan's ID is in $WORK/plan, and what the user reads is in $WORK/said.

@@ -24,8 +24,8 @@ vm_is() {
 vm_moves() { jq -e --arg vm "$1" '.guests[] | select(.name == $vm) | .moving_to != null' "$LAB/guests.json"; }
 
 # vm_seen VM FILTER, host_seen NODE FILTER: what the agents know of it is so.
-vm_seen() { skein vms -o json | jq -ce --arg vm "default/$1" ".vms[] | select(.name == \$vm) | ., ($2)"; }
-host_seen() { skein hosts -o json | jq -ce --arg host "$1" ".hosts[] | select(.name == \$host) | ., ($2)"; }
+vm_seen() { skein vm list -o json | jq -ce --arg vm "default/$1" ".vms[] | select(.name == \$vm) | ., ($2)"; }
+host_seen() { skein host list -o json | jq -ce --arg host "$1" ".hosts[] | select(.name == \$host) | ., ($2)"; }
 
 # approved CLASS: the plan that waits; its id is in WORK/plan then.
 approved() {

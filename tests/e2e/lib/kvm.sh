@@ -44,7 +44,7 @@ shows() {
     jq -e "$1" <<<"$json" || { jq -c . <<<"$json" && return 1; }
 }
 
-all_up() { shows '[.hosts[] | select(.name != "witness") | .state == "up" and .hypervisor_ok] == [true, true]' hosts; }
+all_up() { shows '[.hosts[] | select(.name != "witness") | .state == "up" and .hypervisor_ok] == [true, true]' host list; }
 
 # install_packages DIRECTORY NAME: the desk and the witness can reach a mirror, and the hosts have all dependencies.
 install_packages() {
@@ -74,7 +74,7 @@ host_of() { # VM
 witness_log() { on hv1 head -c 4096 "/srv/export/$1.raw" | tr -d '\0'; }
 writes() { eventually 300 log_differs "$1" "$(witness_log "$1")"; }
 
-is_known() { shows "any(.vms[]; .name == \"$1\" and .host == \"$2\" and .state == \"running\")" vms; }
+is_known() { shows "any(.vms[]; .name == \"$1\" and .host == \"$2\" and .state == \"running\")" vm list; }
 
 # start_web1 HOST: starts the tiny guest that most steps use, unless it is running on either host.
 start_web1() {

@@ -112,13 +112,13 @@ planner_other_than() {
 }
 
 # guests_seen N HOST: that agent knows N running VMs.
-guests_seen() { [ "$(skein_on "$2" vms -o json | jq '[.vms[] | select(.state == "running")] | length')" = "$1" ]; }
+guests_seen() { [ "$(skein_on "$2" vm list -o json | jq '[.vms[] | select(.state == "running")] | length')" = "$1" ]; }
 
 # dirty_rates_known HOST: that agent knows how fast each VM writes to its memory.
-dirty_rates_known() { skein_on "$1" vms -o json | jq -e 'all(.vms[]; .dirty_mib_s != null)' >/dev/null; }
+dirty_rates_known() { skein_on "$1" vm list -o json | jq -e 'all(.vms[]; .dirty_mib_s != null)' >/dev/null; }
 
 # guests_are_idle HOST: every VM has been measured after its boot, and writes no memory.
-guests_are_idle() { skein_on "$1" vms -o json | jq -e '.vms != [] and all(.vms[]; .dirty_mib_s == 0)' >/dev/null; }
+guests_are_idle() { skein_on "$1" vm list -o json | jq -e '.vms != [] and all(.vms[]; .dirty_mib_s == 0)' >/dev/null; }
 
 # plans_in STATE HOST: ids
 plans_in() {

@@ -66,8 +66,8 @@ on() { # HOST ARGUMENTS...: skein with that host's agent
 # A new leader also waits for the hosts without VMs before it plans.
 fleet_ready() {
     on "${ASK:-hv3}" status -o json | jq -e '.planner.host != null' >/dev/null &&
-        on "${ASK:-hv3}" hosts -o json | jq -e 'all(.hosts[]; .hypervisor_ok)' >/dev/null &&
-        [ "$(on "${ASK:-hv3}" vms -o json | jq '[.vms[] | select(.state == "running")] | length')" = "${GUESTS:-2}" ]
+        on "${ASK:-hv3}" host list -o json | jq -e 'all(.hosts[]; .hypervisor_ok)' >/dev/null &&
+        [ "$(on "${ASK:-hv3}" vm list -o json | jq '[.vms[] | select(.state == "running")] | length')" = "${GUESTS:-2}" ]
 }
 
 guests() { sim ctl status -o json | jq -c '.guests[]'; }
@@ -115,5 +115,5 @@ say_plan() {
 
 # moved_to GUEST: hosts that its view of the fleet has it on
 say_view() {
-    on "${ASK:-hv3}" vms -o json | jq -r --arg g "$1" '.vms[] | select(.name == $g) | "the fleet sees \(.name) on \(.host)"'
+    on "${ASK:-hv3}" vm list -o json | jq -r --arg g "$1" '.vms[] | select(.name == $g) | "the fleet sees \(.name) on \(.host)"'
 }

@@ -38,7 +38,7 @@ sim_of_own() {
     # A new leader plans nothing until every host has reported or 12 s have passed, and a request times out after 10 s.
     within 15 hosts_have_reported || note "some hosts have not reported to the leader"
 }
-hosts_have_reported() { skein hosts -o json | jq -e 'all(.hosts[]; .state != "up" or .witness or .hypervisor_ok != false)'; }
+hosts_have_reported() { skein host list -o json | jq -e 'all(.hosts[]; .state != "up" or .witness or .hypervisor_ok != false)'; }
 
 # When something failed, the agents' last words are worth more than silence.
 sim_logs() {
@@ -72,7 +72,7 @@ planner_other_than() {
 }
 
 # guests_known N: the planner and EYE know so many running VMs
-guests_known() { [ "$(skein vms -o json | jq '[.vms[] | select(.state == "running")] | length')" = "$1" ]; }
+guests_known() { [ "$(skein vm list -o json | jq '[.vms[] | select(.state == "running")] | length')" = "$1" ]; }
 
 # plan_waits [CLASS]: writes the first one's id to WORK/plan
 plan_waits() {

@@ -20,7 +20,7 @@ allow_self_approval() {
 }
 
 # The phases of hv2, hv4 and hv6, as far as they are listed.
-phases() { skein hosts -o json | jq -e --arg want "$1" '[.hosts[] | select(.voter | not).phase] | join(" ") | ., . == $want'; }
+phases() { skein host list -o json | jq -e --arg want "$1" '[.hosts[] | select(.voter | not).phase] | join(" ") | ., . == $want'; }
 on_each() { # VERB: runs it for the three hosts at the same time
     local host pid pids=()
     for host in hv2 hv4 hv6; do

@@ -77,7 +77,7 @@ add_host() { # HOST ISSUER
     # As skein setup does, because a new host cannot verify the signatures of revoked voters.
     sed -i "s/voters = \[[^]]*\]/voters = $(voters)/" "$STATE/hosts/$1/agent.conf"
     start_agent "$1"
-    wait_until 20 eval "skein hosts -o json | jq -e '.hosts[] | select(.name == \"$1\") | .state == \"up\"'"
+    wait_until 20 eval "skein host list -o json | jq -e '.hosts[] | select(.name == \"$1\") | .state == \"up\"'"
     wait_until 20 eval "[ \"\$(EYE=$1 voters)\" = \"\$(voters)\" ]"
 }
 

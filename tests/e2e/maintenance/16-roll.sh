@@ -47,7 +47,7 @@ done
 check "they are a cluster" on desk sh -c "cd; skein setup --cluster dc1 --yes ${hosts[*]} && scp -q skein-identity/people/admin.* hv1:"
 for ((i = 1; i <= guests; i++)); do machines guest hv2 "web$i" >/dev/null; done
 
-all_up() { on hv1 skein hosts -o json | jq -e --argjson n $guests 'all(.hosts[]; .state == "up") and ([.hosts[].vms] | add) == $n'; }
+all_up() { on hv1 skein host list -o json | jq -e --argjson n $guests 'all(.hosts[]; .state == "up") and ([.hosts[].vms] | add) == $n'; }
 boot() { on "$1" cat /proc/sys/kernel/random/boot_id; }
 rebooted() { now=$(boot "$1") && [ "$now" != "$2" ]; }
 # Nothing starts a guest again, and one that was would be "booted" or "restored".

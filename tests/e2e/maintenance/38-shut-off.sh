@@ -30,7 +30,7 @@ retire() {
     approve_next user
     wait $!
 }
-defined_on() { skein vms -o json | jq -e --arg v "$1" --arg h "$2" 'any(.vms[]; .name == $v and .host == $h)'; }
+defined_on() { skein vm list -o json | jq -e --arg v "$1" --arg h "$2" 'any(.vms[]; .name == $v and .host == $h)'; }
 
 check "three hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20 --evaluate 1
 check "know their guests" wait_until 30 guests_known 1
@@ -40,7 +40,7 @@ check "a drain is ordered" skein drain hv1 $(as operator)
 check "and carried out" approve_next drain
 check "its progress names the VM" prints "$STAYS" skein drain --follow --wait=30 hv1
 check "and so do its records" lists_both '.[0].shut_off' drain --list
-check "and maintenance" prints "$STAYS" skein maintenance hv1 $(as operator)
+check "and maintenance" prints "$STAYS" skein host maintenance hv1 $(as operator)
 check "the host is restored" skein restore --no-return hv1 $(as operator)
 check "maintenance lists them in JSON" lists_both .shut_off maintenance hv1 $(as operator)
 

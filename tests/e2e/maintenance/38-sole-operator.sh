@@ -41,7 +41,7 @@ request_then_approve() {
 doctor() { skein doctor "$@" -o json || [ $? = 1 ]; } # a test machine may have findings
 history_is() { skein history "${@:3}" -o json | jq -e "[.records[] | $1] | ., . == $2"; } # FILTER EXPECTED ARGUMENTS...
 same_history() { diff <(EYE=hv1 skein history -o json) <(EYE=hv4 skein history -o json); }
-stale_hosts_are() { skein hosts -o json | jq -e "[.hosts[] | select(.stale).name] | ., . == $1"; }
+stale_hosts_are() { skein host list -o json | jq -e "[.hosts[] | select(.stale).name] | ., . == $1"; }
 
 check "four hosts, of which three vote" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --voters 3 --speed 20 --evaluate 1
 check "know their guests" wait_until 30 guests_known 3
@@ -53,13 +53,14 @@ check "or to a named host" prints '"host": "hv2"' doctor hv2
 check "it reads another host's audit log" eval 'skein audit list --host hv2 -o json | jq -e "any(.entries[].record; .event == \"move.started\")"'
 check "and the snapshot of a plan" eval 'skein plan replay "$(skein plan list -o json | jq -r ".plans[0].id")"'
 
-check "a VM and a host are tagged" skein tag db1 hv2 licence=oracle $(as operator)
-check "a viewer cannot tag" prints DENIED fails skein tag db1 licence=none $(as viewer)
+check "a VM is tagged" skein vm tag db1 licence=oracle $(as operator)
+check "and so is a host" skein host tag hv2 licence=oracle $(as operator)
+check "a viewer cannot tag" prints DENIED fails skein vm tag db1 licence=none $(as viewer)
 check "a rule selects by these tags" skein rule add --type not-on --select licence=oracle --select-hosts licence=oracle no-oracle $(as operator)
 check "and applies at once" prints no-oracle fails skein migrate db1 hv2 $(as operator)
 check "it is not reported as unmatched" lacks UNMATCHED < <(skein status)
-check "the host's tag is removed" skein tag hv2 --remove licence $(as operator)
-check "but not twice" prints "hv2 has no tag" fails skein tag hv2 --remove licence $(as operator)
+check "the host's tag is removed" skein host tag hv2 --remove licence $(as operator)
+check "but not twice" prints "hv2 has no tag" fails skein host tag hv2 --remove licence $(as operator)
 
 sim power hv3 off
 sim agent stop hv1 hv2
@@ -87,7 +88,7 @@ check "a VM is held on its new host" skein vm hold --for 1h db1 $(as admin)
 check "a restore does not wait for a held VM" prints "db1 does not return to hv1 now" skein restore --yes --wait=20 hv1 $(as admin)
 check "but brings back the VM that a user had migrated" guest_on web1 hv1
 
-check "the VM's tag has survived restarts and migrations" prints licence=oracle skein vms -o wide
+check "the VM's tag has survived restarts and migrations" prints licence=oracle skein vm list -o wide
 check "the history says who moved a VM and why" history_is 'select(.state != "CANCELLED") | [.cause, .person]' \
     '[["drain", "admin"], ["restore", "admin"], ["request", "admin"], ["request", "admin"], ["drain", "admin"], ["restore", "admin"]]' web1
 check "and lists the declined migration" history_is 'select(.state == "CANCELLED").to' '["hv2"]' web1

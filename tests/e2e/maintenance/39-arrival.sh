@@ -33,7 +33,7 @@ check "it begins" wait_until 20 guest_moves web
 
 check "a restore of a host that is in service only waits" prints "hv1 is in service" skein restore --wait=20 hv1 $(as operator)
 check "but not for an unknown host" prints NOT_FOUND exits 1 skein restore --wait=20 hv9 $(as operator)
-check "maintenance is refused" prints "VM web is on its way to hv2" exits 1 skein maintenance hv2 $(as operator)
+check "maintenance is refused" prints "VM web is on its way to hv2" exits 1 skein host maintenance hv2 $(as operator)
 check "a removal would migrate the VM" prints "migrate its running VMs: web" remove --dry-run
 # The timeout includes the seconds in which the request reaches the leader.
 check "skein vacate does not succeed" prints "1 VMs remain on hv2" exits 1 sim skein hv2 vacate --timeout 8s

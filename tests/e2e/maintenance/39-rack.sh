@@ -35,7 +35,7 @@ moving() { world | jq '[.guests[] | select(.moving_to != null)] | length'; }
 skein drain --dry-run --domain dc/r1 >"$WORK/preview" 2>&1 || :
 check "said first: seven can move, one cannot, and why" eval 'grep -q "^7 can move.*1 cannot" "$WORK/preview" && grep -qE "vm7 on hv2: DEVICE: " "$WORK/preview"'
 check "the rack is drained" skein drain --domain dc/r1 --concurrency 2 --deadline 1 --fallback skip $(as operator)
-both_drain() { skein hosts -o json | jq -e '[.hosts[] | select(.state == "draining") | .name] == ["hv1", "hv2"]'; }
+both_drain() { skein host list -o json | jq -e '[.hosts[] | select(.state == "draining") | .name] == ["hv1", "hv2"]'; }
 check "both its hosts are" wait_until 5 both_drain
 wait_until 60 plan_waits drain
 plan=$(cat "$WORK/plan")
@@ -77,4 +77,4 @@ check "the operator decides against the return" skein restore --no-return hv1 $(
 check "which ends that plan" wait_until 10 plan_is "$(cat "$WORK/plan")" SUPERSEDED
 sleep 5
 check "nothing comes home" eval 'left 1 && ! plan_waits restore'
-check "both hosts are up" eval 'skein hosts -o json | jq -e "all(.hosts[]; .state == \"up\")"'
+check "both hosts are up" eval 'skein host list -o json | jq -e "all(.hosts[]; .state == \"up\")"'

@@ -47,7 +47,7 @@ check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/world.json" --vote
 EYE=hv2
 check "the guests are known" wait_until 60 guests_known $guests
 roll() { skein roll show -o json | jq -e ".roll | $1"; }
-states() { skein hosts -o json | jq -e "[.hosts[] | select(.state != \"up\") | \"\(.name) \(.state)\"] == $1"; }
+states() { skein host list -o json | jq -e "[.hosts[] | select(.state != \"up\") | \"\(.name) \(.state)\"] == $1"; }
 
 check "the forecast has every host, and few moves" eval 'skein roll start --dry-run --n-plus 1 -o json |
     jq -e "(.waves | length) == $hosts and .vms == $guests and .moves <= 1.3 * .vms and .blocked == []"'

@@ -67,7 +67,7 @@ check "in the other direction too" prints "Network br-fra is mapped to br-ams" s
 check "a release names an unknown site" refuses 'no site "asm"' skein leftovers --release --site asm --yes $(as operator)
 check "an unknown host" refuses 'no host "hv99"' skein leftovers --host hv99
 check "and an unknown VM" refuses 'no VM "wbe"' skein leftovers --vm wbe
-check "but accepts a host and a VM without files" skein leftovers --host hv1 --vm "$(skein vms -o json | jq -r '.vms[0].name')"
+check "but accepts a host and a VM without files" skein leftovers --host hv1 --vm "$(skein vm list -o json | jq -r '.vms[0].name')"
 check "and a site without files" skein leftovers --release --site ams --yes $(as operator)
 check "an operator cannot start the drain" fails skein drain --site ams --to-site fra --yes $(as operator)
 

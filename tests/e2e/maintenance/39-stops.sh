@@ -31,7 +31,7 @@ check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/world.json" --poli
 EYE=hv3 PEOPLE=$SIM_FOLDER/clusters/test/people
 check "five are known" wait_until 60 guests_known 5
 
-vm_state() { skein vms -o json | jq -r --arg v "$1" '.vms[] | select(.name == $v) | "\(.state) \(.host)"'; }
+vm_state() { skein vm list -o json | jq -r --arg v "$1" '.vms[] | select(.name == $v) | "\(.state) \(.host)"'; }
 vm_is() { [ "$(vm_state "$1")" = "$2 $3" ]; }
 approve() { # the plan of a drain that waits
     wait_until 60 plan_waits drain || return 1

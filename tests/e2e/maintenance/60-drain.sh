@@ -28,7 +28,7 @@ lab guest add fill2 --host hv2 --memory 64 --vcpus 5
 lab guest add fill3 --host hv3 --memory 64 --vcpus 5
 check "all agents see all guests" wait_until 30 eval 'guests_seen 7 hv1 && guests_seen 7 hv2 && guests_seen 7 hv3'
 
-host_state() { skein_on "$2" hosts -o json | jq -r --arg h "$1" '.hosts[] | select(.name == $h) | .state'; }
+host_state() { skein_on "$2" host list -o json | jq -r --arg h "$1" '.hosts[] | select(.name == $h) | .state'; }
 host_is() { [ "$(host_state "$1" "$3")" = "$2" ]; }
 all_on() { # HOST GUEST...
     local host=$1 guest
@@ -52,11 +52,11 @@ check "nor an approver" fails skein_on hv2 drain hv1 $(as approver)
 check "a host that is not there is refused" fails skein_on hv2 drain hv9 $(as operator)
 
 # ---- cordon and uncordon
-check "an operator cordons hv3" skein_on hv2 cordon hv3 $(as operator)
+check "an operator cordons hv3" skein_on hv2 host cordon hv3 $(as operator)
 check "every agent says so" wait_until 10 eval 'host_is hv3 cordoned hv1 && host_is hv3 cordoned hv2 && host_is hv3 cordoned hv3'
 check "nothing comes to it, and what would allow that is said" \
     prints "possible if you uncordon hv3" exits 1 skein_on hv2 migrate web1 hv3 $(as operator)
-check "uncordoned it takes again" skein_on hv2 uncordon hv3 $(as operator)
+check "uncordoned it takes again" skein_on hv2 host uncordon hv3 $(as operator)
 wait_until 10 host_is hv3 up hv2
 
 # ---- the drain, its planner's death, its approval
@@ -94,11 +94,11 @@ check "the report names approver, hosts and the virsh command" eval \
 check "and there is a page of it" eval 'skein_on hv2 report "$plan" -o html | has "<h1>Plan $plan"'
 
 # ---- home again; one that is held does not keep the others away
-check "web4 is held where it went" skein_on hv2 hold --for 10m web4 $(as operator)
+check "web4 is held where it went" skein_on hv2 vm hold --for 10m web4 $(as operator)
 check "hv1 is restored" skein_on hv2 restore hv1 $(as operator)
 check "what left comes home by a plan" approve_newest --wait=90
 check "but for the one that is held" eval 'wait_until 10 all_on hv1 web1 web2 web3 && fails guest_is web4 hv1'
-check "it is released" skein_on hv2 hold --release web4 $(as operator)
+check "it is released" skein_on hv2 vm hold --release web4 $(as operator)
 check "and follows" approve_newest --wait=90
 check "all are home" wait_until 60 all_on hv1 "${smalls[@]}"
 home() { skein_on hv2 plan list -o json | jq -e '.plans[0] | .class == "restore" and .state == "SUCCEEDED"' >/dev/null; }
@@ -106,10 +106,10 @@ check "which was of class restore" home
 
 # ---- held
 # (between two hosts' words, one that has just moved is on neither)
-check "web1 is held" wait_until 10 skein_on hv2 hold --for 10m --reason "vendor looks at it" web1 $(as operator)
+check "web1 is held" wait_until 10 skein_on hv2 vm hold --for 10m --reason "vendor looks at it" web1 $(as operator)
 check "which the snapshot says" eval \
-    'skein_on hv2 vms -o json | jq -e ".vms[] | select(.name == \"web1\") | .hold_until != null" >/dev/null'
-check "and is taken back" skein_on hv2 hold --release web1 $(as operator)
+    'skein_on hv2 vm list -o json | jq -e ".vms[] | select(.name == \"web1\") | .hold_until != null" >/dev/null'
+check "and is taken back" skein_on hv2 vm hold --release web1 $(as operator)
 for host in hv1 hv2 hv3; do
     check "the audit of $host is intact" skein_on "$host" audit verify
 done

@@ -23,11 +23,11 @@ check "the agents see the guests" wait_until 30 guests_seen 3 hv1
 
 check "the preview has a wave for each host" wait_until 20 eval 'skein_on hv1 roll start --dry-run -o json |
     jq -e "(.waves | length) == 3 and .blocked == []"'
-lab exec hv3 skein hold --local --for 10m web-hv3 >/dev/null
+lab exec hv3 skein vm hold --local --for 10m web-hv3 >/dev/null
 check "the preview names a backup" wait_until 20 prints "hv3 is updated after a backup" skein_on hv1 roll start --dry-run
 check "the rolling update starts during the backup" skein_on hv1 roll start --yes --program patch --settle 1s $(as admin)
 check "and waits for the backup after the other hosts" wait_until 200 prints "hv3 cannot be emptied: VM web-hv3: BACKUP" skein_on hv1 roll show
-lab exec hv3 skein hold --local --release web-hv3 >/dev/null
+lab exec hv3 skein vm hold --local --release web-hv3 >/dev/null
 check "the rolling update completes" skein_on hv1 roll show --follow
 for host in "${HOSTS[@]}"; do
     check "$host ran the script once, without VMs" eval '[ "$(lab exec "$host" cat /run/patched)" = "VMs: 0" ]'
@@ -35,4 +35,4 @@ for host in "${HOSTS[@]}"; do
 done
 check "three VMs needed at most four migrations" eval 'skein_on hv1 roll show -o json |
     jq -e ".roll | ., (.state == \"done\" and (.moves == 3 or .moves == 4))"'
-check "all hosts are in service" wait_until 10 eval 'skein_on hv1 hosts -o json | jq -e "all(.hosts[]; .state == \"up\")"'
+check "all hosts are in service" wait_until 10 eval 'skein_on hv1 host list -o json | jq -e "all(.hosts[]; .state == \"up\")"'

@@ -75,8 +75,8 @@ EYE=hv2
 
 # ---- words
 
-named() { skein vms -o json | jq -e '[.vms[].name] - ["eager"] | sort | ., . == ["left", "right", "tied", "vault", "web"]'; }
-host_is() { skein hosts -o json | jq -e --arg h "$1" --arg s "$2" '.hosts[] | select(.name == $h) | .state | ., . == $s'; }
+named() { skein vm list -o json | jq -e '[.vms[].name] - ["eager"] | sort | ., . == ["left", "right", "tied", "vault", "web"]'; }
+host_is() { skein host list -o json | jq -e --arg h "$1" --arg s "$2" '.hosts[] | select(.name == $h) | .state | ., . == $s'; }
 nova_got() { grep -E -- "$1" "$PROXY/log"; }
 service_is() { compute_service "$1" | jq -e --arg is "$2" '"\(.status) \(.disabled_reason)" | ., test($is)'; }
 refused() { prints "$3" fails skein migrate "$1" "$2" $(as operator); } # SERVER HOST WHY
@@ -192,7 +192,7 @@ check "a request is on its way again" eval 'ask "$to" && wait_until 30 test -e "
 migrate_by_nova web hv3
 rm -f "$PROXY/hold" "$PROXY/held"
 check "Nova answers 409" wait_until 20 nova_got '^POST .*/action 2.87 409$'
-busy() { skein vms -o json | jq -e '.vms[] | select(.name == "web") | any(.blockers[]?; startswith("MANAGER_BUSY"))'; }
+busy() { skein vm list -o json | jq -e '.vms[] | select(.name == "web") | any(.blockers[]?; startswith("MANAGER_BUSY"))'; }
 check "the other's migration is seen" wait_until 20 busy
 links 10000
 check "the plan fails" ends FAILED
@@ -225,7 +225,7 @@ if nightly; then
     check "Nova seems to be old" wait_until 30 nova_got '^GET .*/os-services.* 2.30 200$'
     check "a server moves" eval 'ask hv2 && moved_once hv2 && nova_got "^POST .*/action 2.30 202$"'
     check "a group still counts" refused left hv3 "server group apart"
-    check "a host is cordoned" eval 'skein cordon hv1 $(as operator) && wait_until 20 service_is hv1 "^disabled Skein: "'
+    check "a host is cordoned" eval 'skein host cordon hv1 $(as operator) && wait_until 20 service_is hv1 "^disabled Skein: "'
     check "and restored" eval 'skein restore hv1 $(as operator) && wait_until 20 service_is hv1 "^enabled"'
     compute_set hv3 '{"forced_down": true}'
     check "a service that is down cordons its host" wait_until 20 host_is hv3 cordoned

@@ -52,7 +52,7 @@ wait_until 20 has_planner hv1
 # ---- words
 
 skein() { skein_on hv1 "$@"; }
-named() { skein vms -o json | jq -e '[.vms[].name] | sort | ., . == ["vault", "web"]'; }
+named() { skein vm list -o json | jq -e '[.vms[].name] | sort | ., . == ["vault", "web"]'; }
 nova_got() { grep -E -- "$1" "$PROXY/log"; }
 finds() { skein status -o json | has "$1"; }
 approve() { skein plan approve "$(<"$WORK/plan")" --yes $(as approver); }

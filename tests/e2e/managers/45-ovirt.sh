@@ -67,9 +67,9 @@ ends() { wait_until 60 plan_ended "$(plan)" && plan_is "$(plan)" "$1"; }
 reported() { prints "$1" skein report "$(plan)" -o json; }
 finds() { skein status -o json | has "$1"; }
 finds_no() { skein status -o json >"$WORK/status" && lacks "$1" "$WORK/status"; }
-host_is() { skein hosts -o json | jq -e --arg h "$1" --arg s "$2" '.hosts[] | select(.name == $h) | .state | ., . == $s'; }
+host_is() { skein host list -o json | jq -e --arg h "$1" --arg s "$2" '.hosts[] | select(.name == $h) | .state | ., . == $s'; }
 refused() { prints "$3" fails skein migrate "$1" "$2" $(as operator); } # VM HOST REASON
-is_free() { skein vms -o json | jq -e --arg vm "$1" '[.vms[] | select(.name == $vm)] | length == 1 and (.[0].blockers | length) == 0'; }
+is_free() { skein vm list -o json | jq -e --arg vm "$1" '[.vms[] | select(.name == $vm)] | length == 1 and (.[0].blockers | length) == 0'; }
 other() { if [ "$(guest_host web)" = hv1 ]; then echo hv2; else echo hv1; fi; }
 ask_once() { skein migrate web "$1" -o json $(as operator) | jq -re .plan >"$WORK/plan"; }
 ask() { wait_until 20 ask_once "$1" && approve; }
@@ -177,7 +177,7 @@ check "a host is drained" skein drain hv2 --reason "new disks" $(as operator)
 check "the drain's plan is approved and succeeds" eval 'wait_until 60 plan_waits drain && approve && ends SUCCEEDED'
 check "the drain respects the affinity group" guest_on left hv1
 check "a drain does not start the engine's own evacuation" lacks /deactivate "$ENGINE/log"
-check "the host enters maintenance mode" wait_until 20 skein maintenance hv2 --reason "new disks" $(as operator)
+check "the host enters maintenance mode" wait_until 20 skein host maintenance hv2 --reason "new disks" $(as operator)
 check "the engine shows the mode and the reason" wait_until 30 engine_host hv2 \
     '.status == "maintenance" and (.status_detail | test("^Skein: maintenance.*new disks"))'
 check "the host is restored" skein restore hv2 $(as operator)

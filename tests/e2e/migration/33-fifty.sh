@@ -50,7 +50,7 @@ check "five move at a time, and no more (seen: $most)" eval '[ "$most" -ge 3 ] &
 
 # ---- cancelled in the middle
 check "it is cancelled" skein plan cancel "$plan" --yes $(as operator)
-check "and stopped" skein cordon hv1 $(as operator)
+check "and stopped" skein host cordon hv1 $(as operator)
 check "the plan ends" wait_until 60 plan_ended "$plan"
 check "nothing is on its way" wait_until 10 eval '[ "$(moving)" = 0 ]'
 where=$(world | jq -c '[.guests[] | [.name, .host]]')
@@ -61,7 +61,7 @@ check "the report has all fifty, and $gone that moved" eval 'skein report "$plan
     jq -e "(.moves | length) == 50 and .totals.succeeded == $gone" >/dev/null'
 
 # ---- rolled back
-skein uncordon hv1 $(as operator) >/dev/null
+skein host uncordon hv1 $(as operator) >/dev/null
 check "it is rolled back, under the first approval" skein plan rollback "$plan" --yes --wait=300 $(as operator)
 check "all are home" wait_until 10 eval '[ "$(on_hv1)" = 50 ]'
 

@@ -19,20 +19,20 @@ chmod 644 "$SIM_FOLDER/fleet.json"
 check "a cluster is up" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20
 check "its guest is known" wait_until 20 guests_known 1
 
-tune() { skein tune --yes $(as operator) "$@"; }
+tune() { skein vm tune --yes $(as operator) "$@"; }
 plans() { skein plan list -o json | jq '.total'; }
 result() { jq -e "$1" "$WORK/result.json" || { cat "$WORK/result.json" "$WORK/said" && false; }; }
 
 # begin ARGUMENT...: a tuning in the background, whose own process is in $SIM_FOLDER/pid
 begin() {
-    as_user sh -c 'echo $$ >"$HOME/pid" && exec "$@"' - "$SKEIN" tune --socket "$CLUSTER/hosts/hv2/agent.sock" --yes -o json \
+    as_user sh -c 'echo $$ >"$HOME/pid" && exec "$@"' - "$SKEIN" vm tune --socket "$CLUSTER/hosts/hv2/agent.sock" --yes -o json \
         $(as operator) "$@" >"$WORK/result.json" 2>"$WORK/said" &
     tuning=$!
 }
 end() { ended=0 && wait "$tuning" || ended=$?; }
 
 # ---- what is refused begins nothing
-check "a dry run says what would be tried" prints "5 times from hv1 to hv2" skein tune --dry-run db1 hv2
+check "a dry run says what would be tried" prints "5 times from hv1 to hv2" skein vm tune --dry-run db1 hv2
 check "its own host is refused" exits 1 tune db1 hv1
 check "so is post-copy, which it does not allow" exits 1 tune --try postcopy db1 hv2
 check "and what does not go together" exits 2 tune --try xbzrle,parallel=2 db1 hv2
@@ -78,7 +78,7 @@ check "no guest was doubled, lost or started again" all_guests_well
 
 # ---- the month
 sim ctl heat hv2 77 >/dev/null
-check "heat is seen" wait_until 20 eval 'skein hosts -o json | jq -e "any(.hosts[]; .temperature.cpu_celsius == 77)"'
+check "heat is seen" wait_until 20 eval 'skein host list -o json | jq -e "any(.hosts[]; .temperature.cpu_celsius == 77)"'
 check "plans and readings are kept" skein report --keep --kept "$SIM_FOLDER/kept"
 sim ctl heat hv2 auto >/dev/null
 

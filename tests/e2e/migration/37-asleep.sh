@@ -24,11 +24,11 @@ check "all guests are known" wait_until 60 guests_known 8
 log_of() { cat "$SIM_FOLDER/clusters/test/hosts/$1/agent.log"; }
 said_since() { log_of "$from" | tail -n "+$began"; }
 seen_by() { # HOST STATE: how many hosts are so, as it sees them
-    sim skein "$1" hosts -o json | jq --arg s "$2" '[.hosts[] | select(.state == $s)] | length'
+    sim skein "$1" host list -o json | jq --arg s "$2" '[.hosts[] | select(.state == $s)] | length'
 }
 
 # The one host of four that does not vote; a guest of it, to its neighbour.
-from=$(sim skein hv1 hosts -o json | jq -r 'first(.hosts[] | select(.voter | not)).name')
+from=$(sim skein hv1 host list -o json | jq -r 'first(.hosts[] | select(.voter | not)).name')
 to=$(hosts_named | grep -vx "$from" | sed -n 1p)
 guest=$(world | jq -r --arg h "$from" 'first(.guests[] | select(.host == $h)).name')
 echo "$to" >"$WORK/eye"

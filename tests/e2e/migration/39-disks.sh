@@ -35,7 +35,7 @@ check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/world.json" --spee
 EYE=hv3 PEOPLE=$SIM_FOLDER/clusters/test/people
 check "two are known" wait_until 60 guests_known 2
 
-storage_of() { skein vms -o json | jq -r --arg v "$1" '.vms[] | select(.name == $v) | .storage | join(",")'; }
+storage_of() { skein vm list -o json | jq -r --arg v "$1" '.vms[] | select(.name == $v) | .storage | join(",")'; }
 is_stored() { [ "$(storage_of "$1")" = "$2" ]; }
 ask_copy() { skein migrate --storage "$2" "$1" $(as operator); } # VM DISK=POOL
 approve() {

@@ -24,7 +24,7 @@ check "status says why nothing happens" prints "no host is hot" skein_on hv1 sta
 # ---- a CPU that is merely warm is no reason
 lab heat hv1 82
 knows() { # FILTER: what the planner knows of hv1
-    skein_on "$(planner_seen_by hv1)" hosts -o json | jq -e ".hosts[] | select(.name == \"hv1\") | $1" >/dev/null
+    skein_on "$(planner_seen_by hv1)" host list -o json | jq -e ".hosts[] | select(.name == \"hv1\") | $1" >/dev/null
 }
 wait_until 20 knows '.temperature.cpu_celsius == 82'
 sleep 3 # three evaluations
@@ -126,7 +126,7 @@ check "a guest moves by hand, without TLS" virsh_on "${where:-hv1}" migrate "$CA
     --migrateuri "tcp://10.78.0.$([ -n "$where" ] && echo 1 || echo 2)"
 hush
 check "and its memory is readable on the wire" grep -qa "$CANARY" "$WIRE/plain.pcap"
-held() { skein_on hv1 vms -o json | jq -e --arg g "$CANARY" '.vms[] | select(.name == $g) | .hold_until != null' >/dev/null; }
+held() { skein_on hv1 vm list -o json | jq -e --arg g "$CANARY" '.vms[] | select(.name == $g) | .hold_until != null' >/dev/null; }
 check "who moves a guest by hand is not undone: it is held there" wait_until 15 held
 
 # ---- libvirt trusts machines only
@@ -142,7 +142,7 @@ check "a host's certificate does" lab exec hv2 virsh -c qemu+tls://hv1/system li
 lab kill hv3 libvirtd
 sleep 4
 lab start hv3 libvirtd
-hv3_answers() { skein_on hv1 hosts -o json | jq -e '.hosts[] | select(.name == "hv3") | .age_seconds < 5 and .state == "up"'; }
+hv3_answers() { skein_on hv1 host list -o json | jq -e '.hosts[] | select(.name == "hv3") | .age_seconds < 5 and .state == "up"'; }
 check "an agent finds its libvirtd again" wait_until 20 hv3_answers
 
 # ---- at rest: what agents need when left alone, the least of three spells of 10 s (what else runs here only adds)

@@ -64,10 +64,10 @@ shuffle() { # ARRAY
 all_ready() {
     local host
     for host in hv1 hv2 hv3; do
-        skein_on "$host" hosts -o json | jq -e --arg h "$host" \
+        skein_on "$host" host list -o json | jq -e --arg h "$host" \
             'all(.hosts[]; (.name == $h or .linked) and .state == "up" and .age_seconds < 6)' >/dev/null || return 1
     done
-    skein_on "$third" vms -o json | jq -e --arg g "$guest" --arg h "$from" \
+    skein_on "$third" vm list -o json | jq -e --arg g "$guest" --arg h "$from" \
         'any(.vms[]; .name == $g and .host == $h and .state == "running")' >/dev/null && has_planner "$third"
 }
 

@@ -159,7 +159,7 @@ check "it can be taken back" eval 'taken_back && ended 60 && virsh_on hv1 domsta
 # ---- a disk of this host only goes with it
 lab exec hv2 qemu-img create -q -f qcow2 /var/lib/libvirt/images/own.qcow2 16M
 virsh_on hv2 attach-disk plain /var/lib/libvirt/images/own.qcow2 vdb --live --config --driver qemu --subdriver qcow2
-sees_disk() { skein_on hv3 vms -o json | jq -e '.vms[] | select(.name == "plain") | .local_disk_mib >= 1' >/dev/null; }
+sees_disk() { skein_on hv3 vm list -o json | jq -e '.vms[] | select(.name == "plain") | .local_disk_mib >= 1' >/dev/null; }
 check "the local disk is seen" wait_until 15 sees_disk
 check "a copied disk" eval 'ask plain hv1 --copy-storage --disks vdb && ended 90'
 check "plain runs on hv1, from its own copy" eval 'guest_is plain hv1 && lab exec hv1 test -s /var/lib/libvirt/images/own.qcow2'

@@ -27,7 +27,7 @@ attach() {                                                                 # VM 
     on hv1 "qemu-img create -q -f qcow2 $2 256M; qemu-io -c 'write -P 7 0 $4M' $2" >/dev/null
     virsh_on hv1 "attach-disk $1 $IMAGES/$2 $3 --subdriver qcow2 --persistent; pool-refresh local"
 }
-has_disks() { skein_on hv1 vms -o json | jq -e --argjson mib "$1" 'any(.vms[]; .local_disk_mib >= $mib)'; }
+has_disks() { skein_on hv1 vm list -o json | jq -e --argjson mib "$1" 'any(.vms[]; .local_disk_mib >= $mib)'; }
 
 lab guest add db --host hv1 --memory 64 --disk none
 attach db first vda 16
@@ -75,7 +75,7 @@ check "and the need for an operator" wait_until 60 fails prints SKEIN_NEEDS_OPER
 
 lab guest add web --host hv1 --memory 64 --disk none
 attach web fourth vda 16
-web_has_disk() { skein_on hv1 vms -o json | jq -e 'any(.vms[]; .name == "web" and .local_disk_mib > 0)'; }
+web_has_disk() { skein_on hv1 vm list -o json | jq -e 'any(.vms[]; .name == "web" and .local_disk_mib > 0)'; }
 wait_until 30 web_has_disk
 lab link hv1 16mbit --net migration
 check "another live copy begins" start --copy-storage web hv2

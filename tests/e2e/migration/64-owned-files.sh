@@ -102,7 +102,7 @@ check "and returns" migrates web hv1
 check "with the same data" holds_data hv1 ../fast
 
 virsh_on hv1 destroy web
-is_listed_as_shut_off() { skein_on hv1 vms -o json | jq -e 'any(.vms[]; .name == "web" and .state == "stopped")'; }
+is_listed_as_shut_off() { skein_on hv1 vm list -o json | jq -e 'any(.vms[]; .name == "web" and .state == "stopped")'; }
 check "the leader knows that it is shut off" wait_until 20 is_listed_as_shut_off
 check "it also moves while it is shut off" migrates web hv2
 check "with its logical volume" holds_data hv2 ../other

@@ -34,7 +34,7 @@ sees hv3 "$loop" $b
 
 lab guest add web --host hv1 --memory 64 --disk none
 virsh_on hv1 attach-disk web "$loop" vda --sourcetype block --live --config --driver qemu --subdriver raw --cache none
-known_as() { skein_on hv3 vms -o json | jq -e --arg id "$1" '.vms[] | select(.name == "web") | .storage == [$id] and .local_disk_mib == 0'; }
+known_as() { skein_on hv3 vm list -o json | jq -e --arg id "$1" '.vms[] | select(.name == "web") | .storage == [$id] and .local_disk_mib == 0'; }
 check "the planner knows the disk by the device's identity" wait_until 30 known_as $a
 
 found() { # HOST TO CODE [VM]
@@ -49,7 +49,7 @@ check "a shared device without a name of its own is found" found hv1 hv2 DEVICE_
 sees hv1 "$loop" $a
 check "and nothing is planned that the lock forbids" refuses_migration 90 hv3 "no lock" web hv2 # the host caches VM descriptions
 # shellcheck disable=SC2046
-excepted() { skein_on hv3 except web --without disk-lock --for 1h --reason "test lab" $(as admin); }
+excepted() { skein_on hv3 vm except web --without disk-lock --for 1h --reason "test lab" $(as admin); }
 check "an admin excepts it" wait_until 20 excepted
 
 check "it is not planned to go where the device is not" refuses_migration 20 hv3 $a web hv3
@@ -94,7 +94,7 @@ lock_on hv1
 lock_on hv2
 lab guest add db --host hv1 --memory 64 --disk none
 virsh_on hv1 attach-disk db "$second" vda --sourcetype block --live --config --driver qemu --subdriver raw --cache none
-db_is_known() { skein_on hv3 vms -o json | jq -e --arg id $c '.vms[] | select(.name == "db") | .storage == [$id] and .blockers == null'; }
+db_is_known() { skein_on hv3 vm list -o json | jq -e --arg id $c '.vms[] | select(.name == "db") | .storage == [$id] and .blockers == null'; }
 check "a disk that virtlockd guards is known" wait_until 30 db_is_known
 check "nothing is in its way" fails found hv1 hv2 NO_DISK_LOCK db
 check "it moves without an exception" eval 'move_by_plan db hv2 hv3 && guest_is db hv2 && beats_on db'
@@ -131,7 +131,7 @@ volume hv2 "$second"
 lab guest add mail --host hv1 --memory 64 --disk none
 virsh_on hv1 attach-device mail /dev/stdin --live --config <<<"<disk type='volume' device='disk'><driver name='qemu' type='raw' cache='none'/>
     <source pool='san' volume='disk1'/><target dev='vda' bus='virtio'/></disk>"
-mail_is_known() { skein_on hv3 vms -o json | jq -e --arg id $a '.vms[] | select(.name == "mail") | .storage == [$id]'; }
+mail_is_known() { skein_on hv3 vm list -o json | jq -e --arg id $a '.vms[] | select(.name == "mail") | .storage == [$id]'; }
 check "a volume is known by its device" wait_until 30 mail_is_known
 other_volume() {
     move_by_plan mail hv2 hv3 || return 1

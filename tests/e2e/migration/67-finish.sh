@@ -50,7 +50,7 @@ unlocked() {
 }
 check "a guest whose disk nothing locks is not moved" wait_until 20 unlocked
 # shellcheck disable=SC2046
-check "an admin excepts it" skein_on hv3 except db --without disk-lock --for 1h --reason "test lab" $(as admin)
+check "an admin excepts it" skein_on hv3 vm except db --without disk-lock --for 1h --reason "test lab" $(as admin)
 cut_at_finish db
 runs_twice() { (($(heartbeat db overlaps) > 0)); }
 check "both copies run" wait_until 10 runs_twice

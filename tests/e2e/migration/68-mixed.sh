@@ -266,7 +266,7 @@ put_right() {
     for plan in $(plans_in PENDING_APPROVAL "$asked"); do
         skein_on "$asked" plan reject "$plan" --yes $(as approver) >/dev/null 2>&1 || :
     done
-    [ -z "$drained" ] || { skein_on "$asked" cordon "$drained" $(as operator) && skein_on "$asked" uncordon "$drained" $(as operator); } >/dev/null
+    [ -z "$drained" ] || { skein_on "$asked" host cordon "$drained" $(as operator) && skein_on "$asked" host uncordon "$drained" $(as operator); } >/dev/null
     look
 }
 

@@ -26,7 +26,7 @@ define() { # NAME [OS [DEVICES]]
     <target dev='vda' bus='virtio'/></disk>${3-}</devices></domain>
 XML
 }
-listed() { skein_on hv1 vms -o json | jq -e --arg vm "$1" --arg h "$2" --arg s "$3" 'any(.vms[]; .name == $vm and .host == $h and .state == $s)'; }
+listed() { skein_on hv1 vm list -o json | jq -e --arg vm "$1" --arg h "$2" --arg s "$3" 'any(.vms[]; .name == $vm and .host == $h and .state == $s)'; }
 request() { skein_on hv1 migrate --yes $(as operator) "$@" >"$WORK/plan"; }
 approve() { skein_on hv1 plan approve --yes $(as approver) "$@" "$(cat "$WORK/plan")"; }
 migrated() { wait_until 10 request "$@" && approve --wait=90; }

@@ -58,12 +58,12 @@ wait_until 10 guests_seen 2 hv1 >/dev/null
 # ---- what counts as a backup
 check "the guide's script backs a VM up" lab exec hv1 sh -c "$(guide_block 1)" backup-vm shop /var/lib/libvirt/images
 check "it leaves no hold" is_free hv1 hv2
-check "a local hold needs no key" skein_on hv1 hold --local --for 1h --reason "it's <nightly>; really" shop
+check "a local hold needs no key" skein_on hv1 vm hold --local --for 1h --reason "it's <nightly>; really" shop
 check "it keeps the VM" waits hv1 hv2
 check "a request is refused with the hold's reason" refuses_migration 10 hv1 "BACKUP.*it's <nightly>" shop hv2
 check "the hold is valid metadata" fails status_has VM_METADATA
-skein_on hv1 hold --local --release shop >/dev/null
-check "a local hold fails on another host" exits 1 skein_on hv2 hold --local --for 1h shop
+skein_on hv1 vm hold --local --release shop >/dev/null
+check "a local hold fails on another host" exits 1 skein_on hv2 vm hold --local --for 1h shop
 
 overlay hv1 known
 check "the overlay of a libvirt snapshot is no backup" is_free hv1 hv2
@@ -110,4 +110,4 @@ check "no record of the edit is left" test -z "$(lab exec hv1 ls /var/lib/skein/
 virsh_on hv2 destroy shop >/dev/null
 check "the status names both hosts" wait_until 10 status_has 'DEFINED_TWICE VM shop last ran on hv2.* on hv1'
 check "the VM does not start from the outdated definition" wait_until 10 is_refused_with "starts only on hv2" \
-    skein_on hv1 start --yes $(as operator) --host hv1 shop
+    skein_on hv1 vm start --yes $(as operator) --host hv1 shop

@@ -27,7 +27,7 @@ lab guest add db --host hv1 --machine q35 --memory 320 --wset 64
 head -c 32M /dev/urandom | tee "$WORK/disk" | lab exec hv1 dd of=$DISK bs=1M status=none
 virsh_on hv1 attach-disk db $DISK vdb --live --config --driver qemu --subdriver raw
 
-is_ready() { skein_on hv1 vms -o json | jq -e 'any(.vms[]; .local_disk_mib >= 32)' && beats_on db; }
+is_ready() { skein_on hv1 vm list -o json | jq -e 'any(.vms[]; .local_disk_mib >= 32)' && beats_on db; }
 migrates() {
     ask_for db hv2 hv1 --copy-storage && wait_until 20 plan_waits hv1 || return 1
     # shellcheck disable=SC2046 # several options
@@ -38,7 +38,7 @@ count_updates() { lab exec hv1 grep -c 'the TLS key was updated' /var/log/libvir
 disk_is_intact() { lab exec hv2 cat $DISK | cmp - "$WORK/disk"; }
 
 check "the agent reports the guest's disk" wait_until 30 is_ready
-check "the hosts report the features of their QEMU" prints qemu:zstd skein_on hv1 hosts -o json
+check "the hosts report the features of their QEMU" prints qemu:zstd skein_on hv1 host list -o json
 check "the guest migrates" migrates
 check "it used parallel connections and TLS" reports '.parallel == 2 and (.virsh | contains("--tls"))'
 check "both connections and the disk copy updated their keys" test "$(count_updates)" -eq 3

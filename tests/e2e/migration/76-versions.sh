@@ -18,7 +18,7 @@ export SKEIN_LAB_MACHINE=q35 SKEIN_LAB_DEBIAN13=hv2 SKEIN_LAB_BACKPORTS=hv3
 # These guests boot on Debian 12, so their virtio queues have sizes that the backports accept.
 agents_of_own 3 'migration = { address = "10.78.0.@N@"; fixed_defects = [ "virtio-queue-size" ]; };'
 
-is_listed() { skein_on hv1 vms -o json | jq -e --arg name "$1" "any(.vms[]; .name == \$name and ($2))"; }
+is_listed() { skein_on hv1 vm list -o json | jq -e --arg name "$1" "any(.vms[]; .name == \$name and ($2))"; }
 add_guest() { # NAME VCPUS
     lab guest add "$1" --host hv1 --vcpus "$2" --memory 320 --wset 24 --meta postcopy_allowed=yes
     wait_until 30 is_listed "$1" '.state == "running"' >/dev/null

@@ -139,7 +139,7 @@ lab exec hv1 sh -ec 'qemu-img snapshot -c inside "$0" && qemu-img bitmap --add "
 virsh_on hv1 "start $vm; checkpoint-create-as $vm" >/dev/null
 describe_saved() { describe && lab exec hv1 md5sum "$LOCAL/$vm.qcow2" "/var/lib/libvirt/qemu/save/$vm.save"; }
 is_saved_unchanged() { describe_saved | diff "$WORK/before" -; }
-is_saved() { skein_on hv1 vms -o json | jq -e --arg vm $vm 'any(.vms[]; .name == $vm and .state == "stopped")'; }
+is_saved() { skein_on hv1 vm list -o json | jq -e --arg vm $vm 'any(.vms[]; .name == $vm and .state == "stopped")'; }
 is_sending() { skein_on hv1 plan show -o json "$(cat "$WORK/plan")" | jq -e 'any(.progress[]; .percent > 0)'; }
 has_no_copies() { has_settled && lab exec hv2 sh -c '! ls "$0".*' "$LOCAL/$vm"; }
 break_offline_cancel() { begin && wait_until 30 is_sending; }

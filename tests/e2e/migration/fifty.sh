@@ -60,7 +60,7 @@ check "five move at a time, and no more (seen: $most)" eval '[ "$most" -ge 3 ] &
 
 # ---- cancelled in the middle
 check "it is cancelled" skein_on hv2 plan cancel "$plan" --yes $(as operator)
-check "and stopped" skein_on hv2 cordon hv1 $(as operator)
+check "and stopped" skein_on hv2 host cordon hv1 $(as operator)
 check "the plan ends" wait_until 30 plan_ended "$plan" hv2
 where=$(places)
 sleep 8
@@ -71,7 +71,7 @@ check "the report has all $guests, and $gone that moved" \
     jq -e "(.moves | length) == $guests and .totals.succeeded == $gone" "$WORK/report"
 
 # ---- rolled back
-skein_on hv2 uncordon hv1 $(as operator) >/dev/null
+skein_on hv2 host uncordon hv1 $(as operator) >/dev/null
 check "it is rolled back, under the first approval" skein_on hv2 plan rollback "$plan" --yes --wait=300 $(as operator)
 check "all are home" wait_until 10 eval '[ "$(on_hv1)" = "$guests" ]'
 

@@ -22,7 +22,7 @@ check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --world --d
     --policies thermal_relief,night_consolidation --power --agent-config "$SIM_FOLDER/agents"
 check "all guests are known" wait_until 60 guests_known 24
 
-none_can_wake() { skein hosts -o json | jq -e '(.hosts | length) == 9 and all(.hosts[]; .power.can_wake != true)'; }
+none_can_wake() { skein host list -o json | jq -e '(.hosts | length) == 9 and all(.hosts[]; .power.can_wake != true)'; }
 check "no policy may put to sleep who never woke" none_can_wake
 
 # ---- by day people have each host show that it wakes, and give their orders
@@ -39,7 +39,7 @@ drill() {
     local host plan
     for host in "${sleepers[@]}"; do
         # shellcheck disable=SC2046
-        plan=$(skein drill $(as operator) "$host") && skein plan approve --yes $(as approver) "$plan" && echo "$plan" >>"$WORK/drills"
+        plan=$(skein host drill $(as operator) "$host") && skein plan approve --yes $(as approver) "$plan" && echo "$plan" >>"$WORK/drills"
     done
 }
 drilled() {
@@ -87,7 +87,7 @@ watcher=$!
 at_exit kill "$watcher"
 check "the night puts five hosts on standby" wait_until 120 last_look '[.hosts[] | select(.power == "standby")] | length >= 5'
 everybody_knows() {
-    [ "$(skein hosts -o json | jq -c '[.hosts[] | select(.state == "standby") | .name] | sort')" = \
+    [ "$(skein host list -o json | jq -c '[.hosts[] | select(.state == "standby") | .name] | sort')" = \
         "$(world | jq -c '[.hosts[] | select(.power == "standby") | .name] | sort')" ]
 }
 check "which everybody knows" wait_until 30 everybody_knows

@@ -38,7 +38,7 @@ three_hosts_sleep() {
     skein history
     return 1
 }
-passes_wake_test() { by approver plan approve --yes --wait=120 "$(by operator drill "$1")"; }
+passes_wake_test() { by approver plan approve --yes --wait=120 "$(by operator host drill "$1")"; }
 
 check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet" --speed "$SPEED" --voters 3 --evaluate 3 \
     --replace-after 60 --policies thermal_relief --power --agent-config "$SIM_FOLDER/agents"

@@ -30,10 +30,10 @@ set_gates() { # JSON
 
 check "three hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20 --evaluate 1
 check "know their guests" wait_until 30 guests_known 5
-check "a hold until the year 9999 is shown" prints 9999-12-31T23:59:59Z skein vms -o json
+check "a hold until the year 9999 is shown" prints 9999-12-31T23:59:59Z skein vm list -o json
 
-check "a table escapes names" prints 'shop\u200e' skein vms
-check "and so does JSON" is_ascii skein vms -o json
+check "a table escapes names" prints 'shop\u200e' skein vm list
+check "and so does JSON" is_ascii skein vm list -o json
 check "a drain is ordered, with a tab in its reason" skein drain hv1 --reason $'new\tDIMM' $(as operator)
 check "its plan waits" wait_until 20 plan_waits drain
 check "and is shown with escapes" is_ascii skein plan show "$(cat "$WORK/plan")"

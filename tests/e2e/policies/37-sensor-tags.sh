@@ -14,7 +14,7 @@ chmod a+r "$SIM_FOLDER/fleet"
 
 # shellcheck disable=SC2046
 by() { skein "${@:2}" $(as "$1"); }
-host_has() { skein hosts -o json | jq -e --arg name "$1" ".hosts[] | select(.name == \$name) | $2"; }
+host_has() { skein host list -o json | jq -e --arg name "$1" ".hosts[] | select(.name == \$name) | $2"; }
 remedy_of() { skein status -o json | jq -r --arg code "SKEIN_$1" '.health[] | select(.code == $code).remedy'; }
 
 check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 1

@@ -13,7 +13,7 @@ set -eu
 
 WEEKS=(10 20 35 40 48 50 54)
 [ "${SKEIN_TEST_FORM-}" != nightly ] || mapfile -t WEEKS < <(seq 54)
-members() { skein hosts -o name; }
+members() { skein host list -o name; }
 outlives() { openssl x509 -noout -checkend $(($2 * DAY)) -in "$1"; } # FILE DAY
 all_renewed() { for host in $(members); do outlives "$STATE/hosts/$host/pki/skein/host.pem" 400; done; }
 

@@ -60,9 +60,9 @@ break_policy_error() {
     local fault='for _, h in ipairs(c.hosts) do if h.name == "hv1" and h.state == "cordoned" then error("broken on purpose") end end'
     sed "s/^function P.trigger(c)/& $fault/" "$REPO/policies/thermal_relief.lua" >"$SIM_FOLDER/broken.lua"
     admin policy promote --param limit=75 "$SIM_FOLDER/broken.lua"
-    admin cordon hv1
+    admin host cordon hv1
 }
-repair_policy_error() { admin uncordon hv1 && automatic; }
+repair_policy_error() { admin host uncordon hv1 && automatic; }
 break_freeze() { admin freeze --for 1d --reason test; }
 repair_freeze() { admin unfreeze; }
 break_agent() { sim agent kill "$1"; }
@@ -107,7 +107,7 @@ break_intermediate() { issue_issuer --days 1 && advance_by 70000; }
 repair_intermediate() { issue_issuer; }
 break_user_certificate() {
     admin user add --days 1 --out prometheus prometheus
-    admin hosts --tls-cert prometheus/prometheus.pem --tls-key prometheus/prometheus.key
+    admin host list --tls-cert prometheus/prometheus.pem --tls-key prometheus/prometheus.key
     advance_by 70000
 }
 repair_user_certificate() { admin user remove prometheus; }

@@ -34,7 +34,7 @@ check "and keep running" eval 'beats_on web1 && beats_on db1'
 check "a new VM is not placed in the room" prints "hv1 is too hot" skein_on hv3 vm place --like web1 -o json
 
 check "another sensor is chosen" admin host tag hv1 'sensors.outlet=*/*inlet*'
-outlet_is() { skein_on hv3 hosts -o json | jq -e --argjson celsius "$1" '.hosts[0].temperature | ., .outlet_celsius == $celsius'; }
+outlet_is() { skein_on hv3 host list -o json | jq -e --argjson celsius "$1" '.hosts[0].temperature | ., .outlet_celsius == $celsius'; }
 check "and is read without a restart" wait_until 30 outlet_is 38
 check "a sensor's name is mistyped" admin host tag hv3 sensors.inlet=bmc/Nope
 check "which is a finding" wait_until 60 prints "which the tag sensors.inlet selects" skein_on hv3 status -o json

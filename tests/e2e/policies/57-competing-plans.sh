@@ -55,7 +55,7 @@ check "drains have a window and a canary" set_rules '[
     {"name": "careful", "classes": ["drain", "optimise"], "min_actions": 2, "canary": 1, "soak_seconds": 1800}]'
 check "emergencies are approved" wait_until 10 by admin policy auto --emergencies thermal_relief
 
-check "only hv4 accepts the VMs of hv2" by operator cordon --yes hv1 hv3
+check "only hv4 accepts the VMs of hv2" by operator host cordon --yes hv1 hv3
 check "the leader knows their CPU use" wait_until 30 apps_use_cpu
 check "balance is switched on" by admin policy manual --yes balance
 check "it proposes to relieve hv2" wait_until 120 plan_waits hv4
@@ -63,7 +63,7 @@ relief=$(<"$WORK/plan")
 check "of both VMs" has_two_moves "$relief"
 check "the relief is approved" by approver plan approve --yes "$relief"
 check "it migrates its first VM" wait_until 90 eval 'guest_is app1 hv4 || guest_is app2 hv4'
-check "the drains cannot use room a" by operator cordon --yes hv2
+check "the drains cannot use room a" by operator host cordon --yes hv2
 
 check "the drain of hv3 is approved" drain_and_approve hv3
 waiting=$(<"$WORK/plan")

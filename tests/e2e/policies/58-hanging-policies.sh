@@ -17,10 +17,10 @@ activate() { # NAME, with the source on standard input
 
 check "a cluster of two hosts starts" sim_of_own --hosts 2 --guests 4 --speed 5
 check "the VMs are known" wait_until 60 guests_known 4
-host=$(skein vms -o json | jq -r 'first((.vms? // .)[]).host')
+host=$(skein vm list -o json | jq -r 'first((.vms? // .)[]).host')
 
 # The tag keeps the faults from the checks that precede the activation.
-check "the hosts are tagged" skein tag hv1 hv2 trap=yes $(as admin)
+check "the hosts are tagged" skein host tag hv1 hv2 trap=yes $(as admin)
 
 activate pattern <<'END'
 local P = policy { name = "pattern", api = 2 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starting and stopping VMs on real libvirt: the example policy shuts a tagged VM down and starts it again, and skein start
+# Starting and stopping VMs on real libvirt: the example policy shuts a tagged VM down and starts it again, and skein vm start
 # starts a shut-off VM on another host and defines a new VM.
 #
 # needs: lab
@@ -16,10 +16,10 @@ lab guest add web --host hv1 --memory 64
 check "the agents see the guests" wait_until 30 guests_seen 2 hv1
 
 skein() { skein_on hv1 "$@"; }
-vm_is() { skein vms -o json | jq -e --arg vm "$1" --arg state "$2" 'any(.vms[]; .name == $vm and .state == $state)'; }
+vm_is() { skein vm list -o json | jq -e --arg vm "$1" --arg state "$2" 'any(.vms[]; .name == $vm and .state == $state)'; }
 start() { # ARGUMENTS...: requested, approved and waited for
     local plan
-    plan=$(skein start -o json "$@" $(as admin) | jq -er .plan)
+    plan=$(skein vm start -o json "$@" $(as admin) | jq -er .plan)
     skein plan approve --yes --wait "$plan" $(as approver)
 }
 put_file() { lab exec hv1 sh -c "cat >/run/$1"; }
@@ -29,10 +29,10 @@ sed 's/vm.host.external.on_battery/tonumber(vm.host.tags.battery)/' "$REPO/polic
 check "the policy is active" wait_until 10 skein policy promote --yes /run/shed_load.lua $(as admin)
 check "and automatic" skein policy auto --yes shed_load $(as admin)
 check "the guest has booted" wait_until 20 counts_beyond batch 0
-check "the power fails" skein tag hv1 hv2 battery=1 $(as operator)
+check "the power fails" skein host tag hv1 hv2 battery=1 $(as operator)
 check "the tagged VM shuts down" wait_until 60 guest_is batch hv1 "shut off"
 check "the other VM keeps running" beats_on web
-check "the power returns" skein tag hv1 hv2 battery=0 $(as operator)
+check "the power returns" skein host tag hv1 hv2 battery=0 $(as operator)
 # The lab's hosts report the load of this machine, and a VM avoids its own host if that is overloaded.
 runs_once() { guest_is "$1" hv1 || guest_is "$1" hv2; }
 check "the tagged VM starts again" wait_until 90 runs_once batch
@@ -40,9 +40,9 @@ check "the tagged VM starts again" wait_until 90 runs_once batch
 virsh_on hv1 dumpxml --inactive web | sed -e '/<uuid>/d' -e '/<disk/,/<\/disk>/d' -e 's/\bweb\b/fresh/g' | put_file fresh.xml
 check "a VM is shut off" virsh_on hv1 destroy web
 check "and Skein knows" wait_until 20 vm_is web stopped
-check "skein start moves the definition and starts the VM" start web --host hv2
+check "skein vm start moves the definition and starts the VM" start web --host hv2
 check "on the other host only" guest_is web hv2
-check "skein start defines and starts a new VM" start --xml /run/fresh.xml
+check "skein vm start defines and starts a new VM" start --xml /run/fresh.xml
 check "which runs" wait_until 20 vm_is fresh running
 
 # With a roster threshold of 2, one admin cannot give a guest a file of the host.
@@ -64,10 +64,10 @@ new_vm chained "$SHARED/chained.qcow2" qcow2
 new_vm plain "$SHARED/plain.qcow2" qcow2
 check "one admin starts a VM whose disk is in a pool" start --host hv1 --xml /run/plain.xml
 check "but none whose backing file is outside" prints "with --privileged" fails start --host hv1 --xml /run/chained.xml
-plan=$(skein start -o json --host hv1 --xml /run/chained.xml $(as admin) | jq -er .plan)
+plan=$(skein vm start -o json --host hv1 --xml /run/chained.xml $(as admin) | jq -er .plan)
 check "not even with a second admin who was not warned" prints "with --privileged" fails skein plan approve --yes --wait "$plan" $(as boss)
 check "nothing is defined" fails virsh_on hv1 domstate chained
-plan=$(skein start -o json --privileged --host hv1 --xml /run/chained.xml $(as admin) | jq -er .plan)
+plan=$(skein vm start -o json --privileged --host hv1 --xml /run/chained.xml $(as admin) | jq -er .plan)
 skein plan approve --yes "$plan" $(as approver) >/dev/null
 check "a privileged start waits after an approver's signature" plan_is "$plan" PENDING_APPROVAL hv1
 check "and runs with a second admin's" skein plan approve --yes --wait "$plan" $(as boss)

@@ -14,8 +14,8 @@ set -eu
 EYE=hv1
 skein() { skein_on "$EYE" "$@"; }
 sleeps() { lab status -o json | jq -e '.hosts[3].asleep' >/dev/null; }
-drill_asked() { skein drill $(as operator) hv4 >"$WORK/plan"; }
-vm_is() { skein vms -o json | jq -e --arg vm "$1" --arg state "$2" 'any(.vms[]; .name == $vm and .state == $state)'; }
+drill_asked() { skein host drill $(as operator) hv4 >"$WORK/plan"; }
+vm_is() { skein vm list -o json | jq -e --arg vm "$1" --arg state "$2" 'any(.vms[]; .name == $vm and .state == $state)'; }
 all_are() { vm_is shared "$1" && vm_is local "$1" && vm_is auto "$1"; }
 beats() { wait_until 1 counts_beyond "$1" "$(heartbeat "$1" counter)"; }
 hours() { # FROM TO, in hours from now

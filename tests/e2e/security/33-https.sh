@@ -47,14 +47,14 @@ check "the certificate says where revocations are listed, which testssl.sh wants
 # ---- another certificate, without a restart
 hup() { kill -HUP "$(awk '{ print $1; exit }' "$STATE/hosts/hv1/agent")"; }
 shown() { echo | openssl s_client -connect "$ADDRESS:7443" 2>/dev/null | openssl x509 -noout -serial; }
-check "a simulated host's certificate names its address" prints hv3 over_https viewer hosts
+check "a simulated host's certificate names its address" prints hv3 over_https viewer host list
 check "a key that does not match the certificate is diagnosed" prints "the certificate belongs to the key" \
-    fails over_https viewer hosts --tls-key "$PEOPLE/operator.key"
+    fails over_https viewer host list --tls-key "$PEOPLE/operator.key"
 # with_system_ca CA: lists the hosts with this --tls-ca, while the system's trust store contains the cluster's CA.
 with_system_ca() {
     install -D "$CA" "$WORK/system/$(openssl x509 -noout -hash -in "$CA").0"
     unshare --map-root-user --mount sh -c 'mount --bind "$0" /etc/ssl/certs && exec "$@"' "$WORK/system" \
-        "$SKEIN" hosts --url "https://$ADDRESS:7443" --tls-cert "$WORK/viewer.pem" --tls-key "$WORK/viewer.key" --tls-ca "$WORK/$1"
+        "$SKEIN" host list --url "https://$ADDRESS:7443" --tls-cert "$WORK/viewer.pem" --tls-key "$WORK/viewer.key" --tls-ca "$WORK/$1"
 }
 cp "$CA" "$PEOPLE"/viewer.{pem,key} "$WORK"
 check "the CA of --tls-ca is trusted" prints hv3 with_system_ca machines.pem
@@ -62,7 +62,7 @@ check "the system's CAs are not trusted" prints "must be the host root CA" fails
 "$SKEIN" cert issue --directory "$STATE/pki" --host hv1 --dns hv1 --agent-only --out "$WORK/name-only" >/dev/null
 cp "$WORK"/name-only/skein/host.{pem,key} "$STATE/hosts/hv1/pki/skein/"
 hup
-check "a certificate that does not name the address is refused" wait_until 5 fails over_https viewer hosts
+check "a certificate that does not name the address is refused" wait_until 5 fails over_https viewer host list
 before=$(shown)
 "$SKEIN" cert issue --directory "$STATE/pki" --host hv1 --dns hv1 --ip "$ADDRESS" --agent-only --out "$WORK/new" >/dev/null
 cp "$WORK"/new/skein/host.{pem,key} "$STATE/hosts/hv1/pki/skein/"
@@ -74,10 +74,10 @@ check "a new one is shown without a restart" wait_until 5 eval '[ -n "$before" ]
 guest=$(world | jq -r '.guests[0].name')
 to=$(world | jq -r '.guests[0].host as $h | [.hosts[].name | select(. != $h)][0]')
 check "without a certificate the command says what it wants" eval \
-    '{ "$SKEIN" hosts --url $API 2>&1 || true; } | has -e "requires --tls-cert"'
-check "skein --url reads" prints hv3 over_https viewer hosts
+    '{ "$SKEIN" host list --url $API 2>&1 || true; } | has -e "requires --tls-cert"'
+check "skein --url reads" prints hv3 over_https viewer host list
 check "also where that stands before the command" prints hv3 env SKEIN_SOCKET=/nonexistent "$SKEIN" --url "https://$ADDRESS:7443/" \
-    --tls-cert="$PEOPLE/viewer.pem" --tls-key "$PEOPLE/viewer.key" --tls-ca "$CA" hosts
+    --tls-cert="$PEOPLE/viewer.pem" --tls-key "$PEOPLE/viewer.key" --tls-ca "$CA" host list
 # shellcheck disable=SC2046
 check "and asks for a move" over_https operator migrate "$guest" "$to" $(as operator)
 check "whose plan waits" wait_until 20 plan_waits user
@@ -124,4 +124,4 @@ hup
 check "a revoked viewer is refused" wait_until 5 eval '[ "$(status_as viewer)" = 403 ]'
 check "and hears no more" wait_until 2 eval '! kill -0 $listener'
 check "others are not" eval '[ "$(status_as operator)" = 200 ]'
-check "the agent still answers at its socket" prints hv3 skein hosts
+check "the agent still answers at its socket" prints hv3 skein host list

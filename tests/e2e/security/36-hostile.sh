@@ -35,7 +35,7 @@ most_memory=0 most_files=0 answered=0
 for ((i = 0; i < 10; i++)); do
     now=$(memory) open=$(files)
     most_memory=$((now > most_memory ? now : most_memory)) most_files=$((open > most_files ? open : most_files))
-    if EYE=hv1 skein hosts >/dev/null 2>&1; then answered=$((answered + 1)); fi
+    if EYE=hv1 skein host list >/dev/null 2>&1; then answered=$((answered + 1)); fi
     sleep 0.5
 done
 note "memory $memory_before to $most_memory KiB, descriptors $files_before to $most_files"

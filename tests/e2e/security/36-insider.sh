@@ -12,7 +12,7 @@ BUILD=${SKEIN_BUILD:-$REPO/build}
 
 check "a cluster comes up" sim_of_own --hosts 6 --guests 12 --voters 3
 HOSTS=$SIM_FOLDER/clusters/test/hosts
-is_up() { EYE=$1 skein hosts -o json | jq -e --argjson n "$2" '[.hosts[] | select(.state == "up")] | length == $n'; }
+is_up() { EYE=$1 skein host list -o json | jq -e --argjson n "$2" '[.hosts[] | select(.state == "up")] | length == $n'; }
 check "all are up" wait_until 30 is_up hv1 6
 address() { sed -n 's/.*mesh = .*listen = "\([0-9.:]*\)".*/\1/p' "$HOSTS/$1/agent.conf" | sed -n 1p; }
 bad=hv6 # it does not vote

@@ -14,7 +14,7 @@ NET=127.$(cat "$STATE/net").0
 SKEIN=${SKEIN_BUILD:-$REPO/build}/bin/skein
 ROOT=$STATE/hosts/hv3/pki/skein/machines.pem
 tool() { as_user "$SKEIN" "$@"; }
-state_is() { EYE=$1 skein hosts -o json | jq -e --arg h "$2" --arg s "$3" '.hosts[] | select(.name == $h) | .state == $s'; }
+state_is() { EYE=$1 skein host list -o json | jq -e --arg h "$2" --arg s "$3" '.hosts[] | select(.name == $h) | .state == $s'; }
 
 # ---- hv4 leaves, and all that made it a member is gone
 sim agent stop hv4

@@ -18,7 +18,7 @@ SKEIN=${SKEIN_BUILD:-$REPO/build}/bin/skein
 HOSTS=(hv1 hv2 hv3 hv4 hv5)
 tool() { as_user "$SKEIN" "$@"; }
 on_eye() { as_user env SKEIN_SOCKET="$STATE/hosts/$EYE/agent.sock" "$SKEIN" "$@"; }
-state_is() { EYE=$1 skein hosts -o json | jq -e --arg h "$2" --arg s "$3" '.hosts[] | select(.name == $h) | .state == $s'; }
+state_is() { EYE=$1 skein host list -o json | jq -e --arg h "$2" --arg s "$3" '.hosts[] | select(.name == $h) | .state == $s'; }
 
 # ---- hv1 issues; all but hv5 renew by themselves
 check "an intermediate is made" tool cert issuer --directory "$PKI" --host hv1 --out "$STATE/hosts/hv1/issuer"

@@ -19,9 +19,9 @@ refused() { # TEXT CMD...
     fails "${@:2}" >"$WORK/refusal" 2>&1 || { cat "$WORK/refusal" && return 1; }
     grep -F -- "$1" "$WORK/refusal" || { cat "$WORK/refusal" && return 1; }
 }
-url_of() { skein hosts -o json | jq -re --arg h "$1" '.hosts[] | select(.name == $h).api_url'; }
+url_of() { skein host list -o json | jq -re --arg h "$1" '.hosts[] | select(.name == $h).api_url'; }
 servers() { by "$1" context list -o json | jq -r '.contexts[0].servers[].host'; }
-knows() { by "$1" hosts >/dev/null && [ "$(servers "$1" | wc -l)" = "$2" ]; }
+knows() { by "$1" host list >/dev/null && [ "$(servers "$1" | wc -l)" = "$2" ]; }
 automatic() { by admin policy list | has '^thermal_relief .* auto '; }
 FIRST=$(hosts_named | sed -n 1p)
 
@@ -44,7 +44,7 @@ check "a variable overrides the context" refused "no agent answers at /nonexiste
 check "--context overrides the variable" eval 'SKEIN_SOCKET=/nonexistent by admin --context dc1 hosts'
 check "an unknown context is named" refused 'no context "dc2"' by admin --context dc2 status
 sim agent stop "$FIRST"
-check "the client fails over" by admin hosts
+check "the client fails over" by admin host list
 check "and asks another host first from then on" test "$(servers admin | sed -n 1p)" != "$FIRST"
 sim agent start "$FIRST"
 
@@ -53,36 +53,36 @@ sim agent start "$FIRST"
 as_user sh -c "echo secret >'$SIM_FOLDER/pw'"
 check "a user is added" wait_until 10 by admin user add --roles operator --new-passphrase-file pw bob
 check "the user imports the directory" by bob context import "bob-$NAME"
-check "the encrypted key needs its passphrase" refused SKEIN_PASSPHRASE_FILE by bob hosts
-check "a variable provides it" eval 'SKEIN_PASSPHRASE_FILE=pw by bob hosts'
-check "--passphrase-file opens the key for TLS too" wait_until 10 by bob cordon --passphrase-file pw "$FIRST"
-check "a context can remember the file" eval "by bob context set --passphrase-file pw && by bob uncordon $FIRST"
+check "the encrypted key needs its passphrase" refused SKEIN_PASSPHRASE_FILE by bob host list
+check "a variable provides it" eval 'SKEIN_PASSPHRASE_FILE=pw by bob host list'
+check "--passphrase-file opens the key for TLS too" wait_until 10 by bob host cordon --passphrase-file pw "$FIRST"
+check "a context can remember the file" eval "by bob context set --passphrase-file pw && by bob host uncordon $FIRST"
 check "every user can list the users" eval 'by bob user list | has "^bob  *operator"'
 check "a user is not added twice" refused "already exists" by admin user add bob
 check "cert issue overwrites no key" refused "never overwritten" by admin cert issue --person admin --roles admin --out "$PKI/people"
 before=$(cat "$SIM_FOLDER/bob/contexts/$NAME"/bob.pem)
-check "a renewal is imported" eval 'by admin user renew --out renewed bob && by bob context import renewed && by bob hosts'
+check "a renewal is imported" eval 'by admin user renew --out renewed bob && by bob context import renewed && by bob host list'
 check "and has replaced the certificate" test "$before" != "$(cat "$SIM_FOLDER/bob/contexts/$NAME"/bob.pem)"
-tagged() { by admin tag "$FIRST" | has shelf; }
-check "the user sets a tag" eval 'wait_until 10 by bob tag "$FIRST" shelf=top && wait_until 10 tagged'
+tagged() { by admin host tag "$FIRST" | has shelf; }
+check "the user sets a tag" eval 'wait_until 10 by bob host tag "$FIRST" shelf=top && wait_until 10 tagged'
 check "the removal of the user names that tag" prints "the tags that bob signed (shelf)" by admin user remove bob
-check "a removed user is refused at once" refused "not in the roster" by bob hosts
-check "the admin can sign the tag again" wait_until 10 by admin tag "$FIRST" shelf=top
+check "a removed user is refused at once" refused "not in the roster" by bob host list
+check "the admin can sign the tag again" wait_until 10 by admin host tag "$FIRST" shelf=top
 check "the only admin cannot be removed" refused "another admin" by admin user remove admin
 
 # ---- an expired certificate, and a lost key
 
 openssl req -new -key "$PEOPLE/admin.key" -subj /CN=admin |
     openssl x509 -req -CA "$PKI/people.pem" -CAkey "$PKI/people.key" -set_serial 1 -days -1 >"$OWN/admin.pem" 2>/dev/null
-check "an expired certificate is refused" refused "expired" by admin hosts
+check "an expired certificate is refused" refused "expired" by admin host list
 check "the admin renews it" by admin user renew
 check "automation continues" wait_until 10 automatic
 
 rm "$OWN/admin.key" "$PKI/people/admin.key"
-check "a missing key is named" refused "$OWN/admin.key" by admin hosts
+check "a missing key is named" refused "$OWN/admin.key" by admin host list
 check "the identity directory recovers the admin" by admin user recover
 check "the new key signs" wait_until 10 by admin policy auto thermal_relief
-check "the old key is refused" refused "not in the roster" by admin hosts --tls-cert "$PEOPLE/admin.pem" --tls-key "$PEOPLE/admin.key"
+check "the old key is refused" refused "not in the roster" by admin host list --tls-cert "$PEOPLE/admin.pem" --tls-key "$PEOPLE/admin.key"
 audited() { EYE=$1 skein audit list -o json | has roster.recovered; }
 for host in $(hosts_named); do check "$host has audited the recovery" wait_until 5 audited "$host"; done
 
@@ -92,7 +92,7 @@ check "self-approval takes effect in one command" by admin roster set --one-pers
 voter() { by admin status -o json | jq -re '.voters[0].host'; }
 is_gone() {
     by admin status -o json | jq -e --arg h "$1" '[.voters[].host] | length == 3 and index($h) == null' &&
-        ! servers admin | has "^$1\$" && ! by admin cert list | has " $1 .* valid " && ! by admin hosts -o name | has "^$1\$"
+        ! servers admin | has "^$1\$" && ! by admin cert list | has " $1 .* valid " && ! by admin host list -o name | has "^$1\$"
 }
 live=$(voter)
 check "an unknown host is named" refused 'no host "hv99"' by admin host remove --yes hv99
@@ -106,15 +106,15 @@ sim agent stop "$live"
 dead=$(voter)
 guest=$(world | jq -r --arg h "$dead" 'first(.guests[] | select(.host != $h)).name')
 check "another voter has a VM" wait_until 5 by admin migrate --yes --wait "$guest" "$dead"
-check "which the cluster lists" wait_until 5 eval "by admin vms | has '^$guest .*$dead'"
+check "which the cluster lists" wait_until 5 eval "by admin vm list | has '^$guest .*$dead'"
 sim agent stop "$dead"
-unreachable() { by admin hosts -o json | jq -e --arg h "$dead" '.hosts[] | select(.name == $h) | .alive | not'; }
+unreachable() { by admin host list -o json | jq -e --arg h "$dead" '.hosts[] | select(.name == $h) | .alive | not'; }
 check "that voter dies" wait_until 30 unreachable
 check "its VMs are named" wait_until 5 refused "$guest" by admin host remove --yes "$dead"
 check "the dead voter is removed" wait_until 10 by admin host remove --yes --abandon-vms "$dead"
 check "and is gone too" wait_until 10 is_gone "$dead"
 unmentioned() {
-    { by admin status && by admin vms && by admin drain --list; } >"$WORK/shown"
+    { by admin status && by admin vm list && by admin drain --list; } >"$WORK/shown"
     cat "$WORK/shown"
     lacks "\b($live|$dead)\b.*(unreachable|maintenance|unknown)|SKEIN_.*\b($live|$dead)\b" "$WORK/shown"
 }

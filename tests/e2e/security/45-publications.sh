@@ -26,7 +26,7 @@ listed() { skein api GET "$1" | jq -r "$2"; }
 check "an admin is added" admin user add --directory "$PKI" --roles admin --out "$SIM_FOLDER/ada" ada
 as_user cp -r "$PKI" "$SIM_FOLDER/outdated"
 check "the VMs are known" wait_until 30 guests_known 3
-vm=$(skein vms -o json | jq -r '.vms[0].name')
+vm=$(skein vm list -o json | jq -r '.vms[0].name')
 check "she grants an exception" wait_until 20 ada vm except "$vm" --without tls --for 1d --reason test --yes
 check "she holds the VM" ada vm hold "$vm" --for 1d
 check "she freezes the cluster" ada freeze --for 1h

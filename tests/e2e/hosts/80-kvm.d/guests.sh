@@ -37,7 +37,7 @@ step_drain() {
 
 # ---- pressure ----
 
-web1_has() { shows ".vms[] | select(.name == \"web1\") | $1" vms; }
+web1_has() { shows ".vms[] | select(.name == \"web1\") | $1" vm list; }
 
 # A paused guest waits for nothing, and a guest with a CPU quota of 1 % waits for a CPU most of the time.
 step_pressure() {
@@ -61,7 +61,7 @@ step_pressure() {
 # reserve_huge_pages COUNT: the cluster must report the new size of the pool long before its next full inventory.
 reserve_huge_pages() {
     on hv2 sysctl -q "vm.nr_hugepages=$1"
-    eventually 180 shows ".hosts[] | select(.name == \"hv2\") | any(.hugepages[]; .total == $1 and .free == $1)" hosts
+    eventually 180 shows ".hosts[] | select(.name == \"hv2\") | any(.hugepages[]; .total == $1 and .free == $1)" host list
 }
 
 step_hugepages() {
@@ -80,7 +80,7 @@ step_outage() {
         shows 'any(.health[]; .code == "SKEIN_STORAGE_HUNG" and (.message | contains("/srv/vms")))' status
     check "a migration is refused for that reason" eventually 180 \
         eval 'exits 1 skein migrate web1 $other 2>&1 | tee /dev/stderr | has STORAGE_HUNG'
-    check "no host counts as unreachable" shows 'all(.hosts[]; .alive)' hosts
+    check "no host counts as unreachable" shows 'all(.hosts[]; .alive)' host list
     on hv1 systemctl start nfs-server
     check "the finding ends when the server returns" eventually 300 shows 'all(.health[]; .code != "SKEIN_STORAGE_HUNG")' status
     check "the guest writes again" has_not_restarted
@@ -88,7 +88,7 @@ step_outage() {
 
 # ---- a thermal plan ----
 
-cpu_reads() { shows "any(.hosts[]; .name == \"$1\" and .temperature.cpu_celsius == $2)" hosts; }
+cpu_reads() { shows "any(.hosts[]; .name == \"$1\" and .temperature.cpu_celsius == $2)" host list; }
 
 step_thermal() {
     local hot cool

@@ -15,7 +15,7 @@ configure_suspend() {
 wake_test() {
     local plan
     eventually 300 all_up
-    eventually 120 eval 'skein drill --yes hv2 >"$WORK/plan"'
+    eventually 120 eval 'skein host drill --yes hv2 >"$WORK/plan"'
     plan=$(<"$WORK/plan")
     skein plan approve --yes --wait=900 "$plan"
 }

@@ -46,7 +46,7 @@ step_rdma() {
     local before
     check "both hosts have a soft-RoCE device that QEMU may use" on_all prepare_rdma
     check "a guest with a hard memory limit writes on hv2" start_rdma1
-    check "an admin exempts it from TLS" eventually 300 skein except --yes --without tls --for 2h --reason RDMA rdma1
+    check "an admin exempts it from TLS" eventually 300 skein vm except --yes --without tls --for 2h --reason RDMA rdma1
     before=$(rdma_packets_received) || :
     check "it migrates over RDMA" migrate rdma1 hv1 --rdma
     check "the counter of the RDMA device covers the guest's memory" rdma_has_carried_memory "$before"

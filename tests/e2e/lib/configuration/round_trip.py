@@ -72,7 +72,8 @@ class Cluster:
                   for one in self.get("/v1/orders")["orders"] if "auto" in policies.get(one["policy"], ())}
         rules = [one["rule"] | {"vms": one["vms"], "enforcement": one["mode"]}
                  for one in self.get("/v1/rules")["rules"]]
-        tags = sorted((one["name"], one["key"], one["value"]) for one in self.run("tag")["tags"])
+        tags = sorted((one["name"], one["key"], one["value"])
+                      for kind in ("host", "vm") for one in self.run(kind, "tag")["tags"])
         settings = {one["key"]: one["value"] for one in self.get("/v1/config")["settings"]
                     if one["source"] == "cluster"}
         consent = (self.get("/v1/ha")["consent"] or {}) | {"at": None, "certificate": None}

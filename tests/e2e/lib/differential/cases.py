@@ -245,7 +245,7 @@ def overlay_path(case: Case) -> str:
 
 def begin_backup(case: Case, host: Host) -> None:
     if "hold" in case.features:
-        host.run(f"skein hold --local --for 1h {case.name}")
+        host.run(f"skein vm hold --local --for 1h {case.name}")
     elif case.is_backed_up:
         others = " ".join(f"--diskspec {disk.target},snapshot=no" for disk in case.disks[1:])
         others += " --diskspec vdd,snapshot=no" * ("rbd" in case.features)
@@ -255,7 +255,7 @@ def begin_backup(case: Case, host: Host) -> None:
 
 def end_backup(case: Case, host: Host) -> None:
     if "hold" in case.features:
-        host.run(f"skein hold --local --release {case.name}")
+        host.run(f"skein vm hold --local --release {case.name}")
     else:
         host.run(f"virsh blockcommit {case.name} vda --active --shallow --pivot --wait && rm {overlay_path(case)}")
 

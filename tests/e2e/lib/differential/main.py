@@ -25,7 +25,7 @@ LISTED_STATE = {"running": "running", "paused": "paused", "shut off": "stopped",
 def wait_until_listed(batch: list[Case], asked: Host, host: Host) -> None:
     deadline = time.monotonic() + 30
     while time.monotonic() < deadline:
-        listed = {(vm["uuid"], vm["host"], vm["state"]) for vm in json.loads(asked.run("skein vms -o json"))["vms"]}
+        listed = {(vm["uuid"], vm["host"], vm["state"]) for vm in json.loads(asked.run("skein vm list -o json"))["vms"]}
         if all((case.uuid, host.name, LISTED_STATE[case.state]) in listed for case in batch):
             break
         time.sleep(0.5)

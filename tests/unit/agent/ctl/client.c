@@ -75,7 +75,7 @@ static void test_hosts(void **unused _unused_)
 {
     answer_with("GET", "/v1/hosts", 200,
                 "{\"hosts\":[{\"name\":\"hv3\",\"state\":\"standby\",\"phase\":\"booting\"}]}");
-    assert_int_equal(skein("hosts"), 0);
+    assert_int_equal(skein("host list"), 0);
     assert_says("hv3  booting");
     answer_with("GET", "/v1/hosts", 200,
                 "{\"hosts\":[{\"name\":\"hv2\",\"state\":\"up\",\"planner\":true,\"vms\":3,"
@@ -84,13 +84,13 @@ static void test_hosts(void **unused _unused_)
                 "\"allocated_mib\":4096,\"capacity_mib\":64512},"
                 "\"temperature\":{\"inlet_celsius\":24.5,\"cpu_celsius\":71},\"age_seconds\":1},"
                 "{\"name\":\"hv1\",\"state\":\"offline\",\"age_seconds\":null}]}");
-    expect("hosts", 0,
+    expect("host list", 0,
            "HOST  STATE   VMS MOVES      CPU           MEMORY INLET C CPU C  SEEN      ALLOCATED\n"
            "hv1   offline   -     -    - / -            - / -       -     - never          - / -\n"
            "hv2 * up        3     1 3.3 / 16 1.5 GiB / 64 GiB    24.5    71   1 s 4 GiB / 63 GiB\n",
            "");
-    expect("hosts -o name", 0, "hv1\nhv2\n", "");
-    assert_int_equal(skein("hosts -o wide"), 0);
+    expect("host list -o name", 0, "hv1\nhv2\n", "");
+    assert_int_equal(skein("host list -o wide"), 0);
     assert_says("LIBVIRT");
 }
 
@@ -99,7 +99,7 @@ static void test_vms(void **unused _unused_)
     answer_with("GET", "/v1/vms", 200,
                 "{\"partial\":true,\"vms\":[{\"name\":\"web1\",\"host\":\"hv1\","
                 "\"state\":\"running\",\"vcpus\":4,\"memory_mib\":8192,\"moves_24h\":2}]}");
-    expect("vms", 0,
+    expect("vm list", 0,
            "VM   HOST STATE   VCPUS CPU MEMORY DIRTY MIB/S MOVES 24H HELD UNTIL\n"
            "web1 hv1  running     4   -  8 GiB           -         2 \n",
            "warning: the leader is not responding; showing only this host's data\n");
@@ -583,7 +583,7 @@ static void test_odd_answers(void **unused _unused_)
     answer_with("GET", "/v1/status", 200, "{}"); /* nothing is known */
     assert_int_equal(skein("status"), 0);
     answer_with("GET", "/v1/hosts", 200, "{\"hosts\":[{},7,null]}");
-    assert_int_equal(skein("hosts"), 0);
+    assert_int_equal(skein("host list"), 0);
     answer_with("GET", "/v1/plans/abc", 200, "{\"body\":[]}");
     assert_int_equal(skein("plan show abc"), 0);
     expect_error("plan approve --yes --key @anna.key abc", 1, "is not a plan");
@@ -602,11 +602,14 @@ static void test_usage(void **unused _unused_)
     expect_error("", 2, "missing command");
     expect_error("staus", 2, "did you mean \"status\"?");
     expect_error("stat", 2, "did you mean \"status\"?");
+    expect_error("cordon hv1", 2, "did you mean \"host cordon\"?");
+    expect_error("--socket x tag web1 a=b", 2, "did you mean \"vm tag\" or \"host tag\"?");
+    expect_error("hosts", 2, "did you mean \"host\"?");
     expect_error("xyzzy", 2, "see skein --help");
     expect_error("host add --limit group", 2, "name the hosts to add");
     expect_error("vm hold", 2, "skein vm hold: specify a VM; see skein vm hold --help");
-    expect_error("hold", 2, "skein vm hold: specify a VM; see skein vm hold --help");
-    expect_error("vms db3", 2, "skein why db3");
+    expect_error("vm hold", 2, "skein vm hold: specify a VM; see skein vm hold --help");
+    expect_error("vm list db3", 2, "skein why db3");
     expect_error("plan", 2, "missing command");
     expect_error("plan shwo", 2, "did you mean \"show\"?");
     expect_error("plan show", 2, "an argument is missing");
@@ -630,7 +633,7 @@ static void test_options_before_the_command(void **unused _unused_)
 {
     answer_with("GET", "/v1/hosts", 200, "{\"hosts\":[]}");
     answer_with("GET", "/v1/plans", 200, "{\"plans\":[]}");
-    assert_int_equal(skein("-o json hosts"), 0);
+    assert_int_equal(skein("-o json host list"), 0);
     assert_says("\"hosts\"");
     assert_int_equal(skein("--output=json plan -o json list"), 0);
     assert_says("\"plans\"");
@@ -641,14 +644,41 @@ static void test_options_before_the_command(void **unused _unused_)
 
 static void test_help(void **unused _unused_)
 {
-    static const char *const commands[] = {
-        "status",       "hosts",        "vms",         "plan list",   "plan show",
-        "plan explain", "plan approve", "plan reject", "plan cancel", "plan make",
-        "plan verify",  "migrate",      "report",      "audit list",  "audit verify",
-        "audit export", "audit prove",  "events",      "policy",      "init",
-        "cert",         "version",      "plan pause",  "plan resume", "plan rollback",
-        "cordon",       "uncordon",     "drain",       "maintenance", "restore",
-        "freeze",       "unfreeze",     "hold",        "top",         "plan replay"};
+    static const char *const commands[] = {"status",
+                                           "host list",
+                                           "vm list",
+                                           "plan list",
+                                           "plan show",
+                                           "plan explain",
+                                           "plan approve",
+                                           "plan reject",
+                                           "plan cancel",
+                                           "plan make",
+                                           "plan verify",
+                                           "migrate",
+                                           "report",
+                                           "audit list",
+                                           "audit verify",
+                                           "audit export",
+                                           "audit prove",
+                                           "events",
+                                           "policy",
+                                           "init",
+                                           "cert",
+                                           "version",
+                                           "plan pause",
+                                           "plan resume",
+                                           "plan rollback",
+                                           "host cordon",
+                                           "host uncordon",
+                                           "drain",
+                                           "host maintenance",
+                                           "restore",
+                                           "freeze",
+                                           "unfreeze",
+                                           "vm hold",
+                                           "top",
+                                           "plan replay"};
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
         _cleanup_(freep) char *line = xasprintf("%s --help", commands[i]);
         assert_int_equal(skein(line), 0);

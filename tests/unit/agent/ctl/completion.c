@@ -52,7 +52,7 @@ static void test_names_come_from_the_cluster(void **unused _unused_)
     answer_with("GET", "/v1/policies", 200, "{\"policies\":[{\"name\":\"bal2\"}]}");
     expect("__complete migrate h", 0, "h1\thv1\n", "");
     expect("__complete -o json migrate --reason why h1 h", 0, "hv2\tup\n", "");
-    expect("__complete cordon hv1 h", 0, "hv2\tup\n", "");
+    expect("__complete host cordon hv1 h", 0, "hv2\tup\n", "");
     expect("__complete rule add --vms=a,h", 0, "--vms=a,h1\thv1\n", "");
     expect("__complete config set a 1 h", 0, "ha.x\t3\n", "");
     expect("__complete config set a h", 0, "", "");

@@ -76,7 +76,7 @@ static void test_cordon_and_restore(void **unused _unused_)
     can_status();
     answer_with("POST", "/v1/maintenance", 200, "{\"order\":\"cordon\",\"person\":\"olga\"}");
     _cleanup_(freep) char *consequences = restriction_describe(RESTRICTION_CORDON);
-    expect("cordon --key @olga.key --reason fan hv3 hv4", 0,
+    expect("host cordon --key @olga.key --reason fan hv3 hv4", 0,
            "hv3 is cordoned, by olga\nhv4 is cordoned, by olga\n", consequences);
     _cleanup_json_ json_t *command = posted_command("olga");
     assert_string_equal(text_at(command, "type"), "cordon");
@@ -91,21 +91,21 @@ static void test_cordon_and_restore(void **unused _unused_)
            "drained VMs migrate back after you approve their plan (see skein plan list); "
            "a VM that the drain has stopped starts only if its fallback was restart\n",
            "");
-    expect_error("cordon --dry-run --lifetime banana hv3", 2, "--lifetime");
+    expect_error("host cordon --dry-run --lifetime banana hv3", 2, "--lifetime");
     answer_with("GET", "/v1/hosts?fields=name,tags", 200, "{\"hosts\":[{\"name\":\"hv1\"}]}");
-    expect_error("cordon --dry-run hv1 hv3", 1, "there is no host \"hv3\"");
+    expect_error("host cordon --dry-run hv1 hv3", 1, "there is no host \"hv3\"");
     answer_with("GET", "/v1/maintenance", 200, "{\"hosts\":[{\"host\":\"hv3\"}]}");
     expect("restore --dry-run hv3", 0, "would sign: {\"hosts\":[\"hv3\"],\"type\":\"restore\"}\n",
            "");
     answer_with("GET", "/v1/maintenance", 200,
                 "{\"hosts\":[{\"host\":\"hv3\",\"state\":\"cordoned\",\"away\":[]}]}");
     expect("restore --key @olga.key hv3", 0, "hv3 is up, by olga\n", "");
-    expect_error("cordon hv3", 2, "--key (or SKEIN_KEY) is missing");
-    expect_error("cordon --key @olga.key", 2, "an argument is missing");
-    expect_error("cordon --key @olga.key --no-return hv3", 2, "unknown option");
+    expect_error("host cordon hv3", 2, "--key (or SKEIN_KEY) is missing");
+    expect_error("host cordon --key @olga.key", 2, "an argument is missing");
+    expect_error("host cordon --key @olga.key --no-return hv3", 2, "unknown option");
     answer_with("POST", "/v1/maintenance", 409,
                 "{\"error\":{\"code\":\"CONFLICT\",\"message\":\"hv3 is up\"}}");
-    expect_error("uncordon --key @olga.key hv3", 1, "CONFLICT: hv3 is up");
+    expect_error("host uncordon --key @olga.key hv3", 1, "CONFLICT: hv3 is up");
 }
 
 static void *end_leader_change(void *unused _unused_)
@@ -127,7 +127,7 @@ static void test_a_command_outlasts_a_leader_change(void **unused _unused_)
                 "{\"error\":{\"code\":\"NOT_LEADER\",\"message\":\"the voter set is changing\"}}");
     assert_int_equal(pthread_create(&election, NULL, end_leader_change, NULL), 0);
     _cleanup_(freep) char *consequences = restriction_describe(RESTRICTION_CORDON);
-    expect("cordon --key @olga.key hv3", 0, "hv3 is cordoned, by olga\n", consequences);
+    expect("host cordon --key @olga.key hv3", 0, "hv3 is cordoned, by olga\n", consequences);
     pthread_join(election, NULL);
 }
 
@@ -149,14 +149,16 @@ static void test_maintenance_wants_an_empty_host(void **unused _unused_)
                 "{\"name\":\"old\",\"host\":\"hv2\",\"state\":\"stopped\"}],"
                 "\"arrivals\":[{\"vm\":\"web1\",\"host\":\"hv3\"}]}");
     answer_with("POST", "/v1/maintenance", 200, "{\"person\":\"olga\"}");
-    expect_error("maintenance --key @olga.key hv1", 1, "CONFLICT: VM web1 runs on hv1");
-    expect_error("maintenance --key @olga.key hv3", 1, "CONFLICT: VM web1 is on its way to hv3");
+    expect_error("host maintenance --key @olga.key hv1", 1, "CONFLICT: VM web1 runs on hv1");
+    expect_error("host maintenance --key @olga.key hv3", 1,
+                 "CONFLICT: VM web1 is on its way to hv3");
     assert_null(posted);
-    expect("maintenance --key @olga.key hv2", 0,
+    expect("host maintenance --key @olga.key hv2", 0,
            "hv2 is in maintenance, by olga\n1 VM is shut off:\n  old stays on hv2\n"
            "Before you retire a host, move its shut-off VMs: skein drain --include-shut-off HOST\n",
            "");
-    expect("maintenance --key @olga.key --force hv1", 0, "hv1 is in maintenance, by olga\n", "");
+    expect("host maintenance --key @olga.key --force hv1", 0, "hv1 is in maintenance, by olga\n",
+           "");
 }
 
 static void test_drain_preview_shows_the_settings(void **unused _unused_)
@@ -378,18 +380,18 @@ static void test_hold(void **unused _unused_)
     answer_with("GET", "/v1/vms", 200, "{\"vms\":[{\"name\":\"web1\",\"uuid\":\"" UUID_WEB "\"}]}");
     answer_with("POST", "/v1/holds", 200, "{\"person\":\"olga\",\"until\":\"then\"}");
     _cleanup_(freep) char *consequences = restriction_describe(RESTRICTION_HOLD);
-    expect("hold --key @olga.key --for 2h web1", 0, "web1 is held by olga until then\n",
+    expect("vm hold --key @olga.key --for 2h web1", 0, "web1 is held by olga until then\n",
            consequences);
     _cleanup_json_ json_t *command = posted_command("olga");
     assert_string_equal(text_at(command, "uuid"), UUID_WEB);
     assert_int_equal(number_at(command, "seconds"), 7200);
     answer_with("POST", "/v1/holds", 200, "{\"person\":\"olga\"}");
-    expect("hold --key @olga.key --release web1", 0, "web1 is released by olga\n", "");
+    expect("vm hold --key @olga.key --release web1", 0, "web1 is released by olga\n", "");
     _cleanup_json_ json_t *ended = posted_command("olga");
     assert_string_equal(text_at(ended, "type"), "release");
-    expect_error("hold --key @olga.key web1", 2, "either --for TIME or --release");
-    expect_error("hold --key @olga.key --release --for 2h web1", 2, "either --for TIME or");
-    expect_error("hold --key @olga.key --for 2h web9", 1, "there is no VM \"web9\"");
+    expect_error("vm hold --key @olga.key web1", 2, "either --for TIME or --release");
+    expect_error("vm hold --key @olga.key --release --for 2h web1", 2, "either --for TIME or");
+    expect_error("vm hold --key @olga.key --for 2h web9", 1, "there is no VM \"web9\"");
 }
 
 static void test_rollback(void **unused _unused_)
@@ -574,7 +576,7 @@ static void test_tokens(void **unused _unused_)
 static void test_common_mistakes_are_explained(void **unused _unused_)
 {
     can_status();
-    expect_error("cordon hv3", 2, "a context applies only if you name it with --context");
+    expect_error("host cordon hv3", 2, "a context applies only if you name it with --context");
     expect_error("policy auto --key @olga.key thermal-relief", 1,
                  "did you mean \"thermal_relief\"?");
     answer_with("GET", "/v1/timeline?limit=50&seconds=7", 200, "{\"records\":[]}");
