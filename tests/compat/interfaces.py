@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Record the interfaces of a release, or check that a checkout still provides every released interface.
+"""Record the interfaces that the user docs of a release show, or check that a checkout still provides them.
 
-usage: interfaces.py record CHECKOUT BUILD > tests/compat/VERSION.txt
+usage: interfaces.py record CHECKOUT BUILD > tests/compat/documented.txt
        interfaces.py check CHECKOUT BUILD [--json-output]
 
-Each line of a release file has the form "KIND NAME". README.md describes the kinds.
+Each line of that file has the form "KIND NAME". README.md describes the kinds.
 With --json-output, the check starts a simulated cluster and compares the keys that commands and routes return.
 Without that option, the check compares all other kinds and starts no agent.
 """
@@ -22,10 +22,13 @@ HERE = pathlib.Path(__file__).resolve().parent
 OUTPUT = "json-output"
 UNKNOWN_FLAG = "--no-such-flag"
 CODE = r'"([A-Z][A-Z_]{3,})"'
+USER_DOCS = ("README.md", "docs/tutorials/*.md", "docs/how-to/*.md", "docs/concepts/*.md", "docs/reference/*.md",
+             "deploy/man/*.[0-9]", "deploy/ansible/lookup_plugins/*.py")
+CHANGELOG = "upgrade-notes.md"  # names what has gone
 
 
 class Release:
-    """A checkout and its built programs. The extractors must also understand the layouts of earlier releases."""
+    """A checkout and its built programs."""
 
     def __init__(self, checkout: str, build: str) -> None:
         self.root = pathlib.Path(checkout).resolve()
@@ -33,6 +36,10 @@ class Release:
 
     def text(self, *patterns: str) -> str:
         return "\n".join(path.read_text() for pattern in patterns for path in sorted(self.root.glob(pattern)))
+
+    def user_docs(self) -> str:
+        pages = [path for pattern in USER_DOCS for path in sorted(self.root.glob(pattern))]
+        return "\n".join(page.read_text() for page in pages if page.name != CHANGELOG)
 
     def sources(self) -> str:
         return self.text(*(f"{top}/**/*.[ch]" for top in ("agent", "planner", "proto", "tls")))
@@ -58,13 +65,21 @@ class Release:
 
 
 def command_lines(release: Release) -> Iterator[str]:
-    for name in release.completions(""):
-        # The completion also offers other words of the help. Only a subcommand has a usage line.
-        commands = [[name]] + [[name, word] for word in release.completions(name, "")
-                               if f"skein {name} {word}" in release.skein(name, word, "--help").stdout]
-        for command in commands:
-            candidates = [command] + [command + [flag] for flag in release.completions(*command, "--")]
-            yield from (" ".join(words) for words in candidates if release.accepts(words))
+    """The commands that the docs show, each with the flags of its help, which the reference prints."""
+    docs = release.user_docs()
+    shown = set(re.findall(r"(?:^|[`(|] ?|  |: |\$ )skein ([a-z][a-z-]*)(?: ([a-z][a-z-]*))?", docs, re.M))
+    commands = {(name,) for name, _ in shown}
+    commands.update((name,) for name in re.findall(r'\["skein", "([a-z-]+)"', docs))  # in Python
+    for name, word in shown:
+        # The second word may be an argument. A subcommand has a usage line, or a help of its own.
+        usage = release.skein(name, word, "--help").stdout if word else ""
+        if usage and (f"skein {name} {word}" in usage or usage != release.skein(name, "--help").stdout):
+            commands.add((name, word))
+    for command in commands:
+        if release.accepts(list(command)):
+            yield " ".join(command)
+            flags = release.completions(*command, "--")
+            yield from (" ".join((*command, flag)) for flag in flags if release.accepts([*command, flag]))
 
 
 def program_flags(release: Release) -> Iterator[str]:
@@ -75,10 +90,7 @@ def program_flags(release: Release) -> Iterator[str]:
 
 
 def reason_codes(release: Release) -> list[str]:
-    table = release.text("proto/refusals.h")
-    if table:  # includes the aliases in REFUSALS_FORMER
-        return re.findall(r"^\s+X\(([A-Z_0-9]+),", table, re.M)
-    return re.findall(r"^\| `([A-Z_0-9]+)` \|", release.text("docs/refusals.md"), re.M)
+    return re.findall(r"^\s+X\(([A-Z_0-9]+),", release.text("proto/refusals.h"), re.M)
 
 
 def health_codes(release: Release) -> list[str]:
@@ -125,13 +137,6 @@ def policy_parameters(release: Release) -> Iterator[str]:
 
 
 def policy_codes(release: Release) -> Iterator[str]:
-    """The reason codes that each shipped policy names in its source."""
-    for test in sorted(release.root.glob("policies/*_test.lua")):
-        name = test.name.removesuffix("_test.lua")
-        yield from (f"{name}.{code}" for code in re.findall(CODE, release.text(f"policies/{name}.lua")))
-
-
-def tested_policy_codes(release: Release) -> Iterator[str]:
     """The codes that each shipped policy's tests expect. The planner emits some of them for the policy."""
     for test in sorted(release.root.glob("policies/*_test.lua")):
         codes = re.findall(r"expect\.rejected\(.*" + CODE, test.read_text())
@@ -149,13 +154,6 @@ def wire_fields(release: Release) -> Iterator[str]:
             yield f"{scopes[-1]} {match[4]} {match[3]}"
         elif scopes:
             scopes.pop()
-
-
-def json_keys(release: Release) -> Iterator[str]:
-    """Keys that the source reads or writes. This also covers documents that the simulated cluster never produces."""
-    for statement in release.sources().split(";"):
-        if re.search(r"\b(json_pack|json_object_(get|set\w*)|put_\w+)\(|\", FIELD_", statement):
-            yield from re.findall(r'"([a-z][a-z0-9_]+)"', statement)
 
 
 def key_paths(value: Any, path: str) -> Iterator[str]:
@@ -194,15 +192,15 @@ def json_output(release: Release) -> Iterator[str]:
 
         try:
             sim("up", "--hosts", "3", "--guests", "6", "--speed", "20", "--policies", "thermal_relief")
-            wait(lambda: len(query("vms").get("vms", [])) == 6)
-            vm = query("vms")["vms"][0]
+            wait(lambda: len(query("vm", "list").get("vms", [])) == 6)
+            vm = query("vm", "list")["vms"][0]
             plan = signed("operator", "migrate", vm["name"], "hv2" if vm["host"] != "hv2" else "hv3").split()[-1]
             signed("approver", "plan", "approve", plan, "--yes", "--wait=90")
             wait(lambda: query("plan", "show", plan)["state"] == "SUCCEEDED")
             time.sleep(7)  # two observation intervals, so that rates are known
-            for command in ("status", "hosts", "vms", "plan list", "plan show PLAN", "report PLAN", "policy list",
-                            "order list", "rule list", "token list", "drain --list", "drain --dry-run hv3",
-                            "doctor --codes", "version"):
+            for command in ("status", "host list", "vm list", "plan list", "plan show PLAN", "report PLAN",
+                            "policy list", "order list", "rule list", "token list", "drain --list",
+                            "drain --dry-run hv3", "doctor --codes", "version"):
                 yield from key_paths(query(*command.replace("PLAN", plan).split()), command + " ")
         finally:
             sim("down")
@@ -211,9 +209,10 @@ def json_output(release: Release) -> Iterator[str]:
 EXTRACTORS: dict[str, Callable[[Release], Any]] = {
     "command": command_lines, "program-flag": program_flags, "reason-code": reason_codes, "health-code": health_codes,
     "error-code": error_codes, "config-key": configuration_keys, "route": routes, "metric": metrics, "lua": lua_names,
-    "policy": policy_parameters, "policy-code": policy_codes, "wire": wire_fields, "json-key": json_keys,
-    OUTPUT: json_output,
+    "policy": policy_parameters, "policy-code": policy_codes, "wire": wire_fields, OUTPUT: json_output,
 }
+# Stored data depends on every protobuf field, and the docs promise the JSON output without listing its keys.
+RECORDED_WHOLE = ("wire", OUTPUT)
 
 
 def read_lines(path: pathlib.Path) -> set[str]:
@@ -221,29 +220,32 @@ def read_lines(path: pathlib.Path) -> set[str]:
 
 
 def provided(release: Release, kind: str, released: set[str]) -> set[str]:
-    if kind == "command":  # an alias counts even if the help no longer lists it
+    if kind == "command":  # a command counts even if the help does not list it
         return {name for name in released if release.accepts(name.split())}
-    if kind == "json-key":  # the key may have moved into a table
-        sources = release.sources()
-        metric_keys = re.findall(r"^ +X\((?:\w+, ){4}(\w+),", sources, re.M)  # the fifth column of the metric table
-        return set(re.findall(r'"([a-z][a-z0-9_]+)\\?"', sources) + metric_keys)
-    if kind == "policy-code":  # a code in the source proves nothing, because the policy may never emit it
-        return set(tested_policy_codes(release))
     return set(EXTRACTORS[kind](release))
 
 
+def record(release: Release) -> None:
+    words = set(re.findall(r"[\w-]+", release.user_docs()))
+    for kind, extract in EXTRACTORS.items():
+        for name in sorted(set(extract(release))):
+            last_word = re.findall(r"[\w-]+", name)[-1]
+            # The manual pages write a flag without its first dash.
+            if kind in RECORDED_WHOLE or last_word in words or last_word.removeprefix("-") in words:
+                print(kind, name)
+
+
 def check(release: Release, kinds: list[str]) -> int:
-    files = {path.stem: read_lines(path) for path in sorted(HERE.glob("[0-9]*.txt"))}
-    released = set().union(*files.values()) - read_lines(HERE / "exceptions.txt")
+    released = read_lines(HERE / "documented.txt") - read_lines(HERE / "breaks.txt")
     count = missing = 0
     for kind in kinds:
         names = {line.split(" ", 1)[1] for line in released if line.startswith(kind + " ")}
         if not names:
-            sys.exit(f"interfaces: the release files have no entry of the kind {kind}")
+            sys.exit(f"interfaces: documented.txt has no entry of the kind {kind}")
         count += len(names)
         for name in sorted(names - provided(release, kind, names)):
-            versions = " and ".join(version for version, lines in files.items() if f"{kind} {name}" in lines)
-            print(f"{kind} {name}: released in {versions}, but no longer provided. Keep the old name as an alias.")
+            print(f"{kind} {name}: the last release provides this, but the checkout does not. "
+                  "See tests/compat/README.md.")
             missing += 1
     print(f"interfaces: {count - missing} of {count} released names are provided")
     return 1 if missing else 0
@@ -251,8 +253,7 @@ def check(release: Release, kinds: list[str]) -> int:
 
 def main(arguments: list[str]) -> int:
     if len(arguments) == 3 and arguments[0] == "record":
-        release = Release(*arguments[1:])
-        print("\n".join(f"{kind} {name}" for kind, get in EXTRACTORS.items() for name in sorted(set(get(release)))))
+        record(Release(*arguments[1:]))
         return 0
     if len(arguments) >= 3 and arguments[0] == "check" and arguments[3:] in ([], ["--json-output"]):
         kinds = [OUTPUT] if arguments[3:] else [kind for kind in EXTRACTORS if kind != OUTPUT]

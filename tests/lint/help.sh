@@ -75,7 +75,7 @@ while read -r old; do
     ! grep -qx -- "$old" <<<"$taught" || continue
     ! git grep -nE "(\`|^|  |: )skein $old( |\`|\$)" -- README.md docs/{how-to,tutorials,concepts} docs/reference/cli.md ||
         say "these lines teach the old name skein $old"
-done < <(sed -nE 's/^command ([a-z-]+( [a-z][a-z-]*)?)$/\1/p' tests/compat/[0-9]*.txt | sort -u)
+done < <(sed -nE 's/^command ([a-z-]+( [a-z][a-z-]*)?)$/\1/p' tests/compat/documented.txt | sort -u)
 for noun in vm host rule policy plan user; do
     for verb in list show; do "$skein" "$noun" "$verb" --help >/dev/null || say "skein $noun has no $verb"; done
 done

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Every command, flag, code, key, route, metric and Lua name of a released version still exists.
+# Every command, flag, code, key, route, metric and Lua name that the last release's user docs show still exists.
 # usage: interfaces.sh BUILD
 set -eu
 cd "$(dirname "$0")/../.."

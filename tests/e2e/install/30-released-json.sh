@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The JSON output of a running cluster has every key that the released versions returned.
+# The JSON output of a running cluster has every key that the last release returned.
 #
 # needs: simulated python3
 # duration: 13
