@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 # Line tables suffice for backtraces and profiles, and full debug information costs a seventh of the compile time.
 set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG" CACHE STRING "Compiler flags of the build type RelWithDebInfo")
 set(CMAKE_C_FLAGS_QUICKSTART "-Og -g1 -DNDEBUG" CACHE STRING "Compiler flags of deploy/quickstart, for a short build")
-project(skein VERSION 0.7.0 LANGUAGES C)
+project(skein VERSION 0.8.0 LANGUAGES C)
 
 # A plain "cmake -B build" is optimised. Packagers pass their own flags.
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_C_FLAGS)

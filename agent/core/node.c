@@ -496,6 +496,7 @@ void node_step(struct node *node, const struct event *event, struct moment now, 
     struct step s = {
         .now = now,
         .conf = node->conf,
+        .cluster_version = state_cluster_version(node->state),
         .out = out,
         .rng = &node->rng,
         .next_token = &node->next_token,
@@ -503,8 +504,6 @@ void node_step(struct node *node, const struct event *event, struct moment now, 
         .refusals = event->kind == EVENT_FRAME || event->kind == EVENT_API ? &node->refusals : NULL,
     };
     s.now.clock = node->clock;
-    s.records_speed =
-        node->clock.speed_milli != 0 && view_voters_speak(node->view, s.conf, VIEW_SPEAKS_SPEED);
     size_t seen = out->n, first = seen;
     size_t arrivals = reserve_count(node->reserve);
     bool busy = is_busy(node), had_actions = node_count_actions(node) > 0;

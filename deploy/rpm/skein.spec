@@ -12,7 +12,7 @@
 %endif
 
 Name:           skein
-Version:        0.7.0
+Version:        0.8.0
 Release:        %{?skein_release}%{!?skein_release:1}%{?dist}
 Summary:        Placement and rebalancing of VMs on KVM hosts (commands)
 License:        Apache-2.0
@@ -180,6 +180,9 @@ fi
 %{_mandir}/man8/skein-hostd.8*
 
 %changelog
+* Wed Jan 06 2027 Skein maintainers <maintainers@skein.invalid> - 0.8.0-1
+- See docs/reference/upgrade-notes.md
+
 * Mon Jan 04 2027 Skein maintainers <maintainers@skein.invalid> - 0.7.0-1
 - See docs/reference/upgrade-notes.md
 

@@ -5,6 +5,7 @@
 #ifndef SKEIN_TESTS_LIB_DECIDERS_H
 #define SKEIN_TESTS_LIB_DECIDERS_H
 
+#include "tests/lib/cluster_version.h"
 #include "tests/lib/deciders_hosts.h"
 #include "tests/lib/deciders_voters.h"
 
@@ -73,7 +74,7 @@ static inline void restart_voter(struct world *w, int v)
     struct err err;
     state_free(me->st);
     leader_free(me->d);
-    me->st = state_new(&me->conf);
+    me->st = test_state_new(&me->conf);
     me->d = leader_new(&me->conf);
     CHECK(state_restore(me->st, image, &err) == 0, "restore: %s", err.msg);
     skein__state_image__free_unpacked(image, NULL);
@@ -159,7 +160,7 @@ static void world_open(struct world *w, uint64_t seed)
                                       .action_timeout = 2 * MINUTE,
                                       .clock_skew_limit = 2000,
                                       .trust = &test_trust};
-        me->st = state_new(&me->conf);
+        me->st = test_state_new(&me->conf);
         me->d = leader_new(&me->conf);
         me->view = view_new();
         me->rng = seed + (uint64_t)v;

@@ -11,6 +11,7 @@
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
+#include "tests/lib/cluster_version.h"
 
 #define CLUSTER_VMS_MAX 64 /* on one host */
 #define CLUSTER_POLICIES_MAX 8
@@ -196,7 +197,7 @@ static inline struct cluster *cluster_new(size_t n_hosts, size_t vms_per_host, i
                             .rng = &c->rng,
                             .next_token = &c->token};
     c->view = view_new();
-    c->state = state_new(&c->conf);
+    c->state = test_state_new(&c->conf);
     c->leader = leader_new(&c->conf);
     c->api = api_new();
     c->fork_server = fork_server_new();

@@ -146,8 +146,6 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
         json_pack("{s:I, s:o}", "taken", (json_int_t)put->n_alerts, "ignored", ignored);
     entry.kind_case = SKEIN__ENTRY__KIND_ALERTS;
     entry.alerts = put;
-    entry.has_with_reserves = entry.with_reserves =
-        view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_RESERVES);
     if (put->n_alerts == 0)
         api_answer(c, caller, 200, answer);
     else

@@ -452,10 +452,6 @@ static void propose(struct api *api, struct api_context *c, const struct api_req
     put.has_leaving = put.leaving = 1;
     entry.kind_case = SKEIN__ENTRY__KIND_ENVELOPE;
     entry.envelope = &put;
-    entry.has_with_large_tables = entry.with_large_tables =
-        view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LARGE_TABLES);
-    entry.has_with_reserves = entry.with_reserves =
-        view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_RESERVES);
     call->key = effect_propose(c->step, OWNER_API, &entry);
     api_add_call(api, call);
     call->answer = NULL;

@@ -91,11 +91,23 @@ void effect_reply(struct step *s, const char *host, uint64_t id, Skein__Reply *r
     effect_send(s, host, &frame);
 }
 
+void entry_set_marks(Skein__Entry *entry)
+{
+    CODEC_SET(entry, with_ha_rules, true);
+    CODEC_SET(entry, with_disks, true);
+    CODEC_SET(entry, with_claims, true);
+    CODEC_SET(entry, with_large_tables, true);
+    CODEC_SET(entry, with_reserves, true);
+    CODEC_SET(entry, with_stopped_vms, true);
+}
+
 uint64_t effect_propose(struct step *s, enum owner owner, Skein__Entry *entry)
 {
     struct effect *e = effect_add(s, EFFECT_PROPOSE, NULL);
     CODEC_SET(entry, at_ms, (uint64_t)s->now.wall);
-    if (s->records_speed)
+    if (s->cluster_version < CLUSTER_VERSION_0_8)
+        entry_set_marks(entry);
+    if (s->now.clock.speed_milli != 0) /* only with skein-sim; see timer.h */
         CODEC_SET(entry, speed_milli, s->now.clock.speed_milli);
     entry->proposer = (char *)s->conf->host;
     e->token = token_new(s, owner);

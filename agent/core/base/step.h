@@ -23,6 +23,7 @@
 #include "proto/base/err.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
+#include "proto/cluster_version.h"
 #include "proto/skein.pb-c.h"
 
 struct moment {
@@ -220,7 +221,7 @@ struct step {
     uint64_t *next_token;
     struct refusals *refusals; /* of what other hosts and people ask; NULL: it is not about that */
     struct plan_cache *plans;  /* the parsed plans of this host; may be NULL */
-    bool records_speed;        /* proposed entries carry the speed of skein-sim; see timer.h */
+    enum cluster_version cluster_version; /* when the step began */
 };
 
 /* Emitters. Packed or copied at once: arguments stay the caller's unless said otherwise. */
@@ -232,6 +233,8 @@ uint64_t effect_request(struct step *s, enum owner owner, const char *host,
 /* Sends reply with this id; with err set, its code and message are filled in. */
 void effect_reply(struct step *s, const char *host, uint64_t id, Skein__Reply *reply,
                   const struct err *err);
+/* Sets the marks with which voters of 0.7.0 apply the entry by the rules of their release. */
+void entry_set_marks(Skein__Entry *entry);
 uint64_t effect_propose(struct step *s, enum owner owner, Skein__Entry *entry); /* fills at, who */
 void effect_journal(struct step *s, const char *key, const Skein__JournalRecord *record);
 /* One line of audit: json_pack's format and arguments make the record's object; "at", "host" and

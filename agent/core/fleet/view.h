@@ -119,7 +119,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
  * to judge one: a voter that does not know it would ignore or refuse what the others apply, and
  * their states would differ. So a planner proposes such a thing only when all voters speak the
  * version that it came with. What is only shown needs no question: unknown fields are ignored. */
-#define VIEW_SPEAKS 17
+#define VIEW_SPEAKS CLUSTER_VERSION_NEWEST
 #define VIEW_SPEAKS_PASSKEYS 6        /* rosters that name passkeys, commands signed by them */
 #define VIEW_SPEAKS_MAXIMUM 7         /* rules with "maximum" */
 #define VIEW_SPEAKS_ONE_PERSON 8      /* PlanPut.one_person */
@@ -147,6 +147,11 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_SEALS 14          /* VmDefinition.seal */
 #define VIEW_SPEAKS_PUBLICATIONS 17   /* Roots.replaces; the leader serves POST /v1/roots */
 #define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolling updates with "fallback" or "fallbacks" */
+/* Returns the newest cluster version that the host was last known to support, even if it has been
+ * down since this agent started, or 0. */
+unsigned view_get_protocol_version(const struct view *view, const char *host);
+/* Returns a new {HOST: true}, which includes the hosts from before the agent's restart. */
+json_t *view_collect_host_names(const struct view *view);
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 /* Returns an error unless all voters and all reachable hosts support the protocol version. The
  * error message names `feature` and suggests `alternative`. */

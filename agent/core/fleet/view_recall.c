@@ -29,8 +29,7 @@ void view_add_recalled_hosts(struct view *view, struct moment now)
     json_decref(TAKE_PTR(view->recalled));
 }
 
-/* The last known protocol version of a host, even if it has been down since this agent started. */
-static unsigned last_speaks(const struct view *view, const char *host)
+unsigned view_get_protocol_version(const struct view *view, const char *host)
 {
     bool found;
     size_t at = view_find_entry_index(view, host, &found);
@@ -42,6 +41,16 @@ static unsigned last_speaks(const struct view *view, const char *host)
     return (unsigned)json_integer_value(json_object_get(o, "speaks"));
 }
 
+json_t *view_collect_host_names(const struct view *view)
+{
+    json_t *names = json_object();
+    FOR_EACH_VIEW_HOST (h, view)
+        json_object_set_new(names, h->name, json_true());
+    JSON_EACH (o, view->recalled)
+        json_object_set_new(names, text_of(o, "name"), json_true());
+    return names;
+}
+
 static json_t *host_kept(const struct view *view, const struct view_host *host, struct moment now)
 {
     json_t *o = json_pack("{s:s, s:b}", "name", host->name, "gone", !view_reachable(host));
@@ -49,8 +58,8 @@ static json_t *host_kept(const struct view *view, const struct view_host *host, 
     msec step = view_reachable(host) ? HEARD_EVERY : SILENT_SINCE_MS;
     if (silence >= 0 && heard > 0)
         json_object_set_new(o, "heard_ms", json_integer((heard + step / 2) / step * step));
-    if (last_speaks(view, host->name) > 0)
-        json_object_set_new(o, "speaks", json_integer(last_speaks(view, host->name)));
+    if (view_get_protocol_version(view, host->name) > 0)
+        json_object_set_new(o, "speaks", json_integer(view_get_protocol_version(view, host->name)));
     if (entry_of(host)->domain != NULL)
         json_object_set_new(o, "failure_domain", json_string(entry_of(host)->domain));
     return o;
@@ -79,7 +88,7 @@ void view_add_recorded(struct view *view, const char *host, const Skein__HostSta
     bool is_new = view_find(view, host) == NULL;
     struct entry *e = view_get_entry(view, host);
     /* A leader that has never been connected to a failed voter still needs its version. */
-    if (last_speaks(view, host) == 0)
+    if (view_get_protocol_version(view, host) == 0)
         e->known_speaks = status->speaks;
     if (!is_new)
         return;
@@ -91,7 +100,7 @@ void view_add_recorded(struct view *view, const char *host, const Skein__HostSta
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version)
 {
     for (size_t i = 0; i < conf->n_voters; i++)
-        if (last_speaks(view, conf->voters[i]) < version)
+        if (view_get_protocol_version(view, conf->voters[i]) < version)
             return false;
     return true;
 }

@@ -29,40 +29,30 @@ void leader_track_quorum_loss(struct leader *d, const struct step *s, const char
         d->outage_ended = s->now.mono;
 }
 
-static Skein__Entry entry_with_rules(const struct leader *d, const struct step *s,
-                                     const struct view *view, const struct state *state)
+static Skein__Entry new_entry(const struct leader *d, const struct step *s)
 {
     Skein__Entry entry = SKEIN__ENTRY__INIT;
-    if (!ha_failure_rules_were_used(state_ha(state)) &&
-        !view_voters_speak(view, d->conf, VIEW_SPEAKS_HA_RULES))
-        return entry;
-    entry.has_with_ha_rules = entry.with_ha_rules = 1;
     entry.has_after_outage = entry.after_outage = s->now.mono - d->outage_ended < AFTER_OUTAGE_MS;
     return entry;
 }
 
 static void reply_synced(struct step *s, const struct state *state, const char *host, uint64_t id,
-                         const Skein__InventorySync *sync, bool with_disks)
+                         const Skein__InventorySync *sync)
 {
     Skein__Reply reply = SKEIN__REPLY__INIT;
     reply.kind_case = SKEIN__REPLY__KIND_INVENTORY;
     reply.inventory = ha_synced(state_ha(state), host, sync);
-    reply.inventory->has_with_disks = reply.inventory->with_disks = with_disks;
+    reply.inventory->has_with_disks = reply.inventory->with_disks = 1; /* hosts of 0.7.0 read it */
     reply.inventory->power = (Skein__ClusterPower *)state_get_cluster_shutdown_or_start(state);
     effect_reply(s, host, id, &reply, NULL);
     reply.inventory->power = NULL;
     skein__inventory_synced__free_unpacked(reply.inventory, NULL);
 }
 
-static int check_can_sync(const struct leader *d, const struct view *view,
-                          const struct state *state, struct err *err)
+static int check_can_sync(const struct leader *d, const struct state *state, struct err *err)
 {
     if (!d->term->leads)
         return err_set(err, ERR_NOT_LEADER, "%s is not the leader", d->conf->host);
-    /* Once the inventory exists, a voter that is down must not hold it up. */
-    if (!ha_is_in_use(state_ha(state)) && !view_voters_speak(view, d->conf, VIEW_SPEAKS_HA))
-        return err_set(err, ERR_UNSUPPORTED,
-                       "the VM inventory requires Skein 0.3.0 or later on all voters");
     if (d->conf->trust->follow != NULL && state_roots(state) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the voters have not agreed on a roster yet");
     /* With an empty inventory, the start gates would let any host start any VM. */
@@ -93,30 +83,25 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
                            const Skein__InventorySync *sync)
 {
     struct err err;
-    if (check_can_sync(d, view, state, &err) < 0 ||
+    if (check_can_sync(d, state, &err) < 0 ||
         (sync->statement != NULL && check_statement(d, state, host, sync->statement, &err) < 0)) {
         effect_reply(s, host, id, NULL, &err);
         return;
     }
-    bool with_disks = view_voters_speak(view, d->conf, VIEW_SPEAKS_DISKS);
     if (sync->statement == NULL) {
-        reply_synced(s, state, host, id, sync, with_disks);
+        reply_synced(s, state, host, id, sync);
         return;
     }
     const struct view_host *seen = view_find(view, host);
     if (ha_is_lost(ha_host(state_ha(state), host)) && (seen == NULL || !view_reachable(seen)))
         json_object_set_new(d->next_losses, host, json_integer(s->now.mono + RETURNED_HOST_MS));
-    Skein__Entry entry = entry_with_rules(d, s, view, state);
-    entry.has_with_large_tables = entry.with_large_tables =
-        view_voters_speak(view, d->conf, VIEW_SPEAKS_LARGE_TABLES);
-    entry.has_with_disks = entry.with_disks = with_disks;
+    Skein__Entry entry = new_entry(d, s);
     entry.kind_case = SKEIN__ENTRY__KIND_STATEMENT;
     entry.statement = sync->statement;
     struct proposal *p = term_propose(d->term, s, "statement", &entry);
     snprintf(p->reply_host, sizeof p->reply_host, "%s", host);
     p->reply_id = id;
     p->statement = true;
-    p->with_disks = with_disks;
 }
 
 void leader_inventory_committed(struct step *s, const struct state *state, const struct proposal *p,
@@ -124,7 +109,7 @@ void leader_inventory_committed(struct step *s, const struct state *state, const
 {
     if (err->code == ERR_OK)
         reply_synced(s, state, p->reply_host, p->reply_id,
-                     &(Skein__InventorySync)SKEIN__INVENTORY_SYNC__INIT, p->with_disks);
+                     &(Skein__InventorySync)SKEIN__INVENTORY_SYNC__INIT);
     else
         effect_reply(s, p->reply_host, p->reply_id, NULL, err);
 }
@@ -174,7 +159,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
         if (view_agent_was_stopped(h))
             stopped[lost.n_stopped++] = names[i];
     }
-    Skein__Entry entry = entry_with_rules(d, s, view, state);
+    Skein__Entry entry = new_entry(d, s);
     lost.hosts = names;
     lost.stopped = stopped;
     entry.kind_case = SKEIN__ENTRY__KIND_LOST;

@@ -7,6 +7,7 @@
 #include "agent/core/leader/host_records.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/roots.h"
+#include "agent/core/leader/upgrade.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/planning/placement.h"
 #include "agent/core/state/automation.h"
@@ -33,9 +34,6 @@ struct leader *leader_new(const struct node_conf *conf)
 static void forget_term(struct leader *d)
 {
     jobs_end_term(&d->term->jobs);
-    d->term->uses_claims = false;
-    d->term->uses_reserves = false;
-    d->term->records_stopped_vms = false;
     driver_end_term(d->driver);
     needs_end_term(d->needs);
     leader_told_clear(d); /* a new planner does not know what another one told */
@@ -89,14 +87,6 @@ const struct saturation *leader_get_saturation(const struct leader *d)
     return &d->planning->saturation;
 }
 
-/* The marks tell the voters by which version's rules they apply the leader's entries. */
-static void update_entry_marks(struct leader *d, const struct view *view)
-{
-    d->term->uses_claims = view_voters_speak(view, d->conf, VIEW_SPEAKS_CLAIMS);
-    d->term->uses_reserves = view_voters_speak(view, d->conf, VIEW_SPEAKS_RESERVES);
-    d->term->records_stopped_vms = view_voters_speak(view, d->conf, VIEW_SPEAKS_STOPPED_VMS);
-}
-
 void leader_role(struct leader *d, struct step *s, struct view *view, uint64_t term,
                  const char *leader)
 {
@@ -116,8 +106,6 @@ void leader_role(struct leader *d, struct step *s, struct view *view, uint64_t t
     snprintf(d->term->leader, sizeof d->term->leader, "%s", leader);
     d->term->n_proposals = 0;
     forget_term(d);
-    if (leads) /* a host's report can arrive before the first tick */
-        update_entry_marks(d, view);
     needs_evaluators_reset(d->needs, s);
     d->term->explain_at = 0;
     d->yield_at = 0;
@@ -190,15 +178,6 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
 
 /* ---- the tick ---- */
 
-static bool had_state_before(const struct leader *d, const struct view *view)
-{
-    const Skein__HostDetail *own = d->conf->own;
-    FOR_EACH_VIEW_HOST (host, view)
-        if (host->capability != NULL && host->capability->was_member)
-            return true;
-    return own != NULL && own->capability != NULL && own->capability->was_member;
-}
-
 /* What this host holds that is newer than what the voters agreed on, and follows it. */
 static void agree_on_roots(struct leader *d, struct step *s, const struct view *view,
                            const struct state *state)
@@ -221,7 +200,7 @@ static void agree_on_roots(struct leader *d, struct step *s, const struct view *
     }
     Skein__Roots *roots = leader_make_roots_entry(s, view, state, &next);
     roots->has_state_lost = roots->state_lost =
-        state_roots(state) == NULL && had_state_before(d, view);
+        state_roots(state) == NULL && upgrade_had_state_before(d->conf, view);
     term_propose(d->term, s, "roots", LEADER_ENTRY(ROOTS, roots, roots));
     skein__roots__free_unpacked(roots, NULL);
 }
@@ -277,8 +256,9 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
         leader_explain(d, s, view, state);
         return;
     }
-    update_entry_marks(d, view);
     term_forget_old_proposals(d->term, s);
+    if (upgrade_raise_version(d, s, view, state))
+        return;
     jobs_expire(&d->term->jobs, s, view, state);
     agree_on_roots(d, s, view, state);
     fleet_update_thermal(view, state, s); /* here, because a task cannot store its results */

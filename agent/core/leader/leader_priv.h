@@ -44,6 +44,7 @@ struct leader {
     struct needs *needs;
     struct driver *driver;
 
+    msec upgrade_at;  /* mono: when the versions of the hosts are compared again */
     msec roots_at;    /* mono: when roots are looked at again */
     msec bulletin_at; /* mono */
     size_t

@@ -245,6 +245,10 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
             effect_audit(s, change->stage, "{s:s, s:s, s:s}", "who", change->who, "about",
                          change->about, "reason", change->reason);
         break;
+    case STATE_VERSION:
+        if (!change->repeated)
+            effect_audit(s, "cluster.upgraded", "{s:s}", "about", change->about);
+        break;
     case STATE_RESERVATIONS:
     case STATE_HOSTS:
     case STATE_STOPPED_VMS:

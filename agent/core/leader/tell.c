@@ -48,6 +48,7 @@ static void tell_one(struct step *s, const struct state *state, const char *host
     Skein__Bulletin *b = admin_bulletin(state_admin(state), host, state_index(state));
     b->inventory_revision = ha_revision(state_ha(state), host);
     b->has_inventory_revision = b->inventory_revision != 0;
+    CODEC_SET(b, cluster_version, state_cluster_version(state));
     bulletin_hash(b, hash);
     if (due || memcmp(hash, t->hash, sizeof hash) != 0) {
         memcpy(t->hash, hash, sizeof hash);

@@ -36,7 +36,7 @@ static void forget_obsolete_records(struct needs_pass *pass)
     Skein__StoppedVm *const *records, *obsolete[FORGET_MAX];
     Skein__StoppedVms list = SKEIN__STOPPED_VMS__INIT;
     struct term *term = pass->needs->term;
-    if (!term->records_stopped_vms || term_is_busy(term, FORGET_KEY))
+    if (term_is_busy(term, FORGET_KEY))
         return;
     size_t n = stopped_vms_list(pass->state, &records);
     for (size_t i = 0; i < n && list.n_vms < FORGET_MAX; i++)

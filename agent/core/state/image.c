@@ -29,6 +29,8 @@ Skein__StateImage *state_image(const struct state *st)
     Skein__StateImage *m = codec_new_message(&skein__state_image__descriptor);
     CODEC_SET(m, index, st->index);
     CODEC_SET(m, term, st->term);
+    if (st->version > CLUSTER_VERSION_0_7)
+        CODEC_SET(m, cluster_version, st->version);
     m->has_speed_milli = st->speed_milli != 0;
     m->speed_milli = st->speed_milli;
     m->has_large_tables = m->large_tables = st->has_large_tables;
@@ -167,6 +169,8 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
     fresh->term = image->term;
     fresh->speed_milli = image->speed_milli;
     fresh->has_large_tables = image->large_tables;
+    if (state_restore_cluster_version(fresh, image, err) < 0)
+        return -(int)err->code;
     for (size_t i = 0; i < image->n_plans; i++)
         if (restore_plan(fresh, image->plans[i], err) < 0)
             return err_wrap(err, "state image: plans[%zu]", i);

@@ -30,8 +30,8 @@ static struct ha_time time_with_rules(const struct state *st, const Skein__Entry
     struct ha_time now = state_ha_time(st);
     *rules = ha_read_vm_failure_settings(st->settings);
     rules->after_outage = entry->after_outage;
-    now.rules = entry->with_ha_rules ? rules : NULL;
-    now.with_disks = entry->with_disks;
+    now.rules = st->last.with_ha_rules ? rules : NULL;
+    now.with_disks = st->last.with_disks;
     now.settings = st->settings;
     return now;
 }
@@ -149,7 +149,7 @@ int state_apply_statement(struct state *st, const Skein__Entry *entry, struct er
     const Skein__HostStatement *said = (const Skein__HostStatement *)statement;
     if (ha_check_statement(st->ha, m->host, said, err) < 0)
         return -(int)err->code;
-    for (size_t i = 0; entry->with_ha_rules && i < said->n_vms; i++)
+    for (size_t i = 0; st->last.with_ha_rules && i < said->n_vms; i++)
         note_vm_failure(st, m->host, said->boot, said->vms[i]);
     /* Older voters forget that the VM is down. */
     for (size_t i = 0; state_follows_0_7_rules(st) && i < said->n_vms; i++)

@@ -206,6 +206,8 @@ static void keep_current(const struct state *st, Skein__StateImage *m)
     Skein__FenceChange *const *devices;
     EXCHANGE(m, now, index);
     EXCHANGE(m, now, term);
+    EXCHANGE(m, now, has_cluster_version);
+    EXCHANGE(m, now, cluster_version);
     EXCHANGE(m, now, has_speed_milli);
     EXCHANGE(m, now, speed_milli);
     EXCHANGE(m, now, has_large_tables);

@@ -7,6 +7,7 @@ struct state *state_new(const struct node_conf *conf)
 {
     struct state *st = xcalloc(1, sizeof *st);
     st->conf = conf;
+    st->version = st->announced_version = CLUSTER_VERSION_0_7;
     st->admin = admin_new(state_has_whole_log(st) ? NULL : conf->host);
     st->library = library_new();
     st->rulebook = rulebook_new();
@@ -184,6 +185,7 @@ const struct tokens *state_tokens(const struct state *st)
 
 void state_learn(struct state *st, const Skein__Bulletin *bulletin, msec wall)
 {
+    state_learn_cluster_version(st, bulletin->cluster_version);
     admin_learn(st->admin, bulletin, st->conf->trust, st->conf->cluster_uuid, wall);
 }
 
@@ -301,6 +303,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_shutdown_or_start_progress(st, entry->cluster_step, err);
     case SKEIN__ENTRY__KIND_FORGET_STOPPED_VMS:
         return state_apply_forget_stopped_vms(st, entry->forget_stopped_vms, err);
+    case SKEIN__ENTRY__KIND_CLUSTER_VERSION:
+        return state_apply_cluster_version(st, entry->cluster_version, err);
     case SKEIN__ENTRY__KIND__NOT_SET:
     case _SKEIN__ENTRY__KIND__CASE_IS_INT_SIZE:
         break;
@@ -313,7 +317,10 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
                 struct err *err)
 {
     bool had_large_tables = st->has_large_tables;
+    bool has_all_marks = st->version >= CLUSTER_VERSION_0_8;
     int rc;
+    /* A new voter replays the log, and must apply each entry by the version at that place. */
+    st->announced_version = CLUSTER_VERSION_0_7;
     st->index = index;
     st->last = (struct state_change){.index = index, .term = term};
     if (term < st->term)
@@ -325,8 +332,10 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
     else {
         st->term = term;
         st->last.at = (msec)entry->at_ms;
-        st->last.with_claims = entry->with_claims;
-        st->last.with_reserves = entry->with_reserves;
+        st->last.with_ha_rules = has_all_marks || entry->with_ha_rules;
+        st->last.with_disks = has_all_marks || entry->with_disks;
+        st->last.with_claims = has_all_marks || entry->with_claims;
+        st->last.with_reserves = has_all_marks || entry->with_reserves;
         state_expire_backup_upload(st);
         st->has_large_tables = had_large_tables || entry->with_large_tables;
         rc = apply(st, entry, err);

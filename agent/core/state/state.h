@@ -21,6 +21,7 @@
 #include "agent/core/orders/tokens.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/plan/shared_limits.h"
+#include "agent/core/state/version.h"
 #include "proto/base/err.h"
 #include "proto/skein.pb-c.h"
 
@@ -69,6 +70,7 @@ enum state_change_kind {
     STATE_HOSTS,        /* host records have changed */
     STATE_STOPPED_VMS,  /* records of stopped VMs were removed */
     STATE_CLUSTER, /* a cluster command; sets `stage` (audit event or NULL), `about`, `reason` */
+    STATE_VERSION, /* about: the cluster version; repeated: it has not risen */
     STATE_REFUSED,
 };
 
@@ -77,6 +79,8 @@ struct state_change {
     enum state_change_kind kind;
     uint64_t index, term;
     msec at;
+    bool with_ha_rules;              /* see ha/failures.h */
+    bool with_disks;                 /* see ha/writers.h */
     bool with_claims;                /* see exclusion.h */
     bool with_reserves;              /* see plan/shared_limits.h */
     char plan[PLAN_ID_SIZE];         /* "" where none is concerned */

@@ -16,8 +16,10 @@
 struct state {
     const struct node_conf *conf;
     uint64_t index, term;
-    bool has_large_tables; /* see capacity.h */
-    struct plan **plans;   /* oldest first */
+    enum cluster_version version;
+    enum cluster_version announced_version; /* by a leader, while this agent does not vote */
+    bool has_large_tables;                  /* see capacity.h */
+    struct plan **plans;                    /* oldest first */
     size_t n_plans, cap_plans;
     Skein__RequestRecord **requests; /* oldest first */
     size_t n_requests, cap_requests;
@@ -172,6 +174,13 @@ void state_set_standby_origin(Skein__HostPower *record, const struct plan_body *
 int state_apply_host_changes(struct state *st, const Skein__HostChanges *m, struct err *err);
 /* Applies a transition that an action or a signed command causes, if the record has a status. */
 void state_set_host_phase(struct state *st, const char *host, Skein__HostPhase phase);
+
+/* ---- state/version.c ---- */
+
+int state_apply_cluster_version(struct state *st, uint32_t version, struct err *err);
+int state_restore_cluster_version(struct state *st, const Skein__StateImage *image,
+                                  struct err *err);
+void state_learn_cluster_version(struct state *st, uint32_t version);
 
 /* ---- state/stopped_vms.c ---- */
 

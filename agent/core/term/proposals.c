@@ -28,9 +28,6 @@ struct proposal *term_propose(struct term *term, struct step *s, const char *key
     struct proposal *p = ARRAY_APPEND(term->proposals, term->n_proposals, term->cap_proposals,
                                       (struct proposal){.until = s->now.mono + LEADER_PROPOSAL_MS});
     snprintf(p->key, sizeof p->key, "%s", key);
-    entry->has_with_claims = entry->with_claims = term->uses_claims;
-    entry->has_with_reserves = entry->with_reserves = term->uses_reserves;
-    entry->has_with_stopped_vms = entry->with_stopped_vms = term->records_stopped_vms;
     p->token = effect_propose(s, OWNER_LEADER, entry);
     return p;
 }

@@ -23,7 +23,6 @@ struct proposal {
     char out[HV_NAME_MAX], in[HV_NAME_MAX]; /* a permit: between these hosts */
     char starts_on[HV_NAME_MAX];            /* a permit: a VM starts on this host */
     bool statement;                         /* the proposal is a statement of reply_host */
-    bool with_disks;                        /* ... and has Entry.with_disks */
     bool permit;                            /* the proposal is a permit of any kind */
     bool stores_plan;                       /* the proposal is a new plan ... */
     enum work_kind kind;                    /* ... of this kind */
@@ -39,10 +38,7 @@ struct term {
     uint64_t number;
     bool leads;
     char leader[HV_NAME_MAX];
-    bool uses_claims;         /* all voters support them; see state/exclusion.h */
-    bool uses_reserves;       /* all voters support them; see plan/shared_limits.h */
-    bool records_stopped_vms; /* likewise; see state/stopped_vms.h */
-    msec began;               /* mono: leads since then */
+    msec began; /* mono: leads since then */
     /* mono: only urgent actions get a permit until then, unless this voter group has been replaced
      */
     msec permits_held_until;

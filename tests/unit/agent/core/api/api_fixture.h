@@ -16,6 +16,7 @@
 #include "agent/core/planning/placement.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
+#include "tests/lib/cluster_version.h"
 
 #define WALL 1795000000000
 #define UUID "0f5b9a70-1f7c-4c1e-9c8b-3d1b6a2e4f01"
@@ -374,7 +375,7 @@ static inline struct world *world_new(const char *leader)
         .next_token = &w->token,
     };
     w->view = view_new();
-    w->state = state_new(&w->conf);
+    w->state = test_state_new(&w->conf);
     w->api = api_new();
     w->c = (struct api_context){
         .step = &w->step,

@@ -247,7 +247,7 @@ static void a_new_leader_marks_its_first_entry(void **state _unused_)
     WITH_CLUSTER(1);
     elect(&w, w.leader);
     const struct term *term = leader_get_term(w.voters[w.leader].d);
-    assert_true(term->uses_claims && term->uses_reserves && term->records_stopped_vms);
+    assert_true(term->leads);
 }
 
 int main(void)

@@ -5,6 +5,7 @@
 
 #include "tests/lib/test.h"
 
+#include "tests/lib/cluster_version.h"
 #include "tests/lib/plans.h"
 
 static const struct node_conf conf = {
@@ -112,7 +113,7 @@ static inline void put_the_plan(struct fixture *f)
 
 static inline void start(struct fixture *f, enum begin how)
 {
-    *f = (struct fixture){.conf = &conf, .st = state_new(&conf), .term = 3, .now = NOW};
+    *f = (struct fixture){.conf = &conf, .st = test_state_new(&conf), .term = 3, .now = NOW};
     put_the_plan(f);
     if (how >= BEGIN_APPROVED)
         assert_ok(approve(f), &f->err);

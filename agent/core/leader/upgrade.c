@@ -1,0 +1,112 @@
+#include "agent/core/leader/upgrade.h"
+
+#include "agent/core/leader/leader_priv.h"
+#include "agent/core/state/hosts.h"
+#include "proto/json_read.h"
+
+#define PROPOSAL_KEY "cluster version"
+#define LOOK_EVERY_MS 1000
+/* A connected agent reports its version with its first observation, which takes less time. */
+#define FIRST_VERSIONS_MS 3000
+
+/* Returns 0 if the version is unknown. */
+static unsigned find_supported_version(const struct node_conf *conf, const struct view *view,
+                                       const struct state *state, const char *host)
+{
+    if (text_is(host, conf->host))
+        return CLUSTER_VERSION_NEWEST;
+    const struct view_host *seen = view_find(view, host);
+    const Skein__HostStatus *status = state_host_status(state, host);
+    /* An earlier leader may have heard from a silent host later than this agent has. */
+    bool is_silent = seen == NULL || !view_reachable(seen);
+    if (is_silent && status != NULL && status->has_speaks)
+        return status->speaks;
+    return view_get_protocol_version(view, host);
+}
+
+/* Returns a new {HOST: true} with every host that the voters or this agent know. */
+static json_t *collect_hosts(const struct node_conf *conf, const struct view *view,
+                             const struct state *state)
+{
+    json_t *hosts = view_collect_host_names(view);
+    for (size_t i = 0; i < conf->n_voters; i++)
+        json_object_set_new(hosts, conf->voters[i], json_true());
+    Skein__HostPower *const *records;
+    for (size_t i = 0, n = state_powers(state, &records); i < n; i++)
+        json_object_set_new(hosts, records[i]->host, json_true());
+    return hosts;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+json_t *upgrade_list_remaining_hosts(const struct node_conf *conf, const struct view *view,
+                                     const struct state *state)
+{
+    _cleanup_json_ json_t *hosts = collect_hosts(conf, view, state);
+    _cleanup_(freep) const char **names = xcalloc(json_object_size(hosts) + 1, sizeof *names);
+    size_t n_names = 0;
+    for (void *it = json_object_iter(hosts); it != NULL; it = json_object_iter_next(hosts, it)) {
+        const char *host = json_object_iter_key(it);
+        if (!state_host_is_removed(state, host) &&
+            find_supported_version(conf, view, state, host) < CLUSTER_VERSION_NEWEST)
+            names[n_names++] = host;
+    }
+    qsort(names, n_names, sizeof *names, compare_names);
+    json_t *remaining = json_array();
+    for (size_t i = 0; i < n_names; i++)
+        json_array_append_new(remaining, json_string(names[i]));
+    return remaining;
+}
+
+bool upgrade_had_state_before(const struct node_conf *conf, const struct view *view)
+{
+    const Skein__HostDetail *own = conf->own;
+    FOR_EACH_VIEW_HOST (host, view)
+        if (host->capability != NULL && host->capability->was_member)
+            return true;
+    return own != NULL && own->capability != NULL && own->capability->was_member;
+}
+
+static void propose_newest(struct leader *d, struct step *s)
+{
+    if (!term_is_busy(d->term, PROPOSAL_KEY))
+        term_propose(d->term, s, PROPOSAL_KEY,
+                     LEADER_ENTRY(CLUSTER_VERSION, cluster_version, CLUSTER_VERSION_NEWEST));
+}
+
+/* A new cluster does not wait for hosts that have never connected. They hold no state, and the
+ * handshake refuses them if they turn out to be older. Returns true while other work must wait. */
+static bool start_new_cluster(struct leader *d, struct step *s, const struct view *view)
+{
+    FOR_EACH_VIEW_HOST (h, view) {
+        unsigned version = view_get_protocol_version(view, h->name);
+        if (view_is_own(h) || version >= CLUSTER_VERSION_NEWEST)
+            continue;
+        if (version != 0)
+            return false; /* this cluster has to be upgraded like any other */
+        if (view_has_connection(h))
+            return s->now.mono - d->term->began < FIRST_VERSIONS_MS;
+    }
+    propose_newest(d, s);
+    return true;
+}
+
+bool upgrade_raise_version(struct leader *d, struct step *s, const struct view *view,
+                           const struct state *state)
+{
+    if (state_cluster_version(state) >= CLUSTER_VERSION_NEWEST)
+        return false;
+    bool has_no_entries = state_term(state) == 0;
+    if (has_no_entries && !upgrade_had_state_before(d->conf, view))
+        return start_new_cluster(d, s, view);
+    if (s->now.mono < d->upgrade_at || !term_knows_fleet(d->term, s, view))
+        return false;
+    d->upgrade_at = s->now.mono + LOOK_EVERY_MS;
+    _cleanup_json_ json_t *remaining = upgrade_list_remaining_hosts(d->conf, view, state);
+    if (json_array_size(remaining) == 0)
+        propose_newest(d, s);
+    return false;
+}
