@@ -10,7 +10,6 @@
 /* In a standing order, this word selects the plans of the class "thermal" that respond to a cooling
  * failure. They keep their class, so that approval rules for "thermal" still apply to them. */
 #define PLAN_CLASS_EMERGENCY "emergency"
-#define VIEW_SPEAKS_EMERGENCY 15
 /* The class of the leader's own wake-ups. The approval of a host's standby covers them. */
 #define PLAN_CLASS_WAKE "wake"
 /* The class of the leader's own starts of VMs that Skein has stopped. The approval of the shutdown

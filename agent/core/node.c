@@ -467,11 +467,6 @@ json_t *node_hosts(const struct node *node, struct moment now)
     return view_hosts(node->view, node->conf->host, now);
 }
 
-bool node_voters_are_upgraded(const struct node *node)
-{
-    return view_voters_speak(node->view, node->conf, VIEW_SPEAKS);
-}
-
 void node_hosts_take(struct node *node, const json_t *hosts)
 {
     view_recall(node->view, hosts);

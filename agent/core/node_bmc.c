@@ -32,12 +32,6 @@ static void give(void *arg, const char *host, const Skein__BmcTurns *turns)
         effect_send(r->step, host, &frame);
 }
 
-/* An older leader gives out no turns, and any voter may become the leader. */
-static bool are_turns_in_use(const struct node *node)
-{
-    return view_voters_speak(node->view, node->conf, VIEW_SPEAKS_BMC_TURNS);
-}
-
 void node_give_bmc_turns(struct node *node, struct step *s)
 {
     struct node_bmc *b = &node->bmc;
@@ -46,8 +40,7 @@ void node_give_bmc_turns(struct node *node, struct step *s)
     bool is_new_round = s->now.wall / BMC_ROUND_MS != b->round;
     b->round = s->now.wall / BMC_ROUND_MS;
     b->assign_mono = s->now.mono + FIRST_CHECK_EVERY_MS;
-    if (are_turns_in_use(node))
-        bmc_turns_assign(node->view, s->now.wall, is_new_round, give, &(struct recipient){node, s});
+    bmc_turns_assign(node->view, s->now.wall, is_new_round, give, &(struct recipient){node, s});
 }
 
 static bool has_turns_newer_than(const struct node *node, const struct step *s, msec age)
@@ -64,16 +57,11 @@ Skein__BmcTurns *node_use_bmc_turns(struct node *node, const struct step *s)
     if (node->bmc.is_used || !has_turns_newer_than(node, s, BMC_ROUND_MS))
         turns.n_checks = turns.n_retries = 0;
     node->bmc.is_used = true;
-    /* Without a leader, this host cannot know yet whether its peers give out turns. */
-    if (node->leader[0] != '\0' && !are_turns_in_use(node))
-        CODEC_SET(&turns, is_unscheduled, true);
     return CODEC_COPY(&turns);
 }
 
 const Skein__BmcTurns *node_get_current_bmc_turns(const struct node *node, const struct step *s)
 {
     static const Skein__BmcTurns none = SKEIN__BMC_TURNS__INIT;
-    if (!are_turns_in_use(node))
-        return NULL;
     return has_turns_newer_than(node, s, BMC_ROUND_MS) ? node->bmc.turns : &none;
 }

@@ -108,8 +108,8 @@ static void send_capability_to_all(const struct node *node, struct step *s)
             node_send_capability(node, s, host->name);
 }
 
-/* The leader needs each voter's protocol version, but a capability requires a working hypervisor.
- * This sends the version alone, in a capability without a host, which older agents ignore. */
+/* The leader needs each host's protocol version, but a capability requires a working hypervisor.
+ * This sends the version alone, in a capability without a host. */
 static void send_protocol_version(struct node *node, struct step *s)
 {
     Skein__HostCapability version = SKEIN__HOST_CAPABILITY__INIT;

@@ -215,11 +215,3 @@ bool window_open(const struct window *windows, size_t n, msec wall)
     }
     return n == 0;
 }
-
-bool window_has_zone(const struct window *windows, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (windows[i].has_zone)
-            return true;
-    return false;
-}

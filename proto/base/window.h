@@ -14,8 +14,7 @@
 #include "proto/base/units.h"
 #include "proto/base/zone_rule.h"
 
-#define WINDOW_TEXT_SIZE 160  /* seven days, the times, and the longest name and rule */
-#define WINDOW_ZONES_SINCE 13 /* the first protocol version (VIEW_SPEAKS) that accepts a zone */
+#define WINDOW_TEXT_SIZE 160 /* seven days, the times, and the longest name and rule */
 
 struct window {
     uint8_t days;      /* bit 0: Monday */
@@ -36,6 +35,5 @@ char *window_normalise(const char *text);
 size_t window_list_first_entry_length(const char *list);
 /* Is one of them open? Without any: always. */
 bool window_open(const struct window *windows, size_t n, msec wall);
-bool window_has_zone(const struct window *windows, size_t n); /* true if any has one */
 
 #endif

@@ -28,8 +28,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct err err = {0};
     char *rest = text;
     add_host(w, "hv3", false);
-    for (size_t i = 0; i < ARRAY_SIZE(voters); i++)
-        set_speaks(w, voters[i], VIEW_SPEAKS);
     for (int i = 0; i < REQUESTS_MAX && rest != NULL; i++)
         send_request(w, strsep(&rest, "\n"));
 

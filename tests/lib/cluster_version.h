@@ -13,6 +13,13 @@ static inline void test_set_cluster_version(struct state *st, enum cluster_versi
     st->has_large_tables = st->records_stopped_vms = true;
 }
 
+/* Makes the state apply entries without marks as the oldest releases did. */
+static inline void test_replay_old_log(struct state *st)
+{
+    st->version = CLUSTER_VERSION_0_7;
+    st->has_large_tables = st->records_stopped_vms = false;
+}
+
 /* Returns an empty state that applies today's rules. In contrast, state_new() returns the state
  * before the first entry of any release's log. */
 static inline struct state *test_state_new(const struct node_conf *conf)

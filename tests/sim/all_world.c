@@ -65,9 +65,6 @@ void all_make_world(struct sim *s)
         h->own_capability.failure_domain = (char *)rooms[i % ALL_ROOMS];
         h->own_capability.standby_allowed = s->all->has[WITH_STANDBY] && !all_is_witness(s, i);
         all_describe_host(s, i);
-        CODEC_SET(&h->own_capability, stops_vms, true);
-        CODEC_SET(&h->own_capability, tokens, true);
-        CODEC_SET(&h->own_capability, policy_approvals, true);
         if (s->all->has[WITH_HA] && s->conf.all_scenario == NULL && all_percent(s, 30))
             s->ha->hosts[i].bmc = all_is_witness(s, i) ? BMC_NONE : BMC_WORKS;
     }

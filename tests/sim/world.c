@@ -93,7 +93,6 @@ static void make_host(struct sim *s, int index)
     h->own_summary.host = h->own_capability.host = h->name;
     h->own_capability.power = (char *)(uintptr_t) "command";
     h->own_capability.has_can_wake = h->own_capability.can_wake = 1;
-    h->own_capability.has_four_eyes = h->own_capability.four_eyes = 1;
     skein__pool__init(&h->pool);
     h->pool.name = (char *)(uintptr_t)DISKS_POOL;
     h->pools[0] = &h->pool;

@@ -100,9 +100,8 @@ static int check(const struct api_context *c, const char *person, const json_t *
     return 0;
 }
 
-/* Sets *ret to 0 for the default lifetime. Voters of earlier versions know only the default. */
-static int read_expiry(const struct api_context *c, const char *query, uint32_t *ret,
-                       struct err *err)
+/* Sets *ret to 0 for the default lifetime. */
+static int read_expiry(const char *query, uint32_t *ret, struct err *err)
 {
     _cleanup_(freep) char *text = api_query_text(query, EXPIRE);
     int64_t seconds;
@@ -111,8 +110,7 @@ static int read_expiry(const struct api_context *c, const char *query, uint32_t 
         return 0;
     if (quantity_parse_whole(text, UNIT_SECONDS, 1, EXPIRE_MAX_S, &seconds, err) < 0)
         return err_wrap(err, EXPIRE);
-    if (view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_AUTO))
-        *ret = (uint32_t)seconds;
+    *ret = (uint32_t)seconds;
     return 0;
 }
 
@@ -169,7 +167,7 @@ int api_alerts(struct api *api, struct api_context *c, const struct caller *call
 {
     _cleanup_(freep) char *person = person_of(caller, r);
     uint32_t expire_s;
-    if (read_expiry(c, r->query, &expire_s, err) < 0)
+    if (read_expiry(r->query, &expire_s, err) < 0)
         return -(int)err->code;
     if (person[0] == '\0')
         return err_set(

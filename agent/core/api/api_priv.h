@@ -164,8 +164,6 @@ int api_keep_having(const char *query, json_t **list, struct err *err);
 /* Handles a POST to a route of command_types.h. route is the pattern that r->path matches. */
 void api_command(struct api *api, struct api_context *c, const struct caller *caller,
                  const struct api_request *r, const char *route);
-int api_check_windows(const struct api_context *c, const struct window *windows, size_t n,
-                      struct err *err);
 /* True when the request has its answer, which was given. */
 bool api_answer_request(struct api_context *c, const struct call *call);
 
@@ -214,9 +212,6 @@ bool api_host_is_being_updated(const struct api_context *c, const char *host);
 /* ---- api/roll.c ---- */
 
 json_t *api_roll(const struct api_context *c); /* JSON's null: there never was one */
-/* Refuses a fallback that a voter or a reachable host does not support. */
-int api_check_fallback_versions(const struct api_context *c, const struct fallbacks *fallbacks,
-                                struct err *err);
 int api_check_roll(const struct api_context *c, const struct roll_command *roll, struct err *err);
 
 /* ---- api/show.c, api/status.c ---- */

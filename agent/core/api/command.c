@@ -10,16 +10,10 @@
 #include "agent/core/orders/scheduled_drain.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
-#include "agent/core/planning/power_pause.h"
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/state/alarms.h"
 #include "agent/core/state/backup.h"
-#include "agent/core/state/capacity.h"
 #include "agent/core/state/cluster.h"
-#include "agent/core/state/exclusion.h"
-#include "agent/core/state/stopped_vms.h"
-#include "planner/core/energy.h"
-#include "planner/core/model/policy_text.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -37,15 +31,6 @@ static void audit_refusal(struct api_context *c, const struct caller *caller,
 }
 
 /* ---- checks that need a view of the whole fleet, which only the leader has ---- */
-
-int api_check_fallback_versions(const struct api_context *c, const struct fallbacks *fallbacks,
-                                struct err *err)
-{
-    if (!drain_fallbacks_contain(fallbacks, STOPPED_VMS_FALLBACK))
-        return 0;
-    return view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_STOPPED_VMS,
-                                           "--fallback restart", "use --fallback shutdown", err);
-}
 
 /* What a drain says of single VMs: they are where it drains. */
 static int check_fallbacks(const struct api_context *c, const struct admin_command *order,
@@ -91,11 +76,7 @@ static int check_order(const struct api_context *c, const struct admin_command *
             admin_host(state_admin(c->state), order->hosts[i]) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
                            order->hosts[i]);
-    if (order->keeps_ha && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_CLUSTER))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters support --keep-ha yet; upgrade their agents");
-    if (check_fallbacks(c, order, err) < 0 || check_sleeping_voter(c, order, err) < 0 ||
-        api_check_fallback_versions(c, &order->fallbacks, err) < 0)
+    if (check_fallbacks(c, order, err) < 0 || check_sleeping_voter(c, order, err) < 0)
         return -(int)err->code;
     if ((order->verb == ADMIN_HOLD || order->verb == ADMIN_RELEASE_ALL ||
          order->verb == ADMIN_EXCEPT) &&
@@ -110,24 +91,11 @@ static int check_order(const struct api_context *c, const struct admin_command *
 static int check_rule(const struct api_context *c, const struct rulebook_command *rule,
                       struct err *err)
 {
-    static const struct {
-        const char *field;
-        unsigned version;
-    } later[] = {{"maximum", VIEW_SPEAKS_MAXIMUM},     {"select_hosts", VIEW_SPEAKS_HOST_TAGS},
-                 {"without_tags", VIEW_SPEAKS_GROUPS}, {"hosts_without_tags", VIEW_SPEAKS_GROUPS},
-                 {"apart_from", VIEW_SPEAKS_GROUPS},   {"each", VIEW_SPEAKS_GROUPS}};
-
     int rc = rulebook_check(rule, err);
     if (rc < 0 || rule->rule == NULL)
         return rc;
     _cleanup_json_ json_t *doc = json_loadb(rule->rule, rule->rule_len, 0, NULL);
     const struct view_host *at;
-    for (size_t i = 0; i < ARRAY_SIZE(later); i++)
-        if (json_object_get(doc, later[i].field) != NULL &&
-            !view_voters_speak(c->view, c->step->conf, later[i].version))
-            return err_set(err, ERR_UNAVAILABLE,
-                           "not all voters support a rule with \"%s\" yet: upgrade their agents",
-                           later[i].field);
     /* Accept a removed host or VM if the existing rule names it, so the rule can still change. */
     const Skein__Rule *old = rulebook_find_rule(state_rulebook(c->state), rule->name);
     _cleanup_json_ json_t *before =
@@ -157,9 +125,7 @@ static int check_scheduled_drain(const struct api_context *c, const struct trust
     if (start_at >= t->expires_at)
         return err_set(err, ERR_INVALID,
                        "the signature expires before \"start_at\"; sign with a longer lifetime");
-    if (view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_SCHEDULED_DRAINS,
-                                        "scheduled drains", "start the drain yourself", err) < 0 ||
-        scheduled_drain_read(t, start_at, drain, err) < 0)
+    if (scheduled_drain_read(t, start_at, drain, err) < 0)
         return -(int)err->code;
     return check_order(c, drain, err);
 }
@@ -204,11 +170,6 @@ static int admit_vote(const struct api_context *c, const struct trust_command *t
     memcpy(call->plan, vote->plan, sizeof call->plan);
     memcpy(call->nonce, vote->nonce, sizeof call->nonce);
     memcpy(call->digest, vote->envelope_digest, sizeof call->digest);
-    if (api_leads(c) && vote->later_plans.kind != LATER_PLANS_NONE &&
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_LATER_PLANS,
-                                        "approvals of later plans", "use --this-plan-only",
-                                        err) < 0)
-        return -(int)err->code;
     if (api_leads(c) && vote->order.start_at != 0)
         return check_scheduled_drain(c, t, vote->order.start_at, err);
     return api_leads(c) ? api_check_request(c, vote, err) : 0;
@@ -231,9 +192,7 @@ static int admit_admin(const struct api_context *c, const struct trust_command *
     return api_leads(c) ? check_order(c, order, err) : 0;
 }
 
-#define VIEW_SPEAKS_POLICY_API_2 15
-
-static int admit_policy(const struct api_context *c, const struct trust_command *t,
+static int admit_policy(const struct api_context *c _unused_, const struct trust_command *t,
                         struct call *call, struct err *err)
 {
     _cleanup_(library_command_done) struct library_command policy = {0};
@@ -243,10 +202,6 @@ static int admit_policy(const struct api_context *c, const struct trust_command 
         return err_set(err, ERR_CONFLICT,
                        "%s runs only during drains, so its level must be manual or auto",
                        policy.policy);
-    if (policy.source != NULL && policy_text_has_api_2(policy.source, policy.source_len) &&
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_POLICY_API_2,
-                                        "policies with api = 2", "use api = 1 until then", err) < 0)
-        return -(int)err->code;
     call->answer = receipt(t, "policy", policy.policy);
     json_object_set_new(call->answer, "digest", json_string(policy.digest));
     return 0;
@@ -310,55 +265,11 @@ static int admit_cluster(const struct api_context *c, const struct trust_command
     return 0;
 }
 
-/* An older agent rejects a store beyond the shared limits, and would then miss all settings. Once
- * the store is that large, an older host must not block further changes. */
-static int check_hosts_take_settings(const struct api_context *c, const struct trust_command *t,
-                                     struct err *err)
-{
-    const struct settings *settings = state_settings(c->state);
-    if (settings_count(settings) > SETTINGS_KEYS_MAX)
-        return 0;
-    FOR_EACH_VIEW_HOST (h, c->view)
-        if (view_reachable(h) && h->capability != NULL &&
-            h->capability->speaks < VIEW_SPEAKS_LARGE_TABLES)
-            return settings_check_shared_limits(settings, t, 0, err);
-    return 0;
-}
-
-/* An older agent would refuse all settings if an operator had signed one of them. */
-static int check_hosts_take_breaker_reset(const struct api_context *c,
-                                          const struct trust_command *t, struct err *err)
-{
-    if (json_object_get(settings_command_values(t), BREAKER_RESET_KEY) == NULL ||
-        (t->roles & TRUST_ADMIN) != 0)
-        return 0;
-    FOR_EACH_VIEW_HOST (h, c->view) {
-        bool is_older = h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_CLAIMS;
-        if (is_older)
-            return err_set(err, ERR_DENIED,
-                           "%s is older than 0.6.0, so only an admin can close the circuit breaker",
-                           h->name);
-    }
-    return view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_CLAIMS,
-                                           "closing the circuit breaker as an operator",
-                                           "ask an admin", err);
-}
-
-static int admit_settings(const struct api_context *c, const struct trust_command *t,
+static int admit_settings(const struct api_context *c _unused_, const struct trust_command *t,
                           struct call *call, struct err *err)
 {
     call->answer = receipt(t, NULL, NULL);
-    if (settings_check(t, err) < 0)
-        return -(int)err->code;
-    if (api_leads(c) && check_hosts_take_breaker_reset(c, t, err) < 0)
-        return -(int)err->code;
-    bool pauses_power =
-        json_is_string(json_object_get(settings_command_values(t), ENERGY_PAUSE_KEY));
-    if (api_leads(c) && pauses_power &&
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_POWER_PAUSE,
-                                        "pausing power saving", "use skein power disable", err) < 0)
-        return -(int)err->code;
-    return api_leads(c) ? check_hosts_take_settings(c, t, err) : 0;
+    return settings_check(t, err);
 }
 
 static int admit_alarm(const struct api_context *c, const struct trust_command *t,
@@ -373,38 +284,11 @@ static admit_function *const admit_functions[] = {COMMAND_FAMILIES(ADMIT)};
 
 /* ---- verifying a command and proposing it to the voters ---- */
 
-#define VERSION(verb, type, route, roles, since, members) {type, since},
-#define VERSIONS(family, ROWS, admit, apply) ROWS(VERSION)
-
-static const struct {
-    const char *type;
-    unsigned version;
-    const char *refusal;
-} versions[] = {COMMAND_FAMILIES(VERSIONS)};
-
-/* Refuses a command that an older voter would reject while the other voters apply it. */
-static int check_versions(const struct api_context *c, const struct trust_command *t,
-                          struct err *err)
-{
-    if (!view_voters_speak(c->view, c->step->conf, t->speaks))
-        return err_set(
-            err, ERR_UNAVAILABLE,
-            "not all voters support passkeys yet: sign with a key, or upgrade their agents");
-    for (size_t i = 0; i < ARRAY_SIZE(versions); i++) {
-        if (versions[i].version > 0 && strcmp(versions[i].type, command_type(t)) == 0 &&
-            !view_voters_speak(c->view, c->step->conf, versions[i].version))
-            return err_set(err, ERR_UNAVAILABLE, "%s", versions[i].refusal);
-    }
-    return 0;
-}
-
 int api_admit_without_proposal(const struct api_context *c, const struct trust_command *t,
                                enum command_family family, struct err *err)
 {
     struct call call = {0};
-    int rc = check_versions(c, t, err);
-    if (rc == 0)
-        rc = admit_functions[family](c, t, &call, err);
+    int rc = admit_functions[family](c, t, &call, err);
     json_decref(call.answer);
     return rc;
 }
@@ -424,8 +308,7 @@ static int admit(const struct api_context *c, const struct api_request *r, const
     if (strcmp(row->route, route) != 0 || family == FAMILY_SHELL)
         return err_set(err, ERR_INVALID, "a signed \"%s\" command cannot be sent to %s", row->type,
                        r->path);
-    if ((api_leads(c) && check_versions(c, t, err) < 0) ||
-        admit_functions[family](c, t, call, err) < 0)
+    if (admit_functions[family](c, t, call, err) < 0)
         return -(int)err->code;
     if (!starts_with(call->plan, r->id))
         return err_set(err, ERR_INVALID, "the signed command is for plan %s, not %s", call->plan,

@@ -6,7 +6,6 @@
 #include "proto/codec.h"
 
 #define SNAPSHOTS_PATH "/v1/snapshots/"
-#define SPEAKS_FORWARDED 13 /* the first version whose shell answers forwarded requests */
 
 /* ---- to the host that a request names ---- */
 
@@ -55,11 +54,6 @@ static int check_target(const struct api_context *c, const char *name, struct er
                        name);
     if (!view_reachable(host))
         return err_set(err, ERR_UNAVAILABLE, "%s is unreachable; try: skein status", name);
-    if (host->capability != NULL && host->capability->speaks < SPEAKS_FORWARDED)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "the agent on %s is too old to answer a forwarded request; run the command "
-                       "on that host",
-                       name);
     return 0;
 }
 
@@ -108,8 +102,6 @@ static void take_from_leader(json_t *own, json_t *leader)
     void *next;
     json_object_foreach_safe(own, next, key, value)
     {
-        if (strcmp(key, "version") == 0) /* an older leader does not report it */
-            continue;
         if (!is_current_here(key) && json_object_get(leader, key) == NULL)
             json_object_del(own, key);
     }

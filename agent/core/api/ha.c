@@ -8,20 +8,6 @@
 #include "planner/core/model/tag_list.h"
 #include "proto/canon.h"
 
-static bool is_old(const struct view_host *host)
-{
-    return host != NULL && host->capability != NULL && host->capability->speaks < VIEW_SPEAKS_HA;
-}
-
-static json_t *old_hosts(const struct api_context *c, bool voters)
-{
-    json_t *list = json_array();
-    FOR_EACH_VIEW_HOST (host, c->view)
-        if (is_old(host) && step_votes(c->step->conf, host->name) == voters)
-            json_array_append_new(list, json_string(host->name));
-    return list;
-}
-
 /* ---- VMs ---- */
 
 /* Why the VM is not protected (ha/protection.h); NULL if it is. */
@@ -136,28 +122,6 @@ static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
         "storage_delays", storage_delays(c, vm));
 }
 
-/* An agent older than 0.3.0 sends no statements, so only the leader's view has its VMs. */
-static void add_vms_of_old_hosts(const struct api_context *c, const char *only, json_t *list)
-{
-    FOR_EACH_VIEW_HOST (host, c->view) {
-        bool wanted = is_old(host) && (only == NULL || strcmp(only, host->name) == 0);
-        for (size_t k = 0; wanted && k < host->n_vms; k++) {
-            const Skein__VmDetail *seen = host->vms[k];
-            Skein__VmRecord vm = SKEIN__VM_RECORD__INIT;
-            if (seen->uuid == NULL || ha_vm(state_ha(c->state), seen->uuid) != NULL)
-                continue;
-            vm.uuid = seen->uuid;
-            vm.name = seen->name != NULL ? seen->name : seen->uuid;
-            vm.host = (char *)host->name;
-            vm.memory_mib = seen->memory_mib;
-            vm.obstacle = HA_OBSTACLE_OLD_AGENT;
-            if (seen->state == SKEIN__VM_STATE__VM_STOPPED)
-                vm.state = HA_RECORD(STOPPED);
-            json_array_append_new(list, vm_json(c, &vm));
-        }
-    }
-}
-
 static json_t *vms_json(const struct api_context *c, const char *only)
 {
     const struct ha *ha = state_ha(c->state);
@@ -167,7 +131,6 @@ static json_t *vms_json(const struct api_context *c, const char *only)
     for (size_t i = 0; i < n; i++)
         if (only == NULL || strcmp(vms[i]->host, only) == 0 || ha_holder(vms[i], only) != NULL)
             json_array_append_new(list, vm_json(c, vms[i]));
-    add_vms_of_old_hosts(c, only, list);
     return list;
 }
 
@@ -247,9 +210,9 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
         api_put_signer(consent, ha_consent_vote(ha));
     *ret = json_pack("{s:b, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "enabled",
                      ha_consent(ha) != NULL, "consent", consent, "voters",
-                     (json_int_t)c->step->conf->n_voters, "old_voters", old_hosts(c, true),
-                     "old_hosts", old_hosts(c, false), "inventory", inventory, "hosts", list,
-                     "fencing", api_fencing_json(c, only), "vms", vms_json(c, only));
+                     (json_int_t)c->step->conf->n_voters, "old_voters", json_array(), "old_hosts",
+                     json_array(), "inventory", inventory, "hosts", list, "fencing",
+                     api_fencing_json(c, only), "vms", vms_json(c, only));
     api_add_ha_restart_forecast(c, *ret);
     return 0;
 }
@@ -315,27 +278,9 @@ static int check_enable(const struct api_context *c, const struct ha_consent *co
     return 0;
 }
 
-static int check_upgraded(const struct api_context *c, struct err *err)
-{
-    _cleanup_json_ json_t *old = old_hosts(c, true);
-    if (json_array_size(old) > 0)
-        return err_set(err, ERR_UNAVAILABLE,
-                       "high availability needs Skein 0.3.0 or later on all voters; upgrade %s%s",
-                       json_string_value(json_array_get(old, 0)),
-                       json_array_size(old) > 1 ? " and the other old voters" : "");
-    if (!ha_is_in_use(state_ha(c->state)) &&
-        !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_HA))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "high availability needs Skein 0.3.0 or later on all voters, and the "
-                       "version of one voter is unknown; try: skein status");
-    return 0;
-}
-
 int api_check_ha(const struct api_context *c, const struct ha_command *command, struct err *err)
 {
     bool is_up = !remembered_host(view_find(c->view, command->host), c->step->conf);
-    if (check_upgraded(c, err) < 0)
-        return -(int)err->code;
     if (command->verb == HA_ENABLE)
         return check_enable(c, &command->consent, err);
     if (command->verb == HA_ACKNOWLEDGE && is_up)

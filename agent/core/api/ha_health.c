@@ -337,10 +337,7 @@ static bool is_local_by_design(const struct api_context *c, const Skein__VmRecor
     if (!text_is(vm->obstacle, HA_OBSTACLE_LOCAL_DISK) || vm->lost_protection)
         return false;
     /* A user has selected this VM by a tag. */
-    if (ha_consent(state_ha(c->state))->n_tags > 0)
-        return false;
-    /* Older voters do not record that a VM has lost its protection. */
-    return view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LOST_PROTECTION);
+    return ha_consent(state_ha(c->state))->n_tags == 0;
 }
 
 static struct coverage count_coverage(const struct api_context *c)

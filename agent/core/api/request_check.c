@@ -19,26 +19,12 @@
 #include "proto/json_read.h"
 #include "proto/plan_classes.h"
 
-/* Refuses time windows with a zone until every agent can evaluate them. */
-int api_check_windows(const struct api_context *c, const struct window *windows, size_t n,
-                      struct err *err)
-{
-    if (!window_has_zone(windows, n))
-        return 0;
-    return view_check_min_protocol_version(c->view, c->step->conf, WINDOW_ZONES_SINCE,
-                                           "time zones in windows", "give the windows in UTC", err);
-}
-
 static int check_power(const struct api_context *c, enum gate_verb verb, const char *host,
                        struct err *err)
 {
     const struct view_host *h = view_find(c->view, host);
     if (h == NULL && (state_power(c->state, host) == NULL || state_host_is_removed(c->state, host)))
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list", host);
-    if (verb != GATE_DRILL && view_check_min_protocol_version(
-                                  c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS,
-                                  "this command", "wake the host with skein host drill", err) < 0)
-        return -(int)err->code;
     if (verb == GATE_WAKE)
         return 0;
     if (step_votes(c->step->conf, host) && !fleet_reserve_may_sleep(c->state, c->step->conf))
@@ -82,23 +68,8 @@ static int check_copy(const struct gate_vote *vote, const struct migration_choic
 /* One that names nobody would approve nothing, and nobody would know why. */
 static int check_standing(const struct api_context *c, const struct order *order, struct err *err)
 {
-    if (api_check_windows(c, order->windows, order->n_windows, err) < 0)
-        return -(int)err->code;
     if (order->to_hosts[0] != '\0')
         return api_check_site_drain(c, order, err);
-    if (order->until_revoked && view_check_min_protocol_version(
-                                    c->view, c->step->conf, VIEW_SPEAKS_AUTO, "automation levels",
-                                    "use skein order add until then", err) < 0)
-        return -(int)err->code;
-    if (order_names_emergencies(order) &&
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_EMERGENCY,
-                                        "approvals for emergencies",
-                                        "make the whole policy automatic", err) < 0)
-        return -(int)err->code;
-    if (order->alerts_from[0] != '\0' &&
-        !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_ALERTS))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters support alerts yet: upgrade their agents");
     for (size_t i = 0; i < order->n_hosts; i++)
         if (view_find(c->view, order->hosts[i]) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
@@ -166,19 +137,6 @@ static bool has_just_left(const struct api_context *c, const char *uuid, const c
     return json_find_object_by_string(vms, "uuid", uuid) == NULL;
 }
 
-static int check_start(const struct api_context *c, const char *name, struct err *err)
-{
-    const struct view_host *host = view_find(c->view, name);
-    if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_START_REQUESTS))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters support skein vm start yet; upgrade their agents");
-    if (host != NULL && host->capability != NULL &&
-        host->capability->speaks < VIEW_SPEAKS_START_REQUESTS)
-        return err_set(err, ERR_UNAVAILABLE,
-                       "the agent on %s cannot start VMs yet; upgrade it, or use --host", name);
-    return 0;
-}
-
 /* Refuses to move a VM during a backup. Call this before the disk checks, because following their
  * advice could damage the backup. */
 static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
@@ -222,43 +180,16 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
     if (vote->verb == GATE_APPROVE)
         return planning_reject_drain_self_approval(leader_get_planning(c->duty), c->state, vote,
                                                    err);
-    if (vote->verb == GATE_SPREAD) /* the hosts of each migration verify the request */
-        return view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_SPREAD,
-                                               "skein vm spread", "use skein migrate", err);
     if (vote->verb != GATE_MIGRATE)
         return 0;
-    if (vote->n_with > 0 &&
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_GROUP_REQUESTS,
-                                        "requests for VMs that a rule keeps together",
-                                        "drain the host", err) < 0)
-        return -(int)err->code;
-    if (vote->privileged &&
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_THRESHOLDS,
-                                        "privileged VMs", "omit --privileged", err) < 0)
-        return -(int)err->code;
     if (start_request_is(vote->parameters))
-        return check_start(c, vote->to, err);
+        return 0;
     const Skein__VmDetail *vm = view_vm(c->view, vote->uuid, &from);
     if (vm == NULL)
         return explain_unlisted_vm(c, vote, err);
     const char *name = vote->vm[0] != '\0' ? vote->vm : vote->uuid;
     struct migration_choice how;
     gate_how(vote->parameters, &how);
-    if (how.accepted != 0 && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LOSSES))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters support --accept-loss yet; upgrade their agents");
-    if (how.accepted >= inventory_bit(INVENTORY_FIRST_OF_0_7) &&
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_HOST_ITEMS,
-                                        "this item of --accept-loss", "omit it", err) < 0)
-        return -(int)err->code;
-    if (how.rdma && view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_RDMA,
-                                                    "RDMA", "omit --rdma", err) < 0)
-        return -(int)err->code;
-    if (migration_is_verbatim_copy(&how) &&
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_VERBATIM,
-                                        "copying the disks of a shut-off VM",
-                                        "start the VM first (virsh start --paused)", err) < 0)
-        return -(int)err->code;
     if (check_no_backup(vm, err) < 0)
         return -(int)err->code;
     if (how.mode == MIGRATE_STORAGE)

@@ -84,21 +84,5 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
                            admin_state_name(admin_host_state(state_admin(c->state), name)),
                            SHELL("skein restore %s", name));
     }
-    if (roll->terms.has_fallbacks &&
-        !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_ROLL_FALLBACKS))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters support --fallback for rolling updates yet: upgrade their "
-                       "agents");
-    if (api_check_fallback_versions(c, &roll->terms.fallbacks, err) < 0)
-        return -(int)err->code;
-    /* Any host may be a destination, which verifies the roll as the approval of the move. */
-    unsigned version = roll->terms.has_fallbacks ? VIEW_SPEAKS_ROLL_FALLBACKS : VIEW_SPEAKS_ROLLS;
-    FOR_EACH_VIEW_HOST (h, c->view)
-        if (roll->verb == ROLL_START && view_reachable(h) && h->capability != NULL &&
-            h->capability->speaks < version)
-            return err_set(err, ERR_UNAVAILABLE,
-                           "the agent of %s does not support %s yet: upgrade it", h->name,
-                           roll->terms.has_fallbacks ? "--fallback for rolling updates"
-                                                     : "rolling updates");
-    return api_check_windows(c, roll->terms.windows, roll->terms.n_windows, err);
+    return 0;
 }

@@ -40,7 +40,7 @@ int api_publish_roots(struct api *api, struct api_context *c, const struct calle
         return api_hand_on(api, c, caller, r, false, err);
     if (api_wait_for_roster(api, c, caller, r))
         return 0;
-    if (leader_check_publication(c->step, c->view, c->state, &p.roots, p.ancestors, err) < 0 ||
+    if (leader_check_publication(c->step, c->state, &p.roots, p.ancestors, err) < 0 ||
         !api_can_wait(api, err))
         return -(int)err->code;
     if (trust_digest(p.roots.roster, p.roots.crl) == state_roots(c->state)->digest) {
@@ -49,7 +49,7 @@ int api_publish_roots(struct api *api, struct api_context *c, const struct calle
     }
     Skein__Entry entry = SKEIN__ENTRY__INIT;
     entry.kind_case = SKEIN__ENTRY__KIND_ROOTS;
-    entry.roots = leader_make_roots_entry(c->step, c->view, c->state, &p.roots);
+    entry.roots = leader_make_roots_entry(c->state, &p.roots);
     struct call call = {
         .stage = CALL_PROPOSED, .caller = *caller, .answer = api_publication_answer(&p.roots)};
     call.key = effect_propose(c->step, OWNER_API, &entry);

@@ -394,14 +394,11 @@ static json_t *gate_json(const struct api_context *c, const struct plan *plan)
         json_array_append_new(names, json_string(rules->rules[i].name));
         concerned[n++] = &rules->rules[i];
     }
-    bool takes_later_plans =
-        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_LATER_PLANS, "", "",
-                                        &(struct err){0}) == 0;
     return json_pack("{s:b, s:o*, s:b, s:i, s:i, s:b, s:o, s:s?, s:o, s:o, s:s*, s:s*}", "open",
-                     open, "return", state_describe_return(c->state, plan), "later_plans",
-                     takes_later_plans, "approvals", (int)verdict.approvals, "needed",
-                     (int)verdict.needed, "one_person", gate_one_person(rules, &facts), "rules",
-                     names, "ticket", ticket_wanted(rules, plan->body, &facts), "message",
+                     open, "return", state_describe_return(c->state, plan), "later_plans", true,
+                     "approvals", (int)verdict.approvals, "needed", (int)verdict.needed,
+                     "one_person", gate_one_person(rules, &facts), "rules", names, "ticket",
+                     ticket_wanted(rules, plan->body, &facts), "message",
                      rc == 0 ? json_null() : api_text(err.msg), "delay",
                      delay_json(c, plan, open, concerned, n), "obstacle", obstacle.code,
                      "blocked_by", blocker);

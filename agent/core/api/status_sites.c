@@ -261,11 +261,6 @@ int api_check_site_drain(const struct api_context *c, const struct order *order,
                            "site %s is being drained itself; end that drain first: %s",
                            text_of(other, "site"),
                            SHELL("skein drain --site %s --pause", text_of(other, "site")));
-        if ((is_destination || roll_names(order->rolled, h->name)) && h->capability != NULL &&
-            h->capability->speaks < VIEW_SPEAKS_SITES)
-            return err_set(err, ERR_UNAVAILABLE,
-                           "the agent on %s does not support site drains; upgrade the agent",
-                           h->name);
     }
     return 0;
 }

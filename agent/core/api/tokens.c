@@ -62,19 +62,6 @@ static json_t *token_json(const struct api_context *c, const Skein__Token *token
     return o;
 }
 
-#define VIEW_SPEAKS_PROTECTED_TOKENS 15 /* join requests that a token has signed */
-
-/* Older agents do not report that they are issuers. */
-static bool supports_protected_tokens(const struct api_context *c)
-{
-    struct err ignored;
-    FOR_EACH_VIEW_HOST (host, c->view)
-        if (view_reachable(host) && host->capability != NULL && host->capability->issuer)
-            return true;
-    return view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_PROTECTED_TOKENS,
-                                           "protected tokens", "", &ignored) == 0;
-}
-
 json_t *api_show_tokens(const struct api_context *c)
 {
     json_t *list = json_array();
@@ -82,8 +69,7 @@ json_t *api_show_tokens(const struct api_context *c)
     size_t n_tokens = tokens_all(state_tokens(c->state), &tokens);
     for (size_t i = 0; i < n_tokens; i++)
         json_array_append_new(list, token_json(c, tokens[i]));
-    return json_pack("{s:o, s:b}", "tokens", list, "supports_protected",
-                     supports_protected_tokens(c));
+    return json_pack("{s:o, s:b}", "tokens", list, "supports_protected", true);
 }
 
 /* ---- spending one ---- */

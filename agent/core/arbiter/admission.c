@@ -209,29 +209,6 @@ static int check_user_commands(const struct candidate *c, struct admission *ret)
     return 0;
 }
 
-/* An older voter would refuse the permit that the upgraded voters accept. */
-static int check_hold_for_older_voters(const struct candidate *c, struct admission *ret)
-{
-    const struct plan_move *m = c->item->move;
-    if (!c->p->body->emergency || view_voters_speak(c->a->view, c->a->s->conf, VIEW_SPEAKS_CLAIMS))
-        return 0;
-    if (admin_hold(state_admin(c->a->state), m->uuid, c->wall) == NULL)
-        return 0;
-    return err_set(&ret->why, ERR_CANCELLED, "VM %s is held, and a voter is older than 0.6.0",
-                   m->vm);
-}
-
-static int check_room_for_older_voters(const struct candidate *c, struct admission *ret)
-{
-    const struct plan_move *m = c->item->move;
-    bool makes_room = text_is(c->p->body->policy, ADMIN_DRAIN_POLICY) && m->type == PLAN_MIGRATE &&
-                      !admin_drains(state_admin(c->a->state), m->from);
-    if (!makes_room || view_voters_speak(c->a->view, c->a->s->conf, VIEW_SPEAKS_CLAIMS))
-        return 0;
-    return err_set(&ret->why, ERR_CANCELLED,
-                   "a drain cannot make room on %s while a voter is older than 0.6.0", m->from);
-}
-
 static bool is_source(const struct plan_body *body, const char *host)
 {
     for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
@@ -258,8 +235,6 @@ static const struct condition action_conditions[] = {
     {"canary-failed", ADMISSION_CANCEL, check_canary_failure},
     {"canary", ADMISSION_WAIT, check_canary},
     {"forbidden", ADMISSION_CANCEL, check_user_commands},
-    {"forbidden", ADMISSION_CANCEL, check_hold_for_older_voters},
-    {"forbidden", ADMISSION_CANCEL, check_room_for_older_voters},
     {"claimed", ADMISSION_WAIT, check_action_claims},
     {"saturated", ADMISSION_CANCEL, check_destination_load},
 };

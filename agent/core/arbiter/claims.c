@@ -6,11 +6,6 @@
 
 #define REPORT_DELAY_MS 6000 /* two observation periods of a host */
 
-static bool voters_lock_plans(const struct arbiter *a)
-{
-    return !view_voters_speak(a->view, a->s->conf, VIEW_SPEAKS_CLAIMS);
-}
-
 static bool is_unreachable(const struct arbiter *a, const char *name)
 {
     const struct view_host *host = view_find(a->view, name);
@@ -80,8 +75,6 @@ bool claims_may_follow_power_action(const struct arbiter *a, const struct plan_b
 
 struct claim claims_find_against_plan(const struct arbiter *a, const struct plan_body *body)
 {
-    if (voters_lock_plans(a))
-        return exclusion_find_lock(a->state, body);
     if (work_of(body)->never_waits)
         return (struct claim){0};
     unsigned priority = arbiter_get_priority(a, body);
@@ -158,13 +151,12 @@ json_t *claims_list_vms(const struct arbiter *a, const struct plan *p, unsigned 
 {
     if (!plan_state_running(p->state))
         return NULL;
-    bool is_locked = voters_lock_plans(a);
     bool goes_first = arbiter_get_priority(a, p->body) <= priority && can_proceed(a, p);
     json_t *uuids = json_array();
     for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
         if (plan_move_is_power(m) || plan_body_next_of_subject(p->body, m, NULL) != m)
             continue;
-        if (is_locked || has_open_action(p, m, goes_first))
+        if (has_open_action(p, m, goes_first))
             json_array_append_new(uuids, json_string(m->uuid));
     }
     return uuids;

@@ -10,8 +10,6 @@
 
 #include "proto/base/units.h"
 
-#define VIEW_SPEAKS_ARCHIVE 15
-
 /* How the values of hosts give the value of their zone and of the cluster. */
 enum archive_total { TOTAL_SUM, TOTAL_MAX, TOTAL_MIN, TOTAL_BY_CORES, TOTAL_BY_MEMORY };
 

@@ -11,8 +11,6 @@
 
 #include "agent/core/base/step.h"
 
-#define VIEW_SPEAKS_SPEED 16 /* Entry.speed_milli */
-
 #define TIMER_REAL_SPEED_MILLI 1000u
 #define TIMER_SHORTEST_MS ((msec)6000)      /* two observations of a host */
 #define TIMER_TIMEOUT_SPEED_MAX_MILLI 5000u /* two minutes still outlast an agent's restart */

@@ -25,7 +25,6 @@ struct trust_command {
     char nonce[HASH_HEX_SIZE];
     char digest[HASH_HEX_SIZE]; /* of the envelope: what "used" remembers */
     msec issued_at, expires_at; /* wall */
-    unsigned speaks;            /* voters below this version refuse it (fleet/view.h); 0: none */
     json_t *command;            /* object with "type"; owned */
 };
 
@@ -36,7 +35,6 @@ struct trust_roots {
     const char *machines, *people, *crl, *roster;
     uint64_t revocations; /* of the lists: both numbers together, which only grow */
     uint64_t roster_version;
-    unsigned speaks; /* likewise; 0 also where it is not known */
     uint64_t digest; /* proto/trust_digest.h */
 };
 

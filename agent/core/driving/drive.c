@@ -90,7 +90,7 @@ void driver_found_cause(const struct drive *v, Skein__ActionState state, enum er
     if (plan_item_state(v->i) == NEEDS_OPERATOR) { /* what is put right is no new failure */
         CODEC_SET(&r, ended_at_ms, v->i->report->ended_at_ms);
     }
-    wake_proof_judge_report(v->view, v->driver->term->conf, v->p, v->i, &r);
+    wake_proof_judge_report(v->p, v->i, &r);
     driver_propose_report(v->driver, v->s, &r);
 }
 

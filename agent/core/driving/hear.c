@@ -136,7 +136,7 @@ static struct proposal *propose_corrected(struct driver *driver, struct step *s,
         driver_may_return(p, item))
         report.state = PENDING;
     wake_proof_excuse_running_host(state, item, &report, text);
-    wake_proof_judge_report(view, driver->term->conf, p, item, &report);
+    wake_proof_judge_report(p, item, &report);
     use_own_clock(s, p, item, &report);
     return driver_propose_report(driver, s, &report);
 }

@@ -31,9 +31,6 @@ static bool can_wake(const struct drive *v, const char *host)
                 h->summary->state != SKEIN__HOST_STATE__HOST_STANDBY;
     if (!here || c == NULL || c->power == NULL || strcmp(host, v->i->move->to) == 0)
         return false;
-    /* An older agent would refuse the leader's own wake plan for its lack of approvals. */
-    if (work_kind_of(v->p->body) == WORK_WAKE && c->speaks < VIEW_SPEAKS_WAKE_OUTCOME)
-        return false;
     return departure_can_wake(c, v->i->move->to, to);
 }
 

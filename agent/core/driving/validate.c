@@ -5,7 +5,6 @@
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/facts.h"
 #include "agent/core/driving/verdicts.h"
-#include "agent/core/execution/rekey_guard.h"
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/idle_guards.h"
@@ -176,14 +175,6 @@ static int check_storage(const struct drive *v, struct err *err)
     return -(int)err->code;
 }
 
-static int check_single_connection(const struct drive *v, struct err *err)
-{
-    const struct plan_move *m = v->i->move;
-    const struct view_host *from = view_find(v->view, m->from);
-    return rekey_guard_check_source(&m->how, view_vm_on(v->view, m->from, m->uuid),
-                                    from != NULL ? from->capability : NULL, REKEY_NEAR, err);
-}
-
 /* The destination cannot see the VMs of other hosts that use its files. */
 static int check_replaced_disks(const struct drive *v, struct err *err)
 {
@@ -306,21 +297,6 @@ bool driver_validate(const struct drive *v)
     if (!work_of(v->p->body)->never_waits &&
         misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &why) < 0)
         return hold_back(v, RECHECK_WAIT, why.msg);
-    bool by_policy = plan_move_is_policy_power(v->p->body, m);
-    if (by_policy && !view_voters_speak(v->view, v->driver->term->conf, VIEW_SPEAKS_VM_POWER))
-        return hold_back(
-            v, RECHECK_REFUSED,
-            "a policy can stop and start VMs only after all voters run version 0.3.0 or later");
-    if (by_policy && v->p->body->emergency &&
-        view_check_min_protocol_version(v->view, v->driver->term->conf, VIEW_SPEAKS_EMERGENCY,
-                                        "stopping VMs in an emergency", "stop the VMs yourself",
-                                        &why) < 0)
-        return hold_back(v, RECHECK_REFUSED, why.msg);
-    if (work_kind_of(v->p->body) == WORK_VM_POWER &&
-        view_check_min_protocol_version(v->view, v->driver->term->conf, VIEW_SPEAKS_STOPPED_VMS,
-                                        "c:stop and c:start", "stop or start the VMs yourself",
-                                        &why) < 0)
-        return hold_back(v, RECHECK_REFUSED, why.msg);
     bool is_chosen_start = m->type == PLAN_START && work_kind_of(v->p->body) != WORK_RECOVERY;
     if (is_chosen_start || driver_restart_may_be_outdated(v)) {
         if (v->s->now.mono < v->run->next_validation || driver_action_busy(v))
@@ -350,8 +326,7 @@ bool driver_validate(const struct drive *v)
     if (m->type == PLAN_MIGRATE &&
         (check_source_hypervisor(v, &why) < 0 || check_jobs(v, &why) < 0 ||
          check_second_copy(v, &why) < 0 || check_storage(v, &why) < 0 ||
-         check_replaced_disks(v, &why) < 0 || driver_check_link(v, &why) < 0 ||
-         check_single_connection(v, &why) < 0))
+         check_replaced_disks(v, &why) < 0 || driver_check_link(v, &why) < 0))
         return hold_back_after_check(v, &why);
     /* The plan must not wait for the load to fall, because it would block the relief. */
     if (m->type == PLAN_STANDBY && check_departure(v, &why) < 0)

@@ -72,8 +72,7 @@ void wake_proof_excuse_running_host(const struct state *state, const struct plan
     report->message = text;
 }
 
-void wake_proof_judge_report(const struct view *view, const struct node_conf *conf,
-                             const struct plan *p, const struct plan_item *item,
+void wake_proof_judge_report(const struct plan *p, const struct plan_item *item,
                              Skein__ActionReport *report)
 {
     report->has_wake = report->has_allows_retest = report->allows_retest = 0;
@@ -81,9 +80,8 @@ void wake_proof_judge_report(const struct view *view, const struct node_conf *co
         return;
     bool is_test = work_kind_of(p->body) == WORK_DRILL;
     Skein__WakeOutcome outcome = outcome_of(report, is_test);
-    if (view_voters_speak(view, conf, VIEW_SPEAKS_WAKE_OUTCOME))
-        CODEC_SET(report, wake, outcome);
-    if (outcome == OUTCOME(FAILED) && view_voters_speak(view, conf, VIEW_SPEAKS_WAKE_RETEST))
+    CODEC_SET(report, wake, outcome);
+    if (outcome == OUTCOME(FAILED))
         CODEC_SET(report, allows_retest, 1);
     /* Any other plan only needs the host to be up, however it was powered on. */
     bool is_up = report->state == STATE(SUCCEEDED) || report->state == STATE(SKIPPED);

@@ -5,9 +5,6 @@
 #include "agent/core/fleet/view.h"
 #include "agent/core/plan/plan.h"
 
-#define VIEW_SPEAKS_WAKE_OUTCOME 15 /* ActionReport.wake */
-#define VIEW_SPEAKS_WAKE_RETEST 17  /* ActionReport.allows_retest */
-
 struct state;
 
 /* A host that was not in standby may be running without its agent. Neither its silence nor a
@@ -18,8 +15,7 @@ void wake_proof_excuse_running_host(const struct state *state, const struct plan
 
 /* Sets report->wake before the report is proposed, and fails a wake test that proved nothing.
  * The report must borrow its strings. Reports of other actions are not changed. */
-void wake_proof_judge_report(const struct view *view, const struct node_conf *conf,
-                             const struct plan *p, const struct plan_item *item,
+void wake_proof_judge_report(const struct plan *p, const struct plan_item *item,
                              Skein__ActionReport *report);
 
 #endif

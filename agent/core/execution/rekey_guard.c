@@ -1,7 +1,5 @@
 #include "agent/core/execution/rekey_guard.h"
 
-#include "proto/base/cause.h"
-#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 /* No single TLS connection is faster than this. */
@@ -52,23 +50,4 @@ enum rekey_advice rekey_guard_check_progress(const struct migration_choice *how,
     if (is_postcopy && how->deadline_s == 0 && records < LATEST_SWITCH_RECORDS)
         return REKEY_SWITCH;
     return REKEY_ABORT;
-}
-
-int rekey_guard_check_source(const struct migration_choice *how, const Skein__VmDetail *vm,
-                             const Skein__HostCapability *source, enum rekey_risk refused,
-                             struct err *err)
-{
-    if (vm == NULL || vm->carried || source == NULL || source->speaks >= VIEW_SPEAKS_REKEY)
-        return 0;
-    if (!vm->has_memory_mib) /* no destination accepts the VM until its size is known */
-        return 0;
-    if (!source->has_speaks) /* the planner does not know either that the source is older */
-        refused = REKEY_LIKELY;
-    const struct rekey_vm size = describe_vm(vm);
-    if (rekey_assess(how, &size) < refused)
-        return 0;
-    return err_set_cause(err, ERR_INCOMPATIBLE, CAUSE_TLS_KEY_UPDATE,
-                         "%s cannot migrate on one connection, because " REKEY_REASON
-                         "; upgrade Skein on %s, or use the option --parallel 2",
-                         or_empty(vm->name), or_empty(source->host));
 }

@@ -1,7 +1,7 @@
 /* rekey_guard.h - how the hosts of a migration prevent the TLS key update that crashes QEMU. Pure.
  *
  * The planner normally chooses parallel connections (planner/core/model/rekey.h). The hosts do not
- * rely on that, because a plan may come from an older leader or repeat an API request. */
+ * rely on that, because a plan may repeat an API request. */
 #ifndef SKEIN_AGENT_CORE_EXECUTION_REKEY_GUARD_H
 #define SKEIN_AGENT_CORE_EXECUTION_REKEY_GUARD_H
 
@@ -24,10 +24,5 @@ uint32_t rekey_guard_choose_connections(const struct migration_choice *how,
 enum rekey_advice rekey_guard_check_progress(const struct migration_choice *how,
                                              const Skein__VmDetail *vm,
                                              const struct hv_progress *progress, msec age);
-
-/* Fails if the source is too old to count records, and the risk is `refused` or higher. */
-int rekey_guard_check_source(const struct migration_choice *how, const Skein__VmDetail *vm,
-                             const Skein__HostCapability *source, enum rekey_risk refused,
-                             struct err *err);
 
 #endif

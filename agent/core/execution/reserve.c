@@ -1,7 +1,6 @@
 /* reserve.c - reservations: asked for, checked, held, ended. */
 #include <stdio.h>
 
-#include "agent/core/execution/rekey_guard.h"
 #include "agent/core/execution/reserve_priv.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/sites/site_mapping.h"
@@ -258,11 +257,6 @@ static int check_request(const struct reserve *r, const Skein__Reserve *q, const
         return err_set(err, ERR_INVALID, "the request and the plan's action name different VMs");
     if (!reserve_size_known(q->vm))
         return err_set(err, ERR_INVALID, "the size of %s is not known", (*ret_move)->vm);
-    /* An older leader plans one connection for most VMs. Refusing all of them would stop drains
-     * during an upgrade. */
-    if ((*ret_move)->type == PLAN_MIGRATE &&
-        rekey_guard_check_source(&(*ret_move)->how, q->vm, q->vm->home, REKEY_LIKELY, err) < 0)
-        return -(int)err->code;
     const char *manager = s->conf->manager.name;
     if (q->vm->carried &&
         (manager == NULL || q->vm->manager == NULL || strcmp(manager, q->vm->manager) != 0))

@@ -151,9 +151,7 @@ void fence_dispatch_note(struct fence_dispatch *d, const struct fence_context *c
         return;
     if (note->message != NULL)
         keep_news(d, c->step, from, note);
-    bool upgraded = ha_is_in_use(state_ha(c->state)) ||
-                    view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_HA);
-    if (!note->has_change || !upgraded || (revokes && !state_fence_verified(c->state, host)) ||
+    if (!note->has_change || (revokes && !state_fence_verified(c->state, host)) ||
         (note->removed != NULL && is_still_used(d, c, host, note->removed)) ||
         codec_unpack(&skein__host_signed__descriptor, "fencing", note->change.data,
                      note->change.len, &change, &err) < 0)

@@ -114,50 +114,13 @@ const Skein__VmDetail *view_vm_on(const struct view *view, const char *host, con
 /* One that would be harmed if the host went down: it runs, is paused or arrives. NULL: none. */
 const Skein__VmDetail *view_active_vm(const struct view_host *host);
 
-/* The version of what agents say to each other and put into the replicated state, as each says it
- * of itself (HostCapability.speaks). It grows with every new kind of entry, field of one, or way
- * to judge one: a voter that does not know it would ignore or refuse what the others apply, and
- * their states would differ. So a planner proposes such a thing only when all voters speak the
- * version that it came with. What is only shown needs no question: unknown fields are ignored. */
+/* What this agent reports as HostCapability.speaks. */
 #define VIEW_SPEAKS CLUSTER_VERSION_NEWEST
-#define VIEW_SPEAKS_PASSKEYS 6        /* rosters that name passkeys, commands signed by them */
-#define VIEW_SPEAKS_MAXIMUM 7         /* rules with "maximum" */
-#define VIEW_SPEAKS_ONE_PERSON 8      /* PlanPut.one_person */
-#define VIEW_SPEAKS_ALERTS 9          /* standing orders with "alerts_from", Entry.alerts */
-#define VIEW_SPEAKS_ROLLS 10          /* rolls, hosts that shut down */
-#define VIEW_SPEAKS_HOST_TAGS 11      /* rules with "select_hosts" */
-#define VIEW_SPEAKS_LOSSES 12         /* requests and plans with "accept_loss" */
-#define VIEW_SPEAKS_HOST_ITEMS 17     /* "accept_loss" with the inventory items of 0.7.0 */
-#define VIEW_SPEAKS_AUTO 13           /* standing orders with "until_revoked" */
-#define VIEW_SPEAKS_HA 13             /* the VM inventory and high availability */
-#define VIEW_SPEAKS_SETTINGS 13       /* the command "config-set" */
-#define VIEW_SPEAKS_GROUPS 13         /* rules with "each", "apart_from" or missing tags */
-#define VIEW_SPEAKS_VM_POWER 13       /* permits for shutdowns and starts by a policy */
-#define VIEW_SPEAKS_TIMELINE 13       /* Entry.manual_move */
-#define VIEW_SPEAKS_SITES 13          /* the standing order "site-drain" */
-#define VIEW_SPEAKS_MAKE_ROOM 14      /* adds plans of the class make-room */
-#define VIEW_SPEAKS_GROUP_REQUESTS 14 /* "migrate" commands for a group of VMs ("with") */
-#define VIEW_SPEAKS_SWITCHES 14       /* policy switches and pauses, "rule-set", "release-all" */
-#define VIEW_SPEAKS_HA_RULES 14       /* Entry.with_ha_rules */
-#define VIEW_SPEAKS_THRESHOLDS 14     /* "token-approve", and "privileged" VM starts */
-#define VIEW_SPEAKS_CLUSTER 14        /* the "cluster-" commands, and freezes with "keep_ha" */
-#define VIEW_SPEAKS_RDMA 14           /* migrations with "rdma" */
-#define VIEW_SPEAKS_VERBATIM 17       /* offline migrations with "copy_storage" */
-#define VIEW_SPEAKS_BMC_TURNS 17      /* the leader sends BmcTurns */
-#define VIEW_SPEAKS_SEALS 14          /* VmDefinition.seal */
-#define VIEW_SPEAKS_PUBLICATIONS 17   /* Roots.replaces; the leader serves POST /v1/roots */
-#define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolling updates with "fallback" or "fallbacks" */
 /* Returns the newest cluster version that the host was last known to support, even if it has been
  * down since this agent started, or 0. */
 unsigned view_get_protocol_version(const struct view *view, const char *host);
 /* Returns a new {HOST: true}, which includes the hosts from before the agent's restart. */
 json_t *view_collect_host_names(const struct view *view);
-bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
-/* Returns an error unless all voters and all reachable hosts support the protocol version. The
- * error message names `feature` and suggests `alternative`. */
-int view_check_min_protocol_version(const struct view *view, const struct node_conf *conf,
-                                    unsigned version, const char *feature, const char *alternative,
-                                    struct err *err);
 
 /* Is it a copy that counts at all; and does copy a count rather than copy b of the same VM? */
 bool view_counts(const Skein__VmDetail *vm);

@@ -96,28 +96,3 @@ void view_add_recorded(struct view *view, const char *host, const Skein__HostSta
     view_set_entry_domain(e, status->failure_domain);
     view->thermal_due = 0;
 }
-
-bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version)
-{
-    for (size_t i = 0; i < conf->n_voters; i++)
-        if (view_get_protocol_version(view, conf->voters[i]) < version)
-            return false;
-    return true;
-}
-
-int view_check_min_protocol_version(const struct view *view, const struct node_conf *conf,
-                                    unsigned version, const char *feature, const char *alternative,
-                                    struct err *err)
-{
-    FOR_EACH_VIEW_HOST (h, view)
-        if (view_reachable(h) && h->capability != NULL && h->capability->speaks < version)
-            return err_set(err, ERR_UNAVAILABLE,
-                           "the agent on %s does not support %s; upgrade the agent, or %s", h->name,
-                           feature, alternative);
-    if (!view_voters_speak(view, conf, version))
-        return err_set(
-            err, ERR_UNAVAILABLE,
-            "not all voters are known to support %s; start or upgrade their agents, or %s", feature,
-            alternative);
-    return 0;
-}

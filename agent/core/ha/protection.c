@@ -29,8 +29,6 @@ static const struct ha_obstacle obstacles[] = {
      "check the agent's log on the VM's host"},
     {HA_OBSTACLE_NO_SPACE, "the inventory has no space for the VM's definition",
      "protect fewer VMs (skein ha enable --tag)"},
-    {HA_OBSTACLE_OLD_AGENT, "the agent on the VM's host is older than 0.3.0",
-     "upgrade Skein on that host"},
     {HA_OBSTACLE_PENDING, "the VM's host has not reported its protection yet",
      "wait a few seconds, and check that the host is up"},
     {HA_OBSTACLE_FAILED_UNPROTECTED,

@@ -18,13 +18,8 @@
 #define HA_OBSTACLE_NO_GATE "NO_START_GATE"
 #define HA_OBSTACLE_NO_DEFINITION "NO_DEFINITION"
 #define HA_OBSTACLE_NO_SPACE "INVENTORY_FULL"
-#define HA_OBSTACLE_OLD_AGENT "OLD_AGENT"
 #define HA_OBSTACLE_PENDING "PENDING"
 #define HA_OBSTACLE_FAILED_UNPROTECTED "FAILED_UNPROTECTED"
-
-/* From this version on, the voters set VmRecord.lost_protection. They do so in log entries that are
- * marked with_reserves, which proves the same version. */
-#define VIEW_SPEAKS_LOST_PROTECTION 17
 
 /* The VM tag that allows a restart with the default UEFI variables. */
 #define HA_TAG_FRESH_NVRAM "ha.fresh-nvram"

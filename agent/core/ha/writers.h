@@ -8,8 +8,6 @@
 
 #include "agent/core/ha/ha.h"
 
-#define VIEW_SPEAKS_DISKS 16 /* Entry.with_disks */
-
 /* Returns ERR_EXISTS if a disk of a start may have another writer, or ERR_CONFLICT for a restart.
  */
 int writers_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *claim,

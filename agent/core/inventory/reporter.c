@@ -431,9 +431,6 @@ void reporter_observed(struct reporter *r, struct step *s)
         r->outdated = true;
         r->has_foreign = r->has_foreign && r->compared;
     }
-    /* No revision announces that the last voter has been upgraded. */
-    if (r->has_unrecorded_disks && s->now.mono - r->synced_at >= FOREIGN_REFRESH_MS)
-        r->outdated = true;
     r->compared = true;
     reporter_tick(r, s);
 }

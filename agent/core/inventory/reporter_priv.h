@@ -61,7 +61,6 @@ struct reporter {
 
     Skein__InventorySynced *synced; /* owned, its records sorted by UUID; NULL: none yet */
     bool has_foreign;               /* it was asked for the records of other hosts' VMs too */
-    bool has_unrecorded_disks;      /* the voters were too old to record disks */
     bool outdated;                  /* it must be requested again before the next statement */
     uint64_t announced;             /* a newer revision that has been heard of; 0: none */
     msec synced_at;                 /* mono */

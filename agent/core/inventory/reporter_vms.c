@@ -133,7 +133,7 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed,
     Skein__VmDetail stable = without_measurements(observed);
     /* Hash the version of the format too, so that a host resends its definitions after an upgrade.
      */
-    const uint64_t xml[] = {signer, observed->definition_digest, VIEW_SPEAKS_RESTART_RECORDS};
+    const uint64_t xml[] = {signer, observed->definition_digest, RESTART_RECORD_FORMAT};
     uint64_t detail = reporter_digest(&stable.base) ^ restart_record_hash_mounts(observed, host);
     uint64_t fingerprint =
         (digest_of(xml, sizeof xml) & FINGERPRINT_XML) | (detail & ~FINGERPRINT_XML) | 1;
@@ -470,10 +470,8 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
                      describe(r, s, vm, record, &report);
     *definition_bytes += host_signed_size(report.definition);
     Skein__WrittenDisks disks = reporter_describe_disks(r, &vm->disks);
-    if (disks_differ(s, vm, record, &disks)) {
-        r->has_unrecorded_disks = !r->synced->with_disks;
-        report.disks = r->synced->with_disks ? &disks : NULL;
-    }
+    if (disks_differ(s, vm, record, &disks))
+        report.disks = &disks;
     if (described || report.disks != NULL || record == NULL ||
         presence_differs(s->conf, record, vm->presence) ||
         fault_differs(s->conf, record, vm->fault))
@@ -513,7 +511,6 @@ static void report_absent(struct reporter *r, const struct step *s, const Skein_
 void reporter_vms_report(struct reporter *r, const struct step *s, Skein__HostStatement *m)
 {
     size_t definition_bytes = 0;
-    r->has_unrecorded_disks = false;
     for (size_t i = 0; i < r->synced->n_vms && m->n_vms < HA_STATEMENT_REPORTS_MAX; i++)
         report_absent(r, s, r->synced->vms[i], m);
     for (size_t i = 0; i < r->n_vms && m->n_vms < HA_STATEMENT_REPORTS_MAX; i++)

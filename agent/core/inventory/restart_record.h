@@ -7,7 +7,8 @@
 
 #include "proto/skein.pb-c.h"
 
-#define VIEW_SPEAKS_RESTART_RECORDS 15
+/* Stored fingerprints include this number. Raise it to make all hosts resend their definitions. */
+#define RESTART_RECORD_FORMAT 15
 
 /* Returns a new message. `read` is the result of HV_DEFINITION. If read->vm is set, it has the
  * needs of the persistent XML, which replace those of the `observed` VM. host may be NULL. */

@@ -17,7 +17,6 @@
 /* After this time without progress, a cluster start leaves the VMs that fail to start on a running
  * host to the operator. */
 #define GIVE_UP_MS 600000
-#define VIEW_SPEAKS_LATE_STOPS 17 /* ClusterStep.due may name a VM without a mark */
 
 struct round {
     struct leader *d;
@@ -47,10 +46,9 @@ static bool is_seen_running(const struct round *r, const Skein__VmRecord *vm)
 
 /* The shutdown command marks the VMs that the inventory records as running. Another VM may have
  * started just before the command, or since. */
-static bool has_started_late(const struct round *r, const Skein__VmRecord *vm)
+static bool has_started_late(const Skein__VmRecord *vm)
 {
-    return vm->parking == HA_PARKING(NONE) && ha_vm_stops_with_cluster(vm) &&
-           view_voters_speak(r->view, r->s->conf, VIEW_SPEAKS_LATE_STOPS);
+    return vm->parking == HA_PARKING(NONE) && ha_vm_stops_with_cluster(vm);
 }
 
 /* Returns {name or UUID: true} for each VM that a running VM depends on (tag ha.after). */
@@ -58,7 +56,7 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
 {
     json_t *needed = json_object();
     for (size_t i = 0; i < n; i++) {
-        bool stops = vms[i]->parking != HA_PARKING(NONE) || has_started_late(r, vms[i]);
+        bool stops = vms[i]->parking != HA_PARKING(NONE) || has_started_late(vms[i]);
         if (!stops || !is_seen_running(r, vms[i]))
             continue;
         if (shutdown_proof_has_crashed(r->view, vms[i]->host, vms[i]->uuid))
@@ -90,7 +88,7 @@ static void plan_shutdown(struct round *r)
     if (r->power->n_agents == 0)
         list_agents(r);
     for (size_t i = 0; i < n; i++) {
-        bool waits = vms[i]->parking == HA_PARKING(WAIT) || has_started_late(r, vms[i]);
+        bool waits = vms[i]->parking == HA_PARKING(WAIT) || has_started_late(vms[i]);
         if (waits && json_object_get(needed, vms[i]->name) == NULL &&
             json_object_get(needed, vms[i]->uuid) == NULL)
             add_uuid(r->step.due, &r->step.n_due, vms[i]);

@@ -184,9 +184,6 @@ void host_records_correct(struct leader *d, struct step *s, const struct view *v
         !term_knows_fleet(d->term, s, view))
         return;
     d->records_at = s->now.mono + LOOK_EVERY_MS;
-    if (!state_has_host_statuses(state) &&
-        !view_voters_speak(view, d->conf, VIEW_SPEAKS_HOST_RECORDS))
-        return;
     _cleanup_json_ json_t *waking = json_object(), *leaving = json_object();
     const struct round r = {
         d, s, view, state, waking, leaving, codec_new_message(&skein__host_changes__descriptor)};

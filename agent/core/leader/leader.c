@@ -189,16 +189,12 @@ static void agree_on_roots(struct leader *d, struct step *s, const struct view *
     struct trust_roots next;
     if (!leader_get_newer_roots(s, state, &next))
         return;
-    if (!view_voters_speak(view, d->conf, next.speaks)) {
-        effect_trace(s, "duty: the new roster is delayed until all voters support its format");
-        return;
-    }
     struct err err;
     if (state_check_roots(state, &next, NULL, s->now.wall, &err) < 0) {
         effect_trace(s, "duty: cannot propose the root CA update: %s", err.msg);
         return;
     }
-    Skein__Roots *roots = leader_make_roots_entry(s, view, state, &next);
+    Skein__Roots *roots = leader_make_roots_entry(state, &next);
     roots->has_state_lost = roots->state_lost =
         state_roots(state) == NULL && upgrade_had_state_before(d->conf, view);
     term_propose(d->term, s, "roots", LEADER_ENTRY(ROOTS, roots, roots));
@@ -223,7 +219,7 @@ static void follow_shutdowns(struct leader *d, struct step *s, const struct view
                      : !admin_is_taken(admin, h->name, ADMIN_SHUTDOWN))
             continue;
         snprintf(key, sizeof key, "shutdown %.140s", h->name);
-        if (term_is_busy(d->term, key) || !view_voters_speak(view, d->conf, VIEW_SPEAKS_ROLLS))
+        if (term_is_busy(d->term, key))
             continue;
         m.host = (char *)(uintptr_t)h->name;
         term_propose(d->term, s, key, LEADER_ENTRY(SHUTDOWN, shutdown, &m));

@@ -45,8 +45,6 @@ void leader_manual_moves(struct leader *d, struct step *s, const struct view *vi
         return;
     msec last_search = d->manual_moves_at - MANUAL_MOVES_MS;
     d->manual_moves_at = s->now.mono + MANUAL_MOVES_MS;
-    if (!view_voters_speak(view, d->conf, VIEW_SPEAKS_TIMELINE))
-        return;
     if (d->vm_hosts == NULL)
         d->vm_hosts = json_object();
     if (json_object_size(d->vm_hosts) == 0)

@@ -25,9 +25,8 @@ static bool has_pending_roots(const struct step *s, const struct state *state)
            state_check_roots(state, &newer, NULL, s->now.wall, &ignored) == 0;
 }
 
-int leader_check_publication(const struct step *s, const struct view *view,
-                             const struct state *state, struct trust_roots *roots,
-                             const json_t *ancestors, struct err *err)
+int leader_check_publication(const struct step *s, const struct state *state,
+                             struct trust_roots *roots, const json_t *ancestors, struct err *err)
 {
     const struct trust *own = s->conf->trust;
     if (own->follow == NULL)
@@ -39,20 +38,15 @@ int leader_check_publication(const struct step *s, const struct view *view,
     if (own->check_successor != NULL && has_pending_roots(s, state) &&
         own->check_successor(own, own, roots, ancestors, err) < 0)
         return -(int)err->code;
-    if (!view_voters_speak(view, s->conf, roots->speaks))
-        return err_set(err, ERR_UNSUPPORTED,
-                       "not all voters are known to support this roster; start or upgrade their "
-                       "agents");
     return 0;
 }
 
-Skein__Roots *leader_make_roots_entry(const struct step *s, const struct view *view,
-                                      const struct state *state, const struct trust_roots *roots)
+Skein__Roots *leader_make_roots_entry(const struct state *state, const struct trust_roots *roots)
 {
     Skein__Roots *entry = state_roots_message(roots);
     const struct trust_roots *agreed = state_roots(state);
     CODEC_SET(entry, judge, 1);
-    if (agreed != NULL && view_voters_speak(view, s->conf, VIEW_SPEAKS_PUBLICATIONS))
+    if (agreed != NULL)
         CODEC_SET(entry, replaces, agreed->digest);
     return entry;
 }

@@ -5,7 +5,6 @@
 #include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/settings_transfer.h"
-#include "agent/core/state/capacity.h"
 #include "proto/base/hash.h"
 #include "proto/base/sorted.h"
 #include "proto/codec.h"
@@ -104,8 +103,6 @@ static struct settings_transfer *start_transfer(const struct leader *d, const st
     bool awaits_report = t->settings_sent != 0 && s->now.mono - t->settings_at < TELL_AGAIN_MS;
     if (awaits_report && t->settings_sent == version)
         return NULL;
-    if (h->capability->speaks < VIEW_SPEAKS_LARGE_TABLES)
-        return start_full_transfer(d, settings);
     struct settings_transfer *shared = share_transfer(d, settings, (msec)checks->settings_ms);
     if (shared != NULL)
         return shared;

@@ -90,8 +90,8 @@ static bool start_new_cluster(struct leader *d, struct step *s, const struct vie
         if (view_has_connection(h))
             return s->now.mono - d->term->began < FIRST_VERSIONS_MS;
     }
-    propose_newest(d, s);
-    return true;
+    propose_newest(d, s); /* the entries of other work follow it in the log */
+    return false;
 }
 
 bool upgrade_raise_version(struct leader *d, struct step *s, const struct view *view,

@@ -16,7 +16,6 @@
 #define AGAIN_MS 5000 /* after a change was proposed: the group may end with it */
 #define HOLD_MS 50000 /* a permit delays a change for at most 45 s */
 #define HOLD_AGAIN_MS 300000
-#define VIEW_SPEAKS_HANDOVER 15 /* two voters can shrink to one */
 
 /* It is heard of, knows the present group, and is the voter that it was if it is one. */
 static bool is_there(const struct node_conf *conf, const struct view_host *h)
@@ -79,17 +78,6 @@ static struct voters_host describe(struct leader *d, const struct step *s, const
     v.is_wake_tested = power != NULL && power->proof_ms != 0;
     v.fit = v.there && !sleeps && view_is_undisputed_member(h) && view_store(h) != 0 &&
             h->summary->state == SKEIN__HOST_STATE__HOST_UP && !voter_safety_is_in_hot_air(h);
-    if (v.fit && !votes &&
-        ha_is_in_use(state_ha(state))) /* an old voter would lose the inventory */
-        v.fit =
-            h->capability->speaks >=
-            (ha_failure_rules_were_used(state_ha(state)) ? VIEW_SPEAKS_HA_RULES : VIEW_SPEAKS_HA);
-    if (v.fit && !votes && state_has_large_tables(state)) /* an old voter would refuse entries */
-        v.fit = h->capability->speaks >= VIEW_SPEAKS_LARGE_TABLES;
-    if (v.fit && !votes && state_has_host_statuses(state))
-        v.fit = h->capability->speaks >= VIEW_SPEAKS_HOST_RECORDS;
-    if (v.fit && !votes && state_follows_0_7_rules(state))
-        v.fit = h->capability->speaks >= VIEW_SPEAKS_STOPPED_VMS;
     if (h->summary != NULL && h->summary->has_incarnation)
         v.settled = MAX(s->now.wall - (msec)h->summary->incarnation, (msec)0);
     return v;
@@ -178,17 +166,6 @@ static bool take_back(struct leader *d, struct step *s, const struct view *view)
     return false;
 }
 
-/* An older agent refuses the handover's second step, which would leave two voters for good. */
-static bool is_supported(const struct leader *d, const struct view *view,
-                         const struct voters_change *change, unsigned wanted)
-{
-    size_t n = d->conf->group.n;
-    bool is_handover = (n == 1 && wanted == 1) || (n == 2 && change->add == NULL);
-    struct err ignored;
-    return !is_handover || view_check_min_protocol_version(view, d->conf, VIEW_SPEAKS_HANDOVER,
-                                                           "the handover", "", &ignored) == 0;
-}
-
 /* The voters cannot change while a permit is valid, which is always the case during a long drain.
  */
 static void hold_permits(struct leader *d, const struct step *s)
@@ -250,8 +227,7 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
     for (size_t i = 0; i < n; i++) /* the voters follow the last VM of a drained site */
         hosts[i].leaves = hosts[i].leaves ||
                           needs_site_is_vacated(d->needs, s, view, state, drains, hosts[i].name);
-    bool is_changing = voters_choose(&conf, hosts, n, &change) &&
-                       is_supported(d, view, &change, voters_wanted(&conf, hosts, n));
+    bool is_changing = voters_choose(&conf, hosts, n, &change);
     const char *next_leader = is_changing ? NULL : voters_find_next_leader(&conf, hosts, n);
     d->term->voter_change_waits = sleeper != NULL && (is_changing || next_leader != NULL);
     if (sleeper == NULL && is_changing) {

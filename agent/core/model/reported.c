@@ -179,8 +179,6 @@ void fleet_set_capability(struct fleet_model *fleet, struct model_host *h,
     h->migration_mbps = METRIC_GET(c, migration_mbps);
     h->interface_mbps = METRIC_GET(c, interface_mbps);
     h->migration_limit_mib_s = METRIC_GET(c, migration_limit_mib_s);
-    if (c->has_speaks && c->speaks < VIEW_SPEAKS_REKEY)
-        h->counts_tls_records = TRI_NO;
     if (c->zstd_mib_s > 0)
         h->zstd_mib_s = c->zstd_mib_s;
     h->arch = reported_text(c->arch);

@@ -16,7 +16,6 @@
 /* A reservation outlasts its plan by this time, in which the host reports the running VM. */
 #define RESERVATION_HOLD_MS 10000
 #define RESERVATIONS_REQUEST_BYTES (256u << 10) /* of the JSON of all VMs of one request */
-#define VIEW_SPEAKS_RESERVATIONS 13             /* see view.h */
 
 struct reservations; /* opaque */
 

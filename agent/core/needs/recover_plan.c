@@ -109,8 +109,7 @@ static int propose(const struct recovery_round *r, struct question *q, json_t *a
                             &(struct leader_origin){.key = RECOVERY_KEY, .author = "planner"}, err);
 }
 
-/* Agents of earlier versions cannot start VMs. */
-static void close_old_hosts(const struct recovery_round *r, struct fleet_model *fleet)
+static void close_lost_hosts(const struct recovery_round *r, struct fleet_model *fleet)
 {
     FOR_EACH_FLEET_HOST (host, fleet) {
         const struct view_host *h = view_find(r->view, host->name);
@@ -119,8 +118,6 @@ static void close_old_hosts(const struct recovery_round *r, struct fleet_model *
         bool is_at_risk = r->is_ahead && !view_reachable(h);
         if (is_at_risk || ha_is_lost(ha_host(state_ha(r->state), h->name)))
             host->state = HOST_OFFLINE;
-        else if (h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_HA)
-            host->state = HOST_CORDONED;
     }
 }
 
@@ -178,7 +175,7 @@ struct fleet_model *recovery_take_snapshot(const struct recovery_round *r, struc
         fleet_build(r->view, r->state, r->s, q->seed);
     planning_add_guards(r->needs->planning, r->state, fleet->terms);
     planning_drop_back_off(fleet->terms);
-    close_old_hosts(r, fleet);
+    close_lost_hosts(r, fleet);
     account_for_cluster_start(r, fleet);
     restart_plan_prepare(fleet, r->vms, r->n_vms);
     if (snapshot_text(fleet, r->view, r->s->now, &q->snapshot, &q->snapshot_len, err) < 0)

@@ -62,11 +62,7 @@ static bool makes_room(const struct plan *p)
 static bool may_migrate(const struct recovery_round *r)
 {
     struct err open;
-    /* The version of a voter that has not returned after a power cut may be unknown. The failure
-     * rules require the same version as make-room plans, so their use proves the support. */
-    bool is_supported = ha_failure_rules_were_used(state_ha(r->state)) ||
-                        view_voters_speak(r->view, r->needs->term->conf, VIEW_SPEAKS_MAKE_ROOM);
-    return is_supported && r->s->now.mono >= r->needs->recovery.no_room_until &&
+    return r->s->now.mono >= r->needs->recovery.no_room_until &&
            admin_freeze(state_admin(r->state), r->s->now.wall) == NULL &&
            breaker_check(r->state, WORK_MAKE_ROOM, r->s->now.wall, &open) == 0;
 }

@@ -48,7 +48,7 @@ int room_find_for_plan(struct term *term, struct step *s, const struct arbiter *
 {
     enum work_kind kind = arbiter_get_kind(a, body);
     const struct open_plans open = count_open_plans(term, a, body);
-    if (open_plans_have_room(&open, kind, true))
+    if (open_plans_have_room(&open, kind))
         return 0;
 
     const struct plan *replaced = NULL;
@@ -58,7 +58,7 @@ int room_find_for_plan(struct term *term, struct step *s, const struct arbiter *
         return err_set(err, ERR_LIMIT,
                        "the limit of %zu open plans has been reached, and the remaining room is "
                        "reserved for other work; approve or cancel waiting plans (skein plan list)",
-                       open_plans_max(true) - RESERVED_PLANS);
+                       (size_t)ROUTINE_PLANS_MAX);
 
     _cleanup_(freep) char *reason =
         xasprintf("too many plans are open, and plan %s (%s) is more urgent; try again later",

@@ -150,11 +150,6 @@ static int make_plan(void *input, struct buf *result, struct err *err)
     if ((rc = planning_check_start_host(needs->planning, s, view, fleet, placement, request->uuid,
                                         request->to, &vm, &wake, err)) < 0)
         return rc;
-    if (wake != NULL &&
-        (rc = view_check_min_protocol_version(view, needs->term->conf, VIEW_SPEAKS_POWER_REQUESTS,
-                                              "waking a host for a start",
-                                              "wake the host with skein host drill", err)) < 0)
-        return rc;
     /* The plan treats a new VM as shut off on its host. */
     if (placement != NULL && (rc = fleet_assume_vm(fleet, vm, request->to, VM_STOPPED, err)) < 0)
         return rc;

@@ -97,15 +97,9 @@ static json_t *make_request(const struct needs_pass *pass)
 
 static msec plan_starts(struct needs_pass *pass, const struct need *need)
 {
-    struct err why;
     if (!needs_can_plan_request(pass) || has_recent_plan(pass))
         return NEED_KEEPS_TURN;
-    if (view_check_min_protocol_version(pass->view, pass->s->conf, VIEW_SPEAKS_STOPPED_VMS,
-                                        "starting VMs again", "start them with skein vm start",
-                                        &why) < 0)
-        replace_copy(&pass->needs->start_obstacle, why.msg);
-    else
-        needs_plan_request(pass, need, "planner", make_request(pass));
+    needs_plan_request(pass, need, "planner", make_request(pass));
     return timer_period(&pass->s->now, RETRY_MS) + (msec)view_count(pass->view) * RETRY_MS_PER_HOST;
 }
 

@@ -144,8 +144,7 @@ int needs_store_plan(struct needs *needs, struct step *s, const struct view *vie
     _cleanup_(freep) char **gates = tag_gates(state, view, body, &put.n_gates);
     put.gates = gates;
     put.has_four_eyes = put.four_eyes = 1;
-    put.has_one_person = put.one_person =
-        view_voters_speak(view, needs->term->conf, VIEW_SPEAKS_ONE_PERSON);
+    put.has_one_person = put.one_person = 1;
     if (answer->health != NULL && strlen(answer->health) <= CODEC_TEXT_MAX)
         put.health = answer->health;
     planning_keep_snapshot(needs->planning, s, q);

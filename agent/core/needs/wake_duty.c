@@ -463,7 +463,7 @@ static void look_for_need(struct needs *needs, struct step *s, const struct view
             planning_evaluate_now(needs->planning);
     }
     duty->n_expected = json_array_size(r.expected);
-    const char *obstacle = planning_find_wake_obstacle(s, view, state);
+    const char *obstacle = planning_find_wake_obstacle(s, state);
     duty->description = describe(&r, obstacle);
 
     if (obstacle != NULL || duty->question.token != 0 || term_is_busy(needs->term, PROPOSAL_KEY))

@@ -422,7 +422,7 @@ MEMBERS(leftover_release_members,
 
 // clang-format on
 
-#define ROW(verb, type, route, roles, since, members) {verb, type, route, roles, members},
+#define ROW(verb, type, route, roles, members) {verb, type, route, roles, members},
 #define FAMILY(family, ROWS, admit, apply) [family] = (const struct command_row[]){ROWS(ROW){0}},
 
 /* The table of each command family. A row with a NULL type ends each table. */

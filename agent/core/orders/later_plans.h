@@ -9,8 +9,6 @@
 #include "agent/core/orders/roll.h"
 #include "agent/core/plan/plan.h"
 
-#define VIEW_SPEAKS_LATER_PLANS 15
-
 enum later_plans_kind {
     LATER_PLANS_NONE,
     LATER_PLANS_DRAIN,  /* migrations away from the hosts */

@@ -9,7 +9,6 @@
 #include "agent/core/orders/order.h"
 
 #define SCHEDULED_DRAIN_TYPE "drain-schedule"
-#define VIEW_SPEAKS_SCHEDULED_DRAINS 15
 
 int scheduled_drain_read_order(const json_t *command, struct order *ret, struct err *err);
 /* Gives the drain that starts at this time. The drain's ID is that of the standing order. */

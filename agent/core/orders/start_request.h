@@ -11,9 +11,6 @@
 
 #include "agent/core/plan/plan.h"
 
-#define VIEW_SPEAKS_START_REQUESTS 13 /* see agent/core/fleet/view.h */
-#define VIEW_SPEAKS_POWER_REQUESTS                                                                 \
-    14 /* first protocol version with "wake", "standby" and starts that wake hosts */
 #define START_PARAMETERS_SIZE (HASH_HEX_SIZE + 16)
 
 /* Does the command have any member of a start request? */

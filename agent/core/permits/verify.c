@@ -53,8 +53,7 @@ bool verify_can_omit_body(const struct view *view, const char *host,
                           const ProtobufCBinaryData *body)
 {
     const struct view_host *h = view_find(view, host);
-    return body->len >= PLAN_LARGE_BYTES && h != NULL && h->capability != NULL &&
-           h->capability->speaks >= VIEW_SPEAKS_PLAN_CACHE;
+    return body->len >= PLAN_LARGE_BYTES && h != NULL && h->capability != NULL;
 }
 
 int verify_orders(const struct step *s, const struct state *state, const struct plan_body *body,

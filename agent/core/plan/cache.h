@@ -8,7 +8,6 @@
 
 #include "agent/core/plan/plan.h"
 
-#define VIEW_SPEAKS_PLAN_CACHE 15           /* StartAction and Reserve without a body */
 #define PLAN_BODY_NEEDED "PLAN_BODY_NEEDED" /* the cause in such a reply */
 #define PLAN_CACHE_ENTRIES 16
 /* Repeating a smaller body, of about 40 actions, costs less than an additional round trip. */

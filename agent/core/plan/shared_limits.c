@@ -90,16 +90,15 @@ size_t open_plans_count_unreserved(const struct open_plans *open)
     return n;
 }
 
-bool open_plans_have_room(const struct open_plans *open, enum work_kind kind, bool with_reserves)
+bool open_plans_have_room(const struct open_plans *open, enum work_kind kind)
 {
     size_t total = 0;
     for (enum work_kind other = 0; other < WORK_KINDS; other++)
         total += open->of_kind[other];
-    /* An older leader may have filled the reserves. */
-    if (total >= open_plans_max(with_reserves))
+    /* Plans from an older log may have filled the reserves. */
+    if (total >= open_plans_max(true))
         return false;
     if (open->of_kind[kind] < work_get(kind)->reserved_plans)
         return true;
-    /* Older voters accept no more plans, so the reserves then come out of the routine limit. */
-    return open_plans_count_unreserved(open) + RESERVED_PLANS < open_plans_max(with_reserves);
+    return open_plans_count_unreserved(open) < ROUTINE_PLANS_MAX;
 }

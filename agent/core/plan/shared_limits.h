@@ -14,8 +14,6 @@
 
 #include "agent/core/plan/work.h"
 
-#define VIEW_SPEAKS_RESERVES 17 /* Entry.with_reserves */
-
 #define ROUTINE_PLANS_MAX 64
 #define RESERVED_PLANS 32 /* the sum of the column `reserved_plans` in the table of kinds */
 #define ROUTINE_REQUESTS_MAX 64
@@ -72,6 +70,6 @@ struct open_plans {
 size_t open_plans_max(bool with_reserves);
 /* Returns the number of plans beyond the reserves of their kinds. These share the routine limit. */
 size_t open_plans_count_unreserved(const struct open_plans *open);
-bool open_plans_have_room(const struct open_plans *open, enum work_kind kind, bool with_reserves);
+bool open_plans_have_room(const struct open_plans *open, enum work_kind kind);
 
 #endif

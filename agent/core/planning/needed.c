@@ -340,27 +340,21 @@ static bool wakes_automatically(const struct step *s, const struct state *state,
     return false;
 }
 
-const char *planning_find_wake_obstacle(const struct step *s, const struct view *view,
-                                        const struct state *state)
+const char *planning_find_wake_obstacle(const struct step *s, const struct state *state)
 {
     if (admin_freeze(state_admin(state), s->now.wall) != NULL)
         return "the freeze keeps hosts in standby";
-    /* A new leader may not know a failed voter's version. Large tables prove the upgrade too. */
-    _Static_assert(VIEW_SPEAKS_LARGE_TABLES >= VIEW_SPEAKS_WAKE_PLANS, "both came with 0.5.0");
-    if (!state_has_large_tables(state) && !view_voters_speak(view, s->conf, VIEW_SPEAKS_WAKE_PLANS))
-        return "only policies wake hosts until all voters run version 0.5.0 or later";
     return NULL;
 }
 
-static bool leader_wakes_hosts(const struct step *s, const struct view *view,
-                               const struct state *state, const json_t *hosts)
+static bool leader_wakes_hosts(const struct step *s, const struct state *state, const json_t *hosts)
 {
     JSON_EACH (item, hosts) {
         const char *host = or_empty(json_string_value(item));
         if (state_power(state, host) == NULL || text_is(state_get_standby_policy(state, host), ""))
             return false;
     }
-    return json_array_size(hosts) > 0 && planning_find_wake_obstacle(s, view, state) == NULL;
+    return json_array_size(hosts) > 0 && planning_find_wake_obstacle(s, state) == NULL;
 }
 
 void planning_wake_hosts_for_placement(const struct planning *planning, const struct step *s,
@@ -380,7 +374,7 @@ void planning_wake_hosts_for_placement(const struct planning *planning, const st
             json_object_update_new(wake, json_pack("{s:s, s:s}", "plan", p->body->id, "plan_state",
                                                    plan_state_name(p->state)));
     }
-    bool is_automatic = leader_wakes_hosts(s, view, state, json_at(wake, "hosts")) ||
-                        wakes_automatically(s, state, wake);
+    bool is_automatic =
+        leader_wakes_hosts(s, state, json_at(wake, "hosts")) || wakes_automatically(s, state, wake);
     json_object_set_new(wake, "automatic", json_boolean(is_automatic));
 }

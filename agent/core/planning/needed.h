@@ -48,10 +48,7 @@ void planning_wake_hosts_for_placement(const struct planning *planning, const st
                                        const struct view *view, const struct state *state,
                                        json_t *wake);
 
-#define VIEW_SPEAKS_WAKE_PLANS 15
-
 /* Returns why the leader wakes no host now, or NULL if it may. */
-const char *planning_find_wake_obstacle(const struct step *s, const struct view *view,
-                                        const struct state *state);
+const char *planning_find_wake_obstacle(const struct step *s, const struct state *state);
 
 #endif

@@ -53,8 +53,6 @@ void planning_load_reservations(const struct planning *planning, const struct st
 uint64_t planning_replicate_reservations(const struct planning *planning, struct step *s,
                                          const struct view *view, enum owner owner)
 {
-    if (!view_voters_speak(view, planning->term->conf, VIEW_SPEAKS_RESERVATIONS))
-        return 0;
     Skein__Reservations *changes = reservations_take_changes(planning->reservations, view, s->now);
     if (changes == NULL)
         return 0;

@@ -8,8 +8,6 @@
 #include "agent/core/state/state.h"
 #include "planner/core/model/fleet_model.h"
 
-#define VIEW_SPEAKS_POWER_PAUSE 17
-
 int power_pause_validate_setting(const char *key, const char *text, struct err *err);
 
 /* Fails during a pause, with a clause that says why hosts stay awake. */

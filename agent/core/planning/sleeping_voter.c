@@ -61,22 +61,6 @@ static int check_all_voters_can_wake(const struct departures *d, const char *hos
     return result;
 }
 
-/* The records also cover the members that are off. */
-static int check_no_older_agent(const struct departures *d, struct err *err)
-{
-    Skein__HostPower *const *records;
-    for (size_t i = 0, n = state_powers(d->state, &records); i < n; i++) {
-        const Skein__HostStatus *status = records[i]->status;
-        if (status == NULL || status->phase == HOST_PHASE(REMOVED) || !status->has_speaks)
-            continue;
-        if (status->speaks < VIEW_SPEAKS_SLEEPING_VOTER)
-            return err_set(err, ERR_CONFLICT, "the agent on %s is older than 0.7.0",
-                           records[i]->host);
-    }
-    return view_check_min_protocol_version(d->view, d->step->conf, VIEW_SPEAKS_SLEEPING_VOTER,
-                                           "a voter in standby", "keep the voters awake", err);
-}
-
 static int check_no_planned_work(const struct departures *d, const char *host, struct err *err)
 {
     const struct node_conf *conf = d->step->conf;
@@ -89,7 +73,7 @@ static int check_no_planned_work(const struct departures *d, const char *host, s
         if (!text_is(name, host) && admin_drains(state_admin(d->state), name))
             return err_set(err, ERR_UNAVAILABLE, "voter %s is drained or in maintenance", name);
     }
-    return check_no_older_agent(d, err);
+    return 0;
 }
 
 /* The plan of a wake test wakes the host although it is drained. */

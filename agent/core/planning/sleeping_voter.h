@@ -8,8 +8,6 @@
 
 #include "agent/core/planning/departure.h"
 
-#define VIEW_SPEAKS_SLEEPING_VOTER 17 /* HostSummary.wakes_voter */
-
 /* Returns the voter that is in standby, or NULL. */
 const char *sleeping_voter_find(const struct step *s, const struct view *view,
                                 const struct state *state);

@@ -93,11 +93,6 @@ static json_t *assumed_offers(const struct site_map *map, const struct site_map_
     return offers;
 }
 
-static bool is_too_old(const Skein__HostCapability *host)
-{
-    return host != NULL && host->speaks < VIEW_SPEAKS_SITES;
-}
-
 int site_mapping_verify(const struct site_mapping_facts *facts, const struct plan_move *move,
                         struct err *err)
 {
@@ -106,13 +101,11 @@ int site_mapping_verify(const struct site_mapping_facts *facts, const struct pla
     struct site_map expected;
     if (move->type != PLAN_MIGRATE || facts->vm == NULL || facts->vm->carried)
         return 0;
-    const struct view_host *to = view_find(facts->view, move->to);
-    if (move->map != NULL && (facts->from == NULL || is_too_old(facts->from) ||
-                              (to != NULL && is_too_old(to->capability))))
+    if (move->map != NULL && facts->from == NULL)
         return err_set(err, ERR_INCOMPATIBLE,
-                       "VM %s needs a mapping between sites, which requires version 0.3.0 on both "
-                       "%s and %s; upgrade the agents",
-                       move->vm, move->from, move->to);
+                       "VM %s needs a mapping between sites, but %s has not reported its networks "
+                       "and pools",
+                       move->vm, move->from);
     struct site_map_move derived = {vm_uses, facts, move->how.storage != MIGRATE_STORAGE_NONE,
                                     host_of(move->from, facts->from), host_of(move->to, facts->to)};
     _cleanup_json_ json_t *assumed = assumed_offers(planned, &derived.from);

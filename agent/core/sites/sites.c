@@ -17,8 +17,7 @@
 #define SITES_PREFIX "sites."
 #define LINKS_PREFIX "links."
 #define LINK_MAX_MBPS 10000000
-#define LINK_ZONES_SINCE 14 /* first protocol version that supports time zones in link windows */
-#define ARRIVAL_MS 60000    /* a host reports a VM that has arrived well within this time */
+#define ARRIVAL_MS 60000 /* a host reports a VM that has arrived well within this time */
 
 /* ---- settings ---- */
 
@@ -112,26 +111,6 @@ int sites_check_setting(const char *key, const char *value, struct err *err)
 {
     struct site_key parsed;
     return read_setting(key, value, &parsed, err);
-}
-
-int sites_check_voters_support_time_zones(json_t *changes, const struct view *view,
-                                          const struct node_conf *conf, struct err *err)
-{
-    JSON_EACH_MEMBER (key, value, changes) {
-        struct site_key k;
-        struct site_windows windows;
-        if (!starts_with(key, LINKS_PREFIX) || !parse_key(key, &k) ||
-            strcmp(k.field, "windows") != 0 ||
-            site_windows_parse(json_string_value(value), &windows, err) < 0)
-            continue;
-        if (window_has_zone(windows.items, windows.n) &&
-            !view_voters_speak(view, conf, LINK_ZONES_SINCE))
-            return err_set(err, ERR_UNAVAILABLE,
-                           "%s: not all voters are known to support time zones on links; start or "
-                           "upgrade their agents, or give the windows in UTC",
-                           key);
-    }
-    return 0;
 }
 
 json_t *sites_read(const struct settings *settings)

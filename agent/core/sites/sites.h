@@ -22,10 +22,6 @@ bool sites_is_setting(const char *key);
 /* Checks the key, and the value unless it is NULL. */
 int sites_check_setting(const char *key, const char *value, struct err *err);
 
-/* Refuses link windows with a time zone if a voter is too old to enforce them. */
-int sites_check_voters_support_time_zones(json_t *changes, const struct view *view,
-                                          const struct node_conf *conf, struct err *err);
-
 /* {NAME: {"hosts", "domains", "failover"}} with the valid settings; a new reference. */
 json_t *sites_read(const struct settings *settings);
 /* The site of a host, borrowed from sites, or NULL. domain may be NULL. */

@@ -7,7 +7,6 @@
 
 #include "agent/core/state/state.h"
 
-#define VIEW_SPEAKS_ALARMS 16 /* the "alarm-" commands, and Entry.alarm_change */
 #define ALARM_ACKNOWLEDGEMENTS_MAX 2000
 
 struct alarm_command {

@@ -8,8 +8,6 @@
 
 #include "agent/core/state/state.h"
 
-#define VIEW_SPEAKS_LARGE_TABLES 15 /* Entry.with_large_tables, and Settings.since_ms */
-
 #define CAPACITY_WARNING_PERCENT 80
 
 #define HEADS_MAX 10000 /* audit checkpoints, one for each host */

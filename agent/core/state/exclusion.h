@@ -9,8 +9,6 @@
 
 #include "agent/core/state/state.h"
 
-#define VIEW_SPEAKS_CLAIMS 16 /* Entry.with_claims */
-
 struct claim {
     const struct plan *holder;      /* NULL if there is no claim */
     const struct plan_move *wanted; /* the other plan's action for the claimed VM or host */

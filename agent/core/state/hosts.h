@@ -19,7 +19,6 @@
 
 #include "agent/core/state/state.h"
 
-#define VIEW_SPEAKS_HOST_RECORDS 16 /* Entry.host_changes */
 #define HOST_RECORDS_MAX 10000
 #define HOST_PHASE(name) SKEIN__HOST_PHASE__PHASE_##name
 

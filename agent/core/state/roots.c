@@ -119,7 +119,6 @@ int state_check_roots(const struct state *st, struct trust_roots *roots, const j
     const struct trust_roots *checked = next->roots(next);
     roots->roster_version = checked->roster_version;
     roots->revocations = checked->revocations;
-    roots->speaks = checked->speaks;
     own->drop(next);
     return 0;
 }

@@ -15,9 +15,6 @@
 
 #include "agent/core/state/state.h"
 
-/* Entry.with_stopped_vms, the class "start", and c:stop() and c:start(). */
-#define VIEW_SPEAKS_STOPPED_VMS 17
-
 /* The fallback of a drain whose shutdowns are recorded. */
 #define STOPPED_VMS_FALLBACK "restart"
 

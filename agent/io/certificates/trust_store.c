@@ -124,14 +124,7 @@ static int court_new(const struct cluster *cluster, const struct trust_roots *ro
         .revocations = anchor_crl_number(c->machines) + anchor_crl_number(c->people),
         .roster_version = c->roster->version,
         .digest = trust_digest(c->text, c->crl),
-        .speaks = c->roster->n_passkeys > 0 ? VIEW_SPEAKS_PASSKEYS : 0,
     };
-    if (c->roster->recovered)
-        c->roots.speaks = VIEW_SPEAKS_AUTO; /* the same release */
-    for (size_t i = 0; i < c->roster->gates->n; i++)
-        if (window_has_zone(c->roster->gates->rules[i].windows,
-                            c->roster->gates->rules[i].n_windows))
-            c->roots.speaks = WINDOW_ZONES_SINCE;
     *ret = TAKE_PTR(c);
     return 0;
 }
@@ -156,7 +149,6 @@ static int verify(void *arg, const uint8_t *bytes, size_t len, msec wall, struct
         .roles = e.roles,
         .issued_at = e.issued_at,
         .expires_at = e.expires_at,
-        .speaks = e.passkey ? VIEW_SPEAKS_PASSKEYS : 0,
         .command = TAKE_PTR(e.command),
     };
     snprintf(ret->person, sizeof ret->person, "%s", e.person);

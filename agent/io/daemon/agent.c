@@ -79,16 +79,6 @@ struct moment agent_now(void)
     return (struct moment){.mono = clock_since_power(), .wall = clock_wall()};
 }
 
-/* Stores the voters' versions as soon as they are known. Otherwise a voter that stays down after a
- * power cut would have an unknown version, which disables features. */
-static void keep_voters_versions(struct agent *a)
-{
-    bool are_current = node_voters_are_upgraded(a->node);
-    if (are_current && !a->voters_were_current)
-        agent_keep_hosts(a);
-    a->voters_were_current = are_current;
-}
-
 static void tick(struct agent *a);
 
 static void on_tick_timer(uv_timer_t *timer)
@@ -137,7 +127,6 @@ static void tick(struct agent *a)
     if (a->stopping)
         return;
     agent_audit_tick(a->audit, agent_now());
-    keep_voters_versions(a);
 }
 
 /* Memory is given back; what was learned of the fleet's week is kept. */

@@ -103,7 +103,6 @@ struct agent {
     bool leaving, stopping;
     int64_t week_seen;              /* of node_week() */
     char hosts_kept[HASH_HEX_SIZE]; /* digest of what was written last */
-    bool voters_were_current;       /* node_voters_are_upgraded() at the previous tick */
     bool abandons;    /* a migration's call goes on in libvirt while this process ends */
     struct err fatal; /* why it cannot go on; ERR_OK: it was told to stop */
 };

@@ -29,10 +29,6 @@ static void set_power(Skein__HostCapability *c, const struct config *config)
     bool suspend = strcmp(config->power_driver, "suspend") == 0;
     /* The driver "bmc" is off until an observation finds the host's BMC (step_own_detail). */
     c->power = xstrdup(command || suspend ? config->power_driver : "off");
-    c->has_stops_vms = c->stops_vms = 1;
-    c->has_tokens = c->tokens = 1;
-    c->has_four_eyes = c->four_eyes = 1;
-    c->has_policy_approvals = c->policy_approvals = 1;
     CODEC_SET(c, speaks, VIEW_SPEAKS);
     CODEC_SET(c, boot, boot_identity());
     c->has_can_wake = 1;

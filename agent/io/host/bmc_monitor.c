@@ -160,8 +160,6 @@ static void give_turn(struct watch *w, bool is_retry, msec now)
 
 static void take_turns(struct bmc_monitor *monitor, const Skein__BmcTurns *turns, msec now)
 {
-    for (size_t i = 0; i < monitor->n && turns->is_unscheduled; i++)
-        give_turn(&monitor->watches[i], monitor->watches[i].poll.refusals > 0, now);
     for (size_t i = 0; i < turns->n_checks; i++)
         give_turn(find_watch(monitor, turns->checks[i]), false, now);
     for (size_t i = 0; i < turns->n_retries; i++)

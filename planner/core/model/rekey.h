@@ -20,9 +20,6 @@
  * connection several seconds, which covers the polling interval and a restart of the agent. */
 #define REKEY_RECORD_BUDGET (REKEY_RECORDS / 4 * 3)
 
-/* Agents count the records of their migrations from this protocol version on. */
-#define VIEW_SPEAKS_REKEY 15
-
 /* Completes messages such as "db1 uses 4 connections, because ...". */
 #define REKEY_REASON "one TLS connection can crash QEMU after 32 GiB"
 

@@ -54,7 +54,6 @@ bool agent_archive_is_leader(const struct agent *a);
 /* ---- agent_archive_sync.c: replication ---- */
 
 bool agent_archive_is_keeper(const struct agent *a, const char *host);
-bool agent_archive_is_supported_by(const struct agent *a, const char *host);
 void agent_archive_pull(struct agent *a);
 void agent_archive_receive(struct agent *a, const char *host, const Skein__ArchiveSync *message);
 

@@ -29,8 +29,7 @@ static const struct route *find_route(const Skein__ApiCall *call)
 static bool leader_has_archive(const struct agent *a)
 {
     const struct view_host *leader = view_find(node_view(a->node), node_planner(a->node));
-    return leader != NULL && view_reachable(leader) &&
-           agent_archive_is_supported_by(a, leader->name);
+    return leader != NULL && view_reachable(leader);
 }
 
 bool agent_archive_accepts(struct agent *a, const Skein__ApiCall *call)

@@ -17,16 +17,6 @@ bool agent_archive_is_keeper(const struct agent *a, const char *host)
     return false;
 }
 
-bool agent_archive_is_supported_by(const struct agent *a, const char *host)
-{
-    const struct view *view = node_view(a->node);
-    const struct view_host *peer = view_find(view, host);
-    if (peer != NULL && peer->capability != NULL)
-        return peer->capability->speaks >= VIEW_SPEAKS_ARCHIVE;
-    return step_votes(a->node_conf, host) &&
-           view_voters_speak(view, a->node_conf, VIEW_SPEAKS_ARCHIVE);
-}
-
 struct exchange {
     struct agent *agent;
     char peer[HV_NAME_MAX];
@@ -88,8 +78,7 @@ static void submit(struct agent *a, const char *peer, const Skein__ArchiveSync *
 void agent_archive_pull(struct agent *a)
 {
     FOR_EACH_VIEW_HOST (host, node_view(a->node))
-        if (!view_is_own(host) && view_linked(host) && agent_archive_is_keeper(a, host->name) &&
-            agent_archive_is_supported_by(a, host->name))
+        if (!view_is_own(host) && view_linked(host) && agent_archive_is_keeper(a, host->name))
             submit(a, host->name, NULL, make_request);
 }
 

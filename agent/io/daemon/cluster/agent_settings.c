@@ -308,8 +308,7 @@ static json_t *values_after(const struct agent *a, json_t *changes)
 /* An invalid value that is stored already does not prevent other changes. */
 static int check_changes(const struct agent *a, json_t *changes, struct err *err)
 {
-    if (effective_check(a->config, changes, err) < 0 ||
-        sites_check_voters_support_time_zones(changes, node_view(a->node), a->node_conf, err) < 0)
+    if (effective_check(a->config, changes, err) < 0)
         return -(int)err->code;
     _cleanup_json_ json_t *values = values_after(a, changes);
     effective_free(effective_new(a->config, values, err));

@@ -31,14 +31,6 @@ const struct trust_roots *agent_get_root_cas(const struct agent *a)
     return trust->roots(trust);
 }
 
-bool agent_has_old_leader(const struct agent *a)
-{
-    const struct view_host *leader = view_find(node_view(a->node), node_planner(a->node));
-    if (leader == NULL || leader->capability == NULL)
-        return false;
-    return leader->capability->speaks < VIEW_SPEAKS_PUBLICATIONS;
-}
-
 /* ---- the hypervisor ---- */
 
 static bool goes_to_revoked(void *arg, const struct hv_move *move)
@@ -154,9 +146,6 @@ static void note_removals(struct agent *a)
     const struct trust_roots *agreed = state_roots(node_state(a->node));
     if (!local_removals_note(a->roots.removals, own, clock_wall()))
         return;
-    /* Voters before 0.7.0 accept any newer documents, and do not announce that. */
-    if (agreed == NULL && agent_has_old_leader(a))
-        agreed = own;
     if (agreed != NULL)
         local_removals_compare(a->roots.removals, agreed);
     save_removals(a);

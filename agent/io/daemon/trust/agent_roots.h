@@ -8,9 +8,6 @@
 #include "agent/io/daemon/agent_priv.h"
 
 const struct trust_roots *agent_get_root_cas(const struct agent *a);
-/* Returns true if the leader runs a release before 0.7.0, which takes new documents only from its
- * peers. */
-bool agent_has_old_leader(const struct agent *a);
 
 void agent_roots_tell(struct agent *a, const char *host); /* NULL: all peers */
 /* What another host holds. */

@@ -206,11 +206,6 @@ static int publish_here(struct agent *a, const Skein__ApiCall *call, struct err 
     const struct trust *own = trust_of(a->trust);
     if (api_read_publication(call->body.data, call->body.len, &p, err) < 0)
         return -(int)err->code;
-    if (agent_has_old_leader(a)) {
-        if (own->check_successor(own, own, &p.roots, p.ancestors, err) < 0)
-            return -(int)err->code;
-        return install(a, &p.roots, err);
-    }
     bool is_urgent = is_urgent_revocation(a, p.roots.crl);
     if (is_urgent) {
         struct trust_roots next = *agent_get_root_cas(a);

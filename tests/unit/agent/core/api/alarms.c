@@ -191,10 +191,6 @@ static void an_acknowledgement_ends_in_three_ways(void **state _unused_)
     struct world *w = world_new("hv1");
     struct err err = {0};
     post_acknowledgement(w, 1);
-    assert_refused(w, 503, "UNAVAILABLE", "upgrade");
-    for (size_t i = 0; i < ARRAY_SIZE(voters); i++)
-        set_speaks(w, voters[i], VIEW_SPEAKS);
-    post_acknowledgement(w, 1);
     assert_refused(w, 404, "NOT_FOUND", "no alarm");
     run_with_parts(w, 0, "Fan 1");
     post_acknowledgement(w, 0);
@@ -254,8 +250,6 @@ static void a_cooling_failure_returns_if_any_figure_gets_worse(void **state _unu
 {
     struct world *w = world_new("hv1");
     _cleanup_json_ json_t *first = heat_room(w, 35);
-    for (size_t i = 0; i < ARRAY_SIZE(voters); i++)
-        set_speaks(w, voters[i], VIEW_SPEAKS);
     post_for_alarm(w, "SKEIN_COOLING_FAILURE", "cooling",
                    (int)json_integer_at_path(first, "extent"));
     commit_proposal(w);

@@ -111,9 +111,6 @@ static void an_alert_that_is_not_repeated_expires(void **state _unused_)
 {
     static const char body[] = "{\"alerts\":[{\"labels\":{\"host\":\"hv2\"}}]}";
     struct world *w = world_new("hv1");
-    set_speaks(w, "hv1", VIEW_SPEAKS);
-    set_speaks(w, "hv2", VIEW_SPEAKS);
-    set_speaks(w, "hv3", VIEW_SPEAKS);
     let_in(w, "gus", "");
     call(w, "POST", "/v1/alerts", "expire_seconds=5m30", body);
     assert_refused(w, 400, "INVALID", "expire_seconds: '5m30' is not a duration");
@@ -129,9 +126,6 @@ static void an_alert_that_is_not_repeated_expires(void **state _unused_)
 static void omitted_alerts_are_reported(void **state _unused_)
 {
     struct world *w = world_new("hv1");
-    set_speaks(w, "hv1", VIEW_SPEAKS);
-    set_speaks(w, "hv2", VIEW_SPEAKS);
-    set_speaks(w, "hv3", VIEW_SPEAKS);
     let_in(w, "gus", "");
     call(w, "POST", "/v1/alerts", NULL,
          "{\"truncatedAlerts\":7,\"alerts\":[{\"labels\":{\"host\":\"hv2\"}}]}");
@@ -159,21 +153,16 @@ static void flood(struct world *w, const char *key, const char *severity)
 static void a_flood_displaces_no_more_important_alert(void **state _unused_)
 {
     static const struct {
-        unsigned version;
         const char *labels, *flood_key, *flood_severity;
         size_t n_kept;
     } cases[] = {
-        {VIEW_SPEAKS, "\"host\":\"hv2\"", "disk", "critical", 1},
-        {VIEW_SPEAKS, "\"host\":\"hv2\",\"severity\":\"critical\"", "alertname", "warning", 1},
-        {VIEW_SPEAKS, "\"host\":\"hv2\"", "alertname", "warning", 0},
-        {VIEW_SPEAKS_RESERVES - 1, "\"host\":\"hv2\"", "disk", "warning", 0},
+        {"\"host\":\"hv2\"", "disk", "critical", 1},
+        {"\"host\":\"hv2\",\"severity\":\"critical\"", "alertname", "warning", 1},
+        {"\"host\":\"hv2\"", "alertname", "warning", 0},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct world *w = world_new("hv1");
-        set_speaks(w, "hv1", VIEW_SPEAKS);
-        set_speaks(w, "hv2", VIEW_SPEAKS);
-        set_speaks(w, "hv3", cases[i].version);
         let_in(w, "gus", "");
         taken(w, "firing", cases[i].labels);
         flood(w, cases[i].flood_key, cases[i].flood_severity);

@@ -392,28 +392,6 @@ static void test_migrate(void **unused _unused_)
     world_free(w);
 }
 
-/* A voter of the version before would refuse what the others take, and they would disagree. */
-static void test_what_not_all_voters_understand(void **unused _unused_)
-{
-    struct world *w = world_new("hv1");
-    Skein__HostCapability capability = SKEIN__HOST_CAPABILITY__INIT;
-    _cleanup_(freep) char *text =
-        xasprintf("{\"person\":\"olga\",\"speaks\":%d,\"roles\":%u,\"nonce\":\"" NONCE
-                  "\",\"command\":{\"type\":\"migrate\",\"uuid\":\"" UUID "\",\"to\":\"hv2\"}}",
-                  VIEW_SPEAKS_PASSKEYS, TRUST_OPERATOR);
-    capability.has_speaks = 1;
-    for (size_t i = 0; i < ARRAY_SIZE(voters); i++) {
-        call(w, "POST", "/v1/migrations", NULL, text);
-        assert_refused(w, 503, "UNAVAILABLE", "not all voters support passkeys yet");
-        capability.host = (char *)(uintptr_t)voters[i];
-        capability.speaks = VIEW_SPEAKS_PASSKEYS;
-        view_capability(w->view, &capability, w->step.now);
-    }
-    call(w, "POST", "/v1/migrations", NULL, text);
-    commit_proposal(w);
-    world_free(w);
-}
-
 /* What its host would refuse once people have approved it. */
 static void test_migrate_in_a_way_that_it_cannot(void **unused _unused_)
 {
@@ -606,7 +584,6 @@ int main(void)
         cmocka_unit_test(test_refused_commands),
         cmocka_unit_test(test_other_digest),
         cmocka_unit_test(test_migrate),
-        cmocka_unit_test(test_what_not_all_voters_understand),
         cmocka_unit_test(test_migrate_in_a_way_that_it_cannot),
         cmocka_unit_test(test_migrate_without_plan),
         cmocka_unit_test(test_migrate_too_slow),

@@ -300,7 +300,6 @@ static inline int fake_verify(void *arg _unused_, const uint8_t *bytes, size_t l
         .roles = (unsigned)json_integer_value(json_object_get(doc, "roles")),
         .issued_at = wall,
         .expires_at = wall + 60000,
-        .speaks = (unsigned)json_integer_value(json_object_get(doc, "speaks")),
         .command = json_incref(json_object_get(doc, "command")),
     };
     snprintf(ret->person, sizeof ret->person, "%s", person);

@@ -13,42 +13,34 @@ static void post_rule(struct world *w, const char *fields)
     call(w, "POST", "/v1/rules", NULL, command);
 }
 
-static struct world *cluster_with_older_voter(void)
+static struct world *cluster_of_three(void)
 {
     struct world *w = world_new("hv1");
     add_host(w, "hv3", false);
-    set_speaks(w, "hv1", VIEW_SPEAKS);
-    set_speaks(w, "hv2", VIEW_SPEAKS);
-    set_speaks(w, "hv3", VIEW_SPEAKS_GROUPS - 1);
     return w;
 }
 
 #define SELECT "\"select\":{\"role\":\"db\"}"
 
-static void new_fields_wait_for_all_voters(void **state _unused_)
+static void rules_for_groups_are_proposed(void **state _unused_)
 {
-    static const char *const cases[][2] = {
-        {"\"each\"", "\"type\":\"anti-affinity\"," SELECT ",\"each\":\"owner\""},
-        {"\"apart_from\"", "\"type\":\"separate\"," SELECT ",\"apart_from\":{\"role\":\"web\"}"},
-        {"\"without_tags\"", "\"type\":\"anti-affinity\",\"without_tags\":[\"test\"]"},
-        {"\"hosts_without_tags\"",
-         "\"type\":\"run-on\"," SELECT ",\"hosts_without_tags\":[\"gpu\"]"},
+    static const char *const cases[] = {
+        "\"type\":\"anti-affinity\"," SELECT ",\"each\":\"owner\"",
+        "\"type\":\"separate\"," SELECT ",\"apart_from\":{\"role\":\"web\"}",
+        "\"type\":\"anti-affinity\",\"without_tags\":[\"test\"]",
+        "\"type\":\"run-on\"," SELECT ",\"hosts_without_tags\":[\"gpu\"]",
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-        struct world *w = cluster_with_older_voter();
-        post_rule(w, cases[i][1]);
-        assert_null(find_effect(w, EFFECT_PROPOSE));
-        assert_refused(w, 503, "UNAVAILABLE", cases[i][0]);
-        set_speaks(w, "hv3", VIEW_SPEAKS_GROUPS);
-        post_rule(w, cases[i][1]);
+        struct world *w = cluster_of_three();
+        post_rule(w, cases[i]);
         assert_non_null(find_effect(w, EFFECT_PROPOSE));
         world_free(w);
     }
 }
 
-static void released_fields_do_not_wait(void **state _unused_)
+static void plain_rules_are_proposed(void **state _unused_)
 {
-    struct world *w = cluster_with_older_voter();
+    struct world *w = cluster_of_three();
     post_rule(w, "\"type\":\"anti-affinity\"," SELECT);
     assert_non_null(find_effect(w, EFFECT_PROPOSE));
     world_free(w);
@@ -73,8 +65,8 @@ static void a_violation_names_the_policy_that_is_off(void **state _unused_)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(new_fields_wait_for_all_voters),
-        cmocka_unit_test(released_fields_do_not_wait),
+        cmocka_unit_test(rules_for_groups_are_proposed),
+        cmocka_unit_test(plain_rules_are_proposed),
         cmocka_unit_test(a_violation_names_the_policy_that_is_off),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -187,40 +187,11 @@ static void a_value_that_the_schema_allows_is_accepted(void **state _unused_)
     }
 }
 
-static void a_new_type_waits_for_all_voters(void **state _unused_)
-{
-    static const struct {
-        const char *type, *refusal;
-        unsigned version;
-    } cases[] = {{"roll", "rolling updates", 10},
-                 {"roll-cancel", "rolling updates", 10},
-                 {"config-set", "cluster settings", 13},
-                 {"site-drain", "site drains", 13}};
-
-    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-        const struct command_row *row = command_find_definition_by_type(cases[i].type, NULL);
-        struct world *w = world_new("hv1");
-        add_host(w, "hv3", false);
-        set_speaks(w, "hv1", VIEW_SPEAKS);
-        set_speaks(w, "hv2", VIEW_SPEAKS);
-        set_speaks(w, "hv3", cases[i].version - 1);
-        post(w, row->route, TRUST_ADMIN, sample(row));
-        assert_refused(w, 503, "UNAVAILABLE", cases[i].refusal);
-        set_speaks(w, "hv3", cases[i].version);
-        post(w, row->route, TRUST_ADMIN, sample(row));
-        assert_non_null(find_effect(w, EFFECT_PROPOSE));
-        world_free(w);
-    }
-}
-
 static void a_selector_that_cannot_match_is_refused(void **state _unused_)
 {
     static const char format[] = "{s:s, s:b, s:[s]}";
     struct world *w = world_new("hv1");
     add_host(w, "hv3", false);
-    set_speaks(w, "hv1", VIEW_SPEAKS);
-    set_speaks(w, "hv2", VIEW_SPEAKS);
-    set_speaks(w, "hv3", VIEW_SPEAKS);
     post(w, "/v1/ha", TRUST_ADMIN,
          json_pack(format, "type", "ha-enable", "until_revoked", true, "tags", "tier = gold"));
     assert_refused(w, 400, "INVALID", "such as \"tier=gold\"");
@@ -239,7 +210,6 @@ int main(void)
         cmocka_unit_test(a_wrong_or_missing_member_is_named),
         cmocka_unit_test(a_value_that_the_schema_allows_is_accepted),
         cmocka_unit_test(a_selector_that_cannot_match_is_refused),
-        cmocka_unit_test(a_new_type_waits_for_all_voters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* arbiter_fixture.h - approved plans of any kind, in a cluster whose voters support claims. */
+/* arbiter_fixture.h - approved plans of any kind. */
 #ifndef SKEIN_TESTS_UNIT_AGENT_CORE_ARBITER_ARBITER_FIXTURE_H
 #define SKEIN_TESTS_UNIT_AGENT_CORE_ARBITER_ARBITER_FIXTURE_H
 
@@ -6,17 +6,6 @@
 
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/leader/leader_priv.h"
-
-static inline void set_protocol_version(struct world *w, unsigned version)
-{
-    for (int v = 0; v < VOTERS; v++)
-        for (int h = 0; h < HOSTS; h++)
-            view_protocol_version(w->voters[v].view, host_names[h], version);
-}
-
-#define WITH_CLUSTER(seed)                                                                         \
-    WITH_WORLD(seed);                                                                              \
-    set_protocol_version(&w, VIEW_SPEAKS)
 
 static inline char *body_of_kind(const char *policy, enum work_kind kind, const char *snapshot,
                                  const struct test_move *moves, size_t n, size_t *ret_len)
@@ -32,10 +21,9 @@ static inline char *body_of_kind(const char *policy, enum work_kind kind, const 
     return text;
 }
 
-/* Returns the voters' answer to an entry from a leader that uses claims. */
+/* Returns the voters' answer to an entry. */
 static inline enum err_code apply_entry(struct world *w, Skein__Entry *entry)
 {
-    CODEC_SET(entry, with_claims, true);
     commit(w, entry);
     catch_up(w, w->leader);
     return state_last(leaders_state(w))->err.code;

@@ -50,7 +50,7 @@ static void claims_follow_the_table(void **state _unused_)
 {
     for (enum obstacle obstacle = 0; obstacle < OBSTACLES; obstacle++) {
         WITH_RULES(rules_for[obstacle]);
-        WITH_CLUSTER(1);
+        WITH_WORLD(1);
         struct plan *first = add_first_plan(&w, WORK_SAFETY, obstacle);
         struct plan *second = add_approved_plan(&w, "second", WORK_SAFETY, &second_move, 1);
         const struct voter *leader = &w.voters[w.leader];
@@ -72,7 +72,7 @@ static void claims_follow_the_table(void **state _unused_)
 static void run_pair(enum work_kind x, enum work_kind y, enum obstacle obstacle)
 {
     WITH_RULES(rules_for[obstacle]);
-    WITH_CLUSTER(x * 1000 + y * 10 + obstacle);
+    WITH_WORLD(x * 1000 + y * 10 + obstacle);
     const struct plan *first = add_first_plan(&w, x, obstacle);
     const struct plan *second = add_approved_plan(&w, "second", y, &second_move, 1);
     if ((x + y + obstacle) % 2 == 1)
@@ -107,7 +107,7 @@ static void urgent_work_overtakes_and_the_rest_completes(void **state _unused_)
 
 static void voters_refuse_a_second_permit_for_a_vm(void **state _unused_)
 {
-    WITH_CLUSTER(2);
+    WITH_WORLD(2);
     const struct test_move other = {0, 0, "hv1", "hv4"};
     add_first_plan(&w, WORK_OPTIMISE, SLOW);
     const struct plan *urgent = add_approved_plan(&w, "second", WORK_EMERGENCY, &other, 1);
@@ -116,25 +116,9 @@ static void voters_refuse_a_second_permit_for_a_vm(void **state _unused_)
                      ERR_CONFLICT);
 }
 
-static void older_voters_keep_the_lock(void **state _unused_)
-{
-    WITH_CLUSTER(3);
-    struct admission obstacle;
-    const struct plan *first = add_first_plan(&w, WORK_OPTIMISE, PAUSED);
-    const struct plan *second = add_approved_plan(&w, "second", WORK_EMERGENCY, &second_move, 1);
-    set_protocol_version(&w, VIEW_SPEAKS_CLAIMS - 1);
-    world_run(&w, 5000);
-    assert_int_equal(second->state, S(APPROVED));
-    WITH_STEP(
-        &w, 0,
-        driver_find_obstacle(leader_get_driver(me->d), s, me->view, me->st, second, &obstacle));
-    assert_string_equal(obstacle.code, "claimed");
-    assert_ptr_equal(obstacle.blocker, first);
-}
-
 static void an_emergency_stops_a_held_vm_but_does_not_migrate_it(void **state _unused_)
 {
-    WITH_CLUSTER(4);
+    WITH_WORLD(4);
     char uuid[UUID_SIZE];
     struct err err;
     say(&w, "olga", TRUST_OPERATOR,
@@ -159,7 +143,6 @@ int main(void)
         cmocka_unit_test(claims_follow_the_table),
         cmocka_unit_test(urgent_work_overtakes_and_the_rest_completes),
         cmocka_unit_test(voters_refuse_a_second_permit_for_a_vm),
-        cmocka_unit_test(older_voters_keep_the_lock),
         cmocka_unit_test(an_emergency_stops_a_held_vm_but_does_not_migrate_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -65,14 +65,14 @@ static struct plan *start_slow_plan(struct world *w, const char *policy, enum wo
 
 static void less_urgent_work_leaves_out_the_claimed_vms(void **state _unused_)
 {
-    WITH_CLUSTER(1);
+    WITH_WORLD(1);
     start_slow_plan(&w, "beta", WORK_SAFETY);
     assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), 4);
 }
 
 static void a_relief_leaves_its_hosts_to_the_earlier_one(void **state _unused_)
 {
-    WITH_CLUSTER(2);
+    WITH_WORLD(2);
     start_slow_plan(&w, "alpha", WORK_THERMAL);
     assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), 3);
     assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
@@ -82,7 +82,7 @@ static void a_relief_leaves_its_hosts_to_the_earlier_one(void **state _unused_)
 
 static void an_evacuation_does_not_wait_for_a_silent_destination(void **state _unused_)
 {
-    WITH_CLUSTER(7);
+    WITH_WORLD(7);
     start_slow_plan(&w, "alpha", WORK_EMERGENCY);
     w.host_up[2] = false;
     world_run(&w, 15000);
@@ -91,7 +91,7 @@ static void an_evacuation_does_not_wait_for_a_silent_destination(void **state _u
 
 static void a_paused_drain_holds_only_its_own_hosts(void **state _unused_)
 {
-    WITH_CLUSTER(3);
+    WITH_WORLD(3);
     order(&w, "drain", "hv1");
     command_plan(&w, "pause", start_slow_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN));
     assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 0);
@@ -102,7 +102,7 @@ static void a_paused_drain_holds_only_its_own_hosts(void **state _unused_)
 
 static void a_stuck_shutdown_holds_only_its_own_drain(void **state _unused_)
 {
-    WITH_CLUSTER(3);
+    WITH_WORLD(3);
     order(&w, "drain", "hv1");
     const struct plan *shutdown = add_approved_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN,
                                                     &(struct test_move){0, 0, "hv1", "hv1"}, 1);
@@ -145,7 +145,7 @@ static void roll_beside_a_waiting_drain(struct world *w)
 
 static void a_waiting_drain_does_not_stall_a_rolling_update(void **state _unused_)
 {
-    WITH_CLUSTER(3);
+    WITH_WORLD(3);
     roll_beside_a_waiting_drain(&w);
     world_run(&w, 2 * MINUTE);
     for (int vm = 0; vm < VMS; vm++)
@@ -157,7 +157,7 @@ static void a_waiting_drain_does_not_stall_a_rolling_update(void **state _unused
 
 static void a_rolling_update_that_needs_approvers_shares_its_plan(void **state _unused_)
 {
-    WITH_CLUSTER(3);
+    WITH_WORLD(3);
     WITH_RULES("[{\"name\": \"two\", \"approvers\": 2}]");
     roll_beside_a_waiting_drain(&w);
     world_run(&w, 2 * MINUTE);
@@ -170,7 +170,7 @@ static void a_rolling_update_that_needs_approvers_shares_its_plan(void **state _
 static void a_rolling_update_does_not_wait_for_the_plan_of_another_policy(void **state _unused_)
 {
     size_t len;
-    WITH_CLUSTER(3);
+    WITH_WORLD(3);
     _cleanup_(freep) char *body =
         body_of_kind("beta", WORK_OPTIMISE, NULL, &(struct test_move){0, 1, "hv2", "hv1"}, 1, &len);
     start_rolling_update(&w);
@@ -183,7 +183,7 @@ static void a_rolling_update_does_not_wait_for_the_plan_of_another_policy(void *
 
 static void a_vm_that_is_taken_from_a_drain_is_skipped_and_returns(void **state _unused_)
 {
-    WITH_CLUSTER(4);
+    WITH_WORLD(4);
     order(&w, "drain", "hv1");
     const struct plan *drain = add_approved_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN,
                                                  &(struct test_move){0, 0, "hv1", "hv3"}, 1);
@@ -198,7 +198,7 @@ static void a_vm_that_is_taken_from_a_drain_is_skipped_and_returns(void **state 
 
 static void a_plan_outside_its_window_claims_no_unstarted_vm(void **state _unused_)
 {
-    WITH_CLUSTER(5);
+    WITH_WORLD(5);
     start_slow_plan(&w, "beta", WORK_SAFETY);
     WITH_RULES(
         "[{\"name\": \"night\", \"classes\": [\"safety\"], \"windows\": [\"03:00-04:00\"]}]");
@@ -208,7 +208,7 @@ static void a_plan_outside_its_window_claims_no_unstarted_vm(void **state _unuse
 static void omitting_claimed_vms_evades_no_approval_rule(void **state _unused_)
 {
     for (int min_actions = 4; min_actions <= 7; min_actions++) {
-        WITH_CLUSTER(6);
+        WITH_WORLD(6);
         start_slow_plan(&w, "beta", WORK_SAFETY);
         _cleanup_(freep) char *text =
             xasprintf("[{\"name\": \"large\", \"min_actions\": %d, \"canary\": 1}]", min_actions);
@@ -220,7 +220,7 @@ static void omitting_claimed_vms_evades_no_approval_rule(void **state _unused_)
 
 static void a_drain_makes_room_on_its_destination(void **state _unused_)
 {
-    WITH_CLUSTER(8);
+    WITH_WORLD(8);
     const struct test_move moves[] = {{0, 1, "hv2", "hv3"}, {1, 0, "hv1", "hv2"}};
     order(&w, "drain", "hv1");
     add_approved_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN, moves, 2);
@@ -229,7 +229,7 @@ static void a_drain_makes_room_on_its_destination(void **state _unused_)
 
 static void a_drain_gives_up_a_silent_destination_within_a_minute(void **state _unused_)
 {
-    WITH_CLUSTER(9);
+    WITH_WORLD(9);
     order(&w, "drain", "hv1");
     w.host_up[3] = false;
     world_run(&w, 10000);
@@ -244,7 +244,7 @@ static void a_group_that_waits_for_its_window_occupies_only_its_vms(void **state
 
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
         const char *policy = kinds[i] == WORK_DRAIN ? ADMIN_DRAIN_POLICY : "alpha";
-        WITH_CLUSTER(10);
+        WITH_WORLD(10);
         WITH_RULES("[" NIGHT_RULE("hv3") "]");
         order(&w, "drain", "hv1");
         order(&w, "drain", "hv2");
@@ -260,7 +260,7 @@ static void a_group_that_waits_for_its_window_occupies_only_its_vms(void **state
 
 static void an_approver_can_add_a_forgotten_ticket(void **state _unused_)
 {
-    WITH_CLUSTER(13);
+    WITH_WORLD(13);
     WITH_RULES("[{\"name\": \"change\", \"ticket\": \"CHG[0-9]+\"}]");
     world_run(&w, 15000);
     assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), 6);
@@ -275,7 +275,7 @@ static void an_approver_can_add_a_forgotten_ticket(void **state _unused_)
 
 static void a_delayed_evacuation_ends_only_when_its_hosts_measure_cool_air(void **state _unused_)
 {
-    WITH_CLUSTER(14);
+    WITH_WORLD(14);
     WITH_RULES("[" NIGHT_RULE("hv2") "]");
     const struct plan *p =
         add_approved_plan(&w, "alpha", WORK_EMERGENCY, &(struct test_move){0, 1, "hv2", "hv4"}, 1);

@@ -15,8 +15,9 @@ static enum err_code sign(struct world *w, bool with_reserves, json_t *command)
 {
     Skein__Entry *entry = test_said(
         wall(w), test_envelope("ada", TRUST_ADMIN, ++w->nonce, wall(w) + 20 * MINUTE, command));
-    CODEC_SET(entry, with_large_tables, true);
-    CODEC_SET(entry, with_reserves, with_reserves);
+    for (int v = 0; v < VOTERS; v++) /* the entry has no marks */
+        test_set_cluster_version(w->voters[v].st,
+                                 with_reserves ? CLUSTER_VERSION_0_8 : CLUSTER_VERSION_0_7);
     return apply_entry(w, entry);
 }
 
@@ -50,25 +51,21 @@ static void fill_with_requests(struct world *w, size_t expected)
     assert_int_equal(count_open_plans(w), expected);
 }
 
-static void requests_leave_room_for_a_policy(unsigned version, size_t n_requests)
+static void requests_leave_room_for_a_policy(size_t n_requests)
 {
     WITH_WORLD(1);
-    set_protocol_version(&w, version);
     fill_with_requests(&w, n_requests);
     want(&w, 1, &(struct test_move){0, 1, "hv2", "hv4"}, 1);
     RUN_UNTIL(&w, 10000, count_open_plans(&w) > n_requests);
     assert_int_equal(work_kind_of(newest(&w)->body), WORK_SAFETY);
-    for (size_t i = 0; i < w.n_log && version < VIEW_SPEAKS_RESERVES; i++)
-        assert_false(w.log[i].entry->with_reserves &&
-                     w.log[i].entry->kind_case != SKEIN__ENTRY__KIND_ENVELOPE);
 }
 
-static void every_kind_keeps_its_reserve(bool with_reserves)
+static void every_kind_keeps_its_reserve(void)
 {
     struct open_plans open = {0};
     /* The least urgent kind takes all that it can get, and then the next one. */
     for (unsigned kind = WORK_KINDS; kind-- > 0;) {
-        while (open_plans_have_room(&open, kind, with_reserves))
+        while (open_plans_have_room(&open, kind))
             open.of_kind[kind]++;
         assert_true(open.of_kind[kind] >= work_get(kind)->reserved_plans);
         assert_true(!work_is_urgent(kind) || open.of_kind[kind] > 0);
@@ -76,32 +73,13 @@ static void every_kind_keeps_its_reserve(bool with_reserves)
     size_t total = 0;
     for (unsigned kind = 0; kind < WORK_KINDS; kind++)
         total += open.of_kind[kind];
-    assert_int_equal(total, with_reserves ? 96 : 64);
-}
-
-/* A leader of 0.6.0 has left no reserve, and one voter still runs that version. */
-static void urgent_work_replaces_a_waiting_request(void)
-{
-    WITH_CLUSTER(2);
-    fill_with_requests(&w, ROUTINE_PLANS_MAX);
-    const struct plan *last_request = newest(&w);
-    set_protocol_version(&w, VIEW_SPEAKS_RESERVES - 1);
-    world_tick(&w);
-    want(&w, 1, &(struct test_move){0, 1, "hv2", "hv4"}, 1);
-    RUN_UNTIL(&w, 30000, newest(&w) != last_request);
-    assert_int_equal(work_kind_of(newest(&w)->body), WORK_SAFETY);
-    assert_int_equal(last_request->state, S(SUPERSEDED));
-    assert_non_null(strstr(last_request->reason, "is more urgent"));
-    assert_int_equal(count_open_plans(&w), ROUTINE_PLANS_MAX);
+    assert_int_equal(total, 96);
 }
 
 static void test_plans(void)
 {
-    requests_leave_room_for_a_policy(VIEW_SPEAKS, 64);
-    requests_leave_room_for_a_policy(VIEW_SPEAKS_RESERVES - 1, 32);
-    every_kind_keeps_its_reserve(true);
-    every_kind_keeps_its_reserve(false);
-    urgent_work_replaces_a_waiting_request();
+    requests_leave_room_for_a_policy(64);
+    every_kind_keeps_its_reserve();
 }
 
 /* ---- the tables that signed commands fill ---- */
@@ -113,7 +91,7 @@ static json_t *host_command(const char *type, const char *host)
 
 static void test_requests(void)
 {
-    WITH_CLUSTER(3);
+    WITH_WORLD(3);
     for (size_t i = 0; i < shared_limit_max(SHARED_REQUESTS, false); i++)
         assert_int_equal(sign(&w, true, test_request(0, "hv3")), ERR_OK);
     assert_int_equal(sign(&w, true, test_request(0, "hv3")), ERR_LIMIT);
@@ -137,7 +115,7 @@ static json_t *rolling_update(void)
 
 static void test_orders(void)
 {
-    WITH_CLUSTER(4);
+    WITH_WORLD(4);
     for (size_t i = 0; i < shared_limit_max(SHARED_ORDERS, false); i++)
         assert_int_equal(sign(&w, true, standing_order("optimise")), ERR_OK);
     assert_int_equal(sign(&w, true, standing_order("optimise")), ERR_LIMIT);
@@ -159,7 +137,7 @@ static void cordon_hosts(struct world *w, bool with_reserves, size_t first, size
 
 static void test_cordons(void)
 {
-    WITH_CLUSTER(5);
+    WITH_WORLD(5);
     size_t limit = shared_limit_max(SHARED_CORDONS, false);
     cordon_hosts(&w, true, 0, limit);
     assert_int_equal(sign(&w, true, host_command("cordon", "hv1")), ERR_LIMIT);
@@ -173,7 +151,7 @@ static void test_cordons(void)
 
 static void test_commands(void)
 {
-    WITH_CLUSTER(6);
+    WITH_WORLD(6);
     struct err err;
     assert_int_equal(sign(&w, true, host_command("cordon", "hv3")), ERR_OK);
     for (int v = 0; v < VOTERS; v++) {
@@ -195,7 +173,7 @@ static void test_commands(void)
 
 static void test_proposals(void)
 {
-    WITH_CLUSTER(7);
+    WITH_WORLD(7);
     struct term *term = leader_get_term(w.voters[w.leader].d);
     for (size_t i = 0; i < shared_limit_max(SHARED_PROPOSALS, false); i++)
         ARRAY_APPEND(term->proposals, term->n_proposals, term->cap_proposals,
@@ -241,18 +219,8 @@ static void routine_work_never_blocks_urgent_work(void **state _unused_)
     }
 }
 
-/* A host's report can arrive between an election and the leader's first tick. */
-static void a_new_leader_marks_its_first_entry(void **state _unused_)
-{
-    WITH_CLUSTER(1);
-    elect(&w, w.leader);
-    const struct term *term = leader_get_term(w.voters[w.leader].d);
-    assert_true(term->leads);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(routine_work_never_blocks_urgent_work),
-                                       cmocka_unit_test(a_new_leader_marks_its_first_entry)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(routine_work_never_blocks_urgent_work)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

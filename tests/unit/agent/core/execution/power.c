@@ -279,8 +279,7 @@ static void only_a_working_command_passes_a_drill(void **state _unused_)
         {"", A(FAILED), A(FAILED), false, true},
         {CAUSE_HOST_AWAY, A(FAILED), A(FAILED), false, false},
     };
-    struct view *view = view_new();
-    view_protocol_version(view, "hv1", VIEW_SPEAKS);
+
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct fixture f;
         begin(&f);
@@ -295,7 +294,7 @@ static void only_a_working_command_passes_a_drill(void **state _unused_)
         Skein__ActionReport *original = entry->report, judged = *original;
         judged.cause = (char *)cases[i].cause;
         CODEC_SET(&judged, started_at_ms, NOW);
-        wake_proof_judge_report(view, &state_conf, f.p, plan_item(f.p, "s2-1"), &judged);
+        wake_proof_judge_report(f.p, plan_item(f.p, "s2-1"), &judged);
         entry->report = CODEC_COPY(&judged);
         skein__action_report__free_unpacked(original, NULL);
         assert_ok(apply(&f, entry), &f.err);
@@ -304,7 +303,6 @@ static void only_a_working_command_passes_a_drill(void **state _unused_)
         assert_int_equal(state_power(f.st, "hv3")->wake_failed_ms != 0, cases[i].is_failure);
         state_free(f.st);
     }
-    view_free(view);
 }
 
 static void what_a_host_says_of_others_is_not_kept(void **state)
@@ -480,8 +478,7 @@ static void only_a_host_in_standby_can_fail_a_wake_up(void **state _unused_)
         {ERR_HYPERVISOR, A(PENDING), A(PENDING)}, /* the program says "already on" */
         {ERR_HYPERVISOR, A(FAILED), A(CANCELLED)},
     };
-    struct view *view = view_new();
-    view_protocol_version(view, "hv1", VIEW_SPEAKS);
+
     for (size_t i = 0; i < 2 * ARRAY_SIZE(cases); i++) {
         bool is_in_standby = i % 2 == 1;
         char text[ERR_MSG_MAX];
@@ -495,12 +492,11 @@ static void only_a_host_in_standby_can_fail_a_wake_up(void **state _unused_)
         CODEC_SET(&end, started_at_ms, NOW);
         end.code = (char *)err_name(cases[i / 2].code);
         wake_proof_excuse_running_host(f.st, plan_item(f.p, "s2-1"), &end, text);
-        wake_proof_judge_report(view, &state_conf, f.p, plan_item(f.p, "s2-1"), &end);
+        wake_proof_judge_report(f.p, plan_item(f.p, "s2-1"), &end);
         assert_int_equal(end.state, is_in_standby ? cases[i / 2].reported : cases[i / 2].excused);
         assert_int_equal(end.wake == SKEIN__WAKE_OUTCOME__WAKE_FAILED, is_in_standby);
         state_free(f.st);
     }
-    view_free(view);
 }
 
 int main(void)

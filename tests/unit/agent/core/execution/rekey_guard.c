@@ -61,22 +61,6 @@ static void the_count_continues_without_samples(void **state _unused_)
     assert_int_equal(rekey_guard_check_progress(&precopy, NULL, &last, 3000), REKEY_ABORT);
 }
 
-static void an_older_source_needs_parallel_connections(void **state _unused_)
-{
-    struct err err = {0};
-    const Skein__VmDetail vm = vm_of(4);
-    const struct migration_choice parallel = {.parallel = 2};
-    Skein__HostCapability source = SKEIN__HOST_CAPABILITY__INIT;
-    source.has_speaks = 1;
-    source.speaks = 14;
-    assert_err(rekey_guard_check_source(&precopy, &vm, &source, REKEY_NEAR, &err), &err,
-               ERR_INCOMPATIBLE, "--parallel 2");
-    assert_ok(rekey_guard_check_source(&precopy, &vm, &source, REKEY_LIKELY, &err), &err);
-    assert_ok(rekey_guard_check_source(&parallel, &vm, &source, REKEY_NEAR, &err), &err);
-    source.speaks = 15;
-    assert_ok(rekey_guard_check_source(&precopy, &vm, &source, REKEY_NEAR, &err), &err);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -84,7 +68,6 @@ int main(void)
         cmocka_unit_test(precopy_is_aborted_with_room_for_the_switchover),
         cmocka_unit_test(postcopy_starts_only_while_all_memory_fits),
         cmocka_unit_test(the_count_continues_without_samples),
-        cmocka_unit_test(an_older_source_needs_parallel_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

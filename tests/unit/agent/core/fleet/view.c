@@ -352,37 +352,11 @@ static void hosts_say_where_memory_goes(void **state)
     view_free(v);
 }
 
-/* What voters judge by is not proposed before all of them know it. */
-static void voters_speak_the_oldest_version_among_them(void **state)
-{
-    (void)state;
-    struct view *v = view_new();
-    const char *voters[] = {"hv1", "hv2"};
-    struct node_conf conf = {.voters = voters, .n_voters = ARRAY_SIZE(voters)};
-    Skein__HostCapability c = SKEIN__HOST_CAPABILITY__INIT;
-    c.has_speaks = 1;
-    c.speaks = VIEW_SPEAKS + 1;
-    c.host = (char *)"hv1";
-    view_capability(v, &c, at(1));
-    assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS)); /* nothing is heard of hv2 */
-    c.speaks = VIEW_SPEAKS;
-    c.host = (char *)"hv2";
-    view_capability(v, &c, at(1));
-    assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
-    assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS + 1));
-    c.speaks = VIEW_SPEAKS + 1;
-    view_capability(v, &c, at(2));
-    assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS + 1));
-    view_free(v);
-}
-
 /* After a power cut, one voter may stay down while the other agents restart any number of times. */
 static void the_version_of_an_absent_voter_survives_restarts(void **state)
 {
     (void)state;
     struct view *v = view_new();
-    const char *voters[] = {"hv2"};
-    struct node_conf conf = {.voters = voters, .n_voters = ARRAY_SIZE(voters)};
     Skein__HostCapability c = SKEIN__HOST_CAPABILITY__INIT;
     Skein__HostSummary own = SKEIN__HOST_SUMMARY__INIT;
     own.host = (char *)"hv1";
@@ -396,40 +370,37 @@ static void the_version_of_an_absent_voter_survives_restarts(void **state)
         v = view_new();
         view_recall(v, kept);
         json_decref(kept);
-        assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
+        assert_int_equal(view_get_protocol_version(v, "hv2"), VIEW_SPEAKS);
         for (own.sequence = 1; own.sequence < 3; own.sequence++)
             view_summary(v, &own, at((msec)own.sequence * 30000), 0);
         assert_non_null(view_find(v, "hv2"));
-        assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
-        assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS + 1));
+        assert_int_equal(view_get_protocol_version(v, "hv2"), VIEW_SPEAKS);
     }
     c.speaks = VIEW_SPEAKS - 1; /* the host returns with an older agent */
     view_capability(v, &c, at(70000));
-    assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    assert_true(view_get_protocol_version(v, "hv2") < VIEW_SPEAKS);
     view_free(v);
 }
 
 static void the_record_supplies_the_version_of_a_voter_that_was_never_heard(void **state _unused_)
 {
     struct view *v = view_new();
-    const char *voters[] = {"hv2"};
-    struct node_conf conf = {.voters = voters, .n_voters = ARRAY_SIZE(voters)};
     Skein__HostStatus status = SKEIN__HOST_STATUS__INIT;
     view_add_recorded(v, "hv2", &status);
-    assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    assert_true(view_get_protocol_version(v, "hv2") < VIEW_SPEAKS);
     status.speaks = VIEW_SPEAKS;
     view_add_recorded(v, "hv2", &status);
-    assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    assert_int_equal(view_get_protocol_version(v, "hv2"), VIEW_SPEAKS);
     _cleanup_json_ json_t *kept = json_pack("{s:[{s:s}]}", "hosts", "name", "hv2");
     view_recall(v, kept); /* the agent knew the host before its restart, but not its version */
     Skein__HostSummary own = SKEIN__HOST_SUMMARY__INIT;
     own.host = (char *)"hv1";
     for (own.sequence = 1; own.sequence < 3; own.sequence++)
         view_summary(v, &own, at((msec)own.sequence * 30000), 0);
-    assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    assert_int_equal(view_get_protocol_version(v, "hv2"), VIEW_SPEAKS);
     view_protocol_version(v, "hv2", VIEW_SPEAKS - 1); /* the host returns with an older agent */
     view_add_recorded(v, "hv2", &status);
-    assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    assert_true(view_get_protocol_version(v, "hv2") < VIEW_SPEAKS);
     view_free(v);
 }
 
@@ -449,7 +420,6 @@ int main(void)
         cmocka_unit_test(hosts_say_where_memory_goes),
         cmocka_unit_test(the_version_of_an_absent_voter_survives_restarts),
         cmocka_unit_test(the_record_supplies_the_version_of_a_voter_that_was_never_heard),
-        cmocka_unit_test(voters_speak_the_oldest_version_among_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -249,67 +249,31 @@ static void one_host_stays_awake_in_a_segment_without_a_voter(void **unused _unu
     view_free(view);
 }
 
-static void record_silent_member(struct state *state, const char *host, unsigned speaks)
+static void one_of_three_voters_may_sleep(void **unused _unused_)
 {
-    Skein__HostStatus status = SKEIN__HOST_STATUS__INIT;
-    Skein__HostChange change = SKEIN__HOST_CHANGE__INIT, *list = &change;
-    Skein__HostChanges changes = SKEIN__HOST_CHANGES__INIT;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
-    struct err err;
-    CODEC_SET(&status, phase, HOST_PHASE(UNKNOWN));
-    CODEC_SET(&status, speaks, speaks);
-    CODEC_SET(&change, from, HOST_PHASE(UNKNOWN));
-    CODEC_SET(&entry, at_ms, 1000);
-    change.host = (char *)host;
-    change.status = &status;
-    changes.changes = &list;
-    changes.n_changes = 1;
-    entry.kind_case = SKEIN__ENTRY__KIND_HOST_CHANGES;
-    entry.host_changes = &changes;
-    assert_ok(state_apply(state, &entry, 1, 1, &err), &err);
-}
-
-/* hv1 to hv3 vote, and hv5 is known only from its record. `older` runs 0.6.0, and may be NULL. */
-static void expect_voter_standby(const char *older, const char *refusal)
-{
-    const unsigned old = VIEW_SPEAKS_SLEEPING_VOTER - 1;
     struct cluster_facts f = make_facts("command");
     struct node_conf three = conf;
     three.n_voters = 3;
     three.trust = &test_trust;
     const struct step s = {.now = step.now, .conf = &three};
-    for (size_t i = 0; i < HOSTS; i++)
-        CODEC_SET(&f.hosts[i], speaks, text_is(older, names[i]) ? old : VIEW_SPEAKS);
     struct view *view = make_view(&f);
     struct state *state = state_new(&three);
-    record_silent_member(state, "hv5", text_is(older, "hv5") ? old : VIEW_SPEAKS);
     _cleanup_(departures_done) struct departures d = departures_open(&s, view, state);
 
     static const enum departure_kind kinds[] = {DEPARTURE_STANDBY, DEPARTURE_WAKE_TEST};
 
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
         struct err err = {0};
-        sleeping_voter_check_conditions(&d, "hv3", kinds[i], &err);
-        if (refusal == NULL || strstr(err.msg, refusal) == NULL)
-            assert_string_equal(err.msg, or_empty(refusal));
+        assert_ok(sleeping_voter_check_conditions(&d, "hv3", kinds[i], &err), &err);
     }
     state_free(state);
     view_free(view);
 }
 
-static void no_voter_sleeps_beside_an_older_agent(void **state _unused_)
-{
-    expect_voter_standby(NULL, NULL);
-    expect_voter_standby("hv2", "the agent on hv2 does not support a voter in standby");
-    expect_voter_standby("hv3", "the agent on hv3 does not support a voter in standby");
-    expect_voter_standby("hv4", "the agent on hv4 does not support a voter in standby");
-    expect_voter_standby("hv5", "the agent on hv5 is older than 0.7.0");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_voter_sleeps_beside_an_older_agent),
+        cmocka_unit_test(one_of_three_voters_may_sleep),
         cmocka_unit_test(own_work_keeps_a_host_up),
         cmocka_unit_test(a_quorum_in_one_room_matters_if_it_is_avoidable),
         cmocka_unit_test(a_remaining_host_must_have_the_bmc),

@@ -35,7 +35,7 @@ static const struct plan *start_endless_migration(struct world *w)
 
 static void only_proof_ends_the_actions_of_a_dead_source(void **state _unused_)
 {
-    WITH_CLUSTER(1);
+    WITH_WORLD(1);
     const struct plan *p = start_endless_migration(&w);
     w.host_up[1] = false;
     w.vm_moves_to[1] = -1;
@@ -51,7 +51,7 @@ static void only_proof_ends_the_actions_of_a_dead_source(void **state _unused_)
 
 static void a_vm_that_is_deleted_after_its_arrival_has_migrated(void **state _unused_)
 {
-    WITH_CLUSTER(2);
+    WITH_WORLD(2);
     const struct plan *p = start_endless_migration(&w);
     w.vm_at[1] = 3;
     world_run(&w, 2000);
@@ -73,7 +73,7 @@ static void add_recovery_from(struct world *w, const char *host)
 static void a_restart_from_the_destination_does_not_prove_an_arrival(void **state _unused_)
 {
     for (int has_arrived = 0; has_arrived < 2; has_arrived++) {
-        WITH_CLUSTER(12);
+        WITH_WORLD(12);
         const struct plan *p = start_endless_migration(&w);
         if (has_arrived)
             w.vm_at[1] = 3;
@@ -90,7 +90,7 @@ static void a_restart_from_the_destination_does_not_prove_an_arrival(void **stat
 
 static void a_restarted_leader_waits_for_hosts_that_gossip_has_not_named(void **state _unused_)
 {
-    WITH_CLUSTER(13);
+    WITH_WORLD(13);
     elect(&w, 1);
     world_run(&w, 3000);
     struct voter *leader = &w.voters[1];
@@ -110,7 +110,7 @@ a_missing_vm_needs_an_operator_until_both_hosts_confirm_its_deletion(void **stat
     enum { SILENT, WITHOUT_HYPERVISOR, WORKING };
 
     for (int destination = SILENT; destination <= WORKING; destination++) {
-        WITH_CLUSTER(6);
+        WITH_WORLD(6);
         const struct plan *p = start_endless_migration(&w);
         w.vm_moves_to[1] = -1;
         w.vm_at[1] = -1;
@@ -132,7 +132,7 @@ a_missing_vm_needs_an_operator_until_both_hosts_confirm_its_deletion(void **stat
 
 static void a_user_can_acknowledge_a_lost_image(void **state _unused_)
 {
-    WITH_CLUSTER(6);
+    WITH_WORLD(6);
     const struct plan *p = start_endless_migration(&w);
     w.vm_moves_to[1] = -1;
     w.vm_at[1] = 3;
@@ -150,7 +150,7 @@ static void a_user_can_acknowledge_a_lost_image(void **state _unused_)
 
 static void another_plan_ends_a_migration_that_needs_an_operator(void **state _unused_)
 {
-    WITH_CLUSTER(11);
+    WITH_WORLD(11);
     w.slowness[1] = 60 * MINUTE;
     const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, moves, 1);
     world_run(&w, 5000);
@@ -173,7 +173,7 @@ static void another_plan_ends_a_migration_that_needs_an_operator(void **state _u
 
 static void a_vm_that_another_plan_took_from_a_silent_source_is_skipped(void **state _unused_)
 {
-    WITH_CLUSTER(14);
+    WITH_WORLD(14);
     const struct test_move elsewhere = {0, 1, "hv2", "hv3"};
     const struct plan *first = add_approved_plan(&w, "alpha", WORK_SAFETY, &elsewhere, 1);
     RUN_UNTIL(&w, MINUTE, first->state == S(SUCCEEDED));
@@ -187,7 +187,7 @@ static void a_vm_that_another_plan_took_from_a_silent_source_is_skipped(void **s
 
 static void a_plan_waits_only_once_for_an_unreachable_host(void **state _unused_)
 {
-    WITH_CLUSTER(15);
+    WITH_WORLD(15);
     w.host_up[3] = false;
     const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, moves, 2);
     world_run(&w, LEADER_UNKNOWN_MS - MINUTE);
@@ -199,7 +199,7 @@ static void a_plan_waits_only_once_for_an_unreachable_host(void **state _unused_
 static void a_postdated_permit_delays_neither_a_plan_nor_its_cancellation(void **state _unused_)
 {
     for (int cancels = 0; cancels < 2; cancels++) {
-        WITH_CLUSTER(3);
+        WITH_WORLD(3);
         const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, moves, 1);
         start_plan(&w, p);
         assert_int_equal(apply_entry(&w, test_permit(wall(&w) + 15 * MINUTE, p, "s1-0", w.term, 1)),
@@ -222,7 +222,7 @@ static size_t count_stalled(struct world *w)
 
 static void a_plan_stalls_unless_a_user_has_paused_it(void **state _unused_)
 {
-    WITH_CLUSTER(4);
+    WITH_WORLD(4);
     w.host_up[3] = false;
     const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, moves, 1);
     world_run(&w, LEADER_STALLED_MS - 5000);
@@ -237,7 +237,7 @@ static void a_plan_stalls_unless_a_user_has_paused_it(void **state _unused_)
 static void a_long_action_stalls_only_if_its_host_stops_responding(void **state _unused_)
 {
     for (int responds = 0; responds < 2; responds++) {
-        WITH_CLUSTER(5);
+        WITH_WORLD(5);
         const struct plan *p = start_endless_migration(&w);
         w.is_settling = true;
         w.host_up[1] = responds;
@@ -252,7 +252,7 @@ static void a_migration_keeps_its_slot_while_its_destination_receives_it(void **
     const struct test_move queue[] = {{0, 1, "hv2", "hv4"}, {1, 0, "hv1", "hv4"}};
 
     for (int is_copying = 0; is_copying < 2; is_copying++) {
-        WITH_CLUSTER(7);
+        WITH_WORLD(7);
         w.slowness[1] = 60 * MINUTE;
         const struct plan *p = add_approved_plan(&w, "alpha", WORK_SAFETY, queue, 2);
         world_run(&w, 5000);
@@ -268,7 +268,7 @@ static void a_migration_keeps_its_slot_while_its_destination_receives_it(void **
 
 static void a_vm_on_a_third_host_ends_a_forgotten_migration_at_once(void **state _unused_)
 {
-    WITH_CLUSTER(8);
+    WITH_WORLD(8);
     const struct plan *p = start_endless_migration(&w);
     w.journals[0].forgotten = true;
     w.vm_moves_to[1] = -1;
@@ -279,7 +279,7 @@ static void a_vm_on_a_third_host_ends_a_forgotten_migration_at_once(void **state
 
 static void a_vm_that_starts_on_its_former_host_has_returned(void **state _unused_)
 {
-    WITH_CLUSTER(9);
+    WITH_WORLD(9);
     char uuid[UUID_SIZE];
     struct admin *admin = (struct admin *)state_admin(leaders_state(&w));
     const struct plan drain = {.body = &(struct plan_body){.class = "drain"}};

@@ -164,24 +164,6 @@ static void a_lost_voter_is_replaced(void **state)
     assert_true(named(&w)->index > 0 && named(&w)->term == w.term);
 }
 
-static void an_older_host_gets_no_vote_after_the_upgrade(void **state _unused_)
-{
-    WITH_WORLD(50);
-    for (int h = 0; h < HOSTS; h++)
-        w.speaks[h] = h < VOTERS ? VIEW_SPEAKS : VIEW_SPEAKS_STOPPED_VMS - 1;
-    replace_voters(&w);
-    world_run(&w, MINUTE);
-    order(&w, "cordon", "hv2"); /* any entry records the voters' version */
-    w.host_up[2] = false;
-    world_run(&w, MINUTE);
-    assert_null(named(&w));
-
-    w.speaks[3] = VIEW_SPEAKS;
-    world_run(&w, MINUTE);
-    assert_non_null(named(&w));
-    assert_non_null(group_find(named(&w), "hv4"));
-}
-
 static void a_voter_in_maintenance_is_replaced_and_a_drained_one_not(void **state)
 {
     (void)state;
@@ -305,7 +287,6 @@ int main(void)
         cmocka_unit_test(a_voter_with_a_wrong_clock_should_not_lead),
         cmocka_unit_test(hosts_that_stay_away_stop_no_planning),
         cmocka_unit_test(a_lost_voter_is_replaced),
-        cmocka_unit_test(an_older_host_gets_no_vote_after_the_upgrade),
         cmocka_unit_test(a_voter_in_maintenance_is_replaced_and_a_drained_one_not),
         cmocka_unit_test(a_voter_with_a_new_store_takes_its_own_place),
         cmocka_unit_test(seats_are_filled_in),

@@ -31,7 +31,7 @@ static void expect_needed(struct world *w, const char *host, bool is_emergency, 
 static void only_a_started_action_outranks_an_emergency(void **state _unused_)
 {
     static const struct test_move moves[] = {{0, 1, "hv2", "hv4"}, {1, 3, "hv2", "hv3"}};
-    WITH_CLUSTER(1);
+    WITH_WORLD(1);
     w.slowness[1] = 60 * MINUTE;
     add_approved_plan(&w, "alpha", WORK_SAFETY, moves, ARRAY_SIZE(moves));
     world_run(&w, 5000);
@@ -42,7 +42,7 @@ static void only_a_started_action_outranks_an_emergency(void **state _unused_)
 
 static void a_wake_by_hand_starts_the_minimum_uptime(void **state _unused_)
 {
-    WITH_CLUSTER(2);
+    WITH_WORLD(2);
     world_run(&w, 15000);
     const struct step s = {.now = {.mono = w.now, .wall = wall(&w)}};
     Skein__HostPower *record = (Skein__HostPower *)state_power(leaders_state(&w), "hv4");

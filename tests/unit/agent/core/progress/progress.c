@@ -39,7 +39,7 @@ static char *refuse(struct world *w _unused_, const struct evaluation *e, size_t
 }
 
 #define WITH_PROGRESS(seed)                                                                        \
-    WITH_CLUSTER(seed);                                                                            \
+    WITH_WORLD(seed);                                                                              \
     policy.code = NULL;                                                                            \
     policy.fails = false;                                                                          \
     w.worker = refuse
@@ -346,7 +346,8 @@ static void a_drain_leaves_a_silent_host_in_maintenance(void **state _unused_)
         json_t *drain = json_pack("{s:s, s:[s, s]}", "type", "drain", "hosts", "hv4", "hv3");
         Skein__Entry *entry = test_said(
             wall(&w), test_envelope("olga", TRUST_OPERATOR, ++w.nonce, wall(&w) + MINUTE, drain));
-        CODEC_SET(entry, with_reserves, is_upgraded);
+        if (!is_upgraded)
+            test_replay_old_log(leaders_state(&w));
         assert_int_equal(apply_entry(&w, entry), ERR_OK);
 
         const struct admin *admin = state_admin(leaders_state(&w));

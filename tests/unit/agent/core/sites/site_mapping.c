@@ -16,7 +16,7 @@ static void set(struct settings *s, const char *key, const char *value)
 }
 
 /* Returns which of the two hosts accept the map: "source", "destination", "both" or "none". */
-static const char *accepted_by(const struct settings *s, struct site_map map, uint32_t speaks)
+static const char *accepted_by(const struct settings *s, struct site_map map)
 {
     static const char *const answers[] = {"none", "source", "destination", "both"};
     char *network = (char *)"lan", *local = (char *)"local";
@@ -35,7 +35,6 @@ static const char *accepted_by(const struct settings *s, struct site_map map, ui
     vm.storage = &local;
     from.storage = pools;
     from.offers = &old;
-    from.speaks = speaks;
     to.offers = &new;
     vm.n_networks = vm.n_storage = from.n_storage = from.n_offers = to.n_offers = 1;
     const struct plan_move move = {.type = PLAN_MIGRATE,
@@ -71,21 +70,20 @@ static void a_host_verifies_the_map(void **state _unused_)
     _cleanup_(settings_freep) struct settings *s = settings_new();
     set(s, "sites.a.hosts", "a*");
     set(s, "sites.b.hosts", "b*");
-    assert_string_equal(accepted_by(s, none, VIEW_SPEAKS), "both");
-    assert_string_equal(accepted_by(s, right, VIEW_SPEAKS), "none");
+    assert_string_equal(accepted_by(s, none), "both");
+    assert_string_equal(accepted_by(s, right), "none");
     set(s, "links.b.a.networks", "br2=unused, br1=lan");
     set(s, "links.a.b.pools", "local = fast");
-    assert_string_equal(accepted_by(s, right, VIEW_SPEAKS), "both");
-    assert_string_equal(accepted_by(s, right, VIEW_SPEAKS_SITES - 1), "none");
-    assert_string_equal(accepted_by(s, none, VIEW_SPEAKS), "none");
+    assert_string_equal(accepted_by(s, right), "both");
+    assert_string_equal(accepted_by(s, none), "none");
     for (size_t i = 0; i < ARRAY_SIZE(wrong); i++)
-        assert_string_equal(accepted_by(s, wrong[i].map, VIEW_SPEAKS), wrong[i].by);
+        assert_string_equal(accepted_by(s, wrong[i].map), wrong[i].by);
     set(s, "links.a.b.pools", "/old/=/new");
-    assert_string_equal(accepted_by(s, right, VIEW_SPEAKS), "both");
+    assert_string_equal(accepted_by(s, right), "both");
     set(s, "links.a.b.pools", "local=fast,/srv/unused=nope");
-    assert_string_equal(accepted_by(s, right, VIEW_SPEAKS), "both");
+    assert_string_equal(accepted_by(s, right), "both");
     set(s, "links.a.b.pools", "local=fast,/srv/images=nope");
-    assert_string_equal(accepted_by(s, right, VIEW_SPEAKS), "none");
+    assert_string_equal(accepted_by(s, right), "none");
 }
 
 static void a_release_names_one_file_of_one_host(void **state _unused_)

@@ -53,29 +53,6 @@ static void settings_are_checked(void **state _unused_)
     }
 }
 
-static void a_zone_on_a_link_needs_upgraded_voters(void **state _unused_)
-{
-    struct err err = {0};
-    const char *voters[] = {"hv1"};
-    const struct node_conf conf = {.voters = voters, .n_voters = 1};
-    struct view *view = view_new();
-    Skein__HostCapability c = SKEIN__HOST_CAPABILITY__INIT;
-    _cleanup_json_ json_t *utc =
-        json_pack("{s:s, s:n}", "links.a.b.windows", "1:00-2:00", "links.a.c.windows");
-    _cleanup_json_ json_t *local = json_pack("{s:s}", "links.a.b.windows", "1:00-2:00 +01:00");
-    c.host = (char *)"hv1";
-    c.has_speaks = 1;
-    c.speaks = VIEW_SPEAKS_SITES;
-    view_capability(view, &c, (struct moment){.mono = 1});
-    assert_ok(sites_check_voters_support_time_zones(utc, view, &conf, &err), &err);
-    assert_err(sites_check_voters_support_time_zones(local, view, &conf, &err), &err,
-               ERR_UNAVAILABLE, "in UTC");
-    c.speaks = VIEW_SPEAKS;
-    view_capability(view, &c, (struct moment){.mono = 2});
-    assert_ok(sites_check_voters_support_time_zones(local, view, &conf, &err), &err);
-    view_free(view);
-}
-
 static void the_order_approves_only_its_waves(void **state _unused_)
 {
     struct err err = {0};
@@ -108,7 +85,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_most_specific_site_wins),
         cmocka_unit_test(settings_are_checked),
-        cmocka_unit_test(a_zone_on_a_link_needs_upgraded_voters),
         cmocka_unit_test(the_order_approves_only_its_waves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

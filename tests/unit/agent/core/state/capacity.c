@@ -77,6 +77,7 @@ static void a_script_locks_out_neither_users_nor_emergencies(void **state _unuse
 static void unmarked_entries_keep_the_old_replay_list(void **state _unused_)
 {
     WITH_STATE(BEGIN_PENDING);
+    test_replay_old_log(f.st);
     assert_ok(command(&f, "script", false, set("a")), &f.err);
     Skein__StateImage *image = state_image(f.st);
     assert_false(image->has_large_tables);
@@ -91,6 +92,7 @@ static void unmarked_entries_keep_the_old_replay_list(void **state _unused_)
 static void tags_share_the_limit_of_settings_only_with_older_voters(void **state _unused_)
 {
     WITH_STATE(BEGIN_PENDING);
+    test_replay_old_log(f.st);
     assert_ok(command(&f, "anna", false, set("tag.host.h0/k")), &f.err);
     Skein__StateImage *image = state_image(f.st);
     for (Skein__SettingsCommand *c = image->settings->commands[0];

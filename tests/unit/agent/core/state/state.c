@@ -103,7 +103,12 @@ static void puts_are_checked(void **state)
                "class safety");
     for (uint64_t seed = 10; seed < 10 + ROUTINE_PLANS_MAX - 1; seed++)
         assert_ok(put(&f, "p", seed, moves, 3), &f.err);
+    test_replay_old_log(f.st);
     assert_err(put(&f, "p", 9, moves, 3), &f.err, ERR_LIMIT, "limit of 64 open plans");
+    test_set_cluster_version(f.st, CLUSTER_VERSION_0_8);
+    for (uint64_t seed = 100; seed < 100 + RESERVED_PLANS; seed++)
+        assert_ok(put(&f, "p", seed, moves, 3), &f.err);
+    assert_err(put(&f, "p", 9, moves, 3), &f.err, ERR_LIMIT, "limit of 96 open plans");
 }
 
 static void entries_without_sense_change_nothing(void **state)
@@ -421,10 +426,11 @@ static void a_cancel_works_in_every_state(void **state)
     }
 }
 
-static void a_vm_runs_in_one_plan(void **state)
+static void an_old_log_keeps_a_vm_in_one_plan(void **state)
 {
     (void)state;
     WITH_STATE(BEGIN_PENDING);
+    test_replay_old_log(f.st);
     struct plan *first = f.p, *const * plans;
     assert_ok(put(&f, "q", 2, moves, 1), &f.err);
     state_plans(f.st, &plans);
@@ -459,7 +465,7 @@ int main(void)
         cmocka_unit_test(reports_follow_the_table),
         cmocka_unit_test(late_evidence_replaces_needs_operator),
         cmocka_unit_test(a_cancel_works_in_every_state),
-        cmocka_unit_test(a_vm_runs_in_one_plan),
+        cmocka_unit_test(an_old_log_keeps_a_vm_in_one_plan),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

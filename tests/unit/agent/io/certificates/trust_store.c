@@ -86,7 +86,7 @@ static int follow(const struct court *t, const char *crl, const char *roster,
                   const struct trust *previous, struct trust **ret, struct err *err)
 {
     const struct trust *own = trust_of(t->store);
-    struct trust_roots roots = {t->machines, t->people, crl, roster, 0, 0, 0, 0};
+    struct trust_roots roots = {t->machines, t->people, crl, roster, 0, 0, 0};
     *err = (struct err){0};
     return own->follow(own->arg, &roots, previous, NOW, ret, err);
 }
@@ -143,12 +143,12 @@ static void test_what_does_not_follow(void **state)
     struct world other;
     world_init(&other, "dc1", UUID_ONE);
     _cleanup_(freep) char *foreign = pki_crt_pem(other.people.crt);
-    struct trust_roots roots = {t->machines, foreign, t->crl, t->roster, 0, 0, 0, 0};
+    struct trust_roots roots = {t->machines, foreign, t->crl, t->roster, 0, 0, 0};
     assert_true(own->follow(own->arg, &roots, first, NOW, &none, &err) < 0);
     world_done(&other);
 
     /* nor does any host adopt it */
-    struct trust_roots told = {t->machines, t->people, t->crl, coup, 0, 0, 0, 0};
+    struct trust_roots told = {t->machines, t->people, t->crl, coup, 0, 0, 0};
     assert_true(trust_adopt(t->store, &told, NOW, &changed, &err) < 0);
     assert_false(changed);
     assert_int_equal(own->roots(own)->roster_version, 1);
@@ -173,7 +173,7 @@ static void test_revocations_only_grow(void **state)
     own->drop(second);
 
     /* A host that hears of it keeps it, also for its next life. */
-    struct trust_roots told = {t->machines, t->people, longer, t->roster, 0, 0, 0, 0};
+    struct trust_roots told = {t->machines, t->people, longer, t->roster, 0, 0, 0};
     assert_ok(trust_adopt(t->store, &told, NOW, &changed, &err), &err);
     assert_true(changed);
     assert_ok(trust_adopt(t->store, &told, NOW, &changed, &err), &err);
@@ -215,7 +215,7 @@ static void a_list_from_an_outdated_copy_is_refused(void **state)
     _cleanup_(freep) char *higher = make_crl(t, other, NULL),
                           *both = xasprintf("%s%s", held, higher);
     _cleanup_(freep) char *merged = make_crl(t, both, NULL), *stored = NULL;
-    struct trust_roots told = {t->machines, t->people, held, t->roster, 0, 0, 0, 0};
+    struct trust_roots told = {t->machines, t->people, held, t->roster, 0, 0, 0};
     assert_ok(trust_adopt(t->store, &told, NOW, &changed, &err), &err);
 
     told.crl = higher;
@@ -241,7 +241,7 @@ static void expect_finding(const json_t *record, const char *message)
 
 static struct trust_roots documents(const struct court *t, const char *crl, const char *roster)
 {
-    return (struct trust_roots){t->machines, t->people, crl, roster, 0, 0, 0, 0};
+    return (struct trust_roots){t->machines, t->people, crl, roster, 0, 0, 0};
 }
 
 static void a_role_that_only_this_host_has_removed_is_reported(void **state)
@@ -310,7 +310,7 @@ static char *name_roots(struct court *t, uint64_t version, const char *machines,
 static int adopt(struct court *t, const char *machines, const char *people, const char *crl,
                  const char *roster, bool *ret_changed, struct err *err)
 {
-    struct trust_roots told = {machines, people, crl, roster, 0, 0, 0, 0};
+    struct trust_roots told = {machines, people, crl, roster, 0, 0, 0};
     *err = (struct err){0};
     return trust_adopt(t->store, &told, NOW, ret_changed, err);
 }
@@ -371,9 +371,9 @@ static void test_roots_change(void **state)
     _cleanup_(freep) char *crl = xasprintf("%s%s", crl_m, crl_p);
 
     /* The voters alike, step by step; a root is not jumped over. */
-    struct trust_roots steps[] = {{t->machines, t->people, t->crl, t->roster, 0, 0, 0, 0},
-                                  {both_m, both_p, crl, over, 0, 0, 0, 0},
-                                  {machines, people, crl, by_new, 0, 0, 0, 0}};
+    struct trust_roots steps[] = {{t->machines, t->people, t->crl, t->roster, 0, 0, 0},
+                                  {both_m, both_p, crl, over, 0, 0, 0},
+                                  {machines, people, crl, by_new, 0, 0, 0}};
     assert_ok(own->follow(own->arg, &steps[0], NULL, NOW, &first, &err), &err);
     assert_true(own->follow(own->arg, &steps[2], first, NOW, &none, &err) < 0);
     assert_ok(own->follow(own->arg, &steps[1], first, NOW, &second, &err), &err);
