@@ -163,6 +163,8 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/files.c
     agent/io/host/storage/image.c
     agent/io/host/storage/mounts.c
+    agent/io/host/storage/pool_records.c
+    agent/io/host/storage/pool_storage.c
     agent/io/host/storage/readers.c
     agent/io/host/storage/sanlock.c
     agent/io/host/storage/served_health.c
@@ -218,7 +220,9 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/host/host_file.c
     agent/io/libvirt/host/offers.c
     agent/io/libvirt/host/pacemaker.c
+    agent/io/libvirt/host/pool_faults.c
     agent/io/libvirt/host/pool_list.c
+    agent/io/libvirt/host/pool_refresh.c
     agent/io/libvirt/host/reception.c
     agent/io/libvirt/libvirt.c
     agent/io/libvirt/migration/admit.c

@@ -234,6 +234,18 @@ bool mounts_is_on_hung_fuse(const char *mounts, const char *path)
     return true;
 }
 
+bool mounts_is_dead(const char *mounts, const char *path)
+{
+    struct verification v = {0};
+    if (!probe_mount_of(mounts, path, &v.mount))
+        return false;
+    if (!v.mount.shared && !is_unshared_fuse(&v.mount))
+        return false;
+    if (mounts_is_on_hung_fuse(mounts, path))
+        return true;
+    return !call_shared(v.mount.target, verify, &v, sizeof v) || !v.responds;
+}
+
 /* NFS has had DEALLOCATE since version 4.2. For FUSE it depends on the daemon. */
 bool mounts_punch_holes(const char *mounts, const char *path)
 {

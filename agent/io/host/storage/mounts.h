@@ -25,6 +25,10 @@ int mounts_verify(const char *mounts, const char *path, struct err *err);
  * briefly the first time, and does not follow symbolic links. */
 bool mounts_is_on_hung_fuse(const char *mounts, const char *path);
 
+/* Returns true if path is on a shared or FUSE mount that hangs or has lost its server. Waits
+ * briefly, and does not follow symbolic links. */
+bool mounts_is_dead(const char *mounts, const char *path);
+
 /* Is the file system at path known to support hole punching? Otherwise QEMU writes zeros to every
  * unused block of a raw copy. Local file systems are assumed to support it. */
 bool mounts_punch_holes(const char *mounts, const char *path);

@@ -7,6 +7,8 @@
 
 #include "agent/io/libvirt/libvirt.h"
 
+#define HOST_FILE_POOL_PREFIX "skein-transfer-" /* of the transient pools */
+
 /* Returns 1 if conn's host has the file, 0 if not, or a negative error. */
 int host_file_exists(virConnectPtr conn, const char *path, struct err *err);
 

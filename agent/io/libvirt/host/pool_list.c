@@ -37,20 +37,42 @@ static pthread_cond_t answered = PTHREAD_COND_INITIALIZER;
 static struct pool_source **sources;
 static size_t n_sources;
 
+bool pool_holds_files(const struct pool_xml *pool)
+{
+    return text_is(pool->type, "dir") || text_is(pool->type, "fs") || text_is(pool->type, "netfs");
+}
+
+static void free_pools(struct listed_pool *pools, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        free(pools[i].name);
+        free(pools[i].xml);
+    }
+    free(pools);
+}
+
+static struct listed_pool *copy_pools(const struct listed_pool *pools, size_t n)
+{
+    struct listed_pool *copy = xcalloc(n + 1, sizeof *copy);
+    for (size_t i = 0; i < n; i++) {
+        copy[i] = pools[i];
+        copy[i].name = xstrdup(pools[i].name);
+        copy[i].xml = xstrdup(pools[i].xml);
+    }
+    return copy;
+}
+
 void pool_list_done(struct pool_list *list)
 {
-    for (size_t i = 0; i < list->n; i++) {
-        free(list->items[i].name);
-        free(list->items[i].xml);
-    }
-    free(list->items);
+    free_pools(list->items, list->n);
+    free_pools(list->stopped, list->n_stopped);
     *list = (struct pool_list){0};
 }
 
-int pool_list_read(virConnectPtr conn, struct pool_list *ret, struct err *err)
+static int read_list(virConnectPtr conn, bool is_complete, struct pool_list *ret, struct err *err)
 {
     LIBVIRT_LIST(virStoragePool, pools, virConnectListAllStoragePools, conn,
-                 VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
+                 is_complete ? 0 : VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
     if (pools.n < 0 && virGetLastErrorCode() != VIR_ERR_NO_SUPPORT)
         return libvirt_error(err, "cannot list the storage pools");
     for (int i = 0; i < pools.n; i++) {
@@ -58,11 +80,21 @@ int pool_list_read(virConnectPtr conn, struct pool_list *ret, struct err *err)
         if (p.xml == NULL) /* it has just been removed */
             continue;
         p.name = xstrdup(virStoragePoolGetName(pools.items[i]));
+        virStoragePoolGetUUIDString(pools.items[i], p.uuid);
+        p.is_persistent = is_complete && virStoragePoolIsPersistent(pools.items[i]) == 1;
         p.has_info = virStoragePoolGetInfo(pools.items[i], &p.info) == 0;
-        ARRAY_PUSH(ret->items, ret->n, p);
+        if (p.has_info && p.info.state == VIR_STORAGE_POOL_INACTIVE)
+            ARRAY_PUSH(ret->stopped, ret->n_stopped, p);
+        else
+            ARRAY_PUSH(ret->items, ret->n, p);
     }
     return virConnectIsAlive(conn) != 0 ? 0
                                         : err_set(err, ERR_UNAVAILABLE, LIBVIRT_CONNECTION_LOST);
+}
+
+int pool_list_read(virConnectPtr conn, struct pool_list *ret, struct err *err)
+{
+    return read_list(conn, false, ret, err);
 }
 
 static void *run_list(void *arg)
@@ -72,7 +104,7 @@ static void *run_list(void *arg)
     struct err err = {0};
     virConnectPtr conn = libvirt_connect(source->uri, false, &err);
     if (conn != NULL) {
-        pool_list_read(conn, &list, &err);
+        read_list(conn, true, &list, &err);
         virConnectClose(conn);
     }
     pthread_mutex_lock(&lock);
@@ -162,13 +194,10 @@ static int get_list(struct pool_source *source, struct pool_list *ret, struct er
     }
     if (!source->has_list)
         return err_set(err, ERR_UNAVAILABLE, "libvirt has not listed the storage pools yet");
-    *ret = (struct pool_list){.is_stale = !has_answered};
-    for (size_t i = 0; i < source->list.n; i++) {
-        struct listed_pool p = source->list.items[i];
-        p.name = xstrdup(p.name);
-        p.xml = xstrdup(p.xml);
-        ARRAY_PUSH(ret->items, ret->n, p);
-    }
+    *ret = source->list;
+    ret->items = copy_pools(ret->items, ret->n);
+    ret->stopped = copy_pools(ret->stopped, ret->n_stopped);
+    ret->is_stale = !has_answered;
     return 0;
 }
 
