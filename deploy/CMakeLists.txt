@@ -9,15 +9,13 @@ install(TARGETS skein-image RUNTIME DESTINATION lib/skein)
 if(TARGET skein-bmc)
     install(TARGETS skein-bmc RUNTIME DESTINATION lib/skein)
 endif()
-install(PROGRAMS libvirt-listen single-process fence-ipmitool fence-snmpget DESTINATION lib/skein)
+install(PROGRAMS libvirt-listen fence-ipmitool fence-snmpget DESTINATION lib/skein)
 install(PROGRAMS fence_redfish.py DESTINATION lib/skein RENAME fence-redfish)
 configure_file(fence_redfish.py ${CMAKE_BINARY_DIR}/lib/skein/fence-redfish COPYONLY)
 foreach(wrapper fence-ipmitool fence-snmpget)
     configure_file(${wrapper} ${CMAKE_BINARY_DIR}/lib/skein/${wrapper} COPYONLY)
 endforeach()
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/policies/ DESTINATION ${CMAKE_INSTALL_DATADIR}/skein/policies)
-# Earlier releases installed these files as examples, so scripts may name them.
-install(DIRECTORY former-examples/ DESTINATION ${CMAKE_INSTALL_DATADIR}/skein/policies/examples)
 install(DIRECTORY selinux DESTINATION ${CMAKE_INSTALL_DATADIR}/skein)
 install(CODE "
     execute_process(COMMAND \"${CMAKE_CURRENT_SOURCE_DIR}/man/commands\" ${CMAKE_CROSSCOMPILING_EMULATOR} \"$<TARGET_FILE:skein>\"
@@ -32,17 +30,12 @@ install(FILES completion/skein DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-complet
 install(FILES completion/skein.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
 install(FILES completion/_skein DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
 # --prefix may name another place than the build did.
-foreach(unit skein-agent.service skein-hostd.service skein-shutdown.service skein-report.service skein-report-keep.service
-        single-process.conf)
+foreach(unit skein-agent.service skein-hostd.service skein-shutdown.service skein-report.service skein-report-keep.service)
     install(CODE "
         file(READ \"${CMAKE_CURRENT_SOURCE_DIR}/systemd/${unit}\" text)
         string(REGEX REPLACE \"/usr/(s?bin|lib/skein)/\" \"\${CMAKE_INSTALL_PREFIX}/\\\\1/\" text \"\${text}\")
         file(WRITE \"${CMAKE_CURRENT_BINARY_DIR}/${unit}\" \"\${text}\")")
-    if(unit MATCHES "service$")
-        install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${unit} DESTINATION ${SKEIN_UNIT_DIR}/system)
-    else()
-        install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${unit} DESTINATION lib/skein)
-    endif()
+    install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${unit} DESTINATION ${SKEIN_UNIT_DIR}/system)
 endforeach()
 install(FILES systemd/skein-report.timer systemd/skein-report-keep.timer DESTINATION ${SKEIN_UNIT_DIR}/system)
 install(FILES systemd/sysusers.conf DESTINATION lib/sysusers.d RENAME skein-agent.conf)

@@ -118,15 +118,15 @@ gzip -9n %{buildroot}%{_mandir}/man?/*
 %{buildroot}%{_bindir}/skein version
 %endif
 
+%pre -f deploy/debian/skein-agent.preinst
+
+%pre agent -f deploy/debian/skein-agent.preinst
+
 %post agent
 systemd-sysusers skein-agent.conf || :
 # skein setup enables virtlockd on an enforcing host only if this module is installed.
 [ ! -d /var/lib/selinux/targeted ] || semodule --store targeted --priority 200 --install %{_datadir}/skein/selinux/skein-el.cil || :
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || :
-
-# Before 0.4.0 the agent ran as root. This runs before the old package's last script restarts the agent.
-%triggerun agent -- %{name}-agent < 0.4.0~
-%{_prefix}/lib/skein/single-process --upgrade || :
 
 # Without the agent, its start gate would refuse every protected VM, and its nftables table every migration.
 %preun agent
@@ -136,7 +136,6 @@ if [ "$1" -eq 0 ]; then
     systemctl --quiet --no-reload disable skein-agent.service skein-report.timer || :
     [ ! -d /run/systemd/system ] || systemctl stop 'skein-*' || :
     unlink %{_sysconfdir}/libvirt/hooks/qemu.d/50-skein-start-gate 2>/dev/null || :
-    unlink %{_sysconfdir}/systemd/system/skein-agent.service.d/00-single-process.conf 2>/dev/null || :
     nft delete table inet skein 2>/dev/null || :
 fi
 
@@ -171,7 +170,6 @@ fi
 %{_prefix}/lib/skein/fence-redfish
 %{_prefix}/lib/skein/fence-snmpget
 %{_prefix}/lib/skein/libvirt-listen
-%{_prefix}/lib/skein/single-process*
 %{_prefix}/lib/skein/skein-bmc
 %{_prefix}/lib/sysusers.d/skein-agent.conf
 %{units}/skein-*

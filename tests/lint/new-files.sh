@@ -17,7 +17,7 @@ lint_by_first_line() {
 lint() {
     case $1 in
     # Inputs of tests, which may be malformed on purpose, and data.
-    tests/fuzz/corpus/* | tests/lua/hostile/* | tests/lua/released/* | *.txt | *.csv | *.pem | *.png | *.gitignore) ;;
+    tests/fuzz/corpus/* | tests/lua/hostile/* | tests/lua/released/* | *.txt | *.csv | *.xz | *.pem | *.png | *.gitignore) ;;
     # style.sh, tidy.sh, python.sh, docs.sh, page.sh, man.sh, mutants.sh and workflows.sh check these.
     *.[ch] | *.sh | policies/*.lua | *.py | *.md | agent/console/page/*.js | tests/page/*.mjs | deploy/man/*.[0-9]) ;;
     tests/sim/mutants/*.patch | .github/workflows/*) ;;

@@ -2,7 +2,7 @@
 . "$(dirname "$0")/lib.sh"
 
 awk -v OUT="$tmp" -f "$src/tests/e2e/lib/lua-files.awk" "$src/README.md" "$src"/docs/*/*.md
-for example in "$policies"/examples/*.lua "$src"/deploy/former-examples/*.lua; do
+for example in "$policies"/examples/*.lua; do
     shown=$tmp/${example##*/}
     [ ! -e "$shown" ] || tail -n +2 "$shown" | cmp -s - "$example" || fail "the guide's ${example##*/} differs from $example"
     cp "$example" "$shown"

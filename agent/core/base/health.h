@@ -256,9 +256,6 @@
       "let the agent write to the directory that the message names, and check its free space")     \
     X(ANCHOR_FAILS, "warning", "an audit anchor does not accept checkpoints",                      \
       "find the cause in the agent's log on that host: journalctl -u skein-agent -g anchor")       \
-    X(AGENT_IS_ROOT, "info", "an upgraded agent still runs as root",                               \
-      "on the host, run /usr/lib/skein/single-process, which lists the reasons and the next "      \
-      "steps")                                                                                     \
     X(ROLL_STOPPED, "error", "a rolling update has stopped",                                       \
       "run skein roll show, then skein roll resume (--skip skips the host) or skein roll cancel")  \
     X(SITE_DRAIN_STOPPED, "error", "a site drain has stopped",                                     \

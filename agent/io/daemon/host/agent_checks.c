@@ -33,8 +33,6 @@
 #define USERS_FILE "users.json"
 #define USERS_MAX 256 /* in a report */
 #define CONSENT_DISABLED (-1)
-/* This link disables skein-hostd. An upgrade creates it if the agent may still need root. */
-#define SINGLE_PROCESS_LINK "/etc/systemd/system/skein-agent.service.d/00-single-process.conf"
 
 struct agent_checks {
     uv_timer_t timer;
@@ -248,9 +246,6 @@ static Skein__HostChecks *new_checks(struct agent *a)
     }
     Skein__HostChecks *checks = codec_new_message(&skein__host_checks__descriptor);
     unapplied_edits_add_findings(a->config->host_dir, checks);
-    if (access(SINGLE_PROCESS_LINK, F_OK) == 0)
-        health_report(checks, CHECK_AGENT_IS_ROOT, "agent",
-                      "the agent still runs as root, because its configuration may need that");
     return checks;
 }
 
