@@ -87,6 +87,11 @@
       "copy, see \"Deadlock at the start of a disk copy\" in the manual")                          \
     X(POOL_UNRESPONSIVE, "warning", "a storage pool does not respond",                             \
       "check the server or the device behind pool @")                                              \
+    X(POOL_UNUSABLE, "warning", "a storage pool has stopped, or its file system is not in place",  \
+      "on @, mount the pool's file system or start the pool; for details, run: skein doctor @")    \
+    X(POOL_FILLING, "warning", "a storage pool with thin disks is filling up",                     \
+      "free space in the pool (see skein host show @ and skein leftovers), or move a VM to "       \
+      "another host or pool")                                                                      \
     X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \
       "check the file server, and the network path to it from @")                                  \
     X(UPLINK_DOWN, "warning", "the uplink of a guest network is down",                             \
