@@ -82,6 +82,11 @@ enum refusal_by {
       "check the connection to the manager (skein status shows the error)")                        \
     X(DEVICE, OF_VM, FINAL, BY_PLANNER | BY_SOURCE, "the VM has a device that cannot be migrated", \
       "detach the device")                                                                         \
+    X(HOST_DEVICES, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                          \
+      "the VM is using a device of its host, such as a USB stick or a serial port, and would "     \
+      "lose "                                                                                      \
+      "it",                                                                                        \
+      "detach the device, or accept the loss (skein migrate --accept-loss host-devices)")          \
     X(SNAPSHOTS, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                             \
       "the VM has snapshots that depend on files on its host's own storage",                       \
       "shut the VM down and migrate it then, delete the snapshots (virsh snapshot-delete), or "    \
@@ -330,7 +335,7 @@ enum refusal_by {
       "change the VM's pinning (virsh vcpupin, emulatorpin)")                                      \
     X(QEMU_OLDER, OF_MOVE, FINAL, BY_ALL, "QEMU on the destination is older than on the source",   \
       "upgrade QEMU on the destination")                                                           \
-    X(VERSION_DEFECT, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                      \
+    X(VERSION_DEFECT, OF_MOVE, FINAL, BY_PLANNER | BY_PRECHECK | PASSED_ON,                        \
       "a known defect of libvirt or QEMU breaks this migration",                                   \
       "upgrade the host that the message names, or declare a backported fix in "                   \
       "migration.fixed_defects")                                                                   \

@@ -99,6 +99,7 @@ int guard_build_migrate(struct check *c, struct err *err)
         move->how.zstd_level = 0;
     move->handover = asked->handover;
     move->synchronous_writes = asked->synchronous_writes;
+    move->loses_writes = asked->loses_writes;
     take_limits(c);
     return read_persistence(c, err);
 }
@@ -189,6 +190,7 @@ int guard_build_start(struct check *c, struct err *err _unused_)
 int guard_build_disk_copy(struct check *c, struct err *err _unused_)
 {
     c->job->move.synchronous_writes = c->asked->move.synchronous_writes;
+    c->job->move.loses_writes = c->asked->move.loses_writes;
     take_limits(c);
     return 0;
 }

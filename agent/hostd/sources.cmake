@@ -165,7 +165,6 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/mounts.c
     agent/io/host/storage/pool_records.c
     agent/io/host/storage/pool_storage.c
-    agent/io/host/storage/readers.c
     agent/io/host/storage/sanlock.c
     agent/io/host/storage/served_health.c
     agent/io/host/storage/served_storage.c

@@ -196,6 +196,10 @@ static void check_migration(struct checker *c, const char *id, const json_t *a)
     const char *problem = world_incompatible(&c->w, v, vm->at, to, copy[0] != '\0');
     if (problem == NULL)
         problem = version_pairs_problem(&c->w, v, vm->at, to);
+    /* A copy of only read-only files does not involve QEMU. */
+    bool mirrors = copy[0] != '\0' && json_number_value(json_at(vm->json, "local_disk_mib")) > 0;
+    if (problem == NULL && mirrors)
+        problem = version_pairs_copy_problem(&c->w, v, vm->at);
     if (problem != NULL)
         find(c, id, FIT_COMPATIBILITY, "%s on %s: %s", name, c->w.hosts[to].name, problem);
     check_site(c, id, vm->at, to, false, copy[0] != '\0');

@@ -67,6 +67,22 @@ static bool vmx_fails(const json_t *vm, const json_t *from, const json_t *to)
     return !both_have;
 }
 
+const char *version_pairs_copy_problem(const struct world *w, int vm, int source)
+{
+    const json_t *guest = world_describe_vm(w, vm), *from = w->hosts[source].json;
+    const char *installed = text(from, "qemu"), *running = installed;
+    if (!text_is(text(guest, "state"), "running"))
+        return NULL;
+    if (source == w->vms[vm].home && text(guest, "qemu") != NULL)
+        running = text(guest, "qemu");
+    if (text_is(running, installed) && declares_fix(from, "mirror-writes"))
+        return NULL;
+    if (is_within(running, "8.2", "10.0.9") || is_within(running, "10.1", "10.1.5") ||
+        is_within(running, "10.2", "10.2.2"))
+        return "the source's QEMU can lose a write during a disk copy (defect mirror-writes)";
+    return NULL;
+}
+
 const char *version_pairs_problem(const struct world *w, int vm, int source, int destination)
 {
     const json_t *guest = world_describe_vm(w, vm);

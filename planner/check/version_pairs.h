@@ -9,4 +9,7 @@
 /* Returns why the VM cannot migrate between these hosts, or NULL. */
 const char *version_pairs_problem(const struct world *w, int vm, int source, int destination);
 
+/* Returns why the VM's disks cannot be copied from this host, or NULL. */
+const char *version_pairs_copy_problem(const struct world *w, int vm, int source);
+
 #endif

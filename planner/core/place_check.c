@@ -63,10 +63,10 @@ static enum fit_code check_relocation(const struct place_job *job, int host,
         return fit_offline(job->model, job->existing, host, job->copy_storage, why);
     if (host == vm->host)
         return FIT_OK;
-    for (int i = 0; i < vm->n_devices; i++)
-        if (!vm->devices[i].migratable)
-            return fit_refuse(why, FIT_DEVICE, "%s uses a device of %s: %s", vm_label(vm),
-                              job->base->hosts[vm->host].name, vm->devices[i].type);
+    const char *device = fit_find_host_device(vm);
+    if (device != NULL)
+        return fit_refuse(why, FIT_DEVICE, "%s uses a device of %s: %s", vm_label(vm),
+                          job->base->hosts[vm->host].name, device);
     return fit_offline(job->model, job->existing, host, job->copy_storage, why);
 }
 

@@ -118,8 +118,9 @@ done
 is disks .storage.warning null
 jq '.storage_local = "always" | .hosts[] |= (.qemu = "8.2.2" | .storage += [{name: "own", shared: false, free_mib: 900000}])
     | .vms[] += {storage: ["own"], local_disk_mib: 100}' "$tmp/busy.snapshot" >"$tmp/defect.snapshot"
-said=$("$skein" survey --snapshot "$tmp/defect.snapshot" --page "$tmp/defect.html")
-[[ $said == *"with QEMU 8.2.2, a disk copy can miss a write"* ]] || fail "no warning of the defect: $said"
+said=$("$skein" survey --snapshot "$tmp/defect.snapshot" | tr -s ' \n' ' ')
+[[ $said == *"with QEMU 8.2.2, a disk copy can miss a write"* ]] || fail "the defect is not named: $said"
+jq '.hosts[].fixed_defects = ["mirror-writes"]' "$tmp/defect.snapshot" | "$skein" survey --snapshot - --page "$tmp/defect.html" >/dev/null
 grep -q 'needs a copy of its local disks' "$tmp/defect.html" || fail "the page's commands ignore the local disks"
 fleet 40 calm | jq '.hosts[].storage += [{name: "own", shared: false, free_mib: 900000}]
     | .vms[] += {storage: ["own"], local_disk_mib: 1024}' >"$tmp/local.snapshot"

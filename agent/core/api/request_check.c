@@ -190,6 +190,10 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
     const char *name = vote->vm[0] != '\0' ? vote->vm : vote->uuid;
     struct migration_choice how;
     gate_how(vote->parameters, &how);
+    if (inventory_has(how.accepted, ITEM_HOST_DEVICES) &&
+        state_require_cluster_version(c->state, CLUSTER_VERSION_0_8, "--accept-loss host-devices",
+                                      err) < 0)
+        return -(int)err->code;
     if (check_no_backup(vm, err) < 0)
         return -(int)err->code;
     if (how.mode == MIGRATE_STORAGE)

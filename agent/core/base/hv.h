@@ -180,6 +180,7 @@ struct hv_move {
     bool arrived;          /* TRANSFER: the VM is at the destination */
     bool confirms;         /* LOOK_REMOTE: a check by skein-hostd; `to` must be another host */
     bool synchronous_writes;    /* MIGRATE, DISK_COPY: the guest's writes wait for the copy */
+    bool loses_writes;          /* MIGRATE, DISK_COPY: QEMU has the defect mirror-writes */
     uint32_t bandwidth_mib_s;   /* its share now, within how's; 0: no limit */
     uint32_t first_downtime_ms; /* to begin with, where HV_TUNE can allow more; 0: how's */
     uint32_t timeout_ms;        /* see effects/jobs.h; 0: none */

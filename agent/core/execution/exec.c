@@ -369,7 +369,8 @@ static msec deadline_before(const struct exec *e, const Skein__Permit *permit)
     return f != NULL ? f->deadline_mono : 0;
 }
 
-static bool synchronous_writes_crash(const struct view *view, const char *host, const char *uuid)
+static bool qemu_has_defect(enum defect_id id, const struct view *view, const char *host,
+                            const char *uuid)
 {
     const struct view_host *own = view_find(view, host);
     const Skein__VmDetail *vm = view_vm_on(view, host, uuid);
@@ -377,7 +378,7 @@ static bool synchronous_writes_crash(const struct view *view, const char *host, 
         return false;
     const struct defect_host running =
         defect_host_running(DEFECT_REPORTED_HOST(own->capability), vm != NULL ? vm->qemu : NULL);
-    return defect_affects(QEMU_SYNCHRONOUS_MIRROR_CRASHES, &running);
+    return defect_affects(id, &running);
 }
 
 /* The leader can close an action on facts that this host lacks, such as a restart of the VM on a
@@ -443,7 +444,10 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     if (lacks_zstd) /* not every host reports whether its QEMU was built with zstd */
         a->move.how.zstd_level = 0;
     a->move.synchronous_writes = synchronous_writes;
-    a->forbids_synchronous_writes = synchronous_writes_crash(e->view, s->conf->host, move->uuid);
+    a->forbids_synchronous_writes =
+        qemu_has_defect(QEMU_SYNCHRONOUS_MIRROR_CRASHES, e->view, s->conf->host, move->uuid);
+    a->move.loses_writes =
+        qemu_has_defect(QEMU_MIRROR_LOSES_WRITES, e->view, s->conf->host, move->uuid);
     a->reached_record_budget = reached_record_budget;
     a->move.privileged = verdict.has_threshold;
     if (definition != NULL)

@@ -2,7 +2,6 @@
 
 #include "agent/ctl/common/storage_needs.h"
 #include "planner/core/plan/predict.h"
-#include "planner/core/plan/transfer_notes.h"
 #include "proto/canon.h"
 
 static bool runs(const struct model_vm *vm)
@@ -92,7 +91,6 @@ static int64_t copy_ms(const struct model *m, int vm)
 json_t *survey_summarize_storage_setting_needs(const struct model *given, const json_t *advice)
 {
     _cleanup_json_ json_t *stuck = stuck_set(advice);
-    _cleanup_json_ json_t *warning = NULL;
     json_int_t copies = 0, unlocked = 0, mib = 0, ms = 0;
     for (int v = 0; v < given->n_vms; v++) {
         const struct model_vm *vm = &given->vms[v];
@@ -106,14 +104,11 @@ json_t *survey_summarize_storage_setting_needs(const struct model *given, const 
             copies++;
             mib = sat_add(mib, MAX(vm->local_disk_mib, (int64_t)0));
             ms = sat_add(ms, copy_ms(given, v));
-            if (warning == NULL)
-                warning = transfer_notes_warn_of_copy(given, v, vm->host);
         }
     }
     const struct storage_needs missing = missing_settings(given);
     _cleanup_json_ json_t *values = storage_propose_settings(&missing);
     _cleanup_(freep) char *command = storage_format_config_command(values);
-    return json_pack("{s:{s:I, s:I, s:I}, s:{s:I}, s:s?, s:O*}", "copies", "vms", copies, "mib",
-                     mib, "ms", ms, "unlocked", "vms", unlocked, "command", command, "warning",
-                     warning);
+    return json_pack("{s:{s:I, s:I, s:I}, s:{s:I}, s:s?}", "copies", "vms", copies, "mib", mib,
+                     "ms", ms, "unlocked", "vms", unlocked, "command", command);
 }

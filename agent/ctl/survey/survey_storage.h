@@ -19,7 +19,6 @@ bool survey_lacks_local_disk_setting(const struct model *given);
  * anyway. `given` is the original snapshot, and `advice` was computed with the settings. Returns:
  *   {"copies": {"vms", "mib", "ms"},  VMs that move with a disk copy, one after the other
  *    "unlocked": {"vms"},             VMs that need storage.unlocked
- *    "warning",                       only if a defect of QEMU affects one of the copies
  *    "command"}                       applies the assumed settings; null if there are none */
 json_t *survey_summarize_storage_setting_needs(const struct model *given, const json_t *advice);
 

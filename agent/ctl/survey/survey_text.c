@@ -259,8 +259,6 @@ static void say_storage(const json_t *storage, json_t *to)
         say(to, "%lld %s with a disk copy of %s in about %s.", (long long)copies,
             copies == 1 ? "VM moves" : "VMs move", MIB_TEXT(number_at(storage, "copies.mib")),
             about(number_at(storage, "copies.ms"), time));
-    if (text_at(storage, "warning") != NULL)
-        say(to, "Disk copy %s.", text_at(storage, "warning"));
     if (unlocked > 0)
         say(to, "%lld %s on shared disks that no lock guards, such as Ceph RBD images.",
             (long long)unlocked, unlocked == 1 ? "VM moves" : "VMs move");

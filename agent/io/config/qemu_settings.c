@@ -1,12 +1,16 @@
 #include "agent/io/config/qemu_settings.h"
 
 #include <arpa/inet.h>
+#include <grp.h>
 #include <pthread.h>
+#include <pwd.h>
 #include <sys/stat.h>
 
 #include "agent/io/config/libvirt_conf.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
+
+#define LOOKUP_BYTES 16384 /* ample for a system account */
 
 const char *guarantee_word(enum guarantee guarantee)
 {
@@ -77,10 +81,10 @@ static bool is_unset_or_lists(const struct virconf *conf, const char *name, cons
     return entry == NULL || texts_contain_n(entry->items, entry->n_items, item);
 }
 
-static bool is_root(const struct virconf *conf, const char *name)
+static bool is_root(const struct virconf *conf, const char *name, bool by_default)
 {
     static const char *const spellings[] = {"root", "0", "+0", NULL};
-    return texts_contain(spellings, get_text(conf, name, ""));
+    return texts_contain(spellings, get_text(conf, name, by_default ? "root" : ""));
 }
 
 static bool verifies(const struct virconf *conf, const char *name, bool fallback)
@@ -133,7 +137,7 @@ static bool allows_only_default_devices(const struct virconf *conf)
     return true;
 }
 
-static guarantee_set evaluate_confinement(const struct virconf *conf)
+static guarantee_set evaluate_confinement(const struct virconf *conf, bool has_tss)
 {
     guarantee_set set = GIVES(USER) | GIVES(GROUP) | GIVES(DRIVER);
     set |= only_if(is_on(conf, "security_default_confined", true), GIVES(CONFINED));
@@ -143,14 +147,14 @@ static guarantee_set evaluate_confinement(const struct virconf *conf)
         set |= GIVES(CGROUP) | only_if(allows_only_default_devices(conf), GIVES(DEVICE_ACL));
     set |= only_if(strcmp(get_text(conf, "sched_core", "none"), "none") != 0, GIVES(SCHED_CORE));
     set |= only_if(is_on(conf, "mac_filter", false), GIVES(MAC_FILTER));
-    set |=
-        only_if(!is_root(conf, "swtpm_user") && !is_root(conf, "swtpm_group"), GIVES(SWTPM_USER));
+    if (!is_root(conf, "swtpm_user", !has_tss) && !is_root(conf, "swtpm_group", !has_tss))
+        set |= GIVES(SWTPM_USER);
     return set;
 }
 
-guarantee_set qemu_settings_evaluate(const struct virconf *conf)
+guarantee_set qemu_settings_evaluate(const struct virconf *conf, bool has_tss)
 {
-    guarantee_set set = evaluate_consoles(conf) | evaluate_confinement(conf);
+    guarantee_set set = evaluate_consoles(conf) | evaluate_confinement(conf, has_tss);
     set |= is_on(conf, "nbd_tls", false) ? GIVES(NBD_TLS) : GIVES(NBD_PLAIN);
     set |= only_if(!is_on(conf, "dynamic_ownership", true), GIVES(STATIC_OWNERS));
     set |= only_if(!is_on(conf, "remember_owner", true), GIVES(FORGETS_OWNERS));
@@ -160,6 +164,16 @@ guarantee_set qemu_settings_evaluate(const struct virconf *conf)
 static bool is_later(struct timespec a, struct timespec b)
 {
     return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
+}
+
+static bool has_tss_account(void)
+{
+    char buffer[LOOKUP_BYTES];
+    struct passwd user, *found_user = NULL;
+    struct group group, *found_group = NULL;
+    getpwnam_r("tss", &user, buffer, sizeof buffer, &found_user);
+    getgrnam_r("tss", &group, buffer, sizeof buffer, &found_group);
+    return found_user != NULL && found_group != NULL;
 }
 
 guarantee_set qemu_settings_in_force(const char *directory, const char *pid_file)
@@ -172,7 +186,8 @@ guarantee_set qemu_settings_in_force(const char *directory, const char *pid_file
     _cleanup_(freep) char *path = xasprintf("%s/qemu.conf", directory);
     struct stat file, daemon;
     libvirt_conf_read(directory, "qemu.conf", &conf, NULL);
-    guarantee_set set = qemu_settings_evaluate(&conf);
+    bool has_tss = has_tss_account();
+    guarantee_set set = qemu_settings_evaluate(&conf, has_tss);
     if (stat(path, &file) < 0 || stat(pid_file, &daemon) < 0)
         return set;
     pthread_mutex_lock(&lock);
@@ -182,7 +197,7 @@ guarantee_set qemu_settings_in_force(const char *directory, const char *pid_file
     } else if (memcmp(&loaded_at, &daemon.st_mtim, sizeof loaded_at) == 0) {
         set &= loaded;
     } else { /* this process never saw the version that the daemon has loaded */
-        set &= qemu_settings_evaluate(&(struct virconf){0});
+        set &= qemu_settings_evaluate(&(struct virconf){0}, has_tss);
     }
     pthread_mutex_unlock(&lock);
     return set;

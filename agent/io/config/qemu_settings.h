@@ -51,7 +51,8 @@
     X(SCHED_CORE, "sched_core", CONFINEMENT, "It is set, and not to none.")                        \
     X(MAC_FILTER, "mac_filter", CONFINEMENT, "It is on.")                                          \
     X(SWTPM_USER, "swtpm_user=unprivileged", CONFINEMENT,                                          \
-      "Neither swtpm_user nor swtpm_group is root.")                                               \
+      "Neither swtpm_user nor swtpm_group is root, as they are by default without an account "     \
+      "tss.")                                                                                      \
     X(NBD_TLS, "nbd_tls=1", HOST_SETTINGS, "It is on.")                                            \
     X(NBD_PLAIN, "nbd_tls=0", HOST_SETTINGS, "It is off.")                                         \
     X(STATIC_OWNERS, "dynamic_ownership=0", FILE_ATTRIBUTES,                                       \
@@ -77,8 +78,9 @@ typedef uint64_t guarantee_set;
 const char *guarantee_word(enum guarantee guarantee);
 
 /* What a qemu.conf guarantees. USER, GROUP and DRIVER have defaults that depend on the build, so
- * the result includes them, and the caller removes them as libvirt reports. */
-guarantee_set qemu_settings_evaluate(const struct virconf *conf);
+ * the result includes them, and the caller removes them as libvirt reports. By default,
+ * libvirt runs swtpm as the account tss, or as root unless the host `has_tss`. */
+guarantee_set qemu_settings_evaluate(const struct virconf *conf, bool has_tss);
 
 /* What a running QEMU has, by its arguments, of which each is on a line of its own. */
 guarantee_set qemu_settings_of_arguments(const char *arguments);

@@ -58,29 +58,18 @@ static uint64_t index_of(node_t layer)
     return xml_attr_number(layer, "index");
 }
 
-static char *path_of(node_t layer)
+static bool has_added_overlay(node_t disk, uint64_t last_ignored)
 {
-    _xml_text_ file = xml_attr(xml_child(layer, "source"), "file");
-    _xml_text_ device = xml_attr(xml_child(layer, "source"), "dev");
-    return copy_or_null(file != NULL ? file : device);
-}
-
-static void read_overlays(node_t disk, uint64_t last_ignored, struct backup_xml *ret)
-{
-    _cleanup_(freep) char *target = xml_clean_attr(xml_child(disk, "target"), "dev");
     /* Skip read-only disks, and transient disks, to which libvirt itself adds an overlay. */
-    if (target == NULL || xml_child(disk, "readonly") != NULL ||
-        xml_child(disk, "transient") != NULL)
-        return;
+    if (xml_child(disk, "readonly") != NULL || xml_child(disk, "transient") != NULL)
+        return false;
     for (node_t layer = disk, below; (below = xml_child(layer, "backingStore")) != NULL;
          layer = below) {
         uint64_t index = index_of(layer), backing_index = index_of(below);
-        if (backing_index == 0 || index < backing_index || index <= last_ignored ||
-            ret->n_overlays >= XML_ITEMS_MAX)
-            continue;
-        ARRAY_PUSH(ret->overlays, ret->n_overlays,
-                   (struct backup_overlay){xstrdup(target), path_of(layer), path_of(below)});
+        if (backing_index != 0 && index >= backing_index && index > last_ignored)
+            return true;
     }
+    return false;
 }
 
 int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup_xml *ret,
@@ -94,18 +83,14 @@ int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup
     *ret = (struct backup_xml){0};
     read_hold(root, now, ret);
     foreach (disk, xml_child(root, "devices"), "disk")
-        read_overlays(disk, last_ignored, ret);
+        if (ret->overlaid_disk == NULL && has_added_overlay(disk, last_ignored))
+            ret->overlaid_disk = xml_clean_attr(xml_child(disk, "target"), "dev");
     return 0;
 }
 
 void backup_xml_done(struct backup_xml *b)
 {
-    for (size_t i = 0; i < b->n_overlays; i++) {
-        free(b->overlays[i].target);
-        free(b->overlays[i].path);
-        free(b->overlays[i].backing);
-    }
-    free(b->overlays);
+    free(b->overlaid_disk);
     free(b->hold_reason);
     *b = (struct backup_xml){0};
 }

@@ -13,19 +13,13 @@
 #include "agent/io/definition/xml.h"
 #include "proto/base/units.h"
 
-/* An image that was put on top of a writable disk while the VM ran. All strings are owned. */
-struct backup_overlay {
-    char *target;
-    char *path;    /* NULL: the overlay is a network disk */
-    char *backing; /* path of the overlay's backing file; NULL if there is none */
-};
-
 struct backup_xml {
     bool is_held;      /* the VM has a local hold that has not expired */
     msec hold_until;   /* wall-clock expiry of the hold; TIME_MAX if it cannot be parsed */
     char *hold_reason; /* owned; or NULL */
-    struct backup_overlay *overlays; /* excludes overlays that an operator told Skein to ignore */
-    size_t n_overlays;
+    /* Owned. The target of the first writable disk that got an overlay while the VM ran, or NULL.
+     * Overlays that an operator has told Skein to ignore do not count. */
+    char *overlaid_disk;
 };
 
 /* Parses the local hold and the backup overlays from domain XML. `now` is the wall-clock time. */

@@ -51,13 +51,64 @@ static bool is_spare(node_t n)
     return xml_attr_is(xml_child(n, "teaming"), "type", "transient");
 }
 
-/* The guest sees it unplugged; the other host starts the VM without it only where that is allowed.
- */
+/* libvirt would migrate the VM, and the guest would lose the device or get another host's. */
+static void keep_with_device(struct domain_xml *d, const char *what, const char *name)
+{
+    xml_add_blocker(
+        d->vm, "HOST_DEVICES",
+        "remove the device from the VM, or use skein migrate --accept-loss host-devices",
+        "the VM uses its host's %s%s%.80s", what, name != NULL ? " " : "", or_empty(name));
+}
+
+/* Such a policy lets the VM start without the device. It is no consent to losing the device. */
 static bool may_be_missing(node_t n)
 {
     node_t source = xml_child(n, "source");
     return xml_attr_is(source, "startupPolicy", "optional") ||
            xml_attr_is(source, "startupPolicy", "requisite");
+}
+
+/* Returns "VENDOR:PRODUCT" as lsusb prints it, or NULL if the device is named by its address. */
+static char *read_usb_id(node_t source)
+{
+    _xml_text_ vendor = xml_attr(xml_child(source, "vendor"), "id");
+    _xml_text_ product = xml_attr(xml_child(source, "product"), "id");
+    if (vendor == NULL || product == NULL)
+        return NULL;
+    return xasprintf("%04lx:%04lx", strtoul(vendor, NULL, 0), strtoul(product, NULL, 0));
+}
+
+static void read_optional_usb(struct domain_xml *d, node_t source)
+{
+    if (xml_attr_is(source, "missing", "yes")) /* the VM is running without it */
+        return;
+    _cleanup_(freep) char *id = read_usb_id(source);
+    keep_with_device(d, "USB device", id);
+}
+
+/* Another host may have a port with the same path, but not with the same equipment behind it. */
+static void read_ports(struct domain_xml *d, node_t devices)
+{
+    static const char *const kinds[] = {"serial",  "parallel", "console",
+                                        "channel", "redirdev", "smartcard"};
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        foreach (port, devices, kinds[i]) {
+            _cleanup_(freep) char *path = xml_clean_attr(xml_child(port, "source"), "path");
+            if (!xml_attr_is(port, "type", "dev") || text_is(path, "/dev/null"))
+                continue;
+            /* libvirt repeats the first serial port as a console. */
+            if (xml_attr_is(xml_child(port, "target"), "type", "serial"))
+                continue;
+            xml_add_device(d->vm, true, "host-port", NULL);
+            keep_with_device(d, "port", path);
+        }
+    }
+    foreach (reader, devices, "smartcard") {
+        if (!xml_attr_is(reader, "mode", "host"))
+            continue;
+        xml_add_device(d->vm, true, "host-port", NULL);
+        keep_with_device(d, "smart card reader", NULL);
+    }
 }
 
 static void read_hostdev(struct domain_xml *d, node_t n)
@@ -66,6 +117,8 @@ static void read_hostdev(struct domain_xml *d, node_t n)
     bool pci = text_is(type, "pci"), usb = text_is(type, "usb");
     bool migratable = (pci && is_spare(n)) || (usb && may_be_missing(n));
     xml_add_device(d->vm, migratable, "hostdev", type);
+    if (usb && migratable)
+        read_optional_usb(d, xml_child(n, "source"));
     d->ask_qemu = d->ask_qemu || (!migratable && (pci || text_is(type, "mdev")));
 }
 
@@ -185,6 +238,7 @@ void xml_read_devices(struct domain_xml *d, node_t root)
         read_interface(d, n);
     foreach (n, devices, "hostdev")
         read_hostdev(d, n);
+    read_ports(d, devices);
     foreach (n, devices, "filesystem")
         read_filesystem(d, n);
     foreach (n, devices, "shmem")

@@ -56,6 +56,7 @@ static const struct binding job_binding[] = {
     {BIND_AS("privileged", hv_job, move.privileged)},
     {BIND_AS("arrived", hv_job, move.arrived)},
     {BIND_AS("synchronous_writes", hv_job, move.synchronous_writes)},
+    {BIND_AS("loses_writes", hv_job, move.loses_writes)},
     {BIND_AS("bandwidth_mib_s", hv_job, move.bandwidth_mib_s)},
     {BIND_AS("first_downtime_ms", hv_job, move.first_downtime_ms)},
     {BIND_AS("timeout_ms", hv_job, move.timeout_ms)},

@@ -239,6 +239,9 @@ struct libvirt_disks {
 int libvirt_copied_disks(const struct subject *s, const struct hv_move *move,
                          struct libvirt_disks *ret, struct err *err);
 void libvirt_disks_done(struct libvirt_disks *d);
+/* Refuses to mirror the disks of a running VM if QEMU can lose a write. A plan is made only for a
+ * paused VM then, but a user may have resumed it since. */
+int libvirt_check_mirror(virDomainPtr dom, const struct hv_move *move, struct err *err);
 
 /* ---- cleanup ---- */
 

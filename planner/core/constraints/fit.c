@@ -125,6 +125,18 @@ static enum fit_code check_blockers(const struct model_vm *vm, struct fit_refusa
                      b.said);
 }
 
+const char *fit_find_host_device(const struct model_vm *vm)
+{
+    /* QEMU can migrate these, and a running VM that uses one has the blocker HOST_DEVICES. */
+    static const char *const detachable[] = {"hostdev-usb", "host-port", NULL};
+    for (int i = 0; i < vm->n_devices; i++) {
+        const struct model_device *device = &vm->devices[i];
+        if (device->migratable != TRI_YES || texts_contain(detachable, device->type))
+            return device->type;
+    }
+    return NULL;
+}
+
 /* Host devices stay on their host, which matters only to a VM that is not shut off. */
 static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal *ret)
 {
@@ -706,5 +718,7 @@ enum fit_code fit_compatible(const struct model *m, int vm, int host, bool copy_
     enum fit_code c = fit_within(m, vm, v->host, host, copy_storage, v->reach, ret);
     if (c == FIT_OK)
         c = check_reception(v, &m->hosts[v->host], &m->hosts[host], ret);
+    if (c == FIT_OK && fit_has_local_disk(v, &m->hosts[v->host]) && !v->carried)
+        c = fit_defects_check_copy(m, v, v->host, ret);
     return c == FIT_OK ? fit_defects_check(m, v, v->host, host, ret) : c;
 }

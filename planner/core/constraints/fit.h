@@ -83,6 +83,9 @@ enum fit_code fit_blocker_code(const char *blocker);
 /* Removes from the VM the blockers and needs that the accepted losses lift. */
 void fit_accept_losses(struct model_vm *vm, inventory_set accepted);
 
+/* Returns the type of a device that the VM would lose if it started on another host, or NULL. */
+const char *fit_find_host_device(const struct model_vm *vm);
+
 /* Fill a refusal (NULL allowed) and return the code; then, where it is known, how to allow it. */
 enum fit_code fit_refuse(struct fit_refusal *ret, enum fit_code code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

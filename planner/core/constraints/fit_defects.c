@@ -17,17 +17,23 @@ static bool is_before(const char *version, const char *other)
     return version != NULL && strverscmp(version, other) < 0;
 }
 
-static enum fit_code refuse(enum defect_id id, const struct model_vm *vm,
-                            const struct model_host *affected, struct fit_refusal *ret)
+static enum fit_code refuse_software(enum defect_id id, const struct model_vm *vm, const char *host,
+                                     const struct defect_host *software, struct fit_refusal *ret)
 {
     if (ret == NULL)
         return FIT_VERSION_DEFECT;
     const struct defect *defect = defect_get(id);
-    _cleanup_(freep) char *effect = defect_describe(id, DEFECT_HOST(affected));
+    _cleanup_(freep) char *effect = defect_describe(id, software);
     fit_refuse(ret, FIT_VERSION_DEFECT, "%s is affected by defect %s on %s: %s", vm_label(vm),
-               defect->name, affected->name, effect);
-    return fit_relax(ret, FIT_VERSION_DEFECT, NULL, QUANTITY_UNKNOWN, NULL, "on %s, %s",
-                     affected->name, defect->response);
+               defect->name, host, effect);
+    return fit_relax(ret, FIT_VERSION_DEFECT, NULL, QUANTITY_UNKNOWN, NULL, "on %s, %s", host,
+                     defect->response);
+}
+
+static enum fit_code refuse(enum defect_id id, const struct model_vm *vm,
+                            const struct model_host *affected, struct fit_refusal *ret)
+{
+    return refuse_software(id, vm, affected->name, DEFECT_HOST(affected), ret);
 }
 
 /* The source's versions do not matter, because the VM may have started before an upgrade. */
@@ -80,6 +86,19 @@ static enum fit_code check_vmx(const struct model_vm *vm, const struct model_hos
     if (precedes_defect && defect_may_affect(id, DEFECT_HOST(from)))
         return refuse(id, vm, from, ret);
     return FIT_OK;
+}
+
+enum fit_code fit_defects_check_copy(const struct model *m, const struct model_vm *vm, int source,
+                                     struct fit_refusal *ret)
+{
+    const struct model_host *from = &m->hosts[source];
+    if (vm->state != VM_RUNNING) /* only a write can be lost */
+        return FIT_OK;
+    const struct defect_host running =
+        defect_host_running(DEFECT_HOST(from), fit_running_qemu(m, vm, from));
+    if (!defect_affects(QEMU_MIRROR_LOSES_WRITES, &running))
+        return FIT_OK;
+    return refuse_software(QEMU_MIRROR_LOSES_WRITES, vm, from->name, &running, ret);
 }
 
 enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm, int source,

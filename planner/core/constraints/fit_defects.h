@@ -21,4 +21,10 @@ static inline const char *fit_running_qemu(const struct model *m, const struct m
 enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm, int source,
                                 int destination, struct fit_refusal *ret);
 
+/* Refuses to copy the VM's disks on this host, to another host or pool, if QEMU can lose a write.
+ * libvirt cannot resume a guest during a migration, so a pause for only the start of the copy is
+ * not possible. */
+enum fit_code fit_defects_check_copy(const struct model *m, const struct model_vm *vm, int source,
+                                     struct fit_refusal *ret);
+
 #endif

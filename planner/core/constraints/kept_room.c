@@ -5,9 +5,8 @@
 bool kept_room_vm_is_tied(const struct model *m, int v)
 {
     const struct model_vm *vm = &m->vms[v];
-    for (int i = 0; i < vm->n_devices; i++)
-        if (vm->devices[i].migratable != TRI_YES)
-            return true;
+    if (fit_find_host_device(vm) != NULL)
+        return true;
     return vm->managed_save == TRI_YES || fit_has_local_disk(vm, &m->hosts[vm->host]);
 }
 

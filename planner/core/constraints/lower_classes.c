@@ -114,8 +114,10 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     }
     for (int i = 0; i < vm->n_files; i++)
         add_file(b, vm, &vm->files[i]);
-    if (has_local_disk && may_copy)
+    if (has_local_disk && may_copy) {
         add_pointer(b, from->name); /* the target of a copy depends on the source's pools */
+        add_number(b, vm->state);   /* see fit_defects_check_copy() */
+    }
     for (int i = 0; has_local_disk && i < vm->storage.n; i++)
         add_number(b, fit_storage_is_local(from, vm->storage.items[i]));
     for (int i = 0; i < vm->storage.n; i++) {

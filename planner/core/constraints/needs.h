@@ -50,7 +50,7 @@
     X("file", FILE, "{host} lacks {value}, which {vm} uses ({of})",                                \
       "copy the file to the same path on {host}")                                                  \
     X("present", FILE, "{host} lacks {value}, which {vm} uses ({of})",                             \
-      "create the file on {host}, or copy it to the same path")                                    \
+      "provide that file or device on {host}, or remove it from the VM (virsh edit {vm})")         \
     X("file/backing", FILE, "{host} lacks {value}, a backing file of disk {of} of {vm}",           \
       "copy the file to {host}, or flatten the disk: virsh blockpull {vm} {of} --wait")            \
     X("same", FILE_DIFFERS, "{value}, which {vm} reads as {of}, has different contents on {host}", \

@@ -29,8 +29,8 @@ static const struct defect defects[DEFECT_COUNT] = {
             .versions = {{"8.2", "10.0.9"}, {"10.1", "10.1.5"}, {"10.2", "10.2.2"}},
             .effect = "a disk copy can miss a write that the guest makes as the copy starts",
             .reference = "QEMU issue 3273",
-            .response =
-                "upgrade QEMU and restart the VM, or pause the VM before you copy its disks",
+            .response = "upgrade QEMU and restart the VM, declare a backported fix in "
+                        "migration.fixed_defects, or migrate the VM while it is paused or shut off",
             .needs_upgrade = true,
         },
     [QEMU_MIRROR_ALLOCATES_HOLES] =

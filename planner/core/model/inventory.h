@@ -210,7 +210,15 @@ enum inventory_handling {
     X(FILE_ATTRIBUTES, "file-attributes",                                                          \
       "The owner, group, mode, ACL and preallocation of files that are copied", SKEIN, SKEIN,      \
       SKEIN, LIBVIRT, OK, false, "-",                                                              \
-      "Users and groups are mapped by name. The plan warns of whatever changes.")
+      "Users and groups are mapped by name. The plan warns of whatever changes.")                  \
+    X(HOST_DEVICES, "host-devices",                                                                \
+      "An optional USB device, a serial or parallel port, or a smart card reader of the host "     \
+      "that "                                                                                      \
+      "the VM is using",                                                                           \
+      REFUSED, REFUSED, NONE, NONE, HOST_DEVICES, true,                                            \
+      "The device stays on the source host, so the VM does too.",                                  \
+      "With --accept-loss host-devices, the VM gets the destination's device of the same ID or "   \
+      "path. Only an optional USB device may be missing.")
 
 enum inventory_item {
 
@@ -222,16 +230,13 @@ enum inventory_item {
 };
 
 /* Bit N stands for item N. Items beyond the width have no bit, so their loss cannot be accepted. */
-typedef uint32_t inventory_set;
-#define INVENTORY_SET_BITS 32
+typedef uint64_t inventory_set;
+#define INVENTORY_SET_BITS 64
 
 static inline inventory_set inventory_bit(enum inventory_item item)
 {
-    return (unsigned)item < INVENTORY_SET_BITS ? UINT32_C(1) << item : 0;
+    return (unsigned)item < INVENTORY_SET_BITS ? UINT64_C(1) << item : 0;
 }
-
-/* Versions before 0.7.0 know only the items before this one. */
-#define INVENTORY_FIRST_OF_0_7 ITEM_OPEN_IMAGES
 
 static inline bool inventory_has(inventory_set set, enum inventory_item item)
 {

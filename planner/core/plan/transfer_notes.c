@@ -1,6 +1,5 @@
 #include "planner/core/plan/transfer_notes.h"
 
-#include "planner/core/constraints/fit_defects.h"
 #include "planner/core/model/defects.h"
 #include "planner/core/model/handover_time.h"
 #include "planner/core/model/rekey.h"
@@ -19,26 +18,6 @@ typedef json_t *describe_action(const struct model *m, const struct planner_acti
 static bool is_live_migration(const struct model *m, const struct planner_action *a)
 {
     return a->type == PLAN_MIGRATE && a->how.mode != MIGRATE_OFFLINE && !m->vms[a->vm].carried;
-}
-
-json_t *transfer_notes_warn_of_copy(const struct model *m, int vm, int from)
-{
-    if (m->vms[vm].state != VM_RUNNING)
-        return NULL;
-    const struct model_host *host = &m->hosts[from];
-    const struct defect_host source =
-        defect_host_running(DEFECT_HOST(host), fit_running_qemu(m, &m->vms[vm], host));
-    if (!defect_affects(QEMU_MIRROR_LOSES_WRITES, &source))
-        return NULL;
-    const struct defect *defect = defect_get(QEMU_MIRROR_LOSES_WRITES);
-    _cleanup_(freep) char *effect = defect_describe(QEMU_MIRROR_LOSES_WRITES, &source);
-    return json_sprintf("warning: %s (%s); %s", effect, defect->reference, defect->response);
-}
-
-static json_t *describe_copy_defect(const struct model *m, const struct planner_action *a)
-{
-    bool copies = a->type == PLAN_COPY_STORAGE || a->how.storage != MIGRATE_STORAGE_NONE;
-    return copies ? transfer_notes_warn_of_copy(m, a->vm, a->from) : NULL;
 }
 
 static json_t *describe_replaced_settings(const struct model *m, const struct planner_action *a)
@@ -155,7 +134,6 @@ void transfer_notes_write(const struct model *m, const struct planner_result *r,
         break;
     }
     json_t *notes = json_array();
-    add_notes(m, r, describe_copy_defect, notes);
     add_notes(m, r, describe_long_handover, notes);
     add_notes(m, r, describe_likely_abort, notes);
     add_notes(m, r, describe_replaced_settings, notes);

@@ -11,7 +11,4 @@
  * apply. The notes are distinct sentences, with the warnings first. */
 void transfer_notes_write(const struct model *m, const struct planner_result *r, json_t *forecast);
 
-/* Returns a new JSON string if a copy of the VM's disks on this host can lose data, or NULL. */
-json_t *transfer_notes_warn_of_copy(const struct model *m, int vm, int from);
-
 #endif

@@ -1,6 +1,7 @@
 /* moves.c - plans explicit requests: a user's migration, a restore, a rollback or a wake test. */
 #include <stdio.h>
 
+#include "planner/core/constraints/fit_defects.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/wake.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -94,6 +95,9 @@ static char *disk_obstacle(const struct named_moves *x)
             vm->state == VM_PAUSED ? "resume the VM first (virsh resume)" : "start the VM first");
     if (FIND_BY_TEXT(host->storage, host->n_storage, name, x->how.pool) == NULL)
         return xasprintf("host %s has no active pool %s", host->name, x->how.pool);
+    struct fit_refusal why;
+    if (fit_defects_check_copy(x->model, vm, vm->host, &why) != FIT_OK)
+        return fit_sentence(fit_code_name(why.code), &why);
     return NULL;
 }
 

@@ -66,12 +66,10 @@ skein_on hv1 vm hold --local --release shop >/dev/null
 check "a local hold fails on another host" exits 1 skein_on hv2 vm hold --local --for 1h shop
 
 overlay hv1 known
-check "the overlay of a libvirt snapshot is no backup" is_free hv1 hv2
-check "unless a program reads the file below it" prints BACKUP \
-    lab exec hv1 sh -c "exec 3<$SHARED/shop.qcow2; skein doctor shop hv2 || :"
+check "the overlay of a libvirt snapshot is a backup" waits hv1 hv2
 virsh_on hv1 snapshot-delete shop known --metadata >/dev/null
-check "an overlay without metadata is a backup" waits hv1 hv2
-lab exec hv1 sh -c "$(guide_block 2)" >/dev/null
+check "so is an overlay without metadata" waits hv1 hv2
+lab exec hv1 sh -c "$(guide_block 3)" >/dev/null
 check "an operator can declare it permanent" is_free hv1 hv2
 commit hv1
 overlay hv1 local --no-metadata --diskspec vda,file=/var/lib/libvirt/images/shop.overlay

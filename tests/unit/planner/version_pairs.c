@@ -15,8 +15,9 @@ static json_t *draw_host(struct rng *rng, const char *name)
 {
     static const char *const libvirts[] = {NULL,     "9.9.0",  "9.10.0", "10.1.0",
                                            "10.2.0", "11.9.0", "11.10.0"};
-    static const char *const fixes[] = {NULL, "topology-flags", "vmx-flags", "multifd-from-older",
-                                        "virtio-queue-size"};
+    static const char *const fixes[] = {
+        NULL,           "topology-flags", "vmx-flags", "multifd-from-older", "virtio-queue-size",
+        "mirror-writes"};
     const char *qemu = PICK(rng, qemus), *libvirt = PICK(rng, libvirts), *fix = PICK(rng, fixes);
     return json_pack("{s:s, s:s*, s:s*, s:[s*]}", "name", name, "qemu", qemu, "libvirt", libvirt,
                      "fixed_defects", fix);
@@ -37,7 +38,7 @@ static json_t *draw_vm(struct rng *rng)
 static void both_refuse_the_same_pairs(void **state _unused_)
 {
     struct rng rng = {1};
-    int refused = 0;
+    int refused = 0, refused_copies = 0;
     for (int i = 0; i < 3000; i++) {
         json_t *a = draw_host(&rng, "a"), *b = draw_host(&rng, "b"), *c = draw_host(&rng, "c");
         json_t *vm = draw_vm(&rng);
@@ -55,9 +56,15 @@ static void both_refuse_the_same_pairs(void **state _unused_)
             if (is_refused != (version_pairs_problem(&w, 0, from, 2) != NULL))
                 fail_msg("the verdicts differ from host %d: %s", from, text);
             refused += is_refused;
+
+            is_refused = fit_defects_check_copy(m, &m->vms[0], from, NULL) != FIT_OK;
+            if (is_refused != (version_pairs_copy_problem(&w, 0, from) != NULL))
+                fail_msg("the verdicts on a copy differ from host %d: %s", from, text);
+            refused_copies += is_refused;
         }
     }
     assert_in_range(refused, 300, 3000);
+    assert_in_range(refused_copies, 800, 1500);
 }
 
 int main(void)

@@ -12,6 +12,7 @@
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/constraints/fit.h"
 #include "planner/core/model/blocker.h"
+#include "planner/core/model/defects.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/clock.h"
@@ -166,6 +167,21 @@ static int check_definition(const struct subject *subject, const struct hv_move 
     if (rc == 0)
         rc = check_blockers(subject->d.vm, move, err);
     return rc == 0 ? check_disks(&subject->d, &subject->pools, move, err) : rc;
+}
+
+int libvirt_check_mirror(virDomainPtr dom, const struct hv_move *move, struct err *err)
+{
+    int state, reason;
+    if (!move->loses_writes)
+        return 0;
+    if (virDomainGetState(dom, &state, &reason, 0) < 0)
+        return libvirt_error(err, "cannot read the VM's state");
+    if (state != VIR_DOMAIN_RUNNING)
+        return 0;
+    const struct defect *defect = defect_get(QEMU_MIRROR_LOSES_WRITES);
+    return err_set_cause(err, ERR_INCOMPATIBLE, "VERSION_DEFECT",
+                         "VERSION_DEFECT: VM \"%s\" is running, and with its QEMU %s; %s", move->vm,
+                         defect->effect, defect->response);
 }
 
 int libvirt_copied_disks(const struct subject *s, const struct hv_move *move,

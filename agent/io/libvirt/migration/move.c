@@ -316,6 +316,8 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
     if (libvirt_is_cancelled(lv, move->uuid))
         return err_set(err, ERR_CANCELLED, "VM \"%s\": cancelled before the migration began",
                        move->vm);
+    if (disks.n > 0 && libvirt_check_mirror(dom, move, err) < 0)
+        return -(int)err->code;
     if (virDomainMigrateToURI3(dom, uri, params.items, (unsigned)params.n,
                                migrate_flags(s, move, &disks, state)) < 0)
         return migrate_failed(lv, dom, move, err);

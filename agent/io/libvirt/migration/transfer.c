@@ -97,22 +97,6 @@ bool transfer_vm_is_migrating(struct libvirt *lv, const char *uuid)
     return found;
 }
 
-void transfer_list_saved_vm_snapshot_files(const struct libvirt *lv, const char *uuid,
-                                           struct state_strings *files)
-{
-    struct err ignored; /* these snapshots have already been validated */
-    if (!has_record(lv, uuid))
-        return;
-    _cleanup_(freep) char *path = record_path(lv, uuid);
-    json_t *record = json_load_file(path, 0, NULL);
-    JSON_EACH (snapshot, json_object_get(record, "snapshots")) {
-        const char *xml = json_string_value(snapshot);
-        if (xml != NULL)
-            state_snapshot_files(xml, files, &ignored);
-    }
-    json_decref(record);
-}
-
 int transfer_check_none_pending(const struct libvirt *lv, const struct hv_move *move,
                                 struct err *err)
 {

@@ -155,7 +155,7 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     if (host_pool_has_path(&s->pool->xml, s->xml.path))
         return err_set(err, ERR_EXISTS, "disk %s is already in pool %s", move->how.disks,
                        move->how.pool);
-    if (describe_copy(dom, s, move, &to, err) < 0)
+    if (libvirt_check_mirror(dom, move, err) < 0 || describe_copy(dom, s, move, &to, err) < 0)
         return -(int)err->code;
     if (move->bandwidth_mib_s > 0)
         virTypedParamsAddULLong(&params, &n, &max, VIR_DOMAIN_BLOCK_COPY_BANDWIDTH,

@@ -2,7 +2,6 @@
 
 #include "agent/io/definition/xml_backup.h"
 #include "agent/io/definition/xml_priv.h"
-#include "agent/io/host/storage/readers.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/constraints/fit.h"
 #include "proto/base/clock.h"
@@ -13,29 +12,6 @@
 /* The remedies never suggest changing the VM, because the backup script may still be running. */
 #define REMEDY "wait for the backup to finish (if none is running, see skein vm hold --help)"
 
-/* An overlay that belongs to a libvirt snapshot can be permanent, and migrates with the snapshot's
- * metadata. Such an overlay indicates a backup only while a process has its backing file open. */
-static bool is_backup(const struct backup_overlay *overlay, const struct state_strings *snapshots,
-                      bool is_local)
-{
-    if (overlay->path == NULL || !texts_contain_n(snapshots->items, snapshots->n, overlay->path))
-        return true;
-    return is_local && overlay->backing != NULL && file_is_open_in_other_process(overlay->backing);
-}
-
-/* Returns an overlay that indicates a backup, or NULL. Adds the snapshot files to `snapshots`. */
-static const struct backup_overlay *find_overlay(virDomainPtr dom, const struct backup_xml *b,
-                                                 struct state_strings *snapshots, bool is_local)
-{
-    struct err ignored; /* on failure, every overlay is treated as a backup */
-    if (b->n_overlays > 0)
-        state_list_vm_snapshot_files(dom, snapshots, &ignored);
-    for (size_t i = 0; i < b->n_overlays; i++)
-        if (is_backup(&b->overlays[i], snapshots, is_local))
-            return &b->overlays[i];
-    return NULL;
-}
-
 static char *hold_evidence(const struct backup_xml *b)
 {
     char until[TIME_TEXT_SIZE] = "its release";
@@ -45,9 +21,10 @@ static char *hold_evidence(const struct backup_xml *b)
                      b->hold_reason != NULL ? b->hold_reason : "backup");
 }
 
-/* Describes the sign that a backup is running, or returns NULL. The caller frees the text. */
-static char *find_evidence(virDomainPtr dom, const char *text, struct state_strings *snapshots,
-                           bool is_local)
+/* Describes the sign that a backup is running, or returns NULL. The caller frees the text.
+ * The overlay of a libvirt snapshot counts too, because a backup server can read the backing file
+ * from shared storage without any trace on this host. */
+static char *find_evidence(const char *text)
 {
     _cleanup_(backup_xml_done) struct backup_xml b = {0};
     struct err ignored; /* an unparsable definition already blocks the migration */
@@ -55,21 +32,18 @@ static char *find_evidence(virDomainPtr dom, const char *text, struct state_stri
         return NULL;
     if (b.is_held)
         return hold_evidence(&b);
-    const struct backup_overlay *overlay = find_overlay(dom, &b, snapshots, is_local);
-    if (overlay == NULL)
+    if (b.overlaid_disk == NULL)
         return NULL;
     return xasprintf("disk %.32s got an overlay while the VM was running, so a backup may be "
                      "copying its backing file",
-                     overlay->target);
+                     b.overlaid_disk);
 }
 
-void backup_add_migration_blocker(virDomainPtr dom, const char *text, bool is_local,
-                                  Skein__VmDetail *vm)
+void backup_add_migration_blocker(const char *text, Skein__VmDetail *vm)
 {
     if (vm->manager != NULL) /* another manager's VM is not checked for backups */
         return;
-    _cleanup_(state_strings_done) struct state_strings snapshots = {0};
-    _cleanup_(freep) char *evidence = find_evidence(dom, text, &snapshots, is_local);
+    _cleanup_(freep) char *evidence = find_evidence(text);
     if (evidence != NULL)
         xml_add_blocker(vm, "BACKUP", REMEDY, "%s", evidence);
 }
@@ -95,9 +69,7 @@ int backup_check_none_in_progress(struct libvirt *lv, virDomainPtr dom, struct e
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
     if (text == NULL || virDomainGetUUIDString(dom, uuid) < 0)
         return libvirt_error(err, "cannot read the VM's definition");
-    _cleanup_(state_strings_done) struct state_strings snapshots = {0};
-    transfer_list_saved_vm_snapshot_files(lv, uuid, &snapshots);
-    _cleanup_(freep) char *evidence = find_evidence(dom, text, &snapshots, libvirt_is_local(lv));
+    _cleanup_(freep) char *evidence = find_evidence(text);
     if (evidence == NULL)
         return 0;
     libvirt_note_event(lv, uuid, LIBVIRT_EVENT_CHANGED); /* so that the leader sees the blocker */

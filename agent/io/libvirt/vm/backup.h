@@ -8,9 +8,8 @@
 #include "agent/io/libvirt/libvirt.h"
 
 /* Adds the blocker BACKUP if the VM has a local hold or a backup overlay. `text` is the VM's
- * current XML, and is_local is true if the VM is on this machine. */
-void backup_add_migration_blocker(virDomainPtr dom, const char *text, bool is_local,
-                                  Skein__VmDetail *vm);
+ * current XML. */
+void backup_add_migration_blocker(const char *text, Skein__VmDetail *vm);
 
 /* If the VM is being backed up, removes its other blockers and returns true. Their remedies could
  * damage the backup, and a permanent blocker would allow a drain to shut the VM down. */

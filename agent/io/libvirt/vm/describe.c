@@ -372,7 +372,7 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
     inherited_describe(dom, text, home, pools, d);
     tpm_require_features(text, pools, d);
     state_describe(dom, text, home, pools, d);
-    backup_add_migration_blocker(dom, text, !pools->far, d->vm);
+    backup_add_migration_blocker(text, d->vm);
     needs_done(&n);
 }
 

@@ -156,7 +156,7 @@ static bool snapshot_path_is_shared(const struct host_pools *pools, const char *
     return shared;
 }
 
-int state_list_vm_snapshot_files(virDomainPtr dom, struct state_strings *files, struct err *err)
+static int list_snapshot_files(virDomainPtr dom, struct state_strings *files, struct err *err)
 {
     virDomainSnapshotPtr *list = NULL;
     int n = virDomainListAllSnapshots(dom, &list, 0);
@@ -193,7 +193,7 @@ static void describe_snapshots(virDomainPtr dom, const struct host_pools *pools,
     if (virDomainSnapshotNum(dom, 0) <= 0)
         return;
     add_item(d->vm, ITEM_SNAPSHOTS);
-    if (state_list_vm_snapshot_files(dom, &files, &err) < 0) {
+    if (list_snapshot_files(dom, &files, &err) < 0) {
         xml_add_blocker(d->vm, "SNAPSHOTS", remedy, "the VM's snapshots cannot be checked (%.80s)",
                         err.msg);
         return;

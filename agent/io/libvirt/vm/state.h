@@ -21,9 +21,6 @@ void state_describe(virDomainPtr dom, const char *text, const Skein__HostCapabil
 /* Adds a blocker if a job other than a migration is running on the VM. */
 void state_describe_job(virDomainPtr dom, Skein__VmDetail *vm);
 
-/* Adds the files of all snapshots of the VM (see state_snapshot_files()). */
-int state_list_vm_snapshot_files(virDomainPtr dom, struct state_strings *files, struct err *err);
-
 /* Returns true if the VM has a blocker with this code. */
 bool state_is_blocked_by(const Skein__VmDetail *vm, enum fit_code code);
 
@@ -79,9 +76,6 @@ int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
 void transfer_note_failure(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move);
 /* Returns true if this process is migrating the VM. */
 bool transfer_vm_is_migrating(struct libvirt *lv, const char *uuid);
-/* Adds the files of the snapshots whose metadata a migration has temporarily removed. */
-void transfer_list_saved_vm_snapshot_files(const struct libvirt *lv, const char *uuid,
-                                           struct state_strings *files);
 bool transfer_is_pending(const struct libvirt *lv, const char *uuid);
 /* ERR_INCOMPATIBLE if the transfer of an earlier migration is still pending. */
 int transfer_check_none_pending(const struct libvirt *lv, const struct hv_move *move,

@@ -15,7 +15,17 @@ static guarantee_set evaluate(const char *text)
     _cleanup_(virconf_done) struct virconf conf = {0};
     struct err err;
     assert_ok(virconf_parse(text, &conf, &err), &err);
-    return qemu_settings_evaluate(&conf);
+    return qemu_settings_evaluate(&conf, true);
+}
+
+static void swtpm_runs_as_root_without_its_account(void **state _unused_)
+{
+    _cleanup_(virconf_done) struct virconf conf = {0};
+    struct err err;
+    assert_true(qemu_settings_evaluate(&conf, true) & GIVES(SWTPM_USER));
+    assert_false(qemu_settings_evaluate(&conf, false) & GIVES(SWTPM_USER));
+    assert_ok(virconf_parse("swtpm_user = \"tpm\"\nswtpm_group = \"tpm\"\n", &conf, &err), &err);
+    assert_true(qemu_settings_evaluate(&conf, false) & GIVES(SWTPM_USER));
 }
 
 static void each_setting_changes_its_own_guarantees(void **state _unused_)
@@ -131,6 +141,7 @@ int main(void)
         cmocka_unit_test(a_stricter_setting_counts_once_it_is_loaded),
         cmocka_unit_test(a_process_keeps_what_it_started_with),
         cmocka_unit_test(a_vm_needs_only_what_it_leaves_to_its_host),
+        cmocka_unit_test(swtpm_runs_as_root_without_its_account),
         cmocka_unit_test(swtpm_lists_its_features),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -115,29 +115,25 @@ static void only_an_overlay_that_was_added_later_is_found(void **state _unused_)
 {
     static const struct {
         const char *metadata, *disks;
-        const char *backing; /* of the one overlay that is found; NULL: none is */
+        bool is_found;
     } cases[] = {
-        {"", DISK("1", END), NULL},
-        {"", DISK("1", BELOW("2", BELOW("3", END))), NULL}, /* a linked clone */
-        {"", DISK("9", BELOW("10", END)), NULL},            /* numbers, not texts */
-        {"", DISK("", BELOW("", END)), NULL},               /* shut off */
-        {"", DISK("2", BELOW("1", END)), "/1"},
-        {"", DISK("3", BELOW("1", BELOW("2", END))), "/1"}, /* a backup of a linked clone */
-        {"", DISK("1", END) DISK("10", BELOW("9", END)), "/9"},
-        {"", DISK("2", BELOW("1", END) "<transient/>"), NULL},
-        {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("2", BELOW("1", END)), NULL},
-        {IGNORE("2029-12-31T23:00:00Z", "2"), DISK("2", BELOW("1", END)), "/1"},
-        {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("3", BELOW("2", BELOW("1", END))), "/2"},
+        {"", DISK("1", END), false},
+        {"", DISK("1", BELOW("2", BELOW("3", END))), false}, /* a linked clone */
+        {"", DISK("9", BELOW("10", END)), false},            /* numbers, not texts */
+        {"", DISK("", BELOW("", END)), false},               /* shut off */
+        {"", DISK("2", BELOW("1", END)), true},
+        {"", DISK("3", BELOW("1", BELOW("2", END))), true}, /* a backup of a linked clone */
+        {"", DISK("1", END) DISK("10", BELOW("9", END)), true},
+        {"", DISK("2", BELOW("1", END) "<transient/>"), false},
+        {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("2", BELOW("1", END)), false},
+        {IGNORE("2029-12-31T23:00:00Z", "2"), DISK("2", BELOW("1", END)), true},
+        {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("3", BELOW("2", BELOW("1", END))), true},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         _cleanup_(backup_xml_done) struct backup_xml b =
             parse_backup(cases[i].metadata, cases[i].disks);
-        assert_int_equal(b.n_overlays, cases[i].backing != NULL);
-        if (cases[i].backing == NULL)
-            continue;
-        assert_string_equal(b.overlays[0].path, "/top");
-        assert_string_equal(b.overlays[0].backing, cases[i].backing);
+        assert_int_equal(b.overlaid_disk != NULL, cases[i].is_found);
     }
 }
 
