@@ -32,20 +32,10 @@ int token_parse(const char *typed, struct token *ret, struct err *err)
     return 0;
 }
 
-static bool step(const char *domain, const char *from, char ret[HASH_HEX_SIZE])
-{
-    if (!is_hex(from, HASH_HEX_SIZE - 1))
-        return false;
-    hash_domain_hex(domain, from, HASH_HEX_SIZE - 1, ret);
-    return true;
-}
-
-bool token_proof(const char *secret, char ret[HASH_HEX_SIZE])
-{
-    return step("skein.token/1", secret, ret);
-}
-
 bool token_hash(const char *proof, char ret[HASH_HEX_SIZE])
 {
-    return step("skein.token-proof/1", proof, ret);
+    if (!is_hex(proof, HASH_HEX_SIZE - 1))
+        return false;
+    hash_domain_hex("skein.token-proof/1", proof, HASH_HEX_SIZE - 1, ret);
+    return true;
 }

@@ -1,8 +1,8 @@
 /* token.h - what lets one host join once: "skein1:CLUSTER:MACHINES:PEOPLE:SECRET".
- * MACHINES and PEOPLE are digests of both roots' keys: whoever joins knows by them whom to believe,
- * the first before he says his secret, the second before he takes any person for one. The
- * replicated state holds the hash of a proof of the secret, so that an agent that asks to use it
- * shows no more than that proof: with it a token can be spent, but no certificate had. Pure. */
+ * MACHINES and PEOPLE are digests of both roots' keys: with the first, a joining host verifies the
+ * issuer, and with the second, the roster. The replicated state holds the hash of the secret's
+ * proof (tls/authority/join_token.h). Anyone who knows the proof can use up the token, but obtains
+ * no certificate. Pure. */
 #ifndef SKEIN_PROTO_TOKEN_H
 #define SKEIN_PROTO_TOKEN_H
 
@@ -24,7 +24,6 @@ void token_format(const struct token *token, char ret[TOKEN_TEXT_SIZE]);
 int token_parse(const char *text, struct token *ret, struct err *err);
 
 /* false: not 64 hexadecimal digits, in lower case. */
-bool token_proof(const char *secret, char ret[HASH_HEX_SIZE]);
 bool token_hash(const char *proof, char ret[HASH_HEX_SIZE]);
 
 #endif

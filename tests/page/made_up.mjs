@@ -68,14 +68,13 @@ function pick(whole, fields) {
 
 /** @type {Record<string, any>} */
 let answers = {}
-let older = false // the agent knows neither `fields` nor `having`
 
 /** @param {string} path @param {Record<string, string>} query */
 function answerTo(path, query) {
   if (typeof answers[path] === 'function') return answers[path](query)
   const { fields, having } = query
   const name = path.slice('/v1/'.length)
-  if (!fields || older || !answers[path][name]) return answers[path]
+  if (!fields || !answers[path][name]) return answers[path]
   const list = answers[path][name].filter((one) => !having || having.split(',').some((key) => one[key]?.length ?? one[key]))
   return { ...answers[path], [name]: list.map((one) => pick(one, fields)) }
 }
@@ -267,7 +266,7 @@ await run({
     await shows(page, '.next', 'Check <b>this</b>.Policy mine: <img src=x>Show the policies')
     status.health[0].next_step.detail = 'to close it now, run: skein config set breaker.reset_at 2027-01-04T15:59:42Z'
     await shows(page, '.next', 'breaker.reset_at 2027-01-04T15:59:42Z')
-    delete status.health[0].next_step // as from a leader of 0.6.0
+    delete status.health[0].next_step
     await shows(page, '.next', 'restore the cooling')
     Object.assign(cooling, { vms: 0, unreachable_hosts: 2 })
     await shows(page, '.incident', /evacuateunknown/)
@@ -422,9 +421,6 @@ await run({
     await page.evaluate(() => scrollTo(0, (document.body.scrollHeight - innerHeight) / 2))
     await measure('another colouring, until it is painted', (round) => drawn(round % 2 ? '#/fleet/heat' : '#/fleet/cpu'))
     await measure('an update, with reading hosts and VMs', update)
-    older = true
-    await measure('the same from an older agent, which sends all that it has', update)
-    older = false
     await go(page, '#/vms')
     await shows(page, '#found', '10,000 VMs')
     /** @param {string} selector @param {string} [text] is typed; without it, the element is clicked */

@@ -338,8 +338,7 @@ static int issue_uses(const struct authority *a, const struct pki_request *reque
         if ((rc = layout_put(&layout, uses[i], crt, pair.key, err)) < 0)
             return rc;
     }
-    rc = layout_put_rest(&layout, err);
-    return rc < 0 ? rc : lineage_mark_installed(a, err);
+    return layout_put_rest(&layout, err);
 }
 
 int authority_issue_host(const struct authority *a, const struct pki_request *request,
@@ -596,8 +595,7 @@ int authority_write_crl(struct authority *a, const char *previous, gnutls_x509_c
             0 ||
         authority_check_unchanged(a, "crl.pem", a->crl, err) < 0)
         return -(int)err->code;
-    if (lineage_add_crl(a, crl, err) < 0 ||
-        file_write_world_readable_in_dir(a->directory, "crl.pem", crl, err) < 0)
+    if (file_write_world_readable_in_dir(a->directory, "crl.pem", crl, err) < 0)
         return -(int)err->code;
     free(a->crl);
     a->crl = TAKE_PTR(crl);

@@ -249,7 +249,5 @@ int authority_sync(struct authority *a, const struct authority_documents *cluste
     if (crl == TAKE &&
         file_write_world_readable_in_dir(a->directory, "crl.pem", cluster->crl, err) < 0)
         return -(int)err->code;
-    if (crl == TAKE || strcmp(a->crl, cluster->crl) == 0)
-        lineage_mark_crl_published(a, &ignored);
     return authority_reload(a, now, err);
 }

@@ -58,7 +58,6 @@ static int sign_request(json_t *doc, const char *secret, struct err *err)
     int rc = join_token_derive_proof(secret, proof, err);
     if (rc < 0)
         return rc;
-    json_object_del(doc, "secret");
     json_object_set_new(doc, "proof", json_string(proof));
     if ((rc = canon_dump(doc, &text, NULL, err)) < 0 ||
         (rc = join_token_sign(secret, text, signature, err)) < 0)
@@ -81,11 +80,11 @@ int join_request_write(const char *host, const char *secret,
             json_object_set_new(requests, use_name(use), json_string(csr));
     }
     _cleanup_json_ json_t *doc =
-        json_pack("{s:s, s:s, s:s*, s:O, s:o*}", "schema", REQUEST_SCHEMA, "host", host, "secret",
-                  secret, "requests", requests, "present", present_json(present));
+        json_pack("{s:s, s:s, s:O, s:o*}", "schema", REQUEST_SCHEMA, "host", host, "requests",
+                  requests, "present", present_json(present));
     if (doc == NULL)
         return err_set(err, ERR_INVALID, "the host name is not valid UTF-8");
-    if (secret != NULL && join_token_is_protected(secret) && sign_request(doc, secret, err) < 0)
+    if (secret != NULL && sign_request(doc, secret, err) < 0)
         return -(int)err->code;
     return canon_dump(doc, ret, NULL, err);
 }
@@ -99,7 +98,6 @@ void join_request_done(struct join_request *request)
         request->keys[i] = NULL;
         free(TAKE_PTR(request->present[i]));
     }
-    explicit_bzero(request->secret, sizeof request->secret);
 }
 
 /* An exponent as large as the modulus makes one check of a signature take a tenth of a second. */
@@ -180,18 +178,14 @@ static int read_present(const json_t *present, struct join_request *r, struct er
     return 0;
 }
 
-/* Sets r->proof if the sender has shown that it has a token, by its secret or by a signature. */
-static int read_proof(json_t *doc, const char *secret, const char *proof, const char *signature,
-                      struct join_request *r, struct err *err)
+/* Sets r->proof if a token has signed the request. A renewal has no proof. */
+static int read_proof(json_t *doc, const char *proof, const char *signature, struct join_request *r,
+                      struct err *err)
 {
-    if (secret != NULL && join_token_is_for_old_issuers(secret))
-        return err_set(err, ERR_DENIED,
-                       "the token is for an issuer older than 0.5.0; create another one with "
-                       "skein token create --protected");
     if (proof == NULL && signature == NULL)
-        return secret != NULL ? join_token_derive_proof(secret, r->proof, err) : 0;
-    if (secret != NULL || proof == NULL || signature == NULL)
-        return err_set(err, ERR_INVALID, "expected either a secret, or a proof and a signature");
+        return 0;
+    if (proof == NULL || signature == NULL)
+        return err_set(err, ERR_INVALID, "expected both a proof and a signature");
     _cleanup_json_ json_t *signed_part = json_copy(doc);
     _cleanup_(freep) char *text = NULL;
     json_object_del(signed_part, "signature");
@@ -205,8 +199,8 @@ static int read_proof(json_t *doc, const char *secret, const char *proof, const 
 int join_request_read(const char *bytes, size_t len, struct join_request *ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    _cleanup_(join_request_done) struct join_request r = {.secret = ""};
-    const char *schema, *host, *secret = NULL, *proof = NULL, *signature = NULL;
+    _cleanup_(join_request_done) struct join_request r = {.proof = ""};
+    const char *schema, *host, *proof = NULL, *signature = NULL;
     json_t *requests, *present = NULL;
     if (len > JOIN_REQUEST_MAX)
         return err_set(err, ERR_LIMIT, "the join request is larger than %u bytes",
@@ -214,25 +208,22 @@ int join_request_read(const char *bytes, size_t len, struct join_request *ret, s
     int rc = canon_parse(bytes, len, "request", &doc, err);
     if (rc < 0)
         return rc;
-    if (json_unpack(doc, "{s:s, s:s, s?s, s:o, s?o, s?s, s?s !}", "schema", &schema, "host", &host,
-                    "secret", &secret, "requests", &requests, "present", &present, "proof", &proof,
-                    "signature", &signature) < 0 ||
+    if (json_unpack(doc, "{s:s, s:s, s:o, s?o, s?s, s?s !}", "schema", &schema, "host", &host,
+                    "requests", &requests, "present", &present, "proof", &proof, "signature",
+                    &signature) < 0 ||
         strcmp(schema, REQUEST_SCHEMA) != 0)
         return err_set(err, ERR_INVALID,
                        "expected schema " REQUEST_SCHEMA
-                       " and only the fields host, secret, proof, signature, requests and present");
+                       " and only the fields host, proof, signature, requests and present");
     if ((rc = name_check("host", host, err)) < 0)
         return rc;
-    if (secret != NULL && !is_hex(secret, HASH_HEX_SIZE - 1))
-        return err_set(err, ERR_INVALID, "the token's secret must be 64 hexadecimal digits");
-    if ((rc = read_proof(doc, secret, proof, signature, &r, err)) < 0 ||
+    if ((rc = read_proof(doc, proof, signature, &r, err)) < 0 ||
         (rc = read_requests(requests, &r, err)) < 0 || (rc = read_present(present, &r, err)) < 0)
         return rc;
     snprintf(r.host, sizeof r.host, "%s", host);
-    snprintf(r.secret, sizeof r.secret, "%s", secret != NULL ? secret : "");
     hash_domain_hex(REQUEST_SCHEMA, bytes, len, r.digest);
     *ret = r;
-    r = (struct join_request){.secret = ""};
+    r = (struct join_request){.proof = ""};
     return 0;
 }
 

@@ -1,11 +1,11 @@
 /* join.h - what a host that joins, or renews, asks of an issuer, and what it is answered.
- *   {"schema": "skein.join/1", "host": NAME, "secret": HEX (of its token; absent: it renews),
+ *   {"schema": "skein.join/1", "host": NAME, "proof": HEX, "signature": HEX,
  *    "requests": {"agent": PKCS#10 as PEM, "libvirt": ..., "qemu": ...},
  *    "present": {"libvirt": PEM with what stands above it, "qemu": ...}} (renewing, what it holds)
  *   {"schema": "skein.joined/1", "cluster": {"name", "uuid"}, "certificates": {"agent": PEM, ...},
  *    "issuer": PEM, "machines": PEM, "people": PEM, "crl": PEM, "roster": TEXT, "peers": [ADDRESS],
  *    "voters": [NAME]}
- * With a protected token (join_token.h), "proof" and "signature" replace "secret".
+ * "proof" and "signature" come from the token (join_token.h). A renewal has neither.
  * Of a request its public key alone counts, once its signature proves that the other half is there:
  * names and uses are the issuer's to say. Pure. */
 #ifndef SKEIN_TLS_AUTHORITY_JOIN_H
@@ -25,7 +25,6 @@
 
 struct join_request {
     char host[NAME_SIZE];
-    char secret[HASH_HEX_SIZE];      /* "": it renews, or it has signed with its token */
     char proof[HASH_HEX_SIZE];       /* of the token that the sender has; "": it renews */
     gnutls_pubkey_t keys[JOIN_USES]; /* owned; NULL: not asked for */
     char *present[JOIN_USES];        /* owned; NULL: not said */

@@ -2,32 +2,14 @@
 
 #include <stdio.h>
 
-#include "proto/base/texts.h"
 #include "tls/pki/handles.h"
 
-/* The marks consist of hexadecimal digits, so that version 0.4.0 accepts such a token. */
-#define PROTECTED_MARK "ed25519000000001"
-#define OLD_ISSUER_MARK "0400000000000001"
+#define MARK "ed25519000000001"         /* hexadecimal digits, like the rest of the secret */
 #define HALF_DIGITS (HASH_HEX_SIZE - 1) /* a signature consists of two 32-byte values */
 
-void join_token_protect(char secret[HASH_HEX_SIZE])
+void join_token_mark(char secret[HASH_HEX_SIZE])
 {
-    memcpy(secret, PROTECTED_MARK, sizeof PROTECTED_MARK - 1);
-}
-
-bool join_token_is_protected(const char *secret)
-{
-    return starts_with(secret, PROTECTED_MARK);
-}
-
-void join_token_restrict_to_old_issuers(char secret[HASH_HEX_SIZE])
-{
-    memcpy(secret, OLD_ISSUER_MARK, sizeof OLD_ISSUER_MARK - 1);
-}
-
-bool join_token_is_for_old_issuers(const char *secret)
-{
-    return starts_with(secret, OLD_ISSUER_MARK);
+    memcpy(secret, MARK, sizeof MARK - 1);
 }
 
 static int malformed_secret(struct err *err)
@@ -56,8 +38,6 @@ int join_token_derive_proof(const char *secret, char ret[HASH_HEX_SIZE], struct 
     _cleanup_(privkey_freep) gnutls_privkey_t key = NULL;
     _cleanup_(pubkey_freep) gnutls_pubkey_t public = NULL;
     _cleanup_(datum_done) gnutls_datum_t point = {0};
-    if (!join_token_is_protected(secret))
-        return token_proof(secret, ret) ? 0 : malformed_secret(err);
     int rc = load_key(secret, &key, err);
     if (rc < 0)
         return rc;

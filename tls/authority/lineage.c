@@ -2,7 +2,6 @@
 
 #include "proto/canon.h"
 #include "proto/json_read.h"
-#include "proto/json_write.h"
 #include "tls/pki/file.h"
 
 #define FILE_MAX (4 << 20)
@@ -30,8 +29,6 @@ static int save(const struct authority *a, const json_t *doc, struct err *err)
     return file_write_world_readable_in_dir(a->directory, LINEAGE_FILE, text, err);
 }
 
-/* ---- rosters ---- */
-
 static size_t position_of(const json_t *doc, const struct roster *roster)
 {
     JSON_EACH_AT (i, entry, json_at(doc, "rosters"))
@@ -40,23 +37,10 @@ static size_t position_of(const json_t *doc, const struct roster *roster)
     return NOT_LISTED;
 }
 
-/* Returns the digest of a response of GET /v1/users, as a new string. */
-static json_t *digest_users(const json_t *users)
-{
-    char digest[HASH_HEX_SIZE] = "";
-    struct err ignored;
-    _cleanup_json_ json_t *known =
-        json_pack("[O?, O?, b]", json_at(users, "users"), json_at(users, "threshold"),
-                  json_path_is_true(users, "one_person"));
-    canon_digest("skein.users/1", known, digest, &ignored);
-    return json_string(digest);
-}
-
 static json_t *entry_of(const struct roster *roster)
 {
-    _cleanup_json_ json_t *users = roster_users_json(roster);
-    return json_pack("{s:s, s:I, s:o}", "digest", roster->digest, "version",
-                     (json_int_t)roster->version, "users", digest_users(users));
+    return json_pack("{s:s, s:I}", "digest", roster->digest, "version",
+                     (json_int_t)roster->version);
 }
 
 /* Returns the roster's position. A roster that is not listed starts a new list. */
@@ -136,89 +120,4 @@ int lineage_mark_roster_published(const struct authority *a, const struct roster
     json_object_set_new(json_array_get(rosters, 0), "installed", json_true());
     note_removed_users(doc, a->roster, roster);
     return save(a, doc, err);
-}
-
-/* ---- revocation lists ---- */
-
-/* Returns the record of the list's unpublished changes, or NULL if none is known. */
-static json_t *unpublished_crl(const json_t *doc, const char *crl)
-{
-    char digest[HASH_HEX_SIZE];
-    hash_sha256_hex(crl, strlen(crl), digest);
-    return json_path_equals(doc, "crl.digest", digest) ? json_at(doc, "crl") : NULL;
-}
-
-int lineage_add_crl(const struct authority *a, const char *crl, struct err *err)
-{
-    _cleanup_json_ json_t *doc = load(a);
-    char digest[HASH_HEX_SIZE];
-    hash_sha256_hex(crl, strlen(crl), digest);
-    if (unpublished_crl(doc, a->crl) == NULL)
-        json_object_set_new(doc, "crl",
-                            json_pack("{s:I}", "base", (json_int_t)authority_crl_number(a)));
-    json_object_set_new(json_at(doc, "crl"), "digest", json_string(digest));
-    return save(a, doc, err);
-}
-
-int lineage_mark_crl_published(const struct authority *a, struct err *err)
-{
-    _cleanup_json_ json_t *doc = load(a);
-    json_object_del(doc, "crl");
-    return save(a, doc, err);
-}
-
-/* ---- both ---- */
-
-int lineage_mark_installed(const struct authority *a, struct err *err)
-{
-    _cleanup_json_ json_t *doc = load(a);
-    size_t at = position_of(doc, a->roster);
-    if (at != NOT_LISTED && at > 0)
-        json_object_set_new(json_array_get(json_at(doc, "rosters"), at), "installed", json_true());
-    json_t *crl = unpublished_crl(doc, a->crl);
-    if (crl != NULL)
-        json_put_integer(crl, "installed", authority_crl_number(a));
-    return save(a, doc, err);
-}
-
-static bool is_roster_derived(json_t *doc, const struct roster *roster, const json_t *users)
-{
-    size_t at = find_or_start(doc, roster);
-    const json_t *rosters = json_at(doc, "rosters");
-    int64_t held = number_at(users, "roster_version");
-    int64_t first = number_at(json_array_get(rosters, 0), "version");
-    /* Nothing is known about the versions before the first. */
-    if (held < first)
-        return true;
-    size_t index = (size_t)(held - first);
-    if (index > at)
-        return false;
-    const json_t *entry = json_array_get(rosters, index);
-    /* Another copy has published a roster with the number of one that never left this copy. */
-    if (index > 0 && !json_path_is_true(entry, "installed"))
-        return false;
-    _cleanup_json_ json_t *digest = digest_users(users);
-    return json_equal(digest, json_at(entry, "users")) != 0;
-}
-
-static bool is_crl_derived(const json_t *doc, const struct authority *a, uint64_t held)
-{
-    const json_t *own = unpublished_crl(doc, a->crl);
-    if (own == NULL)
-        return held <= authority_crl_number(a);
-    return (int64_t)held <= json_integer_at_path(own, "base") ||
-           (int64_t)held == json_integer_at_path(own, "installed");
-}
-
-int lineage_check_by_numbers(const struct authority *a, const json_t *users, uint64_t revocations,
-                             struct err *err)
-{
-    _cleanup_json_ json_t *doc = load(a);
-    if (is_roster_derived(doc, a->roster, users) && is_crl_derived(doc, a, revocations))
-        return 0;
-    return err_set(err, ERR_CONFLICT,
-                   "%s is an outdated copy of the identity directory, and an agent before 0.7.0 "
-                   "cannot update it; replace its roster.json and crl.pem with those in "
-                   "/etc/pki/skein on a host, delete its " LINEAGE_FILE ", and repeat the change",
-                   a->directory);
 }

@@ -110,10 +110,10 @@ export function callBehind(path, body, redraw, least = 5000) {
 /** The next page must not start with the responses of an earlier visit. */
 export const leavePage = () => behind.clear()
 
-/** A host's VMs with all that is known of them; older agents send those of every host. @param {string} host @returns {Promise<import('./types.js').Vm[]>} */
+/** A host's VMs with all that is known of them. @param {string} host @returns {Promise<import('./types.js').Vm[]>} */
 export async function vmsOf(host) {
   const { vms } = await callSeldom(`/v1/vms?host=${encodeURIComponent(host)}`)
-  return vms.filter((/** @type {{host: string}} */ vm) => vm.host === host)
+  return vms
 }
 
 /** Of all VMs, for who looks for one. @returns {Promise<Pick<import('./types.js').Vm, 'name' | 'uuid' | 'host'>[]>} */

@@ -59,8 +59,7 @@ export function drainCard(work, view) {
   const { host, state, progress } = work
   /** @param {string} label @param {string} type */
   const button = (label, type) => orderButton(view, label, '/v1/maintenance', { type, hosts: [host] })
-  // A leader older than 0.7.0 reports no progress, but refuses the maintenance of a host with VMs.
-  const offersMaintenance = state === 'draining' && (progress === undefined || progress?.code === 'done')
+  const offersMaintenance = state === 'draining' && progress?.code === 'done'
   return card([hostLink(host), ' ', badge(state)],
     h('p', { class: 'small' }, `Requested by ${signedBy(work)}`, work.deadline && ` · deadline ${time(work.deadline)}`),
     progressNote(progress),

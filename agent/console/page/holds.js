@@ -7,12 +7,12 @@ import { choice, DURATIONS, field, form } from './forms.js'
 import { ACCEPTED, actionButton, card, longTable, signed, submit, vmLink } from './parts.js'
 
 /** @typedef {import('./types.js').View} View */
-/** An older leader lists only the holds of users, without a source. @typedef {{vm: string, uuid: string, source?: string, person: string | null, reason: string | null, until: string | null}} Hold */
+/** @typedef {{vm: string, uuid: string, source: string, person: string | null, reason: string | null, until: string | null}} Hold */
 
 const RELEASE_MAX_S = 365 * 86400
 
 /** @returns {Promise<Hold[]>} */
-export const readHolds = () => callSeldom('/v1/holds').then(({ all, holds }) => all ?? holds)
+export const readHolds = () => callSeldom('/v1/holds').then(({ all }) => all)
 
 /** Only the VM's host can release the hold of a backup. @param {Hold} hold */
 export const isReleasable = (hold) => hold.source !== 'backup'

@@ -51,7 +51,7 @@ const vmList = (label, vms) => vms.length > 0 &&
 const progress = (safe, remaining, plight) => [h('h2', {}, `${count(remaining, 'VM')} ${plight}, ${safe} safe`),
   h('progress', { value: safe, max: Math.max(1, safe + remaining), 'aria-label': 'Safe VMs' })]
 
-/** Shows the step of the most urgent alarm. A leader older than 0.7.0 gives only a remedy. @param {Finding[]} alarms @param {View} view */
+/** Shows the step of the most urgent alarm, or its remedy if no alarm has a step. @param {Finding[]} alarms @param {View} view */
 function nextStep(alarms, view) {
   const step = alarms.find((one) => one.next_step)?.next_step
   if (!step) return alarms[0] && h('div', { class: 'next' }, h('div', {}, h('h2', {}, sentence(alarms[0].remedy))), remedyButton(alarms[0], view))
@@ -70,7 +70,7 @@ function panel({ title, what, times, tally, vms, curve, alarms }, id, view) {
 
 /* ---- a cooling failure ---- */
 
-/** An older agent sends no figures, so its finding remains an ordinary alarm. @param {Fleet} fleet */
+/** @param {Fleet} fleet */
 const coolingOf = (fleet) => openAlarms(fleet.status).find((one) => one.cooling)?.cooling
 
 /** @param {Cooling} cooling */

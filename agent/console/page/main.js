@@ -30,7 +30,7 @@ import { workPage } from './work.js'
 const EVERY = 5000 // milliseconds between two looks: loads and temperatures are no events
 const EVERY_MOVING = 1000
 const AFTER_EVENT = 300 // events come in bursts
-// What is asked of all hosts every few seconds: a tenth of what there is. Older agents send the whole.
+// What is asked of all hosts every few seconds: a tenth of what there is.
 const OF_HOSTS = 'name,state,alive,age_seconds,thermal,tags.cooling_zone,failure_domain,vms,planner,voter,cpu.cores,cpu.used_cores,cpu.model,memory.total_mib,memory.used_mib,memory.allocated_mib,memory.capacity_mib,' +
   'temperature.cpu_celsius,temperature.cpu_max_celsius,temperature.inlet_celsius,temperature.inlet_max_celsius,power.watts,power.curve_watts,power.can_wake'
 
@@ -78,7 +78,7 @@ function route() {
 /* ---- asking ---- */
 
 /**
- * Only the planner knows all VMs, and an older one hands no large answer on to other agents.
+ * Only the leader knows all VMs.
  * @param {boolean} all false: those will do that may not be able to move @returns {Promise<Pick<Fleet, 'vms' | 'lacks'>>}
  */
 async function readVms(all) {

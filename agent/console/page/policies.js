@@ -77,10 +77,10 @@ function automation({ active, automation: level }) {
     : 'Not automatic: the plans need approval.')
 }
 
-/** An older leader reports no mode, and knows only manual and auto. @param {Pick<Policy, 'name' | 'mode' | 'automation' | 'built_in'>} policy @param {import('./types.js').View} view */
-function controls({ name, mode, automation: level, built_in: isBuiltIn }, view) {
-  const modes = mode && !isBuiltIn ? ['off', 'shadow', 'manual', 'auto'] : ['manual', 'auto']
-  return h('p', { class: 'toolbar' }, modeSwitch(`State of ${name}`, modes, mode ?? level?.level ?? '', (to) => setMode(view, name, to)), pageButton('Parameters …', 'policy', name))
+/** @param {Pick<Policy, 'name' | 'mode' | 'built_in'>} policy @param {import('./types.js').View} view */
+function controls({ name, mode, built_in: isBuiltIn }, view) {
+  const modes = isBuiltIn ? ['manual', 'auto'] : ['off', 'shadow', 'manual', 'auto']
+  return h('p', { class: 'toolbar' }, modeSwitch(`State of ${name}`, modes, mode ?? '', (to) => setMode(view, name, to)), pageButton('Parameters …', 'policy', name))
 }
 
 /** @param {Policy} policy */

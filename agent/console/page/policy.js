@@ -105,9 +105,8 @@ addEventListener('hashchange', () => { preview = null })
 /** @param {View} view @param {string} name @param {Record<string, unknown>} params */
 async function previewPlan(view, name, params) {
   say('Planning …')
-  /** @type {{plan?: import('./types.js').Plan['body']}} */
+  /** @type {{plan: import('./types.js').Plan['body']}} */
   const { plan } = await call('/v1/previews', { ...versionRequest(name, params), plan: true })
-  if (!plan) throw new Error('A preview requires version 0.5.0 or later on the leader.')
   const actions = plan.steps.flatMap((step) => step.actions)
   const values = Object.entries(params).map(([key, value]) => `${key} = ${value}`).join(', ') || 'the current values'
   preview = card(`Preview with ${values}`,

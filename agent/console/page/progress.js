@@ -4,7 +4,7 @@ import { sentence } from './format.js'
 import { badge, withPlans } from './parts.js'
 
 /**
- * A leader older than 0.7.0 sends none, and a cordon has none.
+ * A cordon has no progress.
  * @param {import('./types.js').WorkProgress | null | undefined} progress
  */
 export function progressNote(progress) {

@@ -9,12 +9,11 @@ import { taggedHosts, tagText } from './tags.js'
 /**
  * @typedef {import('./dom.js').Child} Child @typedef {import('./types.js').View} View
  * @typedef {{type: string, enforcement?: string, scope?: string, vms?: string[], hosts?: string[], select?: Record<string, string>, select_hosts?: Record<string, string>, without_tags?: string[], hosts_without_tags?: string[], apart_from?: Record<string, string>, each?: string, maximum?: number, minimum?: number, weight?: number}} Terms
- * @typedef {{name: string, rule: Terms, vms: (string | null)[], person: string, since: string, mode?: string, state?: string, message?: string | null, until?: string | null}} Rule
+ * @typedef {{name: string, rule: Terms, vms: (string | null)[], person: string, since: string, mode: string, state?: string, message?: string | null, until?: string | null}} Rule
  */
 
-/** An older leader reports no mode, and cannot change a rule. @param {Rule} one @param {View} view */
+/** @param {Rule} one @param {View} view */
 function ruleSwitch({ name, rule, mode, until }, view) {
-  if (!mode) return rule.enforcement ?? 'must'
   return [modeSwitch(`Enforcement of ${name}`, ['must', 'should', 'off'], mode, (to) =>
     signed(view, '/v1/rules', to === 'off' ? { type: 'rule-set', rule, suspend: to } : { type: 'rule-set', rule: { ...rule, enforcement: to } })), until && ` until ${time(until)}`]
 }

@@ -14,12 +14,12 @@ const sorted = (tags = {}) => Object.entries(tags).sort(([a], [b]) => byName(a, 
 /** @param {Record<string, string>} [tags] */
 export const tagText = (tags) => sorted(tags).map(([key, value]) => `${key}=${value}`).join(', ')
 
-/** Older agents have none, or send the tags of all subjects. @param {string} id @returns {Promise<SignedTag[]>} */
+/** Without a leader, the signed tags are unknown. @param {string} id @returns {Promise<SignedTag[]>} */
 const signedTags = (id) => call(`/v1/tags?ids=${encodeURIComponent(id)}`).then(({ tags }) => tags, () => [])
 
 /** Only signed tags can be removed here. @param {string} id a host's name or a VM's UUID @param {Record<string, string>} [listed] @returns {Promise<Tags>} */
 export async function tagsOf(id, listed) {
-  const own = (await signedTags(id)).filter((tag) => tag.id === id)
+  const own = await signedTags(id)
   return { all: { ...listed, ...Object.fromEntries(own.map((tag) => [tag.key, tag.value])) }, signed: new Set(own.map((tag) => tag.key)) }
 }
 

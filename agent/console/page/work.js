@@ -32,8 +32,7 @@ function standing(orders) {
 /** @param {View} view */
 export async function workPage(view) {
   const [{ roll }, { hosts }, { freezes }, { orders }, holds] = await Promise.all([
-    call('/v1/roll').catch(() => ({})), // older agents know none
-    ...['maintenance', 'freezes', 'orders'].map((name) => call(`/v1/${name}`)), readHolds()])
+    ...['roll', 'maintenance', 'freezes', 'orders'].map((name) => call(`/v1/${name}`)), readHolds()])
   return [h('h1', {}, 'Operations'),
     h('div', {}, roll && rollCard(roll, view)),
     h('div', {}, hosts.length > 0 ? hosts.map((/** @type {import('./drain.js').Drain} */ one) => drainCard(one, view))

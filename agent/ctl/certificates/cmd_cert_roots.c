@@ -167,7 +167,7 @@ static int replace(const struct args *args, struct publication *p, struct err *e
 
 static int publish(const struct args *args, struct publication *p, struct err *err)
 {
-    /* An earlier release may have left a change in the roster that the update has replaced. */
+    /* A roster of unknown origin may have held a change that the update has replaced. */
     if (p->dir->was_outdated)
         return err_set(err, ERR_STALE,
                        "%s was outdated, and now has the cluster's roster; repeat any change of "

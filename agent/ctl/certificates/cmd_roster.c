@@ -118,13 +118,8 @@ static int run_sign(struct authority *a, const struct options *o, const struct a
 
 /* Opening the directory does the work. */
 static int run_reset(struct authority *a, const struct options *o,
-                     const struct admin_request *by _unused_, struct err *err)
+                     const struct admin_request *by _unused_, struct err *err _unused_)
 {
-    if (o->dir->link != LINK_DOCUMENTS)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "an agent before 0.7.0 cannot send its roster; copy roster.json and crl.pem "
-                       "from /etc/pki/skein on a host to %s",
-                       a->directory);
     printf("%s has the cluster's roster version %llu, and no unpublished roster changes\n",
            a->directory, (unsigned long long)a->roster->version);
     /* With the roster settled, only the revocation lists can still conflict. */

@@ -76,7 +76,7 @@ static void note_missing_approval(const struct cli *cli, const char *id)
 struct create_args {
     struct sign_args sign;
     const char *host, *role, *dns, *ip, *root;
-    bool replace, protect, dry_run;
+    bool replace, dry_run, ignored;
 };
 
 static int oldest(const char *path, char ret[HASH_HEX_SIZE], struct err *err)
@@ -108,26 +108,9 @@ static int token_new(const struct create_args *a, struct token *ret, struct err 
     if (getrandom(secret, sizeof secret, 0) != sizeof secret)
         return err_set(err, ERR_IO, "cannot get random numbers: %m");
     hash_hex(secret, ret->secret);
+    join_token_mark(ret->secret);
     explicit_bzero(secret, sizeof secret);
     return 0;
-}
-
-/* An issuer of version 0.4.0 needs the secret itself. */
-static void protect_if_supported(const struct cli *cli, struct token *token)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    struct err ignored;
-    /* A request that fails is no reason to weaken the token. */
-    if (cli_call(cli, "/v1/tokens", NULL, &doc, &ignored) < 0 ||
-        json_is_true(json_object_get(doc, "supports_protected"))) {
-        join_token_protect(token->secret);
-        return;
-    }
-    join_token_restrict_to_old_issuers(token->secret);
-    fputs(
-        "warning: no issuer reports version 0.5.0 or later, so the token works only with an older "
-        "issuer, whose agent will see this token; if the issuer is upgraded, use --protected\n",
-        stderr);
 }
 
 static json_t *command_of(const struct create_args *a, const char *proof)
@@ -167,10 +150,6 @@ static int create(const struct cli *cli, const struct create_args *a, struct err
     int rc = token_new(a, &token, err);
     if (rc < 0 || (!a->dry_run && (rc = sign_open(cli, &a->sign, &signer, err)) < 0))
         return rc;
-    if (a->protect || a->dry_run)
-        join_token_protect(token.secret);
-    else
-        protect_if_supported(cli, &token);
     char proof[HASH_HEX_SIZE];
     if ((rc = join_token_derive_proof(token.secret, proof, err)) < 0)
         return rc;
@@ -198,8 +177,7 @@ static CLI_COMMAND(
     "secret: anyone who has it can obtain that host's certificates. The token expires after\n"
     "--lifetime (at most 7 days). Requires the admin role. If the roster threshold is above 1,\n"
     "further admins must run skein token approve.\n"
-    "The joining host does not reveal the token to the issuer, unless this command warns that an\n"
-    "agent is older than 0.5.0.\n\n",
+    "The joining host does not reveal the token to the issuer.\n\n",
     OPTION("--host NAME", args.host, "the host that may join"),
     OPTION("--role ROLE", args.role,
            "host: certificates for the agent, libvirt and QEMU (default);\n"
@@ -208,14 +186,12 @@ static CLI_COMMAND(
               "certificates\n"),
     OPTION("--replace", args.replace,
            "allow the new host to replace an existing host of that name"),
-    OPTION("--protected", args.protect,
-           "create a token for an issuer of version 0.5.0 or later, even if the\n"
-           "cluster reports none; an older issuer refuses such a token"),
     OPTION("--root FILE", args.root,
            "the host root CA that the new host will trust; people.pem must be\n"
            "in the same directory (default: " ROOT_FILE ")"),
     SIGNING_OPTIONS(args.sign),
     OPTION("--dry-run", args.dry_run, "show the command without signing or sending it"),
+    OPTION("--protected", args.ignored, NULL), /* every token is protected */
     OPTION("--dns NAME", args.dns, NULL), OPTION("--ip ADDRESS", args.ip, NULL),
     EXAMPLES("  skein token create --host hv4 --dns hv4,hv4.lab --ip 10.77.0.4 --key anna.key\n"
              "  skein token create --host hv4 --lifetime 10m --key anna.key >/run/token\n"))

@@ -348,7 +348,7 @@ static int run_renew(struct job *j, struct err *err)
         return 0;
     }
     /* With an expired certificate, the command could not read the cluster's roster until now. */
-    if (j->dir.link == LINK_NONE && identity_dir_open(&j->dir, err) < 0)
+    if (!j->dir.is_connected && identity_dir_open(&j->dir, err) < 0)
         return -(int)err->code;
     /* The cluster watches the certificates that signed the roster. */
     rc = authority_roster_change(&j->dir.a, &(struct roster_change){0}, &j->by, args_now(), err);
@@ -418,7 +418,7 @@ static int run_recover(struct job *j, struct err *err)
         (rc = file_write_world_readable(path, user.certificate, err)) < 0)
         return rc;
     connect_as(j, c);
-    bool has_previewed = j->dir.link != LINK_NONE;
+    bool has_previewed = j->dir.is_connected;
     if ((rc = publish(j, "replaced the key of", err)) < 0 || has_previewed)
         return rc;
     finding_warn(&j->cli, "SKEIN_HA_INEFFECTIVE", NULL);

@@ -78,22 +78,15 @@ static int refuse_other_cluster(const struct authority *a, struct err *err)
                    a->directory, a->cluster.name);
 }
 
-/* Sets d->link. *ret is the response of GET /v1/roots, or that of GET /v1/status from an agent
- * before 0.7.0. */
-static int ask_cluster(struct identity_dir *d, const struct authority *a, json_t **ret,
+/* *ret is the response of GET /v1/roots. */
+static int ask_cluster(const struct identity_dir *d, const struct authority *a, json_t **ret,
                        struct err *err)
 {
-    enum cluster_link link = LINK_DOCUMENTS;
     int rc = cli_call(d->cli, "/v1/roots", NULL, ret, err);
-    if (rc == -ERR_UNSUPPORTED || rc == -ERR_NOT_FOUND) {
-        link = LINK_NUMBERS;
-        rc = cli_call(d->cli, "/v1/status", NULL, ret, err);
-    }
     if (rc < 0)
         return rc;
     if (!json_path_equals(*ret, "cluster_uuid", a->cluster.uuid))
         return refuse_other_cluster(a, err);
-    d->link = link;
     return 0;
 }
 
@@ -120,38 +113,17 @@ static int update_from_documents(struct identity_dir *d, struct authority *a, co
     return 0;
 }
 
-/* Hosts report the sum of the roster's version and the numbers of both revocation lists. */
-static int check_numbers(const struct identity_dir *d, const struct authority *a, struct err *err)
-{
-    _cleanup_json_ json_t *users = NULL, *hosts = NULL;
-    int rc = cli_call(d->cli, "/v1/users", NULL, &users, err);
-    if (rc == -ERR_NOT_FOUND) /* an agent before 0.3.0 */
-        return 0;
-    if (rc < 0 || cli_call(d->cli, "/v1/hosts", NULL, &hosts, err) < 0)
-        return -(int)err->code;
-    int64_t version = number_at(users, "roster_version"), sum = version;
-    JSON_EACH (host, json_at(hosts, "hosts"))
-        sum = MAX(sum, json_integer_at_path(host, "trust.number"));
-    return lineage_check_by_numbers(a, users, (uint64_t)(sum - version), err);
-}
-
 int identity_dir_update(struct identity_dir *d, struct authority *a, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    d->link = LINK_NONE;
     int rc = ask_cluster(d, a, &doc, err);
-    d->preview.cli = rc == 0 ? d->cli : NULL;
+    d->is_connected = rc == 0;
+    d->preview.cli = d->is_connected ? d->cli : NULL;
     if (rc < 0 && d->needs_cluster)
         return rc;
     *err = (struct err){0};
-    switch (d->link) {
-    case LINK_NONE:
+    if (!d->is_connected)
         return 0;
-    case LINK_NUMBERS:
-        return check_numbers(d, a, err);
-    case LINK_DOCUMENTS:
-        break;
-    }
     return update_from_documents(d, a, doc, err);
 }
 

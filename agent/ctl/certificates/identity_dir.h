@@ -6,12 +6,6 @@
 #include "agent/ctl/certificates/roster_preview.h"
 #include "tls/authority/authority_sync.h"
 
-enum cluster_link {
-    LINK_NONE,    /* no agent of this cluster has answered */
-    LINK_NUMBERS, /* an agent before 0.7.0, which reports only version numbers and users */
-    LINK_DOCUMENTS,
-};
-
 struct identity_dir {
     /* The caller sets these members. */
     const struct cli *cli;
@@ -22,7 +16,7 @@ struct identity_dir {
     struct roster_preview preview; /* its `to` also receives progress; `cli` is set on opening */
 
     struct authority a;
-    enum cluster_link link;
+    bool is_connected;  /* an agent of this cluster has answered */
     bool was_outdated;  /* a roster of unknown origin has been replaced with the cluster's */
     char *first_roster; /* owned; the text before this command's change */
     bool is_locked;

@@ -93,10 +93,6 @@ int invitation_open(struct invitation *inv, const char *address, msec lifetime, 
     inv->deadline = clock_since_power() + lifetime;
 
     int rc = exchange(inv, "open", err);
-    if (rc == -(int)ERR_NOT_FOUND)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "invitations require Skein 0.6.0 on this agent and on the leader; upgrade "
-                       "them, or use skein user add");
     if (rc < 0)
         return rc;
     fprintf(inv->to,

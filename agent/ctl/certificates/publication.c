@@ -29,43 +29,22 @@ static int call_with_retries(const struct identity_dir *dir, const char *path, c
                              json_t **ret, struct err *err)
 {
     const struct wait_loop loop = {.outage = RETRY_MS};
-    if (dir->cli->url == NULL && dir->link == LINK_NONE)
+    if (dir->cli->url == NULL && !dir->is_connected)
         return cli_call(dir->cli, path, body, ret, err);
     return wait_call(loop, dir->cli, path, body, ret, err);
 }
 
 /* ---- sending ---- */
 
-/* `ancestors` is NULL for an agent before 0.7.0. */
 static int post(const struct identity_dir *dir, const struct authority *a, const json_t *ancestors,
                 struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
     _cleanup_json_ json_t *doc = json_pack(
-        "{s:s, s:s, s:s, s:s, s:O*}", "machines", a->machines_document, "people",
-        a->people_document, "crl", a->crl, "roster", a->roster_text, "ancestors", ancestors);
+        "{s:s, s:s, s:s, s:s, s:O}", "machines", a->machines_document, "people", a->people_document,
+        "crl", a->crl, "roster", a->roster_text, "ancestors", ancestors);
     _cleanup_(freep) char *text = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
-    if (call_with_retries(dir, "/v1/roots", text, &answer, err) < 0)
-        return -(int)err->code;
-    /* An agent before 0.7.0 reports success even if it keeps its own documents. */
-    if (number_at(answer, "roster_version") != (int64_t)a->roster->version ||
-        number_at(answer, "revocations") != (int64_t)authority_crl_number(a))
-        return err_set(err, ERR_CONFLICT,
-                       "the cluster holds a newer roster or revocation list than %s; copy "
-                       "roster.json and crl.pem from /etc/pki/skein on a host, and repeat the "
-                       "change",
-                       a->directory);
-    return 0;
-}
-
-/* An agent before 0.7.0 ignores another roster with the number of its own. */
-static int check_users(const struct identity_dir *dir, const struct authority *a, struct err *err)
-{
-    _cleanup_json_ json_t *held = fetch_optional(dir->cli, "/v1/users");
-    _cleanup_json_ json_t *own = roster_users_json(a->roster);
-    if (held == NULL || json_equal(json_at(held, "users"), json_at(own, "users")))
-        return 0;
-    return err_set(err, ERR_CONFLICT, "another roster was published at the same time");
+    return call_with_retries(dir, "/v1/roots", text, &answer, err);
 }
 
 /* The agents cannot always tell whether a roster of unknown origin undoes a removal. */
@@ -92,26 +71,10 @@ static void warn_of_unknown_origin(const struct identity_dir *dir, const struct 
 static int send_documents(struct identity_dir *dir, const struct authority *a, struct err *err)
 {
     _cleanup_json_ json_t *ancestors = lineage_get_ancestors(a);
-    if (dir->link != LINK_NONE)
-        warn_of_unknown_origin(dir, a, ancestors);
-    if (dir->link == LINK_DOCUMENTS)
-        return post(dir, a, ancestors, err);
-    if (dir->link == LINK_NUMBERS)
-        return post(dir, a, NULL, err) < 0 ? -(int)err->code : check_users(dir, a, err);
-
     /* An admin with a recovered key may publish, but cannot read anything yet. */
-    int rc = post(dir, a, ancestors, err);
-    if (rc != -ERR_INVALID)
-        return rc;
-    /* An agent before 0.7.0 takes the next version only if it holds no newer one than its parent,
-     * but takes a later version in any case. */
-    if (json_array_size(ancestors) > 1)
-        return err_set(
-            err, ERR_CONFLICT,
-            "%s has several unpublished rosters, and an agent before 0.7.0 cannot check "
-            "them; copy roster.json from /etc/pki/skein on a host, and repeat the change",
-            a->directory);
-    return post(dir, a, NULL, err);
+    if (dir->is_connected)
+        warn_of_unknown_origin(dir, a, ancestors);
+    return post(dir, a, ancestors, err);
 }
 
 /* Restores the roster that this command started from. Returns true if it did. A change of the root
@@ -148,7 +111,6 @@ int publication_send(struct publication *p, struct err *err)
     if (rc < 0)
         return rc;
     lineage_mark_roster_published(&a, a.roster, &ignored);
-    lineage_mark_crl_published(&a, &ignored);
     free(dir->first_roster);
     dir->first_roster = xstrdup(a.roster_text);
     p->number = (int64_t)(a.roster->version + authority_crl_number(&a));
@@ -198,9 +160,8 @@ static bool holds(const struct publication *p, const json_t *host)
 {
     const char *digest = text_at(host, "trust.digest");
     int64_t number = json_integer_at_path(host, "trust.number");
-    /* An agent before 0.7.0 reports only the number. */
-    if (digest == NULL)
-        return number >= p->number;
+    if (digest == NULL) /* the host has not reported yet */
+        return false;
     if (number <= p->number)
         return strcmp(digest, p->digest) == 0;
     /* A later publication, which must be derived from this one, has overtaken it. */

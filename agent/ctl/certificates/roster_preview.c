@@ -203,8 +203,6 @@ static json_t *list_what_ends(const struct cli *cli, const struct change *c)
     for (size_t i = 0; rc == 0 && i < ARRAY_SIZE(kinds); i++) {
         _cleanup_json_ json_t *response = NULL;
         rc = cli_call(cli, kinds[i].route, NULL, &response, &err);
-        if (rc == -ERR_NOT_FOUND) /* an older agent has no such commands */
-            rc = 0;
         list_kind(c, &kinds[i], response, ends);
     }
     if (rc == 0)

@@ -23,11 +23,7 @@ int command_check(const struct cli *cli, json_t *user, json_t *command, json_t *
 {
     _cleanup_json_ json_t *request = json_pack("{s:O?, s:O*}", "command", command, "user", user);
     _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
-    int rc = cli_call(cli, "/v1/commands/check", body, ret, err);
-    if (rc == -ERR_NOT_FOUND && strstr(err->msg, "/v1/commands/check") != NULL)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "this command requires version 0.5.0 or later on the leader");
-    return rc;
+    return cli_call(cli, "/v1/commands/check", body, ret, err);
 }
 
 static bool has_stored_values(const struct cli *cli, json_t *values)

@@ -9,8 +9,8 @@
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 
-#define OLD_DRAIN_POLICY "maintenance_drain" /* the only drain policy of an old leader */
-#define REQUEST_BYTES_MAX (256u << 10)       /* safely below the limit of POST /v1/previews */
+#define DRAIN_POLICY "maintenance_drain"
+#define REQUEST_BYTES_MAX (256u << 10) /* safely below the limit of POST /v1/previews */
 
 /* Fetches the snapshot for a local preview, and moves its "site_refusals" into `order`. */
 static int fetch_snapshot(const struct cli *cli, json_t *order, char **ret, size_t *ret_len,
@@ -34,14 +34,14 @@ static void fetch_drain_policy(const struct cli *cli, json_t **ret_record,
 {
     struct err ignored;
     if (cli != NULL)
-        cli_call(cli, "/v1/policies/" OLD_DRAIN_POLICY, NULL, ret_record, &ignored);
+        cli_call(cli, "/v1/policies/" DRAIN_POLICY, NULL, ret_record, &ignored);
     const char *source = text_at(*ret_record, "active.source");
-    task->policy_name = OLD_DRAIN_POLICY ".lua";
+    task->policy_name = DRAIN_POLICY ".lua";
     task->policy = source;
     if (source != NULL)
         task->policy_len = strlen(source);
     else
-        task->policy = shipped_policy(OLD_DRAIN_POLICY, &task->policy_len);
+        task->policy = shipped_policy(DRAIN_POLICY, &task->policy_len);
 }
 
 static int plan_locally(const struct cli *cli, const json_t *known, json_t *doc, json_t **ret,
@@ -113,8 +113,5 @@ int preview_plan_from_snapshot(const struct cli *cli, const json_t *snapshot, js
         return plan_locally(cli, snapshot, doc, ret, err);
     struct preview_call call = {.cli = cli, .body = body, .ret = ret};
     struct wait_loop loop = {.arg = &call, .interval = WAIT_SHORT_INTERVAL_MS};
-    int rc = wait_run(&loop, request_preview, err);
-    if (rc == -ERR_NOT_FOUND && strstr(err->msg, "/v1/previews") != NULL)
-        return plan_locally(cli, snapshot, doc, ret, err);
-    return rc;
+    return wait_run(&loop, request_preview, err);
 }

@@ -8,8 +8,8 @@
  * (planner/core/plan_request.h). Its texts are not escaped for a terminal. Takes ownership of
  * `request`. A NULL request, from a failed json_pack(), is reported as an invalid name.
  *
- * If the agent is version 0.3.0 or older, or the request is too large for the API, a local worker
- * computes the preview from the cluster's snapshot and drain policy. */
+ * If the request is too large for the API, a local worker computes the preview from the cluster's
+ * snapshot and drain policy. */
 int preview_fetch_plan(const struct cli *cli, json_t *request, json_t **ret, struct err *err);
 
 /* Like preview_fetch_plan(), but a local worker uses the given snapshot. If cli is NULL, no agent

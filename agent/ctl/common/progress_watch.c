@@ -1,6 +1,5 @@
 #include "agent/ctl/common/progress_watch.h"
 
-#include "agent/ctl/common/progress_legacy.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -111,12 +110,9 @@ int progress_watch_fetch(struct progress_watch *w, const struct wait_loop *loop,
 {
     _cleanup_json_ json_t *response = NULL;
     int rc = ask_leader(w, &response, err);
-    json_t *progress = json_incref(json_at(response, "progress"));
-    /* The leader can change to another version during a wait, so every look asks again. */
-    if (rc == -ERR_NOT_FOUND)
-        rc = progress_legacy_fetch(w, loop->elapsed - w->code_since, &progress, err);
     if (rc < 0)
         return rc;
+    json_t *progress = json_incref(json_at(response, "progress"));
     if (!progress_has_code(w->progress, text_of(progress, "code")))
         w->code_since = loop->elapsed;
     json_decref(w->progress);
@@ -159,9 +155,8 @@ void progress_watch_warn(struct progress_watch *w)
 {
     _cleanup_json_ json_t *response = NULL;
     struct err err;
-    if (ask_leader(w, &response, &err) == -ERR_NOT_FOUND)
-        response = json_pack("{s:o}", "warnings", progress_legacy_fetch_warnings(w));
-    progress_watch_print_warnings(w, json_at(response, "warnings"));
+    if (ask_leader(w, &response, &err) == 0)
+        progress_watch_print_warnings(w, json_at(response, "warnings"));
 }
 
 /* ---- the result of the wait ---- */

@@ -26,9 +26,8 @@ struct progress_watch {
     const char *kind;         /* as in GET /v1/progress, such as "drain" */
     const char *const *hosts; /* if the kind has any */
     size_t n_hosts;
-    const json_t *stopped_vms; /* for the kind "start": the VMs that the shutdown has stopped */
-    FILE *to;                  /* NULL: the progress is not printed */
-    bool gives_up;             /* the wait fails if an obstacle lasts; see progress_watch_judge() */
+    FILE *to;      /* NULL: the progress is not printed */
+    bool gives_up; /* the wait fails if an obstacle lasts; see progress_watch_judge() */
     bool (*is_enough)(const json_t *progress); /* ends the wait before success; may be NULL */
 
     /* Owned by the watch. */

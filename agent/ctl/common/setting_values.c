@@ -56,9 +56,6 @@ int setting_compare(const struct cli *cli, const json_t *settings, json_t *value
     const struct wait_loop loop = {
         .interval = WAIT_SHORT_INTERVAL_MS, .outage = CATCH_UP_MS, .retried = WAIT_CODE(ERR_STALE)};
     int rc = wait_call(loop, cli, "/v1/config/compare", body, ret, err);
-    if (rc == -ERR_NOT_FOUND)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "this command requires version 0.5.0 or later on the agent");
     if (rc == 0 && json_at(*ret, "problem") != NULL)
         return err_set(err, ERR_INVALID, "%s", text_of(*ret, "problem.message"));
     return rc;

@@ -54,16 +54,12 @@ int tag_catalog_load(const struct cli *cli, struct tag_catalog *c, struct err *e
     return 0;
 }
 
-/* Returns the cursor of the next page, or 0. An older leader ignores the query and sends all tags.
- */
+/* Returns the cursor of the next page, or 0. */
 static int fetch_signed(const struct cli *cli, struct tag_catalog *c, const char *path,
                         struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     int rc = cli_call(cli, path, NULL, &doc, err);
-    if (rc == -ERR_NOT_FOUND)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "tags require version 0.3.0 or later on this agent and on the voters");
     if (rc < 0)
         return rc;
     JSON_EACH (tag, json_object_get(doc, "tags")) {

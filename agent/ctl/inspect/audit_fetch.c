@@ -29,7 +29,6 @@ static void show_progress(msec *shown_at, const char *verb, int64_t done, int64_
     fprintf(stderr, "%s %" PRId64 " of %" PRId64 " records\n", verb, done, total);
 }
 
-/* An older agent verifies the whole log at once, and reports no total. */
 int audit_fetch_verdict(const struct cli *cli, const char *host, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *last = NULL;

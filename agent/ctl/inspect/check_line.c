@@ -99,9 +99,8 @@ static enum check_state judge(const json_t *status, const struct alarms *alarms,
 
 char *check_line_from_status(const json_t *status, enum check_state *ret_state)
 {
-    _cleanup_json_ json_t *findings = json_copy(json_at(status, "health"));
+    const json_t *findings = json_at(status, "health");
     _cleanup_(buf_done) struct buf text = {0};
-    finding_rank_all(findings); /* an older agent does not rank them */
     const struct alarms alarms = count_alarms(findings);
     *ret_state = judge(status, &alarms, &text);
     _cleanup_(freep) char *line = check_line_from_text(*ret_state, text.data);

@@ -75,8 +75,6 @@ static int find_alarm(const struct cli *cli, const json_t *status, json_t **ret,
     _cleanup_json_ json_t *matches = json_object();
     _cleanup_(buf_done) struct buf choices = {0};
     json_t *match = NULL;
-    if (json_at(status, "expected") == NULL)
-        return err_set(err, ERR_UNSUPPORTED, "acknowledgements require agents of version 0.6.0");
     JSON_EACH (finding, json_at(status, "health")) {
         _cleanup_(freep) char *key = finding_make_key(finding);
         if (!matches_operands(cli, finding))

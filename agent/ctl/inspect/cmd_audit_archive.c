@@ -77,11 +77,7 @@ static int delete_records(const struct cli *cli, const struct signer *signer,
     json_t *command =
         json_pack("{s:s, s:s, s:I, s:s}", "type", "audit-archive", "host", text_of(e->head, "host"),
                   "records", (json_int_t)e->n_old, "root", root);
-    int rc = sign_post(cli, signer, command, route, &answer, err);
-    if (rc == -ERR_NOT_FOUND)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "archiving requires version 0.5.0 or later of the agent");
-    return rc;
+    return sign_post(cli, signer, command, route, &answer, err);
 }
 
 /* Returns the exit status. */

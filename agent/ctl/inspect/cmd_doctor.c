@@ -189,7 +189,6 @@ CLI_COMMAND(
         err_set(err, ERR_UNSUPPORTED, "this agent is too old to forward the check to %s", to);
         return cli_failed(err);
     }
-    doctor_rename(json_object_get(answer, "findings"));
     if (vm != NULL)
         add_planners(cli, uuid, to, answer);
     if (vm == NULL || has_cpu_finding(answer))

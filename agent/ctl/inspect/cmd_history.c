@@ -89,12 +89,7 @@ static int fetch(const struct cli *cli, const char *base, const char *key, const
     if (key != NULL)
         add_name(&path, key, name);
     json_decref(TAKE_PTR(*ret));
-    int rc = cli_get(cli, path.data, ret, err);
-    if (rc == -ERR_NOT_FOUND)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "skein history requires version 0.3.0 or later on "
-                       "this agent and on the leader");
-    return rc;
+    return cli_get(cli, path.data, ret, err);
 }
 
 static int fetch_for(const struct cli *cli, const char *base, const char *word, json_t **ret,
@@ -111,13 +106,9 @@ static int fetch_for(const struct cli *cli, const char *base, const char *word, 
     rc = fetch(cli, base, subject.is_host ? "host" : "vm", subject.id, ret, err);
     if (rc == 0 && number_at(*ret, "total") == 0 && subject.id == word)
         rc = fetch(cli, base, "host", subject.id, ret, err);
-    if (rc == 0 && number_at(*ret, "total") == 0) {
+    if (rc == 0 && number_at(*ret, "total") == 0)
         rc = fetch(cli, base, "rule", starts_with(word, "rule/") ? word + strlen("rule/") : word,
                    ret, err);
-        JSON_EACH (record, json_at(*ret, "records")) /* an older leader ignores the filter */
-            if (!starts_with(text_of(record, "event"), "rule-"))
-                json_object_set_new(*ret, "total", json_integer(0));
-    }
     if (rc < 0 || number_at(*ret, "total") > 0)
         return rc;
     *err = unknown;

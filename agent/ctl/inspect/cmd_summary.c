@@ -134,7 +134,7 @@ CLI_COMMAND(
     _cleanup_(freep) char *path = seconds > 0
                                       ? xasprintf("/v1/summary?seconds=%lld", (long long)seconds)
                                       : xstrdup("/v1/summary?plans=1");
-    if (measurements_get(cli, path, &summary, err) < 0)
+    if (cli_get(cli, path, &summary, err) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON)
         cli_print_json(summary);

@@ -88,17 +88,13 @@ void why_add_step(struct why *w, const json_t *step)
         why_suggest_command(w, text_at(step, "command"));
 }
 
-/* A leader older than 0.7.0 reports only the outcome, and the plan in its status. */
 static const char *describe_decision(struct why *w, const json_t *run)
 {
     const char *name = text_at(run, "name");
-    const json_t *plan = json_find_object_by_string(json_at(w->status, "waiting"), "policy", name);
     why_note_code(w, text_at(run, "decision.code"), name);
     if (text_at(run, "decision.command") != NULL)
         why_suggest_command(w, text_at(run, "decision.command"));
-    else if (json_at(run, "decision") == NULL && plan != NULL)
-        why_suggest_command(w, SHELL("skein plan approve %s", text_of(plan, "id")));
-    return text_or(run, "decision.message", text_or(run, "outcome", "not evaluated yet"));
+    return text_or(run, "decision.message", "not evaluated yet");
 }
 
 static bool policy_is_on(const json_t *policy)
@@ -118,7 +114,7 @@ bool why_policy_serves(const struct why *w, json_t *policy, const char *purpose)
         return false;
     if (json_at(policy, "run.health.decision") != NULL)
         return json_path_equals(policy, "run.decision.purpose", purpose);
-    /* The policy has not answered, or the leader is older than 0.7.0. */
+    /* The policy has not answered. */
     if (text_at(policy, "goal") == NULL) {
         _cleanup_json_ json_t *list = json_pack("[O]", policy);
         policy_values_add(w->cli, list);
@@ -154,11 +150,6 @@ const json_t *why_find_step(const struct why *w, const char *host)
 void why_add_findings(struct why *w, const char *about)
 {
     size_t n = 0;
-    /* A leader older than 0.7.0 names no next step. Only this remedy restarts the VMs. */
-    JSON_EACH (finding, json_at(w->status, "health"))
-        if (json_path_equals(finding, "about", about) &&
-            json_path_equals(finding, "code", "SKEIN_HOST_LOST"))
-            suggest_from(w, text_of(finding, "remedy"));
     JSON_EACH (finding, json_at(w->status, "health")) {
         if (!json_path_equals(finding, "about", about) || n++ >= DETAILS_MAX)
             continue;
@@ -301,19 +292,12 @@ static void why_policy(struct why *w, const json_t *policy)
     why_suggest_command(w, SHELL("skein policy show %s", name));
 }
 
-/* step is NULL if the leader is older than 0.7.0. */
 static void say_repair(struct why *w, const json_t *step)
 {
-    json_t *policies = json_at(w->policies, "policies");
-    if (step != NULL) {
-        const json_t *policy =
-            json_find_object_by_string(policies, "name", text_at(step, "policy"));
-        why_add_step(w, step);
-        say_refusals(w, json_at(policy, "run.refused"));
-    } else if (!why_add_line_if_frozen_or_paused(w) && !why_add_decisions(w, PURPOSE_RULES)) {
-        why_add_line(w, "Nothing repairs the rule, because no such policy is on.");
-        why_suggest_command(w, "skein policy manual enforce_rules");
-    }
+    const json_t *policy = json_find_object_by_string(json_at(w->policies, "policies"), "name",
+                                                      text_at(step, "policy"));
+    why_add_step(w, step);
+    say_refusals(w, json_at(policy, "run.refused"));
 }
 
 static void why_rule(struct why *w, const json_t *rule)
@@ -328,7 +312,7 @@ static void why_rule(struct why *w, const json_t *rule)
     why_add_line(w, "Rule %s (%s, %s): %s%s%s", name, text_of(rule, "mode"),
                  text_of(rule, "rule.type"), state, text_at(rule, "message") != NULL ? ": " : "",
                  text_of(rule, "message"));
-    if (strcmp(state, "violated") == 0)
+    if (json_is_object(json_at(rule, "next_step")))
         say_repair(w, json_at(rule, "next_step"));
     why_suggest_command(w, SHELL("skein rule show %s", name));
 }

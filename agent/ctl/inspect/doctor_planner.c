@@ -96,18 +96,6 @@ static void keep_only_jobs(json_t *findings)
     }
 }
 
-void doctor_rename(json_t *findings)
-{
-    JSON_EACH (f, findings) {
-        const char *name = text_or(f, "code", "");
-        enum fit_code code = fit_code_from_name(name);
-        if (code == FIT_COUNT || strcmp(fit_code_name(code), name) == 0)
-            continue;
-        json_object_set_new(f, "formerly", json_string(name));
-        json_object_set_new(f, "code", json_string(fit_code_name(code)));
-    }
-}
-
 int doctor_add_planners(const struct cli *cli, const json_t *snapshot, const char *uuid,
                         const char *to, json_t *findings, struct err *err)
 {

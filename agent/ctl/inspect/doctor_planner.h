@@ -12,7 +12,4 @@
 int doctor_add_planners(const struct cli *cli, const json_t *snapshot, const char *uuid,
                         const char *to, json_t *findings, struct err *err);
 
-/* Older agents use former codes: they get today's, and "formerly" says what they were. */
-void doctor_rename(json_t *findings);
-
 #endif

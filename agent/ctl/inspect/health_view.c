@@ -9,14 +9,6 @@
 #define BRIEF_CONSEQUENCES 3 /* of the first incident; the others show only their worst */
 #define DETAIL_INDENT "           "
 
-/* An older agent does not rank its findings. */
-static json_t *copy_ranked(const json_t *status)
-{
-    json_t *findings = json_copy(json_at(status, "health"));
-    finding_rank_all(findings);
-    return findings;
-}
-
 void health_print_verdict(FILE *to, const json_t *status)
 {
     static const char *const words[] = {
@@ -75,7 +67,7 @@ static void print_finding(FILE *to, const json_t *finding, bool is_brief)
 
 void health_print_brief(FILE *to, const json_t *status)
 {
-    _cleanup_json_ json_t *findings = copy_ranked(status);
+    const json_t *findings = json_at(status, "health");
     size_t incidents = 0, consequences = 0, hidden = 0, hidden_errors = 0;
     JSON_EACH (finding, findings) {
         if (finding_is_consequence(finding)) {
@@ -102,7 +94,7 @@ void health_print_brief(FILE *to, const json_t *status)
 
 void health_print_all(FILE *to, const json_t *status)
 {
-    _cleanup_json_ json_t *findings = copy_ranked(status);
+    const json_t *findings = json_at(status, "health");
     JSON_EACH (finding, findings)
         print_finding(to, finding, false);
     JSON_EACH (finding, json_at(status, "expected"))

@@ -59,16 +59,6 @@ int measurements_parse_time(const char *option, const char *text, int64_t *ret, 
     return rc;
 }
 
-int measurements_get(const struct cli *cli, const char *path, json_t **ret, struct err *err)
-{
-    int rc = cli_get(cli, path, ret, err);
-    if (rc == -ERR_NOT_FOUND)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "past measurements require version 0.5.0 or later on this agent and on the "
-                       "leader");
-    return rc;
-}
-
 int measurements_attach(const struct cli *cli, json_t *subject, const char *kind, const char *id,
                         int64_t seconds, struct err *err)
 {
@@ -77,7 +67,7 @@ int measurements_attach(const struct cli *cli, json_t *subject, const char *kind
     _cleanup_(freep) char *path =
         xasprintf("/v1/measurements?%s=%s&seconds=%lld", kind, id, (long long)seconds);
     _cleanup_json_ json_t *response = NULL;
-    int rc = measurements_get(cli, path, &response, err);
+    int rc = cli_get(cli, path, &response, err);
     if (rc == 0)
         json_object_set(subject, "measurements", response);
     return rc;

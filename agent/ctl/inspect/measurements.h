@@ -14,8 +14,6 @@ void measurements_print_period(const json_t *response);
 
 /* Converts an option's time in the past to seconds before now. If text is NULL, the result is 0. */
 int measurements_parse_time(const char *option, const char *text, int64_t *ret, struct err *err);
-/* Like cli_get(), with an explanation if the agents are too old to have an archive. */
-int measurements_get(const struct cli *cli, const char *path, json_t **ret, struct err *err);
 
 /* Sets subject["measurements"], unless seconds is 0. kind is "host" or "vm". */
 int measurements_attach(const struct cli *cli, json_t *subject, const char *kind, const char *id,

@@ -246,7 +246,7 @@ static void say_next_step(struct why *w, const char *name, bool needs_relief)
     if (say_policy_limits(w, name) || !needs_relief)
         return;
 
-    /* The leader is older than 0.7.0, or regards the heat as routine. */
+    /* The leader regards the heat as routine. */
     if (!why_add_line_if_frozen_or_paused(w) && !why_add_decisions(w, PURPOSE_HEAT)) {
         why_add_line(w, "No policy that relieves hot hosts is on.");
         why_suggest_command(w, "skein policy auto thermal_relief");

@@ -37,7 +37,7 @@ static int follow(const struct cli *cli, const char *kind, struct wait_loop loop
                   struct err *err)
 {
     _cleanup_(progress_watch_done) struct progress_watch watch = {
-        .cli = cli, .kind = kind, .stopped_vms = json_at(answer, "vms"), .to = stderr};
+        .cli = cli, .kind = kind, .to = stderr};
     int rc = progress_watch_wait(&watch, loop, err);
     json_object_set(answer, "progress", watch.progress);
     if (rc < 0 && cli->format == CLI_JSON)
@@ -141,13 +141,6 @@ static CLI_COMMAND(
                                   "you have switched them on, run: skein cluster start\n");
 }
 
-/* A leader of version 0.6.0 sends no progress. */
-static bool is_starting(const json_t *cluster)
-{
-    return json_path_equals(cluster, "stage", "starting") ||
-           json_is_object(json_at(cluster, "progress"));
-}
-
 /* Succeeds also if another command has just ended the shutdown, because every host may run this
  * command at boot. */
 static int send_start(const struct cli *cli, const struct power_args *a, json_t **ret,
@@ -214,7 +207,7 @@ static CLI_COMMAND(
         return cli_failed(err);
     const json_t *vms = json_at(cluster, "vms");
     if (!is_shut_down(cluster)) {
-        if (is_starting(cluster))
+        if (json_is_object(json_at(cluster, "progress")))
             return finish_start(cli, &a, seconds * 1000, cluster, err);
         return cli_print_result(cli, cluster, "The cluster is not shut down.\n");
     }

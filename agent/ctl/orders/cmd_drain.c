@@ -129,8 +129,7 @@ static void print_success(const struct progress_watch *watch, const json_t *reco
         fprintf(watch->to, "%s\n", line);
     }
     JSON_EACH (record, shown) {
-        const json_t *own = json_at(record, "progress"); /* an older leader sends none */
-        if (!progress_has_code(own != NULL ? own : watch->progress, "skipped"))
+        if (!progress_has_code(json_at(record, "progress"), "skipped"))
             continue;
         JSON_EACH (vm, json_at(record, "vms"))
             fprintf(watch->to, "%s was skipped, and stays on %s\n", text_of(vm, "vm"),
@@ -293,7 +292,7 @@ static int drain_list(const struct cli *cli, struct err *err)
     table_print_all(stdout, list_columns, ARRAY_SIZE(list_columns), json_at(doc, "hosts"), false);
     JSON_EACH (record, json_at(doc, "hosts")) {
         if (text_at(record, "progress.state") == NULL)
-            continue; /* a cordoned host, or an older leader */
+            continue; /* a cordoned host */
         _cleanup_(freep) char *line = progress_describe(json_at(record, "progress"));
         printf("%s: %s\n", text_of(record, "host"), line);
     }

@@ -2,7 +2,6 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/declare.h"
-#include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/common/wait_loop.h"
@@ -25,13 +24,8 @@ int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *
     if (host != NULL && !consists_of(host, LETTERS DIGITS "-._", SIZE_MAX))
         return err_set(err, ERR_INVALID, "\"%.64s\" is not a host name; try: skein host list",
                        host);
-    int rc = cli_http_get_json(cli, ret, err, "/v1/ha%s%s", host != NULL ? "?host=" : "",
-                               or_empty(host));
-    if (rc == -ERR_NOT_FOUND)
-        return err_set(err, ERR_UNAVAILABLE,
-                       "high availability needs Skein 0.3.0 or later on all voters, but the leader "
-                       "or this agent is older; upgrade the agents");
-    return rc;
+    return cli_http_get_json(cli, ret, err, "/v1/ha%s%s", host != NULL ? "?host=" : "",
+                             or_empty(host));
 }
 
 static void print_names(const json_t *list)
@@ -75,10 +69,6 @@ static void print_hosts_line(const char *label, const json_t *hosts)
 
 static void print_cluster(const json_t *ha)
 {
-    print_hosts_line("High availability needs Skein 0.3.0 or later on all voters. Upgrade: ",
-                     json_object_get(ha, "old_voters"));
-    print_hosts_line("These hosts have an older agent, and take no part in high availability: ",
-                     json_object_get(ha, "old_hosts"));
     if (number_at(ha, "voters") < 3)
         printf("High availability needs three voters, but this cluster has %lld. Add a host or a "
                "witness.\n",
@@ -275,24 +265,6 @@ static int fetch_checked(const struct cli *cli, const char *host, json_t **ret, 
                     err);
 }
 
-/* A version 0.3.0 leader does not report restart capacity, so compute it with a preview. */
-static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
-{
-    const json_t *vms = json_object_get(ha, "vms");
-    json_t *capacity = NULL;
-    if (!json_path_is_true(ha, "enabled") || json_object_get(ha, "capacity") != NULL)
-        return 0;
-    json_t *uuids = json_array();
-    JSON_EACH (vm, vms)
-        if (json_path_is_true(vm, "protected") && !json_path_equals(vm, "availability", "stopped"))
-            json_array_append(uuids, json_object_get(vm, "uuid"));
-    if (preview_fetch_plan(cli, json_pack("{s:s, s:o}", "kind", "restart", "vms", uuids), &capacity,
-                           err) < 0)
-        return -(int)err->code;
-    json_object_set_new(ha, "capacity", capacity);
-    return 0;
-}
-
 /* A host without VMs may be missing from the inventory, and a removed host may still be in it. */
 static int check_host(const struct cli *cli, const json_t *ha, const char *host, struct err *err)
 {
@@ -325,8 +297,6 @@ CLI_COMMAND(
         (cli->n_operands > 0 &&
          vm_find(json_object_get(ha, "vms"), cli->operands[0], &vm, err) < 0))
         return cli_failed(err);
-    if (add_capacity(cli, ha, err) < 0)
-        fprintf(stderr, "warning: cannot check the capacity: %s\n", err->msg);
     if (vm != NULL)
         json_object_set_new(ha, "vms", json_pack("[O]", vm));
     if (cli->format == CLI_JSON) {

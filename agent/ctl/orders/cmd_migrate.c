@@ -149,8 +149,8 @@ static int post_request(const struct cli *cli, const struct signer *signer, cons
         return rc;
     int again = sign_post_for(cli, signer, lifetime_for_request(mib, mib_s), TAKE_PTR(group),
                               "/v1/migrations", ret, &second);
-    /* An older leader rejects any group as invalid. Report the first error in that case, because it
-     * explains the limits on groups. */
+    /* The leader rejects a group that is too large as invalid. Report the first error in that case,
+     * because it explains the limits on groups. */
     if (again == -ERR_INVALID)
         return rc;
     if (again < 0)

@@ -136,7 +136,7 @@ static bool is_repair_decided(const json_t *doc, const void *violation)
 {
     const struct violation *v = violation;
     const json_t *step = json_at(find_rule(doc, v->rule), "next_step");
-    /* No policy can plan now, its plan needs no user, or the leader is older than 0.7.0. */
+    /* No policy can plan now, or its plan needs no user. */
     if (text_at(step, "policy") == NULL || json_path_equals(step, "code", "PLAN_APPROVED"))
         return true;
     return has_repair_command(step, v);

@@ -169,11 +169,8 @@ CLI_COMMAND(
     if (rc != 0)
         return rc;
     json_t *question = json_pack("{s:s, s:b}", "kind", "spread", "copy_storage", !a.no_copy);
-    if (preview_fetch_plan(cli, question, &preview, err) < 0) {
-        if (strstr(err->msg, "\"kind\" must be one of") != NULL)
-            err_set(err, ERR_UNAVAILABLE, "skein vm spread needs 0.7.0; upgrade the agents");
+    if (preview_fetch_plan(cli, question, &preview, err) < 0)
         return cli_failed(err);
-    }
     if (!a.dry_run && json_array_size(json_at(preview, "moves")) > 0)
         return request(cli, &a, preview, err);
     if (cli->format == CLI_JSON)

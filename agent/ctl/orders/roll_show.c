@@ -1,6 +1,6 @@
 /* roll_show.c - a roll's forecast, and how far it is. */
 
-#include "agent/ctl/common/progress_legacy.h"
+#include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/orders/roll.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/show/table.h"
@@ -199,7 +199,7 @@ static int watch_roll(struct wait_loop *loop, struct err *err)
     json_decref(w->doc);
     w->doc = json_incref(doc);
     json_decref(w->progress.progress);
-    const json_t *progress = w->progress.progress = progress_of_roll_document(roll);
+    const json_t *progress = w->progress.progress = json_incref(json_at(roll, "progress"));
     if (progress_has_state(progress, "running"))
         return wait_pending(err, "the rolling update has not ended");
     if (!progress_is_held_up(progress) || progress_has_code(progress, "roll-stopped"))

@@ -103,11 +103,7 @@ int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct
     JSON_EACH (row, rows)
         if (strcmp(text_of(row, "source"), "backup") != 0)
             buf_addf(&ended, "%s%s", ended.len > 0 ? ", " : "", text_of(row, "source"));
-    if (json_at(holds, "all") == NULL)
-        err_set(err, ERR_UNSUPPORTED,
-                "the leader is too old for this command; upgrade the agents, "
-                "or end a user's hold with skein vm hold --release");
-    else if (ended.len == 0 && backup == NULL)
+    if (ended.len == 0 && backup == NULL)
         err_set(err, ERR_NOT_FOUND, "VM %s has no hold or cooldown", cli->operands[0]);
     else if (ended.len > 0 &&
              sign_command(cli, sign, release_command(vm, rows), "/v1/holds", &answer, err) < 0)

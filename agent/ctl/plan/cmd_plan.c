@@ -3,7 +3,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/listing.h"
-#include "agent/ctl/common/progress_legacy.h"
+#include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "proto/canon.h"
@@ -85,7 +85,7 @@ CLI_COMMAND(cmd_plan_show, bool, follows,
     if (follows)
         return follow(cli, doc);
     if (cli->format != CLI_JSON && !plan_has_ended(text_of(doc, "state"))) {
-        _cleanup_json_ json_t *progress = progress_of_plan_document(doc);
+        const json_t *progress = json_at(doc, "plan_progress");
         progress_print_obstacle(stdout, progress);
     }
     return 0;

@@ -116,9 +116,8 @@ static int check_obstacles(const struct cli *cli, const json_t *moves, struct er
     if (returned >= json_array_size(moves))
         return err_set(err, ERR_CONFLICT,
                        "the plan's VMs are already back on their original hosts");
-    struct err ignored; /* an older agent lacks the route */
-    if (cli_get(cli, "/v1/leftovers", &leftovers, &ignored) < 0)
-        return 0;
+    if (cli_get(cli, "/v1/leftovers", &leftovers, err) < 0)
+        return -(int)err->code;
     JSON_EACH (file, json_object_get(leftovers, "leftovers"))
         if (json_path_is_true(file, "modified") && is_at_destination(file, moves))
             return err_set(err, ERR_CONFLICT,

@@ -74,11 +74,7 @@ static int post_placement(const struct cli *cli, const json_t *request, json_t *
                           struct err *err)
 {
     _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
-    int rc = cli_call(cli, "/v1/placements", body, ret, err);
-    if (rc == -ERR_NOT_FOUND && strstr(err->msg, "/v1/placements") != NULL)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "the agent or the leader is too old to choose a host; upgrade the agents");
-    return rc;
+    return cli_call(cli, "/v1/placements", body, ret, err);
 }
 
 int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, struct err *err)

@@ -2,7 +2,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/progress_legacy.h"
+#include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
@@ -109,7 +109,7 @@ static void show_obstacle(struct plan_follower *f, const json_t *doc)
 {
     if (plan_has_ended(text_of(doc, "state")))
         return;
-    _cleanup_json_ json_t *progress = progress_of_plan_document(doc);
+    const json_t *progress = json_at(doc, "plan_progress");
     /* Most plans have more migrations than may run at a time, and pause between two steps. */
     bool is_routine =
         progress_has_code(progress, "concurrency") || progress_has_code(progress, "starting");

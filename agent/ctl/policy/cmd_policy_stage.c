@@ -23,7 +23,7 @@ static char *promoter_cell(const json_t *policy)
     return xstrdup(text_or(policy, "active.person", active ? "agent.conf" : "-"));
 }
 
-/* Formats the policy's mode for the table. Older leaders report only the automation level. */
+/* Formats the policy's mode for the table. */
 static char *level_cell(const json_t *policy)
 {
     const char *level = text_or(policy, "automation.level", "?");
@@ -32,7 +32,7 @@ static char *level_cell(const json_t *policy)
     if (json_path_equals(policy, "mode", "auto") &&
         json_path_is_true(policy, "automation.emergencies_only"))
         return xstrdup("emergencies");
-    return xstrdup(text_or(policy, "mode", level));
+    return xstrdup(text_or(policy, "mode", "?"));
 }
 
 static const struct table_column list_columns[] = {

@@ -14,7 +14,7 @@
 #include "proto/json_write.h"
 
 #define QUERIES_AT_ONCE 16
-#define UNSUPPORTED "unknown operation" /* version 0.5.0 sends this too */
+#define UNSUPPORTED "unknown operation"
 #define ERROR_PREFIX "skein-bmc: "
 
 bool bmc_result_is_unsupported(const json_t *result)

@@ -1,7 +1,7 @@
 /* month_gather.h - what is known of a month, from the agent and from folders; and keeping it.
  *
- * The data comes from the cluster's archive. Versions before 0.5.0 had none, and used recorded
- * snapshots and a directory instead: YYYY-MM/PLAN.json, the report of a plan that has ended, and
+ * The data comes from the cluster's archive. Months before the archive began come from recorded
+ * snapshots and a directory: YYYY-MM/PLAN.json, the report of a plan that has ended, and
  * YYYY-MM/hosts.jsonl, a line {"at", "hosts"} for each reading. */
 #ifndef SKEIN_AGENT_CTL_REPORT_MONTH_GATHER_H
 #define SKEIN_AGENT_CTL_REPORT_MONTH_GATHER_H

@@ -22,7 +22,7 @@ void identity_add_missing(const char *authorities, const char *file, struct buf 
 /* The file of authorities that this libvirt has in the usual one's place; NULL: none. To be freed.
  */
 char *identity_own_authorities(void);
-/* Version 0.2.0 created libvirt-migrate as a directory, which AppArmor does not let QEMU read.
+/* On some hosts, libvirt-migrate is a directory, which AppArmor does not let QEMU read.
  * identity_link() moves that directory (layout_link_migration), if setup created it. */
 bool identity_needs_link(const struct undo *undo);
 int identity_link(struct undo *undo, struct err *err);

@@ -217,7 +217,7 @@ void issuer_join(struct issuer *s, struct moment now, uint64_t from, const char 
                  const char *bytes, size_t len)
 {
     struct waiting *w = place_of(s, 0);
-    struct join_request request = {.secret = ""};
+    struct join_request request = {.proof = ""};
     struct err err = {0};
     if (!pace_take(&network_of(s, network)->pace, now.mono) || w == NULL) {
         err_set(&err, ERR_LIMIT,
@@ -494,7 +494,7 @@ static int renew_all(const struct issuer *s, const struct join_request *r, const
 int issuer_sign_certs(struct issuer *s, const struct issuer_order *order, msec wall, json_t **ret,
                       struct err *err)
 {
-    _cleanup_(join_request_done) struct join_request r = {.secret = ""};
+    _cleanup_(join_request_done) struct join_request r = {.proof = ""};
     _cleanup_(trust_command_done) struct trust_command command = {0};
     _cleanup_(issued_done) struct issued issued = {0};
     if (order->reloads && reload(s, wall, err) < 0)
@@ -516,7 +516,7 @@ int issuer_sign_certs(struct issuer *s, const struct issuer_order *order, msec w
 void issuer_renew(struct issuer *s, struct moment now, uint64_t from, void *session,
                   const char *network, const char *bytes, size_t len)
 {
-    _cleanup_(join_request_done) struct join_request request = {.secret = ""};
+    _cleanup_(join_request_done) struct join_request request = {.proof = ""};
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     _cleanup_(freep) char *peer = NULL;
     struct err err = {0};

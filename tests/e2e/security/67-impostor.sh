@@ -160,12 +160,10 @@ sign_command token admin "$(lab exec hv1 $IMPOSTOR token-hash "$secret" | jq -R 
 lab exec hv1 $IMPOSTOR join-request "$secret" >"$FILES/join"
 as_agent $IMPOSTOR join-request "${secret%1}2" >"$FILES/own-join"
 jq -cjS '.requests = input.requests' "$FILES/join" "$FILES/own-join" >"$FILES/swapped-join"
-jq -cjS '.secret = .proof | del(.proof, .signature)' "$FILES/swapped-join" >"$FILES/old-join"
 chmod 644 "$FILES"/*
 check "a join request does not contain the token" exits 1 grep "$secret" "$FILES/join"
 check "it cannot put its own key into the request" refused "not signed by its join token" issue "$FILES/swapped-join" "$FILES/token"
 check "nor sign a request itself" refused "different token" issue "$FILES/own-join" "$FILES/token"
-check "nor pose as an older host" refused "different token" issue "$FILES/old-join" "$FILES/token"
 check "control: the host's own request is certified" allowed issue "$FILES/join" "$FILES/token"
 
 # ---- the start gate

@@ -53,15 +53,11 @@ static void what_is_none_is_refused(void **state _unused_)
 
 static void proof_and_hash(void **state _unused_)
 {
-    char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE], other[HASH_HEX_SIZE];
-    assert_true(token_proof(SECRET, proof));
-    assert_true(token_hash(proof, hash));
-    assert_string_not_equal(proof, SECRET);
-    assert_string_not_equal(hash, proof);
-    assert_true(token_hash(SECRET, other)); /* the secret itself is no proof */
-    assert_string_not_equal(other, hash);
-    assert_false(token_proof("", proof));
-    assert_false(token_proof(SECRET "0", proof));
+    char hash[HASH_HEX_SIZE];
+    assert_true(token_hash(SECRET, hash));
+    assert_string_not_equal(hash, SECRET);
+    assert_false(token_hash("", hash));
+    assert_false(token_hash(SECRET "0", hash));
     assert_false(token_hash("FF", hash));
 }
 

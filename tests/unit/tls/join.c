@@ -57,17 +57,18 @@ static void request_there_and_back(void **state _unused_)
     struct err err = {0};
     _cleanup_(keys_done) struct keys one = {0};
     _cleanup_(keys_done) struct keys all = {0};
-    _cleanup_(join_request_done) struct join_request r = {.secret = ""};
-    _cleanup_(join_request_done) struct join_request s = {.secret = ""};
+    _cleanup_(join_request_done) struct join_request r = {.proof = ""};
+    _cleanup_(join_request_done) struct join_request s = {.proof = ""};
     make_keys(&one, false);
     make_keys(&all, true);
     _cleanup_(freep) char *small = asked("hv9", SECRET, &one), *large = asked("hv9", NULL, &all);
     assert_ok(read_text(small, &r, &err), &err);
     assert_string_equal(r.host, "hv9");
-    assert_string_equal(r.secret, SECRET);
+    assert_int_equal(strlen(r.proof), HASH_HEX_SIZE - 1);
+    assert_null(strstr(small, SECRET));
     assert_string_equal(join_request_role(&r), "agent");
     assert_ok(read_text(large, &s, &err), &err);
-    assert_string_equal(s.secret, "");
+    assert_string_equal(s.proof, "");
     assert_string_equal(join_request_role(&s), "host");
     assert_string_not_equal(r.digest, s.digest);
     assert_true(strlen(large) < JOIN_REQUEST_MAX / 2);
@@ -84,7 +85,7 @@ static json_t *parsed(const char *text)
 static void refused(json_t *doc, enum err_code code, const char *why)
 {
     struct err err;
-    struct join_request r = {.secret = ""};
+    struct join_request r = {.proof = ""};
     _cleanup_(freep) char *text = json_dumps(doc, JSON_SORT_KEYS | JSON_COMPACT);
     json_decref(doc);
     assert_err(read_text(text, &r, &err), &err, code, why);
@@ -111,10 +112,11 @@ static void what_is_no_request_is_refused(void **state _unused_)
 {
     _cleanup_(keys_done) struct keys all = {0};
     make_keys(&all, true);
-    _cleanup_(freep) char *text = asked("hv9", SECRET, &all), *none = xstrdup("{}");
+    _cleanup_(freep) char *text = asked("hv9", NULL, &all), *none = xstrdup("{}");
     refused(with(text, "host", json_string("../hv9")), ERR_INVALID, "host name");
     refused(with(text, "host", json_integer(9)), ERR_INVALID, "expected schema");
-    refused(with(text, "secret", json_string("FF")), ERR_INVALID, "secret");
+    refused(with(text, "secret", json_string(SECRET)), ERR_INVALID, "expected schema");
+    refused(with(text, "proof", json_string(SECRET)), ERR_INVALID, "a proof and a signature");
     refused(with(text, "more", json_true()), ERR_INVALID, "expected schema");
     refused(with(text, "schema", json_string("skein.join/2")), ERR_INVALID, "expected schema");
     refused(with(text, "requests", json_array()), ERR_INVALID, "requests: expected");
@@ -138,7 +140,7 @@ static void keys_are_looked_at(void **state _unused_)
     struct err err = {0};
     _cleanup_(keys_done) struct keys k = {0};
     make_keys(&k, false);
-    _cleanup_(freep) char *text = asked("hv9", SECRET, &k);
+    _cleanup_(freep) char *text = asked("hv9", NULL, &k);
     _cleanup_json_ json_t *doc = parsed(text);
     const char *pem = json_string_value(json_object_get(json_object_get(doc, "requests"), "agent"));
     gnutls_datum_t in = datum_text(pem), der = {0}, out = {0};
@@ -448,7 +450,7 @@ static void a_renewal_needs_the_present_key(void **state)
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         const gnutls_x509_privkey_t keys[JOIN_USES] = {[USE_AGENT] = cases[i].key};
         char *const present[JOIN_USES] = {[USE_AGENT] = cases[i].present};
-        _cleanup_(join_request_done) struct join_request r = {.secret = ""};
+        _cleanup_(join_request_done) struct join_request r = {.proof = ""};
         _cleanup_(chain_done) struct chain chain = {.n = 0};
         _cleanup_(freep) char *text = NULL;
         assert_ok(join_request_write("hv9", NULL, keys, present, &text, &err), &err);

@@ -146,22 +146,6 @@ static void only_a_roster_of_known_admins_is_taken(void **state)
     assert_int_equal(c->b.roster->version, 2);
 }
 
-static void an_old_agent_is_checked_by_numbers(void **state)
-{
-    struct copies *c = *state;
-    struct err err = {0};
-    _cleanup_json_ json_t *before = roster_users_json(c->a.roster);
-    change(&c->a, (struct roster_change){0});
-    _cleanup_json_ json_t *after = roster_users_json(c->a.roster);
-    assert_err(lineage_check_by_numbers(&c->b, after, 2, &err), &err, ERR_CONFLICT, "outdated");
-    change(&c->b, (struct roster_change){0});
-    change(&c->b, (struct roster_change){0});
-    assert_ok(authority_renew_crl(&c->b, NOW, &err), &err);
-    assert_ok(lineage_check_by_numbers(&c->b, before, 2, &err), &err);
-    assert_err(lineage_check_by_numbers(&c->b, after, 2, &err), &err, ERR_CONFLICT, "outdated");
-    assert_err(lineage_check_by_numbers(&c->b, before, 4, &err), &err, ERR_CONFLICT, "outdated");
-}
-
 static void a_change_in_the_same_directory_is_not_overwritten(void **state)
 {
     struct copies *c = *state;
@@ -294,7 +278,6 @@ int main(void)
         TEST(an_outdated_copy_cannot_undo_a_removal),
         TEST(a_role_returns_only_on_purpose),
         TEST(only_a_roster_of_known_admins_is_taken),
-        TEST(an_old_agent_is_checked_by_numbers),
         TEST(a_change_in_the_same_directory_is_not_overwritten),
         TEST(invited_admins_cannot_meet_the_threshold),
         TEST(a_reset_does_not_wait_for_the_merge_of_the_lists),

@@ -12,6 +12,7 @@
 
 #include "agent/ctl/commands.h"
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/preview.h"
 #include "agent/ctl/show/text.h"
 #include "agent/io/http/http.h"
 #include "planner/core/plan/plan_doc.h"
@@ -45,14 +46,34 @@ struct server {
     pthread_t thread;
 };
 
+/* Answers POST /v1/previews as the leader would for the canned snapshot. */
+static inline void answer_preview(struct http *http, uint64_t token, const Skein__ApiCall *call)
+{
+    _cleanup_json_ json_t *snapshot = NULL, *result = NULL;
+    struct err err = {0};
+    for (size_t i = 0; i < n_answers && snapshot == NULL; i++)
+        if (strcmp(answers[i].path, "/v1/snapshot") == 0)
+            snapshot = json_loads(answers[i].body, 0, NULL);
+    json_t *request = json_loadb((const char *)call->body.data, call->body.len, 0, NULL);
+    int rc = preview_plan_from_snapshot(NULL, snapshot, request, &result, &err);
+    if (rc < 0)
+        result =
+            json_pack("{s:{s:s, s:s}}", "error", "code", err_name(err.code), "message", err.msg);
+    _cleanup_(freep) char *body = json_dumps(result, JSON_COMPACT);
+    http_answer(http, token, rc < 0 ? 400 : 200, body, strlen(body));
+}
+
+static inline bool is_canned(const char *path)
+{
+    for (size_t i = 0; i < n_answers; i++)
+        if (strcmp(answers[i].path, path) == 0)
+            return true;
+    return false;
+}
+
 static inline void on_call(void *arg, uint64_t token, const Skein__ApiCall *call)
 {
     static const char none[] = "{\"error\":{\"code\":\"NOT_FOUND\",\"message\":\"not canned\"}}";
-    static const struct canned no_previews = {
-        .status = 404,
-        .body =
-            (char
-                 *)"{\"error\":{\"code\":\"NOT_FOUND\",\"message\":\"there is no /v1/previews\"}}"};
     struct server *server = arg;
     const struct canned *found = NULL;
     pthread_mutex_lock(&lock);
@@ -66,15 +87,15 @@ static inline void on_call(void *arg, uint64_t token, const Skein__ApiCall *call
         a->is_used = a->is_single_use;
         found = a;
     }
-    /* Unless a preview is canned, this agent is one of version 0.3.0. */
-    if (found == NULL && strcmp(call->path, "/v1/previews") == 0)
-        found = &no_previews;
-    else if (call->has_body) {
+    bool is_preview = strcmp(call->path, "/v1/previews") == 0;
+    if (call->has_body && !is_preview) {
         free(posted);
         posted = xasprintf("%.*s", (int)call->body.len, (const char *)call->body.data);
     }
     if (found != NULL)
         http_answer(server->http, token, found->status, found->body, strlen(found->body));
+    else if (is_preview && is_canned("/v1/snapshot"))
+        answer_preview(server->http, token, call);
     else
         http_answer(server->http, token, 404, none, sizeof none - 1);
     pthread_mutex_unlock(&lock);

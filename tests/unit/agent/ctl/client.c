@@ -173,7 +173,13 @@ static void test_plan_list(void **unused _unused_)
 static void test_plan_show(void **unused _unused_)
 {
     char digest[HASH_HEX_SIZE], path[64];
-    can_plan(plan_json(body_json("hv3: inlet 41 C"), "PENDING_APPROVAL", digest), digest, path);
+    json_t *plan = plan_json(body_json("hv3: inlet 41 C"), "PENDING_APPROVAL", digest);
+    json_object_set_new(plan, "plan_progress",
+                        json_pack("{s:s, s:s, s:o, s:o}", "state", "blocked", "code", "approval",
+                                  "message",
+                                  json_sprintf("plan %.12s waits for an approval", digest),
+                                  "remedy", json_sprintf("run: skein plan approve %.12s", digest)));
+    can_plan(plan, digest, path);
     _cleanup_(freep) char *line = xasprintf("plan show %.12s", digest);
     _cleanup_(freep) char *want = xasprintf(
         "plan %.12s  PENDING_APPROVAL  (safety, thermal_relief)\n"

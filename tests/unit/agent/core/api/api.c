@@ -474,7 +474,8 @@ static void test_tokens(void **unused _unused_)
 {
     struct world *w = world_new("hv1");
     char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE];
-    assert_true(token_proof(SECRET, proof) && token_hash(proof, hash));
+    strcpy(proof, SECRET);
+    assert_true(token_hash(proof, hash));
     _cleanup_(freep) char *create =
         xasprintf("{\"person\":\"anna\",\"roles\":%u,\"nonce\":\"" NONCE "\",\"command\":{\"type\":"
                   "\"token-create\",\"host\":\"hv9\",\"role\":\"agent\",\"hash\":\"%s\"}}",
@@ -522,7 +523,8 @@ static void test_a_token_used_twice_at_once(void **unused _unused_)
 {
     struct world *w = world_new("hv1");
     char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE];
-    assert_true(token_proof(SECRET, proof) && token_hash(proof, hash));
+    strcpy(proof, SECRET);
+    assert_true(token_hash(proof, hash));
     _cleanup_(freep) char *create =
         xasprintf("{\"person\":\"anna\",\"roles\":%u,\"nonce\":\"" NONCE "\",\"command\":{\"type\":"
                   "\"token-create\",\"host\":\"hv9\",\"role\":\"agent\",\"hash\":\"%s\"}}",

@@ -14,10 +14,9 @@ struct made {
 
 static struct made made_of(char digit)
 {
-    struct made m;
-    char secret[HASH_HEX_SIZE] = {0};
-    memset(secret, digit, HASH_HEX_SIZE - 1);
-    assert_true(token_proof(secret, m.proof) && token_hash(m.proof, m.hash));
+    struct made m = {0};
+    memset(m.proof, digit, HASH_HEX_SIZE - 1);
+    assert_true(token_hash(m.proof, m.hash));
     snprintf(m.id, sizeof m.id, "%.*s", TOKENS_ID_SIZE - 1, m.hash);
     return m;
 }

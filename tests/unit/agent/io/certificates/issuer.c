@@ -253,7 +253,7 @@ static void issued_once_it_was_spent(void **state)
     _cleanup_(join_answer_done) struct join_answer a = {0};
     join(s, "hv9", SECRET);
     assert_int_equal(s->answered, 0); /* nothing before */
-    assert_true(token_proof(SECRET, proof));
+    assert_ok(join_token_derive_proof(SECRET, proof, &s->err), &s->err);
     assert_non_null(strstr(s->asked, proof));
     assert_null(strstr(s->asked, SECRET)); /* the voters do not see it */
     spent(s, envelope);
@@ -308,18 +308,18 @@ static int order_certs(struct scene *s, const json_t *request, const char *secre
     return issuer_sign_certs(s->issuer, &order, NOW, &result, &s->err);
 }
 
-static void a_protected_token_certifies_only_the_joiners_keys(void **state)
+static void a_token_certifies_only_the_joiners_keys(void **state)
 {
     struct scene *s = *state;
     char secret[] = SECRET;
     _cleanup_(key_freep) gnutls_x509_privkey_t other_key = NULL;
-    join_token_protect(secret);
+    join_token_mark(secret);
     assert_ok(pki_key_generate(USE_AGENT, &other_key, &s->err), &s->err);
     _cleanup_json_ json_t *seen = request_for(s->keys[USE_AGENT], secret);
     _cleanup_json_ json_t *forged = request_for(other_key, NULL);
 
     json_object_set(forged, "secret", json_object_get(seen, "proof"));
-    assert_err(order_certs(s, forged, secret), &s->err, ERR_DENIED, "different token");
+    assert_err(order_certs(s, forged, secret), &s->err, ERR_INVALID, "expected schema");
     json_object_del(forged, "secret");
     json_object_set(forged, "proof", json_object_get(seen, "proof"));
     assert_err(order_certs(s, forged, secret), &s->err, ERR_INVALID, "a proof and a signature");
@@ -330,27 +330,6 @@ static void a_protected_token_certifies_only_the_joiners_keys(void **state)
     }
     assert_ok(order_certs(s, seen, secret), &s->err);
     assert_err(order_certs(s, seen, secret), &s->err, ERR_CONFLICT, "already used");
-}
-
-static void an_older_joiner_can_use_a_protected_token(void **state)
-{
-    struct scene *s = *state;
-    char secret[] = SECRET;
-    join_token_protect(secret);
-    secret[HASH_HEX_SIZE - 2] = '1';
-    _cleanup_json_ json_t *request = request_for(s->keys[USE_AGENT], NULL);
-    json_object_set_new(request, "secret", json_string(secret));
-    assert_ok(order_certs(s, request, secret), &s->err);
-}
-
-static void an_agent_gains_nothing_by_claiming_to_be_older(void **state)
-{
-    struct scene *s = *state;
-    char secret[] = SECRET;
-    join_token_restrict_to_old_issuers(secret);
-    _cleanup_json_ json_t *request = request_for(s->keys[USE_AGENT], NULL);
-    json_object_set_new(request, "secret", json_string(secret));
-    assert_err(order_certs(s, request, secret), &s->err, ERR_DENIED, "issuer older than 0.5.0");
 }
 
 /* A lying planner: what no admin signed for this host brings nothing. */
@@ -591,12 +570,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(issued_once_it_was_spent, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_planners_word_is_not_enough, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_protected_token_certifies_only_the_joiners_keys, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(an_agent_gains_nothing_by_claiming_to_be_older, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(an_older_joiner_can_use_a_protected_token, set_up,
-                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_token_certifies_only_the_joiners_keys, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nobody_is_replaced_unsaid, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_it_remembers_counts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_voters_refusal_is_passed_on, set_up, tear_down),
