@@ -261,6 +261,14 @@
       "let the agent write to the directory that the message names, and check its free space")     \
     X(ANCHOR_FAILS, "warning", "an audit anchor does not accept checkpoints",                      \
       "find the cause in the agent's log on that host: journalctl -u skein-agent -g anchor")       \
+    X(UPGRADE_INCOMPLETE, "info", "an upgrade is incomplete",                                      \
+      "upgrade Skein on the remaining hosts, and first wake those in standby with skein host "     \
+      "wake")                                                                                      \
+    X(UPGRADE_OVERDUE, "warning", "an upgrade has been incomplete for a day",                      \
+      "upgrade Skein on the remaining hosts, and first wake those in standby with skein host "     \
+      "wake; remove a host that will not return with skein host remove")                           \
+    X(AGENT_REFUSED, "error", "an agent is too old to connect",                                    \
+      "upgrade Skein on @ as the message says")                                                    \
     X(ROLL_STOPPED, "error", "a rolling update has stopped",                                       \
       "run skein roll show, then skein roll resume (--skip skips the host) or skein roll cancel")  \
     X(SITE_DRAIN_STOPPED, "error", "a site drain has stopped",                                     \
