@@ -229,6 +229,16 @@ bool api_wait_for_roster(struct api *api, struct api_context *c, const struct ca
     return true;
 }
 
+int api_repeat_soon(struct api *api, struct api_context *c, const struct caller *caller,
+                    const struct api_request *r, struct err *err)
+{
+    if (!api_can_wait(api, err))
+        return -(int)err->code;
+    struct call call = {.caller = *caller, .call = copy_call(r)};
+    ask_again(api, c, &call);
+    return 0;
+}
+
 /* ---- routes ---- */
 
 enum place {
@@ -509,8 +519,10 @@ static void serve(struct api *api, struct api_context *c, const struct caller *c
 void api_call(struct api *api, struct api_context *c, uint64_t token, const Skein__ApiCall *call)
 {
     msec now = c->step->now.mono;
-    struct caller caller = {
-        .token = token, .deadline = now + API_TIMEOUT_MS, .planner_by = now + ELECTION_MS};
+    struct caller caller = {.token = token,
+                            .arrived = now,
+                            .deadline = now + API_TIMEOUT_MS,
+                            .planner_by = now + ELECTION_MS};
     snprintf(caller.guest, sizeof caller.guest, "%s", call->guest != NULL ? call->guest : "");
     serve(api, c, &caller, call);
 }
@@ -522,6 +534,7 @@ void api_relayed(struct api *api, struct api_context *c, const char *from, uint6
         .remote = true,
         .takes_parts = call->takes_parts,
         .id = id,
+        .arrived = c->step->now.mono,
         .deadline = c->step->now.mono + API_TIMEOUT_MS - RELAY_MARGIN_MS,
     };
     snprintf(caller.host, sizeof caller.host, "%s", from);

@@ -28,6 +28,7 @@ struct caller {
     char guest[HV_NAME_MAX]; /* ... over HTTPS: whose session it is */
     char host[HV_NAME_MAX];  /* remote: the agent ... */
     uint64_t id;             /* ... and its request */
+    msec arrived;            /* mono */
     msec deadline;           /* mono */
     msec planner_by; /* mono: how long it waits for a planner to be elected; 0: not at all */
 };
@@ -49,6 +50,8 @@ struct call {
     bool merges_status;         /* RELAYED: the answer completes this agent's own status */
     bool to_host;               /* RELAYED: to a host that the caller named, not to the leader */
     json_t *answer;             /* PROPOSED: when applied; owned. NULL: what became of the plan */
+    bool is_forced;             /* in admission: see host_order_check.h ... */
+    bool awaits_hosts;          /* ... which needs answers that may yet come */
     bool is_backup;             /* PROPOSED: the response is a backup, which a task writes */
     bool is_reservation;        /* PROPOSED: the entry changes reservations, and is not signed */
     enum gate_verb verb;        /* PROPOSED, PLANNING ... */
@@ -117,6 +120,10 @@ void api_check_fencing(const struct api_context *c, json_t *health);
 /* To the planner; it is answered when that has answered. */
 int api_hand_on(struct api *api, struct api_context *c, const struct caller *caller,
                 const struct api_request *r, bool merges_status, struct err *err);
+
+/* Serves the request again in a moment. */
+int api_repeat_soon(struct api *api, struct api_context *c, const struct caller *caller,
+                    const struct api_request *r, struct err *err);
 
 /* Returns true if the request waits, because this leader's voters have no roster yet. */
 bool api_wait_for_roster(struct api *api, struct api_context *c, const struct caller *caller,
