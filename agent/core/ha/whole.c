@@ -146,7 +146,7 @@ int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__V
 
 /* ---- cluster shutdown and start ---- */
 
-static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now)
+static void mark_vm(struct ha *ha, const char *uuid, Skein__ClusterTurn mark, struct ha_time now)
 {
     Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
     HA_SET(vm, parking, mark);
@@ -173,7 +173,7 @@ void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now)
     }
 }
 
-void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Parking mark,
+void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__ClusterTurn mark,
                                       struct ha_time now)
 {
     const Skein__VmRecord *vm = ha_vm(ha, uuid);

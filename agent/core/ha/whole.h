@@ -14,7 +14,7 @@
 
 #include "agent/core/ha/ha.h"
 
-#define HA_PARKING(mark) SKEIN__PARKING__PARKING_##mark
+#define HA_PARKING(mark) SKEIN__CLUSTER_TURN__TURN_##mark
 
 /* Restores the HA authorization and the records of the VMs that no host has reported. Does nothing
  * if high availability is enabled, because the inventory is then newer than the backup. hosts names
@@ -43,7 +43,7 @@ void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now);
 /* Changes the shutdown mark of a marked VM. For a protected VM, HA_PARKING(START) instead clears
  * the mark and schedules an HA restart. HA_PARKING(STOP) also applies to an unmarked VM that has
  * started since the shutdown began. */
-void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Parking mark,
+void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__ClusterTurn mark,
                                       struct ha_time now);
 /* Records the VM as down if it has failed to start, or a migration's other host still holds it. */
 void ha_record_failed_cluster_start(struct ha *ha, const char *uuid, struct ha_time now);

@@ -305,6 +305,7 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_forget_stopped_vms(st, entry->forget_stopped_vms, err);
     case SKEIN__ENTRY__KIND_CLUSTER_VERSION:
         return state_apply_cluster_version(st, entry->cluster_version, err);
+    case SKEIN__ENTRY__KIND_RELEASES:
     case SKEIN__ENTRY__KIND__NOT_SET:
     case _SKEIN__ENTRY__KIND__CASE_IS_INT_SIZE:
         break;
