@@ -50,6 +50,7 @@ foreach(name test_agent_io_state test_agent_io_needs test_agent_io_needs_files t
     target_link_libraries(${name} PRIVATE skein_libvirt)
 endforeach()
 target_link_libraries(test_agent_io_file_window PRIVATE skein_libvirt)
+target_link_libraries(test_agent_io_mirror PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_observe PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_inherited PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_likeness PRIVATE skein_libvirt)
